@@ -61,8 +61,17 @@ static enum dgraft_refusal get_entries(const struct dgraft_frame *frame, struct 
     const uint8_t *at = frame->records;
     size_t left = frame->records_bytes;
     for (uint32_t i = 0; i < count; i++) {
-        struct dgraft_entry *entry = &entries[i];
         size_t consumed = 0;
+        i += dgraft_record_pass(at, left, count - i, &last, &entries[i], &consumed);
+        at += consumed;
+        left -= consumed;
+        if (last.term > frame->header.term) {
+            return DGRAFT_REFUSAL_ORDER;
+        }
+        if (i == count) {
+            break;
+        }
+        struct dgraft_entry *entry = &entries[i]; /* another kind, another term, or one that is refused */
         const enum dgraft_refusal refusal = dgraft_record_check(at, left, entry, &consumed);
         if (refusal != DGRAFT_ACCEPT) {
             return refusal == DGRAFT_REFUSAL_SHORT ? DGRAFT_REFUSAL_COUNT : refusal;

@@ -1,5 +1,6 @@
 /* Encodes, decodes and checks records; record.h describes the layout. */
-#include <dgraft/record.h>
+#include "crc32c_short.h"
+
 #include <dgraft/session_entry.h>
 
 #include <assert.h>
@@ -35,7 +36,7 @@ void dgraft_record_encode_header(const struct dgraft_record *record, uint8_t out
     dgraft_put_u64(out + AT_TERM, entry->term);
     dgraft_put_u64(out + AT_LOG_TIME, record->log_time_ns);
     dgraft_put_u32(out + AT_PAYLOAD_CHECKSUM, entry->checksum);
-    dgraft_put_u32(out + AT_HEADER_CHECKSUM, dgraft_record_header_checksum(out));
+    dgraft_put_u32(out + AT_HEADER_CHECKSUM, crc32c_of(out, AT_HEADER_CHECKSUM));
 }
 
 uint32_t dgraft_record_payload_checksum(const struct iovec *pieces, size_t count)
@@ -94,7 +95,7 @@ static enum dgraft_refusal check_header(const uint8_t *bytes, size_t size, struc
     if (size < DGRAFT_RECORD_HEADER_BYTES) {
         return DGRAFT_REFUSAL_SHORT;
     }
-    if (dgraft_get_u32(bytes + AT_HEADER_CHECKSUM) != dgraft_record_header_checksum(bytes)) {
+    if (dgraft_get_u32(bytes + AT_HEADER_CHECKSUM) != crc32c_of(bytes, AT_HEADER_CHECKSUM)) {
         return DGRAFT_REFUSAL_CHECKSUM;
     }
     const uint32_t payload_bytes = dgraft_get_u32(bytes + AT_PAYLOAD_BYTES);
@@ -175,12 +176,13 @@ enum dgraft_refusal dgraft_record_check_covered(const uint8_t *bytes, size_t siz
 
 /* Returns whether a complete record, whose payload size, index and term are possible, is a command that
  * dgraft_record_check_covered() accepts. */
-static inline bool command_good(const uint8_t *bytes, size_t whole, uint32_t payload_bytes)
+__attribute__((always_inline)) static inline bool command_good(const uint8_t *bytes, size_t whole,
+                                                               uint32_t payload_bytes)
 {
     const size_t padding = whole - DGRAFT_RECORD_HEADER_BYTES - payload_bytes;
     const uint8_t flags = bytes[AT_FLAGS];
     return bytes[AT_KIND] == DGRAFT_ENTRY_COMMAND &&
-           dgraft_get_u32(bytes + AT_HEADER_CHECKSUM) == dgraft_record_header_checksum(bytes) &&
+           dgraft_get_u32(bytes + AT_HEADER_CHECKSUM) == crc32c_of(bytes, AT_HEADER_CHECKSUM) &&
            dgraft_record_log_time_ns(bytes) <= DGRAFT_RECORD_NUMBER_MAX &&
            (padding == 0 || dgraft_get_u64(bytes + whole - 8) >> (64 - 8 * padding) == 0) &&
            (flags == 0 || (check_session_header(DGRAFT_ENTRY_COMMAND, flags, payload_bytes) == DGRAFT_ACCEPT &&
@@ -188,9 +190,12 @@ static inline bool command_good(const uint8_t *bytes, size_t whole, uint32_t pay
                                                  payload_bytes) == DGRAFT_ACCEPT));
 }
 
-uint32_t dgraft_record_pass_covered(const uint8_t *bytes, size_t size, uint32_t count, struct dgraft_position *last,
-                                    size_t *consumed)
+/* Skips consecutive commands of one term. If there are `entries`, fills them in, and checks the payloads, too. */
+__attribute__((always_inline)) static inline uint32_t pass_commands(const uint8_t *bytes, size_t size, uint32_t count,
+                                                                    struct dgraft_position *last,
+                                                                    struct dgraft_entry *entries, size_t *consumed)
 {
+    const dgraft_index first = last->index + 1;
     const dgraft_term term = size < DGRAFT_RECORD_HEADER_BYTES ? 0 : dgraft_get_u64(bytes + AT_TERM);
     const bool fits = term > 0 && term <= DGRAFT_RECORD_NUMBER_MAX && term >= last->term;
     const uint8_t *at = bytes;
@@ -200,10 +205,16 @@ uint32_t dgraft_record_pass_covered(const uint8_t *bytes, size_t size, uint32_t 
         const uint32_t payload_bytes = dgraft_get_u32(at + AT_PAYLOAD_BYTES);
         const dgraft_index index = dgraft_get_u64(at + AT_INDEX);
         const size_t whole = dgraft_record_bytes(payload_bytes);
-        if (payload_bytes > DGRAFT_RECORD_PAYLOAD_MAX || whole > left || index != last->index + 1 + passed ||
+        if (payload_bytes > DGRAFT_RECORD_PAYLOAD_MAX || whole > left || index != first + passed ||
             index > DGRAFT_RECORD_NUMBER_MAX || dgraft_get_u64(at + AT_TERM) != term ||
             !command_good(at, whole, payload_bytes)) {
             break;
+        }
+        if (entries != NULL) {
+            if (crc32c_of(at + DGRAFT_RECORD_HEADER_BYTES, payload_bytes) != dgraft_get_u32(at + AT_PAYLOAD_CHECKSUM)) {
+                break;
+            }
+            fill_entry(at, &entries[passed]);
         }
         at += whole;
         left -= whole;
@@ -214,6 +225,19 @@ uint32_t dgraft_record_pass_covered(const uint8_t *bytes, size_t size, uint32_t 
     }
     *consumed = size - left;
     return passed;
+}
+
+uint32_t dgraft_record_pass_covered(const uint8_t *bytes, size_t size, uint32_t count, struct dgraft_position *last,
+                                    size_t *consumed)
+{
+    return pass_commands(bytes, size, count, last, NULL, consumed);
+}
+
+uint32_t dgraft_record_pass(const uint8_t *bytes, size_t size, uint32_t count, struct dgraft_position *last,
+                            struct dgraft_entry *entries, size_t *consumed)
+{
+    assert(entries != NULL);
+    return pass_commands(bytes, size, count, last, entries, consumed);
 }
 
 enum dgraft_refusal dgraft_record_decode(const uint8_t *bytes, size_t size, struct dgraft_record *out, size_t *consumed)

@@ -258,6 +258,26 @@ static uint32_t pass_slowly(const uint8_t *bytes, size_t size, uint32_t count, s
     return passed;
 }
 
+/* Checks that dgraft_record_pass() skips those of `covered` records that dgraft_record_check() accepts, too. */
+static void compare_entries(const uint8_t *bytes, size_t size, uint32_t count, struct dgraft_position last,
+                            uint32_t covered)
+{
+    struct dgraft_entry entries[RUN];
+    struct dgraft_entry entry;
+    struct dgraft_position expected = last;
+    size_t used = 0;
+    size_t at = 0;
+    size_t whole = 0;
+    uint32_t good = 0;
+    const uint32_t passed = dgraft_record_pass(bytes, size, count, &last, entries, &used);
+    for (; good < covered && dgraft_record_check(bytes + at, size - at, &entry, &whole) == DGRAFT_ACCEPT; good++) {
+        cr_assert(good < passed && memcmp(&entry, &entries[good], sizeof entry) == 0);
+        expected = (struct dgraft_position){entry.index, entry.term};
+        at += whole;
+    }
+    cr_assert(passed == good && used == at && dgraft_position_equal(last, expected));
+}
+
 static uint32_t compare_passes(const uint8_t *bytes, size_t size, uint32_t count, struct dgraft_position last)
 {
     struct dgraft_position expected_last = last;
@@ -267,6 +287,7 @@ static uint32_t compare_passes(const uint8_t *bytes, size_t size, uint32_t count
     cr_assert_not_null(copy);
     memcpy(copy, bytes, size);
     const uint32_t expected = pass_slowly(copy, size, count, &expected_last, &expected_used);
+    compare_entries(copy, size, count, last, expected);
     const uint32_t passed = dgraft_record_pass_covered(copy, size, count, &last, &used);
     free(copy);
     cr_assert_eq(passed, expected, "%u instead of %u", passed, expected);

@@ -86,6 +86,11 @@ enum dgraft_refusal dgraft_record_check_covered(const uint8_t *bytes, size_t siz
 uint32_t dgraft_record_pass_covered(const uint8_t *bytes, size_t size, uint32_t count, struct dgraft_position *last,
                                     size_t *consumed);
 
+/* The same for commands that dgraft_record_check accepts, so their payloads are checked, too. Fills in one of `entries`
+ * for each; there must be room for `count`. */
+uint32_t dgraft_record_pass(const uint8_t *bytes, size_t size, uint32_t count, struct dgraft_position *last,
+                            struct dgraft_entry *entries, size_t *consumed);
+
 /* As dgraft_record_decode, for a header alone: 40 bytes are enough, and the payload is neither needed nor checked;
  * out->payload is NULL. */
 enum dgraft_refusal dgraft_record_decode_header(const uint8_t *bytes, size_t size, struct dgraft_record *out);
