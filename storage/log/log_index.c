@@ -346,3 +346,22 @@ void dgraft_log_apply(struct dgraft_log *log, const struct dgraft_plan *plan)
     }
     note_batch(log, batch);
 }
+
+uint64_t dgraft_log_extent_end(const struct dgraft_log *log, const struct dgraft_plan *plan)
+{
+    const struct dgraft_batch *batch = &plan->batch;
+    if (log->open || batch->mends || batch->restart || batch->count == 0 || batch->keep != log->last.index) {
+        return 0;
+    }
+    return (extends(log, plan) ? log->extents[log->extent_count - 1].offset : batch->offset) + EXTENT_BYTES;
+}
+
+void dgraft_log_extend(struct dgraft_log *log, const struct dgraft_batch_run *run)
+{
+    assert(log->extent_count > 0 && !log->cut && log->extents[log->extent_count - 1].last == log->last.index);
+    log->last.index = run->newest.keep + run->newest.count;
+    log->extents[log->extent_count - 1].last = log->last.index;
+    log->bytes += run->bytes;
+    log->commit = run->commit > log->commit ? run->commit : log->commit;
+    note_batch(log, &run->newest);
+}

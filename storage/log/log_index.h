@@ -55,6 +55,13 @@ struct dgraft_plan {
     size_t membership_capacity;
 };
 
+/* Consecutive batches that only append commands of the newest term (batch_run.h). */
+struct dgraft_batch_run {
+    struct dgraft_batch newest;
+    uint64_t bytes;      /* of all of them */
+    dgraft_index commit; /* the highest in any of them */
+};
+
 /* Returns false if there is no memory. */
 DGRAFT_MUST_USE bool dgraft_log_init(struct dgraft_log *log, uint32_t runs_max);
 void dgraft_log_free(struct dgraft_log *log);
@@ -105,6 +112,13 @@ void dgraft_log_drop(struct dgraft_log *log, uint64_t sequence, struct dgraft_po
 /* Truncates the log after `keep` and appends the new entries. If the batch repairs older entries, it replaces the
  * damaged ones instead. Memory must have been reserved. */
 void dgraft_log_apply(struct dgraft_log *log, const struct dgraft_plan *plan);
+
+/* Returns the offset before which later batches will share the extent of a plan that is not applied yet; 0 if the plan
+ * does anything but append entries. */
+uint64_t dgraft_log_extent_end(const struct dgraft_log *log, const struct dgraft_plan *plan);
+
+/* Appends a run that follows the batch applied last, and shares its extent. */
+void dgraft_log_extend(struct dgraft_log *log, const struct dgraft_batch_run *run);
 
 /* log_mend.c: applies a batch that repairs older entries. Memory must have been reserved. */
 void dgraft_log_mend(struct dgraft_log *log, const struct dgraft_plan *plan);

@@ -224,8 +224,7 @@ int dgraft_scan_record(struct dgraft_scan *scan, uint64_t at, uint64_t end, stru
     return error;
 }
 
-/* Checks the fields of a header whose checksum is correct. */
-static enum dgraft_refusal check_fields(const struct dgraft_batch *batch)
+enum dgraft_refusal dgraft_scan_fields(const struct dgraft_batch *batch)
 {
     if (batch->length < DGRAFT_BATCH_HEADER_BYTES || batch->length % 8 != 0 || batch->length > INT64_MAX) {
         return DGRAFT_REFUSAL_LENGTH;
@@ -405,7 +404,7 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
         return 0;
     }
     out->header_good = refusal == DGRAFT_ACCEPT;
-    batch->refusal = out->header_good ? check_fields(batch) : refusal;
+    batch->refusal = out->header_good ? dgraft_scan_fields(batch) : refusal;
     if (batch->refusal != DGRAFT_ACCEPT) {
         out->look = DGRAFT_LOOK_WRONG;
         return 0;

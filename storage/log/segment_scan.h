@@ -90,6 +90,9 @@ DGRAFT_MUST_USE int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset,
 DGRAFT_MUST_USE int dgraft_scan_batch_twice(struct dgraft_scan *scan, uint64_t offset, struct dgraft_scanned *out,
                                             struct dgraft_plan *plan);
 
+/* Checks the fields of a batch's header whose checksum is correct. Returns ACCEPT or what is wrong. */
+enum dgraft_refusal dgraft_scan_fields(const struct dgraft_batch *batch);
+
 /* Checks whether a good batch follows a log: number, chain, keep, floor, terms. Returns ACCEPT or the reason why
  * not. */
 enum dgraft_refusal dgraft_scan_follows(const struct dgraft_log *log, const struct dgraft_batch *batch,

@@ -2,6 +2,7 @@
  * the log is handled in recovery_gap.c. */
 #include "recovery_pass.h"
 
+#include "batch_run.h"
 #include "storage_why.h"
 
 #include <errno.h>
@@ -472,6 +473,28 @@ static enum dgraft_status take_batch(struct dgraft_pass *pass, size_t at, uint64
     return accept(pass, at);
 }
 
+/* Moves on from the batch that was added last. Adds the ordinary batches after it at once, except the last of them. */
+static enum dgraft_status take_run(struct dgraft_pass *pass, uint64_t limit, uint64_t *offset, uint64_t *number)
+{
+    struct dgraft_log *log = &pass->out->log;
+    struct dgraft_batch_run run;
+    const uint64_t end = dgraft_log_extent_end(log, pass->last);
+    *offset += pass->scanned.batch.length;
+    (*number)++;
+    if (end == 0 || pass->gap.open || !dgraft_scan_run(&pass->scan, pass->last, end, limit, &run)) {
+        return DGRAFT_OK;
+    }
+    const enum dgraft_status status = settle_last(pass);
+    if (status == DGRAFT_OK) {
+        dgraft_log_extend(log, &run);
+        pass->number = run.newest.number;
+        pass->chain = run.newest.checksum;
+        *offset += run.bytes;
+        *number = run.newest.number + 1;
+    }
+    return status;
+}
+
 /* Skips damage, if a later header can say what the log was then. *offset is 0 if that header is in a later segment. */
 static enum dgraft_status pass_over(struct dgraft_pass *pass, const struct dgraft_judgement *judgement,
                                     uint64_t *offset, uint64_t *number)
@@ -522,12 +545,13 @@ static enum dgraft_status read_batches(struct dgraft_pass *pass, size_t at, uint
         const bool behind_limit = pass->gap.lost && pass->scanned.header_good && pass->scanned.batch.number > limit;
         if (pass->scanned.look == DGRAFT_LOOK_GOOD && !behind_limit) {
             status = take_batch(pass, at, &number);
+            if (status == DGRAFT_OK && pass->scanned.look == DGRAFT_LOOK_GOOD) {
+                status = take_run(pass, limit, &offset, &number);
+            }
             if (status != DGRAFT_OK) {
                 return status;
             }
             if (pass->scanned.look == DGRAFT_LOOK_GOOD) {
-                offset += pass->scanned.batch.length;
-                number++;
                 continue;
             }
         }

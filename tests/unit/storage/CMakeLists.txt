@@ -27,6 +27,7 @@ dgraft_unit_test(lock_files SOURCES test_lock_files.c LINKS dgraft::storage)
 dgraft_unit_test(fs_posix SOURCES test_fs_posix.c LINKS dgraft::storage)
 dgraft_unit_test(mounted SOURCES test_mounted.c LINKS dgraft::storage)
 dgraft_unit_test(segment_pool SOURCES test_segment_pool.c LINKS storage_rig INCLUDES ${DGRAFT_STORAGE_FOLDERS})
+dgraft_unit_test(batch_run SOURCES test_batch_run.c LINKS dgraft::storage INCLUDES ${DGRAFT_STORAGE_FOLDERS})
 dgraft_unit_test(storage_states CASES SOURCES test_storage_states.c storage_operations.c LINKS storage_rig)
 dgraft_unit_test(storage_failures SOURCES test_storage_failures.c storage_operations.c LINKS storage_rig)
 target_compile_definitions(test_storage_failures PRIVATE
