@@ -8,9 +8,6 @@
 
 #include <errno.h>
 
-/* The most segments that are kept for a log that goes on growing. */
-enum { REUSED_MAX = 64 };
-
 dgraft_index dgraft_storage_membership_at(const struct dgraft_storage *storage, dgraft_index index)
 {
     const struct dgraft_log *log = &storage->log;
@@ -78,7 +75,7 @@ static int retire_segment(struct dgraft_storage *storage, uint64_t sequence)
 {
     struct dgraft_pool *pool = &storage->writer.pool;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
-    const size_t most = storage->dropping.count < REUSED_MAX ? storage->dropping.count : REUSED_MAX;
+    const size_t most = storage->dropping.count < DGRAFT_SPARES_MAX ? storage->dropping.count : DGRAFT_SPARES_MAX;
     dgraft_segment_name(sequence, name);
     const int reused = dgraft_storage_lacks_room(storage)
                            ? 0

@@ -5,7 +5,7 @@
 #include "memory_fs.h"
 
 enum {
-    NAMES_MAX = 64,
+    NAMES_MAX = 80,
     FILES_MAX = 192,
     HANDLES_MAX = 64,
     CHANGES_MAX = 256,

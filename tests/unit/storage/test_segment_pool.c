@@ -510,3 +510,13 @@ Test(pool, a_spare_is_not_made_behind_a_segment_without_a_header)
     const char *differs = rig_differs(storage, wanted);
     cr_assert_null(differs, "%s", differs);
 }
+
+Test(pool, keeps_all_segments_of_a_long_log)
+{
+    open_store(0, 16384);
+    for (int i = 0; i < 65; i++) {
+        write_entries(1, 11000);
+    }
+    drop_two();
+    cr_assert_geq(stats_now().segments_reused, 65);
+}
