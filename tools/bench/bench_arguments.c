@@ -50,7 +50,9 @@ enum option_key {
 };
 
 static const struct argp_option options[] = {
-    {"rounds", OPTION_ROUNDS, "R", 0, "Measure each point R times and show medians (1 to 99; 5)", 0},
+    {"rounds", OPTION_ROUNDS, "R", 0,
+     "Measure each point R times and show medians (1 to 99; 5). With --sustained: divide the time into R rounds (9)",
+     0},
     {"seconds", OPTION_SECONDS, "S", 0, "Length of one measurement (0.1 to 600; 2)", 0},
     {"outstanding", OPTION_OUTSTANDING, "LIST", 0, "Commands under way at once (1,16,64,256,1024)", 0},
     {"bytes", OPTION_BYTES, "LIST", 0, "Sizes of a command (128,1024)", 0},
@@ -67,9 +69,7 @@ static const struct argp_option options[] = {
     {"carriers", OPTION_CARRIERS, NULL, 0,
      "Measure messages between two processes instead, over each transport and over plain sockets", 0},
     {"sustained", OPTION_SUSTAINED, NULL, 0,
-     "Measure for a minute or longer, with snapshots, and print every second; the simplest program runs before and "
-     "after",
-     0},
+     "Measure for a minute or longer, with snapshots, and print every second; the simplest program runs in turns", 0},
     {"minutes", OPTION_MINUTES, "N", 0, "With --sustained: how long (1 to 1440; 1)", 0},
     {"state-mib", OPTION_STATE, "N", 0, "With --sustained: size of a snapshot (0 to 1048576; 0)", 0},
     {"plot", OPTION_PLOT, "FILE", 0, "With --sustained: draw every second, as SVG", 0},
@@ -138,7 +138,7 @@ static void complete(struct bench_arguments *arguments, const struct argp_state 
     static const struct bench_list batches = {.items = {1, 16, 256}, .count = 3};
     bool quick = arguments->quick;
     if (arguments->rounds == 0) {
-        arguments->rounds = quick ? 1 : 5;
+        arguments->rounds = quick ? 1 : arguments->sustained ? 9 : 5;
     }
     if (arguments->seconds <= 0.0) {
         arguments->seconds = arguments->sustained ? (quick ? 3.0 : 60.0) : quick ? 0.5 : 2.0;

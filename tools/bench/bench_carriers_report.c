@@ -1,6 +1,8 @@
 /* Prints the results of `raftctl bench --carriers`. */
 #include "bench_carriers.h"
 
+#include "bench_report.h"
+
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,37 +11,31 @@
 static const char *const carriers[] = {"udp", "bus", "survey"};
 static const char *const dresses[] = {"bare", "plain", "sealed"};
 
-static int compare(const void *a, const void *b)
-{
-    const double left = *(const double *)a;
-    const double right = *(const double *)b;
-    return (left > right) - (left < right);
-}
-
-/* Returns the median of all rounds. With `ratio`, each is divided by the result of the plain sockets in the same
- * round. */
-static double median(const struct bench_carrier_row *row, enum bench_dress dress, bool ratio, uint32_t rounds)
+/* Returns the median of the rounds: of the rates, or of their ratios to those of `against` in the same round, unless
+ * that is BENCH_DRESS_COUNT. */
+static double median(const struct bench_carrier_row *row, enum bench_dress dress, enum bench_dress against,
+                     uint32_t rounds)
 {
     double values[BENCH_ROUNDS_MAX] = {0};
     for (uint32_t i = 0; i < rounds; i++) {
-        const double bare = row->per_s[BENCH_BARE][i];
-        values[i] = !ratio ? row->per_s[dress][i] : bare > 0.0 ? row->per_s[dress][i] / bare : 0.0;
+        const double other = against == BENCH_DRESS_COUNT ? 1.0 : row->per_s[against][i];
+        values[i] = other > 0.0 ? row->per_s[dress][i] / other : 0.0;
     }
-    qsort(values, rounds, sizeof values[0], compare);
-    return values[rounds / 2];
+    return bench_median(values, rounds);
 }
 
 void bench_carrier_report_text(const struct bench_carrier_row *rows, uint32_t count, uint32_t rounds)
 {
-    (void)printf("%-8s %-10s %9s %7s %11s %11s %11s %11s %12s\n", "carrier", "messages", "under way", "bytes", "bare/s",
-                 "carrier/s", "sealed/s", "carrier/bare", "sealed/bare");
+    (void)printf("%-8s %-10s %9s %7s %11s %11s %11s %11s %12s %14s\n", "carrier", "messages", "under way", "bytes",
+                 "bare/s", "carrier/s", "sealed/s", "carrier/bare", "sealed/bare", "sealed/carrier");
     for (uint32_t i = 0; i < count; i++) {
         const struct bench_carrier_row *row = &rows[i];
-        (void)printf("%-8s %-10s %9u %7zu %11.0f %11.0f %11.0f %12.2f %11.2f\n", carriers[row->carrier],
+        (void)printf("%-8s %-10s %9u %7zu %11.0f %11.0f %11.0f %12.2f %11.2f %14.2f\n", carriers[row->carrier],
                      row->outstanding == 1 ? "there+back" : "one way", row->outstanding, row->bytes,
-                     median(row, BENCH_BARE, false, rounds), median(row, BENCH_PLAIN, false, rounds),
-                     median(row, BENCH_SEALED, false, rounds), median(row, BENCH_PLAIN, true, rounds),
-                     median(row, BENCH_SEALED, true, rounds));
+                     median(row, BENCH_BARE, BENCH_DRESS_COUNT, rounds),
+                     median(row, BENCH_PLAIN, BENCH_DRESS_COUNT, rounds),
+                     median(row, BENCH_SEALED, BENCH_DRESS_COUNT, rounds), median(row, BENCH_PLAIN, BENCH_BARE, rounds),
+                     median(row, BENCH_SEALED, BENCH_BARE, rounds), median(row, BENCH_SEALED, BENCH_PLAIN, rounds));
     }
 }
 

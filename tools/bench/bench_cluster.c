@@ -1,7 +1,5 @@
-/* Runs one measurement with three processes (bench_cluster.h). */
+/* Starts, loads and ends the processes of a measurement (bench_cluster.h). */
 #include "bench_cluster.h"
-
-#include "bench_process.h"
 
 #include <arpa/inet.h>
 #include <dgraft/node.h>
@@ -19,7 +17,7 @@
 #define SPARES_A_SECOND  10 /* how many a slow disk prepares for each of three nodes */
 #define SPARES_SUSTAINED 4u /* as many as raftd prepares */
 #define SEGMENT_BYTES    (UINT64_C(8) * 1024 * 1024)
-#define BYTES_A_S_MAX    (UINT64_C(512) * 1024 * 1024) /* the most that a node is expected to write */
+#define BYTES_A_S_MAX    (UINT64_C(800) * 1024 * 1024) /* the most that a node is expected to write */
 #define ROUND_NS_MIN     UINT64_C(100000)              /* time in which all outstanding commands may be written once */
 #define LOOK_MS          200
 
@@ -126,14 +124,14 @@ static int await_leader(const struct bench_process *processes, uint32_t nodes, u
     return -1;
 }
 
-static bool await_result(const struct bench_process *processes, const struct bench_settings *settings,
-                         enum bench_side side, const volatile sig_atomic_t *stop, struct bench_sample *sample,
+static bool await_result(const struct bench_cluster *cluster, uint64_t load_ns, struct bench_sample *sample,
                          struct dgraft_why *why)
 {
-    uint64_t until = bench_now_ns() + settings->warm_ns + settings->measure_ns + LOAD_PATIENCE_S * BENCH_NS_PER_S;
-    while (!*stop && bench_now_ns() < until) {
+    const struct bench_settings *settings = cluster->settings;
+    uint64_t until = bench_now_ns() + load_ns + LOAD_PATIENCE_S * BENCH_NS_PER_S;
+    while (!*cluster->stop && bench_now_ns() < until) {
         struct bench_news news;
-        int from = bench_process_wait(processes, LOOK_MS, &news);
+        int from = bench_process_wait(cluster->processes, LOOK_MS, &news);
         if (from == -2 || (from >= 0 && news.kind == BENCH_NEWS_FAILED)) {
             *why = news.why;
             return false;
@@ -143,39 +141,88 @@ static bool await_result(const struct bench_process *processes, const struct ben
             return true;
         }
         if (from >= 0 && news.kind == BENCH_NEWS_SECOND && settings->second != NULL) {
-            settings->second(settings->second_context, side, &news.sample);
+            settings->second(settings->second_context, cluster->side, &news.sample);
         }
     }
     (void)snprintf(why->text, sizeof why->text, "no result came within %d s of the load's end", LOAD_PATIENCE_S);
     return false;
 }
 
-static bool measure(struct bench_process *processes, const struct bench_child_setup *setups,
-                    const struct bench_settings *settings, const struct bench_point *point,
-                    const volatile sig_atomic_t *stop, struct bench_sample *sample, struct dgraft_why *why)
+bool bench_cluster_load(struct bench_cluster *cluster, uint64_t measure_ns, struct bench_sample *sample,
+                        struct dgraft_why *why)
 {
     const struct bench_order order = {.kind = BENCH_ORDER_LOAD,
-                                      .point = *point,
-                                      .warm_ns = settings->warm_ns,
-                                      .measure_ns = settings->measure_ns,
-                                      .each_second = settings->second != NULL};
-    uint64_t load_s = (order.warm_ns + order.measure_ns) / BENCH_NS_PER_S + 1;
-    unsigned patience_s = START_PATIENCE_S + setups[0].spares / SPARES_A_SECOND;
-    unsigned deadline_s = patience_s + LOAD_PATIENCE_S + (unsigned)load_s;
-    for (unsigned i = 0; i < setups[0].nodes; i++) {
-        if (!bench_process_start(&processes[i], &setups[i], deadline_s, why)) {
-            return false;
-        }
-    }
-    int leader = await_leader(processes, setups[0].nodes, patience_s, stop, why);
-    if (leader < 0) {
-        return false;
-    }
-    if (!bench_process_order(&processes[leader], &order)) {
+                                      .point = cluster->point,
+                                      .warm_ns = cluster->settings->warm_ns,
+                                      .measure_ns = measure_ns,
+                                      .each_second = cluster->settings->second != NULL};
+    if (!bench_process_order(&cluster->processes[cluster->leader], &order)) {
         (void)snprintf(why->text, sizeof why->text, "the leader's process has ended");
         return false;
     }
-    return await_result(processes, settings, setups[0].side, stop, sample, why);
+    return await_result(cluster, order.warm_ns + measure_ns, sample, why);
+}
+
+static bool start_processes(struct bench_cluster *cluster, struct dgraft_why *why)
+{
+    const struct bench_settings *settings = cluster->settings;
+    const unsigned load_s = (unsigned)((settings->warm_ns + settings->measure_ns) / BENCH_NS_PER_S) + 1;
+    const unsigned patience_s = START_PATIENCE_S + cluster->setups[0].spares / SPARES_A_SECOND;
+    const unsigned deadline_s = cluster->loads * (patience_s + LOAD_PATIENCE_S) + load_s;
+    for (unsigned i = 0; i < settings->nodes; i++) {
+        if (!bench_process_start(&cluster->processes[i], &cluster->setups[i], deadline_s, why)) {
+            return false;
+        }
+    }
+    cluster->leader = await_leader(cluster->processes, settings->nodes, patience_s, cluster->stop, why);
+    return cluster->leader >= 0;
+}
+
+bool bench_cluster_start(struct bench_cluster *cluster, const char *directory, struct dgraft_why *why)
+{
+    const struct bench_settings *settings = cluster->settings;
+    const bool node = cluster->side == BENCH_NODE;
+    uint16_t ports[BENCH_NODES_MAX] = {0};
+    const bool chosen = choose_ports(ports, settings->nodes);
+    if (!chosen) {
+        (void)snprintf(why->text, sizeof why->text, "no free ports: %s", strerror(errno));
+    }
+    for (unsigned i = 0; i < BENCH_NODES_MAX; i++) {
+        struct bench_child_setup *setup = &cluster->setups[i];
+        *setup = (struct bench_child_setup){.side = cluster->side,
+                                            .id = i + 1,
+                                            .nodes = settings->nodes,
+                                            .datagram_bytes = settings->datagram_bytes,
+                                            .record = settings->record,
+                                            .sealed = settings->sealed,
+                                            .scrub = settings->scrub,
+                                            .sustained = settings->sustained,
+                                            .state_mib = settings->state_mib,
+                                            .spares = node ? spares_for(settings, &cluster->point) : 0};
+        memcpy(setup->ports, ports, sizeof ports);
+        (void)snprintf(setup->directory, sizeof setup->directory, "%.480s/%c%u", directory, node ? 'n' : 'f', i + 1);
+        cluster->processes[i] = (struct bench_process){.control = -1};
+    }
+    return chosen && make_directories(cluster->setups, why) && start_processes(cluster, why);
+}
+
+void bench_cluster_tell(const struct bench_cluster *cluster, enum bench_order_kind kind)
+{
+    for (unsigned i = 0; i < cluster->settings->nodes; i++) {
+        (void)bench_process_order(&cluster->processes[i], &(struct bench_order){.kind = kind});
+    }
+}
+
+void bench_cluster_end(struct bench_cluster *cluster)
+{
+    /* All are told to stop before waiting for one: the remaining ones would hold an election. */
+    bench_cluster_tell(cluster, BENCH_ORDER_QUIT);
+    for (unsigned i = 0; i < cluster->settings->nodes; i++) {
+        bench_process_stop(&cluster->processes[i]);
+    }
+    for (unsigned i = 0; i < cluster->settings->nodes; i++) {
+        bench_directory_remove(cluster->setups[i].directory);
+    }
 }
 
 enum bench_verdict bench_cluster_measure(const struct bench_settings *settings, enum bench_side side,
@@ -183,38 +230,9 @@ enum bench_verdict bench_cluster_measure(const struct bench_settings *settings, 
                                          const volatile sig_atomic_t *stop, struct bench_sample *sample,
                                          struct dgraft_why *why)
 {
-    struct bench_child_setup setups[BENCH_NODES_MAX] = {0};
-    struct bench_process processes[BENCH_NODES_MAX];
-    uint16_t ports[BENCH_NODES_MAX] = {0};
-    bool done = choose_ports(ports, settings->nodes);
-    if (!done) {
-        (void)snprintf(why->text, sizeof why->text, "no free ports: %s", strerror(errno));
-    }
-    for (unsigned i = 0; i < BENCH_NODES_MAX; i++) {
-        setups[i] = (struct bench_child_setup){.side = side,
-                                               .id = i + 1,
-                                               .nodes = settings->nodes,
-                                               .datagram_bytes = settings->datagram_bytes,
-                                               .record = settings->record,
-                                               .sealed = settings->sealed,
-                                               .scrub = settings->scrub,
-                                               .sustained = settings->sustained,
-                                               .state_mib = settings->state_mib,
-                                               .spares = side == BENCH_NODE ? spares_for(settings, point) : 0};
-        memcpy(setups[i].ports, ports, sizeof ports);
-        (void)snprintf(setups[i].directory, sizeof setups[i].directory, "%.480s/n%u", directory, i + 1);
-        processes[i] = (struct bench_process){.control = -1};
-    }
-    done = done && make_directories(setups, why) && measure(processes, setups, settings, point, stop, sample, why);
-    /* All are told to stop before waiting for one: the remaining ones would hold an election. */
-    for (unsigned i = 0; i < settings->nodes; i++) {
-        (void)bench_process_order(&processes[i], &(struct bench_order){.kind = BENCH_ORDER_QUIT});
-    }
-    for (unsigned i = 0; i < settings->nodes; i++) {
-        bench_process_stop(&processes[i]);
-    }
-    for (unsigned i = 0; i < settings->nodes; i++) {
-        bench_directory_remove(setups[i].directory);
-    }
+    struct bench_cluster cluster = {.settings = settings, .side = side, .point = *point, .stop = stop, .loads = 1};
+    const bool done = bench_cluster_start(&cluster, directory, why) &&
+                      bench_cluster_load(&cluster, settings->measure_ns, sample, why);
+    bench_cluster_end(&cluster);
     return done ? BENCH_DONE : *stop ? BENCH_STOPPED : BENCH_AGAIN;
 }

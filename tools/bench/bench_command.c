@@ -20,12 +20,11 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#define TRIES_MAX    4
-#define FLOOR_NS_MAX (20 * BENCH_NS_PER_S) /* with --sustained */
-#define ROWS_MAX     (BENCH_LIST_MAX * BENCH_LIST_MAX)
-#define CORE_ROWS    6u /* the second half of them with a flight record */
-#define CORE_BYTES   128u
-#define CORE_BATCH   64u
+#define TRIES_MAX  4
+#define ROWS_MAX   (BENCH_LIST_MAX * BENCH_LIST_MAX)
+#define CORE_ROWS  6u /* the second half of them with a flight record */
+#define CORE_BYTES 128u
+#define CORE_BATCH 64u
 
 static volatile sig_atomic_t stop;
 
@@ -178,13 +177,13 @@ static bool bench_sustained(const struct bench_arguments *arguments, const struc
         return false;
     }
     struct bench_sustained sustained = {.settings = *settings,
+                                        .rounds = (uint32_t)arguments->rounds,
                                         .print = !arguments->json,
                                         .directory = directory,
                                         .rows = calloc(ROWS_MAX, sizeof *sustained.rows)};
     sustained.settings.sustained = true;
     sustained.settings.state_mib = (uint32_t)arguments->state_mib;
     sustained.settings.warm_ns = BENCH_NS_PER_S / 10;
-    sustained.floor_ns = settings->measure_ns / 6 < FLOOR_NS_MAX ? settings->measure_ns / 6 : FLOOR_NS_MAX;
     for (uint32_t i = 0; sustained.rows != NULL && i < arguments->bytes.count * arguments->outstanding.count; i++) {
         sustained.rows[sustained.row_count++].point =
             (struct bench_point){.bytes = arguments->bytes.items[i / arguments->outstanding.count],

@@ -27,6 +27,15 @@ void bench_histogram_add(struct bench_histogram *histogram, uint64_t value)
     histogram->max = value > histogram->max ? value : histogram->max;
 }
 
+void bench_histogram_merge(struct bench_histogram *histogram, const struct bench_histogram *other)
+{
+    for (uint64_t bucket = 0; bucket < BENCH_HISTOGRAM_BUCKETS; bucket++) {
+        histogram->counts[bucket] += other->counts[bucket];
+    }
+    histogram->total += other->total;
+    histogram->max = other->max > histogram->max ? other->max : histogram->max;
+}
+
 /* Returns the middle of a bucket's range. Buckets below 2 * PER_POWER hold one value each. */
 static uint64_t middle(uint64_t bucket)
 {

@@ -19,6 +19,9 @@ void bench_histogram_clear(struct bench_histogram *histogram);
 
 void bench_histogram_add(struct bench_histogram *histogram, uint64_t value);
 
+/* Adds all values of another histogram. */
+void bench_histogram_merge(struct bench_histogram *histogram, const struct bench_histogram *other);
+
 /* Returns the smallest value that at least `percent` (0 to 100) of all values do not exceed: the middle of its bucket,
  * but at most the largest value added; 0 if there are none. */
 uint64_t bench_histogram_percentile(const struct bench_histogram *histogram, double percent);

@@ -4,6 +4,7 @@
  * A command's latency lasts from its proposal until this node has applied its batch. The state machine reads the clock
  * once for each batch. The answers follow at once on the same thread, and propose again. */
 #include "bench_child.h"
+#include "bench_hold.h"
 #include "bench_machine.h"
 #include "bench_meter.h"
 
@@ -21,6 +22,9 @@
 
 /* raftd makes a snapshot after this much log. */
 #define SNAPSHOT_LOG_BYTES (UINT64_C(64) * 1024 * 1024)
+
+/* A write that is held during the floor's turn must not end the leadership. */
+#define HELD_WRITE_NS (3600 * BENCH_NS_PER_S)
 
 /* 1,024 MiB an hour, as in raftd */
 #define SCRUB_BYTES_PER_S (UINT64_C(1024) * 1024 * 1024 / 3600)
@@ -170,6 +174,8 @@ static bool load_open(struct load *load, struct dgraft_node *node, const struct 
 static bool run_load(struct dgraft_node *node, const struct bench_order *order)
 {
     static struct load load; /* static, because unanswered proposals would refer to it */
+    static struct bench_histogram all_loads;
+    static uint64_t all_loads_ns;
     struct bench_counts before;
     struct bench_counts after;
     if (!load_open(&load, node, order)) {
@@ -197,7 +203,9 @@ static bool run_load(struct dgraft_node *node, const struct bench_order *order)
         struct bench_sample sample;
         struct bench_counts counts = difference(&before, &after);
         bench_meter_close(&load.meter);
-        bench_child_sum_up(&load.meter.all, order->measure_ns, &counts, &sample);
+        bench_histogram_merge(&all_loads, &load.meter.all);
+        all_loads_ns += order->measure_ns;
+        bench_child_sum_up(&all_loads, all_loads_ns, &counts, &sample);
         bench_child_say_result(&sample);
     }
     (void)sem_destroy(&load.rested);
@@ -214,6 +222,17 @@ static void log_line(void *context, enum dgraft_log_level level, const char *tex
     }
 }
 
+/* Returns false if the process should end. */
+static bool obey(struct dgraft_node *node, const struct bench_order *order)
+{
+    if (order->kind == BENCH_ORDER_HOLD) {
+        bench_hold_begin();
+        return true;
+    }
+    bench_hold_end();
+    return order->kind == BENCH_ORDER_RESUME || (order->kind == BENCH_ORDER_LOAD && run_load(node, order));
+}
+
 static void serve(struct dgraft_node *node, uint32_t spares)
 {
     bool said_ready = false;
@@ -222,7 +241,7 @@ static void serve(struct dgraft_node *node, uint32_t spares)
         struct bench_order order;
         struct dgraft_driver_status status;
         if (bench_child_order(said_ready && said_leading ? -1 : LOOK_MS, &order)) {
-            if (order.kind == BENCH_ORDER_QUIT || !run_load(node, &order)) {
+            if (!obey(node, &order)) {
                 return;
             }
             continue;
@@ -263,6 +282,10 @@ int bench_node_run(const struct bench_child_setup *setup)
                                           .spares = setup->spares,
                                           .scrub_bytes_per_s = setup->scrub ? SCRUB_BYTES_PER_S : 0,
                                           .snapshot_log_bytes = setup->sustained ? SNAPSHOT_LOG_BYTES : 0};
+    if (setup->sustained) {
+        options.fs = bench_hold_files();
+        options.write_stall_ns = HELD_WRITE_NS;
+    }
     machine.state_bytes = (uint64_t)setup->state_mib * 1024 * 1024;
     static const struct dgraft_key key = {.kind = DGRAFT_KEY_CLUSTER, .bytes = "of a bench, and no secret"};
     options.key = setup->sealed ? &key : NULL;

@@ -12,7 +12,12 @@
 #define BENCH_CONTROL_FD 3
 
 /* A message to a child. A closed socket means QUIT. */
-enum bench_order_kind { BENCH_ORDER_LOAD = 1, BENCH_ORDER_QUIT = 2 };
+enum bench_order_kind {
+    BENCH_ORDER_LOAD = 1,
+    BENCH_ORDER_QUIT = 2,
+    BENCH_ORDER_HOLD = 3, /* do not use the disk until the next order */
+    BENCH_ORDER_RESUME = 4
+};
 
 struct bench_order {
     enum bench_order_kind kind;
@@ -26,9 +31,9 @@ struct bench_order {
 enum bench_news_kind {
     BENCH_NEWS_READY = 1,   /* it hears its peers */
     BENCH_NEWS_LEADING = 2, /* it can make the load */
-    BENCH_NEWS_RESULT = 3,
-    BENCH_NEWS_FAILED = 4, /* `why` has the reason; the measurement must be repeated */
-    BENCH_NEWS_SECOND = 5  /* the sample of one second */
+    BENCH_NEWS_RESULT = 3,  /* its latencies and rate are those of all loads so far */
+    BENCH_NEWS_FAILED = 4,  /* `why` has the reason; the measurement must be repeated */
+    BENCH_NEWS_SECOND = 5   /* the sample of one second */
 };
 
 struct bench_news {

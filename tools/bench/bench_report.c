@@ -64,10 +64,10 @@ static int compare(const void *a, const void *b)
     return left < right ? -1 : left > right ? 1 : 0;
 }
 
-static double median(double *values, uint32_t count)
+double bench_median(double *values, uint32_t count)
 {
     qsort(values, count, sizeof *values, compare);
-    return count % 2 == 1 ? values[count / 2] : (values[count / 2 - 1] + values[count / 2]) / 2.0;
+    return count == 0 ? 0.0 : count % 2 == 1 ? values[count / 2] : (values[count / 2 - 1] + values[count / 2]) / 2.0;
 }
 
 static double median_of(const struct bench_sample *samples, uint32_t count, enum value value)
@@ -76,7 +76,7 @@ static double median_of(const struct bench_sample *samples, uint32_t count, enum
     for (uint32_t i = 0; i < count; i++) {
         values[i] = value_of(&samples[i], value);
     }
-    return count > 0 ? median(values, count) : 0.0;
+    return bench_median(values, count);
 }
 
 /* Returns the median ratio of a node's result to that of the comparison in the same round, because disturbances of the
@@ -88,7 +88,7 @@ static double median_ratio(const struct bench_row *row, enum value value)
         double floor = value_of(&row->floor[i], value);
         values[i] = floor > 0.0 ? value_of(&row->node[i], value) / floor : 0.0;
     }
-    return row->rounds > 0 ? median(values, row->rounds) : 0.0;
+    return row->rounds > 0 ? bench_median(values, row->rounds) : 0.0;
 }
 
 static double median_core(const struct bench_core_row *row)
@@ -97,7 +97,7 @@ static double median_core(const struct bench_core_row *row)
     for (uint32_t i = 0; i < row->rounds; i++) {
         values[i] = row->results[i].commits_per_s;
     }
-    return row->rounds > 0 ? median(values, row->rounds) : 0.0;
+    return row->rounds > 0 ? bench_median(values, row->rounds) : 0.0;
 }
 
 static void text_side(const struct bench_sample *samples, uint32_t count)

@@ -78,26 +78,13 @@ static double open_value(const struct bench_open_row *row, uint32_t round, enum 
     }
 }
 
-static int compare(const void *a, const void *b)
-{
-    const double left = *(const double *)a;
-    const double right = *(const double *)b;
-    return left < right ? -1 : left > right ? 1 : 0;
-}
-
-static double median(double *values, uint32_t count)
-{
-    qsort(values, count, sizeof *values, compare);
-    return count == 0 ? 0.0 : count % 2 == 1 ? values[count / 2] : (values[count / 2 - 1] + values[count / 2]) / 2.0;
-}
-
 static double median_append(const struct bench_append_row *row, uint32_t rounds, enum value value)
 {
     double values[BENCH_ROUNDS_MAX];
     for (uint32_t i = 0; i < rounds; i++) {
         values[i] = append_value(row, i, value);
     }
-    return median(values, rounds);
+    return bench_median(values, rounds);
 }
 
 static double median_open(const struct bench_open_row *row, uint32_t rounds, enum value value)
@@ -106,7 +93,7 @@ static double median_open(const struct bench_open_row *row, uint32_t rounds, enu
     for (uint32_t i = 0; i < rounds; i++) {
         values[i] = open_value(row, i, value);
     }
-    return median(values, rounds);
+    return bench_median(values, rounds);
 }
 
 void bench_storage_report_text(const struct bench_storage_report *report)

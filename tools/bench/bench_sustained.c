@@ -1,4 +1,4 @@
-/* Measures nodes for minutes, and the floor before and after (bench_sustained.h). */
+/* Measures nodes for minutes, and the floor in turns with them (bench_sustained.h). */
 #include "bench_sustained.h"
 
 #include "bench_cluster.h"
@@ -8,6 +8,10 @@
 #include <string.h>
 
 #define TRIES_MAX 4 /* while nothing was measured yet: a port may have been taken, or the floor lost a datagram */
+
+/* A turn of the floor takes this part of a round, and at most this long. */
+#define FLOOR_PART   6u
+#define FLOOR_NS_MAX (5 * BENCH_NS_PER_S)
 
 struct watch {
     struct bench_sustained *sustained;
@@ -42,7 +46,8 @@ static bool measure_floor(const struct bench_sustained *sustained, const struct 
                           const volatile sig_atomic_t *stop, struct bench_sample *sample, struct dgraft_why *why)
 {
     struct bench_settings settings = sustained->settings;
-    settings.measure_ns = sustained->floor_ns;
+    const uint64_t part_ns = settings.measure_ns / sustained->rounds / FLOOR_PART;
+    settings.measure_ns = part_ns < FLOOR_NS_MAX ? part_ns : FLOOR_NS_MAX;
     enum bench_verdict verdict = BENCH_AGAIN;
     for (unsigned tries = 0; tries < TRIES_MAX && verdict == BENCH_AGAIN; tries++) {
         verdict = bench_cluster_measure(&settings, BENCH_FLOOR, sustained->directory, point, stop, sample, why);
@@ -50,12 +55,43 @@ static bool measure_floor(const struct bench_sustained *sustained, const struct 
     return verdict == BENCH_DONE;
 }
 
+/* Returns when a round ends. All but the last take whole seconds. */
+static uint64_t round_end_ns(const struct bench_sustained *sustained, uint32_t round)
+{
+    const uint64_t all_ns = sustained->settings.measure_ns;
+    return round + 1 == sustained->rounds ? all_ns
+                                          : all_ns / BENCH_NS_PER_S * (round + 1) / sustained->rounds * BENCH_NS_PER_S;
+}
+
+/* Runs the rounds of a cluster, each followed by a turn of the floor. */
+static bool measure_rounds(const struct bench_sustained *sustained, struct bench_cluster *cluster,
+                           struct bench_sustained_row *row, struct dgraft_why *why)
+{
+    uint64_t begin_ns = 0;
+    uint64_t commits = 0;
+    for (uint32_t round = 0; round < sustained->rounds; round++) {
+        const uint64_t round_ns = round_end_ns(sustained, round) - begin_ns;
+        bench_cluster_tell(cluster, BENCH_ORDER_RESUME);
+        if (!bench_cluster_load(cluster, round_ns, &row->node, why)) {
+            return false;
+        }
+        bench_cluster_tell(cluster, BENCH_ORDER_HOLD);
+        row->rounds[round] = (double)(row->node.counts.commits - commits) * (double)BENCH_NS_PER_S / (double)round_ns;
+        commits = row->node.counts.commits;
+        begin_ns += round_ns;
+        if (!measure_floor(sustained, &row->point, cluster->stop, &row->floor[round + 1], why)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool measure_node(struct bench_sustained *sustained, struct bench_sustained_row *row,
                          const volatile sig_atomic_t *stop, struct dgraft_why *why)
 {
     struct watch watch = {.sustained = sustained, .seconds = &row->seconds};
     struct bench_settings settings = sustained->settings;
-    enum bench_verdict verdict = BENCH_AGAIN;
+    bool done = false;
     settings.second = take_second;
     settings.second_context = &watch;
     if (sustained->print) {
@@ -63,26 +99,34 @@ static bool measure_node(struct bench_sustained *sustained, struct bench_sustain
                      row->point.outstanding);
         (void)fflush(stdout); /* the nodes' processes have copies of the buffer */
     }
-    for (unsigned tries = 0; tries < TRIES_MAX && verdict == BENCH_AGAIN && row->seconds.count == 0; tries++) {
-        verdict =
-            bench_cluster_measure(&settings, BENCH_NODE, sustained->directory, &row->point, stop, &row->node, why);
+    for (unsigned tries = 0; tries < TRIES_MAX && !done && !*stop && row->seconds.count == 0; tries++) {
+        struct bench_cluster cluster = {.settings = &settings,
+                                        .side = BENCH_NODE,
+                                        .point = row->point,
+                                        .stop = stop,
+                                        .loads = sustained->rounds + 1};
+        done =
+            bench_cluster_start(&cluster, sustained->directory, why) && measure_rounds(sustained, &cluster, row, why);
+        bench_cluster_end(&cluster);
     }
     if (watch.no_memory) {
         (void)snprintf(why->text, sizeof why->text, "out of memory");
     }
-    return verdict == BENCH_DONE && !watch.no_memory;
+    return done && !watch.no_memory;
 }
 
 bool bench_sustained_measure(struct bench_sustained *sustained, const volatile sig_atomic_t *stop,
                              struct dgraft_why *why)
 {
+    const uint64_t seconds = sustained->settings.measure_ns / BENCH_NS_PER_S;
     bool done = true;
+    if (seconds < sustained->rounds) {
+        sustained->rounds = seconds > 0 ? (uint32_t)seconds : 1;
+    }
     for (uint32_t i = 0; done && i < sustained->row_count; i++) {
         struct bench_sustained_row *row = &sustained->rows[i];
-        const bool floor = sustained->floor_ns != 0;
-        done = (!floor || measure_floor(sustained, &row->point, stop, &row->floor[0], why)) &&
-               measure_node(sustained, row, stop, why) &&
-               (!floor || measure_floor(sustained, &row->point, stop, &row->floor[1], why));
+        done =
+            measure_floor(sustained, &row->point, stop, &row->floor[0], why) && measure_node(sustained, row, stop, why);
     }
     if (*stop) {
         (void)snprintf(why->text, sizeof why->text, "stopped");

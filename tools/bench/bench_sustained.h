@@ -3,7 +3,7 @@
 #ifndef BENCH_SUSTAINED_H
 #define BENCH_SUSTAINED_H
 
-#include "bench.h"
+#include "bench_report.h"
 
 #include <signal.h>
 
@@ -14,17 +14,18 @@ struct bench_seconds {
     uint32_t capacity;
 };
 
-/* One load, and the floor before and after it. */
+/* One cluster, whose load is divided into rounds. The floor is measured before, between and after them. */
 struct bench_sustained_row {
     struct bench_point point;
-    struct bench_sample node;
-    struct bench_sample floor[2];
+    struct bench_sample node;        /* of all rounds */
+    double rounds[BENCH_ROUNDS_MAX]; /* commits per second */
+    struct bench_sample floor[BENCH_ROUNDS_MAX + 1];
     struct bench_seconds seconds;
 };
 
 struct bench_sustained {
     struct bench_settings settings; /* of the nodes */
-    uint64_t floor_ns;              /* how long to measure each floor; 0: not at all */
+    uint32_t rounds;                /* at least 1; fewer are made if there are fewer seconds */
     bool print;                     /* a line for each second */
     const char *directory;
     struct bench_sustained_row *rows;

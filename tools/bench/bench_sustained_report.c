@@ -23,15 +23,23 @@ static double slowest_second(const struct bench_seconds *seconds)
     return least;
 }
 
-/* The mean of the floor before and after the load. */
-static double floor_rate(const struct bench_sustained_row *row)
+/* Returns the mean of the floor's turns. */
+static double floor_rate(const struct bench_sustained_row *row, uint32_t rounds)
 {
-    return (row->floor[0].commits_per_s + row->floor[1].commits_per_s) / 2.0;
+    double sum = 0.0;
+    for (uint32_t i = 0; i <= rounds; i++) {
+        sum += row->floor[i].commits_per_s;
+    }
+    return sum / (rounds + 1);
 }
 
-static double floor_p99_ns(const struct bench_sustained_row *row)
+static double floor_p99_ns(const struct bench_sustained_row *row, uint32_t rounds)
 {
-    return ((double)row->floor[0].p99_ns + (double)row->floor[1].p99_ns) / 2.0;
+    double values[BENCH_ROUNDS_MAX + 1];
+    for (uint32_t i = 0; i <= rounds; i++) {
+        values[i] = (double)row->floor[i].p99_ns;
+    }
+    return bench_median(values, rounds + 1);
 }
 
 static double ratio(double a, double b)
@@ -39,24 +47,38 @@ static double ratio(double a, double b)
     return b > 0.0 ? a / b : 0.0;
 }
 
+/* Returns the throughput of a round, as a part of the floor's before and after it. */
+static double round_ratio(const struct bench_sustained_row *row, uint32_t round)
+{
+    return ratio(row->rounds[round], (row->floor[round].commits_per_s + row->floor[round + 1].commits_per_s) / 2.0);
+}
+
+static double median_ratio(const struct bench_sustained_row *row, uint32_t rounds)
+{
+    double values[BENCH_ROUNDS_MAX];
+    for (uint32_t i = 0; i < rounds; i++) {
+        values[i] = round_ratio(row, i);
+    }
+    return bench_median(values, rounds);
+}
+
 void bench_sustained_text(const struct bench_sustained *sustained)
 {
-    const bool floor = sustained->floor_ns != 0;
-    (void)printf("\n%.0f s with snapshots; state of %u MiB\n",
-                 (double)sustained->settings.measure_ns / (double)BENCH_NS_PER_S, sustained->settings.state_mib);
-    (void)printf("  bytes outstanding |     node/s    p50 us    p99 us    max us  slowest second%s\n",
-                 floor ? " |    floor/s    p99 us | node/floor      p99" : "");
+    const uint32_t rounds = sustained->rounds;
+    (void)printf("\n%.0f s with snapshots, in %u round%s; state of %u MiB\n",
+                 (double)sustained->settings.measure_ns / (double)BENCH_NS_PER_S, rounds, rounds == 1 ? "" : "s",
+                 sustained->settings.state_mib);
+    (void)puts(
+        "  bytes outstanding |     node/s    p50 us    p99 us    max us  slowest second |    floor/s    p99 us | "
+        "node/floor      p99  median round");
     for (uint32_t i = 0; i < sustained->row_count; i++) {
         const struct bench_sustained_row *row = &sustained->rows[i];
         (void)printf("%7u %11u | %10.0f %9.1f %9.1f %9.1f %15.0f", row->point.bytes, row->point.outstanding,
                      row->node.commits_per_s, (double)row->node.p50_ns / 1e3, (double)row->node.p99_ns / 1e3,
                      (double)row->node.max_ns / 1e3, slowest_second(&row->seconds));
-        if (floor) {
-            (void)printf(" | %10.0f %9.1f | %10.2f %8.2f", floor_rate(row), floor_p99_ns(row) / 1e3,
-                         ratio(row->node.commits_per_s, floor_rate(row)),
-                         ratio((double)row->node.p99_ns, floor_p99_ns(row)));
-        }
-        (void)putchar('\n');
+        (void)printf(" | %10.0f %9.1f | %10.2f %8.2f %13.2f\n", floor_rate(row, rounds),
+                     floor_p99_ns(row, rounds) / 1e3, ratio(row->node.commits_per_s, floor_rate(row, rounds)),
+                     ratio((double)row->node.p99_ns, floor_p99_ns(row, rounds)), median_ratio(row, rounds));
     }
 }
 
@@ -67,23 +89,26 @@ static json_t *json_sample(const struct bench_sample *sample)
                      (double)sample->max_ns / 1e3);
 }
 
-static json_t *json_row(const struct bench_sustained_row *row, bool floor)
+static json_t *json_row(const struct bench_sustained_row *row, uint32_t round_count)
 {
     json_t *seconds = json_array();
-    for (uint32_t i = 0; i < row->seconds.count; i++) {
-        if (json_array_append_new(seconds, json_sample(&row->seconds.items[i])) != 0) {
-            json_decref(seconds);
-            return NULL;
-        }
+    json_t *rounds = json_array();
+    bool whole = true;
+    for (uint32_t i = 0; whole && i < row->seconds.count; i++) {
+        whole = json_array_append_new(seconds, json_sample(&row->seconds.items[i])) == 0;
     }
-    json_t *object = json_pack("{s:i, s:i, s:o, s:o}", "bytes", (int)row->point.bytes, "outstanding",
-                               (int)row->point.outstanding, "node", json_sample(&row->node), "seconds", seconds);
-    if (object != NULL && floor &&
-        json_object_set_new(object, "floor",
-                            json_pack("[o, o]", json_sample(&row->floor[0]), json_sample(&row->floor[1]))) != 0) {
-        json_decref(object);
-        return NULL;
+    for (uint32_t i = 0; whole && i < round_count; i++) {
+        whole = json_array_append_new(rounds, json_pack("{s:f, s:f, s:o}", "commits_per_s", row->rounds[i], "ratio",
+                                                        round_ratio(row, i), "floor_after",
+                                                        json_sample(&row->floor[i + 1]))) == 0;
     }
+    json_t *object =
+        !whole ? NULL
+               : json_pack("{s:i, s:i, s:o, s:O, s:[o, o], s:O}", "bytes", (int)row->point.bytes, "outstanding",
+                           (int)row->point.outstanding, "node", json_sample(&row->node), "seconds", seconds, "floor",
+                           json_sample(&row->floor[0]), json_sample(&row->floor[round_count]), "rounds", rounds);
+    json_decref(seconds);
+    json_decref(rounds);
     return object;
 }
 
@@ -92,7 +117,7 @@ bool bench_sustained_json(const struct bench_sustained *sustained)
     json_t *points = json_array();
     bool whole = points != NULL;
     for (uint32_t i = 0; whole && i < sustained->row_count; i++) {
-        whole = json_array_append_new(points, json_row(&sustained->rows[i], sustained->floor_ns != 0)) == 0;
+        whole = json_array_append_new(points, json_row(&sustained->rows[i], sustained->rounds)) == 0;
     }
     json_t *report =
         json_pack("{s:f, s:i, s:O}", "seconds", (double)sustained->settings.measure_ns / (double)BENCH_NS_PER_S,
@@ -112,10 +137,10 @@ static double curve_value(const struct bench_sample *sample, enum curve curve)
 }
 
 /* Draws one curve, from zero up to its largest value, and the floor as a dashed line. */
-static void draw_curve(FILE *file, const struct bench_sustained_row *row, enum curve curve, double top)
+static void draw_curve(FILE *file, const struct bench_sustained_row *row, uint32_t rounds, enum curve curve, double top)
 {
     static const char *const names[CURVE_TOTAL] = {"commits per second", "p99, ms"};
-    const double floor = curve == CURVE_RATE ? floor_rate(row) : floor_p99_ns(row) / 1e6;
+    const double floor = curve == CURVE_RATE ? floor_rate(row, rounds) : floor_p99_ns(row, rounds) / 1e6;
     double most = floor;
     for (uint32_t i = 0; i < row->seconds.count; i++) {
         const double value = curve_value(&row->seconds.items[i], curve);
@@ -155,7 +180,7 @@ bool bench_sustained_plot(const struct bench_sustained *sustained, const char *p
                       PLOT_LEFT + PLOT_WIDTH + 20.0,
                       PLOT_TOP + sustained->row_count * CURVE_TOTAL * (PLOT_HEIGHT + PLOT_GAP));
         for (uint32_t i = 0; i < sustained->row_count * CURVE_TOTAL; i++) {
-            draw_curve(file, &sustained->rows[i / CURVE_TOTAL], (enum curve)(i % CURVE_TOTAL), top);
+            draw_curve(file, &sustained->rows[i / CURVE_TOTAL], sustained->rounds, (enum curve)(i % CURVE_TOTAL), top);
             top += PLOT_HEIGHT + PLOT_GAP;
         }
         (void)fputs("</svg>\n", file);

@@ -46,7 +46,7 @@ add_test(NAME bench/cluster COMMAND bench_smoke $<TARGET_FILE:raftctl> --quick -
     --bytes 128 --floor --dir ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME bench/core COMMAND bench_smoke $<TARGET_FILE:raftctl> --core --quick --seconds 0.1)
 add_test(NAME bench/storage COMMAND bench_smoke $<TARGET_FILE:raftctl> --storage --quick --seconds 0.1 --dir ${CMAKE_CURRENT_BINARY_DIR})
-add_test(NAME bench/sustained COMMAND bench_smoke $<TARGET_FILE:raftctl> --sustained --quick --seconds 2 --state-mib 2
+add_test(NAME bench/sustained COMMAND bench_smoke $<TARGET_FILE:raftctl> --sustained --quick --seconds 2 --rounds 2 --state-mib 2
     --dir ${CMAKE_CURRENT_BINARY_DIR})
 # Each second has its line, also in a pipe.
 add_test(NAME bench/seconds COMMAND raftctl bench --sustained --quick --seconds 1 --state-mib 1 --dir ${CMAKE_CURRENT_BINARY_DIR})

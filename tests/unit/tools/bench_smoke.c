@@ -127,6 +127,12 @@ static int check_sustained(const json_t *points)
     for (size_t i = 0; i < 2; i++) {
         failures += check_rate(json_array_get(seconds, i), "second");
         failures += check_rate(json_array_get(floors, i), "floor");
+        const json_t *round = json_array_get(json_object_get(point, "rounds"), i);
+        const double rate = json_number_value(json_object_get(round, "commits_per_s"));
+        const double second = json_number_value(json_object_get(json_array_get(seconds, i), "commits_per_s"));
+        failures +=
+            check(rate > 0.999 * second && rate < 1.001 * second, "a round of one second has that second's rate");
+        failures += check_rate(json_object_get(round, "floor_after"), "floor after a round");
     }
     return failures;
 }

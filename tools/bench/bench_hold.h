@@ -1,0 +1,15 @@
+/* The system's files, which a node of the bench can be kept from using. While the floor has its turn, the nodes must not
+ * prepare segments or finish a snapshot: that would slow the floor down, and save them work in their own turn. */
+#ifndef BENCH_HOLD_H
+#define BENCH_HOLD_H
+
+#include <dgraft/fs.h>
+
+/* Returns the files for the node of this process. Call it once, before the node is opened. */
+struct dgraft_fs *bench_hold_files(void);
+
+/* Makes threads wait that read, sync or remove one of them, until bench_hold_end. */
+void bench_hold_begin(void);
+void bench_hold_end(void);
+
+#endif
