@@ -365,12 +365,12 @@ static bool founds(const struct dgraft_driver *driver)
     return !driver->acquaint->settled && driver->generation == 0 && dgraft_core_membership(driver->core)->voters != 0;
 }
 
-/* Returns whether a member was heard whose ABOUT is still to come. It may remember another disk of this node. */
+/* Returns whether a node was heard whose ABOUT is still to come. It may remember another disk of this node, even if it
+ * is not among the founders, because it was added later. */
 static bool awaits_about(struct dgraft_driver *driver)
 {
     bool awaits = false;
-    for (uint32_t i = 0; i < driver->members.now.count; i++) {
-        const dgraft_node_id id = driver->members.now.items[i].id;
+    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
         const struct acquaintance *peer = &driver->acquaint->of[id];
         if (peer->heard && peer->store != 0 && !peer->told && peer->asked < ASKS_MAX) {
             ask(driver, id);

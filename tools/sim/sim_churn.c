@@ -182,11 +182,12 @@ bool sim_settled_without(const struct sim_run *run, dgraft_node_id node)
 }
 
 /* Chooses how to format a disk: usually as one that replaces a lost one; now and then as on the first day. But two of
- * three founders that begin again are a cluster of their own, which nothing distinguishes from the first one. */
-static enum sim_disk_use draw_use(struct sim_run *run, const struct sim_node *node)
+ * three founders that begin again are a cluster of their own, which nothing distinguishes from the first one;
+ * sim_recreate.c tries that. */
+static enum sim_disk_use draw_use(struct sim_run *run, const struct sim_node *node, const struct sim_membership *now)
 {
     const bool founder = node->id <= run->plan.founders && run->plan.founders >= 3 && !run->refounded &&
-                         sim_random_chance(&run->random, 500000);
+                         sim_random_chance(&run->random, 500000) && !sim_founders_could_begin(run, &now->membership);
     run->refounded = run->refounded || founder;
     return founder ? SIM_DISK_FOUNDS : SIM_DISK_JOINS;
 }
@@ -200,7 +201,7 @@ void sim_wipe(struct sim_run *run, struct sim_node *node)
         return;
     }
     sim_node_crash(node, SIM_CRASH_POWER);
-    if (!sim_check_broken(&run->check) && sim_node_replace_disk(node, draw_use(run, node))) {
+    if (!sim_check_broken(&run->check) && sim_node_replace_disk(node, draw_use(run, node, now))) {
         run->counts.of[SIM_COUNT_WIPED]++;
         sim_trace_line(&run->trace, node->id, "comes back with an empty disk");
     }

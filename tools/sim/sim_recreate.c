@@ -45,6 +45,15 @@ static bool remembers(const struct sim_node *node)
     return dgraft_inspect(&node->disk->fs, "data", &silent, &summary, &why) == DGRAFT_OK && summary.commit >= 2;
 }
 
+bool sim_founders_could_begin(const struct sim_run *run, const struct dgraft_membership *members)
+{
+    uint32_t count = 1;
+    for (dgraft_node_id id = 1; id <= run->plan.founders; id++) {
+        count += !dgraft_node_set_has(dgraft_membership_all(members), id) && !remembers(&run->nodes[id]);
+    }
+    return 2 * count > run->plan.founders;
+}
+
 /* Returns the nodes whose old disks stay in use; 0: none can. */
 static dgraft_node_set pick_left(struct sim_run *run)
 {

@@ -409,6 +409,9 @@ void sim_copy_free(struct sim_run *run);
 /* sim_recreate.c */
 /* Creates the cluster again, while one old disk is left. */
 void sim_recreate(struct sim_run *run);
+/* Returns whether a founder that is formatted again could begin a cluster of its own, with founders that are no longer
+ * members and remember nothing of this one. */
+bool sim_founders_could_begin(const struct sim_run *run, const struct dgraft_membership *members);
 /* Does what an operator does about such a disk. `since_ns`: when everything healed. */
 void sim_give_up_old(struct sim_run *run, bool led, uint64_t since_ns);
 /* Checks I-FOUND when a node leads: new disks do not begin a cluster while a node answers that remembers the old

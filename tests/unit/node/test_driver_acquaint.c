@@ -87,6 +87,26 @@ Test(new_founders, do_not_outvote_a_member_that_remembers_other_disks)
     rig_close(&cluster);
 }
 
+Test(new_founders, give_no_vote_before_a_member_that_joined_later_has_answered)
+{
+    const struct dgraft_address source = {.size = 6, .bytes = "node:6"};
+    const struct dgraft_message joined = {.type = DGRAFT_MESSAGE_PRE_VOTE_REQUEST, .from = 6, .term = 36, .store = 66};
+    rig_open(&cluster, 3, 0, 0, 700);
+    start(1);
+    start(2);
+    rig_run(&cluster, 10);
+    struct dgraft_driver *driver = cluster.nodes[1].driver;
+    const struct dgraft_message founder = {
+        .type = DGRAFT_MESSAGE_VOTE_REQUEST, .from = 2, .term = 2, .store = cluster.nodes[2].driver->identity.store};
+    const struct dgraft_address second = driver->acquaint->of[2].source;
+    cr_assert_eq(dgraft_driver_admit(driver, &founder, &second), ADMISSION_GRANTED);
+    cr_assert_eq(dgraft_driver_admit(driver, &joined, &source), ADMISSION_WAITS);
+    cr_assert_eq(dgraft_driver_admit(driver, &founder, &second), ADMISSION_WAITS);
+    rig_run(&cluster, 4000);
+    cr_assert_neq(rig_status(&cluster, 1).core.leader, 0u, "a node that never answers only delays the election");
+    rig_close(&cluster);
+}
+
 Test(new_founders, of_a_new_cluster_wait_for_nobody)
 {
     rig_open(&cluster, 3, 0, 0, 700);
