@@ -12,7 +12,4 @@ dgraft_room(core INCLUDE include SOURCES
     reads/follower_reads.c reads/lease.c reads/reads.c
     repair/disk_alarm.c repair/recv_fetch.c repair/recv_fetch_answer.c repair/repair.c
     checks/adopt.c checks/broken.c checks/core_check.c checks/core_check_snapshot.c checks/core_check_step.c)
-# A step is short, and runs through many functions. Inlining more of them, and copying fields one by one instead of in vectors, makes
-# a fifth more commands one by one (`raftctl bench --core`); either alone makes some hundredths.
-target_compile_options(dgraft_core_objects PRIVATE
-    $<$<AND:$<C_COMPILER_ID:GNU,Clang>,$<NOT:$<CONFIG:Debug>>>:-O3;-fno-tree-slp-vectorize>)
+dgraft_optimize(core)

@@ -4,8 +4,7 @@
 enum dgraft_status dgraft_node_propose(struct dgraft_node *node, struct dgraft_proposal *proposal)
 {
     enum dgraft_status status = dgraft_driver_propose(node->loop.driver, proposal);
-    dgraft_loop_wake(&node->loop);
-    dgraft_loop_make_way(&node->loop);
+    dgraft_loop_proposed(&node->loop);
     return status;
 }
 

@@ -106,9 +106,10 @@ static void yield(void)
 
 /* An answer often wakes a thread that proposes once more, and then waits for the next answer. If that thread takes the
  * owner's processor each time, the answers take much longer. If it yields, it finds many of them when it goes on. */
-void dgraft_loop_make_way(const struct node_loop *loop)
+void dgraft_loop_proposed(struct node_loop *loop)
 {
-    if (dgraft_driver_answers_many(loop->driver)) {
+    dgraft_loop_wake(loop);
+    if (inside != loop && dgraft_driver_answers_many(loop->driver)) {
         yield();
     }
 }

@@ -101,8 +101,8 @@ void dgraft_loop_hurry_keys(struct node_loop *loop);
 /* Makes the owner handle queued requests. */
 void dgraft_loop_wake(struct node_loop *loop);
 
-/* Called by a thread that has proposed: yields the processor if the owner is giving many answers. */
-void dgraft_loop_make_way(const struct node_loop *loop);
+/* Called by a thread that has proposed: wakes the owner, and yields the processor if that is giving many answers. */
+void dgraft_loop_proposed(struct node_loop *loop);
 
 dgraft_time_ns dgraft_loop_now_ns(void);
 uint64_t dgraft_loop_wall_clock_ns(void);

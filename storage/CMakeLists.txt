@@ -10,3 +10,4 @@ dgraft_room(storage INCLUDE include
     inspection/inspect_map.c inspection/inspect_segment.c inspection/inspect_start.c inspection/log_walk.c
     inspection/storage_inspect.c
     SEES core record LINKS PkgConfig::XXHASH Threads::Threads)
+dgraft_optimize(storage)

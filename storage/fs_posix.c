@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -147,6 +148,17 @@ static int64_t posix_size(struct dgraft_fs *fs, int file)
         return -errno;
     }
     return facts.st_size;
+}
+
+static int64_t posix_free_bytes(struct dgraft_fs *fs, int file)
+{
+    struct statvfs facts;
+    int64_t bytes;
+    (void)fs;
+    if (fstatvfs(file, &facts) < 0) {
+        return -errno;
+    }
+    return __builtin_mul_overflow(facts.f_bavail, facts.f_frsize, &bytes) ? INT64_MAX : bytes;
 }
 
 static int posix_deleted(struct dgraft_fs *fs, int file)
@@ -290,6 +302,7 @@ static const struct dgraft_fs_ops posix_ops = {
     .deleted = posix_deleted,
     .unshared = posix_unshared,
     .still_locked = posix_still_locked,
+    .free_bytes = posix_free_bytes,
 };
 
 struct dgraft_fs *dgraft_fs_posix(void)

@@ -42,6 +42,34 @@ static dgraft_term kept_term(const struct dgraft_storage *storage, const struct 
     return known == 0 && write->count == 0 ? write->last.term : known;
 }
 
+/* Checks the order of a write's entries, and adds them to the plan. *bytes is the size of their records. */
+static enum dgraft_status plan_entries(struct dgraft_plan *plan, const struct dgraft_storage_write *write,
+                                       uint64_t *bytes)
+{
+    const dgraft_index first = write->first;
+    const uint32_t count = write->count;
+    dgraft_term term = 0;
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct dgraft_entry *entry = &write->entries[i];
+        if (entry->index != first + i) {
+            return DGRAFT_STATUS_MISUSE;
+        }
+        if (entry->term != term || entry->kind == DGRAFT_ENTRY_MEMBERSHIP || i == 0 || i == count - 1) {
+            if (entry->term < plan->last.term || entry->term == 0) {
+                return DGRAFT_STATUS_MISUSE;
+            }
+            if (!dgraft_plan_entry(plan, entry)) {
+                return DGRAFT_STATUS_NO_MEMORY;
+            }
+            term = entry->term;
+        }
+        sum += dgraft_record_bytes(entry->payload_bytes);
+    }
+    *bytes = sum;
+    return DGRAFT_OK;
+}
+
 /* Checks a write against the log, and plans the change of the index. */
 static enum dgraft_status plan_log(struct dgraft_storage *storage, const struct dgraft_storage_write *write)
 {
@@ -57,15 +85,9 @@ static enum dgraft_status plan_log(struct dgraft_storage *storage, const struct 
         plan->last = (struct dgraft_position){write->first - 1, dgraft_log_term(&storage->log, write->first - 1)};
         plan->batch.mends = true; /* this determines how much memory is reserved */
     }
-    for (uint32_t i = 0; i < write->count; i++) {
-        const struct dgraft_entry *entry = &write->entries[i];
-        if (entry->index != write->first + i || entry->term < plan->last.term || entry->term == 0) {
-            return DGRAFT_STATUS_MISUSE;
-        }
-        if (!dgraft_plan_entry(plan, entry)) {
-            return DGRAFT_STATUS_NO_MEMORY;
-        }
-        wanted += dgraft_record_bytes(entry->payload_bytes);
+    const enum dgraft_status status = plan_entries(plan, write, &wanted);
+    if (status != DGRAFT_OK) {
+        return status;
     }
     for (size_t i = 0; i < write->record_pieces; i++) {
         given += write->records[i].iov_len;
@@ -249,6 +271,14 @@ bool dgraft_storage_deleted(struct dgraft_storage *storage, struct dgraft_why *w
         (void)dgraft_why_errno(why, &storage->disk, "go on with", "state", -EIDRM);
     }
     return deleted;
+}
+
+uint64_t dgraft_storage_free_bytes(struct dgraft_storage *storage)
+{
+    struct dgraft_fs *fs = storage->disk.fs;
+    const int file = storage->writer.state_file;
+    const int64_t bytes = fs->ops->free_bytes != NULL && file >= 0 ? fs->ops->free_bytes(fs, file) : 0;
+    return bytes > 0 ? (uint64_t)bytes : 0;
 }
 
 bool dgraft_storage_lacks_room(const struct dgraft_storage *storage)

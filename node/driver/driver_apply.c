@@ -11,10 +11,12 @@
 #define APPLY_SCRATCH_BYTES (256u * 1024)
 #define SHARE_LEAST_NS      UINT64_C(100000)
 
+/* How many records ahead to prefetch. */
+#define APPLY_AHEAD UINT64_C(16)
+
 /* How much memory is kept for records that no node is waiting for. It is small, because memory that is reused soon is
  * still in the processor's cache, and a command passes through it several times. */
-#define FOLLOWER_KEEPS_BYTES (256u * 1024)
-#define LEADER_KEEPS_BYTES   (1024u * 1024)
+#define KEPT_BYTES (256u * 1024)
 
 /* How often a slow state machine is reported in the log. */
 #define COMPLAIN_EVERY_NS UINT64_C(10000000000)
@@ -30,7 +32,7 @@ struct to_apply {
 };
 
 /* Answers the proposal of an applied entry, and releases a payload that was read in place. */
-static void answer_applied(struct dgraft_driver *driver, dgraft_index index, struct dgraft_proposal_answer *said)
+static inline void answer_applied(struct dgraft_driver *driver, dgraft_index index, struct dgraft_proposal_answer *said)
 {
     struct window_slot *slot = dgraft_window_at(&driver->window, index);
     if (slot == NULL || (slot->proposal == NULL && slot->gathered == NULL)) {
@@ -309,26 +311,49 @@ static bool view_slot(struct dgraft_driver *driver, const struct window_slot *sl
 /* Returns whether a command is in one piece and in no session. Nearly all are, and go directly into the batch. */
 static bool is_plain(const struct window_slot *slot)
 {
-    return slot->entry.kind == DGRAFT_ENTRY_COMMAND && slot->gathered == NULL && dgraft_record_flags(slot->record) == 0;
+    return slot->entry.kind == DGRAFT_ENTRY_COMMAND && slot->gathered == NULL && slot->record != NULL &&
+           dgraft_record_flags(slot->record) == 0;
 }
 
-static void take_plain(struct dgraft_driver *driver, size_t *commands, const struct window_slot *slot)
+/* Fetches later slots and the headers of their records, which sending and writing have pushed out of the processor's
+ * cache. A header may span two of its lines. Slots beyond the window's end have any address, which does no harm. */
+__attribute__((always_inline)) static inline void prefetch(const struct window_slot *slots, size_t mask,
+                                                           dgraft_index index)
 {
-    struct dgraft_applied *applied = &driver->applying.batch[*commands];
-    applied->position.index = slot->entry.index;
-    applied->position.term = slot->entry.term;
-    applied->tag = dgraft_record_tag(slot->record);
-    applied->payload = slot->record + DGRAFT_RECORD_HEADER_BYTES;
-    applied->payload_bytes = slot->entry.payload_bytes;
-    applied->log_time_ns = dgraft_record_log_time_ns(slot->record);
-    applied->session = 0;
-    applied->sequence = 0;
-    applied->remembered = NULL;
-    applied->proposal = slot->proposal != NULL ? slot->proposal->context : NULL;
-    if (applied->log_time_ns > driver->sessions.log_time_ns) {
-        dgraft_sessions_advance(&driver->sessions, applied->log_time_ns);
+    const uintptr_t header = (uintptr_t)slots[(index + APPLY_AHEAD) & mask].record;
+    __builtin_prefetch(&slots[(index + 3 * APPLY_AHEAD) & mask]);
+    __builtin_prefetch((const void *)header);
+    __builtin_prefetch((const void *)(header + DGRAFT_RECORD_HEADER_BYTES - 1));
+}
+
+/* Adds the plain commands from `first` on to the batch, up to `last`. Returns how many. */
+static size_t take_plain(struct dgraft_driver *driver, size_t commands, dgraft_index first, dgraft_index last)
+{
+    const struct window_slot *const slots = driver->window.slots;
+    const size_t mask = driver->window.capacity - 1;
+    const dgraft_index room = first + (driver->applying.batch_max - commands) - 1;
+    struct dgraft_applied *applied = &driver->applying.batch[commands];
+    dgraft_index index = first;
+    last = last < room ? last : room;
+    last = last < driver->window.end ? last : driver->window.end - 1;
+    for (; index <= last && is_plain(&slots[index & mask]); index++, applied++) {
+        const struct window_slot *slot = &slots[index & mask];
+        prefetch(slots, mask, index);
+        applied->position.index = index;
+        applied->position.term = slot->entry.term;
+        applied->tag = dgraft_record_tag(slot->record);
+        applied->payload = slot->record + DGRAFT_RECORD_HEADER_BYTES;
+        applied->payload_bytes = slot->entry.payload_bytes;
+        applied->log_time_ns = dgraft_record_log_time_ns(slot->record);
+        applied->session = 0;
+        applied->sequence = 0;
+        applied->remembered = NULL;
+        applied->proposal = slot->proposal != NULL ? slot->proposal->context : NULL;
+        if (applied->log_time_ns > driver->sessions.log_time_ns) {
+            dgraft_sessions_advance(&driver->sessions, applied->log_time_ns);
+        }
     }
-    (*commands)++;
+    return (size_t)(index - first);
 }
 
 /* Applies one batch from the window, up to `last`. Returns false if there is no memory. */
@@ -337,14 +362,16 @@ static bool apply_from_window(struct dgraft_driver *driver, dgraft_index last)
     size_t commands = 0;
     bool room = true;
     dgraft_index index = driver->applied + 1;
-    for (; index <= last && commands < driver->applying.batch_max; index++) {
+    while (index <= last && commands < driver->applying.batch_max) {
         const struct window_slot *slot = dgraft_window_at(&driver->window, index);
         struct to_apply entry;
         if (slot == NULL || slot->record == NULL) {
             break;
         }
         if (is_plain(slot) && !dgraft_driver_has_applied(driver, index)) {
-            take_plain(driver, &commands, slot);
+            const size_t taken = take_plain(driver, commands, index, last);
+            commands += taken;
+            index += taken;
             continue;
         }
         bool in_scratch = slot->gathered != NULL && slot->gathered->piece_count != 1;
@@ -355,8 +382,8 @@ static bool apply_from_window(struct dgraft_driver *driver, dgraft_index last)
         if (!room) {
             break;
         }
+        index++;
         if (in_scratch) {
-            index++;
             break;
         }
     }
@@ -464,8 +491,7 @@ void dgraft_driver_evict(struct dgraft_driver *driver)
     size_t cache = driver->options.cache_bytes_max;
     dgraft_driver_take_back(driver); /* appends may refer to the records */
     dgraft_index done = driver->durable < driver->applied ? driver->durable : driver->applied;
-    size_t keep = driver->leads ? LEADER_KEEPS_BYTES : FOLLOWER_KEEPS_BYTES;
-    keep = keep < cache ? keep : cache;
+    const size_t keep = KEPT_BYTES < cache ? KEPT_BYTES : cache;
     if (!driver->leads) {
         dgraft_window_evict(window, done, keep);
     } else if (window->bytes > keep && window->end > driver->applying.evict_after) {

@@ -31,11 +31,6 @@ void dgraft_driver_door_unlock(struct dgraft_driver *driver)
     (void)pthread_mutex_unlock(lock_of(driver));
 }
 
-bool dgraft_driver_door_has(const struct dgraft_driver *driver, enum driver_waiting what)
-{
-    return (atomic_load(&driver->door.waiting) & what) != 0;
-}
-
 uint32_t dgraft_driver_door_proposals(const struct dgraft_driver *driver)
 {
     (void)pthread_mutex_lock(lock_of(driver));
@@ -48,12 +43,6 @@ void dgraft_driver_door_close(struct dgraft_driver *driver)
 {
     dgraft_driver_door_lock(driver)->closed = true;
     dgraft_driver_door_unlock(driver);
-}
-
-bool dgraft_driver_in_callback(const struct dgraft_driver *driver)
-{
-    return atomic_load_explicit(&driver->calls.thread, memory_order_relaxed) == (uintptr_t)pthread_self() &&
-           !driver->calls.machine_runs;
 }
 
 bool dgraft_driver_answers_many(const struct dgraft_driver *driver)

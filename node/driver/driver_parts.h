@@ -150,13 +150,20 @@ struct driver_door *dgraft_driver_door_lock(struct dgraft_driver *driver);
 void dgraft_driver_door_unlock(struct dgraft_driver *driver);
 
 /* Returns whether a request of this kind waits. */
-bool dgraft_driver_door_has(const struct dgraft_driver *driver, enum driver_waiting what);
+static inline bool dgraft_driver_door_has(const struct dgraft_driver *driver, enum driver_waiting what)
+{
+    return (atomic_load(&driver->door.waiting) & what) != 0;
+}
 uint32_t dgraft_driver_door_proposals(const struct dgraft_driver *driver);
 /* Refuses all further requests. */
 void dgraft_driver_door_close(struct dgraft_driver *driver);
 /* Returns whether the calling thread is in a callback within a turn, and may therefore use the driver's state. While
  * the state machine applies commands it may not, because another thread may run brief turns. */
-bool dgraft_driver_in_callback(const struct dgraft_driver *driver);
+static inline bool dgraft_driver_in_callback(const struct dgraft_driver *driver)
+{
+    return atomic_load_explicit(&driver->calls.thread, memory_order_relaxed) == (uintptr_t)pthread_self() &&
+           !driver->calls.machine_runs;
+}
 /* Returns whether another thread runs a turn, in which it may answer many proposals. */
 bool dgraft_driver_answers_many(const struct dgraft_driver *driver);
 /* Returns whether a request waits that the next turn can handle. */
@@ -280,6 +287,12 @@ uint32_t dgraft_driver_entries_to_take(struct dgraft_driver *driver, const struc
 /* Raises commit and applied in an older status to what the state machine has applied by now, so that a program which
  * was told about a result finds it in every later status. Any thread. */
 void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
+
+/* driver_postpone.c */
+/* Notes that a snapshot is complete, which was begun at that time. */
+void dgraft_driver_rest_after_snapshot(struct dgraft_driver *driver, dgraft_time_ns begun_ns);
+/* Returns whether a snapshot should wait, although the `log_bytes` since the last one justify it. */
+bool dgraft_driver_postpones_snapshot(struct dgraft_driver *driver, uint64_t log_bytes);
 
 /* driver_bookmark.c */
 extern const struct dgraft_remembered dgraft_driver_nothing_remembered;

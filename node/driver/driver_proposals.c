@@ -96,7 +96,7 @@ static size_t payload_bytes(const struct dgraft_proposal *proposal)
 
 static uint32_t payload_checksum(const struct dgraft_proposal *proposal)
 {
-    uint32_t crc = dgraft_crc32c(0, proposal->made, proposal->made_bytes);
+    uint32_t crc = proposal->made_bytes > 0 ? dgraft_crc32c(0, proposal->made, proposal->made_bytes) : 0;
     for (size_t i = 0; i < piece_count(proposal); i++) {
         crc = dgraft_crc32c(crc, proposal->pieces[i].iov_base, proposal->pieces[i].iov_len);
     }
@@ -307,15 +307,19 @@ void dgraft_driver_step_proposals(struct dgraft_driver *driver, size_t *room)
 /* Copies a payload into its record. */
 static void copy_payload(const struct dgraft_proposal *proposal, uint32_t payload_bytes, uint8_t *at)
 {
-    memcpy(at, proposal->made, proposal->made_bytes);
-    at += proposal->made_bytes;
+    if (payload_bytes % 8 != 0) {
+        dgraft_put_u64(at + payload_bytes - payload_bytes % 8, 0); /* the padding */
+    }
+    if (proposal->made_bytes > 0) {
+        memcpy(at, proposal->made, proposal->made_bytes);
+        at += proposal->made_bytes;
+    }
     for (size_t i = 0; i < piece_count(proposal); i++) {
         if (proposal->pieces[i].iov_len > 0) {
             memcpy(at, proposal->pieces[i].iov_base, proposal->pieces[i].iov_len);
         }
         at += proposal->pieces[i].iov_len;
     }
-    memset(at, 0, dgraft_record_padding(payload_bytes));
 }
 
 /* `copy` holds the record if it is not in the ring; its reference passes to the window. */
@@ -328,23 +332,22 @@ static void frame(struct dgraft_driver *driver, const struct dgraft_entry *entry
                                          .flags = command && proposal->session != 0 ? DGRAFT_RECORD_IN_SESSION : 0,
                                          .log_time_ns = log_time_ns};
     const bool whole = copy != NULL || is_small(driver, proposal, entry->payload_bytes);
-    size_t bytes = ring_bytes_of(driver, proposal, entry->payload_bytes);
-    struct window_slot slot = {.entry = *entry, .proposal = proposal, .buffer = copy};
-    uint8_t *at = copy != NULL ? copy->bytes : dgraft_record_ring_take(&driver->ring, bytes, &slot.buffer);
+    const size_t bytes = ring_bytes_of(driver, proposal, entry->payload_bytes);
+    struct dgraft_buffer *buffer = copy;
+    uint8_t *at = copy != NULL ? copy->bytes : dgraft_record_ring_take(&driver->ring, bytes, &buffer);
+    dgraft_window_push(&driver->window, &(struct window_slot){.entry = *entry,
+                                                              .record = at,
+                                                              .buffer = buffer,
+                                                              .proposal = proposal,
+                                                              .gathered = whole ? NULL : proposal});
     dgraft_record_encode_header(&record, at);
-    slot.record = at;
     at += DGRAFT_RECORD_HEADER_BYTES;
-    if (whole) {
-        copy_payload(proposal, entry->payload_bytes, at);
-    } else {
+    if (!whole) {
         memcpy(at, proposal->made, proposal->made_bytes);
-        slot.gathered = proposal;
+        return;
     }
-    dgraft_window_push(&driver->window, &slot);
-    if (whole) {
-        /* The payload was copied: the caller gets it back before the answer. */
-        dgraft_driver_release(driver, proposal);
-    }
+    copy_payload(proposal, entry->payload_bytes, at);
+    dgraft_driver_release(driver, proposal); /* the caller gets the payload back before the answer */
 }
 
 void dgraft_driver_frame_proposals(struct dgraft_driver *driver, const struct dgraft_action_write *write)

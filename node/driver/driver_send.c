@@ -153,19 +153,25 @@ static bool fits(const struct packing *packing, const struct gathered *gathered,
 
 static void gather_from_window(struct dgraft_driver *driver, const struct packing *packing, struct gathered *gathered)
 {
-    dgraft_index first = packing->message.u.append.prev.index + 1;
-    for (dgraft_index index = first; index <= packing->send->last.index; index++) {
+    const dgraft_index last = packing->send->last.index;
+    dgraft_index index = packing->message.u.append.prev.index + 1;
+    while (index <= last && gathered->count < DGRAFT_FRAME_ENTRIES_MAX) {
         const struct window_slot *slot = dgraft_window_at(&driver->window, index);
-        if (slot == NULL || slot->record == NULL) {
+        if (slot == NULL || slot->record == NULL ||
+            !fits(packing, gathered, dgraft_record_bytes(slot->entry.payload_bytes))) {
             return;
         }
-        uint64_t bytes = dgraft_record_bytes(slot->entry.payload_bytes);
-        if (!fits(packing, gathered, bytes) || gathered->count == DGRAFT_FRAME_ENTRIES_MAX ||
-            !dgraft_pieces_add_slot(&driver->sending.pieces, slot)) {
+        const uint32_t places = DGRAFT_FRAME_ENTRIES_MAX - gathered->count;
+        const struct window_run most = {.count = last - index < places ? (uint32_t)(last - index) + 1 : places,
+                                        .bytes = gathered->room - gathered->bytes};
+        const struct window_run run = dgraft_pieces_add_run(&driver->sending.pieces, &driver->window, index, most);
+        slot = dgraft_window_at(&driver->window, index + run.count - 1);
+        if (run.count == 0 || slot == NULL) {
             return;
         }
-        gathered->count++;
-        gathered->bytes += bytes;
+        index += run.count;
+        gathered->count += run.count;
+        gathered->bytes += run.bytes;
         gathered->last_term = slot->entry.term;
     }
 }

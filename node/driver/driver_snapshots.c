@@ -176,13 +176,14 @@ static bool wanted_waits(struct dgraft_driver *driver)
 
 /* Returns whether the entries applied since the last snapshot take as many bytes of the log as configured, and as many
  * as that snapshot. All snapshots together then write no more to the disk than the log does. */
-static bool log_is_long(const struct dgraft_driver *driver)
+static bool log_is_long(struct dgraft_driver *driver)
 {
     const uint64_t wanted = driver->options.snapshot_log_bytes;
     const uint64_t least = log_bytes_wanted(driver);
     const uint64_t behind = wanted != 0 ? dgraft_storage_bytes_after(driver->storage, driver->files.tried) : 0;
     return wanted != 0 && behind >= least &&
-           behind - dgraft_storage_bytes_after(driver->storage, driver->applied) >= least;
+           behind - dgraft_storage_bytes_after(driver->storage, driver->applied) >= least &&
+           !dgraft_driver_postpones_snapshot(driver, behind);
 }
 
 static bool due(struct dgraft_driver *driver)
@@ -233,6 +234,7 @@ static void make(struct dgraft_driver *driver)
     }
     dgraft_driver_store_bookmark(driver, position); /* or the next start would find the snapshot newer */
     files->snapshot = (struct dgraft_snapshot){.position = position};
+    files->begun_ns = driver->now_ns;
     files->written = 0;
     files->made_written = 0;
     if (!dgraft_snapshot_state_begin(&files->made, driver->members.applied_index, &driver->members.applied,
@@ -361,6 +363,7 @@ static void made(struct dgraft_driver *driver)
     driver->damage.noticed = driver->damage.noticed || driver->damage.saves_first;
     driver->more_waits = driver->more_waits || driver->damage.saves_first;
     files->drop = true;
+    dgraft_driver_rest_after_snapshot(driver, files->begun_ns);
     files->stats.made++;
     files->failed = false;
     dgraft_driver_log(driver, DGRAFT_LOG_INFO, "a snapshot of all up to entry %llu is stored: %llu bytes",

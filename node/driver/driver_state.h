@@ -13,6 +13,7 @@
  *   driver_apply.c        hands committed entries to the state machine
  *   driver_bookmark.c     state machines that are durable by themselves
  *   driver_snapshots.c    snapshots made here, compaction, the order of jobs on files (driver_files.h)
+ *   driver_postpone.c     postpones snapshots while the log grows quickly
  *   driver_install.c      stores, checks and installs a leader's snapshot
  *   driver_mend.c         replaces damaged entries by those of peers
  *
@@ -301,6 +302,11 @@ struct driver_room {
     dgraft_time_ns look_at_ns; /* when to check whether the directory still exists */
 };
 
+struct driver_postponing {
+    dgraft_time_ns until_ns;   /* the next snapshot is not postponed beyond this time */
+    dgraft_time_ns look_at_ns; /* when to check the free space again; 0: no snapshot was postponed */
+};
+
 struct driver_scrub {
     dgraft_time_ns at_ns; /* earliest time for the next step */
     bool damage_found;    /* when the store was last opened */
@@ -408,6 +414,7 @@ struct dgraft_driver {
     struct driver_reopening reopening;
     struct driver_room room;
     struct driver_files files;
+    struct driver_postponing postponing; /* driver_postpone.c */
     struct driver_scrub scrub;
     struct driver_sending sending;
     struct driver_proposals proposals;

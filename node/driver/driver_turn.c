@@ -148,6 +148,9 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
         driver->files.load_at_ns < at && !driver->room.poisoned) {
         at = driver->files.load_at_ns;
     }
+    if (driver->postponing.look_at_ns > driver->now_ns && driver->postponing.look_at_ns < at) {
+        at = driver->postponing.look_at_ns;
+    }
     const dgraft_time_ns scrub_at = dgraft_driver_scrub_wake_at(driver);
     return scrub_at < at ? scrub_at : at;
 }

@@ -19,13 +19,8 @@ static void take_frame_entries(struct dgraft_driver *driver, const struct dgraft
     for (uint32_t i = 0; i < write->skip; i++) {
         record += dgraft_record_bytes(frame->entries[i].payload_bytes);
     }
-    for (uint32_t i = 0; i < write->count; i++) {
-        const struct dgraft_entry *entry = &frame->entries[write->skip + i];
-        struct window_slot slot = {.entry = *entry, .record = record, .buffer = dgraft_buffer_keep(frame->buffer)};
-        dgraft_window_push(&driver->window, &slot);
-        dgraft_driver_see_time(driver, dgraft_record_log_time_ns(record));
-        record += dgraft_record_bytes(entry->payload_bytes);
-    }
+    dgraft_driver_see_time(driver, dgraft_window_push_records(&driver->window, frame->entries + write->skip,
+                                                              write->count, record, frame->buffer));
     driver->applying.arrived += write->count;
 }
 
@@ -93,13 +88,19 @@ static bool collect(struct dgraft_driver *driver, dgraft_index first, dgraft_ind
     if (!grow_lists(driver, count)) {
         return false;
     }
-    for (dgraft_index index = first; index <= last; index++) {
-        const struct window_slot *slot = dgraft_window_at(&driver->window, index);
-        assert(slot != NULL && slot->record != NULL);
-        if (!dgraft_pieces_add_slot(&driver->writing.pieces, slot)) {
+    const struct window window = driver->window;
+    struct dgraft_entry *entries = driver->writing.entries;
+    for (dgraft_index index = first; index <= last;) {
+        const struct window_slot *slot = dgraft_window_at(&window, index);
+        const struct window_run most = {.count = (uint32_t)(last + 1 - index), .bytes = UINT64_MAX};
+        const dgraft_index end =
+            index + dgraft_pieces_add_run(&driver->writing.pieces, &driver->window, index, most).count;
+        if (slot == NULL || end == index) {
             return false;
         }
-        driver->writing.entries[index - first] = slot->entry;
+        for (; index < end; index++) {
+            *entries++ = window.slots[index & (window.capacity - 1)].entry;
+        }
         size_t held = driver->writing.buffers_count;
         if (held == 0 || driver->writing.buffers[held - 1] != slot->buffer) {
             driver->writing.buffers[driver->writing.buffers_count++] = dgraft_buffer_keep(slot->buffer);

@@ -57,12 +57,3 @@ bool dgraft_record_ring_reserve(struct record_ring *ring, size_t bytes)
     ring->used = 0;
     return true;
 }
-
-uint8_t *dgraft_record_ring_take(struct record_ring *ring, size_t bytes, struct dgraft_buffer **buffer)
-{
-    assert(ring->current != NULL && ring->chunk_bytes - ring->used >= bytes);
-    uint8_t *at = ring->current->bytes + ring->used;
-    ring->used += bytes;
-    *buffer = dgraft_buffer_keep(ring->current);
-    return at;
-}

@@ -8,6 +8,9 @@
 
 #include <stdbool.h>
 
+/* How far ahead to prefetch: a chunk was last used many writes ago. */
+#define RECORD_RING_AHEAD_BYTES 1024u
+
 struct record_ring {
     struct dgraft_buffer *current; /* being filled; one reference */
     size_t used;
@@ -28,6 +31,14 @@ bool dgraft_record_ring_reserve(struct record_ring *ring, size_t bytes);
 
 /* Takes `bytes` that were reserved. *buffer gets a reference, which the caller releases when the record is no longer
  * needed. */
-uint8_t *dgraft_record_ring_take(struct record_ring *ring, size_t bytes, struct dgraft_buffer **buffer);
+static inline uint8_t *dgraft_record_ring_take(struct record_ring *ring, size_t bytes, struct dgraft_buffer **buffer)
+{
+    assert(ring->current != NULL && ring->chunk_bytes - ring->used >= bytes);
+    uint8_t *at = ring->current->bytes + ring->used;
+    ring->used += bytes;
+    *buffer = dgraft_buffer_keep(ring->current);
+    __builtin_prefetch(at + RECORD_RING_AHEAD_BYTES, 1);
+    return at;
+}
 
 #endif

@@ -68,6 +68,31 @@ bool dgraft_window_reserve_beyond(struct window *window, size_t count)
     return true;
 }
 
+uint64_t dgraft_window_push_records(struct window *window, const struct dgraft_entry *entries, uint32_t count,
+                                    const uint8_t *records, struct dgraft_buffer *buffer)
+{
+    struct window_slot *const slots = window->slots;
+    const size_t mask = window->capacity - 1;
+    const dgraft_index first = window->end;
+    uint64_t log_time_ns = 0;
+    if (count == 0) {
+        return 0;
+    }
+    assert(count <= window->capacity - (size_t)(first - window->first) && buffer->references > 0);
+    window->bytes += dgraft_window_weight(&(struct window_slot){.buffer = buffer}, dgraft_window_at(window, first - 1));
+    for (uint32_t i = 0; i < count; i++) {
+        assert(entries[i].index == first + i);
+        __builtin_prefetch(&slots[(first + i + WINDOW_SLOTS_AHEAD) & mask], 1);
+        slots[(first + i) & mask] = (struct window_slot){.entry = entries[i], .record = records, .buffer = buffer};
+        const uint64_t time_ns = dgraft_record_log_time_ns(records);
+        log_time_ns = time_ns > log_time_ns ? time_ns : log_time_ns;
+        records += dgraft_record_bytes(entries[i].payload_bytes);
+    }
+    buffer->references += count;
+    window->end += count;
+    return log_time_ns;
+}
+
 struct window_slot dgraft_window_pop(struct window *window)
 {
     assert(window->first != window->end);
@@ -129,37 +154,53 @@ static void forget_behind(struct window *window, dgraft_index durable, size_t by
     window->kept = index;
 }
 
-static void free_first(struct window *window, const struct window_slot *slot)
+/* Frees the first slots up to `last`, as far as they share a buffer and no proposal needs them. Returns false if one
+ * needs the very first. */
+static bool free_run(struct window *window, dgraft_index last)
 {
-    window->first++;
-    window->bytes -= dgraft_window_weight(slot, dgraft_window_at(window, window->first));
-    __builtin_prefetch(&window->slots[(window->first + WINDOW_SLOTS_AHEAD) & (window->capacity - 1)], 0);
-    dgraft_buffer_release(slot->buffer);
+    const struct window_slot *const slots = window->slots;
+    const size_t mask = window->capacity - 1;
+    const struct window_slot *first = &slots[window->first & mask];
+    struct dgraft_buffer *buffer = first->buffer;
+    dgraft_index index = window->first;
+    for (last = last < window->end ? last : window->end - 1; index <= last; index++) {
+        const struct window_slot *slot = &slots[index & mask];
+        if (slot->buffer != buffer || slot->proposal != NULL || slot->gathered != NULL) {
+            break;
+        }
+    }
+    const uint32_t count = (uint32_t)(index - window->first);
+    if (count == 0) {
+        return false;
+    }
+    window->first = index;
+    window->bytes -= dgraft_window_weight(first, dgraft_window_at(window, index));
+    if (buffer != NULL) {
+        assert(buffer->references >= count);
+        buffer->references -= count - 1;
+        dgraft_buffer_release(buffer);
+    }
+    return true;
 }
 
 void dgraft_window_evict(struct window *window, dgraft_index durable, size_t bytes_max)
 {
     while (window->first != window->end && window->first <= durable &&
            (window->bytes > bytes_max || window->first < window->kept)) {
-        struct window_slot *slot = dgraft_window_at(window, window->first);
-        assert(slot != NULL);
-        if (slot->proposal != NULL || slot->gathered != NULL) {
+        if (!free_run(window, window->bytes > bytes_max || durable < window->kept ? durable : window->kept - 1)) {
             forget_behind(window, durable, bytes_max);
             break;
         }
-        free_first(window, slot);
     }
 }
 
 void dgraft_window_evict_slots(struct window *window, dgraft_index durable, size_t slots_max)
 {
     while (window->end - window->first > slots_max && window->first <= durable) {
-        const struct window_slot *slot = dgraft_window_at(window, window->first);
-        assert(slot != NULL);
-        if (slot->proposal != NULL || slot->gathered != NULL) {
+        const dgraft_index surplus = window->end - slots_max - 1;
+        if (!free_run(window, surplus < durable ? surplus : durable)) {
             break;
         }
-        free_first(window, slot);
     }
 }
 
@@ -193,7 +234,8 @@ bool dgraft_pieces_add(struct pieces *pieces, const void *bytes, size_t size)
     return true;
 }
 
-bool dgraft_pieces_add_gathered(struct pieces *pieces, const struct window_slot *slot)
+/* Adds a slot's record with the pieces of its gathered payload. */
+static bool add_gathered(struct pieces *pieces, const struct window_slot *slot)
 {
     const size_t front = (dgraft_record_flags(slot->record) & DGRAFT_RECORD_IN_SESSION) != 0 ? DGRAFT_SESSION_BYTES : 0;
     if (!dgraft_pieces_add(pieces, slot->record, DGRAFT_RECORD_HEADER_BYTES + front)) {
@@ -206,4 +248,27 @@ bool dgraft_pieces_add_gathered(struct pieces *pieces, const struct window_slot 
         }
     }
     return dgraft_pieces_add(pieces, zeros, dgraft_record_padding(slot->entry.payload_bytes));
+}
+
+struct window_run dgraft_pieces_add_run(struct pieces *pieces, const struct window *window, dgraft_index first,
+                                        struct window_run most)
+{
+    const struct window_slot *head = dgraft_window_at(window, first);
+    assert(head != NULL && head->record != NULL && most.count > 0);
+    const uint64_t there = window->end - first;
+    const uint32_t count_max = there < most.count ? (uint32_t)there : most.count;
+    struct window_run run = {.count = 1, .bytes = dgraft_record_bytes(head->entry.payload_bytes)};
+    if (head->gathered != NULL) {
+        return add_gathered(pieces, head) ? run : (struct window_run){0};
+    }
+    for (; run.count < count_max; run.count++) {
+        const struct window_slot *slot = &window->slots[(first + run.count) & (window->capacity - 1)];
+        const uint64_t bytes = run.bytes + dgraft_record_bytes(slot->entry.payload_bytes);
+        if (slot->record != head->record + run.bytes || slot->buffer != head->buffer || slot->gathered != NULL ||
+            bytes > most.bytes) {
+            break;
+        }
+        run.bytes = bytes;
+    }
+    return dgraft_pieces_add(pieces, head->record, run.bytes) ? run : (struct window_run){0};
 }

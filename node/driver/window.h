@@ -13,7 +13,7 @@
 #include <dgraft/driver.h>
 
 /* How many slots ahead to prefetch, so that a slot is in the cache in time. */
-#define WINDOW_SLOTS_AHEAD 4u
+#define WINDOW_SLOTS_AHEAD 16u
 
 /* The slot of every command is used about five times, so it fits into one line of the processor's cache. */
 struct window_slot {
@@ -84,6 +84,11 @@ static inline void dgraft_window_push(struct window *window, const struct window
     __builtin_prefetch(&window->slots[(window->end + WINDOW_SLOTS_AHEAD) & (window->capacity - 1)], 1);
 }
 
+/* Appends the slots of `count` records that follow each other in a buffer, and takes a reference for each. Room must have
+ * been reserved. Returns the latest of their log times. */
+uint64_t dgraft_window_push_records(struct window *window, const struct dgraft_entry *entries, uint32_t count,
+                                    const uint8_t *records, struct dgraft_buffer *buffer);
+
 /* Removes the newest slot and returns it: its buffer's reference and its proposal pass to the caller. */
 struct window_slot dgraft_window_pop(struct window *window);
 
@@ -111,24 +116,16 @@ struct pieces {
 /* Adds bytes; contiguous ones become one piece. Returns false if there is no memory. */
 bool dgraft_pieces_add(struct pieces *pieces, const void *bytes, size_t size);
 
-/* Adds a slot's record with the pieces of its gathered payload. */
-bool dgraft_pieces_add_gathered(struct pieces *pieces, const struct window_slot *slot);
+/* The records of consecutive slots that share a buffer. */
+struct window_run {
+    uint32_t count;
+    uint64_t bytes;
+};
 
-/* Adds the bytes of a slot's record, which must be in memory. Returns false if there is no memory. */
-static inline bool dgraft_pieces_add_slot(struct pieces *pieces, const struct window_slot *slot)
-{
-    if (slot->gathered != NULL) {
-        return dgraft_pieces_add_gathered(pieces, slot);
-    }
-    const size_t size = dgraft_record_bytes(slot->entry.payload_bytes);
-    if (pieces->count > 0) {
-        struct iovec *last = &pieces->items[pieces->count - 1];
-        if ((const uint8_t *)last->iov_base + last->iov_len == slot->record) {
-            last->iov_len += size;
-            return true;
-        }
-    }
-    return dgraft_pieces_add(pieces, slot->record, size);
-}
+/* Adds the records from `first` on, which must be in memory, as far as they follow each other in one buffer. It adds no
+ * more than `most` allows, except that the first record may have any size. Returns what was added; nothing if there is
+ * no memory. */
+struct window_run dgraft_pieces_add_run(struct pieces *pieces, const struct window *window, dgraft_index first,
+                                        struct window_run most);
 
 #endif

@@ -304,7 +304,8 @@ struct dgraft_driver_options {
                                cache_bytes_max */
     uint32_t proposals_max; /* waiting or unanswered at once; 0: 65,536 */
     /* When to make a snapshot: after this many entries, or when they take this many bytes of the log and at least as
-     * many as the last snapshot. 0 in both: only on request. core.compact_tail says how much of the log before it is
+     * many as the last snapshot. While the log grows quickly and the disk has plenty of room, they may take four times
+     * as many as the last snapshot. 0 in both: only on request. core.compact_tail says how much of the log before it is
      * kept. */
     uint64_t snapshot_every;
     uint64_t snapshot_log_bytes;

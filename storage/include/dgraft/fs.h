@@ -61,6 +61,9 @@ struct dgraft_fs_ops {
     /* As `locked`, but waits up to a second until the lock is free: a process that was killed keeps its locks until the
      * system has freed its memory. Does not wait for a lock of this process. NULL: `locked` is called. */
     int (*still_locked)(struct dgraft_fs *fs, int file);
+    /* Returns how many more bytes fit on the file system of an open file. NULL: this cannot be determined, and
+     * snapshots are never postponed. */
+    int64_t (*free_bytes)(struct dgraft_fs *fs, int file);
 };
 
 /* Returns the operating system's files: one static object without state, which must not be freed. */

@@ -187,6 +187,9 @@ bool dgraft_storage_wants_spare(const struct dgraft_storage *storage);
  * the data disappears when the files are closed. */
 bool dgraft_storage_deleted(struct dgraft_storage *storage, struct dgraft_why *why);
 
+/* Returns how many more bytes fit on the directory's disk; 0 if that cannot be determined. */
+uint64_t dgraft_storage_free_bytes(struct dgraft_storage *storage);
+
 /* Returns whether the last dgraft_storage_spare found the disk full, so that only the rest of the current segment can
  * be written. Call dgraft_storage_spare again every second to find out when there is room. Also true for a store that
  * ran full. Any thread. */

@@ -37,6 +37,8 @@ dgraft_unit_test(flight_damage CASES SOURCES test_flight_damage.c ${FLIGHT_RIG} 
 # Tests of the store come later than these: storage_rig is known when all is.
 dgraft_unit_test(driver_snapshots SOURCES test_driver_snapshots.c snapshot_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
+dgraft_unit_test(driver_postpone SOURCES test_driver_postpone.c snapshot_rig.c LINKS dgraft::node storage_rig
+                 INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_bookmark SOURCES test_driver_bookmark.c snapshot_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(placements CASES SOURCES test_placements.c snapshot_rig.c LINKS dgraft::node storage_rig

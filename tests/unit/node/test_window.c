@@ -191,11 +191,67 @@ Test(pieces, join_neighbours_and_follow_a_gathered_payload)
     cr_assert_eq(pieces.count, 1);
     cr_assert_eq(pieces.items[0].iov_len, 16);
     pieces.count = 0;
-    cr_assert(dgraft_pieces_add_slot(&pieces, &slot));
+    struct window window;
+    cr_assert(dgraft_window_open(&window, 1, 16));
+    dgraft_window_push(&window, &slot);
+    cr_assert_eq(dgraft_pieces_add_run(&pieces, &window, 1, (struct window_run){1, 0}).bytes, 48);
+    dgraft_window_close(&window);
     cr_assert_eq(pieces.count, 4, "header, two pieces, padding");
     cr_assert_eq(pieces.items[0].iov_len, DGRAFT_RECORD_HEADER_BYTES);
     cr_assert_eq(pieces.items[1].iov_base, (void *)a);
     cr_assert_eq(pieces.items[2].iov_base, (void *)b);
     cr_assert_eq(pieces.items[3].iov_len, 3, "5 bytes of payload are padded to 8");
     free(pieces.items);
+}
+
+/* Pushes `count` records of 48 bytes at this offset of a buffer, whose log times are their indexes. */
+static void push_run(struct window *window, struct dgraft_buffer *buffer, size_t offset, uint32_t count)
+{
+    struct dgraft_entry entries[8];
+    for (uint32_t i = 0; i < count; i++) {
+        entries[i] = (struct dgraft_entry){
+            .index = window->end + i, .term = 1, .payload_bytes = 5, .kind = DGRAFT_ENTRY_COMMAND};
+        const struct dgraft_record record = {.entry = entries[i], .log_time_ns = entries[i].index};
+        dgraft_record_encode_header(&record, buffer->bytes + offset + (size_t)48 * i);
+    }
+    const dgraft_index last = window->end + count - 1;
+    cr_assert_eq(dgraft_window_push_records(window, entries, count, buffer->bytes + offset, buffer), last);
+    cr_assert_eq(window->bytes, bytes_held(window));
+}
+
+static uint32_t run_count(const struct window *window, dgraft_index first, uint32_t count, uint64_t bytes)
+{
+    struct pieces pieces = {0};
+    const struct window_run run = dgraft_pieces_add_run(&pieces, window, first, (struct window_run){count, bytes});
+    cr_assert(pieces.count == 1 && pieces.items[0].iov_base == held_at(window, first)->record);
+    cr_assert(run.bytes == UINT64_C(48) * run.count && pieces.items[0].iov_len == run.bytes);
+    free(pieces.items);
+    return run.count;
+}
+
+Test(window, handles_the_records_of_one_buffer_together)
+{
+    struct window window;
+    struct dgraft_buffer *first = dgraft_buffer_new(BUFFER_BYTES);
+    struct dgraft_buffer *second = dgraft_buffer_new(BUFFER_BYTES);
+    cr_assert(dgraft_window_open(&window, 253, 256)); /* the slots wrap around */
+    push_run(&window, first, 0, 5);
+    push_run(&window, first, 480, 2);
+    push_run(&window, second, 0, 4);
+    cr_assert(first->references == 8 && second->references == 5);
+    cr_assert_eq(run_count(&window, 253, 99, 9999), 5, "up to a gap");
+    cr_assert_eq(run_count(&window, 258, 99, 9999), 2, "up to another buffer");
+    cr_assert_eq(run_count(&window, 261, 99, 9999), 3, "up to the window's end");
+    cr_assert_eq(run_count(&window, 253, 2, 9999), 2);
+    cr_assert_eq(run_count(&window, 253, 99, 144), 3);
+    cr_assert_eq(run_count(&window, 253, 99, 143), 2);
+    cr_assert_eq(run_count(&window, 253, 99, 1), 1, "the first may have any size");
+    dgraft_window_evict(&window, 254, 0);
+    cr_assert(window.first == 255 && first->references == 6, "only durable records are freed");
+    dgraft_window_evict_slots(&window, 263, 3);
+    cr_assert(window.first == 261 && first->references == 1 && second->references == 4);
+    cr_assert_eq(window.bytes, bytes_held(&window));
+    dgraft_window_close(&window);
+    dgraft_buffer_release(first);
+    dgraft_buffer_release(second);
 }

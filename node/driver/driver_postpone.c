@@ -1,0 +1,40 @@
+/* Postpones snapshots while the log grows quickly.
+ *
+ * A snapshot is due when the log has grown by the size of the last one. A node that is written to at full speed would
+ * then always be making one, and have less than half of its disk's bandwidth for the log. So the next snapshot may wait,
+ * which costs disk space and makes a restart slower. It waits only for a limited time, while the log is not too long,
+ * and while the disk has plenty of room. */
+#include "driver_parts.h"
+
+/* After a snapshot, the next one waits at most this many times as long as that one took. */
+#define REST_TIMES 7u
+
+/* The most log that may follow a snapshot, and the least free space, as multiples of the snapshot's size. */
+#define LOG_TIMES  4u
+#define FREE_TIMES 8u
+
+/* How often the free space is checked. */
+#define LOOK_EVERY_NS UINT64_C(100000000)
+
+void dgraft_driver_rest_after_snapshot(struct dgraft_driver *driver, dgraft_time_ns begun_ns)
+{
+    driver->postponing =
+        (struct driver_postponing){.until_ns = driver->now_ns + REST_TIMES * (driver->now_ns - begun_ns)};
+}
+
+bool dgraft_driver_postpones_snapshot(struct dgraft_driver *driver, uint64_t log_bytes)
+{
+    struct driver_postponing *postponing = &driver->postponing;
+    const uint64_t size = dgraft_storage_snapshot(driver->storage).size;
+    if (driver->now_ns >= postponing->until_ns || log_bytes / LOG_TIMES >= size || driver->room.told_full) {
+        return false;
+    }
+    if (driver->now_ns >= postponing->look_at_ns) {
+        if (dgraft_storage_free_bytes(driver->storage) / FREE_TIMES < size) {
+            *postponing = (struct driver_postponing){0};
+            return false;
+        }
+        postponing->look_at_ns = driver->now_ns + LOOK_EVERY_NS;
+    }
+    return true;
+}
