@@ -8,6 +8,9 @@
 
 #include <errno.h>
 
+/* The most segments that are kept for a log that goes on growing, unless the disk has plenty of room. */
+enum { REUSED_MAX = 64 };
+
 dgraft_index dgraft_storage_membership_at(const struct dgraft_storage *storage, dgraft_index index)
 {
     const struct dgraft_log *log = &storage->log;
@@ -68,6 +71,15 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
     dropping->segments = true;
 }
 
+/* Returns how many of the segments that are being removed the pool may keep. Many must not take the room that the next
+ * snapshot needs, even if that is much larger than the last one. */
+static size_t most_reused(struct dgraft_storage *storage)
+{
+    const size_t count = storage->dropping.count < DGRAFT_SPARES_MAX ? storage->dropping.count : DGRAFT_SPARES_MAX;
+    const uint64_t bytes = count * storage->writer.pool.segment_bytes + 4 * storage->snapshot.size;
+    return count <= REUSED_MAX || dgraft_storage_free_bytes(storage) >= bytes ? count : REUSED_MAX;
+}
+
 /* Removes a segment's file from the log, durably. A log that goes on growing will need as many segments as are removed
  * now, and filling them with zeros would take half of the disk's bandwidth. So the pool keeps them, and an idle node
  * removes what it does not need. */
@@ -75,7 +87,7 @@ static int retire_segment(struct dgraft_storage *storage, uint64_t sequence)
 {
     struct dgraft_pool *pool = &storage->writer.pool;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
-    const size_t most = storage->dropping.count < DGRAFT_SPARES_MAX ? storage->dropping.count : DGRAFT_SPARES_MAX;
+    const size_t most = most_reused(storage);
     dgraft_segment_name(sequence, name);
     const int reused = dgraft_storage_lacks_room(storage)
                            ? 0

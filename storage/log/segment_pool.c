@@ -125,7 +125,8 @@ size_t dgraft_pool_count(const struct dgraft_pool *pool)
 
 bool dgraft_pool_lacks(const struct dgraft_pool *pool)
 {
-    return !atomic_load(&pool->given_up) && (pool->left_over || dgraft_pool_count(pool) != pool->wanted);
+    const size_t count = dgraft_pool_count(pool);
+    return count > pool->wanted || (!atomic_load(&pool->given_up) && (pool->left_over || count < pool->wanted));
 }
 
 /* Ends an attempt, and removes what it wrote. The next attempt begins with the log's next segment. */

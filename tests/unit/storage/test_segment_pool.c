@@ -511,12 +511,52 @@ Test(pool, a_spare_is_not_made_behind_a_segment_without_a_header)
     cr_assert_null(differs, "%s", differs);
 }
 
-Test(pool, keeps_all_segments_of_a_long_log)
+static int64_t disk_free_bytes;
+
+static int64_t tell_free_bytes(struct dgraft_fs *fs, int file)
 {
+    (void)fs;
+    (void)file;
+    return disk_free_bytes;
+}
+
+/* Drops more than 64 segments from a disk with this much room. Returns how many of them are kept. */
+static uint64_t drop_many(int64_t free_bytes)
+{
+    static struct dgraft_fs_ops ops;
+    ops = *memory_fs_seam(memory)->ops;
+    ops.free_bytes = tell_free_bytes;
+    memory_fs_seam(memory)->ops = &ops;
+    disk_free_bytes = free_bytes;
     open_store(0, 16384);
     for (int i = 0; i < 65; i++) {
         write_entries(1, 11000);
     }
     drop_two();
-    cr_assert_geq(stats_now().segments_reused, 65);
+    return stats_now().segments_reused;
+}
+
+Test(pool, keeps_all_segments_of_a_long_log)
+{
+    cr_assert_gt(drop_many(100000000), 64);
+}
+
+Test(pool, keeps_only_some_segments_of_a_long_log_if_the_disk_is_short)
+{
+    cr_assert_eq(drop_many(1000000), 64);
+}
+
+Test(pool, removes_its_surplus_although_a_program_had_an_old_segment_open)
+{
+    struct dgraft_fs *fs = memory_fs_seam(memory);
+    open_store(0, 16384);
+    fill_segment();
+    fill_segment();
+    const int reader = fs->ops->open(fs, "node/log-0000000000000002", DGRAFT_FS_READ);
+    cr_assert_geq(reader, 0);
+    drop_two();
+    cr_assert_gt(stats_now().spares, 0);
+    (void)fill();
+    cr_assert_eq(stats_now().spares, 0);
+    cr_assert_eq(fs->ops->close(fs, reader), 0);
 }
