@@ -16,11 +16,6 @@ static const struct dgraft_fs_ops *wait_for_turn(void)
     return dgraft_fs_posix()->ops;
 }
 
-static ssize_t held_pread(struct dgraft_fs *fs, int file, void *bytes, size_t size, uint64_t offset)
-{
-    return wait_for_turn()->pread(fs, file, bytes, size, offset);
-}
-
 static int held_sync(struct dgraft_fs *fs, int file)
 {
     return wait_for_turn()->sync(fs, file);
@@ -36,7 +31,6 @@ struct dgraft_fs *bench_hold_files(void)
     static struct dgraft_fs_ops ops;
     static struct dgraft_fs files = {.ops = &ops};
     ops = *dgraft_fs_posix()->ops;
-    ops.pread = held_pread;
     ops.sync = held_sync;
     ops.unlink = held_unlink;
     return &files;

@@ -8,7 +8,8 @@
 /* Returns the files for the node of this process. Call it once, before the node is opened. */
 struct dgraft_fs *bench_hold_files(void);
 
-/* Makes threads wait that read, sync or remove one of them, until bench_hold_end. */
+/* Makes threads wait that sync or remove one of them, until bench_hold_end. Reads go on, because a leader that
+ * waited for one would send no heartbeats. */
 void bench_hold_begin(void);
 void bench_hold_end(void);
 
