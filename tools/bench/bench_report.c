@@ -72,7 +72,7 @@ double bench_median(double *values, uint32_t count)
 
 static double median_of(const struct bench_sample *samples, uint32_t count, enum value value)
 {
-    double values[BENCH_ROUNDS_MAX];
+    double values[BENCH_ROUNDS_MAX] = {0};
     for (uint32_t i = 0; i < count; i++) {
         values[i] = value_of(&samples[i], value);
     }
@@ -83,7 +83,7 @@ static double median_of(const struct bench_sample *samples, uint32_t count, enum
  * machine affect both. */
 static double median_ratio(const struct bench_row *row, enum value value)
 {
-    double values[BENCH_ROUNDS_MAX];
+    double values[BENCH_ROUNDS_MAX] = {0};
     for (uint32_t i = 0; i < row->rounds; i++) {
         double floor = value_of(&row->floor[i], value);
         values[i] = floor > 0.0 ? value_of(&row->node[i], value) / floor : 0.0;
@@ -93,7 +93,7 @@ static double median_ratio(const struct bench_row *row, enum value value)
 
 static double median_core(const struct bench_core_row *row)
 {
-    double values[BENCH_ROUNDS_MAX];
+    double values[BENCH_ROUNDS_MAX] = {0};
     for (uint32_t i = 0; i < row->rounds; i++) {
         values[i] = row->results[i].commits_per_s;
     }

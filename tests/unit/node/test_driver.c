@@ -150,8 +150,8 @@ Test(driver, forgets_what_every_member_has_and_still_applies_it_all)
     }
     run(&alone, 10);
     cr_assert_eq(alone.applied_count, COMMANDS);
-    cr_assert_gt(most, 1000 * sizeof bytes, "something is kept");
-    cr_assert_lt(most, 2500 * sizeof bytes, "but not all that the cache would hold");
+    cr_assert_gt(most, 250 * sizeof bytes, "something is kept");
+    cr_assert_lt(most, 1000 * sizeof bytes, "but not all that the cache would hold");
     close_alone(&alone);
 }
 

@@ -205,7 +205,7 @@ Test(node_directory, that_is_deleted_ends_a_nodes_part, .init = setup, .fini = t
 {
     struct dgraft_node *node = open_node("node");
     cr_expect_eq(commit(node), COMMANDS);
-    cr_assert_eq(system("rm -r node"), 0);
+    cr_assert_eq(system("rm -r node || rm -r node"), 0); /* the node may just be making a segment */
     cr_expect(notices(node));
     dgraft_node_close(node);
 }

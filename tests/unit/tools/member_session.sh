@@ -141,7 +141,7 @@ expect 1 "$raftctl" format n4new --node 4 --replace "$(at 2)"
 says err 'is running'
 expect 1 "$raftctl" format n4new --node 5 --replace "$(at 2)"
 says err 'not a member'
-rm -rf n4
+rm -rf n4 || rm -rf n4 || rm -rf n4 # the node may just be making a segment
 expect 0 "$raftctl" put key value
 until_says 'deleted while.*format DIR --node N --replace SERVERS' "$raftctl" status
 stop 4 KILL 137
