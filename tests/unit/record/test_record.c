@@ -269,13 +269,14 @@ static void compare_entries(const uint8_t *bytes, size_t size, uint32_t count, s
     size_t at = 0;
     size_t whole = 0;
     uint32_t good = 0;
+    bool same = true;
     const uint32_t passed = dgraft_record_pass(bytes, size, count, &last, entries, &used);
     for (; good < covered && dgraft_record_check(bytes + at, size - at, &entry, &whole) == DGRAFT_ACCEPT; good++) {
-        cr_assert(good < passed && memcmp(&entry, &entries[good], sizeof entry) == 0);
+        same = same && good < passed && memcmp(&entry, &entries[good], sizeof entry) == 0;
         expected = (struct dgraft_position){entry.index, entry.term};
         at += whole;
     }
-    cr_assert(passed == good && used == at && dgraft_position_equal(last, expected));
+    cr_assert(same && passed == good && used == at && dgraft_position_equal(last, expected));
 }
 
 static uint32_t compare_passes(const uint8_t *bytes, size_t size, uint32_t count, struct dgraft_position last)

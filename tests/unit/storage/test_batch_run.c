@@ -82,12 +82,11 @@ static bool read_slowly(struct dgraft_log *log, struct dgraft_plan *plan, uint64
         if (i > 0) {
             dgraft_log_apply(log, plan);
         }
-        cr_assert_eq(dgraft_scan_batch(&scan, i * BATCH_BYTES, &scanned, plan), 0);
-        if (scanned.look != DGRAFT_LOOK_GOOD ||
-            dgraft_scan_follows(log, &scanned.batch, plan, i + 1, log->newest.checksum) != DGRAFT_ACCEPT) {
+        if (dgraft_scan_batch(&scan, i * BATCH_BYTES, &scanned, plan) != 0 || scanned.look != DGRAFT_LOOK_GOOD ||
+            dgraft_scan_follows(log, &scanned.batch, plan, i + 1, log->newest.checksum) != DGRAFT_ACCEPT ||
+            !dgraft_log_reserve(log, plan)) {
             return false;
         }
-        cr_assert(dgraft_log_reserve(log, plan));
     }
     return true;
 }

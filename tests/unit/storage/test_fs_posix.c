@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 static char room[] = "/tmp/dgraft-fs-XXXXXX";
@@ -93,14 +94,11 @@ Test(fs_posix, refuses_a_pipe_without_waiting, .timeout = 10)
     cr_assert_eq(fs->ops->open(fs, path, DGRAFT_FS_WRITE), -ESPIPE);
 }
 
-Test(fs_posix, tells_the_free_space_as_df_does)
+Test(fs_posix, tells_the_free_space_in_bytes)
 {
-    char command[128];
-    char line[64] = "";
-    (void)snprintf(command, sizeof command, "df --output=avail -B1 %s | tail -n 1", room);
-    FILE *df = popen(command, "r");
-    cr_assert(df != NULL && fgets(line, sizeof line, df) != NULL && pclose(df) == 0);
-    const int64_t expected = strtoll(line, NULL, 10);
+    struct statfs facts;
+    cr_assert_eq(statfs(room, &facts), 0);
+    const int64_t expected = (int64_t)facts.f_bavail * facts.f_bsize;
     const int64_t bytes = fs->ops->free_bytes(fs, holder);
     cr_assert(bytes > expected / 2 && bytes < 2 * expected, "other programs write meanwhile, but not so much");
     cr_assert_eq(fs->ops->free_bytes(fs, -1), -EBADF);
