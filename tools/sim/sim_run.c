@@ -44,8 +44,10 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
         return;
     }
     sim_trace_event(&run->trace, sender, SIM_EVENT_SEND, bytes, size);
+    const uint64_t chunks = run->counts.of[SIM_COUNT_SNAPSHOT_CHUNK];
     sim_check_sent(run->nodes[sender].check, sender, number_of(to), bytes, size);
     if (receiver != 0) {
+        run->chunks_to_nodes += run->counts.of[SIM_COUNT_SNAPSHOT_CHUNK] - chunks;
         const uint64_t busy_ns = run->nodes[sender].busy_until_ns;
         sim_network_send(&run->network, busy_ns > run->now_ns ? busy_ns : run->now_ns, sender, receiver, bytes, size);
     }
@@ -347,11 +349,11 @@ static bool stays_quiet(struct sim_run *run)
     if (!sim_go_on(run, run->now_ns + QUIET_TIMEOUTS / 2 * run->election_timeout_ns)) {
         return false;
     }
-    const uint64_t sent = run->counts.of[SIM_COUNT_SNAPSHOT_CHUNK];
+    const uint64_t sent = run->chunks_to_nodes;
     if (!sim_go_on(run, run->now_ns + QUIET_TIMEOUTS / 2 * run->election_timeout_ns)) {
         return false;
     }
-    if (run->counts.of[SIM_COUNT_SNAPSHOT_CHUNK] > sent + LATE_CHUNKS) {
+    if (run->chunks_to_nodes > sent + LATE_CHUNKS) {
         return sim_check_fail(&run->check, "L-QUIET: a snapshot is still being sent in a healthy cluster");
     }
     /* A leader that finds damage in its own log late steps down: in the background, or when it reads entries for a

@@ -264,6 +264,9 @@ struct sim_run {
     struct sim_actor actors[SIM_ACTORS];
     struct sim_try *tries;
     bool refounded; /* a founder was formatted as a founder again */
+    /* Parts of snapshots that were sent to an address where a node is. Fragments that wait for an address which a member
+     * has left are still sent there, for as long as the quiet phase lasts. */
+    uint64_t chunks_to_nodes;
 };
 
 struct sim_result {
