@@ -37,8 +37,6 @@
 
 #define SIM_FINDING_BYTES 400u
 
-#define SIM_UNSYNCED_MAX 8u
-
 /* What one node has on its disk, and what it has shown since its start. If the log holds the last entry of the
  * snapshot, the disk holds the log; otherwise only the snapshot. See sim_ghost_last and sim_ghost_term. */
 struct sim_ghost {
@@ -60,7 +58,7 @@ struct sim_ghost {
     dgraft_term vote_capacity;
     dgraft_term *before_crash; /* copy of terms when the node went down */
     dgraft_index before_last;
-    dgraft_index unsynced[SIM_UNSYNCED_MAX]; /* what batches under way then would have kept */
+    dgraft_index unsynced_keep; /* the least that a batch under way then would have kept */
     uint32_t unsynced_count;
     bool running;
     uint64_t founding_store; /* of the disk with which it founded the cluster; 0: it did not, or unknown */

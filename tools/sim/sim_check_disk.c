@@ -337,8 +337,8 @@ static bool batch_unsynced(struct sim_check *check, dgraft_node_id node, const s
     struct sim_ghost *ghost = &check->ghosts[node];
 
     (void)records;
-    if (ghost->unsynced_count < SIM_UNSYNCED_MAX) {
-        ghost->unsynced[ghost->unsynced_count++] = batch->keep;
+    if (ghost->unsynced_count++ == 0 || batch->keep < ghost->unsynced_keep) {
+        ghost->unsynced_keep = batch->keep;
     }
     return true;
 }
@@ -368,13 +368,8 @@ static bool kept(struct sim_check *check, dgraft_node_id node)
             break;
         }
     }
-    if (must == ghost->before_last) {
+    if (must == ghost->before_last || (ghost->unsynced_count > 0 && ghost->unsynced_keep <= must)) {
         return true;
-    }
-    for (uint32_t i = 0; i < ghost->unsynced_count; i++) {
-        if (ghost->unsynced[i] <= must) {
-            return true;
-        }
     }
     return sim_check_fail(check, "I-DUR: node %u had (%llu, %llu) on its disk; after the restart its log ends at %llu",
                           node, (unsigned long long)must + 1, (unsigned long long)ghost->before_crash[must + 1],
