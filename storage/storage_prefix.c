@@ -71,8 +71,8 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
     dropping->segments = true;
 }
 
-/* Returns how many of the segments that are being removed the pool may keep. Many must not take the room that the next
- * snapshot needs, even if that is much larger than the last one. */
+/* Returns how many of the segments that are being removed the pool may keep. A large pool must leave room for the
+ * next snapshot, which may be much larger than the last one. */
 static size_t most_reused(struct dgraft_storage *storage)
 {
     const size_t count = storage->dropping.count < DGRAFT_SPARES_MAX ? storage->dropping.count : DGRAFT_SPARES_MAX;

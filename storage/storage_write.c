@@ -55,6 +55,7 @@ static enum dgraft_status plan_entries(struct dgraft_plan *plan, const struct dg
         if (entry->index != first + i) {
             return DGRAFT_STATUS_MISUSE;
         }
+        /* The plan needs only the first and last entry, memberships, and changes of the term. */
         if (entry->term != term || entry->kind == DGRAFT_ENTRY_MEMBERSHIP || i == 0 || i == count - 1) {
             if (entry->term < plan->last.term || entry->term == 0) {
                 return DGRAFT_STATUS_MISUSE;

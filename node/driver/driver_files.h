@@ -70,7 +70,7 @@ struct driver_files {
     struct dgraft_snapshot_writer made; /* bytes to write next */
     void *saving;                       /* the state machine's, while it has more to write; otherwise NULL */
     struct dgraft_snapshot snapshot;    /* its size and digest are set when it is sealed */
-    dgraft_time_ns begun_ns;
+    dgraft_time_ns begun_ns;            /* when this snapshot was begun */
     uint64_t written;
     size_t made_written; /* of `made` */
     dgraft_time_ns ask_at_ns;

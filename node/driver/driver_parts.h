@@ -289,7 +289,7 @@ uint32_t dgraft_driver_entries_to_take(struct dgraft_driver *driver, const struc
 void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 
 /* driver_postpone.c */
-/* Notes that a snapshot is complete, which was begun at that time. */
+/* Notes that the snapshot begun at `begun_ns` is complete. */
 void dgraft_driver_rest_after_snapshot(struct dgraft_driver *driver, dgraft_time_ns begun_ns);
 /* Returns whether a snapshot should wait, although the `log_bytes` since the last one justify it. */
 bool dgraft_driver_postpones_snapshot(struct dgraft_driver *driver, uint64_t log_bytes);

@@ -175,7 +175,8 @@ static bool wanted_waits(struct dgraft_driver *driver)
 }
 
 /* Returns whether the entries applied since the last snapshot take as many bytes of the log as configured, and as many
- * as that snapshot. All snapshots together then write no more to the disk than the log does. */
+ * as that snapshot. All snapshots together then write no more to the disk than the log does. Under heavy load the
+ * log may grow further first (driver_postpone.c). */
 static bool log_is_long(struct dgraft_driver *driver)
 {
     const uint64_t wanted = driver->options.snapshot_log_bytes;

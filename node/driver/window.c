@@ -154,8 +154,8 @@ static void forget_behind(struct window *window, dgraft_index durable, size_t by
     window->kept = index;
 }
 
-/* Frees the first slots up to `last`, as far as they share a buffer and no proposal needs them. Returns false if one
- * needs the very first. */
+/* Frees the first slots up to `last`, as far as they share a buffer and no proposal needs them. Returns false if a
+ * proposal needs the first slot. */
 static bool free_run(struct window *window, dgraft_index last)
 {
     const struct window_slot *const slots = window->slots;

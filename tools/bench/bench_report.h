@@ -42,7 +42,7 @@ void bench_report_text(const struct bench_report *report);
 /* Returns false if there is no memory. */
 bool bench_report_json(const struct bench_report *report);
 
-/* Sorts the values, and returns their median; 0 if there are none. */
+/* Sorts the values and returns their median. Returns 0 if `count` is 0. */
 double bench_median(double *values, uint32_t count);
 
 #endif

@@ -1,5 +1,5 @@
 /* CRC32C of short inputs, with the processor's instruction. The functions are inline because a log of small commands
- * needs two checksums for each record, and a call takes as long as one of them.
+ * needs two checksums for each record.
  *
  * Each instruction waits three cycles for the result of the last one. The processor fills that time with the next
  * record, so splitting an input into independent lanes would only add instructions. */
