@@ -47,9 +47,9 @@ static bool leads_calmly(const struct dgraft_core *core)
 
 static bool follows_calmly(const struct dgraft_core *core)
 {
-    return core->role == DGRAFT_ROLE_FOLLOWER && core->leader != 0 && core->slot_of[core->leader] != 0 &&
-           !core->ack_due && !core->refuse_due && !core->snapshot_ack_due && core->verified == core->last.index &&
-           core->lacks == 0 && core->membership.index <= core->commit && dgraft_core_promotable(core);
+    return core->role == DGRAFT_ROLE_FOLLOWER && core->slot_of[core->leader] != 0 && !core->ack_due &&
+           !core->refuse_due && !core->snapshot_ack_due && core->verified == core->last.index && core->lacks == 0 &&
+           core->membership.index <= core->commit && dgraft_core_promotable(core);
 }
 
 bool dgraft_core_calm(const struct dgraft_core *core)

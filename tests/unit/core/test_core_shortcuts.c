@@ -34,6 +34,7 @@ static void receive(struct rig *rig, struct dgraft_message message)
     message.store = about(peer != NULL ? peer->store : 0);
     message.generation = about(0) != 0;
     message.from = (dgraft_node_id)about(message.from);
+    message.type = about(0) == 0 ? message.type : DGRAFT_MESSAGE_READ_ANSWER;
     step(rig, (struct dgraft_event){.kind = DGRAFT_EVENT_RECEIVE, .u.receive = message});
 }
 
@@ -200,6 +201,22 @@ static void open_core(struct rig *rig, bool leads, uint32_t voters, const struct
     rig_receive(rig, first);
 }
 
+/* Opens a leader that has committed nothing yet, or a voter or learner whose log no leader has verified. */
+static void open_unsettled(struct rig *rig, bool leads, const struct dgraft_config *config)
+{
+    struct rig_start start = {.self = 1, .term = 2, .last = 3, .commit = below(4), .runs = {{1, 2}}, .run_count = 1};
+    start.membership = (struct dgraft_membership){.index = 1, .voters = 7};
+    if (!leads && below(2) == 0) {
+        start.membership = (struct dgraft_membership){.index = 1, .voters = 4 + 2 * below(2), .learners = 1};
+    }
+    rig_open_config(rig, &start, config);
+    if (leads) {
+        rig_lead(rig);
+    } else {
+        rig_receive(rig, rig_append(2, 2, (struct dgraft_position){1 + below(3), 2}, NULL, 0, 2));
+    }
+}
+
 static struct dgraft_config tight_config(void)
 {
     struct dgraft_config config;
@@ -254,7 +271,11 @@ Test(shortcuts, do_what_the_full_step_does_near_every_condition)
         odd_one_in = 8 + below(100);
         const bool leads = below(3) != 0;
         const struct dgraft_config config = tight_config();
-        open_core(&rig, leads, 2 + (uint32_t)below(4), &config);
+        if (below(3) == 0) {
+            open_unsettled(&rig, leads, &config);
+        } else {
+            open_core(&rig, leads, 2 + (uint32_t)below(4), &config);
+        }
         for (int i = 0; i < 80; i++) {
             rig.now = about(rig.now + 2);
             if (below(20) == 0) {
@@ -265,6 +286,42 @@ Test(shortcuts, do_what_the_full_step_does_near_every_condition)
         rig_close(&rig);
     }
     cr_assert_gt(both_ways_shortcuts(), 5 * runs);
+}
+
+/* Events reach these states only together with others that end the calm, so the test makes each by itself. */
+#define ENDS_CALM(leads, change)                                                                                       \
+    do {                                                                                                               \
+        struct rig rig;                                                                                                \
+        open_core(&rig, leads, 3, &config);                                                                            \
+        struct dgraft_core *core = rig.core;                                                                           \
+        cr_assert(dgraft_core_calm(core));                                                                             \
+        change;                                                                                                        \
+        cr_assert(!dgraft_core_calm(core), "%s", #change);                                                             \
+        rig_close(&rig);                                                                                               \
+    } while (0)
+
+Test(shortcuts, are_not_taken_while_anything_else_waits)
+{
+    struct dgraft_config config;
+    dgraft_config_defaults(&config, 1);
+    ENDS_CALM(true, core->poisoned = true);
+    ENDS_CALM(true, core->repairing = true);
+    ENDS_CALM(true, core->departing = 8);
+    ENDS_CALM(true, core->commit = 1);
+    ENDS_CALM(true, core->membership.outgoing = 3);
+    ENDS_CALM(true, core->peers[1].match = 1);
+    ENDS_CALM(true, core->peers[1].probing = true);
+    ENDS_CALM(true, core->peers[1].snapshot_wanted = true);
+    ENDS_CALM(true, core->peers[1].went_back = true);
+    ENDS_CALM(true, core->compacted.index = 3);
+    ENDS_CALM(false, core->disk_full = true);
+    ENDS_CALM(false, core->grant_due = true);
+    ENDS_CALM(false, core->vote = 3);
+    ENDS_CALM(false, core->role = DGRAFT_ROLE_PRE_CANDIDATE);
+    ENDS_CALM(false, core->ack_due = true);
+    ENDS_CALM(false, core->refuse_due = true);
+    ENDS_CALM(false, core->snapshot_ack_due = true);
+    ENDS_CALM(false, core->membership.index = 2);
 }
 
 Test(shortcuts, of_a_core_from_a_file_are_refused_unless_it_is_calm)
