@@ -3,10 +3,14 @@
 #include "kv_protocol.h"
 #include "kv_snapshot.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
+
+/* Freeing this many keys takes about a millisecond. */
+#define FREED_AT_ONCE 10000u
 
 struct kv *kv_new(void)
 {
@@ -27,8 +31,33 @@ void kv_free(struct kv *kv)
     if (kv == NULL) {
         return;
     }
+    kv_await_freed(kv);
     kv_items_free(kv->items);
     free(kv);
+}
+
+static void *free_store(void *unused)
+{
+    kv_free(unused);
+    return NULL;
+}
+
+void kv_free_aside(struct kv *kv, struct kv *unused)
+{
+    assert(!kv->freeing);
+    kv->freeing =
+        kv_items_count(unused->items) > FREED_AT_ONCE && pthread_create(&kv->freer, NULL, free_store, unused) == 0;
+    if (!kv->freeing) {
+        kv_free(unused);
+    }
+}
+
+void kv_await_freed(struct kv *kv)
+{
+    if (kv->freeing) {
+        (void)pthread_join(kv->freer, NULL);
+        kv->freeing = false;
+    }
 }
 
 struct dgraft_state_machine kv_machine(struct kv *kv)

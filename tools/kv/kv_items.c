@@ -53,7 +53,12 @@ void kv_items_free(struct kv_items *items)
         return;
     }
     tdestroy(items->tree, keep_item);
-    free_list(items->first);
+    /* The newest first, so that the heap shrinks in small steps, which other threads must wait for. */
+    while (items->first != NULL) {
+        struct item *newest = items->first->prev;
+        DL_DELETE(items->first, newest);
+        free(newest);
+    }
     free_list(items->kept);
     free(items);
 }

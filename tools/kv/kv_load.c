@@ -154,9 +154,10 @@ static bool take(struct loading *loading, const uint8_t *bytes)
 
 void *kv_load_begin(void *context, uint64_t size)
 {
+    struct kv *old = context;
+    kv_await_freed(old); /* memory_max counts only two stores */
     struct loading *loading = malloc(sizeof(*loading));
     struct kv *kv = kv_new();
-    struct kv *old = context;
     if (loading == NULL || kv == NULL) {
         free(loading);
         kv_free(kv);
@@ -216,6 +217,6 @@ void kv_load_drop(void *context, void *begun)
     struct loading *loading = begun;
     struct kv *kv = context;
     kv->reading = false;
-    kv_free(loading->kv);
+    kv_free_aside(kv, loading->kv);
     free(loading);
 }

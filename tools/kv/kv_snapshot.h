@@ -30,6 +30,8 @@
 #include "kv.h"
 #include "kv_items.h"
 
+#include <pthread.h>
+
 #define KV_SNAPSHOT_MAGIC        0x3173766bu
 #define KV_SNAPSHOT_HEAD_BYTES   64u
 #define KV_SNAPSHOT_CLIENT_BYTES 528u
@@ -48,7 +50,16 @@ struct kv {
     uint64_t memory_max;            /* for the keys of this store and of one that is read; 0: no limit */
     bool reading;                   /* a snapshot is being read that may replace this store */
     bool partial;                   /* keys were removed to make room for it */
+    bool freeing;                   /* `freer` was started, and is not joined yet */
+    pthread_t freer;                /* frees the keys that a snapshot has replaced */
 };
+
+/* Frees the keys of a store that is no longer used. If they are many, another thread does it, so that `kv` can go on
+ * at once. */
+void kv_free_aside(struct kv *kv, struct kv *unused);
+
+/* Waits until they are freed. */
+void kv_await_freed(struct kv *kv);
 
 /* kv_save.c and kv_load.c: the functions of struct dgraft_state_stream, with a struct kv as context. */
 void *kv_save_begin(void *context);

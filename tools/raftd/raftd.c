@@ -444,6 +444,8 @@ int main(int argc, char **argv)
     /* Use one heap for all threads. The thread that applies a command frees a value that another thread has allocated,
      * and glibc would keep that memory for the other one (docs/performance.md, "raftd's store under load"). */
     (void)mallopt(M_ARENA_MAX, 1);
+    /* Merge small blocks when they are freed. Otherwise one later allocation merges those of a whole store. */
+    (void)mallopt(M_MXFAST, 0);
     argp_err_exit_status = EXIT_MISUSE;
     argp_program_version_hook = version;
     (void)argp_parse(&argp, argc, argv, 0, NULL, &arguments);

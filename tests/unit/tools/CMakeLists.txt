@@ -1,4 +1,5 @@
 dgraft_unit_test(kv SOURCES test_kv.c LINKS dgraft_kv)
+dgraft_unit_test(kv_replace SOURCES test_kv_replace.c LINKS dgraft_kv)
 dgraft_unit_test(kv_items SOURCES test_kv_items.c LINKS dgraft_kv)
 dgraft_unit_test(kv_list SOURCES test_kv_list.c LINKS dgraft_kv)
 dgraft_unit_test(kv_snapshot SOURCES test_kv_snapshot.c LINKS dgraft_kv)
