@@ -8,11 +8,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -161,6 +163,24 @@ static int64_t posix_free_bytes(struct dgraft_fs *fs, int file)
     return __builtin_mul_overflow(facts.f_bavail, facts.f_frsize, &bytes) ? INT64_MAX : bytes;
 }
 
+/* Other file systems accept O_DIRECT, too, but copy the bytes anyway, or treat them differently from cached ones. */
+static bool gains_by_direct_access(int file)
+{
+    struct statfs facts;
+    return fstatfs(file, &facts) == 0 && (facts.f_type == EXT4_SUPER_MAGIC || facts.f_type == XFS_SUPER_MAGIC);
+}
+
+static int posix_set_access(struct dgraft_fs *fs, int file, enum dgraft_fs_access access)
+{
+    (void)fs;
+    if (access == DGRAFT_FS_DIRECT && !gains_by_direct_access(file)) {
+        return -EOPNOTSUPP;
+    }
+    const int flags = fcntl(file, F_GETFL);
+    return or_errno(
+        flags < 0 ? flags : fcntl(file, F_SETFL, access == DGRAFT_FS_DIRECT ? flags | O_DIRECT : flags & ~O_DIRECT));
+}
+
 static int posix_deleted(struct dgraft_fs *fs, int file)
 {
     struct stat facts;
@@ -174,7 +194,7 @@ static int posix_unshared(struct dgraft_fs *fs, int file)
 {
     struct stat facts;
     (void)fs;
-    if (fstat(file, &facts) < 0 || facts.st_nlink != 1 || fcntl(file, F_SETSIG, SIGURG) < 0 ||
+    if (fstat(file, &facts) < 0 || facts.st_nlink > 1 || fcntl(file, F_SETSIG, SIGURG) < 0 ||
         fcntl(file, F_SETLEASE, F_WRLCK) < 0) {
         return 0;
     }
@@ -303,6 +323,7 @@ static const struct dgraft_fs_ops posix_ops = {
     .unshared = posix_unshared,
     .still_locked = posix_still_locked,
     .free_bytes = posix_free_bytes,
+    .set_access = posix_set_access,
 };
 
 struct dgraft_fs *dgraft_fs_posix(void)

@@ -11,6 +11,9 @@
 /* The most segments that are kept for a log that goes on growing, unless the disk has plenty of room. */
 enum { REUSED_MAX = 64 };
 
+/* How much of an old snapshot is freed in one step. The log's syncs wait while the file system frees blocks. */
+#define FREED_BYTES (UINT64_C(4) * 1024 * 1024)
+
 dgraft_index dgraft_storage_membership_at(const struct dgraft_storage *storage, dgraft_index index)
 {
     const struct dgraft_log *log = &storage->log;
@@ -100,15 +103,53 @@ static int retire_segment(struct dgraft_storage *storage, uint64_t sequence)
     return result < 0 && result != -ENOENT ? result : dgraft_disk_sync_directory(&storage->disk);
 }
 
+void dgraft_dropping_close(struct dgraft_storage *storage)
+{
+    if (storage->dropping.file_bytes > 0) {
+        dgraft_disk_close(&storage->disk, storage->dropping.file);
+        storage->dropping.file_bytes = 0;
+    }
+}
+
+/* Removes an old snapshot's name. A large file is kept open to be shortened in steps, unless it has another name or
+ * another reader, such as a backup. */
+static void retire_snapshot(struct dgraft_storage *storage)
+{
+    struct dgraft_dropping *dropping = &storage->dropping;
+    struct dgraft_disk *disk = &storage->disk;
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    dgraft_snapshot_name(dropping->snapshot, name);
+    dropping->snapshot.index = 0;
+    const int file = dropping->snapshot_bytes > FREED_BYTES ? dgraft_disk_open(disk, name, DGRAFT_FS_WRITE) : -1;
+    const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
+    if (dgraft_disk_unlink(disk, name) == 0 && size > 0 && dgraft_disk_deleted(disk, file) &&
+        dgraft_disk_unshared(disk, file) && dgraft_disk_sync_directory(disk) == 0) {
+        dropping->file = file;
+        dropping->file_bytes = (uint64_t)size;
+    } else {
+        dgraft_disk_close(disk, file);
+    }
+}
+
+static void shorten_snapshot(struct dgraft_storage *storage)
+{
+    struct dgraft_dropping *dropping = &storage->dropping;
+    if (dropping->file_bytes > FREED_BYTES &&
+        dgraft_disk_truncate(&storage->disk, dropping->file, dropping->file_bytes - FREED_BYTES) == 0) {
+        dropping->file_bytes -= FREED_BYTES;
+    } else {
+        dgraft_dropping_close(storage);
+    }
+}
+
 bool dgraft_storage_drop(struct dgraft_storage *storage)
 {
     struct dgraft_dropping *dropping = &storage->dropping;
     int result = 0;
-    if (dropping->snapshot.index != 0) {
-        char name[DGRAFT_SNAPSHOT_NAME_BYTES];
-        dgraft_snapshot_name(dropping->snapshot, name);
-        dropping->snapshot.index = 0;
-        (void)dgraft_disk_unlink(&storage->disk, name);
+    if (dropping->file_bytes > 0) {
+        shorten_snapshot(storage);
+    } else if (dropping->snapshot.index != 0) {
+        retire_snapshot(storage);
     } else if (dropping->segments) {
         result = retire_segment(storage, dropping->next);
         if (result == 0) {
@@ -117,5 +158,5 @@ bool dgraft_storage_drop(struct dgraft_storage *storage)
         }
         dropping->segments = result == 0 && dropping->next < dropping->end;
     }
-    return dropping->segments || dropping->snapshot.index != 0;
+    return dropping->segments || dropping->snapshot.index != 0 || dropping->file_bytes > 0;
 }

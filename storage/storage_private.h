@@ -49,15 +49,19 @@ struct dgraft_draft {
     uint64_t checked; /* bytes read back */
     void *hash;
     bool published;
+    struct dgraft_direct direct; /* active while a large snapshot of this node bypasses the page cache */
 };
 
 /* The files to be removed, in this order. */
 struct dgraft_dropping {
     struct dgraft_position snapshot; /* an older snapshot; index 0: none */
-    uint64_t next;                   /* the oldest segment whose file still exists */
-    uint64_t end;                    /* the first segment to keep */
-    size_t count;                    /* how many segments there were to remove at first */
-    bool segments;                   /* there are segments to remove */
+    uint64_t snapshot_bytes;         /* its size */
+    int file; /* that snapshot, without a name, while it is being shortened; valid if file_bytes > 0 */
+    uint64_t file_bytes;
+    uint64_t next; /* the oldest segment whose file still exists */
+    uint64_t end;  /* the first segment to keep */
+    size_t count;  /* how many segments there were to remove at first */
+    bool segments; /* there are segments to remove */
     _Atomic uint64_t dropped;
     _Atomic uint64_t reused;
 };
@@ -178,6 +182,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_snapshots_open(struct dgraft_storage *
                                                          const struct dgraft_snapshot_header *newest,
                                                          struct dgraft_why *why);
 void dgraft_snapshots_close(struct dgraft_storage *storage);
+
+/* Closes the old snapshot that is being shortened, if there is one. */
+void dgraft_dropping_close(struct dgraft_storage *storage);
 
 /* Reads the next part of the newest snapshot, at most `most` bytes. Returns as dgraft_storage_snapshot_prove. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_proof_step(struct dgraft_proof *proof, struct dgraft_storage *storage,

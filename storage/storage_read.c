@@ -249,6 +249,7 @@ enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_in
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "the entry of index %" PRIu64 " is damaged, and no peer has supplied it yet", first);
     }
+    atomic_store_explicit(&storage->writer.log_was_read, true, memory_order_relaxed);
     last = hole != NULL && hole->first <= last ? hole->first - 1 : last;
     while (first <= last) {
         struct dgraft_cursor at = {.valid = false};

@@ -251,12 +251,14 @@ static void make(struct dgraft_driver *driver)
     files->next = FILE_BEGIN;
 }
 
-/* Waits because the state machine has nothing to write yet. It is asked again soon at first, later every 50 ms. */
-static void await_piece(struct dgraft_driver *driver)
+/* Waits because the state machine has no more to write yet. It is asked again in the next turn if it has just written
+ * some bytes; otherwise soon at first, later every 50 ms. */
+static void await_piece(struct dgraft_driver *driver, size_t written)
 {
     struct driver_files *files = &driver->files;
     files->ask_after_ns = files->ask_after_ns == 0 ? ASK_FIRST_NS : 2 * files->ask_after_ns;
     files->ask_after_ns = files->ask_after_ns < ASK_EVERY_NS ? files->ask_after_ns : ASK_EVERY_NS;
+    files->ask_after_ns = written > 0 ? 0 : files->ask_after_ns;
     files->ask_at_ns = driver->now_ns + files->ask_after_ns;
     files->next = FILE_AWAIT;
 }
@@ -266,11 +268,16 @@ static void await_piece(struct dgraft_driver *driver)
 static void make_further(struct dgraft_driver *driver)
 {
     struct driver_files *files = &driver->files;
-    if (files->made_written < files->made.size) {
+    const size_t rest = files->made.size - files->made_written;
+    if (rest >= PIECE_BYTES || (rest > 0 && files->saving == NULL)) {
         files->next = FILE_WRITE;
         return;
     }
-    files->made.size = 0;
+    /* All writes but the last have the same size, so that storage can bypass the page cache. */
+    if (files->made_written > 0) {
+        memmove(files->made.bytes, files->made.bytes + files->made_written, rest);
+    }
+    files->made.size = rest;
     files->made_written = 0;
     enum dgraft_save_step step = DGRAFT_SAVE_MORE;
     while (files->saving != NULL && step != DGRAFT_SAVE_WAIT && files->made.size < PIECE_BYTES) {
@@ -286,8 +293,8 @@ static void make_further(struct dgraft_driver *driver)
             end_saving(driver);
         }
     }
-    if (files->made.size == 0 && step == DGRAFT_SAVE_WAIT) {
-        await_piece(driver);
+    if (files->made.size < PIECE_BYTES && step == DGRAFT_SAVE_WAIT) {
+        await_piece(driver, files->made.size - rest);
         return;
     }
     files->ask_after_ns = 0;

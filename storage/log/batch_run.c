@@ -1,62 +1,124 @@
-/* Finds runs of ordinary batches (batch_run.h). */
+/* Finds runs of ordinary batches (batch_run.h). It compares the fields of their headers in place, and decodes only the
+ * newest one. */
 #include "batch_run.h"
 
+#include "crc32c_short.h"
 #include "disk_format.h"
 
-/* Returns whether a header says nothing but that entries were appended after `last`, the end of the batch before it. */
-static bool only_appends(const struct dgraft_batch *batch, const struct dgraft_batch *before, dgraft_index last)
+#include <endian.h>
+#include <string.h>
+
+/* Offsets in a batch's header, as in dgraft_batch_encode. */
+enum {
+    AT_CHECKSUM = 4,
+    AT_LENGTH = 8,
+    AT_NUMBER = 16,
+    AT_PREVIOUS = 24,
+    AT_RECORDS_CHECKSUM = 28,
+    AT_KEEP = 32,
+    AT_FIRST = 40,
+    AT_COUNT = 48,
+    AT_KIND = 52,
+    AT_FLOOR = 56,
+    AT_COMMIT = 72,
+    AT_MEMBERSHIP = 80,
+    AT_SAVES = 96,
+    AT_TERM = 104,
+    AT_PADDING = 112
+};
+
+/* What the next ordinary batch must continue. */
+struct expected {
+    uint64_t offset;
+    uint64_t number;
+    uint32_t previous;
+    struct dgraft_position last;
+};
+
+/* Returns whether a header says nothing but that entries were appended, with the same save and term as `first`. */
+static inline bool only_appends(const uint8_t *header, const struct expected *next, const struct dgraft_batch *first)
 {
-    return batch->number == before->number + 1 && batch->previous == before->checksum && !batch->restart &&
-           !batch->mends && batch->count > 0 && batch->keep == last && batch->floor.index <= last &&
-           batch->saves == before->saves && batch->term == before->term;
+    const dgraft_index keep = next->last.index;
+    const uint32_t count = dgraft_get_u32(header + AT_COUNT);
+    return memcmp(header, DGRAFT_BATCH_MAGIC, 4) == 0 && dgraft_get_u64(header + AT_NUMBER) == next->number &&
+           next->number <= INT64_MAX && dgraft_get_u32(header + AT_PREVIOUS) == next->previous &&
+           dgraft_get_u64(header + AT_KEEP) == keep && dgraft_get_u64(header + AT_FIRST) == keep + 1 && count > 0 &&
+           dgraft_get_u32(header + AT_KIND) == 0 && dgraft_get_u64(header + AT_FLOOR) <= keep &&
+           dgraft_get_u64(header + AT_COMMIT) <= keep + count &&
+           dgraft_get_u64(header + AT_MEMBERSHIP) <= keep + count &&
+           dgraft_get_u64(header + AT_SAVES) == first->saves && dgraft_get_u64(header + AT_TERM) == first->term &&
+           (dgraft_get_u64(header + AT_PADDING) | dgraft_get_u64(header + AT_PADDING + 8)) == 0;
 }
 
-/* Reads the batch after `before`, whose last entry is *last. If it is ordinary and in the window, sets *last to its own
- * last entry, and returns true. */
-static bool read_ordinary(const struct dgraft_scan *scan, const struct dgraft_batch *before,
-                          struct dgraft_position *last, struct dgraft_batch *batch)
+static inline uint32_t header_checksum(const struct dgraft_scan *scan, const uint8_t *header, uint64_t offset)
+{
+    const uint64_t place[3] = {htole64(scan->store), htole64(scan->sequence), htole64(offset)};
+    return crc32c_after(crc32c_of((const uint8_t *)place, sizeof place), header + AT_LENGTH,
+                        DGRAFT_BATCH_HEADER_BYTES - AT_LENGTH);
+}
+
+/* Reads the next batch. If it is ordinary and in the window, moves `next` past it and returns its header; otherwise
+ * returns NULL. */
+static inline const uint8_t *read_ordinary(const struct dgraft_scan *scan, const struct dgraft_batch *first,
+                                           struct expected *next)
 {
     const struct dgraft_window *window = &scan->window;
-    const struct dgraft_place place = {scan->store, scan->sequence, before->offset + before->length};
-    const uint64_t at = place.offset - window->begin; /* wraps around to a large number before the window */
-    if (at > window->size || window->size - at < DGRAFT_BATCH_HEADER_BYTES ||
-        dgraft_batch_decode(window->bytes + at, &place, batch) != DGRAFT_ACCEPT ||
-        dgraft_scan_fields(batch) != DGRAFT_ACCEPT || !only_appends(batch, before, last->index) ||
-        batch->length > window->size - at) {
-        return false;
+    const uint64_t at = next->offset - window->begin; /* wraps around to a large number before the window */
+    if (at > window->size || window->size - at < DGRAFT_BATCH_HEADER_BYTES) {
+        return NULL;
     }
-    const uint8_t *records = window->bytes + at + DGRAFT_BATCH_HEADER_BYTES;
-    const size_t size = (size_t)batch->length - DGRAFT_BATCH_HEADER_BYTES;
-    const dgraft_term term = last->term;
+    const uint8_t *header = window->bytes + at;
+    const uint64_t length = dgraft_get_u64(header + AT_LENGTH);
+    if (length < DGRAFT_BATCH_HEADER_BYTES || length > window->size - at) {
+        return NULL;
+    }
+    const uint8_t *records = header + DGRAFT_BATCH_HEADER_BYTES;
+    const size_t size = (size_t)length - DGRAFT_BATCH_HEADER_BYTES;
+    const uint32_t checksum = dgraft_get_u32(header + AT_CHECKSUM);
+    const uint32_t count = dgraft_get_u32(header + AT_COUNT);
+    const dgraft_term term = next->last.term;
     size_t passed = 0;
-    return dgraft_crc32c(0, records, size) == batch->records_checksum &&
-           dgraft_record_pass_covered(records, size, batch->count, last, &passed) == batch->count && passed == size &&
-           last->term == term;
+    if (header_checksum(scan, header, next->offset) != checksum ||
+        crc32c_of(records, size) != dgraft_get_u32(header + AT_RECORDS_CHECKSUM) ||
+        !only_appends(header, next, first) ||
+        dgraft_record_pass_covered(records, size, count, &next->last, &passed) != count || passed != size ||
+        next->last.term != term) {
+        return NULL;
+    }
+    next->offset += length;
+    next->number++;
+    next->previous = checksum;
+    return header;
 }
 
 bool dgraft_scan_run(const struct dgraft_scan *scan, const struct dgraft_plan *before, uint64_t end, uint64_t limit,
                      struct dgraft_batch_run *out)
 {
-    struct dgraft_batch batches[3]; /* in turns: the newest of the run, the one after it, and the one being read */
-    const struct dgraft_batch *newest = &before->batch;
-    struct dgraft_batch *next = &batches[0];
-    struct dgraft_position last = before->last;
+    const struct dgraft_batch *first = &before->batch;
+    const uint64_t begin = first->offset + first->length;
+    struct expected next = {begin, first->number + 1, first->checksum, before->last};
+    struct dgraft_place place = {scan->store, scan->sequence, 0};
+    const uint8_t *newest = NULL;
     out->bytes = 0;
     out->commit = 0;
     /* The last batch that is read here is read again by the caller, which pays only if batches are small. */
-    if (scan->records != DGRAFT_RECORDS_COVERED || newest->length > (end - newest->offset) / 8 ||
-        !read_ordinary(scan, newest, &last, next)) {
+    if (scan->records != DGRAFT_RECORDS_COVERED || first->length > (end - first->offset) / 8) {
         return false;
     }
-    for (unsigned place = 1; next->offset < end && next->number < limit; place = place == 2 ? 0 : place + 1) {
-        if (!read_ordinary(scan, next, &last, &batches[place])) {
+    /* A batch joins the run when the one after it has proven ordinary, too. */
+    for (const uint8_t *waiting = NULL; waiting == NULL || (begin + out->bytes < end && next.number <= limit);) {
+        const uint8_t *header = read_ordinary(scan, first, &next);
+        if (header == NULL) {
             break;
         }
-        out->bytes += next->length;
-        out->commit = next->commit > out->commit ? next->commit : out->commit;
-        newest = next;
-        next = &batches[place];
+        if (waiting != NULL) {
+            const dgraft_index commit = dgraft_get_u64(waiting + AT_COMMIT);
+            out->commit = commit > out->commit ? commit : out->commit;
+            place.offset = begin + out->bytes;
+            out->bytes += dgraft_get_u64(waiting + AT_LENGTH);
+            newest = waiting;
+        }
+        waiting = header;
     }
-    out->newest = *newest;
-    return out->bytes > 0;
+    return newest != NULL && dgraft_batch_decode(newest, &place, &out->newest) == DGRAFT_ACCEPT;
 }

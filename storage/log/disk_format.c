@@ -10,7 +10,7 @@ enum { SEGMENT_USED_BYTES = 152, SNAPSHOT_USED_BYTES = 140, NAME_BYTES = 64 };
 
 static const uint8_t state_magic[4] = {'d', 'g', 's', 't'};
 static const uint8_t segment_magic[4] = {'d', 'g', 'l', 'g'};
-static const uint8_t batch_magic[4] = {'d', 'g', 'b', 't'};
+static const uint8_t batch_magic[] = DGRAFT_BATCH_MAGIC;
 static const uint8_t snapshot_magic[4] = {'d', 'g', 's', 'n'};
 
 bool dgraft_all_zero(const uint8_t *bytes, size_t size)
@@ -270,7 +270,7 @@ void dgraft_batch_encode(struct dgraft_batch *batch, const struct dgraft_place *
 
 bool dgraft_batch_begins(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES])
 {
-    return memcmp(bytes, batch_magic, sizeof batch_magic) == 0;
+    return memcmp(bytes, batch_magic, 4) == 0;
 }
 
 enum dgraft_refusal dgraft_batch_decode(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES],

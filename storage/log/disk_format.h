@@ -10,8 +10,15 @@
 #define DGRAFT_STATE_SLOTS        4u
 #define DGRAFT_STATE_BYTES        (DGRAFT_STATE_SLOTS * DGRAFT_BLOCK_BYTES)
 #define DGRAFT_BATCH_HEADER_BYTES 128u
+#define DGRAFT_BATCH_MAGIC        "dgbt"
 #define DGRAFT_FORMAT_VERSION     1u
 #define DGRAFT_STATE_VERSION      3u /* the newest version; each slot is written in the oldest one that can hold it */
+
+/* Rounds an offset or a size up to whole blocks. */
+static inline uint64_t dgraft_block_end(uint64_t offset)
+{
+    return (offset + DGRAFT_BLOCK_BYTES - 1) / DGRAFT_BLOCK_BYTES * DGRAFT_BLOCK_BYTES;
+}
 
 /* The place of a batch. It is part of the batch's checksum, so that bytes which were written elsewhere, for another
  * store, or which belong to a client's payload are not taken for a batch. */

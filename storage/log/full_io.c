@@ -179,6 +179,18 @@ bool dgraft_disk_unshared(struct dgraft_disk *disk, int file)
     return disk->fs->ops->unshared != NULL && disk->fs->ops->unshared(disk->fs, file) > 0;
 }
 
+/* A program may copy the system's functions and replace those that transfer bytes. Its own may copy or divide them. */
+int dgraft_disk_set_access(struct dgraft_disk *disk, int file, enum dgraft_fs_access access)
+{
+    const struct dgraft_fs_ops *ops = disk->fs->ops;
+    const struct dgraft_fs_ops *system = dgraft_fs_posix()->ops;
+    const bool same = ops->pread == system->pread && ops->pwritev == system->pwritev && ops->open == system->open;
+    if (ops->set_access == NULL || (ops->set_access == system->set_access && !same)) {
+        return -EOPNOTSUPP;
+    }
+    return ops->set_access(disk->fs, file, access);
+}
+
 int dgraft_disk_unlink(struct dgraft_disk *disk, const char *name)
 {
     char path[DGRAFT_DISK_PATH_BYTES];

@@ -49,6 +49,8 @@ int dgraft_disk_still_locked(struct dgraft_disk *disk, int file);
 bool dgraft_disk_deleted(struct dgraft_disk *disk, int file);
 /* Returns whether an open file can be used for something else, because nobody else reads it. */
 bool dgraft_disk_unshared(struct dgraft_disk *disk, int file);
+/* Returns 0, or a negative errno if the file cannot be accessed in this way. */
+int dgraft_disk_set_access(struct dgraft_disk *disk, int file, enum dgraft_fs_access access);
 int dgraft_disk_unlink(struct dgraft_disk *disk, const char *name);
 int dgraft_disk_rename(struct dgraft_disk *disk, const char *from, const char *to);
 /* Calls found() for every name, possibly more than once. */

@@ -7,6 +7,8 @@
 
 enum { STEP_BYTES = 65536 };
 
+enum { LINE_BYTES = 64 };
+
 void dgraft_window_init(struct dgraft_window *window, struct dgraft_disk *disk, size_t read_ahead)
 {
     memset(window, 0, sizeof *window);
@@ -25,7 +27,8 @@ void dgraft_window_turn(struct dgraft_window *window, int file, uint64_t file_by
 
 void dgraft_window_free(struct dgraft_window *window)
 {
-    free(window->bytes);
+    free(window->memory);
+    window->memory = NULL;
     window->bytes = NULL;
     window->capacity = 0;
     window->size = 0;
@@ -42,14 +45,16 @@ const uint8_t *dgraft_window_read(struct dgraft_window *window, uint64_t offset,
         wanted = window->file_bytes - offset;
     }
     if (wanted > window->capacity) {
-        uint8_t *larger = realloc(window->bytes, (size_t)wanted);
+        uint8_t *larger = realloc(window->memory, (size_t)wanted + LINE_BYTES);
         if (larger == NULL) {
             *error = -ENOMEM;
             return NULL;
         }
-        window->bytes = larger;
+        window->memory = larger;
         window->capacity = (size_t)wanted;
     }
+    /* The kernel copies faster if the bytes keep their places within the lines of the processor's cache. */
+    window->bytes = window->memory + (offset - (uintptr_t)window->memory) % LINE_BYTES;
     window->size = 0;
     const int64_t got = dgraft_disk_read(window->disk, window->file, window->bytes, (size_t)wanted, offset);
     if (got < 0) {

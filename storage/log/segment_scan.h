@@ -13,7 +13,8 @@ struct dgraft_window {
     int file;
     uint64_t file_bytes;
     size_t read_ahead; /* read at least this many bytes at once */
-    uint8_t *bytes;
+    uint8_t *memory;
+    uint8_t *bytes; /* near its beginning */
     size_t capacity;
     uint64_t begin; /* offset of the part in memory */
     size_t size;

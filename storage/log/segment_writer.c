@@ -8,6 +8,9 @@
 /* The writer checks whether its file was deleted before it begins a new one, and after this many batches. */
 enum { LOOK_EVERY = 16 };
 
+/* A load counts as heavy if a segment holds no more than this many of its batches: 8 KiB each by default. */
+enum { HEAVY_BATCHES = 1024 };
+
 static void note_failure(struct dgraft_writer *writer, const char *verb, const char *name, int error)
 {
     writer->failure.verb = verb;
@@ -160,8 +163,7 @@ static bool extend_spare(struct dgraft_writer *writer, uint64_t bytes, const cha
 /* Makes the prepared segment the current one, or a new one if none is prepared. Returns false and sets failure. */
 static bool take_spare(struct dgraft_writer *writer, const struct dgraft_batch *batch, const char *name)
 {
-    const uint64_t own =
-        DGRAFT_BLOCK_BYTES + (batch->length + DGRAFT_BLOCK_BYTES - 1) / DGRAFT_BLOCK_BYTES * DGRAFT_BLOCK_BYTES;
+    const uint64_t own = DGRAFT_BLOCK_BYTES + dgraft_block_end(batch->length);
     int file = writer->spare_file;
     if (file >= 0 && own > writer->spare_bytes && !extend_spare(writer, own, name)) {
         return false;
@@ -189,6 +191,7 @@ static bool take_spare(struct dgraft_writer *writer, const struct dgraft_batch *
     atomic_store(&writer->spare_wanted, true);
     dgraft_disk_close(writer->disk, writer->file);
     writer->file = file;
+    writer->direct.file = file; /* its buffer may serve this one, too */
     writer->file_bytes = bytes;
     return true;
 }
@@ -222,6 +225,19 @@ static void next_name(const struct dgraft_writer *writer, char name[DGRAFT_SEGME
     dgraft_segment_name(writer->spare_sequence > next ? writer->spare_sequence : next, name);
 }
 
+/* Chooses how a new segment is written. Under heavy load it bypasses the page cache, unless entries are being read
+ * from the log, as for a follower that lags: that one will need the new entries, too. */
+static void choose_access(struct dgraft_writer *writer, const struct dgraft_batch *batch)
+{
+    const bool was_read = atomic_exchange(&writer->log_was_read, false);
+    if (batch->length >= writer->segment_bytes / HEAVY_BATCHES && batch->count > 0 && !was_read &&
+        writer->file_bytes % DGRAFT_BLOCK_BYTES == 0) {
+        dgraft_direct_begin(&writer->direct, writer->disk, writer->file, writer->segment_bytes);
+    } else {
+        dgraft_direct_end(&writer->direct, writer->disk);
+    }
+}
+
 /* Begins the next segment. Its header becomes durable before the first batch is written. So if a header cannot be read
  * although batches follow it, it was certainly damaged later. The next spare segment is not made before that either:
  * after a crash, a segment without a header would come before it, which would count as damage. */
@@ -232,6 +248,9 @@ static bool roll(struct dgraft_writer *writer, const struct dgraft_batch *batch)
     (void)pthread_mutex_lock(&writer->spare_lock);
     const bool begun = take_spare(writer, batch, name) && begin_segment(writer, batch, name);
     (void)pthread_mutex_unlock(&writer->spare_lock);
+    if (begun) {
+        choose_access(writer, batch);
+    }
     return begun;
 }
 
@@ -280,13 +299,32 @@ void dgraft_writer_prove(struct dgraft_writer *writer)
     writer->fresh = result < 0;
 }
 
-/* Returns the zeros that follow a batch. They say that the log ends there, whatever the file held when it was another
- * segment. */
-static struct iovec end_of_log(const struct dgraft_writer *writer, uint64_t offset)
+/* Returns where the zeros after a batch end. As many as a batch's header say that the log ends there, whatever the file
+ * held when it was another segment. They continue to the end of their block if the batch is the first to write to it,
+ * because the kernel would otherwise have to read that block from the disk first. */
+static uint64_t zeros_end(const struct dgraft_writer *writer, const struct dgraft_batch *batch)
 {
-    static const uint8_t zeros[DGRAFT_BATCH_HEADER_BYTES];
-    const uint64_t left = writer->file_bytes - offset;
-    return (struct iovec){(void *)(uintptr_t)zeros, left < sizeof zeros ? (size_t)left : sizeof zeros};
+    const uint64_t least = batch->offset + batch->length + DGRAFT_BATCH_HEADER_BYTES;
+    const bool new_block = dgraft_block_end(least) > dgraft_block_end(batch->offset + DGRAFT_BATCH_HEADER_BYTES);
+    const uint64_t end = new_block || dgraft_direct_active(&writer->direct) ? dgraft_block_end(least) : least;
+    return end < writer->file_bytes ? end : writer->file_bytes;
+}
+
+/* Writes a batch's pieces; the last one is reserved for the zeros. Returns 0 or a negative errno. */
+static int write_batch(struct dgraft_writer *writer, const struct dgraft_batch *batch, struct iovec *pieces,
+                       size_t piece_count)
+{
+    static const uint8_t zeros[DGRAFT_BATCH_HEADER_BYTES + DGRAFT_BLOCK_BYTES];
+    if (batch->count == 0) { /* the load has ended, and an idle node keeps no buffer */
+        dgraft_direct_end(&writer->direct, writer->disk);
+    }
+    const uint64_t end = zeros_end(writer, batch);
+    const int result = dgraft_direct_write(&writer->direct, writer->disk, pieces, piece_count - 1, batch->offset, end);
+    if (result != -EINVAL) {
+        return result;
+    }
+    pieces[piece_count - 1] = (struct iovec){(void *)(uintptr_t)zeros, (size_t)(end - batch->offset - batch->length)};
+    return dgraft_disk_write(writer->disk, writer->file, pieces, piece_count, batch->offset);
 }
 
 bool dgraft_writer_append(struct dgraft_writer *writer, struct dgraft_batch *batch, struct iovec *pieces,
@@ -315,8 +353,7 @@ bool dgraft_writer_append(struct dgraft_writer *writer, struct dgraft_batch *bat
     const struct dgraft_place place = {writer->identity.store, writer->sequence, writer->offset};
     dgraft_batch_encode(batch, &place, header);
     pieces[0] = (struct iovec){header, sizeof header};
-    pieces[piece_count - 1] = end_of_log(writer, batch->offset + batch->length);
-    int result = dgraft_disk_write(writer->disk, writer->file, pieces, piece_count, batch->offset);
+    int result = write_batch(writer, batch, pieces, piece_count);
     const bool syncing = result >= 0;
     if (syncing) {
         result = dgraft_disk_sync(writer->disk, writer->file);
@@ -343,6 +380,7 @@ void dgraft_writer_return(struct dgraft_writer *writer)
 
 void dgraft_writer_close(struct dgraft_writer *writer)
 {
+    dgraft_direct_end(&writer->direct, writer->disk);
     dgraft_disk_close(writer->disk, writer->state_file);
     dgraft_disk_close(writer->disk, writer->file);
     dgraft_disk_close(writer->disk, writer->spare_file);

@@ -3,6 +3,7 @@
 #ifndef DGRAFT_SEGMENT_WRITER_H
 #define DGRAFT_SEGMENT_WRITER_H
 
+#include "direct_io.h"
 #include "disk_format.h"
 #include "segment_pool.h"
 
@@ -28,6 +29,8 @@ struct dgraft_writer {
     uint64_t number;                     /* number of the newest batch in force */
     uint32_t chain;                      /* its checksum */
     uint64_t next_number;                /* number of the next batch: higher than any that was ever begun */
+    struct dgraft_direct direct;         /* active while `file` is written past the page cache */
+    atomic_bool log_was_read;            /* since the current segment began */
     pthread_mutex_t spare_lock; /* held while a segment is prepared or taken; protects the next three fields and
                                    `sequence` */
     int spare_file;             /* -1: none; its sequence is sequence + 1 */

@@ -11,6 +11,9 @@
 
 enum { STEP_BYTES = 1024 * 1024 };
 
+/* What this node's own snapshot has beyond this size bypasses the page cache. It is a multiple of STEP_BYTES. */
+enum { CACHED_BYTES = 16 * STEP_BYTES };
+
 uint64_t dgraft_snapshot_digest(const void *bytes, size_t size)
 {
     return XXH3_64bits(bytes, size);
@@ -31,6 +34,7 @@ void dgraft_draft_end(struct dgraft_storage *storage, enum dgraft_snapshot_draft
 {
     struct dgraft_draft *draft = &storage->drafts[which];
     const bool there = draft->file >= 0 || draft->header.snapshot.position.index != 0;
+    dgraft_direct_end(&draft->direct, &storage->disk);
     dgraft_disk_close(&storage->disk, draft->file);
     (void)XXH3_freeState(draft->hash);
     (void)XXH3_freeState(draft->written);
@@ -87,6 +91,27 @@ enum dgraft_status dgraft_storage_snapshot_begin(struct dgraft_storage *storage,
     return DGRAFT_OK;
 }
 
+/* Chooses the access for a part of a draft: direct for whole blocks of a large snapshot that this node makes. One that
+ * it receives is soon read again, to be loaded. */
+static void choose_access(struct dgraft_storage *storage, struct dgraft_draft *draft, uint64_t offset, uint64_t size)
+{
+    if (draft != &storage->drafts[DGRAFT_SNAPSHOT_OWN] || offset < CACHED_BYTES ||
+        (offset | size) % DGRAFT_BLOCK_BYTES != 0) {
+        dgraft_direct_end(&draft->direct, &storage->disk);
+    } else if (!dgraft_direct_active(&draft->direct)) {
+        dgraft_direct_begin(&draft->direct, &storage->disk, draft->file, DGRAFT_DIRECT_BYTES_MAX);
+    }
+}
+
+static int write_part(struct dgraft_storage *storage, struct dgraft_draft *draft, const uint8_t *bytes, size_t size)
+{
+    struct iovec piece = {(void *)(uintptr_t)bytes, size};
+    const uint64_t at = DGRAFT_BLOCK_BYTES + draft->offset;
+    choose_access(storage, draft, draft->offset, size);
+    const int result = dgraft_direct_write(&draft->direct, &storage->disk, &piece, 1, at, at + size);
+    return result != -EINVAL ? result : dgraft_disk_write(&storage->disk, draft->file, &piece, 1, at);
+}
+
 enum dgraft_status dgraft_storage_snapshot_write(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
                                                  uint64_t offset, const void *bytes, size_t size,
                                                  struct dgraft_why *why)
@@ -102,8 +127,7 @@ enum dgraft_status dgraft_storage_snapshot_write(struct dgraft_storage *storage,
         /* After a crash, a start distrusts only the last chunk_bytes bytes, so no write may be larger, even if the
          * sender has changed and sends more at once. */
         const size_t part = size < draft->header.chunk_bytes ? size : draft->header.chunk_bytes;
-        struct iovec piece = {(void *)(uintptr_t)next, part};
-        int result = dgraft_disk_write(&storage->disk, draft->file, &piece, 1, DGRAFT_BLOCK_BYTES + draft->offset);
+        int result = write_part(storage, draft, next, part);
         if (result >= 0) {
             result = dgraft_disk_sync(&storage->disk, draft->file);
         }
@@ -132,6 +156,7 @@ enum dgraft_status dgraft_storage_snapshot_seal(struct dgraft_storage *storage, 
     draft->header.snapshot.digest = XXH3_64bits_digest(draft->written);
     (void)XXH3_freeState(draft->written);
     draft->written = NULL;
+    dgraft_direct_end(&draft->direct, &storage->disk);
     const int result = write_block(storage, draft);
     if (result < 0) {
         dgraft_draft_end(storage, which, true);
@@ -144,10 +169,11 @@ enum dgraft_status dgraft_storage_snapshot_seal(struct dgraft_storage *storage, 
 enum dgraft_status dgraft_storage_snapshot_reread(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
                                                   uint64_t offset, void *bytes, size_t size, struct dgraft_why *why)
 {
-    const struct dgraft_draft *draft = &storage->drafts[which];
+    struct dgraft_draft *draft = &storage->drafts[which];
     if (draft->file < 0 || offset > draft->offset || size > draft->offset - offset) {
         return dgraft_why_set(why, DGRAFT_STATUS_MISUSE, "%s is not so long", draft->name);
     }
+    dgraft_direct_end(&draft->direct, &storage->disk);
     const int64_t got = dgraft_disk_read(&storage->disk, draft->file, bytes, size, DGRAFT_BLOCK_BYTES + offset);
     if (got < 0 || (uint64_t)got != size) {
         return failed(storage, "read", draft->name, got < 0 ? got : -EIO, why);
@@ -184,6 +210,23 @@ static int64_t hash_step(struct dgraft_disk *disk, int file, uint64_t offset, ui
     return hash_part(disk, file, offset, size, STEP_BYTES, hash);
 }
 
+/* Reads the next part of a draft back, and adds it to its hash. Returns as hash_part. */
+static int64_t check_step(struct dgraft_storage *storage, struct dgraft_draft *draft)
+{
+    const uint64_t left = draft->offset - draft->checked;
+    choose_access(storage, draft, left > STEP_BYTES ? draft->checked : 0, STEP_BYTES); /* the last part is cached */
+    const int64_t got =
+        dgraft_direct_read(&draft->direct, &storage->disk, STEP_BYTES, DGRAFT_BLOCK_BYTES + draft->checked);
+    if (got == -EINVAL) {
+        return hash_step(&storage->disk, draft->file, draft->checked, draft->offset, &draft->hash);
+    }
+    if (got != STEP_BYTES) {
+        return got < 0 ? got : -ENODATA;
+    }
+    (void)XXH3_64bits_update(draft->hash, draft->direct.bytes, STEP_BYTES);
+    return got;
+}
+
 enum dgraft_status dgraft_storage_snapshot_check(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
                                                  bool *done, struct dgraft_why *why)
 {
@@ -193,7 +236,7 @@ enum dgraft_status dgraft_storage_snapshot_check(struct dgraft_storage *storage,
     if (draft->file < 0 || draft->written != NULL || draft->offset != snapshot->size) {
         return dgraft_why_set(why, DGRAFT_STATUS_MISUSE, "%s is not whole", draft->name);
     }
-    const int64_t got = hash_step(&storage->disk, draft->file, draft->checked, snapshot->size, &draft->hash);
+    const int64_t got = check_step(storage, draft);
     if (got < 0) {
         const enum dgraft_status status = failed(storage, "read", draft->name, got, why);
         dgraft_draft_end(storage, which, true);
@@ -224,6 +267,7 @@ enum dgraft_status dgraft_storage_snapshot_publish(struct dgraft_storage *storag
         dgraft_draft_end(storage, which, true);
         return DGRAFT_OK;
     }
+    dgraft_direct_end(&draft->direct, &storage->disk);
     dgraft_snapshot_name(draft->header.snapshot.position, name);
     int result = dgraft_disk_rename(&storage->disk, draft->name, name);
     if (result >= 0) {
@@ -237,6 +281,12 @@ enum dgraft_status dgraft_storage_snapshot_publish(struct dgraft_storage *storag
     return DGRAFT_OK;
 }
 
+static void drop_later(struct dgraft_storage *storage, const struct dgraft_snapshot *snapshot)
+{
+    storage->dropping.snapshot = snapshot->position;
+    storage->dropping.snapshot_bytes = snapshot->size;
+}
+
 void dgraft_storage_snapshot_adopt(struct dgraft_storage *storage, enum dgraft_snapshot_draft which)
 {
     struct dgraft_draft *draft = &storage->drafts[which];
@@ -247,13 +297,15 @@ void dgraft_storage_snapshot_adopt(struct dgraft_storage *storage, enum dgraft_s
     const bool same_place = dgraft_position_equal(snapshot.position, storage->snapshot.position);
     if (snapshot.position.index > storage->snapshot.position.index ||
         (same_place && which == DGRAFT_SNAPSHOT_OWN)) { /* it has replaced a damaged one, and has its name */
-        storage->dropping.snapshot = same_place ? storage->dropping.snapshot : storage->snapshot.position;
+        if (!same_place) {
+            drop_later(storage, &storage->snapshot);
+        }
         dgraft_disk_close(&storage->disk, storage->snapshot_file);
         storage->snapshot = snapshot;
         storage->snapshot_file = draft->file;
         draft->file = -1;
     } else if (!same_place) {
-        storage->dropping.snapshot = snapshot.position;
+        drop_later(storage, &snapshot);
     }
     dgraft_draft_end(storage, which, false);
 }
@@ -554,6 +606,7 @@ void dgraft_snapshots_close(struct dgraft_storage *storage)
     dgraft_draft_end(storage, DGRAFT_SNAPSHOT_OWN, false);
     dgraft_draft_end(storage, DGRAFT_SNAPSHOT_RECEIVED, false);
     dgraft_proof_end(&storage->proof, &storage->disk);
+    dgraft_dropping_close(storage);
     dgraft_disk_close(&storage->disk, storage->snapshot_file);
     storage->snapshot_file = -1;
 }

@@ -33,6 +33,7 @@
     X(DISK_NAME_LOST, "names, renames or unlinks lost by a crash")                                                     \
     X(DISK_SHORT_READ, "short reads")                                                                                  \
     X(DISK_SHORT_WRITE, "short writes")                                                                                \
+    X(DISK_DIRECT, "writes past the page cache")                                                                       \
     X(DISK_EINTR, "reads and writes interrupted")                                                                      \
     X(DISK_SYNC_FAILED, "syncs failed")                                                                                \
     X(DISK_FULL, "writes refused for want of room")                                                                    \

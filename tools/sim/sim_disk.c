@@ -336,6 +336,27 @@ static size_t within_room(struct sim_disk *disk, const struct sim_inode *inode, 
     return cut >= size ? 0 : size - (size_t)cut;
 }
 
+static bool aligned(const struct iovec *pieces, int piece_count, uint64_t offset)
+{
+    return piece_count == 1 && ((uintptr_t)pieces->iov_base | pieces->iov_len | offset) % DGRAFT_FS_DIRECT_BYTES == 0;
+}
+
+/* Returns how many of a direct write's first bytes repeat the last one. They do not count as written, because the
+ * checker expects a batch at the beginning of a write. */
+static size_t repeated(struct sim_disk *disk, const uint8_t *bytes, size_t size, uint64_t offset)
+{
+    size_t same = 0;
+    while (same < size && offset >= disk->recent_begin && offset + same < disk->recent_end &&
+           bytes[same] == disk->recent[offset + same - disk->recent_begin]) {
+        same++;
+    }
+    const size_t kept = size < sizeof disk->recent ? size : sizeof disk->recent;
+    memcpy(disk->recent, bytes + size - kept, kept);
+    disk->recent_end = offset + size;
+    disk->recent_begin = disk->recent_end - kept;
+    return same;
+}
+
 static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pieces, int piece_count, uint64_t offset)
 {
     struct sim_disk *disk = disk_of(fs);
@@ -352,6 +373,9 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
     if (interrupted(disk)) {
         return -EINTR;
     }
+    if (handle->direct && !aligned(pieces, piece_count, offset)) {
+        return -EINVAL;
+    }
     for (int i = 0; i < piece_count; i++) {
         size += pieces[i].iov_len;
     }
@@ -367,15 +391,17 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
     if (!powered(disk, &last)) {
         return -EIO;
     }
-    size_t done = 0;
+    const size_t same = handle->direct ? repeated(disk, pieces->iov_base, size, offset) : 0;
+    size_t done = same;
     for (int i = 0; i < piece_count && done < size; i++) {
-        const size_t part = pieces[i].iov_len < size - done ? pieces[i].iov_len : size - done;
+        const size_t part = pieces[i].iov_len - same < size - done ? pieces[i].iov_len - same : size - done;
         if (part > 0) {
-            memcpy(inode->now + offset + done, pieces[i].iov_base, part);
+            memcpy(inode->now + offset + done, (const uint8_t *)pieces[i].iov_base + same, part);
         }
         done += part;
     }
-    mark_dirty(inode, offset, offset + size);
+    disk->counts->of[SIM_COUNT_DISK_DIRECT] += handle->direct;
+    mark_dirty(inode, offset + same, offset + size);
     if (offset + size > inode->now_size) {
         if (disk->room != UINT64_MAX) {
             disk->room -= offset + size - inode->now_size;
@@ -643,6 +669,18 @@ static int fs_unshared(struct dgraft_fs *fs, int file)
     return handle != NULL && disk->inodes[handle->inode].handles == 1;
 }
 
+static int fs_set_access(struct dgraft_fs *fs, int file, enum dgraft_fs_access access)
+{
+    struct sim_disk *disk = disk_of(fs);
+    struct sim_handle *handle = handle_of(disk, file);
+    if (handle == NULL) {
+        return -EBADF;
+    }
+    handle->direct = access == DGRAFT_FS_DIRECT;
+    disk->recent_end = disk->recent_begin;
+    return 0;
+}
+
 static const struct dgraft_fs_ops operations = {
     .open = fs_open,
     .close = fs_close,
@@ -658,6 +696,7 @@ static const struct dgraft_fs_ops operations = {
     .sync_directory = fs_sync_directory,
     .list = fs_list,
     .unshared = fs_unshared,
+    .set_access = fs_set_access,
 };
 
 struct sim_disk *sim_disk_open(uint64_t seed, struct sim_counts *counts)

@@ -69,6 +69,7 @@ struct sim_handle {
     bool used;
     bool writes;
     bool locks;
+    bool direct; /* transfers must be aligned */
     int inode;
     int name;
 };
@@ -88,6 +89,9 @@ struct sim_disk {
     uint32_t full_seen;          /* writes and new files refused for want of room, likewise */
     bool crashed;                /* every operation fails until sim_disk_power_on */
     uint64_t operations;
+    uint8_t recent[2 * DGRAFT_FS_DIRECT_BYTES]; /* the last bytes of the newest direct write */
+    uint64_t recent_begin;                      /* their place in the file; begin == end: none */
+    uint64_t recent_end;
     struct sim_inode inodes[SIM_DISK_FILES_MAX];
     struct sim_name names[SIM_DISK_FILES_MAX];
     struct sim_name_change changes[SIM_DISK_NAMES_MAX];

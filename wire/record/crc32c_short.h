@@ -59,10 +59,15 @@ static inline uint32_t crc32c_short(uint32_t crc, const uint8_t *at, size_t size
 }
 #endif
 
-/* Returns the checksum of any bytes. */
+/* Continues a checksum over any bytes. */
+static inline uint32_t crc32c_after(uint32_t crc, const uint8_t *at, size_t size)
+{
+    return crc32c_is_short(size) ? crc32c_short(crc, at, size) : dgraft_crc32c(crc, at, size);
+}
+
 static inline uint32_t crc32c_of(const uint8_t *at, size_t size)
 {
-    return crc32c_is_short(size) ? crc32c_short(0, at, size) : dgraft_crc32c(0, at, size);
+    return crc32c_after(0, at, size);
 }
 
 #endif

@@ -24,6 +24,13 @@ enum dgraft_fs_open {
     DGRAFT_FS_CREATE = 3 /* a new file, for reading and writing; -EEXIST if it exists */
 };
 
+enum dgraft_fs_access {
+    DGRAFT_FS_CACHED = 1, /* through the page cache, as after `open` */
+    DGRAFT_FS_DIRECT = 2  /* as with O_DIRECT: addresses, offsets and sizes are multiples of DGRAFT_FS_DIRECT_BYTES */
+};
+
+#define DGRAFT_FS_DIRECT_BYTES 4096u
+
 struct dgraft_fs {
     const struct dgraft_fs_ops *ops;
 };
@@ -55,7 +62,7 @@ struct dgraft_fs_ops {
     int (*hold)(struct dgraft_fs *fs, const char *path, char *held, size_t held_bytes);
     /* Returns 1 if an open file no longer has a name, because somebody deleted it. NULL: this cannot be determined. */
     int (*deleted)(struct dgraft_fs *fs, int file);
-    /* Returns 1 if an open file has a single name and nobody else has it open, so that nobody can notice when it is
+    /* Returns 1 if an open file has at most one name and nobody else has it open, so that nobody can notice when it is
      * used for something else. NULL: this cannot be determined, and files are never used again. */
     int (*unshared)(struct dgraft_fs *fs, int file);
     /* As `locked`, but waits up to a second until the lock is free: a process that was killed keeps its locks until the
@@ -64,6 +71,10 @@ struct dgraft_fs_ops {
     /* Returns how many more bytes fit on the file system of an open file. NULL: this cannot be determined, and
      * snapshots are never postponed. */
     int64_t (*free_bytes)(struct dgraft_fs *fs, int file);
+    /* Sets how an open file is read and written; fails if direct access is unsupported or gains nothing. If a direct
+     * read or write fails with -EINVAL, storage repeats it through the cache. NULL: all access is cached, also if a
+     * copy of the system's functions has another `open`, `pread` or `pwritev`. */
+    int (*set_access)(struct dgraft_fs *fs, int file, enum dgraft_fs_access access);
 };
 
 /* Returns the operating system's files: one static object without state, which must not be freed. */

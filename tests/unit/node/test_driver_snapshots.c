@@ -48,7 +48,9 @@ static uint64_t log_until_next(void)
     uint64_t bytes = 0;
     while (rig_status(&cluster, 1).snapshots.made == before.snapshots.made) {
         rig_commit(&cluster, 1);
-        bytes = dgraft_storage_bytes_after(cluster.nodes[1].driver->storage, before.core.snapshot.position.index);
+        const uint64_t now =
+            dgraft_storage_bytes_after(cluster.nodes[1].driver->storage, before.core.snapshot.position.index);
+        bytes = now > bytes ? now : bytes; /* the log may be compacted already */
     }
     return bytes;
 }

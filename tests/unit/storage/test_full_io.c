@@ -148,3 +148,19 @@ Test(full_io, gives_a_copy_of_the_systems_functions_the_promised_paths)
     cr_assert_str_eq(opened, wanted);
     dgraft_disk_release(&disk);
 }
+
+static ssize_t write_through(struct dgraft_fs *fs, int file, const struct iovec *pieces, int count, uint64_t offset)
+{
+    return dgraft_fs_posix()->ops->pwritev(fs, file, pieces, count, offset);
+}
+
+Test(direct_access, is_not_used_behind_the_back_of_a_program_that_replaces_writes)
+{
+    struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
+    struct dgraft_fs fs = {&ops};
+    struct dgraft_disk own;
+    dgraft_disk_init(&own, &fs, ".");
+    cr_assert_eq(dgraft_disk_set_access(&own, -1, DGRAFT_FS_CACHED), -EBADF);
+    ops.pwritev = write_through;
+    cr_assert_eq(dgraft_disk_set_access(&own, -1, DGRAFT_FS_CACHED), -EOPNOTSUPP);
+}

@@ -387,7 +387,7 @@ Test(pool, keeps_segments_that_the_log_drops_and_the_log_writes_over_them)
     fill_segment();
     fill_segment();
     cr_assert_eq(stats_now().spares, 0);
-    cr_assert_lt(stats_now().bytes_written - before, 2 * 16384u, "no zeros were written");
+    cr_assert_lt(stats_now().bytes_written - before, 3 * 16384u, "no segment was filled with zeros");
     reopen();
     begin_segment(100);
     reopen();

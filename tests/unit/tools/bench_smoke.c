@@ -85,11 +85,12 @@ static int check_storage(const json_t *root)
         const double batch = number(row, "batch");
         const double bytes = number(row, "bytes");
         const double least = (2 * 128 + batch * (40 + bytes)) / (batch * bytes); /* a header, and zeros for the next */
+        const double blocks = 2 * 4096 / (batch * bytes); /* the first and the last one may be written whole */
         const double written = number(row, "bytes_written_per_payload_byte");
         const double syncs = number(row, "syncs_per_command") * batch;
         failures += check(number(row, "store_commands_per_s") > 0 && number(row, "raw_commands_per_s") > 0, "rates");
         failures += check(number(row, "ratio") > 0, "their ratio");
-        failures += check(written > least - 0.0001 && written < least * 1.2, "bytes written");
+        failures += check(written > least - 0.0001 && written < least * 1.2 + blocks, "bytes written");
         failures += check(syncs > 0.9999 && syncs < 1.5, "one sync for a batch");
     }
     for (size_t i = 0; i < json_array_size(opens); i++) {

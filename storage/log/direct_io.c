@@ -1,0 +1,130 @@
+/* Copies bytes through an aligned buffer, for files in direct mode (direct_io.h). */
+#include "direct_io.h"
+
+#include "disk_format.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <string.h>
+#include <sys/mman.h>
+
+_Static_assert(DGRAFT_BLOCK_BYTES == DGRAFT_FS_DIRECT_BYTES, "a block can be written directly");
+
+/* Maps memory that is aligned to its size if that is the size of a huge page. Returns NULL if there is none. */
+static uint8_t *map_buffer(size_t size)
+{
+    const size_t slack = size == DGRAFT_DIRECT_BYTES_MAX ? size : 0;
+    uint8_t *bytes = mmap(NULL, size + slack, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (bytes == MAP_FAILED) {
+        return NULL;
+    }
+    if (slack > 0) {
+        const size_t front = (size - (uintptr_t)bytes % size) % size;
+        if (front > 0) {
+            (void)munmap(bytes, front);
+        }
+        bytes += front;
+        (void)munmap(bytes + size, slack - front);
+        (void)madvise(bytes, size, MADV_HUGEPAGE);
+    }
+    return bytes;
+}
+
+static void free_buffer(struct dgraft_direct *direct)
+{
+    if (direct->bytes != NULL) {
+        (void)munmap(direct->bytes, direct->capacity);
+    }
+    *direct = (struct dgraft_direct){.bytes = NULL};
+}
+
+void dgraft_direct_begin(struct dgraft_direct *direct, struct dgraft_disk *disk, int file, uint64_t bytes)
+{
+    if (dgraft_disk_set_access(disk, file, DGRAFT_FS_DIRECT) != 0) {
+        free_buffer(direct);
+        return;
+    }
+    direct->file = file;
+    if (direct->bytes == NULL) {
+        direct->capacity = bytes < DGRAFT_DIRECT_BYTES_MAX ? (size_t)dgraft_block_end(bytes) : DGRAFT_DIRECT_BYTES_MAX;
+        direct->bytes = map_buffer(direct->capacity);
+    }
+    if (direct->bytes == NULL) {
+        (void)dgraft_disk_set_access(disk, file, DGRAFT_FS_CACHED);
+    }
+}
+
+void dgraft_direct_end(struct dgraft_direct *direct, struct dgraft_disk *disk)
+{
+    if (dgraft_direct_active(direct)) {
+        /* If this fails, so does the next write that is not aligned. */
+        (void)dgraft_disk_set_access(disk, direct->file, DGRAFT_FS_CACHED);
+        free_buffer(direct);
+    }
+}
+
+static int write_buffer(const struct dgraft_direct *direct, struct dgraft_disk *disk, size_t size, uint64_t offset)
+{
+    struct iovec piece = {direct->bytes, size};
+    return dgraft_disk_write(disk, direct->file, &piece, 1, offset);
+}
+
+/* Writes the buffer's `used` bytes, which belong at `at`, and zeros up to `end`. Keeps the incomplete block. */
+static int write_rest(const struct dgraft_direct *direct, struct dgraft_disk *disk, size_t used, uint64_t at,
+                      uint64_t end)
+{
+    const size_t kept = used % DGRAFT_BLOCK_BYTES;
+    const size_t size = (size_t)(end - at);
+    assert(used <= size && size <= direct->capacity);
+    memset(direct->bytes + used, 0, size - used);
+    const int result = write_buffer(direct, disk, size, at);
+    memmove(direct->bytes, direct->bytes + used - kept, kept);
+    return result;
+}
+
+static int write_pieces(const struct dgraft_direct *direct, struct dgraft_disk *disk, const struct iovec *pieces,
+                        size_t piece_count, uint64_t offset, uint64_t end)
+{
+    const size_t room = direct->capacity - DGRAFT_BLOCK_BYTES; /* the zeros may need another block */
+    size_t used = (size_t)(offset % DGRAFT_BLOCK_BYTES);
+    uint64_t at = offset - used;
+    for (size_t i = 0; i < piece_count; i++) {
+        for (size_t done = 0; done < pieces[i].iov_len;) {
+            if (used == room) {
+                const int result = write_buffer(direct, disk, room, at);
+                if (result < 0) {
+                    return result;
+                }
+                at += room;
+                used = 0;
+            }
+            const size_t part = pieces[i].iov_len - done < room - used ? pieces[i].iov_len - done : room - used;
+            memcpy(direct->bytes + used, (const uint8_t *)pieces[i].iov_base + done, part);
+            used += part;
+            done += part;
+        }
+    }
+    return write_rest(direct, disk, used, at, end);
+}
+
+int dgraft_direct_write(struct dgraft_direct *direct, struct dgraft_disk *disk, const struct iovec *pieces,
+                        size_t piece_count, uint64_t offset, uint64_t end)
+{
+    const int result =
+        dgraft_direct_active(direct) ? write_pieces(direct, disk, pieces, piece_count, offset, end) : -EINVAL;
+    if (result == -EINVAL) { /* the device has larger blocks, or a write was short and its rest is not aligned */
+        dgraft_direct_end(direct, disk);
+    }
+    return result;
+}
+
+int64_t dgraft_direct_read(struct dgraft_direct *direct, struct dgraft_disk *disk, size_t size, uint64_t offset)
+{
+    assert(!dgraft_direct_active(direct) || size <= direct->capacity);
+    const int64_t result =
+        dgraft_direct_active(direct) ? dgraft_disk_read(disk, direct->file, direct->bytes, size, offset) : -EINVAL;
+    if (result == -EINVAL) {
+        dgraft_direct_end(direct, disk);
+    }
+    return result;
+}
