@@ -140,7 +140,9 @@ static void apply_batch(struct dgraft_driver *driver, size_t commands, dgraft_in
         hand_over(driver, commands);
     }
     atomic_store_explicit(&driver->machine_at, last, memory_order_release);
-    for (size_t i = 0; i < commands; i++) {
+    const bool in_sessions = driver->applying.in_sessions;
+    driver->applying.in_sessions = false;
+    for (size_t i = 0; in_sessions && i < commands; i++) {
         const struct dgraft_applied *applied = &driver->applying.batch[i];
         if (applied->remembered != NULL) {
             const struct dgraft_session_head head = {applied->session, applied->sequence};
@@ -154,6 +156,10 @@ static void apply_batch(struct dgraft_driver *driver, size_t commands, dgraft_in
     }
     struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED};
     const dgraft_index awaited = last_awaited(driver, last);
+    if (!in_sessions && driver->window.gathered == 0) {
+        dgraft_driver_answer_run(driver, awaited);
+        driver->applied = last;
+    }
     while (driver->applied < last) {
         driver->applied++;
         said.more = driver->applied < awaited;
@@ -194,6 +200,7 @@ static void batch_add(struct dgraft_driver *driver, size_t *commands, const stru
     struct dgraft_applied *applied = &driver->applying.batch[*commands];
     *applied = entry->applied;
     if (entry->head.session != 0) {
+        driver->applying.in_sessions = true;
         applied->session = entry->head.session;
         applied->sequence = entry->head.sequence;
         if (driver->options.machine.apply_durably == NULL) {

@@ -177,17 +177,22 @@ enum dgraft_status dgraft_driver_queue_proposal(struct dgraft_driver *driver, st
 /* Steps the proposals that wait, until `room` is used up: a number of bytes, from which theirs are subtracted. The
  * others wait for the next turn. */
 void dgraft_driver_step_proposals(struct dgraft_driver *driver, size_t *room);
+void dgraft_driver_take_outcome(struct dgraft_driver *driver, const struct dgraft_action_outcome *outcome);
+void dgraft_driver_answer_slot(struct dgraft_driver *driver, struct window_slot *slot,
+                               const struct dgraft_proposal_answer *said);
+/* Answers the proposals of applied entries up to `last`, the last one that is awaited, and advances `applied` to it.
+ * None of them may be in a session, or be read in place. */
+void dgraft_driver_answer_run(struct dgraft_driver *driver, dgraft_index last);
+void dgraft_driver_overwrite_after(struct dgraft_driver *driver, dgraft_index keep);
+void dgraft_driver_give_up_after(struct dgraft_driver *driver, dgraft_index durable);
+void dgraft_driver_end_proposals(struct dgraft_driver *driver);
+
+/* driver_frame.c */
 void dgraft_driver_frame_proposals(struct dgraft_driver *driver, const struct dgraft_action_write *write);
 void dgraft_driver_frame_record(struct dgraft_driver *driver, const struct dgraft_record *record,
                                 const struct iovec *payload);
 void dgraft_driver_frame_noop(struct dgraft_driver *driver, const struct dgraft_action_write *write);
-void dgraft_driver_take_outcome(struct dgraft_driver *driver, const struct dgraft_action_outcome *outcome);
-void dgraft_driver_answer_slot(struct dgraft_driver *driver, struct window_slot *slot,
-                               const struct dgraft_proposal_answer *said);
 void dgraft_driver_release(struct dgraft_driver *driver, const struct dgraft_proposal *proposal);
-void dgraft_driver_overwrite_after(struct dgraft_driver *driver, dgraft_index keep);
-void dgraft_driver_give_up_after(struct dgraft_driver *driver, dgraft_index durable);
-void dgraft_driver_end_proposals(struct dgraft_driver *driver);
 
 /* driver_reads.c */
 void dgraft_driver_step_reads(struct dgraft_driver *driver);

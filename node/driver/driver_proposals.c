@@ -1,6 +1,6 @@
 /* Proposals: queued by the user, stepped together in the next turn, framed when the core has given them their
- * positions, and answered exactly once. */
-#include "driver_parts.h"
+ * positions (driver_frame.c), and answered exactly once. */
+#include "driver_frame.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -37,11 +37,6 @@ static struct dgraft_proposal *pop_proposal(struct proposal_queue *queue)
     return proposal;
 }
 
-void dgraft_driver_release(struct dgraft_driver *driver, const struct dgraft_proposal *proposal)
-{
-    dgraft_driver_call_released(driver, proposal->released, proposal->context);
-}
-
 /* Only one thread at a time changes the number. */
 static void count_unanswered(struct dgraft_driver *driver, uint32_t more)
 {
@@ -76,12 +71,6 @@ static void refuse(struct dgraft_driver *driver, struct dgraft_proposal *proposa
     end(driver, proposal, &said);
 }
 
-/* SESSION entries have no pieces, whatever their proposal contains. */
-static size_t piece_count(const struct dgraft_proposal *proposal)
-{
-    return proposal->kind == DGRAFT_ENTRY_SESSION ? 0 : proposal->piece_count;
-}
-
 static size_t payload_bytes(const struct dgraft_proposal *proposal)
 {
     size_t bytes = proposal->made_bytes;
@@ -103,29 +92,30 @@ static uint32_t payload_checksum(const struct dgraft_proposal *proposal)
     return crc;
 }
 
-/* Returns whether a payload is copied into the ring. */
-static bool is_small(const struct dgraft_driver *driver, const struct dgraft_proposal *proposal, size_t bytes)
+static enum dgraft_status admit(const struct dgraft_driver *driver, const struct dgraft_proposal *proposal,
+                                uint32_t waiting)
 {
-    return bytes <= driver->options.small_bytes || proposal->kind == DGRAFT_ENTRY_SESSION;
-}
-
-/* Returns whether a larger payload is copied, too. It is read in place only if the program has set `released`, to learn
- * when its bytes are no longer needed. */
-static bool is_copied(const struct dgraft_driver *driver, const struct dgraft_proposal *proposal, size_t bytes)
-{
-    return !is_small(driver, proposal, bytes) && proposal->released == NULL;
-}
-
-static size_t ring_bytes_of(const struct dgraft_driver *driver, const struct dgraft_proposal *proposal, size_t bytes)
-{
-    if (is_copied(driver, proposal, bytes)) {
-        return 0;
+    if (payload_bytes(proposal) > driver->options.core.entry_bytes_max) {
+        return DGRAFT_STATUS_TOO_LARGE;
     }
-    return is_small(driver, proposal, bytes) ? dgraft_record_bytes((uint32_t)bytes)
-                                             : DGRAFT_RECORD_HEADER_BYTES + proposal->made_bytes;
+    const uint32_t unanswered = atomic_load(&driver->proposals.unanswered);
+    return unanswered + waiting >= driver->options.proposals_max ? DGRAFT_STATUS_BUSY : DGRAFT_OK;
 }
 
-enum dgraft_status dgraft_driver_queue_proposal(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
+__attribute__((noinline)) static enum dgraft_status queue_at_door(struct dgraft_driver *driver,
+                                                                  struct dgraft_proposal *proposal)
+{
+    struct driver_door *door = dgraft_driver_door_lock(driver);
+    const enum dgraft_status status =
+        door->closed ? DGRAFT_STATUS_CLOSED : admit(driver, proposal, door->proposals.count);
+    if (status == DGRAFT_OK) {
+        push_proposal(&door->proposals, proposal);
+    }
+    dgraft_driver_door_unlock(driver);
+    return status;
+}
+
+static inline enum dgraft_status queue_proposal(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
                                                 enum dgraft_entry_kind kind, const uint8_t *made)
 {
     if (proposal->answered == NULL || proposal->under_way == mark_of(proposal)) {
@@ -136,29 +126,23 @@ enum dgraft_status dgraft_driver_queue_proposal(struct dgraft_driver *driver, st
     if (made != NULL) {
         memcpy(proposal->made, made, DGRAFT_SESSION_BYTES);
     }
-    const bool too_large = payload_bytes(proposal) > driver->options.core.entry_bytes_max;
     /* Proposals from a callback need no lock, unless earlier ones are still in the queue for other threads. */
-    const bool inside = dgraft_driver_in_callback(driver) && !dgraft_driver_door_has(driver, WAITING_PROPOSALS);
-    struct driver_door *door = inside ? NULL : dgraft_driver_door_lock(driver);
-    const uint32_t waiting = inside ? 0 : door->proposals.count;
-    enum dgraft_status status = DGRAFT_OK;
-    if (!inside && door->closed) {
-        status = DGRAFT_STATUS_CLOSED;
-    } else if (too_large) {
-        status = DGRAFT_STATUS_TOO_LARGE;
-    } else if (driver->proposals.unanswered + waiting >= driver->options.proposals_max) {
-        status = DGRAFT_STATUS_BUSY;
-    } else if (inside) {
+    if (!dgraft_driver_in_callback(driver) || dgraft_driver_door_has(driver, WAITING_PROPOSALS)) {
+        return queue_at_door(driver, proposal);
+    }
+    const enum dgraft_status status = admit(driver, proposal, 0);
+    if (status == DGRAFT_OK) {
         push_proposal(&driver->proposals.queue, proposal);
         count_unanswered(driver, 1);
         driver->proposals.total++;
-    } else {
-        push_proposal(&door->proposals, proposal);
-    }
-    if (!inside) {
-        dgraft_driver_door_unlock(driver);
     }
     return status;
+}
+
+enum dgraft_status dgraft_driver_queue_proposal(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
+                                                enum dgraft_entry_kind kind, const uint8_t *made)
+{
+    return queue_proposal(driver, proposal, kind, made);
 }
 
 /* Takes the proposals made since the last turn. */
@@ -179,18 +163,22 @@ static void take_in(struct dgraft_driver *driver)
     driver->proposals.total += came.count;
 }
 
-enum dgraft_status dgraft_driver_propose(struct dgraft_driver *driver, struct dgraft_proposal *proposal)
+__attribute__((noinline)) static enum dgraft_status propose_in_session(struct dgraft_driver *driver,
+                                                                       struct dgraft_proposal *proposal)
 {
     const struct dgraft_session_head head = {.session = proposal->session, .sequence = proposal->sequence};
     uint8_t made[DGRAFT_SESSION_BYTES];
-    if (head.session == 0) {
-        return dgraft_driver_queue_proposal(driver, proposal, DGRAFT_ENTRY_COMMAND, NULL);
-    }
     if (head.session > DGRAFT_RECORD_NUMBER_MAX || head.sequence == 0 || head.sequence > DGRAFT_RECORD_NUMBER_MAX) {
         return DGRAFT_STATUS_MISUSE;
     }
     dgraft_session_head_encode(&head, made);
     return dgraft_driver_queue_proposal(driver, proposal, DGRAFT_ENTRY_COMMAND, made);
+}
+
+enum dgraft_status dgraft_driver_propose(struct dgraft_driver *driver, struct dgraft_proposal *proposal)
+{
+    return proposal->session == 0 ? queue_proposal(driver, proposal, DGRAFT_ENTRY_COMMAND, NULL)
+                                  : propose_in_session(driver, proposal);
 }
 
 /* Answers a leader's proposal if the result is already known. Returns false if it is not. Only a leader does this:
@@ -209,12 +197,50 @@ static bool settle(struct dgraft_driver *driver, struct dgraft_proposal *proposa
     return true;
 }
 
+/* Returns whether a proposal is a small command in one piece and in no session. Runs of those are framed together. */
+static bool is_plain(const struct dgraft_proposal *proposal, size_t small_bytes)
+{
+    return proposal->kind == DGRAFT_ENTRY_COMMAND && proposal->made_bytes == 0 && proposal->piece_count == 1 &&
+           proposal->pieces[0].iov_len <= small_bytes;
+}
+
+/* Begins a group with the plain proposals at the front of the queue: at most `most`, until their records take
+ * bytes_max. Their checksums are computed when they are framed. Returns the size of their records. */
+static size_t take_plain(struct dgraft_driver *driver, uint32_t most, size_t bytes_max)
+{
+    struct driver_proposals *proposals = &driver->proposals;
+    struct dgraft_proposal *proposal = proposals->queue.first;
+    const size_t small_bytes = driver->options.small_bytes;
+    size_t bytes = 0;
+    uint32_t count = 0;
+    for (; count < most && bytes < bytes_max && is_plain(proposal, small_bytes); count++) {
+        const uint32_t size = (uint32_t)proposal->pieces[0].iov_len;
+        proposals->entries[count] = (struct dgraft_entry){.payload_bytes = size, .kind = DGRAFT_ENTRY_COMMAND};
+        proposals->copies[count] = NULL;
+        proposals->group[count] = proposal;
+        bytes += dgraft_record_bytes(size);
+        proposal = proposal->next;
+    }
+    proposals->queue.first = proposal;
+    proposals->queue.last = proposal == NULL ? NULL : proposals->queue.last;
+    proposals->queue.count -= count;
+    proposals->group_count = count;
+    proposals->plain_count = count;
+    return bytes;
+}
+
 /* Takes the next group, all of one kind, from the queue, and subtracts its size from `left` and `room`. Returns how many
  * bytes its records need in the ring. */
 static size_t take_group(struct dgraft_driver *driver, uint32_t *left, size_t *room)
 {
-    size_t ring_bytes = 0;
-    driver->proposals.group_count = 0;
+    const size_t fitting =
+        driver->ring.chunk_bytes - DRIVER_MADE_ROOM - dgraft_record_bytes((uint32_t)driver->options.small_bytes);
+    const uint32_t most = *left < DRIVER_GROUP_MAX ? *left : DRIVER_GROUP_MAX;
+    /* A flight record has the checksums of proposed entries. */
+    size_t ring_bytes =
+        take_plain(driver, driver->recorder.flight == NULL ? most : 0, *room < fitting ? *room : fitting);
+    *left -= driver->proposals.group_count;
+    *room -= ring_bytes < *room ? ring_bytes : *room;
     while (*left > 0 && *room > 0 && driver->proposals.group_count < DRIVER_GROUP_MAX) {
         struct dgraft_proposal *proposal = driver->proposals.queue.first;
         size_t bytes = payload_bytes(proposal);
@@ -252,7 +278,6 @@ static void refuse_group(struct dgraft_driver *driver, uint32_t skip, uint32_t c
 {
     for (uint32_t i = skip; i < skip + count; i++) {
         struct dgraft_proposal *proposal = driver->proposals.group[i];
-        driver->proposals.group[i] = NULL;
         dgraft_buffer_release(driver->proposals.copies[i]);
         refuse(driver, proposal, reason, leader);
     }
@@ -304,93 +329,6 @@ void dgraft_driver_step_proposals(struct dgraft_driver *driver, size_t *room)
     step_next(driver, waiting - ahead, room);
 }
 
-/* Copies a payload into its record. */
-static void copy_payload(const struct dgraft_proposal *proposal, uint32_t payload_bytes, uint8_t *at)
-{
-    if (payload_bytes % 8 != 0) {
-        dgraft_put_u64(at + payload_bytes - payload_bytes % 8, 0); /* the padding */
-    }
-    if (proposal->made_bytes > 0) {
-        memcpy(at, proposal->made, proposal->made_bytes);
-        at += proposal->made_bytes;
-    }
-    for (size_t i = 0; i < piece_count(proposal); i++) {
-        if (proposal->pieces[i].iov_len > 0) {
-            memcpy(at, proposal->pieces[i].iov_base, proposal->pieces[i].iov_len);
-        }
-        at += proposal->pieces[i].iov_len;
-    }
-}
-
-/* `copy` holds the record if it is not in the ring; its reference passes to the window. */
-static void frame(struct dgraft_driver *driver, const struct dgraft_entry *entry, struct dgraft_proposal *proposal,
-                  struct dgraft_buffer *copy, uint64_t log_time_ns)
-{
-    const bool command = entry->kind == DGRAFT_ENTRY_COMMAND;
-    const struct dgraft_record record = {.entry = *entry,
-                                         .tag = command ? proposal->tag : 0,
-                                         .flags = command && proposal->session != 0 ? DGRAFT_RECORD_IN_SESSION : 0,
-                                         .log_time_ns = log_time_ns};
-    const bool whole = copy != NULL || is_small(driver, proposal, entry->payload_bytes);
-    const size_t bytes = ring_bytes_of(driver, proposal, entry->payload_bytes);
-    struct dgraft_buffer *buffer = copy;
-    uint8_t *at = copy != NULL ? copy->bytes : dgraft_record_ring_take(&driver->ring, bytes, &buffer);
-    dgraft_window_push(&driver->window, &(struct window_slot){.entry = *entry,
-                                                              .record = at,
-                                                              .buffer = buffer,
-                                                              .proposal = proposal,
-                                                              .gathered = whole ? NULL : proposal});
-    dgraft_record_encode_header(&record, at);
-    at += DGRAFT_RECORD_HEADER_BYTES;
-    if (!whole) {
-        memcpy(at, proposal->made, proposal->made_bytes);
-        return;
-    }
-    copy_payload(proposal, entry->payload_bytes, at);
-    dgraft_driver_release(driver, proposal); /* the caller gets the payload back before the answer */
-}
-
-void dgraft_driver_frame_proposals(struct dgraft_driver *driver, const struct dgraft_action_write *write)
-{
-    const uint64_t log_time_ns = dgraft_driver_stamp(driver);
-    /* A loop of its own, because reading a value as a whole is slow just after its fields were stored. */
-    for (uint32_t i = 0; i < write->count; i++) {
-        driver->proposals.entries[write->skip + i].index = write->first + i;
-        driver->proposals.entries[write->skip + i].term = write->entry_term;
-    }
-    for (uint32_t at = write->skip; at < write->skip + write->count; at++) {
-        struct dgraft_proposal *proposal = driver->proposals.group[at];
-        driver->proposals.group[at] = NULL;
-        frame(driver, &driver->proposals.entries[at], proposal, driver->proposals.copies[at], log_time_ns);
-    }
-}
-
-/* Frames an entry that was not proposed here; payload NULL: it has none. */
-void dgraft_driver_frame_record(struct dgraft_driver *driver, const struct dgraft_record *record,
-                                const struct iovec *payload)
-{
-    struct window_slot slot = {.entry = record->entry};
-    uint8_t *at =
-        dgraft_record_ring_take(&driver->ring, dgraft_record_bytes(record->entry.payload_bytes), &slot.buffer);
-    dgraft_record_encode_header(record, at);
-    slot.record = at;
-    at += DGRAFT_RECORD_HEADER_BYTES;
-    if (payload != NULL) {
-        memcpy(at, payload->iov_base, payload->iov_len);
-        memset(at + payload->iov_len, 0, dgraft_record_padding(record->entry.payload_bytes));
-    }
-    dgraft_window_push(&driver->window, &slot);
-}
-
-void dgraft_driver_frame_noop(struct dgraft_driver *driver, const struct dgraft_action_write *write)
-{
-    struct dgraft_record record = {
-        .entry = {.index = write->first, .term = write->entry_term, .kind = DGRAFT_ENTRY_NOOP},
-        .log_time_ns = dgraft_driver_stamp(driver)};
-    record.entry.checksum = dgraft_crc32c(0, NULL, 0);
-    dgraft_driver_frame_record(driver, &record, NULL);
-}
-
 void dgraft_driver_answer_slot(struct dgraft_driver *driver, struct window_slot *slot,
                                const struct dgraft_proposal_answer *said)
 {
@@ -398,6 +336,25 @@ void dgraft_driver_answer_slot(struct dgraft_driver *driver, struct window_slot 
     if (proposal != NULL) {
         slot->proposal = NULL;
         answer(driver, proposal, said);
+    }
+}
+
+void dgraft_driver_answer_run(struct dgraft_driver *driver, dgraft_index last)
+{
+    struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = driver->identity.node};
+    assert(!driver->calls.machine_runs);
+    while (driver->applied < last) {
+        const dgraft_index index = ++driver->applied;
+        struct window_slot *slot = dgraft_window_at(&driver->window, index);
+        if (slot != NULL && slot->proposal != NULL) {
+            struct dgraft_proposal *proposal = slot->proposal;
+            said.more = index < last;
+            said.position = (struct dgraft_position){index, slot->entry.term};
+            slot->proposal = NULL;
+            count_unanswered(driver, UINT32_MAX);
+            proposal->under_way = 0;
+            proposal->answered(proposal->context, &said);
+        }
     }
 }
 

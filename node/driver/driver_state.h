@@ -225,6 +225,7 @@ struct driver_applying {
     bool put_off;       /* applying was postponed in the last turn, because of a write */
     uint64_t arrived;   /* entries from a leader since the last applying */
     uint32_t batch_max; /* how many commands the state machine gets at once, depending on its speed */
+    bool in_sessions;   /* the batch has a command of a session */
     dgraft_time_ns complain_at_ns;
     struct dgraft_applied *batch;
     struct dgraft_remembered *remembered; /* where it writes the answers to remember */
@@ -330,6 +331,7 @@ struct driver_proposals {
     struct dgraft_buffer *copies[DRIVER_GROUP_MAX];  /* copies of their payloads, except small ones */
     struct dgraft_entry entries[DRIVER_GROUP_MAX];
     uint32_t group_count;
+    uint32_t plain_count; /* so many at the beginning of the group have no checksum in `entries` */
     uint64_t next_id;
     uint64_t total;
     struct proposal_queue zombies; /* answered and overwritten, but their bytes are still being written */

@@ -29,6 +29,15 @@ void dgraft_record_ring_close(struct record_ring *ring);
 /* Makes sure that `bytes` (at most chunk_bytes) can be taken next. Returns false if there is no memory. */
 bool dgraft_record_ring_reserve(struct record_ring *ring, size_t bytes);
 
+/* Fetches the memory for a small record that will follow the one at `at`. It may be beyond the chunk's end, which does
+ * no harm. */
+__attribute__((always_inline)) static inline void dgraft_record_ring_prefetch(const uint8_t *at)
+{
+    for (uintptr_t line = 0; line < 3; line++) {
+        __builtin_prefetch((const void *)((uintptr_t)at + RECORD_RING_AHEAD_BYTES + 64 * line), 1);
+    }
+}
+
 /* Takes `bytes` that were reserved. *buffer gets a reference, which the caller releases when the record is no longer
  * needed. */
 static inline uint8_t *dgraft_record_ring_take(struct record_ring *ring, size_t bytes, struct dgraft_buffer **buffer)
@@ -37,7 +46,7 @@ static inline uint8_t *dgraft_record_ring_take(struct record_ring *ring, size_t 
     uint8_t *at = ring->current->bytes + ring->used;
     ring->used += bytes;
     *buffer = dgraft_buffer_keep(ring->current);
-    __builtin_prefetch(at + RECORD_RING_AHEAD_BYTES, 1);
+    dgraft_record_ring_prefetch(at);
     return at;
 }
 

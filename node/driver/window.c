@@ -68,6 +68,15 @@ bool dgraft_window_reserve_beyond(struct window *window, size_t count)
     return true;
 }
 
+void dgraft_window_pushed(struct window *window, uint32_t count, struct dgraft_buffer *buffer)
+{
+    assert(count > 0 && count <= window->capacity - (size_t)(window->end - window->first));
+    window->bytes +=
+        dgraft_window_weight(&(struct window_slot){.buffer = buffer}, dgraft_window_at(window, window->end - 1));
+    buffer->references += count - 1;
+    window->end += count;
+}
+
 uint64_t dgraft_window_push_records(struct window *window, const struct dgraft_entry *entries, uint32_t count,
                                     const uint8_t *records, struct dgraft_buffer *buffer)
 {
@@ -78,8 +87,6 @@ uint64_t dgraft_window_push_records(struct window *window, const struct dgraft_e
     if (count == 0) {
         return 0;
     }
-    assert(count <= window->capacity - (size_t)(first - window->first) && buffer->references > 0);
-    window->bytes += dgraft_window_weight(&(struct window_slot){.buffer = buffer}, dgraft_window_at(window, first - 1));
     for (uint32_t i = 0; i < count; i++) {
         assert(entries[i].index == first + i);
         __builtin_prefetch(&slots[(first + i + WINDOW_SLOTS_AHEAD) & mask], 1);
@@ -88,8 +95,7 @@ uint64_t dgraft_window_push_records(struct window *window, const struct dgraft_e
         log_time_ns = time_ns > log_time_ns ? time_ns : log_time_ns;
         records += dgraft_record_bytes(entries[i].payload_bytes);
     }
-    buffer->references += count;
-    window->end += count;
+    dgraft_window_pushed(window, count, dgraft_buffer_keep(buffer));
     return log_time_ns;
 }
 

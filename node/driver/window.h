@@ -84,6 +84,10 @@ static inline void dgraft_window_push(struct window *window, const struct window
     __builtin_prefetch(&window->slots[(window->end + WINDOW_SLOTS_AHEAD) & (window->capacity - 1)], 1);
 }
 
+/* Appends `count` slots, at least one, that the caller has filled in at their places, with records in one buffer. Takes
+ * over one reference to it, and adds the others. Room must have been reserved. */
+void dgraft_window_pushed(struct window *window, uint32_t count, struct dgraft_buffer *buffer);
+
 /* Appends the slots of `count` records that follow each other in a buffer, and takes a reference for each. Room must have
  * been reserved. Returns the latest of their log times. */
 uint64_t dgraft_window_push_records(struct window *window, const struct dgraft_entry *entries, uint32_t count,

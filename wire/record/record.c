@@ -23,7 +23,7 @@ _Static_assert(AT_HEADER_CHECKSUM + 4 == DGRAFT_RECORD_HEADER_BYTES, "the header
 _Static_assert(DGRAFT_RECORD_HEADER_BYTES % 8 == 0, "records that stand one behind the other stay aligned");
 _Static_assert(DGRAFT_RECORD_PAYLOAD_MAX <= UINT32_MAX - 7, "a padded payload fits 32 bits");
 
-void dgraft_record_encode_header(const struct dgraft_record *record, uint8_t out[DGRAFT_RECORD_HEADER_BYTES])
+static inline void put_header(const struct dgraft_record *record, uint32_t checksum, uint8_t *out)
 {
     const struct dgraft_entry *entry = &record->entry;
     assert(entry->payload_bytes <= DGRAFT_RECORD_PAYLOAD_MAX);
@@ -35,8 +35,28 @@ void dgraft_record_encode_header(const struct dgraft_record *record, uint8_t out
     dgraft_put_u64(out + AT_INDEX, entry->index);
     dgraft_put_u64(out + AT_TERM, entry->term);
     dgraft_put_u64(out + AT_LOG_TIME, record->log_time_ns);
-    dgraft_put_u32(out + AT_PAYLOAD_CHECKSUM, entry->checksum);
+    dgraft_put_u32(out + AT_PAYLOAD_CHECKSUM, checksum);
     dgraft_put_u32(out + AT_HEADER_CHECKSUM, crc32c_of(out, AT_HEADER_CHECKSUM));
+}
+
+void dgraft_record_encode_header(const struct dgraft_record *record, uint8_t out[DGRAFT_RECORD_HEADER_BYTES])
+{
+    put_header(record, record->entry.checksum, out);
+}
+
+uint32_t dgraft_record_encode(const struct dgraft_record *record, uint8_t *out)
+{
+    const uint32_t size = record->entry.payload_bytes;
+    uint8_t *payload = out + DGRAFT_RECORD_HEADER_BYTES;
+    const uint32_t checksum = crc32c_of(record->payload, size);
+    put_header(record, checksum, out);
+    if (size % 8 != 0) {
+        dgraft_put_u64(payload + size - size % 8, 0); /* the padding */
+    }
+    if (size > 0) {
+        memcpy(payload, record->payload, size);
+    }
+    return checksum;
 }
 
 uint32_t dgraft_record_payload_checksum(const struct iovec *pieces, size_t count)
@@ -80,7 +100,7 @@ static enum dgraft_refusal check_session_payload(uint8_t kind, uint8_t flags, co
     return DGRAFT_ACCEPT;
 }
 
-static void fill_entry(const uint8_t *bytes, struct dgraft_entry *out)
+static inline void fill_entry(const uint8_t *bytes, struct dgraft_entry *out)
 {
     *out = (struct dgraft_entry){.index = dgraft_get_u64(bytes + AT_INDEX),
                                  .term = dgraft_get_u64(bytes + AT_TERM),

@@ -332,3 +332,15 @@ Test(numbers, are_little_endian_at_any_address)
     cr_assert_eq(dgraft_get_u32(bytes + 9), 0x12345678u);
     cr_assert_eq(dgraft_get_u16(bytes + 13), 0x9abcu);
 }
+
+Test(record, is_written_whole_with_its_checksum_and_padding)
+{
+    struct dgraft_record record = golden_record();
+    uint8_t bytes[sizeof golden + 1];
+    memset(bytes, 0xff, sizeof bytes);
+    record.entry.checksum = 0;
+    record.payload = (const uint8_t *)"abc";
+    cr_assert_eq(dgraft_record_encode(&record, bytes), golden_record().entry.checksum);
+    cr_assert_arr_eq(bytes, golden, sizeof golden);
+    cr_assert_eq(bytes[sizeof golden], 0xff);
+}

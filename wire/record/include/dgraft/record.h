@@ -62,6 +62,10 @@ static inline size_t dgraft_record_bytes(uint32_t payload_bytes)
 /* Writes the header's 40 bytes. record->entry.checksum must hold the payload's CRC. */
 void dgraft_record_encode_header(const struct dgraft_record *record, uint8_t out[DGRAFT_RECORD_HEADER_BYTES]);
 
+/* Writes a whole record of dgraft_record_bytes() bytes, with the payload at record->payload, which must not overlap
+ * `out`. Returns the payload's CRC; record->entry.checksum is ignored. */
+uint32_t dgraft_record_encode(const struct dgraft_record *record, uint8_t *out);
+
 /* Returns the CRC32C of a payload that consists of several pieces. */
 uint32_t dgraft_record_payload_checksum(const struct iovec *pieces, size_t count);
 
