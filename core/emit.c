@@ -1,4 +1,4 @@
-/* SENDs of the messages that are too rare to be built inline. */
+/* The out-of-line form of send_emit, for messages that are sent rarely. */
 #include "emit.h"
 
 struct dgraft_action_send *dgraft_core_emit_send(struct step *step, dgraft_node_set receivers,

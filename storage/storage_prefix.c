@@ -12,7 +12,7 @@
 enum { REUSED_MAX = 64 };
 
 /* How much of an old snapshot is freed in one step. The log's syncs wait while the file system frees blocks. */
-#define FREED_BYTES (UINT64_C(4) * 1024 * 1024)
+#define FREED_BYTES (UINT64_C(1024) * 1024)
 
 dgraft_index dgraft_storage_membership_at(const struct dgraft_storage *storage, dgraft_index index)
 {
@@ -123,7 +123,7 @@ static void retire_snapshot(struct dgraft_storage *storage)
     const int file = dropping->snapshot_bytes > FREED_BYTES ? dgraft_disk_open(disk, name, DGRAFT_FS_WRITE) : -1;
     const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
     if (dgraft_disk_unlink(disk, name) == 0 && size > 0 && dgraft_disk_deleted(disk, file) &&
-        dgraft_disk_unshared(disk, file) && dgraft_disk_sync_directory(disk) == 0) {
+        dgraft_disk_sync_directory(disk) == 0 && dgraft_disk_unshared(disk, file)) {
         dropping->file = file;
         dropping->file_bytes = (uint64_t)size;
     } else {
@@ -131,10 +131,12 @@ static void retire_snapshot(struct dgraft_storage *storage)
     }
 }
 
+/* Frees the next part of an old snapshot; all of it if the room is needed, or if another snapshot waits. */
 static void shorten_snapshot(struct dgraft_storage *storage)
 {
     struct dgraft_dropping *dropping = &storage->dropping;
-    if (dropping->file_bytes > FREED_BYTES &&
+    const bool hurries = dgraft_storage_lacks_room(storage) || dropping->snapshot.index != 0;
+    if (!hurries && dropping->file_bytes > FREED_BYTES &&
         dgraft_disk_truncate(&storage->disk, dropping->file, dropping->file_bytes - FREED_BYTES) == 0) {
         dropping->file_bytes -= FREED_BYTES;
     } else {
@@ -146,6 +148,10 @@ bool dgraft_storage_drop(struct dgraft_storage *storage)
 {
     struct dgraft_dropping *dropping = &storage->dropping;
     int result = 0;
+    if (atomic_load(&storage->writer.failed)) {
+        dgraft_dropping_close(storage); /* it has no name, so an operator could not free its room */
+        return false;
+    }
     if (dropping->file_bytes > 0) {
         shorten_snapshot(storage);
     } else if (dropping->snapshot.index != 0) {

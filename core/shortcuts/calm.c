@@ -1,4 +1,4 @@
-/* A core is calm while it only replicates: it leads voters that all keep up, or follows with a log that ends in the
+/* A core is calm while it only replicates: it leads and all voters keep up, or it follows and its log ends in the
  * leader's term, and nothing else is under way. The shortcuts rely on every condition here, and keep them all true. */
 #include "parts.h"
 

@@ -1,9 +1,6 @@
 /* Does the work on snapshot files, one bounded job at a time, on the thread that calls it. */
 #include "driver_parts.h"
 
-/* How much one job writes and syncs, or reads. */
-#define SLICE_BYTES (1024u * 1024)
-
 static enum dgraft_status store(struct dgraft_driver *driver)
 {
     struct driver_files *files = &driver->files;
@@ -24,7 +21,7 @@ static enum dgraft_status write_made(struct dgraft_driver *driver)
 {
     struct driver_files *files = &driver->files;
     const size_t left = files->made.size - files->made_written;
-    const size_t size = left < SLICE_BYTES ? left : SLICE_BYTES;
+    const size_t size = left < DRIVER_SLICE_BYTES ? left : DRIVER_SLICE_BYTES;
     enum dgraft_status status =
         dgraft_storage_snapshot_write(driver->storage, DGRAFT_SNAPSHOT_OWN, files->written,
                                       files->made.bytes + files->made_written, size, &files->why);
@@ -51,7 +48,8 @@ static enum dgraft_status do_job(struct dgraft_driver *driver)
     case FILE_AWAIT:
         break;
     case FILE_BEGIN:
-        return dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &files->snapshot, SLICE_BYTES, &files->why);
+        return dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &files->snapshot, DRIVER_SLICE_BYTES,
+                                             &files->why);
     case FILE_WRITE:
         return write_made(driver);
     case FILE_SEAL:

@@ -20,6 +20,9 @@
 /* How many parts of a leader's snapshot may wait to be stored: the core requests four. */
 #define DRIVER_STORES_MAX 8u
 
+/* How much of this node's snapshot one job writes and syncs. */
+#define DRIVER_SLICE_BYTES (1024u * 1024)
+
 enum file_state {
     FILE_IDLE,
     FILE_READY, /* planned: dgraft_driver_file_work must be called */

@@ -180,7 +180,7 @@ void dgraft_driver_step_proposals(struct dgraft_driver *driver, size_t *room);
 void dgraft_driver_take_outcome(struct dgraft_driver *driver, const struct dgraft_action_outcome *outcome);
 void dgraft_driver_answer_slot(struct dgraft_driver *driver, struct window_slot *slot,
                                const struct dgraft_proposal_answer *said);
-/* Answers the proposals of applied entries up to `last`, the last one that is awaited, and advances `applied` to it.
+/* Answers the proposals of applied entries up to `last`, the last one that is awaited; `applied` advances with each.
  * None of them may be in a session, or be read in place. */
 void dgraft_driver_answer_run(struct dgraft_driver *driver, dgraft_index last);
 void dgraft_driver_overwrite_after(struct dgraft_driver *driver, dgraft_index keep);

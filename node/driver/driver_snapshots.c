@@ -20,9 +20,6 @@
 /* How long a requested snapshot waits at most until a follower has received the last one. */
 #define WANTED_WAITS_NS UINT64_C(600000000000)
 
-/* How much the state machine writes before it is written to the disk. */
-#define PIECE_BYTES (1024u * 1024)
-
 /* A state machine that has nothing to write yet is asked again after the first time, then after twice as long, up to
  * the second. */
 #define ASK_FIRST_NS UINT64_C(1000000)
@@ -269,7 +266,7 @@ static void make_further(struct dgraft_driver *driver)
 {
     struct driver_files *files = &driver->files;
     const size_t rest = files->made.size - files->made_written;
-    if (rest >= PIECE_BYTES || (rest > 0 && files->saving == NULL)) {
+    if (rest >= DRIVER_SLICE_BYTES || (rest > 0 && files->saving == NULL)) {
         files->next = FILE_WRITE;
         return;
     }
@@ -280,7 +277,7 @@ static void make_further(struct dgraft_driver *driver)
     files->made.size = rest;
     files->made_written = 0;
     enum dgraft_save_step step = DGRAFT_SAVE_MORE;
-    while (files->saving != NULL && step != DGRAFT_SAVE_WAIT && files->made.size < PIECE_BYTES) {
+    while (files->saving != NULL && step != DGRAFT_SAVE_WAIT && files->made.size < DRIVER_SLICE_BYTES) {
         const size_t before = files->made.size;
         step = dgraft_machine_save_piece(&driver->options.machine, files->saving, &files->made);
         /* An empty piece that is not the last would be followed by others for ever. */
@@ -293,7 +290,7 @@ static void make_further(struct dgraft_driver *driver)
             end_saving(driver);
         }
     }
-    if (files->made.size < PIECE_BYTES && step == DGRAFT_SAVE_WAIT) {
+    if (files->made.size < DRIVER_SLICE_BYTES && step == DGRAFT_SAVE_WAIT) {
         await_piece(driver, files->made.size - rest);
         return;
     }
@@ -477,27 +474,34 @@ static enum file_job next_job(struct dgraft_driver *driver)
     return dgraft_driver_scrub_due(driver) ? FILE_SCRUB : FILE_NONE;
 }
 
+static void plan_job(struct dgraft_driver *driver)
+{
+    struct driver_files *files = &driver->files;
+    if (atomic_load_explicit(&files->state, memory_order_relaxed) != FILE_IDLE) {
+        return;
+    }
+    /* A poisoned node only ends the removal of files: it may be waiting for their room. */
+    files->job = !driver->room.poisoned ? next_job(driver) : files->drop ? FILE_DROP : FILE_NONE;
+    if (files->job != FILE_NONE) {
+        atomic_store_explicit(&files->state, FILE_READY, memory_order_release);
+    }
+}
+
 void dgraft_driver_plan_file_work(struct dgraft_driver *driver)
 {
     struct driver_files *files = &driver->files;
     take_in(driver);
-    if (driver->room.poisoned || driver->closing) {
+    if (driver->closing) {
         return;
     }
-    if (due(driver)) {
+    if (!driver->room.poisoned && due(driver)) {
         make(driver);
         take_in(driver);
     }
-    if (files->next == FILE_AWAIT && driver->now_ns >= files->ask_at_ns) {
+    if (!driver->room.poisoned && files->next == FILE_AWAIT && driver->now_ns >= files->ask_at_ns) {
         make_further(driver);
     }
-    if (atomic_load_explicit(&files->state, memory_order_relaxed) != FILE_IDLE) {
-        return;
-    }
-    files->job = next_job(driver);
-    if (files->job != FILE_NONE) {
-        atomic_store_explicit(&files->state, FILE_READY, memory_order_release);
-    }
+    plan_job(driver);
 }
 
 enum loader_step dgraft_driver_restore(struct dgraft_driver *driver, struct snapshot_loader *loader)

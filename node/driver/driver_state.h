@@ -331,7 +331,7 @@ struct driver_proposals {
     struct dgraft_buffer *copies[DRIVER_GROUP_MAX];  /* copies of their payloads, except small ones */
     struct dgraft_entry entries[DRIVER_GROUP_MAX];
     uint32_t group_count;
-    uint32_t plain_count; /* so many at the beginning of the group have no checksum in `entries` */
+    uint32_t plain_count; /* plain proposals at the front of the group, which get their checksums when framed */
     uint64_t next_id;
     uint64_t total;
     struct proposal_queue zombies; /* answered and overwritten, but their bytes are still being written */

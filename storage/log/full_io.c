@@ -179,7 +179,8 @@ bool dgraft_disk_unshared(struct dgraft_disk *disk, int file)
     return disk->fs->ops->unshared != NULL && disk->fs->ops->unshared(disk->fs, file) > 0;
 }
 
-/* A program may copy the system's functions and replace those that transfer bytes. Its own may copy or divide them. */
+/* A program may copy the system's functions and replace those that transfer bytes. A replacement may copy or split the
+ * buffer, which breaks the alignment. */
 int dgraft_disk_set_access(struct dgraft_disk *disk, int file, enum dgraft_fs_access access)
 {
     const struct dgraft_fs_ops *ops = disk->fs->ops;

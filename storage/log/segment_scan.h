@@ -14,7 +14,7 @@ struct dgraft_window {
     uint64_t file_bytes;
     size_t read_ahead; /* read at least this many bytes at once */
     uint8_t *memory;
-    uint8_t *bytes; /* near its beginning */
+    uint8_t *bytes; /* the file's bytes; they start within the first 64 of `memory` */
     size_t capacity;
     uint64_t begin; /* offset of the part in memory */
     size_t size;

@@ -8,8 +8,8 @@
 /* The writer checks whether its file was deleted before it begins a new one, and after this many batches. */
 enum { LOOK_EVERY = 16 };
 
-/* A load counts as heavy if a segment holds no more than this many of its batches: 8 KiB each by default. */
-enum { HEAVY_BATCHES = 1024 };
+/* A batch counts as large if it takes this fraction of a segment: 8 KiB by default. */
+enum { LARGE_BATCH_PART = 1024 };
 
 static void note_failure(struct dgraft_writer *writer, const char *verb, const char *name, int error)
 {
@@ -225,12 +225,12 @@ static void next_name(const struct dgraft_writer *writer, char name[DGRAFT_SEGME
     dgraft_segment_name(writer->spare_sequence > next ? writer->spare_sequence : next, name);
 }
 
-/* Chooses how a new segment is written. Under heavy load it bypasses the page cache, unless entries are being read
+/* Chooses how a new segment is written. If it begins with a large batch, as under heavy load, it bypasses the page cache, unless entries are being read
  * from the log, as for a follower that lags: that one will need the new entries, too. */
 static void choose_access(struct dgraft_writer *writer, const struct dgraft_batch *batch)
 {
     const bool was_read = atomic_exchange(&writer->log_was_read, false);
-    if (batch->length >= writer->segment_bytes / HEAVY_BATCHES && batch->count > 0 && !was_read &&
+    if (batch->length >= writer->segment_bytes / LARGE_BATCH_PART && batch->count > 0 && !was_read &&
         writer->file_bytes % DGRAFT_BLOCK_BYTES == 0) {
         dgraft_direct_begin(&writer->direct, writer->disk, writer->file, writer->segment_bytes);
     } else {
@@ -299,8 +299,8 @@ void dgraft_writer_prove(struct dgraft_writer *writer)
     writer->fresh = result < 0;
 }
 
-/* Returns where the zeros after a batch end. As many as a batch's header say that the log ends there, whatever the file
- * held when it was another segment. They continue to the end of their block if the batch is the first to write to it,
+/* Returns where the zeros after a batch end. The first 128 mark the end of the log, whatever the file held when it was
+ * another segment. They continue to the end of their block if the batch is the first to write to it,
  * because the kernel would otherwise have to read that block from the disk first. */
 static uint64_t zeros_end(const struct dgraft_writer *writer, const struct dgraft_batch *batch)
 {
@@ -315,7 +315,7 @@ static int write_batch(struct dgraft_writer *writer, const struct dgraft_batch *
                        size_t piece_count)
 {
     static const uint8_t zeros[DGRAFT_BATCH_HEADER_BYTES + DGRAFT_BLOCK_BYTES];
-    if (batch->count == 0) { /* the load has ended, and an idle node keeps no buffer */
+    if (batch->count == 0) { /* a node writes such a batch when it becomes idle, and should then keep no buffer */
         dgraft_direct_end(&writer->direct, writer->disk);
     }
     const uint64_t end = zeros_end(writer, batch);

@@ -11,7 +11,7 @@
 
 enum { STEP_BYTES = 1024 * 1024 };
 
-/* What this node's own snapshot has beyond this size bypasses the page cache. It is a multiple of STEP_BYTES. */
+/* Beyond this offset, the node's own snapshot bypasses the page cache. It is a multiple of STEP_BYTES. */
 enum { CACHED_BYTES = 16 * STEP_BYTES };
 
 uint64_t dgraft_snapshot_digest(const void *bytes, size_t size)

@@ -36,19 +36,19 @@ void kv_free(struct kv *kv)
     free(kv);
 }
 
-static void *free_store(void *unused)
+static void *free_store(void *store)
 {
-    kv_free(unused);
+    kv_free(store);
     return NULL;
 }
 
-void kv_free_aside(struct kv *kv, struct kv *unused)
+void kv_free_aside(struct kv *kv, struct kv *store)
 {
     assert(!kv->freeing);
     kv->freeing =
-        kv_items_count(unused->items) > FREED_AT_ONCE && pthread_create(&kv->freer, NULL, free_store, unused) == 0;
+        kv_items_count(store->items) > FREED_AT_ONCE && pthread_create(&kv->freer, NULL, free_store, store) == 0;
     if (!kv->freeing) {
-        kv_free(unused);
+        kv_free(store);
     }
 }
 

@@ -53,7 +53,7 @@ void kv_items_free(struct kv_items *items)
         return;
     }
     tdestroy(items->tree, keep_item);
-    /* The newest first, so that the heap shrinks in small steps, which other threads must wait for. */
+    /* Free the newest first, so that the heap shrinks in small steps: other threads wait during each one. */
     while (items->first != NULL) {
         struct item *newest = items->first->prev;
         DL_DELETE(items->first, newest);

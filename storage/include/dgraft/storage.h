@@ -315,8 +315,9 @@ bool dgraft_storage_scrubs_snapshot(const struct dgraft_storage *storage);
  * snapshots. dgraft_storage_drop deletes their files. Only for the owner. */
 void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index);
 
-/* Deletes the file of one forgotten segment or snapshot, the oldest first. Returns whether there are more. If it fails,
- * a later call or start deletes them. */
+/* Deletes the file of one forgotten segment or snapshot, the oldest first; a large snapshot takes several calls. Returns
+ * whether there is more to do. If it fails, a later call or start deletes them. After a failed write it only frees the
+ * rest of a snapshot that it has begun to delete. */
 bool dgraft_storage_drop(struct dgraft_storage *storage);
 
 /* Returns the index of the newest MEMBERSHIP entry in the log at or below `index`; 0: none. Only for the owner. */

@@ -23,6 +23,8 @@ static bool direct;
 static int direct_writes;
 static int direct_reads;
 static int truncations;
+static int freed; /* files that were closed after they had lost their names */
+static bool full;
 
 /* Uses direct access where /tmp has it. The counts do not depend on that. */
 static int set_access(struct dgraft_fs *self, int file, enum dgraft_fs_access access)
@@ -35,7 +37,7 @@ static int set_access(struct dgraft_fs *self, int file, enum dgraft_fs_access ac
 
 static ssize_t write_file(struct dgraft_fs *self, int file, const struct iovec *pieces, int count, uint64_t offset)
 {
-    const ssize_t result = dgraft_fs_posix()->ops->pwritev(self, file, pieces, count, offset);
+    const ssize_t result = full ? -ENOSPC : dgraft_fs_posix()->ops->pwritev(self, file, pieces, count, offset);
     direct_writes += direct && result > 0;
     return result;
 }
@@ -53,6 +55,12 @@ static int truncate_file(struct dgraft_fs *self, int file, uint64_t size)
     return dgraft_fs_posix()->ops->truncate(self, file, size);
 }
 
+static int close_file(struct dgraft_fs *self, int file)
+{
+    freed += ops.deleted(self, file);
+    return dgraft_fs_posix()->ops->close(self, file);
+}
+
 static void open_store(void)
 {
     struct dgraft_why why = {.text = ""};
@@ -67,6 +75,7 @@ static void setup(void)
     ops.pwritev = write_file;
     ops.pread = read_file;
     ops.truncate = truncate_file;
+    ops.close = close_file;
     cr_assert_not_null(mkdtemp(room));
     cr_assert_eq(chdir(room), 0);
     cr_assert_eq(rig_format(&fs, &rig, NULL), DGRAFT_OK);
@@ -161,7 +170,19 @@ Test(large_snapshots, are_freed_in_steps_where_leases_show_that_nobody_reads_the
     const bool leases = ops.unshared(&fs, file) == 1;
     cr_assert_eq(ops.close(&fs, file), 0);
     replace();
-    cr_assert_eq(truncations, leases ? WHOLE_MIB / 4 : 0);
+    cr_assert_eq(truncations, leases ? WHOLE_MIB : 0);
+}
+
+Test(large_snapshots, are_freed_at_once_when_the_disk_is_full)
+{
+    const struct rig_write write = {.state = true, .term = 5};
+    make(1, WHOLE_MIB);
+    make(2, 0);
+    (void)dgraft_storage_drop(storage);
+    full = true;
+    cr_assert_eq(rig_do(storage, &rig, &write), DGRAFT_STATUS_POISONED);
+    cr_assert_not(dgraft_storage_drop(storage));
+    cr_assert_eq(freed, 1);
 }
 
 Test(large_snapshots, stay_whole_for_a_reader)
