@@ -125,13 +125,13 @@ static bool add_pair(struct loading *loading, const struct kv_pair *pair)
 
 static bool take_pair(struct loading *loading, const uint8_t *bytes)
 {
-    struct kv_pair there;
+    const uint64_t before = kv_items_count(loading->kv->items);
     const struct kv_pair pair = {.key = bytes,
                                  .value = bytes + loading->key_bytes,
                                  .key_bytes = loading->key_bytes,
                                  .value_bytes = (uint32_t)(loading->part_bytes - loading->key_bytes)};
-    return !kv_items_find(loading->kv->items, pair.key, pair.key_bytes, &there) && add_pair(loading, &pair) &&
-           expect_next(loading);
+    /* No key may occur twice. */
+    return add_pair(loading, &pair) && kv_items_count(loading->kv->items) > before && expect_next(loading);
 }
 
 static bool take(struct loading *loading, const uint8_t *bytes)

@@ -104,3 +104,9 @@ add_test(NAME unit/flood_session COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/flood_sess
     $<TARGET_FILE:flood>)
 set_tests_properties(unit/flood_session PROPERTIES LABELS unit TIMEOUT 120 RUN_SERIAL ON
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+
+# For docs/performance.md: the store's longest steps.
+add_executable(kv_pauses EXCLUDE_FROM_ALL kv_pauses.c)
+dgraft_compile_options(kv_pauses)
+target_compile_definitions(kv_pauses PRIVATE _GNU_SOURCE)
+target_link_libraries(kv_pauses PRIVATE dgraft_kv)
