@@ -560,3 +560,16 @@ Test(pool, removes_its_surplus_although_a_program_had_an_old_segment_open)
     cr_assert_eq(stats_now().spares, 0);
     cr_assert_eq(fs->ops->close(fs, reader), 0);
 }
+
+Test(pool, a_spare_that_a_killed_process_left_gets_a_durable_name_before_it_is_used)
+{
+    open_store(0, 16384);
+    fill_segment();
+    fill_segment();
+    memory_fs_power_off_at(memory, memory_fs_calls(memory) + 4); /* create, write, sync; not the directory */
+    dgraft_storage_spare(storage);
+    memory_fs_power_off_at(memory, 0);
+    cr_assert_eq(memory_fs_uncertain(memory), 1u, "only the spare's name");
+    reopen(); /* writes the last batch again, to the spare */
+    cr_assert_eq(memory_fs_uncertain(memory), 0u);
+}
