@@ -28,6 +28,7 @@ void rig_open_config(struct rig *rig, const struct rig_start *start, const struc
     e->applied = start->applied;
     e->store = start->store;
     e->generation = start->generation;
+    e->joined = start->joined;
     e->before = start->before;
     e->membership = start->membership;
     if (start->membership.voters == 0 && !start->joins) {

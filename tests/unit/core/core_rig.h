@@ -36,6 +36,7 @@ struct rig_start {
     struct dgraft_damage damage[4];
     uint32_t damage_count;
     dgraft_index applied;
+    bool joined;
 };
 
 /* Makes the core and steps START; the log is durable and nothing is applied. */

@@ -59,6 +59,16 @@ Test(forgetting, takes_the_vote_and_the_candidacy)
     }
 }
 
+Test(joined_stores, do_not_take_a_founders_place_in_a_membership_that_names_no_store)
+{
+    for (int joined = 0; joined < 2; joined++) {
+        struct rig rig;
+        rig_open(&rig, &(struct rig_start){.self = 3, .voters = 3, .term = 2, .store = 333, .joined = joined != 0});
+        cr_assert_eq(rig.actions->wake_at_ns == UINT64_MAX, joined != 0, "only a founder campaigns");
+        rig_close(&rig);
+    }
+}
+
 Test(forgetting, is_over_for_a_store_that_is_written_down)
 {
     struct rig rig;
