@@ -53,6 +53,9 @@ const uint8_t *dgraft_window_read(struct dgraft_window *window, uint64_t offset,
         window->memory = larger;
         window->capacity = (size_t)wanted;
     }
+    if (window->memory == NULL) { /* the file is empty */
+        return NULL;
+    }
     /* The kernel copies faster if the bytes keep their places within the lines of the processor's cache. */
     window->bytes = window->memory + (offset - (uintptr_t)window->memory) % LINE_BYTES;
     window->size = 0;

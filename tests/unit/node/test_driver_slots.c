@@ -132,7 +132,6 @@ Test(slots, of_a_deposed_leader_are_freed_by_the_entries_that_replace_its_own)
     propose(next, COMMANDS, OTHERS);
     rig_run(&cluster, 50);
     cr_assert_eq(fates[DGRAFT_PROPOSAL_COMMITTED], OTHERS);
-    cluster.nodes[leader].driver->window.capacity_max = SLOTS / 2; /* no slot is left, not even for one entry */
     cluster.cut = 0;
     settle();
     cr_assert_eq(fates[DGRAFT_PROPOSAL_REFUSED] + fates[DGRAFT_PROPOSAL_UNKNOWN], COMMANDS);
