@@ -6,7 +6,6 @@
 #include "disk_format.h"
 
 #include <endian.h>
-#include <string.h>
 
 /* Offsets in a batch's header, as in dgraft_batch_encode. */
 enum {
@@ -40,7 +39,7 @@ static inline bool only_appends(const uint8_t *header, const struct expected *ne
 {
     const dgraft_index keep = next->last.index;
     const uint32_t count = dgraft_get_u32(header + AT_COUNT);
-    return memcmp(header, DGRAFT_BATCH_MAGIC, 4) == 0 && dgraft_get_u64(header + AT_NUMBER) == next->number &&
+    return dgraft_get_u32(header) == DGRAFT_BATCH_MAGIC && dgraft_get_u64(header + AT_NUMBER) == next->number &&
            next->number <= INT64_MAX && dgraft_get_u32(header + AT_PREVIOUS) == next->previous &&
            dgraft_get_u64(header + AT_KEEP) == keep && dgraft_get_u64(header + AT_FIRST) == keep + 1 && count > 0 &&
            dgraft_get_u32(header + AT_KIND) == 0 && dgraft_get_u64(header + AT_FLOOR) <= keep &&

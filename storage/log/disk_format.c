@@ -10,7 +10,6 @@ enum { SEGMENT_USED_BYTES = 152, SNAPSHOT_USED_BYTES = 140, NAME_BYTES = 64 };
 
 static const uint8_t state_magic[4] = {'d', 'g', 's', 't'};
 static const uint8_t segment_magic[4] = {'d', 'g', 'l', 'g'};
-static const uint8_t batch_magic[] = DGRAFT_BATCH_MAGIC;
 static const uint8_t snapshot_magic[4] = {'d', 'g', 's', 'n'};
 
 bool dgraft_all_zero(const uint8_t *bytes, size_t size)
@@ -248,7 +247,7 @@ void dgraft_batch_encode(struct dgraft_batch *batch, const struct dgraft_place *
                          uint8_t out[DGRAFT_BATCH_HEADER_BYTES])
 {
     memset(out, 0, DGRAFT_BATCH_HEADER_BYTES);
-    memcpy(out, batch_magic, 4);
+    dgraft_put_u32(out, DGRAFT_BATCH_MAGIC);
     dgraft_put_u64(out + 8, batch->length);
     dgraft_put_u64(out + 16, batch->number);
     dgraft_put_u32(out + 24, batch->previous);
@@ -270,7 +269,7 @@ void dgraft_batch_encode(struct dgraft_batch *batch, const struct dgraft_place *
 
 bool dgraft_batch_begins(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES])
 {
-    return memcmp(bytes, batch_magic, 4) == 0;
+    return dgraft_get_u32(bytes) == DGRAFT_BATCH_MAGIC;
 }
 
 enum dgraft_refusal dgraft_batch_decode(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES],
