@@ -6,6 +6,7 @@
 #include "disk_format.h"
 
 #include <endian.h>
+#include <string.h>
 
 /* Offsets in a batch's header, as in dgraft_batch_encode. */
 enum {
@@ -51,9 +52,10 @@ static inline bool only_appends(const uint8_t *header, const struct expected *ne
 
 static inline uint32_t header_checksum(const struct dgraft_scan *scan, const uint8_t *header, uint64_t offset)
 {
-    const uint64_t place[3] = {htole64(scan->store), htole64(scan->sequence), htole64(offset)};
-    return crc32c_after(crc32c_of((const uint8_t *)place, sizeof place), header + AT_LENGTH,
-                        DGRAFT_BATCH_HEADER_BYTES - AT_LENGTH);
+    const uint64_t numbers[3] = {htole64(scan->store), htole64(scan->sequence), htole64(offset)};
+    uint8_t place[sizeof numbers];
+    memcpy(place, numbers, sizeof place);
+    return crc32c_after(crc32c_of(place, sizeof place), header + AT_LENGTH, DGRAFT_BATCH_HEADER_BYTES - AT_LENGTH);
 }
 
 /* Reads the next batch. If it is ordinary and in the window, moves `next` past it and returns its header; otherwise
