@@ -8,25 +8,6 @@
 #include <endian.h>
 #include <string.h>
 
-/* Offsets in a batch's header, as in dgraft_batch_encode. */
-enum {
-    AT_CHECKSUM = 4,
-    AT_LENGTH = 8,
-    AT_NUMBER = 16,
-    AT_PREVIOUS = 24,
-    AT_RECORDS_CHECKSUM = 28,
-    AT_KEEP = 32,
-    AT_FIRST = 40,
-    AT_COUNT = 48,
-    AT_KIND = 52,
-    AT_FLOOR = 56,
-    AT_COMMIT = 72,
-    AT_MEMBERSHIP = 80,
-    AT_SAVES = 96,
-    AT_TERM = 104,
-    AT_PADDING = 112
-};
-
 /* What the next ordinary batch must continue. */
 struct expected {
     uint64_t offset;
@@ -39,15 +20,17 @@ struct expected {
 static inline bool only_appends(const uint8_t *header, const struct expected *next, const struct dgraft_batch *first)
 {
     const dgraft_index keep = next->last.index;
-    const uint32_t count = dgraft_get_u32(header + AT_COUNT);
-    return dgraft_get_u32(header) == DGRAFT_BATCH_MAGIC && dgraft_get_u64(header + AT_NUMBER) == next->number &&
-           next->number <= INT64_MAX && dgraft_get_u32(header + AT_PREVIOUS) == next->previous &&
-           dgraft_get_u64(header + AT_KEEP) == keep && dgraft_get_u64(header + AT_FIRST) == keep + 1 && count > 0 &&
-           dgraft_get_u32(header + AT_KIND) == 0 && dgraft_get_u64(header + AT_FLOOR) <= keep &&
-           dgraft_get_u64(header + AT_COMMIT) <= keep + count &&
-           dgraft_get_u64(header + AT_MEMBERSHIP) <= keep + count &&
-           dgraft_get_u64(header + AT_SAVES) == first->saves && dgraft_get_u64(header + AT_TERM) == first->term &&
-           (dgraft_get_u64(header + AT_PADDING) | dgraft_get_u64(header + AT_PADDING + 8)) == 0;
+    const uint32_t count = dgraft_get_u32(header + BATCH_AT_COUNT);
+    return dgraft_get_u32(header) == DGRAFT_BATCH_MAGIC && dgraft_get_u64(header + BATCH_AT_NUMBER) == next->number &&
+           next->number <= INT64_MAX && dgraft_get_u32(header + BATCH_AT_PREVIOUS) == next->previous &&
+           dgraft_get_u64(header + BATCH_AT_KEEP) == keep && dgraft_get_u64(header + BATCH_AT_FIRST) == keep + 1 &&
+           count > 0 && dgraft_get_u32(header + BATCH_AT_KIND) == 0 &&
+           dgraft_get_u64(header + BATCH_AT_FLOOR) <= keep &&
+           dgraft_get_u64(header + BATCH_AT_COMMIT) <= keep + count &&
+           dgraft_get_u64(header + BATCH_AT_MEMBERSHIP) <= keep + count &&
+           dgraft_get_u64(header + BATCH_AT_SAVES) == first->saves &&
+           dgraft_get_u64(header + BATCH_AT_TERM) == first->term &&
+           (dgraft_get_u64(header + BATCH_AT_PADDING) | dgraft_get_u64(header + BATCH_AT_PADDING + 8)) == 0;
 }
 
 static inline uint32_t header_checksum(const struct dgraft_scan *scan, const uint8_t *header, uint64_t offset)
@@ -55,7 +38,8 @@ static inline uint32_t header_checksum(const struct dgraft_scan *scan, const uin
     const uint64_t numbers[3] = {htole64(scan->store), htole64(scan->sequence), htole64(offset)};
     uint8_t place[sizeof numbers];
     memcpy(place, numbers, sizeof place);
-    return crc32c_after(crc32c_of(place, sizeof place), header + AT_LENGTH, DGRAFT_BATCH_HEADER_BYTES - AT_LENGTH);
+    return crc32c_after(crc32c_of(place, sizeof place), header + BATCH_AT_LENGTH,
+                        DGRAFT_BATCH_HEADER_BYTES - BATCH_AT_LENGTH);
 }
 
 /* Reads the next batch. If it is ordinary and in the window, moves `next` past it and returns its header; otherwise
@@ -69,18 +53,18 @@ static inline const uint8_t *read_ordinary(const struct dgraft_scan *scan, const
         return NULL;
     }
     const uint8_t *header = window->bytes + at;
-    const uint64_t length = dgraft_get_u64(header + AT_LENGTH);
+    const uint64_t length = dgraft_get_u64(header + BATCH_AT_LENGTH);
     if (length < DGRAFT_BATCH_HEADER_BYTES || length > window->size - at) {
         return NULL;
     }
     const uint8_t *records = header + DGRAFT_BATCH_HEADER_BYTES;
     const size_t size = (size_t)length - DGRAFT_BATCH_HEADER_BYTES;
-    const uint32_t checksum = dgraft_get_u32(header + AT_CHECKSUM);
-    const uint32_t count = dgraft_get_u32(header + AT_COUNT);
+    const uint32_t checksum = dgraft_get_u32(header + BATCH_AT_CHECKSUM);
+    const uint32_t count = dgraft_get_u32(header + BATCH_AT_COUNT);
     const dgraft_term term = next->last.term;
     size_t passed = 0;
     if (header_checksum(scan, header, next->offset) != checksum ||
-        crc32c_of(records, size) != dgraft_get_u32(header + AT_RECORDS_CHECKSUM) ||
+        crc32c_of(records, size) != dgraft_get_u32(header + BATCH_AT_RECORDS_CHECKSUM) ||
         !only_appends(header, next, first) ||
         dgraft_record_pass_covered(records, size, count, &next->last, &passed) != count || passed != size ||
         next->last.term != term) {
@@ -113,10 +97,10 @@ bool dgraft_scan_run(const struct dgraft_scan *scan, const struct dgraft_plan *b
             break;
         }
         if (waiting != NULL) {
-            const dgraft_index commit = dgraft_get_u64(waiting + AT_COMMIT);
+            const dgraft_index commit = dgraft_get_u64(waiting + BATCH_AT_COMMIT);
             out->commit = commit > out->commit ? commit : out->commit;
             place.offset = begin + out->bytes;
-            out->bytes += dgraft_get_u64(waiting + AT_LENGTH);
+            out->bytes += dgraft_get_u64(waiting + BATCH_AT_LENGTH);
             newest = waiting;
         }
         waiting = header;

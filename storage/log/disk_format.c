@@ -239,7 +239,7 @@ static uint32_t batch_checksum(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES], c
     const uint64_t where[3] = {htole64(place->store), htole64(place->sequence), htole64(place->offset)};
     uint8_t covered[sizeof where + DGRAFT_BATCH_HEADER_BYTES - 8]; /* one checksum is faster than two */
     memcpy(covered, where, sizeof where);
-    memcpy(covered + sizeof where, bytes + 8, DGRAFT_BATCH_HEADER_BYTES - 8);
+    memcpy(covered + sizeof where, bytes + BATCH_AT_LENGTH, DGRAFT_BATCH_HEADER_BYTES - 8);
     return dgraft_crc32c(0, covered, sizeof covered);
 }
 
@@ -248,23 +248,23 @@ void dgraft_batch_encode(struct dgraft_batch *batch, const struct dgraft_place *
 {
     memset(out, 0, DGRAFT_BATCH_HEADER_BYTES);
     dgraft_put_u32(out, DGRAFT_BATCH_MAGIC);
-    dgraft_put_u64(out + 8, batch->length);
-    dgraft_put_u64(out + 16, batch->number);
-    dgraft_put_u32(out + 24, batch->previous);
-    dgraft_put_u32(out + 28, batch->records_checksum);
-    dgraft_put_u64(out + 32, batch->keep);
-    dgraft_put_u64(out + 40, batch->first);
-    dgraft_put_u32(out + 48, batch->count);
-    dgraft_put_u32(out + 52, batch->restart ? 1 : batch->mends ? 2 : 0);
-    dgraft_put_u64(out + 56, batch->floor.index);
-    dgraft_put_u64(out + 64, batch->floor.term);
-    dgraft_put_u64(out + 72, batch->commit);
-    dgraft_put_u64(out + 80, batch->membership);
-    dgraft_put_u64(out + 88, batch->wall_clock_ns);
-    dgraft_put_u64(out + 96, batch->saves);
-    dgraft_put_u64(out + 104, batch->term);
+    dgraft_put_u64(out + BATCH_AT_LENGTH, batch->length);
+    dgraft_put_u64(out + BATCH_AT_NUMBER, batch->number);
+    dgraft_put_u32(out + BATCH_AT_PREVIOUS, batch->previous);
+    dgraft_put_u32(out + BATCH_AT_RECORDS_CHECKSUM, batch->records_checksum);
+    dgraft_put_u64(out + BATCH_AT_KEEP, batch->keep);
+    dgraft_put_u64(out + BATCH_AT_FIRST, batch->first);
+    dgraft_put_u32(out + BATCH_AT_COUNT, batch->count);
+    dgraft_put_u32(out + BATCH_AT_KIND, batch->restart ? 1 : batch->mends ? 2 : 0);
+    dgraft_put_u64(out + BATCH_AT_FLOOR, batch->floor.index);
+    dgraft_put_u64(out + BATCH_AT_FLOOR_TERM, batch->floor.term);
+    dgraft_put_u64(out + BATCH_AT_COMMIT, batch->commit);
+    dgraft_put_u64(out + BATCH_AT_MEMBERSHIP, batch->membership);
+    dgraft_put_u64(out + BATCH_AT_WALL_CLOCK, batch->wall_clock_ns);
+    dgraft_put_u64(out + BATCH_AT_SAVES, batch->saves);
+    dgraft_put_u64(out + BATCH_AT_TERM, batch->term);
     batch->checksum = batch_checksum(out, place);
-    dgraft_put_u32(out + 4, batch->checksum);
+    dgraft_put_u32(out + BATCH_AT_CHECKSUM, batch->checksum);
 }
 
 bool dgraft_batch_begins(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES])
@@ -278,37 +278,37 @@ enum dgraft_refusal dgraft_batch_decode(const uint8_t bytes[DGRAFT_BATCH_HEADER_
     enum dgraft_refusal refusal = DGRAFT_ACCEPT;
     if (!dgraft_batch_begins(bytes)) {
         refusal = dgraft_all_zero(bytes, DGRAFT_BATCH_HEADER_BYTES) ? DGRAFT_REFUSAL_EMPTY : DGRAFT_REFUSAL_MAGIC;
-    } else if (dgraft_get_u32(bytes + 4) != batch_checksum(bytes, place)) {
+    } else if (dgraft_get_u32(bytes + BATCH_AT_CHECKSUM) != batch_checksum(bytes, place)) {
         refusal = DGRAFT_REFUSAL_CHECKSUM;
     }
     if (refusal != DGRAFT_ACCEPT) {
         memset(out, 0, sizeof *out);
         out->offset = place->offset;
-        out->checksum = refusal == DGRAFT_REFUSAL_CHECKSUM ? dgraft_get_u32(bytes + 4) : 0;
+        out->checksum = refusal == DGRAFT_REFUSAL_CHECKSUM ? dgraft_get_u32(bytes + BATCH_AT_CHECKSUM) : 0;
         return refusal;
     }
     /* Every field is set one by one: clearing the struct first would take as long as everything else here. */
     out->offset = place->offset;
     out->refusal = DGRAFT_ACCEPT;
-    out->checksum = dgraft_get_u32(bytes + 4);
-    out->length = dgraft_get_u64(bytes + 8);
-    out->number = dgraft_get_u64(bytes + 16);
-    out->previous = dgraft_get_u32(bytes + 24);
-    out->records_checksum = dgraft_get_u32(bytes + 28);
-    out->keep = dgraft_get_u64(bytes + 32);
-    out->first = dgraft_get_u64(bytes + 40);
-    out->count = dgraft_get_u32(bytes + 48);
-    out->floor.index = dgraft_get_u64(bytes + 56);
-    out->floor.term = dgraft_get_u64(bytes + 64);
-    out->commit = dgraft_get_u64(bytes + 72);
-    out->membership = dgraft_get_u64(bytes + 80);
-    out->wall_clock_ns = dgraft_get_u64(bytes + 88);
-    out->saves = dgraft_get_u64(bytes + 96);
-    out->term = dgraft_get_u64(bytes + 104);
-    out->restart = dgraft_get_u32(bytes + 52) == 1;
-    out->mends = dgraft_get_u32(bytes + 52) == 2;
-    const bool padded = (dgraft_get_u64(bytes + 112) | dgraft_get_u64(bytes + 120)) == 0;
-    return dgraft_get_u32(bytes + 52) <= 2 && padded ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_VERSION;
+    out->checksum = dgraft_get_u32(bytes + BATCH_AT_CHECKSUM);
+    out->length = dgraft_get_u64(bytes + BATCH_AT_LENGTH);
+    out->number = dgraft_get_u64(bytes + BATCH_AT_NUMBER);
+    out->previous = dgraft_get_u32(bytes + BATCH_AT_PREVIOUS);
+    out->records_checksum = dgraft_get_u32(bytes + BATCH_AT_RECORDS_CHECKSUM);
+    out->keep = dgraft_get_u64(bytes + BATCH_AT_KEEP);
+    out->first = dgraft_get_u64(bytes + BATCH_AT_FIRST);
+    out->count = dgraft_get_u32(bytes + BATCH_AT_COUNT);
+    out->floor.index = dgraft_get_u64(bytes + BATCH_AT_FLOOR);
+    out->floor.term = dgraft_get_u64(bytes + BATCH_AT_FLOOR_TERM);
+    out->commit = dgraft_get_u64(bytes + BATCH_AT_COMMIT);
+    out->membership = dgraft_get_u64(bytes + BATCH_AT_MEMBERSHIP);
+    out->wall_clock_ns = dgraft_get_u64(bytes + BATCH_AT_WALL_CLOCK);
+    out->saves = dgraft_get_u64(bytes + BATCH_AT_SAVES);
+    out->term = dgraft_get_u64(bytes + BATCH_AT_TERM);
+    out->restart = dgraft_get_u32(bytes + BATCH_AT_KIND) == 1;
+    out->mends = dgraft_get_u32(bytes + BATCH_AT_KIND) == 2;
+    const bool padded = (dgraft_get_u64(bytes + BATCH_AT_PADDING) | dgraft_get_u64(bytes + BATCH_AT_PADDING + 8)) == 0;
+    return dgraft_get_u32(bytes + BATCH_AT_KIND) <= 2 && padded ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_VERSION;
 }
 
 void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES])

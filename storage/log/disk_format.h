@@ -15,6 +15,27 @@
 
 #define DGRAFT_BATCH_MAGIC UINT32_C(0x74626764) /* "dgbt" */
 
+/* Offsets of the fields in a batch's header. */
+enum {
+    BATCH_AT_CHECKSUM = 4,
+    BATCH_AT_LENGTH = 8,
+    BATCH_AT_NUMBER = 16,
+    BATCH_AT_PREVIOUS = 24,
+    BATCH_AT_RECORDS_CHECKSUM = 28,
+    BATCH_AT_KEEP = 32,
+    BATCH_AT_FIRST = 40,
+    BATCH_AT_COUNT = 48,
+    BATCH_AT_KIND = 52,
+    BATCH_AT_FLOOR = 56,
+    BATCH_AT_FLOOR_TERM = 64,
+    BATCH_AT_COMMIT = 72,
+    BATCH_AT_MEMBERSHIP = 80,
+    BATCH_AT_WALL_CLOCK = 88,
+    BATCH_AT_SAVES = 96,
+    BATCH_AT_TERM = 104,
+    BATCH_AT_PADDING = 112
+};
+
 /* Rounds an offset or a size up to whole blocks. */
 static inline uint64_t dgraft_block_end(uint64_t offset)
 {
