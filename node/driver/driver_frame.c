@@ -6,11 +6,7 @@
 
 void dgraft_driver_release(struct dgraft_driver *driver, const struct dgraft_proposal *proposal)
 {
-    if (proposal->released != NULL && !driver->calls.machine_runs) {
-        proposal->released(proposal->context);
-    } else {
-        dgraft_driver_call_released(driver, proposal->released, proposal->context);
-    }
+    dgraft_driver_call_released(driver, proposal->released, proposal->context);
 }
 
 /* Copies a payload into its record. */

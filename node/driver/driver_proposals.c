@@ -342,18 +342,13 @@ void dgraft_driver_answer_slot(struct dgraft_driver *driver, struct window_slot 
 void dgraft_driver_answer_run(struct dgraft_driver *driver, dgraft_index last)
 {
     struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = driver->identity.node};
-    assert(!driver->calls.machine_runs);
     while (driver->applied < last) {
         const dgraft_index index = ++driver->applied;
         struct window_slot *slot = dgraft_window_at(&driver->window, index);
         if (slot != NULL && slot->proposal != NULL) {
-            struct dgraft_proposal *proposal = slot->proposal;
             said.more = index < last;
             said.position = (struct dgraft_position){index, slot->entry.term};
-            slot->proposal = NULL;
-            count_unanswered(driver, UINT32_MAX);
-            proposal->under_way = 0;
-            proposal->answered(proposal->context, &said);
+            dgraft_driver_answer_slot(driver, slot, &said);
         }
     }
 }
