@@ -2,8 +2,8 @@
  *
  * While the core is calm (calm.c) and no timer expires, most questions of the full step (full_step.c) have a known answer.
  * A shortcut checks that its event is an ordinary one, and leaves any other to the full step before it changes
- * anything. It adds no behaviour: the core's bytes and the actions are those of the full step. The unit tests and the
- * simulator compare the two after every step (tests/unit/core/both_ways.c). */
+ * anything. It adds no behaviour: the core's bytes and the actions are those of the full step. Programs that link
+ * dgraft_both_ways compare the two after every shortcut (tests/unit/core/both_ways.c). */
 #ifndef DGRAFT_CORE_SHORTCUTS_H
 #define DGRAFT_CORE_SHORTCUTS_H
 
@@ -23,7 +23,7 @@ enum dgraft_status dgraft_core_follower_receive(struct dgraft_core *core, const 
 enum dgraft_status dgraft_core_follower_durable(struct dgraft_core *core, const struct dgraft_event *event,
                                                 struct dgraft_actions *actions);
 
-/* Commits to the shortcut: from here on the event cannot be left to the full step. */
+/* Begins to change the core. After this call the event can no longer be passed to the full step. */
 static inline void shortcut_begin(struct step *step)
 {
     step->core->now_ns = dgraft_core_max(step->core->now_ns, step->event->now_ns);

@@ -55,7 +55,7 @@ static void frame(struct dgraft_driver *driver, const struct dgraft_entry *entry
     dgraft_driver_release(driver, proposal); /* the caller gets the payload back before the answer */
 }
 
-/* Frames the first `count` proposals of the group, which are plain, and returns their payloads. */
+/* Frames the first `count` proposals of the group, which are plain, and releases their payloads. */
 static void frame_plain(struct dgraft_driver *driver, const struct dgraft_action_write *write, uint32_t count,
                         uint64_t log_time_ns)
 {

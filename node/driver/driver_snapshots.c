@@ -480,7 +480,7 @@ static void plan_job(struct dgraft_driver *driver)
     if (atomic_load_explicit(&files->state, memory_order_relaxed) != FILE_IDLE) {
         return;
     }
-    /* A poisoned node only ends the removal of files: it may be waiting for their room. */
+    /* A poisoned node only finishes removing files, because it may be waiting for that space. */
     files->job = !driver->room.poisoned ? next_job(driver) : files->drop ? FILE_DROP : FILE_NONE;
     if (files->job != FILE_NONE) {
         atomic_store_explicit(&files->state, FILE_READY, memory_order_release);

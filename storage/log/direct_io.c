@@ -10,7 +10,8 @@
 
 _Static_assert(DGRAFT_BLOCK_BYTES == DGRAFT_FS_DIRECT_BYTES, "a block can be written directly");
 
-/* Maps memory that is aligned to its size if that is the size of a huge page. Returns NULL if there is none. */
+/* Allocates a buffer. The largest size is aligned so that the kernel can back it with one huge page. Returns NULL if
+ * the allocation fails. */
 static uint8_t *map_buffer(size_t size)
 {
     const size_t slack = size == DGRAFT_DIRECT_BYTES_MAX ? size : 0;

@@ -9,7 +9,7 @@
 
 #include "full_io.h"
 
-/* The largest buffer: one huge page, which a device takes as one piece. */
+/* The largest buffer has the size of a huge page, which is contiguous in physical memory. */
 #define DGRAFT_DIRECT_BYTES_MAX ((size_t)2 * 1024 * 1024)
 
 /* A file in direct mode; all zero: none. */
@@ -24,8 +24,8 @@ static inline bool dgraft_direct_active(const struct dgraft_direct *direct)
     return direct->bytes != NULL;
 }
 
-/* Puts a file into direct mode, with a buffer for `bytes` as far as DGRAFT_DIRECT_BYTES_MAX allows. If another file
- * was in direct mode, it must be closed, and its buffer is kept. Stays inactive if the file system does not support
+/* Puts a file into direct mode, with a buffer of `bytes`, or of DGRAFT_DIRECT_BYTES_MAX if that is less. If `direct`
+ * is active, its previous file must be closed, and its buffer is reused. Stays inactive if the file system does not support
  * direct I/O, or if there is no memory. */
 void dgraft_direct_begin(struct dgraft_direct *direct, struct dgraft_disk *disk, int file, uint64_t bytes);
 

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-/* Freeing this many keys takes about a millisecond. */
+/* A store with at most this many keys is freed without a thread. */
 #define FREED_AT_ONCE 10000u
 
 struct kv *kv_new(void)
