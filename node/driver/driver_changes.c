@@ -467,9 +467,8 @@ const struct driver_named *dgraft_driver_frame_membership(struct dgraft_driver *
         address_fill(driver, member);
     }
     record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(made, payload);
-    record.entry.checksum = dgraft_crc32c(0, payload, record.entry.payload_bytes);
-    struct iovec piece = {.iov_base = payload, .iov_len = record.entry.payload_bytes};
-    dgraft_driver_frame_record(driver, &record, &piece);
+    record.payload = payload;
+    dgraft_driver_frame_record(driver, &record);
     return named;
 }
 

@@ -117,28 +117,22 @@ void dgraft_driver_frame_proposals(struct dgraft_driver *driver, const struct dg
     }
 }
 
-/* Frames an entry that was not proposed here; payload NULL: it has none. */
-void dgraft_driver_frame_record(struct dgraft_driver *driver, const struct dgraft_record *record,
-                                const struct iovec *payload)
+/* Frames an entry that was not proposed here. */
+void dgraft_driver_frame_record(struct dgraft_driver *driver, const struct dgraft_record *record)
 {
     struct window_slot slot = {.entry = record->entry};
     uint8_t *at =
         dgraft_record_ring_take(&driver->ring, dgraft_record_bytes(record->entry.payload_bytes), &slot.buffer);
-    dgraft_record_encode_header(record, at);
+    slot.entry.checksum = dgraft_record_encode(record, at);
     slot.record = at;
-    at += DGRAFT_RECORD_HEADER_BYTES;
-    if (payload != NULL) {
-        memcpy(at, payload->iov_base, payload->iov_len);
-        memset(at + payload->iov_len, 0, dgraft_record_padding(record->entry.payload_bytes));
-    }
     dgraft_window_push(&driver->window, &slot);
 }
 
 void dgraft_driver_frame_noop(struct dgraft_driver *driver, const struct dgraft_action_write *write)
 {
-    struct dgraft_record record = {
+    const struct dgraft_record record = {
         .entry = {.index = write->first, .term = write->entry_term, .kind = DGRAFT_ENTRY_NOOP},
+        .payload = (const uint8_t *)"",
         .log_time_ns = dgraft_driver_stamp(driver)};
-    record.entry.checksum = dgraft_crc32c(0, NULL, 0);
-    dgraft_driver_frame_record(driver, &record, NULL);
+    dgraft_driver_frame_record(driver, &record);
 }

@@ -189,8 +189,7 @@ void dgraft_driver_end_proposals(struct dgraft_driver *driver);
 
 /* driver_frame.c */
 void dgraft_driver_frame_proposals(struct dgraft_driver *driver, const struct dgraft_action_write *write);
-void dgraft_driver_frame_record(struct dgraft_driver *driver, const struct dgraft_record *record,
-                                const struct iovec *payload);
+void dgraft_driver_frame_record(struct dgraft_driver *driver, const struct dgraft_record *record);
 void dgraft_driver_frame_noop(struct dgraft_driver *driver, const struct dgraft_action_write *write);
 void dgraft_driver_release(struct dgraft_driver *driver, const struct dgraft_proposal *proposal);
 
