@@ -181,11 +181,17 @@ static int posix_set_access(struct dgraft_fs *fs, int file, enum dgraft_fs_acces
         flags < 0 ? flags : fcntl(file, F_SETFL, access == DGRAFT_FS_DIRECT ? flags | O_DIRECT : flags & ~O_DIRECT));
 }
 
+/* Asks only for the number of names. fstat also reads the file's times. From Linux 6.13 on, that makes the next write
+ * store a finer time, for this file and all others that are being written, and their syncs may wait for it. */
 static int posix_deleted(struct dgraft_fs *fs, int file)
 {
+    struct statx names;
     struct stat facts;
     (void)fs;
-    return fstat(file, &facts) == 0 && facts.st_nlink == 0;
+    if (statx(file, "", AT_EMPTY_PATH, STATX_NLINK, &names) == 0 && (names.stx_mask & STATX_NLINK) != 0) {
+        return names.stx_nlink == 0;
+    }
+    return fstat(file, &facts) == 0 && facts.st_nlink == 0; /* a sandbox may forbid statx */
 }
 
 /* The kernel grants a write lease only on a file that nobody else has open. Somebody who opens the file before the
