@@ -7,6 +7,14 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
+#if defined(__SSE2__)
+#include <emmintrin.h>
+#endif
+
+#define LINE_BYTES 64u
+
+/* Shorter pieces are copied as usual. */
+#define STREAMED_BYTES_MIN 1024u
 
 _Static_assert(DGRAFT_BLOCK_BYTES == DGRAFT_FS_DIRECT_BYTES, "a block can be written directly");
 
@@ -64,9 +72,42 @@ void dgraft_direct_end(struct dgraft_direct *direct, struct dgraft_disk *disk)
     }
 }
 
+#if defined(__SSE2__)
+/* Copies into the buffer without using the processor's cache. The device reads the buffer next, and on a virtual machine
+ * that is another processor. An ordinary store would first have to fetch each line back from it. */
+static void copy_in(uint8_t *to, const uint8_t *from, size_t size)
+{
+    size_t done = 0;
+    if (size >= STREAMED_BYTES_MIN) {
+        done = (LINE_BYTES - (uintptr_t)to % LINE_BYTES) % LINE_BYTES;
+        memcpy(to, from, done);
+        for (const size_t end = size - (size - done) % LINE_BYTES; done < end; done += sizeof(__m128i)) {
+            _mm_stream_si128((void *)(to + done), _mm_loadu_si128((const void *)(from + done)));
+        }
+    }
+    memcpy(to + done, from + done, size - done);
+}
+
+/* Such stores are not ordered with later ones. */
+static void finish_copies(void)
+{
+    _mm_sfence();
+}
+#else
+static void copy_in(uint8_t *to, const uint8_t *from, size_t size)
+{
+    memcpy(to, from, size);
+}
+
+static void finish_copies(void)
+{
+}
+#endif
+
 static int write_buffer(const struct dgraft_direct *direct, struct dgraft_disk *disk, size_t size, uint64_t offset)
 {
     struct iovec piece = {direct->bytes, size};
+    finish_copies();
     return dgraft_disk_write(disk, direct->file, &piece, 1, offset);
 }
 
@@ -100,7 +141,7 @@ static int write_pieces(const struct dgraft_direct *direct, struct dgraft_disk *
                 used = 0;
             }
             const size_t part = pieces[i].iov_len - done < room - used ? pieces[i].iov_len - done : room - used;
-            memcpy(direct->bytes + used, (const uint8_t *)pieces[i].iov_base + done, part);
+            copy_in(direct->bytes + used, (const uint8_t *)pieces[i].iov_base + done, part);
             used += part;
             done += part;
         }
