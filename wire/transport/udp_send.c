@@ -11,6 +11,9 @@
 
 #define TRIES_MAX 4u
 
+/* Messages are sorted by receiver if the first has this size. */
+#define SORTED_BYTES_MIN (32u * 1024)
+
 struct receivers {
     struct sockaddr_in6 items[DGRAFT_NODE_ID_MAX]; /* large enough for a sockaddr_in, too */
     socklen_t sizes[DGRAFT_NODE_ID_MAX];
@@ -136,8 +139,9 @@ static void width_set(struct dgraft_udp_width *control, size_t segment_bytes)
     memcpy(control->bytes + CMSG_LEN(0), &width, sizeof width);
 }
 
-static size_t width_of(const struct dgraft_udp_width *control)
+static size_t width_of(const struct mmsghdr *message)
 {
+    const struct dgraft_udp_width *control = message->msg_hdr.msg_control;
     uint16_t width;
     memcpy(&width, control->bytes + CMSG_LEN(0), sizeof width);
     return width;
@@ -153,7 +157,7 @@ static void send_plainly(struct dgraft_udp *udp, unsigned at)
     int errors[UDP_SEGMENTS_MAX] = {0};
     const struct msghdr *whole = &out->messages[at].msg_hdr;
     struct dgraft_pieces pieces = {.items = whole->msg_iov, .count = whole->msg_iovlen};
-    const size_t width = width_of(&out->widths[at]);
+    const size_t width = width_of(&out->messages[at]);
     size_t left = out->bytes[at];
     size_t used = 0;
     unsigned count = 0;
@@ -177,15 +181,52 @@ static void send_plainly(struct dgraft_udp *udp, unsigned at)
     }
 }
 
+static bool same_receiver(const struct msghdr *a, const struct msghdr *b)
+{
+    return a->msg_namelen == b->msg_namelen && memcmp(a->msg_name, b->msg_name, a->msg_namelen) == 0;
+}
+
+/* Moves a message to an earlier place. Its receiver and width stay where they are, because it points to them. */
+static void move_ahead(struct dgraft_udp_outbox *out, unsigned from, unsigned to)
+{
+    const struct mmsghdr message = out->messages[from];
+    const size_t bytes = out->bytes[from];
+    const unsigned segments = out->segments[from];
+    for (; from > to; from--) {
+        out->messages[from] = out->messages[from - 1];
+        out->bytes[from] = out->bytes[from - 1];
+        out->segments[from] = out->segments[from - 1];
+    }
+    out->messages[to] = message;
+    out->bytes[to] = bytes;
+    out->segments[to] = segments;
+}
+
+/* Puts the messages for each receiver together, and keeps their order. The first follower then has all of a large batch
+ * early, and the last one has it no later than otherwise. */
+static void sort_by_receiver(struct dgraft_udp_outbox *out)
+{
+    for (unsigned last = 0; last < out->count; last++) {
+        for (unsigned at = last + 1; at < out->count; at++) {
+            if (same_receiver(&out->messages[last].msg_hdr, &out->messages[at].msg_hdr)) {
+                move_ahead(out, at, ++last);
+            }
+        }
+    }
+}
+
 static void hand_over_all(struct dgraft_udp *udp)
 {
     struct dgraft_udp_outbox *out = &udp->out;
+    if (out->count > 2 && out->bytes[0] >= SORTED_BYTES_MIN) {
+        sort_by_receiver(out);
+    }
     dgraft_udp_hand_over(udp, out->messages, out->errors, out->count);
     for (unsigned i = 0; i < out->count; i++) {
         if (out->errors[i] == 0) {
             udp->stats.sent_datagrams += out->segments[i];
             udp->stats.sent_bytes += out->bytes[i];
-        } else if (out->segments[i] > 1 && segmentation_refused(udp, out->errors[i], width_of(&out->widths[i]))) {
+        } else if (out->segments[i] > 1 && segmentation_refused(udp, out->errors[i], width_of(&out->messages[i]))) {
             send_plainly(udp, i);
         } else {
             udp->stats.send_failures += out->segments[i];

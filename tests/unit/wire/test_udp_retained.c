@@ -2,6 +2,7 @@
 #include "udp_ends.h"
 
 #include <sys/socket.h>
+#include <unistd.h>
 
 /* Queues a datagram of a head and a record, which lie apart. */
 static void queue_pair(struct dgraft_transport *carrier, dgraft_node_set to, enum dgraft_piece_life life,
@@ -125,4 +126,44 @@ Test(udp_retained, copies_a_datagram_in_more_pieces_than_a_message_may_have)
     free(bytes);
     client->ops->close(client);
     server->ops->close(server);
+}
+
+/* Queues a message that consists of one letter: datagrams of 20,000 bytes, which the kernel gets as segments. */
+static void queue_letter(struct dgraft_transport *carrier, uint8_t *bytes, int letter, size_t datagrams)
+{
+    struct iovec piece = {memset(bytes, letter, datagrams * 20000), datagrams * 20000};
+    const struct dgraft_outgoing outgoing = {.to = 3,
+                                             .class_ = DGRAFT_SEND_ONE_WAY,
+                                             .pieces = &piece,
+                                             .piece_count = 1,
+                                             .segment_bytes = 20000,
+                                             .life = DGRAFT_PIECES_UNTIL_FLUSH};
+    cr_assert_eq(carrier->ops->send(carrier, &outgoing), DGRAFT_OK);
+}
+
+Test(udp_retained, a_large_batch_goes_to_one_peer_completely_before_the_next)
+{
+    static uint8_t bytes[3][60000];
+    char text[80];
+    char order[17] = "";
+    const int bare = open_bare(text, sizeof text);
+    const int buffer_bytes = 212992; /* the most that Linux grants by default */
+    cr_assert_eq(setsockopt(bare, SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof buffer_bytes), 0);
+    struct dgraft_transport *client = open_at("127.0.0.1:0", 40000, 0);
+    char other[80]; /* another address that leads to the same socket */
+    (void)snprintf(other, sizeof other, "0.0.0.0%s", strchr(text, ':'));
+    cr_assert_eq(client->ops->peer_add(client, 1, text), DGRAFT_OK);
+    cr_assert_eq(client->ops->peer_add(client, 2, other), DGRAFT_OK);
+    queue_letter(client, bytes[0], 'a', 3);
+    queue_letter(client, bytes[1], 'b', 3);
+    queue_letter(client, bytes[2], 'c', 1);
+    client->ops->flush(client);
+    for (size_t i = 0; i < 14; i++) {
+        cr_assert_eq(poll(&(struct pollfd){.fd = bare, .events = POLLIN}, 1, WAIT_MS), 1, "only %s arrived", order);
+        cr_assert_eq(recv(bare, &order[i], 1, MSG_TRUNC), 20000);
+    }
+    cr_assert_str_eq(order, "aaabbbcaaabbbc");
+    cr_assert_eq(stats_of(client).sent_datagrams, 14u);
+    client->ops->close(client);
+    (void)close(bare);
 }
