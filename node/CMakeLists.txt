@@ -2,8 +2,8 @@ dgraft_room(node INCLUDE include SOURCES
     change_check.c forks.c listen_default.c node.c node_calls.c node_format.c node_keys.c node_loop.c only_voter.c options_check.c preparer.c restore.c
     driver/driver.c driver/driver_acquaint.c driver/driver_actions.c driver/driver_apply.c driver/driver_aside.c driver/driver_base.c driver/driver_bookmark.c
     driver/driver_calls.c driver/driver_changes.c driver/driver_corrections.c driver/driver_damage.c driver/driver_door.c driver/driver_files.c driver/driver_flight.c
-    driver/driver_frame.c driver/driver_install.c driver/driver_members.c driver/driver_mend.c driver/driver_pace.c driver/driver_postpone.c driver/driver_proposals.c
-    driver/driver_reads.c driver/driver_receive.c driver/driver_reopen.c driver/driver_room.c driver/driver_scrub.c
+    driver/driver_frame.c driver/driver_install.c driver/driver_members.c driver/driver_mend.c driver/driver_pace.c driver/driver_poll.c driver/driver_postpone.c
+    driver/driver_proposals.c driver/driver_reads.c driver/driver_receive.c driver/driver_reopen.c driver/driver_room.c driver/driver_scrub.c
     driver/driver_send.c driver/driver_sessions.c driver/driver_snapshots.c driver/driver_spare.c
     driver/driver_start.c driver/driver_status.c driver/driver_step.c driver/driver_transfer.c driver/driver_turn.c driver/driver_ways.c
     driver/driver_write.c driver/record_ring.c driver/window.c

@@ -23,8 +23,8 @@
 /* How often the flight record is written. The recorder has enough memory for the events in between. */
 #define RECORD_EVERY_NS UINT64_C(50000000)
 
-/* How long an owner polls for work before it sleeps: two round trips over loopback. An idle one, which only wakes for
- * heartbeats, spends some thousandths of its time like that. */
+/* How long an owner polls for work before it sleeps, at least: two round trips over loopback. An idle one, which only
+ * wakes for heartbeats, spends some thousandths of its time like that. */
 #define LOOK_NS UINT64_C(30000)
 
 /* How long a thread may be without the processor after it yielded, and how long it does not yield again. */
@@ -134,13 +134,22 @@ static bool look(struct pollfd *files, nfds_t count, dgraft_time_ns until)
     return false;
 }
 
-/* Waits for work. Sleeping and waking cost more than many waits last, so the owner polls for a while first. */
-static void wait_for_work(struct pollfd *files, nfds_t count, dgraft_time_ns until)
+static bool await_peers(void *context, dgraft_time_ns until)
 {
-    const dgraft_time_ns now = dgraft_loop_now_ns();
-    if (look(files, count, now + LOOK_NS < until ? now + LOOK_NS : until)) {
+    const struct node_loop *loop = context;
+    struct pollfd file = {.fd = loop->transport->ops->descriptor(loop->transport), .events = POLLIN};
+    return look(&file, 1, until);
+}
+
+/* Waits for work. Sleeping and waking cost more than many waits last, so the owner polls for a while first. */
+static void wait_for_work(struct pollfd *files, nfds_t count, dgraft_time_ns busy_until, dgraft_time_ns until)
+{
+    const dgraft_time_ns least = dgraft_loop_now_ns() + LOOK_NS;
+    const dgraft_time_ns look_until = busy_until > least ? busy_until : least;
+    if (look(files, count, look_until < until ? look_until : until)) {
         return;
     }
+    const dgraft_time_ns now = dgraft_loop_now_ns();
     uint64_t left = until > now ? until - now : 0;
     if (left > NS_PER_S) {
         left = NS_PER_S;
@@ -149,7 +158,7 @@ static void wait_for_work(struct pollfd *files, nfds_t count, dgraft_time_ns unt
     (void)ppoll(files, count, &wait, NULL);
 }
 
-static void sleep_until(struct node_loop *loop, dgraft_time_ns at)
+static void sleep_until(struct node_loop *loop, dgraft_time_ns busy_until, dgraft_time_ns at)
 {
     struct pollfd files[3] = {{.fd = loop->wake_fd, .events = POLLIN},
                               {.fd = loop->transport->ops->descriptor(loop->transport), .events = POLLIN},
@@ -157,7 +166,7 @@ static void sleep_until(struct node_loop *loop, dgraft_time_ns at)
     if (loop->clients != NULL) {
         files[2].fd = loop->clients->ops->descriptor(loop->clients);
     }
-    wait_for_work(files, loop->clients != NULL ? 3 : 2, at);
+    wait_for_work(files, loop->clients != NULL ? 3 : 2, busy_until, at);
     if ((files[0].revents & POLLIN) != 0) {
         uint64_t count;
         ssize_t got = read(loop->wake_fd, &count, sizeof count);
@@ -276,6 +285,7 @@ static void own(struct node_loop *loop, uint32_t self)
     /* From here on a proposal wakes the loop; wake_at notices earlier ones. */
     atomic_store(&loop->asleep, !write);
     dgraft_time_ns at = write ? 0 : dgraft_driver_wake_at(loop->driver);
+    const dgraft_time_ns busy_until = dgraft_driver_busy_until(loop->driver);
     (void)pthread_mutex_unlock(&loop->turn);
     if (files) {
         dgraft_preparer_wake(&loop->preparer);
@@ -284,7 +294,7 @@ static void own(struct node_loop *loop, uint32_t self)
         return;
     }
     if (at > 0) {
-        sleep_until(loop, at);
+        sleep_until(loop, busy_until, at);
     }
     atomic_store(&loop->asleep, false);
 }
@@ -428,7 +438,7 @@ static void worked(void *loop)
 enum dgraft_status dgraft_loop_start(struct node_loop *loop)
 {
     const struct driver_threads threads = {
-        .leave = leave, .come_back = come_back, .make_way = let_propose, .context = loop};
+        .leave = leave, .come_back = come_back, .make_way = let_propose, .await_peers = await_peers, .context = loop};
     dgraft_driver_let_in(loop->driver, &threads);
     publish(loop);
     loop->preparer.worked = worked;

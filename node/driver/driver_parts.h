@@ -292,6 +292,15 @@ uint32_t dgraft_driver_entries_to_take(struct dgraft_driver *driver, const struc
  * was told about a result finds it in every later status. Any thread. */
 void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 
+/* driver_poll.c */
+/* Notes that a write of this many entries has ended. */
+void dgraft_driver_stay_busy(struct dgraft_driver *driver, uint32_t entries);
+/* Returns until when the loop should poll for work instead of sleeping. */
+dgraft_time_ns dgraft_driver_busy_until(const struct dgraft_driver *driver);
+void dgraft_driver_note_append(struct dgraft_driver *driver, const struct dgraft_frame *frame);
+/* Waits briefly if the rest of a batch is probably under way. Returns whether a datagram has arrived. */
+bool dgraft_driver_await_rest(struct dgraft_driver *driver);
+
 /* driver_postpone.c */
 /* Notes that the snapshot begun at `begun_ns` is complete. */
 void dgraft_driver_rest_after_snapshot(struct dgraft_driver *driver, dgraft_time_ns begun_ns);

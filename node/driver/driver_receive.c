@@ -107,6 +107,7 @@ static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_fr
         leave_entries(&event.u.receive.u.append);
     } else if (entries) {
         event.u.receive.u.append.count = dgraft_driver_entries_to_take(driver, &event.u.receive.u.append);
+        dgraft_driver_note_append(driver, frame);
     }
     if (frame->message.type == DGRAFT_MESSAGE_FETCH_ANSWER &&
         !dgraft_window_reserve_beyond(&driver->window, (size_t)frame->message.u.fetch_answer.count + 1)) {
@@ -245,7 +246,7 @@ static void receive_by(struct dgraft_driver *driver, const struct door *door)
             dgraft_buffer_release(batch[i].buffer);
         }
         taken += count;
-        if (count < DATAGRAMS_PER_BATCH) {
+        if (count < DATAGRAMS_PER_BATCH && !(door->peers && dgraft_driver_await_rest(driver))) {
             return;
         }
         now_ns = dgraft_driver_clock_ns(driver); /* not earlier: most turns receive little */

@@ -9,6 +9,7 @@
  *
  *   driver_actions.c    carries out the core's actions:
  *   driver_write.c        WRITE actions become group commits
+ *   driver_poll.c         when a busy node polls instead of sleeping or writing
  *   driver_send.c         a SEND becomes frames
  *   driver_apply.c        hands committed entries to the state machine
  *   driver_bookmark.c     state machines that are durable by themselves
@@ -172,7 +173,8 @@ struct driver_corrections;
 struct driver_threads {
     void (*leave)(void *context); /* the state machine begins to apply: another thread may run turns */
     void (*come_back)(void *context);
-    void (*make_way)(void *context); /* other threads can propose again */
+    void (*make_way)(void *context);                             /* other threads can propose again */
+    bool (*await_peers)(void *context, dgraft_time_ns until_ns); /* polls; returns whether a datagram has arrived */
     void *context;
 };
 
@@ -264,6 +266,7 @@ struct driver_writing {
     uint64_t seq;
     dgraft_index last;
     bool log;
+    uint32_t count;         /* of its entries */
     dgraft_time_ns took_ns; /* duration of the last one, on any thread */
     bool quick;             /* as determined by that duration */
     _Atomic int state;      /* enum write_state */
@@ -301,6 +304,11 @@ struct driver_room {
     dgraft_time_ns come_back_at_ns; /* poisoned because the disk is full: when to check again; 0: it is not */
     uint64_t came_back;
     dgraft_time_ns look_at_ns; /* when to check whether the directory still exists */
+};
+
+struct driver_polling {
+    dgraft_time_ns until_ns; /* the loop should not sleep before this time */
+    bool more_follows;       /* the newest append filled its datagram */
 };
 
 struct driver_postponing {
@@ -411,6 +419,7 @@ struct dgraft_driver {
     struct driver_pace pace;
     struct driver_pending pending; /* driver_write.c */
     struct driver_writing writing;
+    struct driver_polling polling; /* driver_poll.c */
     struct driver_mend mend;
     struct driver_damage damage;
     struct driver_reopening reopening;

@@ -189,6 +189,7 @@ void dgraft_driver_plan_write(struct dgraft_driver *driver)
     driver->writing.seq =
         driver->mend.writing && driver->mend.seq > driver->pending.seq ? driver->mend.seq : driver->pending.seq;
     driver->writing.log = log;
+    driver->writing.count = log ? (uint32_t)(last.index - keep) : 0;
     driver->writing.last = log ? last.index : driver->durable;
     /* An empty batch marks the floor. After any other batch, the floor must be marked once there are no more writes. */
     driver->writing.mark_floor_at_ns = 0;
@@ -224,6 +225,7 @@ void dgraft_driver_complete_write(struct dgraft_driver *driver)
         return;
     }
     driver->writing.quick = driver->options.clock != NULL && driver->writing.took_ns < QUICK_WRITE_NS;
+    dgraft_driver_stay_busy(driver, driver->writing.count);
     struct dgraft_why why = {.text = ""};
     enum dgraft_status status = dgraft_storage_complete(driver->storage, &why);
     atomic_store_explicit(&driver->writing.state, WRITE_IDLE, memory_order_release);

@@ -61,6 +61,8 @@ dgraft_unit_test(driver_corrections SOURCES test_driver_corrections.c snapshot_r
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_ahead SOURCES test_driver_ahead.c snapshot_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
+dgraft_unit_test(driver_poll SOURCES test_driver_poll.c snapshot_rig.c LINKS dgraft::node storage_rig
+                 INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_turns SOURCES test_driver_turns.c snapshot_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(snapshot_pieces SOURCES test_snapshot_pieces.c snapshot_rig.c LINKS dgraft::node storage_rig

@@ -193,7 +193,9 @@ static void run_with(uint64_t seed)
     }
     rig_start_all(&cluster);
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
-        dgraft_driver_let_in(cluster.nodes[id].driver, &(struct driver_threads){leave, come_back, NULL, &applying[id]});
+        dgraft_driver_let_in(
+            cluster.nodes[id].driver,
+            &(struct driver_threads){.leave = leave, .come_back = come_back, .context = &applying[id]});
     }
     pass(STEPS);
     cluster.cut = 0;
