@@ -23,6 +23,9 @@
 /* How much of this node's snapshot one job writes and syncs. */
 #define DRIVER_SLICE_BYTES (1024u * 1024)
 
+/* How long the state machine should write or read pieces of a snapshot in one go. Commands wait meanwhile. */
+#define DRIVER_PIECES_NS UINT64_C(4000000)
+
 enum file_state {
     FILE_IDLE,
     FILE_READY, /* planned: dgraft_driver_file_work must be called */

@@ -114,16 +114,31 @@ static void begin_load(struct dgraft_driver *driver)
     files->next_received = FILE_LOAD;
     if (!dgraft_loader_begin(&files->loader, &driver->options.machine, &files->received)) {
         load_later(driver, "out of memory");
+    } else if (driver->options.clock != NULL) {
+        dgraft_loader_limit(&files->loader, LOADER_PIECE_MIN);
+    }
+}
+
+/* Adapts the size of pieces to the state machine's speed. With millions of small keys, 1 MiB takes tens of
+ * milliseconds. */
+static void weigh_piece(struct snapshot_loader *loader, dgraft_time_ns took_ns)
+{
+    if (took_ns > DRIVER_PIECES_NS) {
+        dgraft_loader_limit(loader, loader->piece_max / 2);
+    } else if (took_ns < DRIVER_PIECES_NS / 2) {
+        dgraft_loader_limit(loader, 2 * loader->piece_max);
     }
 }
 
 static void load_further(struct dgraft_driver *driver)
 {
     struct driver_files *files = &driver->files;
+    const dgraft_time_ns begun_ns = dgraft_driver_clock_ns(driver);
     const enum loader_step step = dgraft_loader_take(&files->loader);
     const enum dgraft_refusal refusal = files->loader.refusal;
     switch (step) {
     case LOADER_MORE:
+        weigh_piece(&files->loader, dgraft_driver_clock_ns(driver) - begun_ns);
         return;
     case LOADER_DONE:
         files->next_received = FILE_TAKE;

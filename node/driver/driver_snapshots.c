@@ -248,8 +248,8 @@ static void make(struct dgraft_driver *driver)
     files->next = FILE_BEGIN;
 }
 
-/* Waits because the state machine has no more to write yet. It is asked again in the next turn if it has just written
- * some bytes; otherwise soon at first, later every 50 ms. */
+/* Waits because the state machine has no more to write yet, or has used up its time. It is asked again in the next turn
+ * if it has just written some bytes; otherwise soon at first, later every 50 ms. */
 static void await_piece(struct dgraft_driver *driver, size_t written)
 {
     struct driver_files *files = &driver->files;
@@ -276,10 +276,12 @@ static void make_further(struct dgraft_driver *driver)
     }
     files->made.size = rest;
     files->made_written = 0;
-    enum dgraft_save_step step = DGRAFT_SAVE_MORE;
-    while (files->saving != NULL && step != DGRAFT_SAVE_WAIT && files->made.size < DRIVER_SLICE_BYTES) {
+    const dgraft_time_ns until_ns = dgraft_driver_clock_ns(driver) + DRIVER_PIECES_NS;
+    bool pauses = false;
+    while (files->saving != NULL && !pauses && files->made.size < DRIVER_SLICE_BYTES) {
         const size_t before = files->made.size;
-        step = dgraft_machine_save_piece(&driver->options.machine, files->saving, &files->made);
+        const enum dgraft_save_step step =
+            dgraft_machine_save_piece(&driver->options.machine, files->saving, &files->made);
         /* An empty piece that is not the last would be followed by others for ever. */
         if (step == DGRAFT_SAVE_FAILED || files->made.failed ||
             (step == DGRAFT_SAVE_MORE && files->made.size == before)) {
@@ -289,8 +291,9 @@ static void make_further(struct dgraft_driver *driver)
         if (step == DGRAFT_SAVE_DONE) {
             end_saving(driver);
         }
+        pauses = step == DGRAFT_SAVE_WAIT || (step == DGRAFT_SAVE_MORE && dgraft_driver_clock_ns(driver) > until_ns);
     }
-    if (files->made.size < DRIVER_SLICE_BYTES && step == DGRAFT_SAVE_WAIT) {
+    if (files->made.size < DRIVER_SLICE_BYTES && pauses) {
         await_piece(driver, files->made.size - rest);
         return;
     }

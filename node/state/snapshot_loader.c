@@ -7,17 +7,21 @@
 
 #define SLICE_BYTES ((size_t)1024 * 1024)
 
-static size_t slice(uint64_t left)
+static size_t at_most(uint64_t bytes, size_t most)
 {
-    return left < SLICE_BYTES ? (size_t)left : SLICE_BYTES;
+    return bytes < most ? (size_t)bytes : most;
 }
 
 bool dgraft_loader_begin(struct snapshot_loader *loader, const struct dgraft_state_machine *machine,
                          const struct dgraft_snapshot *snapshot)
 {
-    const size_t size = slice(snapshot->size);
-    *loader = (struct snapshot_loader){
-        .machine = machine, .snapshot = *snapshot, .bytes = malloc(size + 1), .capacity = size, .size = size};
+    const size_t size = at_most(snapshot->size, SLICE_BYTES);
+    *loader = (struct snapshot_loader){.machine = machine,
+                                       .snapshot = *snapshot,
+                                       .bytes = malloc(size + 1),
+                                       .capacity = size,
+                                       .size = size,
+                                       .piece_max = SLICE_BYTES};
     return loader->bytes != NULL;
 }
 
@@ -69,6 +73,19 @@ static enum loader_step take_front(struct snapshot_loader *loader)
     return loader->machine->stream != NULL ? LOADER_NOT_NOW : LOADER_NO_MEMORY;
 }
 
+static void plan_read(struct snapshot_loader *loader)
+{
+    loader->size = at_most(loader->snapshot.size - loader->at, at_most(loader->capacity, loader->piece_max));
+}
+
+void dgraft_loader_limit(struct snapshot_loader *loader, size_t piece_max)
+{
+    loader->piece_max = piece_max < LOADER_PIECE_MIN ? LOADER_PIECE_MIN : at_most(piece_max, SLICE_BYTES);
+    if (loader->loading != NULL) { /* members and sessions are read as a whole */
+        plan_read(loader);
+    }
+}
+
 enum loader_step dgraft_loader_take(struct snapshot_loader *loader)
 {
     size_t front = 0;
@@ -79,14 +96,13 @@ enum loader_step dgraft_loader_take(struct snapshot_loader *loader)
         }
         front = loader->state.front_bytes;
     }
+    const size_t piece = at_most(loader->size - front, loader->piece_max);
     errno = 0;
-    if (loader->size > front &&
-        !dgraft_machine_load_piece(loader->machine, loader->loading, loader->bytes + front, loader->size - front)) {
+    if (piece > 0 && !dgraft_machine_load_piece(loader->machine, loader->loading, loader->bytes + front, piece)) {
         return errno == ENOMEM ? LOADER_MACHINE_MEMORY : LOADER_MACHINE;
     }
-    loader->at += loader->size;
-    loader->size = slice(loader->snapshot.size - loader->at);
-    loader->size = loader->size < loader->capacity ? loader->size : loader->capacity;
+    loader->at += front + piece;
+    plan_read(loader);
     return loader->size > 0 ? LOADER_MORE : LOADER_DONE;
 }
 

@@ -11,6 +11,8 @@
 
 #include "machine_stream.h"
 
+#define LOADER_PIECE_MIN ((size_t)16 * 1024)
+
 enum loader_step {
     LOADER_MORE = 1,
     LOADER_DONE = 2,
@@ -28,6 +30,7 @@ struct snapshot_loader {
     size_t capacity;
     uint64_t at; /* offset and size of the next bytes to read */
     size_t size;
+    size_t piece_max; /* the most that the state machine gets at once */
     enum dgraft_refusal refusal;
     struct snapshot_state state; /* valid after members and sessions were read; the sessions are owned */
     void *loading;               /* NULL before that, and after it was handed over */
@@ -38,6 +41,9 @@ bool dgraft_loader_begin(struct snapshot_loader *loader, const struct dgraft_sta
                          const struct dgraft_snapshot *snapshot);
 
 enum loader_step dgraft_loader_take(struct snapshot_loader *loader);
+
+/* Changes piece_max, but to no less than LOADER_PIECE_MIN and no more than 1 MiB, which it is at first. */
+void dgraft_loader_limit(struct snapshot_loader *loader, size_t piece_max);
 
 /* Replaces the state machine's state with what was read. Returns DONE, MACHINE or MACHINE_MEMORY. */
 enum loader_step dgraft_loader_hand_over(struct snapshot_loader *loader);

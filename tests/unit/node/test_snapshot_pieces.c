@@ -29,6 +29,8 @@ struct side {
     bool refuses; /* what is loaded */
     bool busy;    /* cannot begin to load */
     uint32_t load_refused;
+    uint64_t byte_ns;    /* how long it takes to write or read a byte */
+    size_t largest_read; /* of all pieces */
 };
 
 struct save {
@@ -46,6 +48,14 @@ struct load {
 
 static struct rig_cluster cluster;
 static struct side sides[RIG_NODES + 1];
+
+static dgraft_time_ns spent_ns; /* by all machines, on their pieces */
+
+static dgraft_time_ns look_at_clock(void *context)
+{
+    (void)context;
+    return cluster.now_ns + spent_ns;
+}
 
 static struct side *side_of(const void *context)
 {
@@ -103,6 +113,7 @@ static enum dgraft_save_step save_piece(void *context, void *saving, struct dgra
     while (used < PIECE_BYTES && (save->at < side->padding || side->endless)) {
         bytes[used++] = pad(save->at++, save->count);
     }
+    spent_ns += used * side->byte_ns;
     if (!dgraft_snapshot_write(writer, bytes, used)) {
         return DGRAFT_SAVE_FAILED;
     }
@@ -131,6 +142,9 @@ static void *load_begin(void *context, uint64_t size)
 static bool load_piece(void *context, void *loading, const uint8_t *bytes, size_t size)
 {
     struct load *load = loading;
+    struct side *side = side_of(context);
+    spent_ns += size * side->byte_ns;
+    side->largest_read = size > side->largest_read ? size : side->largest_read;
     for (size_t i = 0; i < size; i++, load->at++) {
         if (load->at < HEAD_BYTES) {
             load->head[load->at] = bytes[i];
@@ -139,7 +153,7 @@ static bool load_piece(void *context, void *loading, const uint8_t *bytes, size_
             cr_assert_eq(bytes[i], pad(at, dgraft_get_u64(load->head)), "byte %llu", (unsigned long long)at);
         }
     }
-    return !side_of(context)->refuses;
+    return !side->refuses;
 }
 
 static bool load_take(void *context, void *loading)
@@ -177,6 +191,7 @@ static void open_cluster(uint32_t count, uint64_t every, uint32_t padding)
         machine->snapshot = NULL;
         machine->restore = NULL;
         machine->stream = &stream;
+        cluster.nodes[id].options.clock = look_at_clock;
         sides[id] = (struct side){.padding = padding};
     }
     rig_start_all(&cluster);
@@ -459,4 +474,60 @@ Test(pieces, under_way_end_when_the_node_does)
     cr_assert_eq(rig_start(&cluster, 3, &why), DGRAFT_OK, "%s", why.text);
     cr_assert(rig_settled(&cluster, 5000));
     rig_close(&cluster);
+}
+
+/* Runs until a node has ended a snapshot. Returns the longest time that was spent on pieces in one turn. */
+static dgraft_time_ns longest_pause(dgraft_node_id id, const uint32_t *ended)
+{
+    const uint32_t before = *ended;
+    dgraft_time_ns longest_ns = 0;
+    for (int turns = 0; turns < 20000 && *ended == before; turns++) {
+        spent_ns = 0;
+        rig_run(&cluster, 1);
+        longest_ns = spent_ns > longest_ns ? spent_ns : longest_ns;
+    }
+    cr_assert_eq(*ended, before + 1, "node %u did not finish", id);
+    return longest_ns;
+}
+
+Test(pieces, that_are_slow_to_write_do_not_all_fall_into_one_turn)
+{
+    open_cluster(1, 0, 4u << 20);
+    rig_commit(&cluster, 10);
+    sides[1].byte_ns = 20; /* 5 ms for a piece */
+    begin_save(1);
+    cr_assert_lt(longest_pause(1, &sides[1].save_ended), 11 * RIG_MS);
+    rig_run(&cluster, 100);
+    cr_assert_eq(rig_status(&cluster, 1).snapshots.made, 1u);
+    rig_close(&cluster);
+}
+
+/* Makes a follower load a snapshot of 4 MiB. Returns the longest pause, and the largest piece in *largest. */
+static dgraft_time_ns install_with(uint64_t byte_ns, size_t *largest)
+{
+    open_cluster(3, 0, 4u << 20);
+    const dgraft_node_id leader = rig_lead(&cluster);
+    const dgraft_node_id id = leader % 3 + 1;
+    rig_commit(&cluster, 1);
+    cluster.cut = dgraft_node_set_of(id);
+    rig_commit(&cluster, 50);
+    rig_run(&cluster, 2000);
+    begin_save(leader);
+    rig_run(&cluster, 200);
+    sides[id].byte_ns = byte_ns;
+    cluster.cut = 0;
+    const dgraft_time_ns longest_ns = longest_pause(id, &sides[id].load_ended);
+    cr_assert(rig_settled(&cluster, 2000));
+    *largest = sides[id].largest_read;
+    rig_close(&cluster);
+    return longest_ns;
+}
+
+Test(pieces, that_are_read_get_as_large_as_the_machine_can_read_in_4_ms)
+{
+    size_t largest = 0;
+    cr_assert_leq(install_with(100, &largest), 4 * RIG_MS);
+    cr_assert_eq(largest, 32u * 1024);
+    (void)install_with(1, &largest);
+    cr_assert_eq(largest, 1024u * 1024);
 }

@@ -7,7 +7,11 @@
 #include <string.h>
 #include <time.h>
 
-#define PIECE_BYTES ((size_t)1024 * 1024)
+/* The smallest piece that a node reads. It reads larger ones only as long as they take less than 4 ms. */
+#define PIECE_BYTES ((size_t)16 * 1024)
+
+/* Spreads consecutive numbers over all of twelve digits, without giving two of them the same one. */
+#define SCATTER 618033988749u
 
 /* Takes the place of node/'s, and keeps all bytes. */
 struct dgraft_snapshot_writer {
@@ -46,13 +50,13 @@ static void report(const char *phase)
     memset(longest_ms, 0, sizeof longest_ms);
 }
 
-/* Puts keys with values of 100 bytes, 256 in each step. */
+/* Puts keys in no order, with values of 100 bytes, 256 in each step. */
 static void put(struct kv *kv, unsigned long count)
 {
     static const uint8_t value[100];
     for (unsigned long i = 0; i < count; i++) {
         char key[32];
-        const int size = snprintf(key, sizeof key, "key%012lu", i);
+        const int size = snprintf(key, sizeof key, "key%012lu", i * SCATTER % 1000000000000u);
         const struct kv_pair pair = {
             .key = (const uint8_t *)key, .value = value, .key_bytes = (uint32_t)size, .value_bytes = sizeof value};
         const bool stored = kv_items_put(kv->items, &pair);
@@ -92,7 +96,7 @@ int main(int count, char **arguments)
     const unsigned long keys = count == 2 ? strtoul(arguments[1], NULL, 10) : 0;
     (void)mallopt(M_ARENA_MAX, 1); /* as raftd does */
     (void)mallopt(M_MXFAST, 0);
-    struct dgraft_snapshot_writer writer = {.bytes = malloc(keys * 128 + PIECE_BYTES)};
+    struct dgraft_snapshot_writer writer = {.bytes = malloc(keys * 128 + (size_t)1024 * 1024)};
     struct kv *kv = kv_new();
     end_step(writer.bytes != NULL && kv != NULL);
     put(kv, keys);
