@@ -134,11 +134,20 @@ static bool look(struct pollfd *files, nfds_t count, dgraft_time_ns until)
     return false;
 }
 
+/* Polls for a peer's datagram. A write waits meanwhile, so on a machine that is too busy for that, it is not tried again
+ * for a hundred times as long as it took. */
 static bool await_peers(void *context, dgraft_time_ns until)
 {
+    static _Thread_local dgraft_time_ns not_before_ns;
     const struct node_loop *loop = context;
     struct pollfd file = {.fd = loop->transport->ops->descriptor(loop->transport), .events = POLLIN};
-    return look(&file, 1, until);
+    if (until < not_before_ns) {
+        return false;
+    }
+    const bool arrived = look(&file, 1, until) || poll(&file, 1, 0) > 0; /* the last yield may have let it arrive */
+    const dgraft_time_ns now = dgraft_loop_now_ns();
+    not_before_ns = now > until + YIELD_MOST_NS ? now + 100 * (now - until) : 0;
+    return arrived;
 }
 
 /* Waits for work. Sleeping and waking cost more than many waits last, so the owner polls for a while first. */

@@ -181,8 +181,8 @@ static int posix_set_access(struct dgraft_fs *fs, int file, enum dgraft_fs_acces
         flags < 0 ? flags : fcntl(file, F_SETFL, access == DGRAFT_FS_DIRECT ? flags | O_DIRECT : flags & ~O_DIRECT));
 }
 
-/* Asks only for the number of names. fstat also reads the file's times. From Linux 6.13 on, that makes the next write
- * store a finer time, for this file and all others that are being written, and their syncs may wait for it. */
+/* Asks only for the link count. fstat also reads the timestamps. From Linux 6.13 on, the next write to this file then
+ * records a fine-grained one, and so do writes to other files. Without a journal, their syncs must write the inode. */
 static int posix_deleted(struct dgraft_fs *fs, int file)
 {
     struct statx names;

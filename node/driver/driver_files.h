@@ -36,7 +36,7 @@ enum file_state {
 enum file_job {
     FILE_NONE,
     FILE_BEGIN,
-    FILE_AWAIT, /* no job: the state machine had nothing to write, and is asked again at ask_at_ns */
+    FILE_AWAIT, /* no job: the state machine paused, and is asked again at ask_at_ns */
     FILE_WRITE,
     FILE_SEAL,
     FILE_CHECK,

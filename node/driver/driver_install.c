@@ -124,7 +124,7 @@ static void begin_load(struct dgraft_driver *driver)
 static void weigh_piece(struct snapshot_loader *loader, dgraft_time_ns took_ns)
 {
     if (took_ns > DRIVER_PIECES_NS) {
-        dgraft_loader_limit(loader, loader->piece_max / 2);
+        dgraft_loader_limit(loader, (size_t)(loader->piece_max * DRIVER_PIECES_NS / took_ns));
     } else if (took_ns < DRIVER_PIECES_NS / 2) {
         dgraft_loader_limit(loader, 2 * loader->piece_max);
     }

@@ -297,6 +297,7 @@ void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dg
 void dgraft_driver_stay_busy(struct dgraft_driver *driver, uint32_t entries);
 /* Returns until when the loop should poll for work instead of sleeping. */
 dgraft_time_ns dgraft_driver_busy_until(const struct dgraft_driver *driver);
+/* Notes whether more datagrams probably follow this append. */
 void dgraft_driver_note_append(struct dgraft_driver *driver, const struct dgraft_frame *frame);
 /* Waits briefly if the rest of a batch is probably under way. Returns whether a datagram has arrived. */
 bool dgraft_driver_await_rest(struct dgraft_driver *driver);

@@ -9,7 +9,7 @@
 /* How long a follower waits for the next datagram of a batch. */
 #define NEXT_DATAGRAM_NS UINT64_C(50000)
 
-/* With fewer entries in a datagram, the last one of a batch is too often full as well. */
+/* Datagrams with fewer entries often look full even at the end of a batch. */
 #define FULL_ENTRIES_MIN 8u
 
 void dgraft_driver_stay_busy(struct dgraft_driver *driver, uint32_t entries)
@@ -35,7 +35,7 @@ void dgraft_driver_note_append(struct dgraft_driver *driver, const struct dgraft
 }
 
 /* If the follower wrote the first datagrams at once, the others would wait for that sync and then need one of their
- * own. So it waits for them, in all for at most half as long as its last write took. */
+ * own. So it waits for them, for a total of at most half as long as its last write took. */
 bool dgraft_driver_await_rest(struct dgraft_driver *driver)
 {
     const struct driver_threads *threads = &driver->calls.threads;

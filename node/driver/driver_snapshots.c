@@ -256,7 +256,7 @@ static void await_piece(struct dgraft_driver *driver, size_t written)
     files->ask_after_ns = files->ask_after_ns == 0 ? ASK_FIRST_NS : 2 * files->ask_after_ns;
     files->ask_after_ns = files->ask_after_ns < ASK_EVERY_NS ? files->ask_after_ns : ASK_EVERY_NS;
     files->ask_after_ns = written > 0 ? 0 : files->ask_after_ns;
-    files->ask_at_ns = driver->now_ns + files->ask_after_ns;
+    files->ask_at_ns = driver->now_ns + (written > 0 ? 1 : files->ask_after_ns);
     files->next = FILE_AWAIT;
 }
 

@@ -42,7 +42,7 @@ bool dgraft_loader_begin(struct snapshot_loader *loader, const struct dgraft_sta
 
 enum loader_step dgraft_loader_take(struct snapshot_loader *loader);
 
-/* Changes piece_max, but to no less than LOADER_PIECE_MIN and no more than 1 MiB, which it is at first. */
+/* Sets piece_max, within LOADER_PIECE_MIN and 1 MiB (the default). */
 void dgraft_loader_limit(struct snapshot_loader *loader, size_t piece_max);
 
 /* Replaces the state machine's state with what was read. Returns DONE, MACHINE or MACHINE_MEMORY. */

@@ -73,8 +73,8 @@ void dgraft_direct_end(struct dgraft_direct *direct, struct dgraft_disk *disk)
 }
 
 #if defined(__SSE2__)
-/* Copies into the buffer without using the processor's cache. The device reads the buffer next, and on a virtual machine
- * that is another processor. An ordinary store would first have to fetch each line back from it. */
+/* Copies into the buffer with streaming stores, which bypass the processor's cache. In a virtual machine the host reads
+ * the buffer on another core, and an ordinary store would first have to fetch each line back from there. */
 static void copy_in(uint8_t *to, const uint8_t *from, size_t size)
 {
     size_t done = 0;
@@ -88,7 +88,7 @@ static void copy_in(uint8_t *to, const uint8_t *from, size_t size)
     memcpy(to + done, from + done, size - done);
 }
 
-/* Such stores are not ordered with later ones. */
+/* Streaming stores are not ordered with later ones. */
 static void finish_copies(void)
 {
     _mm_sfence();

@@ -60,6 +60,7 @@ struct dgraft_udp_outbox {
     uint8_t *arena; /* copies of bytes that were borrowed for a call */
     size_t arena_bytes;
     size_t arena_used;
+    bool was_full; /* the socket has refused a message for lack of room */
 };
 
 /* The memory for received messages. It exists until the transport is closed and all references are released. */

@@ -11,7 +11,7 @@
 
 #define TRIES_MAX 4u
 
-/* Messages are sorted by receiver if the first has this size. */
+/* Messages are sorted by receiver if the first has at least this size. */
 #define SORTED_BYTES_MIN (32u * 1024)
 
 struct receivers {
@@ -100,6 +100,7 @@ void dgraft_udp_hand_over(struct dgraft_udp *udp, struct mmsghdr *messages, int 
             continue;
         }
         if (error == EAGAIN) {
+            udp->out.was_full = true;
             while (done < count) {
                 errors[done++] = error;
             }
@@ -203,7 +204,7 @@ static void move_ahead(struct dgraft_udp_outbox *out, unsigned from, unsigned to
 }
 
 /* Puts the messages for each receiver together, and keeps their order. The first follower then has all of a large batch
- * early, and the last one has it no later than otherwise. */
+ * early. */
 static void sort_by_receiver(struct dgraft_udp_outbox *out)
 {
     for (unsigned last = 0; last < out->count; last++) {
@@ -215,10 +216,17 @@ static void sort_by_receiver(struct dgraft_udp_outbox *out)
     }
 }
 
+/* With a multicast group, a peer has two addresses, and sorting would change the order of its datagrams. If the socket's
+ * buffer fills up, the last receiver would lose all of them. */
+static bool may_sort(const struct dgraft_udp *udp)
+{
+    return udp->group.descriptor < 0 && !udp->out.was_full;
+}
+
 static void hand_over_all(struct dgraft_udp *udp)
 {
     struct dgraft_udp_outbox *out = &udp->out;
-    if (out->count > 2 && out->bytes[0] >= SORTED_BYTES_MIN) {
+    if (out->count > 2 && out->bytes[0] >= SORTED_BYTES_MIN && may_sort(udp)) {
         sort_by_receiver(out);
     }
     dgraft_udp_hand_over(udp, out->messages, out->errors, out->count);

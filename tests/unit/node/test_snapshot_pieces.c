@@ -30,7 +30,9 @@ struct side {
     bool busy;    /* cannot begin to load */
     uint32_t load_refused;
     uint64_t byte_ns;    /* how long it takes to write or read a byte */
+    uint64_t slow_from;  /* bytes before this one take no time to read */
     size_t largest_read; /* of all pieces */
+    uint32_t long_reads; /* pieces that took more than 4 ms */
 };
 
 struct save {
@@ -49,6 +51,7 @@ struct load {
 static struct rig_cluster cluster;
 static struct side sides[RIG_NODES + 1];
 
+static bool has_clock;
 static dgraft_time_ns spent_ns; /* by all machines, on their pieces */
 
 static dgraft_time_ns look_at_clock(void *context)
@@ -143,7 +146,9 @@ static bool load_piece(void *context, void *loading, const uint8_t *bytes, size_
 {
     struct load *load = loading;
     struct side *side = side_of(context);
-    spent_ns += size * side->byte_ns;
+    const dgraft_time_ns took_ns = load->at >= side->slow_from ? size * side->byte_ns : 0;
+    spent_ns += took_ns;
+    side->long_reads += took_ns > 4 * RIG_MS;
     side->largest_read = size > side->largest_read ? size : side->largest_read;
     for (size_t i = 0; i < size; i++, load->at++) {
         if (load->at < HEAD_BYTES) {
@@ -191,7 +196,7 @@ static void open_cluster(uint32_t count, uint64_t every, uint32_t padding)
         machine->snapshot = NULL;
         machine->restore = NULL;
         machine->stream = &stream;
-        cluster.nodes[id].options.clock = look_at_clock;
+        cluster.nodes[id].options.clock = has_clock ? look_at_clock : NULL;
         sides[id] = (struct side){.padding = padding};
     }
     rig_start_all(&cluster);
@@ -492,19 +497,21 @@ static dgraft_time_ns longest_pause(dgraft_node_id id, const uint32_t *ended)
 
 Test(pieces, that_are_slow_to_write_do_not_all_fall_into_one_turn)
 {
+    has_clock = true;
     open_cluster(1, 0, 4u << 20);
     rig_commit(&cluster, 10);
     sides[1].byte_ns = 20; /* 5 ms for a piece */
     begin_save(1);
-    cr_assert_lt(longest_pause(1, &sides[1].save_ended), 11 * RIG_MS);
+    cr_assert_lt(longest_pause(1, &sides[1].save_ended), 6 * RIG_MS);
     rig_run(&cluster, 100);
     cr_assert_eq(rig_status(&cluster, 1).snapshots.made, 1u);
     rig_close(&cluster);
 }
 
-/* Makes a follower load a snapshot of 4 MiB. Returns the longest pause, and the largest piece in *largest. */
-static dgraft_time_ns install_with(uint64_t byte_ns, size_t *largest)
+/* Makes a follower load a snapshot of 4 MiB, at 100 ns a byte from some offset on. */
+static struct side install_slowly(uint64_t slow_from)
 {
+    has_clock = true;
     open_cluster(3, 0, 4u << 20);
     const dgraft_node_id leader = rig_lead(&cluster);
     const dgraft_node_id id = leader % 3 + 1;
@@ -514,20 +521,25 @@ static dgraft_time_ns install_with(uint64_t byte_ns, size_t *largest)
     rig_run(&cluster, 2000);
     begin_save(leader);
     rig_run(&cluster, 200);
-    sides[id].byte_ns = byte_ns;
+    sides[id].byte_ns = 100;
+    sides[id].slow_from = slow_from;
     cluster.cut = 0;
-    const dgraft_time_ns longest_ns = longest_pause(id, &sides[id].load_ended);
-    cr_assert(rig_settled(&cluster, 2000));
-    *largest = sides[id].largest_read;
+    cr_assert(rig_settled(&cluster, 5000));
+    cr_assert_eq(sides[id].load_ended, 1u);
     rig_close(&cluster);
-    return longest_ns;
+    return sides[id];
 }
 
 Test(pieces, that_are_read_get_as_large_as_the_machine_can_read_in_4_ms)
 {
-    size_t largest = 0;
-    cr_assert_leq(install_with(100, &largest), 4 * RIG_MS);
-    cr_assert_eq(largest, 32u * 1024);
-    (void)install_with(1, &largest);
-    cr_assert_eq(largest, 1024u * 1024);
+    const struct side side = install_slowly(0);
+    cr_assert_eq(side.long_reads, 0u);
+    cr_assert_eq(side.largest_read, 32u * 1024);
+}
+
+Test(pieces, that_are_read_get_smaller_at_once_when_the_machine_slows_down)
+{
+    const struct side side = install_slowly(1u << 20);
+    cr_assert_eq(side.largest_read, 1024u * 1024);
+    cr_assert_eq(side.long_reads, 1u);
 }

@@ -10,7 +10,7 @@
 /* The smallest piece that a node reads. It reads larger ones only as long as they take less than 4 ms. */
 #define PIECE_BYTES ((size_t)16 * 1024)
 
-/* Spreads consecutive numbers over all of twelve digits, without giving two of them the same one. */
+/* Spreads consecutive numbers over twelve digits. Up to 29 million of them stay distinct. */
 #define SCATTER 618033988749u
 
 /* Takes the place of node/'s, and keeps all bytes. */

@@ -129,7 +129,7 @@ Test(udp_retained, copies_a_datagram_in_more_pieces_than_a_message_may_have)
 }
 
 /* Queues a message that consists of one letter: datagrams of 20,000 bytes, which the kernel gets as segments. */
-static void queue_letter(struct dgraft_transport *carrier, uint8_t *bytes, int letter, size_t datagrams)
+static void queue_letter(struct dgraft_transport *transport, uint8_t *bytes, int letter, size_t datagrams)
 {
     struct iovec piece = {memset(bytes, letter, datagrams * 20000), datagrams * 20000};
     const struct dgraft_outgoing outgoing = {.to = 3,
@@ -138,7 +138,7 @@ static void queue_letter(struct dgraft_transport *carrier, uint8_t *bytes, int l
                                              .piece_count = 1,
                                              .segment_bytes = 20000,
                                              .life = DGRAFT_PIECES_UNTIL_FLUSH};
-    cr_assert_eq(carrier->ops->send(carrier, &outgoing), DGRAFT_OK);
+    cr_assert_eq(transport->ops->send(transport, &outgoing), DGRAFT_OK);
 }
 
 Test(udp_retained, a_large_batch_goes_to_one_peer_completely_before_the_next)
