@@ -154,6 +154,7 @@ void dgraft_driver_plan_write(struct dgraft_driver *driver)
     struct dgraft_position last = last_position(driver);
     bool log = driver->pending.log || mark;
     dgraft_index keep = driver->pending.log ? driver->pending.keep : last.index;
+    const uint32_t count = log ? (uint32_t)(last.index - keep) : 0;
     struct dgraft_why why = {.text = ""};
     enum dgraft_status status = DGRAFT_STATUS_NO_MEMORY;
     if (!log || collect(driver, keep + 1, last.index)) {
@@ -164,7 +165,7 @@ void dgraft_driver_plan_write(struct dgraft_driver *driver)
                                              .keep = keep,
                                              .restart = log ? driver->pending.restart : 0,
                                              .first = keep + 1,
-                                             .count = log ? (uint32_t)(last.index - keep) : 0,
+                                             .count = count,
                                              .last = last,
                                              .records = driver->writing.pieces.items,
                                              .record_pieces = log ? driver->writing.pieces.count : 0,
@@ -189,7 +190,7 @@ void dgraft_driver_plan_write(struct dgraft_driver *driver)
     driver->writing.seq =
         driver->mend.writing && driver->mend.seq > driver->pending.seq ? driver->mend.seq : driver->pending.seq;
     driver->writing.log = log;
-    driver->writing.count = log ? (uint32_t)(last.index - keep) : 0;
+    driver->writing.count = count;
     driver->writing.last = log ? last.index : driver->durable;
     /* An empty batch marks the floor. After any other batch, the floor must be marked once there are no more writes. */
     driver->writing.mark_floor_at_ns = 0;
