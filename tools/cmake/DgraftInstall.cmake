@@ -34,8 +34,8 @@ foreach(set IN LISTS sets)
 endforeach()
 configure_package_config_file("${CMAKE_CURRENT_LIST_DIR}/dgraftConfig.cmake.in"
                               "${PROJECT_BINARY_DIR}/dgraftConfig.cmake" INSTALL_DESTINATION "${config_dir}")
-# Before 1.0 a minor version may change the API.
-write_basic_package_version_file("${PROJECT_BINARY_DIR}/dgraftConfigVersion.cmake" COMPATIBILITY SameMinorVersion)
+# Source code that was written for one version compiles with the later ones, also before 1.0.
+write_basic_package_version_file("${PROJECT_BINARY_DIR}/dgraftConfigVersion.cmake" COMPATIBILITY SameMajorVersion)
 install(FILES "${PROJECT_BINARY_DIR}/dgraftConfig.cmake" "${PROJECT_BINARY_DIR}/dgraftConfigVersion.cmake"
         DESTINATION "${config_dir}")
 

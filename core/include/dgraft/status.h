@@ -60,7 +60,7 @@ const char *dgraft_status_name(enum dgraft_status status);
 /* Returns a sentence that describes the code; never NULL. */
 const char *dgraft_status_text(enum dgraft_status status);
 
-/* Returns the library's version, such as "0.1.0". */
+/* Returns the library's version, such as "0.2.0". */
 const char *dgraft_version(void);
 
 #ifdef __cplusplus
