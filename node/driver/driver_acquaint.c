@@ -173,8 +173,16 @@ static uint64_t known_birth(struct dgraft_driver *driver)
     return birth;
 }
 
-/* Sends an ABOUT to a node: to the address from which it was heard, if it is not a member of this cluster for sure. */
-static void tell_at(struct dgraft_driver *driver, dgraft_node_id id, bool asks, bool listed)
+/* Returns the number that tells this process from others with the same disk. It does not reveal the seed. */
+static uint32_t own_instance(const struct dgraft_driver *driver)
+{
+    uint8_t seed[8];
+    dgraft_put_u64(seed, driver->options.fragment_seed);
+    return (uint32_t)dgraft_snapshot_digest(seed, sizeof seed) | 1;
+}
+
+void dgraft_driver_send_about(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *address,
+                              enum about_kind kind)
 {
     struct dgraft_transport *transport = driver->options.transport;
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
@@ -193,32 +201,26 @@ static void tell_at(struct dgraft_driver *driver, dgraft_node_id id, bool asks, 
                                        .knows_store = named_store == 0 && peer->admitted ? peer->store : named_store,
                                        .understands = UNDERSTANDS,
                                        .settled = settled,
-                                       .asks = asks};
+                                       .asks = kind == ABOUT_QUESTION,
+                                       .instance = own_instance(driver)};
     const struct iovec piece = {.iov_base = head, .iov_len = dgraft_frame_encode_about(&header, &about, head)};
     struct dgraft_outgoing outgoing = {
         .to = header.to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
-    if (!listed && peer->heard && !transport->one_send_for_all) {
+    if (address != NULL && !transport->one_send_for_all) {
         outgoing.to = 0;
-        outgoing.address = peer->source;
+        outgoing.address = *address;
     }
     driver->counts.frames_sent++;
     const enum dgraft_status status = transport->ops->send(transport, &outgoing);
     (void)status; /* a failure counts as lost: it asks again */
 }
 
-static void tell(struct dgraft_driver *driver, dgraft_node_id id, bool asks)
+/* Requests an ABOUT at the address from which a node was heard, because it may not be the member that the list means. */
+static void send_question(struct dgraft_driver *driver, dgraft_node_id id)
 {
-    tell_at(driver, id, asks, false);
-}
-
-void dgraft_driver_ask_listed(struct dgraft_driver *driver, dgraft_node_id id)
-{
-    struct acquaintance *peer = &driver->acquaint->of[id];
-    if (driver->now_ns - peer->asked_at_ns >= timeout_ns(driver) / 4) {
-        peer->asked_at_ns = driver->now_ns;
-        peer->asked_once = false;
-        tell_at(driver, id, true, true);
-    }
+    const struct acquaintance *peer = &driver->acquaint->of[id];
+    dgraft_driver_asked_elsewhere(driver, id);
+    dgraft_driver_send_about(driver, id, peer->heard ? &peer->source : NULL, ABOUT_QUESTION);
 }
 
 /* Requests a node's ABOUT, unless it did so a moment ago. */
@@ -231,7 +233,7 @@ static void ask(struct dgraft_driver *driver, dgraft_node_id id)
     peer->asked_once = driver->now_ns - peer->asked_at_ns > TRIP_NS_MAX;
     peer->asked_at_ns = driver->now_ns;
     peer->asked += peer->asked < ASKS_OF_ANOTHER_DISK;
-    tell(driver, id, true);
+    send_question(driver, id);
 }
 
 /* The same, but leaves time for an answer, whose delay is measured. */
@@ -297,14 +299,14 @@ static void complain_stranger(struct dgraft_driver *driver, dgraft_node_id id)
             driver, DGRAFT_LOG_ERROR,
             "node %u's disk (store %016llx) belongs to another cluster of the same name, or this node was "
             "removed from its cluster long ago: the two exchange nothing. If this node is to take part in "
-            "node %u's cluster, stop it, remove %.200s, and make a new directory with %s",
+            "node %u's cluster, stop it, move %.200s aside, and make a new directory with %s",
             id, (unsigned long long)peer->store, id, driver->options.directory, way_to_renew(self, way));
     } else {
         dgraft_driver_log(
             driver, DGRAFT_LOG_ERROR,
             "node %u's disk (store %016llx) belongs to another cluster of the same name and members: the "
-            "two exchange nothing. If node %u is to take part in this one, stop it, remove its directory, "
-            "and make a new one with %s",
+            "two exchange nothing. If node %u is to take part in this one, stop it, move its directory aside, "
+            "which may hold that cluster's only data, and make a new one with %s",
             id, (unsigned long long)peer->store, id, way_to_renew(id, way));
     }
 }
@@ -440,9 +442,8 @@ static void look_back(struct dgraft_driver *driver)
             driver, DGRAFT_LOG_ERROR,
             "node %u remembers another disk of node %u: this cluster exists already, and this new disk "
             "does not vote. If another node %u runs, this one was made with the wrong number. To keep the "
-            "cluster's data, remove %.200s and make it again with %s; to start over without the data, stop node %u and "
-            "remove "
-            "its directory",
+            "cluster's data, move %.200s aside and make it again with %s. To start over without the data, stop node %u "
+            "and move its directory aside: it may be the last copy",
             by, driver->identity.node, driver->identity.node, driver->options.directory,
             way_to_renew(driver->identity.node, way), by);
     } else if (by == 0 && before != 0 && !driver->acquaint->settled) {
@@ -465,6 +466,14 @@ static void learn_birth(struct dgraft_driver *driver, dgraft_node_id id)
     }
 }
 
+/* Answers a request for an ABOUT. A member gets the answer in the same way as all other messages, so that it learns
+ * which source address they have. Any other node gets it at the address from which it asks. */
+static void send_answer(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *source)
+{
+    const bool member = belongs(driver, id) && dgraft_node_set_has(driver->members.reached, id);
+    dgraft_driver_send_about(driver, id, member ? NULL : source, ABOUT_ANSWER);
+}
+
 void dgraft_driver_take_about(struct dgraft_driver *driver, const struct dgraft_frame *frame,
                               const struct dgraft_address *source)
 {
@@ -478,13 +487,13 @@ void dgraft_driver_take_about(struct dgraft_driver *driver, const struct dgraft_
         peer->trip_ns = driver->now_ns - peer->asked_at_ns;
         peer->asked_once = false;
     }
-    if (belongs(driver, id)) {
-        (void)dgraft_driver_hear_listed(driver, id, source);
+    if (belongs(driver, id) || !driver->acquaint->settled) {
+        dgraft_driver_hear_about(driver, id, source, &frame->about);
     }
     learn_birth(driver, id);
     peer->asked = peer->refused_at_ns != 0 && !of_this_cluster(driver, peer) ? peer->asked : 0;
     if (frame->about.asks) {
-        tell(driver, id, false);
+        send_answer(driver, id, source);
     }
     look_back(driver);
 }
@@ -516,7 +525,7 @@ void dgraft_driver_introduce(struct dgraft_driver *driver)
         } else if (peer->told || !lately(driver, peer->heard_at_ns)) {
             /* It may hear this node, and never be heard. If it belongs to another cluster, it must not take this
              * node's silence for that of an old version. */
-            tell(driver, id, true);
+            send_question(driver, id);
             more = true;
         }
     }

@@ -68,8 +68,11 @@ dgraft_node_id dgraft_driver_member_without(const struct dgraft_driver *driver, 
  * members are being asked. Members that were never heard do not count. */
 bool dgraft_driver_find_old(struct dgraft_driver *driver, dgraft_node_id *old);
 
-/* Asks for an ABOUT at a member's listed address, to find out whether it is there. */
-void dgraft_driver_ask_listed(struct dgraft_driver *driver, dgraft_node_id id);
+enum about_kind { ABOUT_ANSWER = 1, ABOUT_QUESTION };
+
+/* Sends this node's ABOUT to an address; NULL: where the transport sends all messages for that node. */
+void dgraft_driver_send_about(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *address,
+                              enum about_kind kind);
 
 /* Returns the time within which enough members answered for a majority; 0: unknown. Asks them again, for the next call,
  * which should be a second later. */

@@ -1,18 +1,22 @@
-/* Finds members that answer from another address than the listed one. A member may have moved while this node was away,
- * or may send from another address than it listens on. The list of members here then has an address at which nobody
+/* Decides where each member is sent to, and from which source addresses its messages count.
+ *
+ * A member may have moved while this node was away. The list of members here then has an address at which nobody
  * answers, and the entry that would correct it can never be acknowledged. So the driver sends to the address from which
  * the member sends, under two conditions:
- *   - The listed address is used as long as anything arrives from it: a recorded datagram that is sent again from
+ *   - The listed address is used as long as the member answers there: a recorded datagram that is sent again from
  *     elsewhere diverts nothing.
- *     Messages from elsewhere do not count meanwhile. They come from a second node with a copy of the directory, as
- *     when a node was moved to another machine and the old one is started again. Its acknowledgements are for a disk
- *     that the next leader may not hear.
  *   - If the member falls silent, both addresses are tried in turn. It may have moved back, and a learner sends nothing
  *     until it is asked.
- * If the list gives a member a new address before the member is there, the old one is used meanwhile.
+ * If the list gives a member a new address before the member is there, the old one is used meanwhile. If the program
+ * gives another address than the log has (driver_corrections.h), that is the listed one, and the log's is the other one
+ * from the beginning.
  *
- * If the program gives another address than the log has (driver_corrections.h), that is the listed one, and the log's is
- * the other one from the beginning. */
+ * While a process answers at the listed address, only the messages of that process count. Another one runs with a copy
+ * of the directory, as when a node was moved to another machine and the old one is started again. Its acknowledgements
+ * are for a disk that the next leader may not hear. Source addresses cannot tell the two apart: behind address
+ * translation, or on a host with several addresses, one process has several. So each process draws a number, its
+ * instance, and reports it in every ABOUT. A source counts if it has reported the same instance as the listed
+ * address. */
 #include "driver_ways.h"
 
 #include "driver_acquaint.h"
@@ -25,8 +29,9 @@
 /* After this many silent election timeouts, an address may no longer be in use. */
 #define SILENT_TIMEOUTS 2u
 
-/* A member that moves is heard at one address after the other. Two that run are heard in turns. */
-#define TURNS_OF_COPIES 3u
+/* A source that sends while the listed address answers this often is asked for its instance. If that is another one,
+ * and the listed address answers this often again, both processes run: one has not merely followed the other. */
+#define ANSWERS_OF_DOUBT 3u
 
 #define NS_PER_MS     UINT64_C(1000000)
 #define TRIP_EVERY_NS (1000 * NS_PER_MS)
@@ -108,42 +113,160 @@ static bool comes_as_logged(const struct dgraft_driver *driver, dgraft_node_id i
     return strcmp(text, in_log) == 0;
 }
 
-static void tell_copy(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *source)
+/* Returns whether a node is a member that is sent to at an address of its own. */
+static bool has_routes(const struct dgraft_driver *driver, dgraft_node_id id)
 {
-    struct way *way = &driver->ways->of[id];
-    char text[DGRAFT_ADDRESS_TEXT_BYTES];
-    if (way->turns >= TURNS_OF_COPIES && !way->copy_told) {
-        way->copy_told = true;
-        dgraft_address_text(source, text, sizeof text);
-        dgraft_driver_log(driver, DGRAFT_LOG_ERROR,
-                          "node %u runs twice with the same disk: at %s, and at %s, which counts for nothing. One "
-                          "directory is a copy of the other: stop the node at %s and remove its directory",
-                          id, driver->members.addresses[id], text, text);
-    }
+    return dgraft_node_set_has(driver->members.reached & ~driver->members.guests, id) &&
+           !driver->options.transport->one_send_for_all;
 }
 
-bool dgraft_driver_hear_listed(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *source)
+static bool is_listed(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *source)
 {
-    struct way *way = &driver->ways->of[id];
+    const struct way *way = &driver->ways->of[id];
     if (!dgraft_address_equal(source, &way->listed)) {
         look_at_list(driver, id);
     }
-    if (!dgraft_address_equal(source, &way->listed)) {
-        return false;
-    }
+    return dgraft_address_equal(source, &way->listed);
+}
+
+/* Notes that the member can be reached at the listed address. */
+static void use_listed(struct dgraft_driver *driver, dgraft_node_id id)
+{
+    struct way *way = &driver->ways->of[id];
     way->listed_at_ns = driver->now_ns;
     way->heard_at_ns = driver->now_ns;
-    way->turns += way->tried_since_ns != 0;
     way->tried_since_ns = 0;
     driver->ways->strays &= ~dgraft_node_set_of(id);
     if (way->aside) {
         send_to(driver, id, false);
     }
-    return true;
 }
 
-/* Returns whether nobody answers at the listed address, and so the member itself may have sent this from elsewhere. A
- * follower is silent for long without being asked, so it is asked first. */
+/* Returns the record of a source address. A new one replaces the one that has been silent longest. */
+static struct way_source *find_source(struct dgraft_driver *driver, dgraft_node_id id,
+                                      const struct dgraft_address *address)
+{
+    struct way *way = &driver->ways->of[id];
+    struct way_source *found = &way->sources[0];
+    for (uint32_t i = 1; i < WAY_SOURCES_MAX && !dgraft_address_equal(&found->address, address); i++) {
+        struct way_source *next = &way->sources[i];
+        found = dgraft_address_equal(&next->address, address) || next->heard_at_ns < found->heard_at_ns ? next : found;
+    }
+    if (!dgraft_address_equal(&found->address, address)) {
+        *found = (struct way_source){.address = *address, .answers = way->answers};
+    }
+    found->heard_at_ns = driver->now_ns;
+    return found;
+}
+
+static bool is_listed_process(const struct way *way, const struct way_source *source)
+{
+    return way->answers > 0 && source->identified && source->instance == way->instance;
+}
+
+/* Asks which process is at the listed address, unless that was asked a moment ago. */
+static void ask_listed(struct dgraft_driver *driver, dgraft_node_id id)
+{
+    struct way *way = &driver->ways->of[id];
+    if (way->asked_listed_at_ns != 0 && driver->now_ns - way->asked_listed_at_ns < timeout_ns(driver) / 4) {
+        return;
+    }
+    if (way->aside) {
+        send_to(driver, id, false);
+    }
+    way->asked_listed_at_ns = driver->now_ns;
+    dgraft_driver_send_about(driver, id, NULL, ABOUT_QUESTION);
+}
+
+void dgraft_driver_asked_elsewhere(struct dgraft_driver *driver, dgraft_node_id id)
+{
+    driver->ways->of[id].asked_elsewhere_at_ns = driver->now_ns;
+}
+
+/* Returns whether an answer that arrives now can only be for a question to the listed address. */
+static bool only_listed_is_asked(const struct dgraft_driver *driver, const struct way *way)
+{
+    return way->asked_listed_at_ns != 0 && !silent_since(driver, way->asked_listed_at_ns) &&
+           (way->asked_elsewhere_at_ns == 0 || driver->now_ns - way->asked_elsewhere_at_ns > timeout_ns(driver));
+}
+
+/* Notes the instance of the process at the listed address. If the member was restarted, its sources may be stale. */
+static void identify_listed(struct dgraft_driver *driver, dgraft_node_id id, uint32_t instance)
+{
+    struct way *way = &driver->ways->of[id];
+    for (uint32_t i = 0; i < WAY_SOURCES_MAX && instance != way->instance; i++) {
+        struct way_source *source = &way->sources[i];
+        source->identified = source->identified && source->instance == instance;
+        source->answers = way->answers;
+    }
+    way->instance = instance;
+    way->answers++;
+    way->answered_at_ns = driver->now_ns;
+    use_listed(driver, id);
+}
+
+void dgraft_driver_hear_about(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *address,
+                              const struct dgraft_about *about)
+{
+    struct way *way = &driver->ways->of[id];
+    const bool listed = is_listed(driver, id, address);
+    if (listed || (!about->asks && only_listed_is_asked(driver, way))) {
+        identify_listed(driver, id, about->instance);
+    }
+    if (listed || !has_routes(driver, id)) {
+        return;
+    }
+    struct way_source *source = find_source(driver, id, address);
+    if (!source->identified || source->instance != about->instance) {
+        source->identified = true;
+        source->instance = about->instance;
+        source->answers = way->answers;
+    }
+    if (about->asks && !way->aside && !is_listed_process(way, source)) {
+        ask_listed(driver, id); /* other messages will follow, and should count at once */
+    }
+}
+
+/* Finds out whether a source that does not count is a second process, and logs that once. */
+static void investigate_source(struct dgraft_driver *driver, dgraft_node_id id, struct way_source *source)
+{
+    struct way *way = &driver->ways->of[id];
+    char text[DGRAFT_ADDRESS_TEXT_BYTES];
+    if (way->answers - source->answers < ANSWERS_OF_DOUBT) {
+        return;
+    }
+    if (!source->identified) {
+        source->answers = way->answers;
+        dgraft_driver_asked_elsewhere(driver, id);
+        dgraft_driver_send_about(driver, id, &source->address, ABOUT_QUESTION);
+    } else if (!way->copy_told) {
+        way->copy_told = true;
+        dgraft_address_text(&source->address, text, sizeof text);
+        dgraft_driver_log(driver, DGRAFT_LOG_ERROR,
+                          "node %u runs twice: one process answers at its address %s, and another one sends from %s "
+                          "and is ignored. One directory may be a copy of the other: stop the second process, and keep "
+                          "its directory until all members are up to date",
+                          id, driver->members.addresses[id], text);
+    }
+}
+
+/* Returns whether a source belongs to the process at the listed address, and keeps that knowledge fresh. */
+static bool check_source(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *address)
+{
+    const struct way *way = &driver->ways->of[id];
+    struct way_source *source = find_source(driver, id, address);
+    const bool same = is_listed_process(way, source);
+    if (!same || silent_since(driver, way->answered_at_ns)) {
+        ask_listed(driver, id);
+    }
+    if (!same) {
+        investigate_source(driver, id, source);
+    }
+    return same;
+}
+
+/* Returns whether nobody answers at the listed address, and so the member may have moved to this source. A follower is
+ * silent for long without being asked, so it first gets time to answer. */
 static bool list_is_silent(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *source)
 {
     struct way *way = &driver->ways->of[id];
@@ -151,7 +274,6 @@ static bool list_is_silent(struct dgraft_driver *driver, dgraft_node_id id, cons
         return true;
     }
     if (!silent_since(driver, way->listed_at_ns)) {
-        tell_copy(driver, id, source);
         return false;
     }
     if (comes_as_logged(driver, id, source)) {
@@ -160,28 +282,22 @@ static bool list_is_silent(struct dgraft_driver *driver, dgraft_node_id id, cons
     if (way->tried_since_ns == 0) {
         way->tried_since_ns = driver->now_ns;
     }
-    if (silent_since(driver, way->tried_since_ns)) {
-        return true;
-    }
-    if (way->aside) {
-        send_to(driver, id, false);
-    }
-    dgraft_driver_ask_listed(driver, id);
-    return false;
+    return silent_since(driver, way->tried_since_ns);
 }
 
 bool dgraft_driver_hear_way(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_address *source)
 {
     struct way *way = &driver->ways->of[id];
-    const bool member = dgraft_node_set_has(driver->members.reached & ~driver->members.guests, id);
-    if (dgraft_driver_hear_listed(driver, id, source)) {
+    if (is_listed(driver, id, source)) {
+        use_listed(driver, id);
         return true;
     }
-    if (member && !driver->options.transport->one_send_for_all) {
+    if (has_routes(driver, id)) {
         if (!list_is_silent(driver, id, source)) {
-            return false;
-        }
-        if (!way->aside || !dgraft_address_equal(source, &way->source)) {
+            if (!check_source(driver, id, source)) {
+                return false;
+            }
+        } else if (!way->aside || !dgraft_address_equal(source, &way->source)) {
             way->source = *source;
             driver->ways->strays |= dgraft_node_set_of(id);
             send_to(driver, id, true);

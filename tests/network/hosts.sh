@@ -161,3 +161,38 @@ case_the_network_was_cut_with_surveys() {
     patiently on 1 raftctl put key value
     [ $((SECONDS - begun)) -lt 8 ] || die "the next write came $((SECONDS - begun)) s after the cut"
 }
+
+# Each node is reached at an address that a router translates, as with a Kubernetes Service for each pod. So each sends
+# from two addresses. The cluster goes on through a rolling restart, and nobody is taken for a copy.
+case_addresses_are_translated() {
+    local n rules=
+    own_names
+    mount -t tmpfs tmpfs /run
+    echo 1 >/proc/sys/net/ipv4/ip_forward
+    for n in 1 2 3 4; do # the client is on host 4
+        ip netns add h$n
+        ip link add port$n type veth peer name eth0 netns h$n
+        ip address add 10.9.$n.1/24 dev port$n
+        ip link set port$n up
+        ip -n h$n address add 10.9.$n.2/24 dev eth0
+        ip -n h$n link set eth0 up
+        ip -n h$n route add default via 10.9.$n.1
+        rules+="ip daddr 10.96.0.$n udp dport 7001 dnat to 10.9.$n.2:7001; "
+    done
+    nft "table ip nat { chain in { type nat hook prerouting priority -100; $rules}; chain out { type nat hook postrouting priority 100; }; }"
+    export DGRAFT_SERVERS=10.96.0.1:7001,10.96.0.2:7001,10.96.0.3:7001
+    for n in 1 2 3 1 2 3 1; do
+        if [ -e n$n ]; then
+            patiently on 4 raftctl put key $n
+            patiently on 4 raftctl status
+            stop TERM $n
+        else
+            raftctl format n$n --cluster translated --node $n --members 1=10.96.0.1:7001,2=10.96.0.2:7001,3=10.96.0.3:7001
+        fi
+        nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" n$n --listen 0.0.0.0:7001 >n$n.out 2>>n$n.err &
+        pids[$n]=$!
+    done
+    patiently on 4 raftctl put key last
+    patiently on 4 raftctl status
+    [ "$(cat n?.err | grep -c 'runs twice')" = 0 ]
+}

@@ -191,8 +191,9 @@ void sim_operator_act(struct sim_run *run)
     static const struct {
         enum sim_act act;
         void (*does)(struct sim_run *run);
-    } acts[] = {{SIM_ACT_REJOIN, rejoin}, {SIM_ACT_REPLACE, replace},       {SIM_ACT_MOVE, move},
-                {SIM_ACT_SWAP, swap},     {SIM_ACT_RECREATE, sim_recreate}, {SIM_ACT_COPY, sim_set_back}};
+    } acts[] = {{SIM_ACT_REJOIN, rejoin},     {SIM_ACT_REPLACE, replace},       {SIM_ACT_MOVE, move},
+                {SIM_ACT_SWAP, swap},         {SIM_ACT_RECREATE, sim_recreate}, {SIM_ACT_COPY, sim_set_back},
+                {SIM_ACT_NAT, sim_nat_expire}};
     const uint32_t count = sizeof acts / sizeof acts[0];
     const uint32_t from = (uint32_t)sim_random_below(&run->acts_random, count);
     for (uint32_t i = 0; i < count; i++) {

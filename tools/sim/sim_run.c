@@ -38,16 +38,19 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
 {
     struct sim_run *run = context;
     const uint32_t sender = run->at[number_of(from)];
-    const uint32_t receiver = run->at[number_of(to)];
+    const dgraft_node_id translated = sim_nat_owner(run, sender, to);
+    const uint32_t address = translated != 0 ? run->nodes[translated].address : number_of(to);
+    const uint32_t receiver = run->at[address];
 
     if (run->nodes[sender].dying) {
         return;
     }
     sim_trace_event(&run->trace, sender, SIM_EVENT_SEND, bytes, size);
     const uint64_t chunks = run->counts.of[SIM_COUNT_SNAPSHOT_CHUNK];
-    sim_check_sent(run->nodes[sender].check, sender, number_of(to), bytes, size);
+    sim_check_sent(run->nodes[sender].check, sender, address, bytes, size);
     if (receiver != 0) {
         run->chunks_to_nodes += run->counts.of[SIM_COUNT_SNAPSHOT_CHUNK] - chunks;
+        run->nat.port = sim_nat_port(run, sender, receiver, to);
         const uint64_t busy_ns = run->nodes[sender].busy_until_ns;
         sim_network_send(&run->network, busy_ns > run->now_ns ? busy_ns : run->now_ns, sender, receiver, bytes, size);
     }
@@ -57,12 +60,12 @@ static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *pa
 {
     const struct sim_run *run = context;
     const uint64_t later_ns = packet->sent_ns - run->now_ns; /* the sender is busy until then */
-    if (!sim_later(context, later_ns + delay_ns, SIM_PLAN_ARRIVE, packet->to, 0, packet)) {
+    if (!sim_later(context, later_ns + delay_ns, SIM_PLAN_ARRIVE, packet->to, run->nat.port, packet)) {
         free(packet);
     }
 }
 
-static void arrive(struct sim_run *run, struct sim_packet *packet)
+static void arrive(struct sim_run *run, struct sim_packet *packet, uint32_t port)
 {
     struct sim_node *node = &run->nodes[packet->to];
 
@@ -78,7 +81,7 @@ static void arrive(struct sim_run *run, struct sim_packet *packet)
             sim_check_damaged(&run->check, packet->bytes, packet->size);
         }
         sim_trace_event(&run->trace, packet->to, SIM_EVENT_DELIVER, packet->bytes, packet->size);
-        dgraft_memory_address(sim_address(run->nodes[packet->from].address), &from);
+        sim_nat_source(&run->nodes[packet->from], port, &from);
         dgraft_memory_address(sim_address(node->address), &to);
         dgraft_memory_hub_inject(run->hub, &from, &to, packet->bytes, packet->size);
         sim_node_plan_turn(node, run->now_ns);
@@ -92,7 +95,7 @@ static void happen(struct sim_run *run, const struct sim_planned *planned)
 
     switch ((enum sim_plan_kind)planned->kind) {
     case SIM_PLAN_ARRIVE:
-        arrive(run, planned->data);
+        arrive(run, planned->data, (uint32_t)planned->number);
         break;
     case SIM_PLAN_TURN:
         if (node->driver != NULL && planned->number == node->turn_number) {
@@ -419,6 +422,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     sim_rot_plan(&run->plan, &run->rot_random);
     run->acts_random.state = options->seed ^ ACTS_SEED;
     sim_acts_draw(&run->plan, &options->manner, &run->acts_random);
+    sim_nat_draw(run);
     sim_durable_draw(run);
     if (make_world(run)) {
         fail_faults(run);

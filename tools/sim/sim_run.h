@@ -7,6 +7,7 @@
  *   sim_faults.c    faults of nodes and links
  *   sim_churn.c     changes of members and of disks
  *   sim_acts.c      additional events, and which of them a seed has
+ *   sim_nat.c       address translation
  *   sim_program.c   a program whose callbacks take long, or end it
  *   sim_short.c     disks that all run out of room together
  *   sim_copies.c    a directory that is replaced by an older copy
@@ -217,6 +218,14 @@ struct sim_node {
     bool led;                    /* while it was being closed */
 };
 
+enum sim_nat_kind { SIM_NAT_NONE = 0, SIM_NAT_STATEFUL, SIM_NAT_MULTIHOMED, SIM_NAT_TOTAL };
+
+struct sim_nat {
+    enum sim_nat_kind kinds[SIM_NODES_MAX]; /* by id */
+    uint32_t expired[SIM_NODES_MAX];        /* how often the node's mappings have expired */
+    uint32_t port;                          /* of the datagram that is being sent */
+};
+
 enum sim_phase { SIM_PHASE_FAULTS = 1, SIM_PHASE_HEALING, SIM_PHASE_QUIET };
 
 struct sim_run {
@@ -232,6 +241,7 @@ struct sim_run {
     struct sim_trace trace;
     struct sim_queue queue;
     struct sim_network network;
+    struct sim_nat nat;
     struct dgraft_memory_hub *hub;
     struct dgraft_members members;
     struct dgraft_membership claimed; /* by the node asked last */
@@ -393,6 +403,18 @@ void sim_operator_act(struct sim_run *run);
 void sim_part_joiner(struct sim_run *run, struct sim_node *joiner);
 /* Returns all nodes to the addresses at which the members expect them. */
 void sim_addresses_mend(struct sim_run *run);
+
+/* sim_nat.c */
+void sim_nat_draw(struct sim_run *run);
+/* Lets the mappings of one node expire. */
+void sim_nat_expire(struct sim_run *run);
+/* Returns the node that a sender reaches at a translated address; 0: none, or the address is not a translated one. */
+dgraft_node_id sim_nat_owner(const struct sim_run *run, dgraft_node_id sender, const struct dgraft_address *to);
+/* Returns the translated port from which a datagram to this address arrives; 0: it arrives from the sender's address. */
+uint32_t sim_nat_port(struct sim_run *run, dgraft_node_id sender, dgraft_node_id receiver,
+                      const struct dgraft_address *to);
+/* Writes the source address for such a port. */
+void sim_nat_source(const struct sim_node *sender, uint32_t port, struct dgraft_address *out);
 
 /* sim_program.c */
 /* Simulates what the program does with a command in addition to applying it. Returns false if the command kills it. */

@@ -27,7 +27,7 @@ local MESSAGES = {
     [14] = {"FETCH_ANSWER", {"first", 8}, {"anchor_index", 8}, {"anchor_term", 8}, {"here_index", 8}, {"here_term", 8}, {"verdict", 4}, {"count", 4}},
     [16] = {"READ_REQUEST", {"token", 8}},
     [17] = {"READ_ANSWER", {"token", 8}, {"index", 8}},
-    [18] = {"ABOUT", {"birth", 8}, {"knows_store", 8}, {"understands", 8}, {"settled", 4}, {"asks", 4}},
+    [18] = {"ABOUT", {"birth", 8}, {"knows_store", 8}, {"understands", 4}, {"instance", 4}, {"settled", 4}, {"asks", 4}},
     [32] = {"CLIENT_REQUEST", {"client", 8}, {"sequence", 8}, {"payload_bytes", 4}, {"kind", 4}},
     [33] = {"CLIENT_ANSWER", {"client", 8}, {"sequence", 8}, {"index", 8}, {"payload_bytes", 4}, {"kind", 4}, {"result", 4}, {"leader", 4}},
 }

@@ -79,6 +79,14 @@ void dgraft_udp_peer_heard(struct dgraft_transport *transport, dgraft_node_id id
     }
 }
 
+static void udp_frame_heard(struct dgraft_transport *transport, dgraft_node_id id, const struct dgraft_address *source)
+{
+    if (dgraft_node_id_valid(id)) {
+        dgraft_udp_of(transport)->paths[id - 1].source = *source;
+    }
+    dgraft_udp_peer_heard(transport, id, source);
+}
+
 static enum dgraft_status udp_peer_add(struct dgraft_transport *transport, dgraft_node_id id, const char *text)
 {
     struct dgraft_udp *udp = dgraft_udp_of(transport);
@@ -184,7 +192,7 @@ static const struct dgraft_transport_ops udp_ops = {.name = "udp",
                                                     .local_address = udp_local_address,
                                                     .stats = udp_stats,
                                                     .close = udp_close,
-                                                    .peer_heard = dgraft_udp_peer_heard};
+                                                    .peer_heard = udp_frame_heard};
 
 static enum dgraft_status bind_failed(const char *listen, char *why, size_t why_bytes)
 {

@@ -100,7 +100,8 @@ struct dgraft_udp_path {
     unsigned misses; /* rounds in a row in which only the small probe was answered */
     bool small_came;
     bool large_came;
-    dgraft_time_ns trip_ns; /* round trip time, without single delays; 0: unknown */
+    dgraft_time_ns trip_ns;       /* round trip time, without single delays; 0: unknown */
+    struct dgraft_address source; /* of the peer's newest frame, which address translation may have changed */
 };
 
 /* A multicast group, and the peers that receive datagrams sent to it. */

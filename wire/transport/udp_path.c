@@ -283,6 +283,14 @@ static dgraft_node_set speaker(const uint8_t *bytes)
     return id == 0 ? ~(dgraft_node_set)0 : id <= DGRAFT_NODE_ID_MAX ? dgraft_node_set_of(id) : 0;
 }
 
+/* Returns whether a probe comes from a peer's address, or from the source of the frames of the peer that it names. */
+static bool comes_from_peer(const struct dgraft_udp *udp, const struct dgraft_datagram *probe)
+{
+    const uint32_t id = dgraft_get_u32(probe->bytes + 20);
+    return peer_at(udp, &probe->source) != 0 || (dgraft_node_id_valid(id) && udp->peers[id - 1].size != 0 &&
+                                                 dgraft_address_equal(&udp->paths[id - 1].source, &probe->source));
+}
+
 /* Answers a probe, with a mark by the same key. Strangers get no answer. Nor does a probe for the group that arrived
  * directly: another node forwarded it, to make it seem that this node receives the group's datagrams. */
 static void answer(struct dgraft_udp *udp, const struct dgraft_datagram *asked, const struct dgraft_sealer *sealer,
@@ -290,8 +298,7 @@ static void answer(struct dgraft_udp *udp, const struct dgraft_datagram *asked, 
 {
     uint8_t bytes[PROBE_BYTES];
     const bool asks_group = dgraft_get_u32(asked->bytes + 16) == 0;
-    if (peer_at(udp, &asked->source) != 0 && dgraft_get_u32(asked->bytes + 4) == asked->size &&
-        asks_group == to_group) {
+    if (comes_from_peer(udp, asked) && dgraft_get_u32(asked->bytes + 4) == asked->size && asks_group == to_group) {
         memcpy(bytes, asked->bytes, sizeof bytes);
         dgraft_put_u32(bytes, ANSWER_MAGIC);
         dgraft_put_u32(bytes + 20, udp->self);

@@ -312,8 +312,8 @@ struct dgraft_driver_options {
     /* How much stored data to read in the background, so that damage is found while other nodes have the data; 0:
      * none. It is read in steps of 256 KiB by dgraft_driver_file_work. */
     uint64_t scrub_bytes_per_s;
-    uint64_t fragment_seed; /* makes the numbers of large messages differ after each start; 0: the driver draws it at
-                               random */
+    uint64_t fragment_seed; /* must differ at each start: it numbers large messages, and tells this process from others;
+                               0: the driver draws it at random */
     /* The flight recorder. path NULL: no recorder; fs NULL: the one above; the driver fills in `cluster`. If its disk
      * is full or fails, the record ends, and the driver logs that and continues. */
     struct dgraft_flight_options flight;

@@ -80,3 +80,5 @@ dgraft_unit_test(driver_repair SOURCES test_driver_repair.c snapshot_rig.c LINKS
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_scrub SOURCES test_driver_scrub.c snapshot_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
+dgraft_unit_test(driver_sources SOURCES test_driver_sources.c snapshot_rig.c LINKS dgraft::node storage_rig
+                 INCLUDES ${NODE_PRIVATE})

@@ -1,6 +1,5 @@
 /* A follower goes by the members that its log names, whatever index they stand at: an index may be used again. */
 #include "driver_state.h"
-#include "driver_ways.h"
 #include "moved_members.h"
 #include "replica_state.h"
 
@@ -291,24 +290,6 @@ Test(driver_members, that_have_moved_are_answered_where_they_speak_from)
     cr_assert_str_eq(listed(2), "[::1]:7002");
     hear_leader_from(7000, 0);
     cr_assert_str_eq(way_to(2), "[::1]:7002", "the members' list is right again");
-    end();
-}
-
-/* A node was moved to another machine, and the old one is started again with the copy that was left there. */
-Test(driver_members, that_run_twice_count_at_the_listed_address_alone)
-{
-    begin();
-    for (int i = 0; i < 4; i++) {
-        hear_leader_from(7000, 1);
-        port = 7100;
-        append(2, 5, first, FOUNDERS ",4=[::1]:7004");
-        cr_assert_str_eq(listed(4), "", "a copy said so");
-        hear_leader_from(7100, 3);
-        cr_assert_str_eq(way_to(2), "[::1]:7002");
-    }
-    hear_leader_from(7000, 0);
-    hear_leader_from(7100, 0);
-    cr_assert(driver->ways->of[2].copy_told);
     end();
 }
 

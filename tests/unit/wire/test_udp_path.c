@@ -235,6 +235,29 @@ Test(udp_path, strangers_get_no_answer_and_forged_answers_count_for_nothing)
     carrier->ops->close(carrier);
 }
 
+Test(udp_path, a_peer_is_answered_at_the_translated_source_of_its_frames)
+{
+    struct dgraft_transport *carrier = open_any();
+    const struct bare peer = bare_open();
+    const struct bare translated = bare_open();
+    struct dgraft_address source;
+    struct pollfd ready = {.fd = translated.socket, .events = POLLIN};
+    uint8_t bytes[PROBE_BYTES] = "dgpp";
+    dgraft_put_u32(bytes + 4, sizeof bytes);
+    dgraft_put_u32(bytes + 16, 1);
+    dgraft_put_u32(bytes + 20, 2);
+    cr_assert_eq(carrier->ops->peer_add(carrier, 2, peer.text), DGRAFT_OK);
+    cr_assert_eq(dgraft_udp_resolve(translated.text, &source, NULL, 0), DGRAFT_OK);
+    carrier->ops->peer_heard(carrier, 2, &source);
+    send_to(&translated, carrier, bytes);
+    rest();
+    expect_nothing(carrier);
+    cr_assert_eq(poll(&ready, 1, WAIT_MS), 1);
+    close(peer.socket);
+    close(translated.socket);
+    carrier->ops->close(carrier);
+}
+
 static void expect_unsealed(struct dgraft_transport *end)
 {
     const struct dgraft_datagram refused = take_one(end);

@@ -58,9 +58,10 @@ struct dgraft_about {
     uint64_t birth;       /* identifies the cluster: the same for all its nodes, and different in every other cluster;
                              0: unknown */
     uint64_t knows_store; /* the store that the sender's list of members has for the receiver; 0: none */
-    uint64_t understands; /* bits of enum dgraft_understands; unknown bits are ignored */
+    uint64_t understands; /* bits of enum dgraft_understands, at most 32; unknown bits are ignored */
     enum dgraft_settled settled;
-    bool asks; /* the sender requests the receiver's ABOUT */
+    bool asks;         /* the sender requests the receiver's ABOUT */
+    uint32_t instance; /* identifies the sender's process: drawn at each start; 0: the sender runs version 0.1 */
 };
 
 /* Types of clients' frames. They differ from those of the peers (enum dgraft_message_type), and a transport for clients

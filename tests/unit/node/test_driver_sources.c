@@ -1,0 +1,177 @@
+/* One process may send from several addresses, and counts at all of them. A second process with a copy of the disk does
+ * not count. */
+#include "snapshot_rig.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+
+enum translation {
+    TRANSLATION_NONE,
+    TRANSLATION_STATEFUL,   /* replies come from the listed address, everything else from "nat:N" */
+    TRANSLATION_ALTERNATES, /* any datagram may come from either */
+    TRANSLATION_ONE_WAY     /* everything comes from "nat:N", which cannot be reached */
+};
+
+static struct rig_cluster cluster;
+static struct rig_cluster twin; /* only its node 3 runs, at "copy:3" */
+static enum translation translation;
+static bool as_version_0_1_1;
+static unsigned copies_reported;
+static unsigned copy_answered; /* replies to pre-votes of node 3 */
+
+static struct dgraft_address address_of(const char *host, dgraft_node_id id)
+{
+    char name[16];
+    struct dgraft_address address;
+    (void)snprintf(name, sizeof name, "%s:%u", host, id);
+    dgraft_memory_address(name, &address);
+    return address;
+}
+
+static dgraft_node_id id_at(const struct dgraft_address *address)
+{
+    return (dgraft_node_id)(address->bytes[address->size - 1] - '0');
+}
+
+static bool is_host(const struct dgraft_address *address, const char *host)
+{
+    return memcmp(address->bytes, host, strlen(host)) == 0;
+}
+
+static bool comes_translated(bool reply)
+{
+    return translation == TRANSLATION_ONE_WAY || (translation == TRANSLATION_STATEFUL && !reply) ||
+           (translation == TRANSLATION_ALTERNATES && (cluster.dice >> 40) % 2 == 0);
+}
+
+static void carry(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
+                  const uint8_t *bytes, size_t size)
+{
+    uint8_t old[DGRAFT_FRAME_HEAD_MAX];
+    struct dgraft_frame frame;
+    const bool reply = is_host(to, "nat");
+    const bool decoded = dgraft_frame_decode(bytes, size, NULL, 0, &frame) == DGRAFT_ACCEPT;
+    if (decoded && frame.header.type == DGRAFT_FRAME_ABOUT && as_version_0_1_1) {
+        frame.about.instance = 0;
+        size = dgraft_frame_encode_about(&frame.header, &frame.about, old);
+        bytes = old;
+    }
+    copy_answered += decoded && frame.header.type == DGRAFT_MESSAGE_PRE_VOTE_REFUSE && id_at(to) == 3;
+    if (reply && translation == TRANSLATION_ONE_WAY) {
+        return;
+    }
+    const char *host = context == &twin ? "copy" : comes_translated(reply) ? "nat" : "node";
+    const struct dgraft_address source = address_of(host, id_at(from));
+    const struct dgraft_address target = address_of("node", id_at(to));
+    dgraft_memory_hub_inject(is_host(to, "copy") ? twin.hub : cluster.hub, &source, &target, bytes, size);
+}
+
+static void count_copies(void *context, enum dgraft_log_level level, const char *text)
+{
+    (void)context, (void)level;
+    copies_reported += strstr(text, "runs twice") != NULL;
+}
+
+static void open_cluster(struct rig_cluster *opened)
+{
+    rig_open(opened, 3, 0, 1000, 4096);
+    opened->lose_of_8 = 8; /* `carry` delivers instead */
+    opened->overhear = carry;
+    opened->overhears = opened;
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        opened->nodes[id].options.sink.log = count_copies;
+    }
+}
+
+static void begin(void)
+{
+    open_cluster(&cluster);
+    open_cluster(&twin);
+    rig_start_all(&cluster);
+    rig_commit(&cluster, 3);
+    rig_run(&cluster, 2000);
+}
+
+static void end(void)
+{
+    rig_close(&twin);
+    rig_close(&cluster);
+}
+
+TestSuite(driver_sources, .init = begin, .fini = end);
+
+static void restart_all_in_turn(void)
+{
+    for (dgraft_node_id round = 0; round < 6; round++) {
+        struct dgraft_why why = {.text = ""};
+        rig_kill(&cluster, round % 3 + 1, NULL, NULL);
+        cr_assert_eq(rig_start(&cluster, round % 3 + 1, &why), DGRAFT_OK, "%s", why.text);
+        rig_run(&cluster, 3000);
+        const dgraft_term term = rig_status(&cluster, rig_lead(&cluster)).core.term;
+        rig_commit(&cluster, 1);
+        cr_assert(rig_settled(&cluster, 100), "round %u", round);
+        rig_run(&cluster, 3000);
+        cr_assert_eq(rig_status(&cluster, rig_lead(&cluster)).core.term, term, "round %u", round);
+    }
+    cr_assert_eq(copies_reported, 0u);
+}
+
+Test(driver_sources, count_behind_a_stateful_translator)
+{
+    translation = TRANSLATION_STATEFUL;
+    restart_all_in_turn();
+}
+
+Test(driver_sources, count_if_they_alternate)
+{
+    translation = TRANSLATION_ALTERNATES;
+    restart_all_in_turn();
+}
+
+Test(driver_sources, of_a_version_without_instances_count)
+{
+    translation = TRANSLATION_ALTERNATES;
+    as_version_0_1_1 = true;
+    restart_all_in_turn();
+}
+
+Test(driver_sources, that_cannot_be_reached_do_not_replace_a_listed_address_that_answers)
+{
+    translation = TRANSLATION_ONE_WAY;
+    restart_all_in_turn();
+}
+
+/* The copy hears no leader, so it asks for pre-votes again and again. */
+static void run_a_copy(void)
+{
+    struct dgraft_why why = {.text = ""};
+    rig_kill(&cluster, 3, NULL, NULL);
+    memory_fs_free(twin.nodes[3].disk);
+    twin.nodes[3].disk = memory_fs_copy(cluster.nodes[3].disk);
+    rig_run(&cluster, 3000);
+    cr_assert_eq(rig_start(&cluster, 3, &why), DGRAFT_OK, "%s", why.text);
+    rig_run(&cluster, 3000);
+    twin.now_ns = cluster.now_ns;
+    cr_assert_eq(rig_start(&twin, 3, &why), DGRAFT_OK, "%s", why.text);
+    copy_answered = 0;
+    for (int ms = 0; ms < 10000; ms++) {
+        rig_run(&cluster, 1);
+        rig_run(&twin, 1);
+    }
+    cr_assert_eq(copy_answered, 0u);
+    cr_assert_eq(copies_reported, 2u, "%u, not once by each of the other members", copies_reported);
+    rig_commit(&cluster, 1);
+    cr_assert(rig_settled(&cluster, 100));
+}
+
+Test(driver_sources, of_a_copy_are_ignored_and_reported)
+{
+    run_a_copy();
+}
+
+Test(driver_sources, of_a_copy_are_ignored_and_reported_behind_a_translator)
+{
+    translation = TRANSLATION_STATEFUL;
+    run_a_copy();
+}
