@@ -185,7 +185,7 @@ enum dgraft_status dgraft_driver_propose(struct dgraft_driver *driver, struct dg
  * another node's disk may be from an earlier cluster, whose sessions had the same numbers. */
 static bool settle(struct dgraft_driver *driver, struct dgraft_proposal *proposal)
 {
-    if (proposal->session == 0 || !driver->leads) {
+    if (proposal->made_bytes == 0 || !driver->leads) {
         return false;
     }
     struct dgraft_proposal_answer said = {.leader = driver->identity.node};

@@ -12,6 +12,9 @@ enum dgraft_status dgraft_driver_session_open(struct dgraft_driver *driver, stru
     if (timeout_ns == 0 || timeout_ns > DGRAFT_SESSION_TIMEOUT_MAX_NS) {
         return DGRAFT_STATUS_MISUSE;
     }
+    if (proposal->session_token != 0) {
+        entry.timeout_ns = dgraft_sessions_timeout_with_token(timeout_ns, proposal->session_token);
+    }
     dgraft_session_entry_encode(&entry, made);
     return dgraft_driver_queue_proposal(driver, proposal, DGRAFT_ENTRY_SESSION, made);
 }
@@ -86,11 +89,48 @@ void dgraft_driver_apply_session(struct dgraft_driver *driver, dgraft_index inde
     dgraft_sessions_apply(&driver->sessions, index, payload, size);
 }
 
+/* Returns the session that a proposal uses or closes; 0: none. */
+static dgraft_index session_of(const struct dgraft_proposal *proposal)
+{
+    struct dgraft_session_entry entry;
+    if (proposal->kind != DGRAFT_ENTRY_SESSION) {
+        return proposal->session;
+    }
+    const bool closes = dgraft_session_entry_decode(proposal->made, proposal->made_bytes, &entry) == DGRAFT_ACCEPT &&
+                        entry.act == DGRAFT_SESSION_CLOSE;
+    return closes ? entry.session : 0;
+}
+
+/* Returns true, and the answer, if a proposal must not be appended because of its token. */
+static bool refuse_token(struct dgraft_driver *driver, const struct dgraft_proposal *proposal,
+                         struct dgraft_proposal_answer *said)
+{
+    const dgraft_index session = session_of(proposal);
+    if (dgraft_sessions_has_other_token(&driver->sessions, session, proposal->session_token)) {
+        said->fate = DGRAFT_PROPOSAL_NO_SESSION;
+        return true;
+    }
+    if (session <= driver->applied) {
+        return false;
+    }
+    struct dgraft_core_status core;
+    dgraft_core_status(driver->core, &core);
+    if (session > core.last.index + driver->proposals.group_count) {
+        return false; /* no entry before this one can open the session, so this one will have no effect */
+    }
+    said->fate = DGRAFT_PROPOSAL_REFUSED;
+    said->reason = DGRAFT_OUTCOME_BUSY;
+    return true;
+}
+
 bool dgraft_driver_settle(struct dgraft_driver *driver, const struct dgraft_proposal *proposal,
                           struct dgraft_proposal_answer *said)
 {
     const struct dgraft_session_head head = {.session = proposal->session, .sequence = proposal->sequence};
     const struct session_done *done = NULL;
+    if (proposal->session_token != 0 && refuse_token(driver, proposal, said)) {
+        return true;
+    }
     if (proposal->kind != DGRAFT_ENTRY_COMMAND || proposal->session == 0 || proposal->session > driver->applied) {
         return false;
     }

@@ -128,11 +128,15 @@ static void answer_others(const struct first *first)
     } while (count == BATCH);
 }
 
-/* Makes one try at a member of the program's list. This may wait for a name server. */
+/* Makes one try at a member of the program's list. This may wait for a name server. All tries at one member have the
+ * same sequence, so that a late answer counts. */
 static enum replica_verdict try_listed(struct dgraft_replica *replica, struct replica_line *line,
                                        const struct dgraft_member *member, struct replica_ask *ask)
 {
     struct dgraft_address to;
+    ask->client = replica->id;
+    ask->sequence = line->sequence + member->id;
+    ask->member = member->id;
     return dgraft_udp_resolve(member->address, &to, NULL, 0) == DGRAFT_OK
                ? dgraft_replica_try_there(replica, line, &to, ask)
                : REPLICA_VERDICT_AGAIN;
@@ -142,11 +146,7 @@ static enum replica_verdict try_listed(struct dgraft_replica *replica, struct re
 static bool ask_founders(struct first *first, struct other *other, uint64_t cluster)
 {
     struct dgraft_members founders;
-    struct replica_ask ask = {.kind = REPLICA_FOUNDERS,
-                              .client = first->replica->id,
-                              .sequence = other->member->id,
-                              .wait_ns = ASK_NS,
-                              .deadline_ns = first->deadline_ns};
+    struct replica_ask ask = {.kind = REPLICA_FOUNDERS, .wait_ns = ASK_NS, .deadline_ns = first->deadline_ns};
     const enum replica_verdict verdict = try_listed(first->replica, first->line, other->member, &ask);
     if (verdict == REPLICA_VERDICT_REFUSED) { /* it runs an older version */
         return false;
@@ -171,8 +171,6 @@ static bool ask_other(struct first *first, struct other *other, uint64_t *cluste
     struct replica_ask ask = {.kind = REPLICA_WHO,
                               .bytes = first->who,
                               .size = sizeof first->who,
-                              .client = first->replica->id,
-                              .sequence = other->member->id,
                               .wait_ns = ASK_NS,
                               .deadline_ns = first->deadline_ns};
     const enum replica_verdict verdict = try_listed(first->replica, first->line, other->member, &ask);
@@ -288,7 +286,7 @@ bool dgraft_replica_first_start(struct dgraft_replica *replica, const struct dgr
             first.others[first.count++].member = &replica->list->items[i];
         }
     }
-    first.line = calloc(1, sizeof *first.line);
+    first.line = dgraft_replica_line_new();
     first.forks = calloc(1, sizeof *first.forks);
     if (first.line == NULL || first.forks == NULL) {
         free(first.line);
@@ -307,7 +305,7 @@ bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why)
 {
     const struct timespec pause = {.tv_nsec = 50000000};
     const dgraft_time_ns deadline_ns = deadline_of(replica);
-    struct replica_line *line = calloc(1, sizeof *line);
+    struct replica_line *line = dgraft_replica_line_new();
     bool joined = false;
     (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                          "no member takes member %u in: most of the old members must run, with the new list",
@@ -315,8 +313,7 @@ bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why)
     while (line != NULL && !joined && dgraft_replica_now_ns() < deadline_ns) {
         for (uint32_t i = 0; i < replica->list->count && !joined; i++) {
             const struct dgraft_member *other = &replica->list->items[i];
-            struct replica_ask ask = {
-                .kind = REPLICA_JOIN, .client = replica->id, .sequence = 1, .deadline_ns = deadline_ns};
+            struct replica_ask ask = {.kind = REPLICA_JOIN, .deadline_ns = deadline_ns};
             if (other->id == replica->id) {
                 continue;
             }

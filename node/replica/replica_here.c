@@ -103,7 +103,8 @@ static void proposal_answered(void *context, const struct dgraft_proposal_answer
 
 static enum dgraft_status propose(struct here *here, const struct replica_ask *ask)
 {
-    here->proposal = (struct dgraft_proposal){.context = here, .answered = proposal_answered};
+    here->proposal = (struct dgraft_proposal){
+        .context = here, .answered = proposal_answered, .session_token = dgraft_session_token(ask->sequence)};
     if (ask->kind == REPLICA_SESSION) {
         return dgraft_node_session_open(here->replica->node, &here->proposal, REPLICA_SESSION_NS);
     }

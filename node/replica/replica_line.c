@@ -54,6 +54,19 @@ static bool line_open(const struct dgraft_replica *replica, struct replica_line 
     return true;
 }
 
+struct replica_line *dgraft_replica_line_new(void)
+{
+    uint64_t drawn = 0;
+    if (getrandom(&drawn, sizeof drawn, 0) != (ssize_t)sizeof drawn) {
+        return NULL;
+    }
+    struct replica_line *line = calloc(1, sizeof *line);
+    if (line != NULL) {
+        line->sequence = dgraft_session_random_block(drawn);
+    }
+    return line;
+}
+
 void dgraft_replica_line_hang_up(struct replica_line *line)
 {
     if (line->transport != NULL) {
@@ -124,6 +137,16 @@ static enum replica_verdict verdict_of(const struct dgraft_client_answer *answer
     }
 }
 
+/* Returns whether a frame answers this request. An objection counts from any sender, because it tells the program that
+ * an address is wrong. */
+static bool answers(const struct dgraft_frame *frame, const struct replica_ask *ask)
+{
+    const struct dgraft_client_answer *answer = &frame->answer;
+    return frame->header.type == DGRAFT_FRAME_CLIENT_ANSWER && answer->client == ask->client &&
+           answer->sequence == ask->sequence && answer->kind == ask->kind &&
+           (ask->member == 0 || frame->header.from == ask->member || answer->result != DGRAFT_CLIENT_OK);
+}
+
 /* Returns the result in the answer, which is one of the frames of a message; NONE if it is not there. */
 static enum replica_verdict take_frames(const struct dgraft_datagram *message, struct replica_ask *ask)
 {
@@ -132,8 +155,7 @@ static enum replica_verdict take_frames(const struct dgraft_datagram *message, s
         if (dgraft_frame_decode(message->bytes + at, message->size - at, NULL, 0, &frame) != DGRAFT_ACCEPT) {
             break;
         }
-        if (frame.header.type == DGRAFT_FRAME_CLIENT_ANSWER && frame.answer.client == ask->client &&
-            frame.answer.sequence == ask->sequence && frame.answer.kind == ask->kind) {
+        if (answers(&frame, ask)) {
             return verdict_of(&frame.answer, ask);
         }
     }
@@ -196,6 +218,7 @@ enum replica_verdict dgraft_replica_try_there(struct dgraft_replica *replica, st
     until = until < ask->deadline_ns ? until : ask->deadline_ns;
     ask->wait_ns = 2 * ask->wait_ns < WAIT_MAX_NS ? 2 * ask->wait_ns : WAIT_MAX_NS;
     send_ask(line, to, ask);
+    ask->maybe_done = true;
     enum replica_verdict verdict = REPLICA_VERDICT_NONE;
     while (verdict == REPLICA_VERDICT_NONE && now < until && !closes(replica)) {
         const dgraft_time_ns wake = dgraft_fragments_wake(line->fragments, now);

@@ -3,8 +3,6 @@
  * wait, and get their lines in the order in which they came. */
 #include "replica_state.h"
 
-#include <stdlib.h>
-
 /* Idle lines beyond this number close their sockets, unless as many calls are under way. */
 #define IDLE_SOCKETS 8u
 
@@ -50,7 +48,7 @@ struct replica_line *dgraft_replica_line_take(struct dgraft_replica *replica, dg
     if (line != NULL) {
         replica->free_lines = line->next;
     } else if (replica->lines < REPLICA_LINES_MAX) {
-        line = calloc(1, sizeof *line);
+        line = dgraft_replica_line_new();
         replica->lines += line != NULL ? 1 : 0;
     }
     if (line == NULL) {

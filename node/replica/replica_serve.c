@@ -95,7 +95,8 @@ static void propose(struct dgraft_driver *driver, const struct dgraft_request *r
     if (served == NULL) {
         return;
     }
-    served->proposal = (struct dgraft_proposal){.context = served, .answered = proposal_answered};
+    served->proposal = (struct dgraft_proposal){
+        .context = served, .answered = proposal_answered, .session_token = dgraft_session_token(asked->sequence)};
     enum dgraft_status status;
     if (asked->kind == REPLICA_SESSION) {
         status = dgraft_driver_session_open(driver, &served->proposal, REPLICA_SESSION_NS);

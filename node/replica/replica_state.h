@@ -50,10 +50,10 @@ enum replica_kind {
 enum replica_verdict {
     REPLICA_VERDICT_NONE = 0, /* no answer yet */
     REPLICA_VERDICT_DONE = 1,
-    REPLICA_VERDICT_AGAIN = 2,      /* not done: try again, perhaps at another member */
+    REPLICA_VERDICT_AGAIN = 2,      /* this try did not do it: try again, perhaps at another member */
     REPLICA_VERDICT_SILENT = 3,     /* it is unknown whether it is done, or will be */
     REPLICA_VERDICT_NO_SESSION = 4, /* this try never does it; its session has ended */
-    REPLICA_VERDICT_REFUSED = 5     /* never done; the result says why */
+    REPLICA_VERDICT_REFUSED = 5     /* this try did not do it; the answer says why */
 };
 
 struct here;
@@ -64,7 +64,8 @@ struct replica_line {
     struct dgraft_transport *transport; /* NULL until another member is asked */
     struct dgraft_fragments *fragments;
     uint64_t session;  /* 0: no session is open */
-    uint64_t sequence; /* of the last command in it */
+    uint64_t token;    /* of the session */
+    uint64_t sequence; /* of the last request. It begins at random, so that no answer to another line fits */
     uint64_t unsure;   /* of the first command in it whose end is unknown; 0: none */
     dgraft_time_ns used_at_ns;
     struct here *opening; /* a session that this node may still open for the line; NULL: none */
@@ -78,9 +79,13 @@ struct replica_ask {
     size_t size;
     uint64_t client; /* the session; or the id of the sender */
     uint64_t sequence;
+    dgraft_node_id member; /* the only member whose DONE counts; 0: any */
     dgraft_time_ns deadline_ns;
     dgraft_time_ns wait_ns; /* how long to wait for another member's answer before the next try */
 
+    /* A try may have done it, or may still. That holds for every datagram that was sent, whatever the answer: the network
+     * may deliver a second copy at any time. */
+    bool maybe_done;
     uint64_t index;  /* DONE: index of the entry that did it */
     size_t got_size; /* size of the answer: a result, or a zero-terminated text */
     uint8_t got[REPLICA_LIST_BYTES];
@@ -185,6 +190,9 @@ enum replica_verdict dgraft_replica_look_here(struct dgraft_replica *replica, vo
 /* Makes one try at another member. It ends early if the replica closes. */
 enum replica_verdict dgraft_replica_try_there(struct dgraft_replica *replica, struct replica_line *line,
                                               const struct dgraft_address *to, struct replica_ask *ask);
+
+/* Makes a line. Returns NULL if there is no memory, or no random number. */
+struct replica_line *dgraft_replica_line_new(void);
 
 /* Closes a line's socket. The next try opens another one. */
 void dgraft_replica_line_hang_up(struct replica_line *line);

@@ -1,4 +1,5 @@
 /* Submits a command, and repeats it until its result is known or the time is up (replica_state.h). */
+#include "driver_parts.h"
 #include "node_loop.h"
 #include "replica_state.h"
 #include "sessions.h"
@@ -48,9 +49,19 @@ static bool begin(struct dgraft_replica *replica, struct dgraft_replica_result *
     return refusal == NULL;
 }
 
+/* Returns whether this member has applied the end of a command's session. Called with the node's turn held. */
+static bool session_ended(const struct dgraft_driver *driver, const struct replica_ask *ask)
+{
+    const struct dgraft_session_head head = {.session = ask->client, .sequence = ask->sequence};
+    return ask->kind == REPLICA_COMMAND && head.session <= driver->applied &&
+           dgraft_sessions_look(&driver->sessions, &head, NULL) == SESSION_NONE;
+}
+
 /* Finds the address at which this node reaches the leader. The node has looked it up already: here nobody waits for a
- * name server. While the node is busy, the last address counts. */
-static bool find_leader(struct dgraft_replica *replica, dgraft_node_id leader, struct dgraft_address *to)
+ * name server. While the node is busy, the last address counts. *ended becomes true if the request's session is known
+ * to have ended. */
+static bool find_leader(struct dgraft_replica *replica, dgraft_node_id leader, const struct replica_ask *ask,
+                        struct dgraft_address *to, bool *ended)
 {
     struct node_loop *loop = &replica->node->loop;
     struct timespec until;
@@ -61,6 +72,7 @@ static bool find_leader(struct dgraft_replica *replica, dgraft_node_id leader, s
     until.tv_nsec %= NS_PER_S;
     if (pthread_mutex_timedlock(&loop->turn, &until) == 0) {
         found = loop->transport->ops->peer_address(loop->transport, leader, to);
+        *ended = session_ended(loop->driver, ask);
         (void)pthread_mutex_unlock(&loop->turn);
     }
     (void)pthread_mutex_lock(&replica->lock);
@@ -79,12 +91,16 @@ static enum replica_verdict try_leader(struct dgraft_replica *replica, struct re
                                        struct replica_ask *ask)
 {
     struct dgraft_address to;
+    bool ended = false;
     const dgraft_node_id leader = atomic_load(&replica->leader);
     if (leader == replica->id) {
         return dgraft_replica_try_here(replica, line, ask);
     }
-    if (leader == 0 || !find_leader(replica, leader, &to)) {
+    if (leader == 0 || !find_leader(replica, leader, ask, &to, &ended)) {
         return REPLICA_VERDICT_AGAIN;
+    }
+    if (ended && !ask->maybe_done) {
+        return REPLICA_VERDICT_NO_SESSION; /* once the command is sent, it can no longer move to another session */
     }
     return dgraft_replica_try_there(replica, line, &to, ask);
 }
@@ -104,15 +120,15 @@ static bool pause_before_retry(struct dgraft_replica *replica, dgraft_time_ns *p
     return !closing && dgraft_replica_now_ns() < deadline_ns;
 }
 
-/* Tries until the request is done or refused, or the time is up. *maybe becomes true if a try may have done it. */
+/* Tries until the request is done or refused, or the time is up. */
 static enum replica_verdict carry_out(struct dgraft_replica *replica, struct replica_line *line,
-                                      struct replica_ask *ask, bool *maybe)
+                                      struct replica_ask *ask)
 {
     dgraft_time_ns pause_ns = PAUSE_FIRST_NS;
     enum replica_verdict verdict;
     do {
         verdict = try_leader(replica, line, ask);
-        *maybe = *maybe || verdict == REPLICA_VERDICT_SILENT;
+        ask->maybe_done = ask->maybe_done || verdict == REPLICA_VERDICT_SILENT;
     } while ((verdict == REPLICA_VERDICT_AGAIN || verdict == REPLICA_VERDICT_SILENT) &&
              pause_before_retry(replica, &pause_ns, ask->deadline_ns));
     return verdict;
@@ -145,7 +161,7 @@ static enum dgraft_replica_end end_late(struct dgraft_replica *replica, const st
 
 /* Ends a command: the result gets the bytes that apply returned, or a sentence. */
 static enum dgraft_replica_end end_command(struct dgraft_replica *replica, const struct replica_line *line,
-                                           const struct replica_ask *ask, enum replica_verdict verdict, bool maybe,
+                                           const struct replica_ask *ask, enum replica_verdict verdict,
                                            struct dgraft_replica_result *result)
 {
     const size_t size = ask->got_size < sizeof result->bytes ? ask->got_size : sizeof result->bytes;
@@ -155,23 +171,26 @@ static enum dgraft_replica_end end_command(struct dgraft_replica *replica, const
         memcpy(result->bytes, ask->got, size);
         return DGRAFT_REPLICA_DONE;
     case REPLICA_VERDICT_REFUSED:
-        return end(result, DGRAFT_REPLICA_NOT_DONE, "the leader refused it: %.400s", (const char *)ask->got);
+        return end(result, DGRAFT_REPLICA_UNKNOWN, "the leader refused it, but it may have been done: %.400s",
+                   (const char *)ask->got);
     case REPLICA_VERDICT_NO_SESSION:
         return end(result, DGRAFT_REPLICA_UNKNOWN,
-                   "nobody remembers whether the command was done, because that is too long ago: look at the state");
+                   "nobody remembers whether the command was done, because that is too long ago or the cluster was "
+                   "restored: look at the state");
     case REPLICA_VERDICT_NONE:
     case REPLICA_VERDICT_AGAIN:
     case REPLICA_VERDICT_SILENT:
         break;
     }
-    return end_late(replica, line, result, maybe);
+    return end_late(replica, line, result, ask->maybe_done);
 }
 
-/* Returns whether the line's session will last long enough, and still remembers a command whose end is unknown if it
- * gets one more. */
+/* Returns whether the line's session will last long enough, has a sequence left, and still remembers a command whose
+ * end is unknown if it gets one more. */
 static bool session_usable(const struct replica_line *line)
 {
     return line->session != 0 && dgraft_replica_now_ns() - line->used_at_ns < REPLICA_SESSION_NS / 2 &&
+           dgraft_session_token(line->sequence + 1) == line->token &&
            (line->unsure == 0 || line->sequence + 1 - line->unsure < SESSION_WINDOW);
 }
 
@@ -179,16 +198,16 @@ static bool session_usable(const struct replica_line *line)
 static bool session_open(struct dgraft_replica *replica, struct replica_line *line, dgraft_time_ns deadline_ns)
 {
     struct replica_ask ask = {.kind = REPLICA_SESSION, .client = replica->id, .deadline_ns = deadline_ns};
-    bool maybe = false;
     if (session_usable(line)) {
         return true;
     }
     /* If this fails, the next request has the same sequence, and a late answer to this one counts. */
-    ask.sequence = line->sequence + 1;
-    if (carry_out(replica, line, &ask, &maybe) != REPLICA_VERDICT_DONE) {
+    ask.sequence = dgraft_session_next_block(line->sequence);
+    if (carry_out(replica, line, &ask) != REPLICA_VERDICT_DONE) {
         return false;
     }
-    line->sequence++;
+    line->sequence = ask.sequence;
+    line->token = dgraft_session_token(ask.sequence);
     line->session = ask.index;
     line->unsure = 0;
     return true;
@@ -200,18 +219,17 @@ static enum dgraft_replica_end submit(struct dgraft_replica *replica, struct rep
                                       struct replica_ask *ask, struct dgraft_replica_result *result)
 {
     enum replica_verdict verdict = REPLICA_VERDICT_NO_SESSION;
-    bool maybe = false;
-    while (verdict == REPLICA_VERDICT_NO_SESSION && !maybe) {
+    while (verdict == REPLICA_VERDICT_NO_SESSION && !ask->maybe_done) {
         if (!session_open(replica, line, ask->deadline_ns)) {
             return end_late(replica, line, result, false);
         }
         ask->client = line->session;
         ask->sequence = ++line->sequence;
         line->used_at_ns = dgraft_replica_now_ns();
-        verdict = carry_out(replica, line, ask, &maybe);
+        verdict = carry_out(replica, line, ask);
         line->session = verdict == REPLICA_VERDICT_NO_SESSION ? 0 : line->session;
     }
-    const enum dgraft_replica_end how = end_command(replica, line, ask, verdict, maybe, result);
+    const enum dgraft_replica_end how = end_command(replica, line, ask, verdict, result);
     if (how == DGRAFT_REPLICA_UNKNOWN) {
         line->unsure = line->unsure != 0 ? line->unsure : ask->sequence;
         result->session = ask->client;
@@ -256,10 +274,10 @@ enum dgraft_replica_end dgraft_replica_retry(struct dgraft_replica *replica, con
                               .size = size,
                               .client = result->session,
                               .sequence = result->sequence,
-                              .deadline_ns = deadline_of(timeout_ms)};
-    bool maybe = true;
+                              .deadline_ns = deadline_of(timeout_ms),
+                              .maybe_done = true};
     if (result->session == 0 || size > DGRAFT_REPLICA_COMMAND_BYTES_MAX) {
-        return end(result, DGRAFT_REPLICA_NOT_DONE,
+        return end(result, result->session == 0 ? DGRAFT_REPLICA_NOT_DONE : DGRAFT_REPLICA_GIVEN_UP,
                    "there is nothing to retry: give the command and the result of a call that ended as UNKNOWN");
     }
     if (!begin(replica, result)) {
@@ -268,8 +286,8 @@ enum dgraft_replica_end dgraft_replica_retry(struct dgraft_replica *replica, con
     enum dgraft_replica_end how;
     struct replica_line *line = dgraft_replica_line_take(replica, ask.deadline_ns);
     if (line != NULL) {
-        const enum replica_verdict verdict = carry_out(replica, line, &ask, &maybe);
-        how = end_command(replica, line, &ask, verdict, maybe, result);
+        const enum replica_verdict verdict = carry_out(replica, line, &ask);
+        how = end_command(replica, line, &ask, verdict, result);
         result->session = how == DGRAFT_REPLICA_UNKNOWN ? result->session : 0;
         how = verdict == REPLICA_VERDICT_NO_SESSION ? DGRAFT_REPLICA_GIVEN_UP : how;
         dgraft_replica_line_give(replica, line);
@@ -288,7 +306,7 @@ enum dgraft_replica_end dgraft_replica_read(struct dgraft_replica *replica, void
     dgraft_time_ns pause_ns = PAUSE_FIRST_NS;
     enum replica_verdict verdict;
     result = result != NULL ? result : &own;
-    memset(result, 0, sizeof *result);
+    result->why[0] = 0; /* the rest may belong to a command that is still to be retried */
     if (!begin(replica, result)) {
         return DGRAFT_REPLICA_NOT_DONE;
     }

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#define NS_PER_S UINT64_C(1000000000)
+
 void dgraft_sessions_free(struct sessions *sessions)
 {
     for (uint32_t i = 0; i < sessions->count; i++) {
@@ -314,6 +316,24 @@ void dgraft_sessions_remember(struct sessions *sessions, const struct dgraft_ses
         slot->size = answer->size;
         memcpy(slot->bytes, answer->bytes, answer->size);
     }
+}
+
+static uint64_t fraction_of(uint64_t token)
+{
+    return 1 + token % (NS_PER_S - 1);
+}
+
+uint64_t dgraft_sessions_timeout_with_token(uint64_t timeout_ns, uint64_t token)
+{
+    const uint64_t whole_ns = (timeout_ns + NS_PER_S - 1) / NS_PER_S * NS_PER_S;
+    return (whole_ns < DGRAFT_SESSION_TIMEOUT_MAX_NS ? whole_ns : whole_ns - NS_PER_S) + fraction_of(token);
+}
+
+bool dgraft_sessions_has_other_token(const struct sessions *sessions, dgraft_index id, uint64_t token)
+{
+    const struct session *session = find(sessions, id);
+    const uint64_t fraction = session != NULL ? session->timeout_ns % NS_PER_S : 0;
+    return fraction != 0 && fraction != fraction_of(token);
 }
 
 uint64_t dgraft_sessions_digest(const struct sessions *sessions)

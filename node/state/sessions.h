@@ -82,6 +82,14 @@ void dgraft_sessions_remember(struct sessions *sessions, const struct dgraft_ses
 enum session_verdict dgraft_sessions_look(const struct sessions *sessions, const struct dgraft_session_head *head,
                                           const struct session_done **done);
 
+/* A session keeps its token in its timeout, as the fraction of a second: every version stores that in entries and
+ * snapshots. Returns a timeout that holds the token, which is not 0. */
+uint64_t dgraft_sessions_timeout_with_token(uint64_t timeout_ns, uint64_t token);
+
+/* Returns whether a session exists and has another token. Only a leader asks, before it appends: applying an entry
+ * never depends on tokens, because older versions do not know them. */
+bool dgraft_sessions_has_other_token(const struct sessions *sessions, dgraft_index id, uint64_t token);
+
 /* Returns a hash of everything except the statistics. Equal tables have equal digests. */
 uint64_t dgraft_sessions_digest(const struct sessions *sessions);
 

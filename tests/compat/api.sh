@@ -3,8 +3,8 @@
 # enumerators with their numbers, types, the fields of each struct with their places, and functions.
 #
 # clang prints all declarations in one form, whatever the headers' layout is; newer ones put attributes first, and write
-# (void) for (). Left out are the sizes of arrays, which may grow, and fields called `reserved`, which get their names when
-# they are used.
+# (void) for (). Left out are alignments and the sizes of arrays, which may grow, and fields called `reserved`, which
+# get their names when they are used.
 set -euo pipefail
 cd "$1"
 export LC_ALL=C
@@ -18,7 +18,7 @@ for header in dgraft/*.h; do
 done
 
 clang "${options[@]}" -E -dM "$all" | sed -nE '/_H $/d; s/^#define (DGRAFT_[A-Z0-9_]+).*/constant \1/p' | sort
-clang "${options[@]}" -fsyntax-only -Xclang -ast-print "$all" | sed -E 's/^__attribute__\(\([^)]*\("?"?\)\)\) //; s/ __attribute__\(\([^)]*\("?"?\)\)\)//g; /^[a-z]/s/\(void\)( \{|;)$/()\1/; s/_Bool/bool/g; s/\[[0-9]+\]/[]/g' | awk '
+clang "${options[@]}" -fsyntax-only -Xclang -ast-print "$all" | sed -E 's/^__attribute__\(\([^)]*\("?"?\)\)\) //; s/ __attribute__\(\([^)]*\("?"?\)\)\)//g; /^[a-z]/s/\(void\)( \{|;)$/()\1/; s/ _Alignas\([^;]*\)//; s/_Bool/bool/g; s/\[[0-9]+\]/[]/g' | awk '
     /^(struct|enum) dgraft_[a-z0-9_]+ \{$/ { kind = $1; name = $2; place = 0; next }
     /^}/ { kind = "" }
     kind != "" { sub(/^ +/, ""); sub(/[;,]$/, "") }

@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>
+#include <dgraft/session_entry.h>
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
@@ -114,11 +115,13 @@ static enum dgraft_status network_open(struct kv_client *client, const char *key
     struct dgraft_fragments_options fragments = {.message_bytes_max = MESSAGE_BYTES_MAX,
                                                  .incoming_bytes_max = MEMORY_BYTES_MAX,
                                                  .outgoing_bytes_max = MEMORY_BYTES_MAX};
-    if (!random_bytes(&fragments.seed, sizeof fragments.seed) || !random_bytes(&client->id, sizeof client->id)) {
+    if (!random_bytes(&fragments.seed, sizeof fragments.seed) || !random_bytes(&client->id, sizeof client->id) ||
+        !random_bytes(&client->sequence, sizeof client->sequence)) {
         snprintf(why, why_bytes, "the system gives no random numbers: %s", strerror(errno));
         return DGRAFT_STATUS_IO;
     }
     client->id |= UINT64_C(1) << 63; /* no session has such an id */
+    client->sequence = dgraft_session_random_block(client->sequence);
     enum dgraft_status status = dgraft_udp_open(&options, &client->transport, why, why_bytes);
     if (status == DGRAFT_OK && key_file != NULL) {
         status = network_seal(client, key_file, why, why_bytes);
@@ -406,6 +409,11 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     }
     if (now - client->used_at_ns > KV_SESSION_TIMEOUT_NS / 2) {
         client->session = 0; /* it may end at any time, and its answers with it */
+    }
+    if (changes && (client->session == 0 || dgraft_session_token(client->sequence + 1) != client->token)) {
+        client->session = 0; /* this request opens one, with a block of sequences of its own */
+        client->sequence = dgraft_session_next_block(client->sequence);
+        client->token = dgraft_session_token(client->sequence);
     }
     ask->fate = KV_UNDER_WAY;
     ask->answer = NULL;

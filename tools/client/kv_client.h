@@ -21,8 +21,8 @@
 
 struct kv_client; /* opaque */
 
-/* How a request ended. A PUT or DELETE that may still be done can no longer be, once a later one of the same client is
- * done or its session has ended. */
+/* How a request ended. A PUT or DELETE that may still be done can no longer be, once a later one of the same session is
+ * done or the session has ended. */
 enum kv_fate {
     KV_UNDER_WAY = 0,
     KV_DONE = 1,       /* the answer has arrived */

@@ -225,6 +225,9 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
     if (answer->result == DGRAFT_CLIENT_REFUSED) {
         /* A PUT may be refused now because the store is full, although an earlier try was done. */
         const bool in_doubt = ask->kind == KV_PUT && ask->may_be_done;
+        if (ask->kind == KV_PUT) { /* a late copy may find room: the next change ends that */
+            client->sequence += KV_SESSION_WINDOW;
+        }
         ask->index = answer->index;
         ask->leader = answer->leader;
         kv_client_finish(client, ask, in_doubt ? KV_IN_DOUBT : KV_REFUSED, "%.*s",

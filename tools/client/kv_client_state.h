@@ -43,6 +43,7 @@ struct kv_client {
     struct kv_leader leader;
     uint64_t id;               /* identifies requests that belong to no session */
     uint64_t session;          /* 0: none is open */
+    uint64_t token;            /* of the session */
     dgraft_time_ns used_at_ns; /* when the session was last used */
     uint64_t sequence;         /* of the last request of any kind */
     dgraft_time_ns timeout_ns;

@@ -41,6 +41,9 @@
  * belongs to a session that ended, or is too far behind: nobody knows any more whether it took effect before; it will
  * not now.
  *
+ * The sequences of OPEN, PUT, DELETE and CLOSE carry the session's token (session_entry.h). If the session was opened
+ * with another token, it is another client's, and the answer is NO_SESSION.
+ *
  * A command in the log has tag = kind (PUT or DELETE) and the request's payload, in a session (session_entry.h).
  */
 #ifndef KV_PROTOCOL_H

@@ -339,8 +339,10 @@ static enum dgraft_status propose_command(struct context *context, const struct 
 static void propose(struct context *context, const struct dgraft_client_request *request)
 {
     struct dgraft_proposal *proposal = &context->proposal;
-    *proposal =
-        (struct dgraft_proposal){.context = context, .answered = proposal_answered, .released = proposal_released};
+    *proposal = (struct dgraft_proposal){.context = context,
+                                         .answered = proposal_answered,
+                                         .released = proposal_released,
+                                         .session_token = dgraft_session_token(request->sequence)};
     const enum dgraft_status status =
         request->kind == KV_OPEN    ? dgraft_driver_session_open(context->driver, proposal, KV_SESSION_TIMEOUT_NS)
         : request->kind == KV_CLOSE ? dgraft_driver_session_close(context->driver, proposal, request->client)
@@ -514,13 +516,6 @@ static bool answer_at_once(struct kv_service *service, struct dgraft_driver *dri
         answer_text(driver, &request->source, &answer, wrong);
         return true;
     }
-    if (asked->kind == KV_PUT && lacks_room(service, driver, command)) {
-        service->stats.full++;
-        answer.result = DGRAFT_CLIENT_REFUSED;
-        answer_text(driver, &request->source, &answer,
-                    "the store is full: delete keys, or give all nodes more memory (raftd --store-mib)");
-        return true;
-    }
     return false;
 }
 
@@ -541,10 +536,17 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
         context->source = request->source; /* the client may have another address than at its first try */
         return;
     }
+    struct dgraft_client_answer answer = {.client = asked->client, .sequence = asked->sequence, .kind = asked->kind};
+    if (asked->kind == KV_PUT && lacks_room(service, driver, &command)) { /* not for a copy of one under way */
+        service->stats.full++;
+        answer.result = DGRAFT_CLIENT_REFUSED;
+        answer_text(driver, &request->source, &answer,
+                    "the store is full: delete keys, or give all nodes more memory (raftd --store-mib)");
+        return;
+    }
     context = context_take(service, driver, request);
     if (context == NULL) {
-        struct dgraft_client_answer answer = {
-            .client = asked->client, .sequence = asked->sequence, .kind = asked->kind, .result = DGRAFT_CLIENT_BUSY};
+        answer.result = DGRAFT_CLIENT_BUSY;
         service->stats.busy++;
         answer_text(driver, &request->source, &answer, "");
         return;

@@ -20,6 +20,9 @@
 #include <dgraft/storage.h>
 #include <dgraft/transport.h>
 
+#include <stdalign.h>
+#include <stddef.h>
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -31,7 +34,7 @@ struct dgraft_driver; /* opaque */
 /* The state machine's answer to a command. It is stored with the session, and a retry gets the same one. */
 struct dgraft_remembered {
     uint32_t size; /* 0 to DGRAFT_SESSION_ANSWER_BYTES_MAX; 0 when `apply` is called */
-    uint8_t bytes[DGRAFT_SESSION_ANSWER_BYTES_MAX];
+    alignas(max_align_t) uint8_t bytes[DGRAFT_SESSION_ANSWER_BYTES_MAX]; /* aligned for any type */
 };
 
 /* A committed entry that is handed to the state machine. */
@@ -173,11 +176,16 @@ struct dgraft_proposal {
      * any order. */
     dgraft_index session;
     uint64_t sequence;            /* from 1 on; each command of a session has its own number, and a retry keeps it */
-    struct dgraft_proposal *next; /* this and the following fields belong to the driver */
+    struct dgraft_proposal *next; /* this and the next four fields belong to the driver */
     enum dgraft_entry_kind kind;
     uint32_t made_bytes;
     uint8_t made[16];   /* bytes that the driver puts before the payload */
     uint64_t under_way; /* detects a proposal that is proposed again too early */
+    /* A random number that the client draws for each session, and gives when it opens, uses and closes it. A restored or
+     * newly formatted cluster gives out the same session ids again, and only the token tells the sessions apart. If the
+     * session has another token, the answer is NO_SESSION; until the leader has applied the session's entry, it is
+     * REFUSED with BUSY. 0: not checked; nor is a session that was opened with 0 and a timeout of whole seconds. */
+    uint64_t session_token;
 };
 
 /* A linearizable read. `ready` is called once: with OK when the state machine holds everything that was committed
@@ -375,11 +383,13 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_driver_propose(struct dgraft_driver *d
 /* Proposes to open a session, as dgraft_driver_propose does, but without pieces, tag, session and sequence. When the
  * proposal is COMMITTED, position.index is the session's id. The session ends if it is unused for timeout_ns (1 to
  * DGRAFT_SESSION_TIMEOUT_MAX_NS) of the log's time, of which at most ten seconds count between two entries; or if it is
- * the one unused longest when there are 4,096 others. After UNKNOWN open another session: the first one expires. */
+ * the one unused longest when there are 4,096 others. After UNKNOWN open another session: the first one expires. A
+ * `session_token` lengthens the timeout by less than two seconds. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_session_open(struct dgraft_driver *driver,
                                                               struct dgraft_proposal *proposal, uint64_t timeout_ns);
 
-/* Proposes to close a session, in the same way. The result is COMMITTED even if there is no such session. */
+/* Proposes to close a session, in the same way. The result is COMMITTED even if there is no such session, but see
+ * `session_token`. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_session_close(struct dgraft_driver *driver,
                                                                struct dgraft_proposal *proposal, dgraft_index session);
 

@@ -114,8 +114,8 @@ struct dgraft_replica_options {
     /* Passed to your functions, which keep your state there. */
     void *state;
 
-    /* Carries out a command: changes `state`, writes up to 64 bytes to `result` and returns how many.
-     * dgraft_replica_submit returns these bytes on the member where it was called.
+    /* Carries out a command: changes `state`, writes up to 64 bytes to `result`, which is aligned for any type, and
+     * returns how many. dgraft_replica_submit returns these bytes on the member where it was called.
      *
      * The result must depend on the state and the command alone, or the members' states will differ: do not use the
      * clock, random numbers, files or the network. Put such values into the command. This function cannot refuse a
@@ -202,10 +202,10 @@ enum dgraft_replica_end dgraft_replica_submit(struct dgraft_replica *replica, co
  * cases it is applied once. Call it as long as it returns UNKNOWN.
  *
  * It returns GIVEN_UP if the members no longer remember whether the command was done. They do so for an hour, or less
- * if thousands of other commands end as UNKNOWN meanwhile. Your state can then tell, if your commands have numbers of
- * your own and it keeps them; the same helps after the program was started again. It also returns GIVEN_UP if the
- * replica is closed. When you have opened it again in the same process, pass `result` to the new one. Returns NOT_DONE
- * if `result` does not come from an UNKNOWN command. */
+ * if thousands of other commands end as UNKNOWN meanwhile, or if the cluster is restored from a backup. Your state can
+ * then tell, if your commands have numbers of your own and it keeps them; the same helps after the program was started
+ * again. It also returns GIVEN_UP if the replica is closed. When you have opened it again in the same process, pass
+ * `result` to the new one. Returns NOT_DONE if `result` does not come from an UNKNOWN command. */
 enum dgraft_replica_end dgraft_replica_retry(struct dgraft_replica *replica, const void *command, size_t size,
                                              struct dgraft_replica_result *result, unsigned timeout_ms);
 
@@ -213,7 +213,7 @@ enum dgraft_replica_end dgraft_replica_retry(struct dgraft_replica *replica, con
  * call. No command is applied while `look` runs, so it can read the state without a lock; it should copy what it needs
  * to `argument` and return soon, and must not change the state. Waits for `timeout_ms` milliseconds at most (0:
  * 10,000). Returns DONE after `look` has returned; NOT_DONE if it was not called and never will be. With `look` NULL it
- * only waits until the state is up to date. `result` may be NULL; only its `why` is used. */
+ * only waits until the state is up to date. `result` may be NULL; only its `why` is changed. */
 enum dgraft_replica_end dgraft_replica_read(struct dgraft_replica *replica, void (*look)(void *state, void *argument),
                                             void *argument, struct dgraft_replica_result *result, unsigned timeout_ms);
 

@@ -37,6 +37,7 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
         alone->sequence = entries[i].sequence;
         cr_assert_eq(entries[i].remembered != NULL, entries[i].session != 0);
         if (entries[i].remembered != NULL) {
+            cr_assert_eq((uintptr_t)entries[i].remembered->bytes % alignof(max_align_t), 0);
             entries[i].remembered->size = 1;
             entries[i].remembered->bytes[0] = (uint8_t)alone->counter;
         }
@@ -346,5 +347,83 @@ Test(driver_sessions, leave_a_proposal_alone_that_is_under_way)
     run(&alone, 20);
     assert_answered(&call, DGRAFT_PROPOSAL_COMMITTED, 5);
     cr_assert(alone.session == session && alone.sequence == 1);
+    close_alone(&alone);
+}
+
+static void begin_open_with_token(struct alone *alone, struct call *call, uint64_t timeout_ns, uint64_t token)
+{
+    prepare(call, 0, 0, 0, 10);
+    call->proposal.session_token = token;
+    cr_assert_eq(dgraft_driver_session_open(alone->driver, &call->proposal, timeout_ns), DGRAFT_OK);
+}
+
+static void propose_with_token(struct alone *alone, struct call *call, dgraft_index session, uint64_t token)
+{
+    prepare(call, session, 1, 5, 10);
+    call->proposal.session_token = token;
+    cr_assert_eq(dgraft_driver_propose(alone->driver, &call->proposal), DGRAFT_OK);
+}
+
+/* A client of an earlier cluster has a session with the same id, and another token. */
+Test(driver_sessions, are_neither_used_nor_closed_with_another_token)
+{
+    static const uint64_t timeouts_ns[] = {60 * SECOND + 1, DGRAFT_SESSION_TIMEOUT_MAX_NS};
+    static struct alone alone;
+    struct call call;
+    for (size_t i = 0; i < 2; i++) {
+        open_alone(&alone);
+        begin_open_with_token(&alone, &call, timeouts_ns[i], UINT64_MAX);
+        run(&alone, 20);
+        const dgraft_index session = call.answer.position.index;
+        dgraft_driver_close(alone.driver);
+        start(&alone);
+        run(&alone, 1000);
+        prepare(&call, 0, 0, 0, 10);
+        call.proposal.session_token = 7;
+        cr_assert_eq(dgraft_driver_session_close(alone.driver, &call.proposal, session), DGRAFT_OK);
+        run(&alone, 20);
+        assert_answered(&call, DGRAFT_PROPOSAL_NO_SESSION, 0);
+        for (int try = 0; try < 3; try++) { /* before and after the sequence is applied */
+            propose_with_token(&alone, &call, session, try == 1 ? UINT64_MAX : 7);
+            run(&alone, 20);
+            assert_answered(&call, try == 1 ? DGRAFT_PROPOSAL_COMMITTED : DGRAFT_PROPOSAL_NO_SESSION, 5);
+            cr_assert_eq(alone.counter, try == 0 ? 0 : 5);
+        }
+        close_alone(&alone);
+    }
+}
+
+Test(driver_sessions, take_no_token_that_cannot_be_checked_yet)
+{
+    static struct alone alone;
+    struct call calls[4];
+    open_alone(&alone);
+    const dgraft_index next = open_session(&alone, SECOND) + 1;
+    begin_open_with_token(&alone, &calls[0], SECOND, 6);
+    prepare(&calls[1], 0, 0, 0, 10);
+    calls[1].proposal.session_token = 7;
+    cr_assert_eq(dgraft_driver_session_close(alone.driver, &calls[1].proposal, next), DGRAFT_OK);
+    propose_with_token(&alone, &calls[2], next, 7);
+    propose_with_token(&alone, &calls[3], next + 100, 7);
+    run(&alone, 20);
+    cr_assert_eq(calls[0].answer.position.index, next);
+    for (size_t i = 1; i <= 2; i++) {
+        assert_answered(&calls[i], DGRAFT_PROPOSAL_REFUSED, 0);
+        cr_assert_eq(calls[i].answer.reason, DGRAFT_OUTCOME_BUSY);
+    }
+    assert_answered(&calls[3], DGRAFT_PROPOSAL_NO_SESSION, 0);
+    cr_assert_eq(alone.counter, 0);
+    close_alone(&alone);
+}
+
+/* A leader of an older version has opened it, and the client goes on with this one. */
+Test(driver_sessions, without_a_token_accept_any)
+{
+    static struct alone alone;
+    struct call call;
+    open_alone(&alone);
+    propose_with_token(&alone, &call, open_session(&alone, 600 * SECOND), 7);
+    run(&alone, 20);
+    assert_answered(&call, DGRAFT_PROPOSAL_COMMITTED, 5);
     close_alone(&alone);
 }

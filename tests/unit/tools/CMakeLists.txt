@@ -7,6 +7,7 @@ dgraft_unit_test(cli SOURCES test_cli.c LINKS dgraft_cli)
 dgraft_unit_test(cli_file SOURCES test_cli_file.c LINKS dgraft_cli)
 dgraft_unit_test(kv_service SOURCES test_kv_service.c fake_driver.c LINKS dgraft_kv PkgConfig::JANSSON)
 dgraft_unit_test(kv_partial SOURCES test_kv_partial.c fake_driver.c LINKS dgraft_kv PkgConfig::JANSSON)
+dgraft_unit_test(kv_copies SOURCES test_kv_copies.c fake_driver.c LINKS dgraft_kv PkgConfig::JANSSON)
 dgraft_unit_test(kv_status SOURCES test_kv_status.c LINKS dgraft_kv PkgConfig::JANSSON)
 dgraft_unit_test(inspect_hint SOURCES test_inspect_hint.c "${PROJECT_SOURCE_DIR}/tools/raftctl/inspect_hint.c"
     INCLUDES "${PROJECT_SOURCE_DIR}/tools/raftctl" LINKS dgraft_kv dgraft_cli)

@@ -1,7 +1,9 @@
 /* The client against servers that answer, redirect, delay, refuse and fall silent, over loopback. */
 #include "fake_servers.h"
+#include "kv_client_state.h"
 
 #include <criterion/criterion.h>
+#include <dgraft/session_entry.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,6 +55,56 @@ Test(kv_client, is_in_doubt_when_its_session_ended_and_opens_another)
     cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
     cr_assert_eq(fakes[0].last_client, 6);
     kv_ask_clear(&ask);
+    close_all(client, 1);
+}
+
+/* Makes a change that ends as expected, and returns the token that the server saw. */
+static uint64_t token_of_change(struct kv_client *client, enum kv_fate fate)
+{
+    struct kv_ask ask = put_ask();
+    run(client, 1, &ask);
+    cr_assert_eq(ask.fate, fate, "%s", ask.why);
+    kv_ask_clear(&ask);
+    return dgraft_session_token(fakes[0].last_sequence);
+}
+
+/* The server gives each session the same id, as clusters do that are restored again and again. */
+Test(kv_client, gives_each_session_a_token_of_its_own)
+{
+    struct kv_client *client = open_new(1, 1, 5000 * MS);
+    const uint64_t of_another_client = token_of_change(client, KV_DONE);
+    close_all(client, 1);
+    client = open_new(1, 1, 5000 * MS);
+    const uint64_t first = token_of_change(client, KV_DONE);
+    cr_assert_neq(first, of_another_client);
+    fakes[0].manner = FORGOT;
+    cr_assert_eq(token_of_change(client, KV_IN_DOUBT), first);
+    fakes[0].manner = ANSWERS;
+    cr_assert_neq(token_of_change(client, KV_DONE), first);
+    close_all(client, 1);
+}
+
+Test(kv_client, opens_another_session_when_its_block_of_sequences_is_used_up)
+{
+    struct kv_client *client = open_all(1, 1, 5000 * MS);
+    client->sequence = dgraft_session_next_block(client->sequence) - 2;
+    fakes[0].session = 6;
+    const uint64_t first = token_of_change(client, KV_DONE);
+    cr_assert_eq(fakes[0].last_client, 5);
+    cr_assert_neq(token_of_change(client, KV_DONE), first);
+    cr_assert_eq(fakes[0].last_client, 6);
+    close_all(client, 1);
+}
+
+Test(kv_client, leaves_a_refused_change_a_window_behind)
+{
+    struct kv_client *client = open_all(1, 1, 5000 * MS);
+    fakes[0].manner = REFUSES;
+    (void)token_of_change(client, KV_REFUSED);
+    const uint64_t refused = fakes[0].last_sequence;
+    fakes[0].manner = ANSWERS;
+    (void)token_of_change(client, KV_DONE);
+    cr_assert_geq(fakes[0].last_sequence, refused + KV_SESSION_WINDOW);
     close_all(client, 1);
 }
 
@@ -373,7 +425,8 @@ Test(kv_client, has_many_requests_under_way_but_keeps_the_oldest_among_those_tha
     static struct kv_ask asks[COUNT];
     fakes[0].manner = POINTS;
     fakes[0].points_to = fakes[1].address;
-    fakes[1].deaf_to = 4; /* the third request is lost again and again, while others get through */
+    const uint64_t first = client->sequence + 1;
+    fakes[1].deaf_to = first + 2; /* the third request is lost again and again, while others get through */
     fakes[1].deaf_times = 3;
     unsigned begun = 0;
     unsigned done = 0;
@@ -402,7 +455,7 @@ Test(kv_client, has_many_requests_under_way_but_keeps_the_oldest_among_those_tha
     cr_assert_gt(most, 16);
     cr_assert_eq(fakes[1].deaf_times, 0);
     for (unsigned i = 0; i < COUNT; i++) {
-        cr_assert_eq(asks[i].sequence, i + 2);
+        cr_assert_eq(asks[i].sequence, first + i);
         kv_ask_clear(&asks[i]);
     }
     close_all(client, 2);
