@@ -6,24 +6,30 @@
 #include "value_file.h"
 
 #include <cli_escape.h>
+#include <cli_number.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #define LANES           16u
 #define LANES_BYTES_MAX (4u * 1024 * 1024) /* total size of those under way; one request is always allowed */
 #define TURN_NS         UINT64_C(100000000)
+#define SECOND_NS       UINT64_C(1000000000)
+#define BURST_NS        UINT64_C(20000000) /* with --rate, lost time is made up for only this far */
+#define RATE_MAX        1000000u
 #define LINES_MAX       100u /* messages about single files */
 #define FOUND_BYTES     8u   /* before the value in the answer to GET */
 
 struct arguments {
     struct client_options client;
     bool check;
-    char **paths; /* ends with NULL */
+    uint64_t rate; /* files a second; 0: no limit */
+    char **paths;  /* ends with NULL */
 };
 
 /* A request under way, and its file. */
@@ -43,11 +49,13 @@ struct load {
     struct load_walk *walk;
     struct load_progress progress;
     struct lane lanes[LANES];
-    size_t lane_bytes; /* size of those under way */
-    bool ended;        /* do not read further files */
-    bool stopped;      /* because the cluster does not answer */
-    uint64_t skipped;  /* too large for a key or value */
-    uint64_t others;   /* links and the like */
+    size_t lane_bytes;    /* size of those under way */
+    uint64_t interval_ns; /* between files */
+    uint64_t next_ns;     /* when the next file may begin */
+    bool ended;           /* do not read further files */
+    bool stopped;         /* because the cluster does not answer */
+    uint64_t skipped;     /* too large for a key or value */
+    uint64_t others;      /* links and the like */
     uint64_t failed;
     uint64_t differ;
     uint64_t said; /* number of messages about single files */
@@ -55,14 +63,19 @@ struct load {
 
 static const struct argp_option options[] = {
     {"check", 'c', NULL, 0, "Store nothing: read every key back and compare it with its file, byte by byte", 0},
+    {"rate", 'r', "N", 0, "At most N files a second, to leave room for other clients (default: no limit)", 0},
     {0},
 };
 
 static error_t parse(int key, char *argument, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
-    (void)argument;
     switch (key) {
+    case 'r':
+        if (!cli_number(argument, 1, RATE_MAX, &arguments->rate)) {
+            argp_error(state, "--rate takes a number of files from 1 to %u", RATE_MAX);
+        }
+        return 0;
     case 'c':
         arguments->check = true;
         return 0;
@@ -237,14 +250,17 @@ static void lane_end(struct load *load, struct lane *lane)
     lane_free(load, lane);
 }
 
-/* Prepares the request for the next file, and skips entries that are not files. Returns false at the end. */
+/* Prepares the request for the next file, and skips entries that are not files. Returns false at the end, or if it is too early. */
 static bool lane_fill(struct load *load, struct lane *lane)
 {
-    while (!load->ended) {
+    const uint64_t now_ns = kv_clock();
+    while (!load->ended && now_ns >= load->next_ns) {
         struct load_entry entry = load_walk_next(load->walk);
         switch (entry.kind) {
         case LOAD_WALK_FILE:
             if (lane_prepare(load, lane, &entry)) {
+                load->next_ns =
+                    (now_ns - load->next_ns > BURST_NS ? now_ns - BURST_NS : load->next_ns) + load->interval_ns;
                 return true;
             }
             break;
@@ -289,7 +305,10 @@ static unsigned lanes_begin(struct load *load)
 
 static void run(struct load *load)
 {
-    while (lanes_begin(load) > 0) {
+    for (unsigned busy = lanes_begin(load); busy > 0 || !load->ended; busy = lanes_begin(load)) {
+        if (busy == 0) {
+            (void)nanosleep(&(struct timespec){.tv_nsec = BURST_NS / 2}, NULL);
+        }
         kv_client_turn(load->client, TURN_NS);
         for (unsigned i = 0; i < LANES; i++) {
             struct lane *lane = &load->lanes[i];
@@ -346,6 +365,7 @@ int command_load(int argc, char **argv)
     int exit_code = EXIT_SUCCESS;
     (void)argp_parse(&argp, argc, argv, 0, NULL, &arguments);
     load.check = arguments.check;
+    load.interval_ns = arguments.rate != 0 ? SECOND_NS / arguments.rate : 0;
     load.progress.bar = isatty(STDERR_FILENO) == 1;
     if (load.progress.bar) {
         load_walk_count(arguments.paths, &load.progress.files_total, &load.progress.bytes_total);

@@ -93,6 +93,7 @@ expect 2 'wants a number' "$raftctl" inspect --follow --seconds x .
 expect 2 'for how long' "$raftctl" inspect --seconds 3 .
 expect 2 'one directory' "$raftctl" inspect --follow . .
 expect 2 'leave out' "$raftctl" inspect --follow --quiet .
+expect 2 'number of files' "$raftctl" load --rate 0 .
 expect 2 'hex, text or json' "$raftctl" inspect --payload x .
 expect 2 'leaves out' "$raftctl" inspect --no-records --payload hex .
 expect 2 'unrecognized option' "$raftctl" inspect --frobnicate .
