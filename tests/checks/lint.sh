@@ -1,12 +1,16 @@
 #!/bin/bash
 # lint.sh BUILD [--all | FILE...]: cppcheck, gcc -fanalyzer and clang-tidy on what is shipped: the library and its tools.
 # BUILD has compile_commands.json. All of it for the first two, which take seconds; clang-tidy looks at the files named, or
-# all, or those changed since the branch left main (or beside the last commit) and a sample of the others that changes with
-# the commit, until LINT_SECONDS (60) are over. Says how many it saw; nothing seen is a failure.
+# at all, or at every C file that is new since the last release, tests too, and at some others that are drawn from the
+# commit's hash. Says how many it saw; nothing seen is a failure.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=tests/checks/tracked.sh
 source tests/checks/tracked.sh
+# shellcheck source=tests/checks/draw.sh
+source tests/checks/draw.sh
+RELEASE=1cc33f6 # 0.1.1
+DRAWN=8
 build=$1
 shift
 work=$(mktemp -d)
@@ -64,46 +68,36 @@ tr '\n' '\0' <"$work/analyzer" | xargs -0 -P "$jobs" -I '{}' bash -c '{}' ||
     verdict 'gcc -fanalyzer' "$(gcc -dumpversion)" 12
 echo "cppcheck and gcc -fanalyzer: $known files, $((SECONDS - begun)) s"
 
-# What clang-tidy looks at, the most important first.
-head=$(git -c safe.directory='*' rev-parse -q --verify HEAD 2>/dev/null || echo none)
-base=$(git -c safe.directory='*' merge-base HEAD origin/main 2>/dev/null || true)
-if [ -z "$base" ] || [ "$base" = "$head" ]; then
-    base=$(git -c safe.directory='*' rev-parse -q --verify HEAD~1 2>/dev/null || true)
-fi
-limit=${LINT_SECONDS:-60}
+# BUILD has no command for the fuzz targets, and for programs that scripts compile: they get every folder.
+includes=(--extra-arg=-D_GNU_SOURCE)
+for folder in "${rooms[@]}" "${folders[@]}" -Itests/unit/storage; do includes+=("--extra-arg=-I$PWD/${folder#-I}"); done
+
 case ${1:-} in
---all)
-    cat "$work/names" >"$work/chosen"
-    limit=1000000
-    ;;
+--all) cat "$work/names" >"$work/chosen" ;;
 '')
-    : >"$work/changed"
-    [ -z "$base" ] || git -c safe.directory='*' diff --name-only "$base" -- >"$work/changed"
-    {
-        grep -Fxf "$work/changed" "$work/names" || true
-        grep -vFxf "$work/changed" "$work/names" | sort -R --random-source=<(yes "$head") || true
-    } >"$work/chosen"
+    git -c safe.directory='*' diff --name-only --diff-filter=A -M -l0 $RELEASE -- '*.c' >"$work/chosen"
+    mapfile -t others < <(grep -vFxf "$work/chosen" "$work/names")
+    draw lint $DRAWN "${others[@]}" | tee -a "$work/chosen" | sed 's/^/drawn: /'
     ;;
 *) printf '%s\n' "$@" >"$work/chosen" ;;
 esac
 
-# tidy FILE DEADLINE BUILD WORK: begins nothing when the time is over.
+# tidy FILE BUILD WORK OPTION...
 # shellcheck disable=SC2317 # xargs calls it
 tidy() {
-    [ "$(date +%s)" -lt "$2" ] || return 0
-    if clang-tidy -p "$3" --quiet "$1" >"$4/${1//\//+}.said" 2>/dev/null; then
-        echo "$1" >>"$4/clean"
+    if clang-tidy -p "$2" --quiet "${@:4}" "$1" >"$3/${1//\//+}.said" 2>/dev/null; then
+        echo "$1" >>"$3/clean"
     else
-        grep -E 'error:|warning:|note:' "$4/${1//\//+}.said" || cat "$4/${1//\//+}.said"
-        echo "$1" >>"$4/dirty"
+        grep -E 'error:|warning:|note:' "$3/${1//\//+}.said" || cat "$3/${1//\//+}.said"
+        echo "$1" >>"$3/dirty"
     fi
 }
 export -f tidy
 touch "$work/clean" "$work/dirty"
 begun=$SECONDS
-xargs -P "$jobs" -I '{}' bash -c 'tidy "$@"' tidy '{}' "$(($(date +%s) + limit))" "$build" "$work" <"$work/chosen"
+xargs -P "$jobs" -I '{}' bash -c 'tidy "$@"' tidy '{}' "$build" "$work" "${includes[@]}" <"$work/chosen"
 seen=$(cat "$work/clean" "$work/dirty" | wc -l)
 [ ! -s "$work/dirty" ] || { echo 'clang-tidy has something to say' && status=1; }
 [ "$seen" -gt 0 ] || { echo 'clang-tidy saw nothing' && status=1; }
-echo "clang-tidy: $seen of $known files, $((SECONDS - begun)) s"
+echo "clang-tidy: $seen files, $((SECONDS - begun)) s"
 exit $status

@@ -56,6 +56,22 @@ printf 'int a(void) { return 0; }\n' >"$work/bad.c"
 expect pass 'a file laid out well' $here/format.sh "$work/good.c"
 expect refuse 'a file laid out badly' $here/format.sh "$work/bad.c"
 
+# shellcheck disable=SC2016 # the text of a script
+printf '#!/bin/sh\nrm $1\n' >"$work/unquoted.sh"
+printf '#!/bin/sh\ntrue\n' >"$work/good.sh"
+printf 'def a(b: int) -> int:\n    return b\n' >"$work/good.py"
+printf 'import sys\n' >"$work/unused.py"
+printf 'def a(b):\n    return b\n' >"$work/untyped.py"
+expect pass 'clean scripts' $here/scripts.sh "$work/good.sh" "$work/good.py"
+expect refuse 'an unquoted variable' $here/scripts.sh "$work/unquoted.sh"
+expect refuse 'an unused import' $here/scripts.sh "$work/unused.py"
+expect refuse 'a function without types' $here/scripts.sh "$work/untyped.py"
+
+# drawn COMMIT: what a commit draws.
+drawn() { DGRAFT_COMMIT=$1 bash -c "source $here/draw.sh && draw letters 3 {a..z} && draw_seed letters"; }
+expect pass 'the same draw for one commit' test "$(drawn 1)" = "$(drawn 1)"
+expect refuse 'the same draw for two commits' test "$(drawn 1)" = "$(drawn 2)"
+
 # tree NAME: a small tree of its own, good so far.
 tree() {
     mkdir -p "$work/$1/core" "$work/$1/wire"

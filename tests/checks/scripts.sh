@@ -1,0 +1,28 @@
+#!/bin/bash
+# scripts.sh [FILE...]: shellcheck on shell scripts, flake8 on Python, and mypy on Python that is not a test. Without a
+# FILE: every script of the tree, except those of unchecked.txt.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+# shellcheck source=tests/checks/tracked.sh
+source tests/checks/tracked.sh
+
+files=("$@")
+[ $# -gt 0 ] || mapfile -t files < <(tracked '*' | grep -v '^tests/fuzz/corpus/' | grep -vFxf tests/checks/unchecked.txt)
+
+# written_in SUFFIX INTERPRETER: prints the files with this suffix, or whose first line names this interpreter.
+written_in() {
+    LC_ALL=C awk -v "suffix=[.]$1\$" -v "first=^#!.*[/ ]($2)" \
+        'FILENAME ~ suffix || $0 ~ first { print FILENAME } { nextfile }' "${files[@]}"
+}
+
+mapfile -t shell < <(written_in sh 'bash|sh')
+mapfile -t python < <(written_in py python3)
+status=0
+[ ${#shell[@]} -eq 0 ] || shellcheck --external-sources "${shell[@]}" || status=1
+[ ${#python[@]} -eq 0 ] || flake8 --max-line-length 120 "${python[@]}" || status=1
+for file in "${python[@]}"; do
+    [[ $file == tests/* ]] || mypy --strict --no-error-summary --cache-dir build/mypy "$file" || status=1
+done
+echo "${#shell[@]} shell scripts, ${#python[@]} in Python"
+[ $((${#shell[@]} + ${#python[@]})) -gt 0 ] || status=1
+exit $status
