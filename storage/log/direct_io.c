@@ -36,6 +36,11 @@ static uint8_t *map_buffer(size_t size)
         (void)munmap(bytes + size, slack - front);
         (void)madvise(bytes, size, MADV_HUGEPAGE);
     }
+    /* A fork during a direct transfer could otherwise corrupt data in either process: see O_DIRECT in open(2). */
+    if (madvise(bytes, size, MADV_DONTFORK) != 0) {
+        (void)munmap(bytes, size);
+        return NULL;
+    }
     return bytes;
 }
 

@@ -4,6 +4,9 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 enum { SEGMENT_BYTES = 4 * 1024 * 1024, HEAVY_BYTES = SEGMENT_BYTES / 1024, FILES_MAX = 64 };
 
@@ -18,6 +21,7 @@ static struct device {
     int error; /* of direct writes */
     bool direct[FILES_MAX];
     uint64_t direct_writes;
+    void *buffer; /* of the newest direct write */
     uint64_t end; /* of the newest write */
 } device;
 
@@ -46,6 +50,7 @@ static ssize_t write_file(struct dgraft_fs *fs, int file, const struct iovec *pi
             return device.error;
         }
         device.direct_writes++;
+        device.buffer = pieces->iov_base;
     }
     const ssize_t written = device.plain->pwritev(fs, file, pieces, count, offset);
     device.end = offset + (uint64_t)written;
@@ -218,5 +223,22 @@ Test(cached_writes, fill_a_block_that_they_begin_so_that_it_need_not_be_read)
             blocks++;
         }
     }
+    end();
+}
+
+Test(direct_writes, have_a_buffer_that_no_child_inherits)
+{
+    int status = 0;
+    unsigned char resident = 0;
+    make(DGRAFT_FS_DIRECT_BYTES);
+    (void)roll(16 * HEAVY_BYTES);
+    cr_assert(roll(16 * HEAVY_BYTES));
+    cr_assert_eq(mincore(device.buffer, 1, &resident), 0);
+    const pid_t child = fork();
+    if (child == 0) {
+        _exit(mincore(device.buffer, 1, &resident) != 0 && errno == ENOMEM ? 0 : 1);
+    }
+    cr_assert_eq(waitpid(child, &status, 0), child);
+    cr_assert_eq(status, 0);
     end();
 }
