@@ -158,6 +158,7 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
                                           .listener = options->listener,
                                           .clock = read_clock,
                                           .cache_bytes_max = options->cache_bytes_max,
+                                          .fragmented_bytes_max = options->fragmented_bytes_max,
                                           .small_bytes = options->small_bytes,
                                           .proposals_max = options->proposals_max,
                                           .snapshot_every = options->snapshot_every,

@@ -14,6 +14,9 @@ static const char *stream_fault(const struct dgraft_state_stream *stream)
         stream->load_drop == NULL) {
         return "machine.stream lacks a function: set all seven";
     }
+    if (stream->state_is_lost != NULL && stream->state_clear == NULL) {
+        return "machine.stream has state_is_lost, but no state_clear: set both";
+    }
     return NULL;
 }
 

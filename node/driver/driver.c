@@ -106,6 +106,15 @@ static size_t message_bytes_max(const struct dgraft_config *config)
     return DGRAFT_FRAME_HEAD_MAX + (append > chunk ? append : chunk);
 }
 
+static size_t fragmented_bytes_max(const struct dgraft_driver_options *options)
+{
+    const size_t least = 6 * message_bytes_max(&options->core);
+    if (options->fragmented_bytes_max == 0) {
+        return (size_t)64 * 1024 * 1024;
+    }
+    return options->fragmented_bytes_max > least ? options->fragmented_bytes_max : least;
+}
+
 static enum dgraft_status open_all(struct dgraft_driver *driver, struct dgraft_why *why)
 {
     struct dgraft_driver_options *options = &driver->options;
@@ -115,8 +124,8 @@ static enum dgraft_status open_all(struct dgraft_driver *driver, struct dgraft_w
     }
     struct dgraft_fragments_options fragments = {.seed = options->fragment_seed,
                                                  .message_bytes_max = message_bytes_max(&options->core),
-                                                 .incoming_bytes_max = 64u * 1024 * 1024,
-                                                 .outgoing_bytes_max = 64u * 1024 * 1024,
+                                                 .incoming_bytes_max = fragmented_bytes_max(options),
+                                                 .outgoing_bytes_max = fragmented_bytes_max(options),
                                                  .give_up_ns = 20 * options->core.election_timeout_ns};
     status = dgraft_fragments_open(&fragments, options->transport, &driver->fragments);
     if (status == DGRAFT_OK && options->client_transport != NULL) {

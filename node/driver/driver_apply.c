@@ -512,14 +512,21 @@ void dgraft_driver_evict(struct dgraft_driver *driver)
     dgraft_window_evict_slots(window, driver->durable, window->capacity_max / 4 * 3);
 }
 
+/* Returns whether entries wait, and the state machine may get them now. */
+static bool may_apply(const struct dgraft_driver *driver)
+{
+    return driver->applied < driver->applying.to && !driver->damage.told && !driver->files.state_lost &&
+           driver->now_ns >= driver->applying.again_at_ns &&
+           !dgraft_machine_save_is_urgent(&driver->options.machine, driver->files.saving);
+}
+
 static void apply_committed(struct dgraft_driver *driver)
 {
     dgraft_index before = driver->applied;
     /* Apply at least as many as arrived in this turn, or a node that lags would never catch up. */
     dgraft_index most = driver->applying.arrived > APPLY_PER_TURN ? driver->applying.arrived : APPLY_PER_TURN;
     driver->applying.arrived = 0;
-    if (driver->applied >= driver->applying.to || driver->damage.told ||
-        driver->now_ns < driver->applying.again_at_ns) {
+    if (!may_apply(driver)) {
         return;
     }
     if (driver->applying.scratch == NULL &&
@@ -528,8 +535,7 @@ static void apply_committed(struct dgraft_driver *driver)
         return;
     }
     const dgraft_time_ns until_ns = dgraft_driver_clock_ns(driver) + turn_share_ns(driver);
-    while (driver->applied < driver->applying.to && driver->applied - before < most &&
-           dgraft_driver_clock_ns(driver) < until_ns) {
+    while (may_apply(driver) && driver->applied - before < most && dgraft_driver_clock_ns(driver) < until_ns) {
         const struct window_slot *slot = dgraft_window_at(&driver->window, driver->applied + 1);
         bool here = slot != NULL && slot->record != NULL;
         if (!(here ? apply_from_window(driver, driver->applying.to)
@@ -537,8 +543,7 @@ static void apply_committed(struct dgraft_driver *driver)
             break;
         }
     }
-    if (driver->applied < driver->applying.to && !driver->room.poisoned && !driver->damage.told &&
-        driver->now_ns >= driver->applying.again_at_ns) {
+    if (may_apply(driver) && !driver->room.poisoned) {
         driver->more_waits = true;
     }
     if (driver->applied > before) {

@@ -99,6 +99,7 @@ struct driver_files {
     struct snapshot_loader loader;
     dgraft_time_ns load_at_ns; /* with next_received FILE_AWAIT: when to try again to load it */
     enum loader_step restored; /* how the state machine took it */
+    bool state_lost;           /* the state machine freed state for a snapshot that was not installed */
 
     dgraft_index forget; /* the log may lose entries up to here; 0: done */
     bool drop;           /* there are files to remove */

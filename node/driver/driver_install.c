@@ -25,8 +25,14 @@ void dgraft_driver_take_store(struct dgraft_driver *driver, const struct dgraft_
 
 void dgraft_driver_drop_received(struct dgraft_driver *driver)
 {
-    dgraft_loader_end(&driver->files.loader);
-    driver->files.next_received = FILE_NONE;
+    struct driver_files *files = &driver->files;
+    const bool loaded = files->loader.machine != NULL;
+    dgraft_loader_end(&files->loader);
+    files->next_received = FILE_NONE;
+    if (loaded && dgraft_machine_state_is_lost(&driver->options.machine)) {
+        files->state_lost = true;
+        driver->more_waits = true;
+    }
 }
 
 static void tell_stored(struct dgraft_driver *driver, const struct dgraft_snapshot *snapshot, uint64_t offset)

@@ -1,4 +1,4 @@
-/* Opens the store again after damage, or when a full disk has room again. The lines that report success are warnings,
+/* Opens the store again after damage, after the state machine has lost its state, or when a full disk has room again. The lines that report success are warnings,
  * too: a log that has only warnings and errors would otherwise end with the fault. */
 #include "driver_parts.h"
 #include "only_voter.h"
@@ -43,7 +43,7 @@ static void let_go(struct dgraft_driver *driver)
     memset(driver->lag_bytes, 0, sizeof driver->lag_bytes);
 }
 
-/* Opens the store again and restarts the core; the state machine keeps what it has applied. Nothing may be under way.
+/* Opens the store again and restarts the core; the state machine keeps what it has applied, unless it has lost that. Nothing may be under way.
  * Everything unanswered is answered or forgotten. */
 static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft_why *why)
 {
@@ -113,6 +113,10 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
         dgraft_driver_poison(driver, &driver->damage.why);
     } else if (driver->damage.noticed) {
         dgraft_driver_damaged(driver, &driver->damage.why);
+    }
+    if (driver->files.state_lost && !driver->room.poisoned) {
+        struct dgraft_event event = {.kind = DGRAFT_EVENT_DAMAGED}; /* the core ends its writes, then asks to reopen */
+        dgraft_driver_step(driver, &event);
     }
     if (driver->reopening.wanted && !driver->room.poisoned && !driver->closing && driver->pending.seq == 0 &&
         driver->mend.count == 0 && atomic_load_explicit(&driver->writing.state, memory_order_acquire) == WRITE_IDLE &&

@@ -27,7 +27,7 @@
 
 /* Returns whether it is too early for a snapshot. It would replace the cluster's first entries, by which the nodes
  * recognize each other until the members' list names their disks. The first leader makes it do so. It is also too early
- * while the state machine is ahead of the sessions that the snapshot would contain. */
+ * while the state machine is ahead of the sessions that the snapshot would contain, or has lost its state. */
 static bool too_early(const struct dgraft_driver *driver)
 {
     const struct dgraft_members *members = &driver->members.applied;
@@ -35,7 +35,8 @@ static bool too_early(const struct dgraft_driver *driver)
     for (uint32_t i = 0; i < members->count; i++) {
         any |= members->items[i].store;
     }
-    return (driver->members.applied_index != 0 && any == 0) || dgraft_driver_machine_ahead(driver);
+    return (driver->members.applied_index != 0 && any == 0) || dgraft_driver_machine_ahead(driver) ||
+           driver->files.state_lost;
 }
 
 /* Returns the answer to a request for a snapshot. */
@@ -94,6 +95,7 @@ static void end_saving(struct dgraft_driver *driver)
     if (driver->files.saving != NULL) {
         dgraft_machine_save_end(&driver->options.machine, driver->files.saving);
         driver->files.saving = NULL;
+        driver->more_waits = driver->more_waits || driver->applied < driver->applying.to; /* see save_is_urgent */
     }
 }
 
@@ -587,12 +589,37 @@ static enum dgraft_status not_loaded(const struct dgraft_driver *driver, const s
     return DGRAFT_STATUS_UNSUPPORTED;
 }
 
+/* Returns the state machine and the node's own part of the state to what they are before the first entry. */
+static void clear_state(struct dgraft_driver *driver)
+{
+    const struct dgraft_state_machine *machine = &driver->options.machine;
+    dgraft_driver_log(driver, DGRAFT_LOG_WARNING,
+                      "the state machine made room for a snapshot that was not installed: rebuilding its state from "
+                      "this node's snapshot and log");
+    machine->stream->state_clear(machine->context);
+    struct sessions cleared = {.stats = driver->sessions.stats};
+    dgraft_sessions_free(&driver->sessions);
+    driver->sessions = cleared;
+    driver->members.applied = (struct dgraft_members){.count = 0};
+    driver->members.applied_index = 0;
+    driver->applied = 0;
+    atomic_store(&driver->machine_at, 0);
+    driver->applying.to = 0;
+    driver->applying.bookmark = (struct dgraft_bookmark){.cluster = 0};
+    driver->pace = (struct driver_pace){.from = 0};
+    driver->files.tried = 0;
+    driver->files.state_lost = false;
+}
+
 enum dgraft_status dgraft_driver_meet_snapshot(struct dgraft_driver *driver, const struct dgraft_found *found,
                                                struct dgraft_why *why)
 {
     struct snapshot_loader loader;
     enum loader_step step = LOADER_MACHINE;
     enum dgraft_status status = DGRAFT_OK;
+    if (driver->files.state_lost) {
+        clear_state(driver);
+    }
     if (found->snapshot.position.index == 0 || found->snapshot.position.index <= driver->applied) {
         return DGRAFT_OK;
     }

@@ -118,3 +118,15 @@ void dgraft_machine_load_drop(const struct dgraft_state_machine *machine, void *
         free_whole(loading);
     }
 }
+
+bool dgraft_machine_save_is_urgent(const struct dgraft_state_machine *machine, void *saving)
+{
+    return saving != NULL && machine->stream != NULL && machine->stream->save_is_urgent != NULL &&
+           machine->stream->save_is_urgent(machine->context, saving);
+}
+
+bool dgraft_machine_state_is_lost(const struct dgraft_state_machine *machine)
+{
+    return machine->stream != NULL && machine->stream->state_is_lost != NULL &&
+           machine->stream->state_is_lost(machine->context);
+}

@@ -19,5 +19,7 @@ bool dgraft_machine_load_piece(const struct dgraft_state_machine *machine, void 
                                size_t size);
 bool dgraft_machine_load_take(const struct dgraft_state_machine *machine, void *loading);
 void dgraft_machine_load_drop(const struct dgraft_state_machine *machine, void *loading);
+bool dgraft_machine_save_is_urgent(const struct dgraft_state_machine *machine, void *saving); /* NULL: false */
+bool dgraft_machine_state_is_lost(const struct dgraft_state_machine *machine);
 
 #endif

@@ -91,6 +91,18 @@ struct dgraft_state_stream {
     bool (*load_take)(void *context, void *loading);
     /* Ends the reading and discards what was read. */
     void (*load_drop)(void *context, void *loading);
+
+    /* The rest may be NULL. It is for a machine that bounds its memory. */
+
+    /* Returns whether the copies kept for save_piece take too much memory. While it returns true, the node goes on
+     * writing the snapshot, but applies no commands. */
+    bool (*save_is_urgent)(void *context, void *saving);
+    /* Called after a reading has ended. Returns true if the machine freed a part of its own state to make room, and
+     * that state was not replaced. The node then applies no commands until it has called state_clear and rebuilt the
+     * state from its own snapshot and log, as a start does. */
+    bool (*state_is_lost)(void *context);
+    /* Returns the machine to its state before the first command. Required with state_is_lost. */
+    void (*state_clear)(void *context);
 };
 
 /* How far a state machine that is durable by itself has applied the log. Store it unchanged. All zero: nothing is
@@ -332,6 +344,9 @@ struct dgraft_driver_options {
     /* Where members are, if the log may have old addresses: see `addresses` in struct dgraft_node_options. Only ids and
      * addresses are used. Borrowed for the call; NULL: the log is right. */
     const struct dgraft_members *addresses;
+    /* Memory for the messages that arrive in several datagrams, and as much for those being sent; clients get half.
+     * Further messages must be sent again. 0: 64 MiB. There is always room for six of the largest. */
+    size_t fragmented_bytes_max;
 };
 
 /* Opens directory and core. Returns CONFIG if the options cannot work, or what dgraft_storage_open, dgraft_config_check

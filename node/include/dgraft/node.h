@@ -88,6 +88,7 @@ struct dgraft_node_options {
      * 0: 64 MiB. Together with four times cache_bytes_max this bounds the node's memory, except for your state and for
      * what its own disk has not yet written. */
     uint64_t uncommitted_bytes_max;
+    size_t fragmented_bytes_max; /* as in struct dgraft_driver_options */
 };
 
 /* Makes a directory for node `id` of a new cluster: parses `members` ("1=HOST:PORT,2=HOST:PORT,..."), draws a random

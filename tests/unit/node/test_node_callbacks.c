@@ -148,8 +148,13 @@ static void load_drop(void *context, void *loading)
 
 Test(callbacks, get_the_status_while_the_node_closes)
 {
-    static const struct dgraft_state_stream stream = {save_begin, save_piece, save_end, load_begin,
-                                                      load_piece, load_take,  load_drop};
+    static const struct dgraft_state_stream stream = {.save_begin = save_begin,
+                                                      .save_piece = save_piece,
+                                                      .save_end = save_end,
+                                                      .load_begin = load_begin,
+                                                      .load_piece = load_piece,
+                                                      .load_take = load_take,
+                                                      .load_drop = load_drop};
     int state = 0;
     open_node(&(struct dgraft_node_options){.directory = directory,
                                             .listen = "127.0.0.1:0",

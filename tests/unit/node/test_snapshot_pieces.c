@@ -1,5 +1,6 @@
 /* Snapshots in pieces: what is written is the state as it was when it began, whatever is applied meanwhile; whatever is
  * begun is ended once, however it ends. */
+#include "driver_parts.h"
 #include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
@@ -33,6 +34,10 @@ struct side {
     uint64_t slow_from;  /* bytes before this one take no time to read */
     size_t largest_read; /* of all pieces */
     uint32_t long_reads; /* pieces that took more than 4 ms */
+    bool urgent;         /* what save_is_urgent says */
+    bool makes_room;     /* gives up its state for one that it reads */
+    bool lost;
+    uint32_t cleared;
 };
 
 struct save {
@@ -148,6 +153,7 @@ static bool load_piece(void *context, void *loading, const uint8_t *bytes, size_
     struct side *side = side_of(context);
     const dgraft_time_ns took_ns = load->at >= side->slow_from ? size * side->byte_ns : 0;
     spent_ns += took_ns;
+    side->lost = side->lost || side->makes_room;
     side->long_reads += took_ns > 4 * RIG_MS;
     side->largest_read = size > side->largest_read ? size : side->largest_read;
     for (size_t i = 0; i < size; i++, load->at++) {
@@ -169,6 +175,7 @@ static bool load_take(void *context, void *loading)
     machine->count = dgraft_get_u64(load->head);
     machine->chain = dgraft_get_u64(load->head + 8);
     machine->restored++;
+    side_of(context)->lost = false;
     side_of(context)->load_ended++;
     free(load);
     return true;
@@ -180,19 +187,48 @@ static void load_drop(void *context, void *loading)
     free(loading);
 }
 
+static bool save_is_urgent(void *context, void *saving)
+{
+    (void)saving;
+    return side_of(context)->urgent;
+}
+
+static bool state_is_lost(void *context)
+{
+    return side_of(context)->lost;
+}
+
+static void state_clear(void *context)
+{
+    *(struct rig_machine *)context = (struct rig_machine){.count = 0};
+    side_of(context)->lost = false;
+    side_of(context)->cleared++;
+}
+
+static void apply(void *context, const struct dgraft_applied *entries, size_t count)
+{
+    const struct side *side = side_of(context);
+    cr_assert(!side->lost || side->load_begun > side->load_ended, "commands for a state that is lost");
+    rig_apply(context, entries, count);
+}
+
 static const struct dgraft_state_stream stream = {.save_begin = save_begin,
                                                   .save_piece = save_piece,
                                                   .save_end = save_end,
                                                   .load_begin = load_begin,
                                                   .load_piece = load_piece,
                                                   .load_take = load_take,
-                                                  .load_drop = load_drop};
+                                                  .load_drop = load_drop,
+                                                  .save_is_urgent = save_is_urgent,
+                                                  .state_is_lost = state_is_lost,
+                                                  .state_clear = state_clear};
 
 static void open_cluster(uint32_t count, uint64_t every, uint32_t padding)
 {
     rig_open(&cluster, count, every, 10, 64 * 1024);
     for (dgraft_node_id id = 1; id <= count; id++) {
         struct dgraft_state_machine *machine = &cluster.nodes[id].options.machine;
+        machine->apply = apply;
         machine->snapshot = NULL;
         machine->restore = NULL;
         machine->stream = &stream;
@@ -450,6 +486,59 @@ Test(pieces, that_the_machine_cannot_begin_to_load_yet_are_kept)
     cr_assert_eq(rig_status(&cluster, 3).snapshots.installed, 1u);
     rig_close(&cluster);
     cr_assert_eq(sides[3].load_ended, sides[3].load_begun);
+}
+
+Test(pieces, that_are_urgent_come_before_commands)
+{
+    open_cluster(3, 0, 3u << 20);
+    rig_commit(&cluster, 10);
+    cr_assert(rig_settled(&cluster, 1000));
+    const dgraft_node_id id = rig_lead(&cluster) % 3 + 1;
+    sides[id].urgent = true;
+    sides[id].ready_ns = cluster.now_ns + 1000 * RIG_MS;
+    begin_save(id);
+    rig_commit(&cluster, 5);
+    rig_run(&cluster, 300);
+    cr_assert_eq(cluster.nodes[id].machine.count, 10u);
+    cr_assert_gt(dgraft_driver_wake_at(cluster.nodes[id].driver), cluster.now_ns, "it does not turn all the time");
+    cr_assert(rig_settled(&cluster, 2000));
+    cr_assert_eq(sides[id].save_ended, 1u);
+    rig_close(&cluster);
+}
+
+/* Runs until node 3 has given up its state for a snapshot, and discards that snapshot. */
+static void interrupt_load(void)
+{
+    sides[3].makes_room = true;
+    cluster.cut = 0;
+    for (int i = 0; i < 5000 && !sides[3].lost; i++) {
+        rig_run(&cluster, 1);
+    }
+    cr_assert(sides[3].lost);
+    sides[3].makes_room = false;
+    cluster.cut = dgraft_node_set_of(3);
+    struct dgraft_driver *driver = cluster.nodes[3].driver;
+    dgraft_driver_drop_received(driver); /* as after a read error, or when a newer snapshot begins to arrive */
+}
+
+Test(pieces, that_are_discarded_after_the_state_made_room_make_the_node_rebuild_it)
+{
+    for (int has_snapshot = 0; has_snapshot < 2; has_snapshot++) {
+        leave_third_behind(6u << 20);
+        if (has_snapshot) {
+            begin_save(3);
+            rig_run(&cluster, 100);
+        }
+        interrupt_load();
+        rig_run(&cluster, 200);
+        cr_assert_eq(sides[3].cleared, 1u);
+        cr_assert_eq(cluster.nodes[3].machine.restored, (uint32_t)has_snapshot);
+        cr_assert_eq(cluster.nodes[3].machine.count, 20u);
+        cr_assert(rig_right(&cluster, &cluster.nodes[3].machine));
+        cluster.cut = 0;
+        cr_assert(rig_settled(&cluster, 10000));
+        rig_close(&cluster);
+    }
 }
 
 Test(pieces, under_way_end_when_the_node_does)
