@@ -9,8 +9,8 @@
 #include <string.h>
 #include <xxhash.h>
 
-/* A store with at most this many keys is freed without a thread. */
-#define FREED_AT_ONCE 10000u
+/* A store with at most this much memory is freed without a thread. */
+#define FREED_AT_ONCE_BYTES (UINT64_C(4) * 1024 * 1024)
 
 struct kv *kv_new(void)
 {
@@ -45,8 +45,8 @@ static void *free_store(void *store)
 void kv_free_aside(struct kv *kv, struct kv *store)
 {
     assert(!kv->freeing);
-    kv->freeing =
-        kv_items_count(store->items) > FREED_AT_ONCE && pthread_create(&kv->freer, NULL, free_store, store) == 0;
+    kv->freeing = kv_items_total_memory(store->items) > FREED_AT_ONCE_BYTES &&
+                  pthread_create(&kv->freer, NULL, free_store, store) == 0;
     if (!kv->freeing) {
         kv_free(store);
     }
@@ -60,6 +60,19 @@ void kv_await_freed(struct kv *kv)
     }
 }
 
+static bool state_is_lost(void *context)
+{
+    return !kv_whole(context);
+}
+
+static void state_clear(void *context)
+{
+    struct kv *kv = context;
+    kv_await_freed(kv); /* the store is about to grow again */
+    kv_items_clear(kv->items);
+    *kv = (struct kv){.items = kv->items, .memory_max = kv->memory_max};
+}
+
 struct dgraft_state_machine kv_machine(struct kv *kv)
 {
     static const struct dgraft_state_stream stream = {.save_begin = kv_save_begin,
@@ -68,7 +81,10 @@ struct dgraft_state_machine kv_machine(struct kv *kv)
                                                       .load_begin = kv_load_begin,
                                                       .load_piece = kv_load_piece,
                                                       .load_take = kv_load_take,
-                                                      .load_drop = kv_load_drop};
+                                                      .load_drop = kv_load_drop,
+                                                      .save_is_urgent = kv_save_is_urgent,
+                                                      .state_is_lost = state_is_lost,
+                                                      .state_clear = state_clear};
     return (struct dgraft_state_machine){.context = kv, .apply = kv_apply, .stream = &stream};
 }
 
@@ -82,13 +98,6 @@ bool kv_whole(const struct kv *kv)
     return !kv->partial;
 }
 
-/* Ends the process of a replica that cannot continue. */
-static void end_process(const char *why)
-{
-    (void)fprintf(stderr, "kv: %s: a state machine that cannot go on ends its process\n", why);
-    abort();
-}
-
 static void put(struct kv *kv, const struct kv_command *command)
 {
     const struct kv_pair pair = {.key = command->key,
@@ -96,7 +105,8 @@ static void put(struct kv *kv, const struct kv_command *command)
                                  .key_bytes = command->key_bytes,
                                  .value_bytes = command->value_bytes};
     if (!kv_items_put(kv->items, &pair)) {
-        end_process("out of memory while applying");
+        (void)fprintf(stderr, "kv: out of memory while applying: a state machine that cannot go on ends its process\n");
+        abort();
     }
 }
 
@@ -133,7 +143,7 @@ static void apply_one(struct kv *kv, const struct dgraft_applied *entry)
     if (parse(entry, &command) != NULL) {
         kv->stats.ignored++;
     } else if (kv->partial) {
-        return; /* the snapshot that is being read has it, or the next start applies it */
+        return; /* the snapshot that is being read has it, or it is applied again after state_clear */
     } else if (entry->tag == KV_PUT) {
         put(kv, &command);
     } else {
@@ -143,10 +153,6 @@ static void apply_one(struct kv *kv, const struct dgraft_applied *entry)
 
 void kv_apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
-    const struct kv *kv = context;
-    if (kv->partial && !kv->reading) {
-        end_process("keys were removed to make room for a snapshot, and the log goes on without it");
-    }
     for (size_t i = 0; i < count; i++) {
         apply_one(context, &entries[i]);
     }

@@ -14,18 +14,19 @@ struct kv *kv_new(void);
 void kv_free(struct kv *kv);
 
 /* Limits the memory for the keys of the present store and of a snapshot that is read to replace it; 0, the default: no
- * limit. Where both would take more, pairs of the present store are removed while the snapshot is read. */
+ * limit. Where both would take more, pairs of the present store are removed while the snapshot is read.
+ * Pairs that are kept for a snapshot being written may exceed the limit by a thirty-second; then commands wait. */
 void kv_limit(struct kv *kv, uint64_t bytes);
 
-/* Returns false after pairs were removed for a snapshot, until one has replaced the store. Look-ups are invalid
+/* Returns false after pairs were removed for a snapshot, until the store is replaced or cleared. Look-ups are invalid
  * then. */
 bool kv_whole(const struct kv *kv);
 
 /* Returns the functions that dgraft calls, which retain `kv`. Snapshots are written and read in pieces while commands
  * are applied. Pairs that change meanwhile are kept until they are written, and a new store replaces the old one only
  * when it is complete. An invalid one is refused and, without a limit, changes nothing. The process ends if there is no
- * memory for a command, because a replica that skipped one would differ from the others for ever. It also ends if a
- * command arrives instead of the snapshot for which pairs were removed: the next start builds the store again. */
+ * memory for a command, because a replica that skipped one would differ from the others for ever. If pairs were removed
+ * for a snapshot that is then discarded, the node clears the store and rebuilds it. */
 struct dgraft_state_machine kv_machine(struct kv *kv);
 
 /* Applies entries in order, as `apply` of struct dgraft_state_machine with a struct kv as context. */

@@ -23,11 +23,18 @@ struct kv_pair {
 struct kv_items *kv_items_new(void);
 void kv_items_free(struct kv_items *items);
 
+/* Removes all pairs, and ends a walk. */
+void kv_items_clear(struct kv_items *items);
+
 uint64_t kv_items_count(const struct kv_items *items);
 uint64_t kv_items_bytes(const struct kv_items *items); /* Returns the total size of keys and values. */
 
 /* Returns the approximate memory for this many pairs with this many bytes of keys and values. */
 uint64_t kv_items_memory(uint64_t pairs, uint64_t bytes);
+
+/* Return the approximate memory of the pairs that are only kept for the walk, and of all pairs including these. */
+uint64_t kv_items_kept_memory(const struct kv_items *items);
+uint64_t kv_items_total_memory(const struct kv_items *items);
 
 /* Returns false if the key does not exist; otherwise *out is a view until the next change. */
 bool kv_items_find(const struct kv_items *items, const uint8_t *key, uint32_t key_bytes, struct kv_pair *out);
@@ -39,7 +46,8 @@ bool kv_items_from(const struct kv_items *items, const uint8_t *key, uint32_t ke
 /* Replaces *pair by the next one in that order. Returns false if there is none. */
 bool kv_items_next(const struct kv_items *items, struct kv_pair *pair);
 
-/* Copies a pair, which replaces the one with the same key. Returns false if there is no memory. */
+/* Copies a pair, which replaces the one with the same key. It must not be a view of these items. Returns false if there
+ * is no memory. */
 bool kv_items_put(struct kv_items *items, const struct kv_pair *pair);
 
 /* Removes a key, if it exists. */
@@ -54,7 +62,7 @@ void kv_items_walk_begin(struct kv_items *items);
 /* Returns false if the walk is over; otherwise *out is a view of the current pair until the next change. */
 bool kv_items_walk_at(const struct kv_items *items, struct kv_pair *out);
 
-/* Moves to the next pair. The walk must not be over. */
+/* Moves to the next pair. The walk must not be over. This counts as a change, as does the end of a walk. */
 void kv_items_walk_on(struct kv_items *items);
 
 /* Ends a walk at any point. Does nothing if there is none. */

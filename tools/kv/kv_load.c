@@ -1,8 +1,8 @@
 /* Reads a store from bytes that arrive in pieces, while the old store is in use. Every length is checked against the
  * bytes that are left.
  *
- * If there is no memory for both stores, pairs of the old one are removed for each pair that is added. The node has the
- * snapshot on its disk by then, so the old pairs are needed again only if the log goes on without it. */
+ * If there is no memory for both stores, pairs of the old one are removed for each pair that is added. If the snapshot is
+ * discarded after that, the node rebuilds the store from its disk (state_is_lost in dgraft/driver.h). */
 #include "kv_snapshot.h"
 
 #include "kv_protocol.h"
@@ -85,11 +85,6 @@ static bool take_sizes(struct loading *loading, const uint8_t *sizes)
            expect(loading, PART_PAIR, (size_t)loading->key_bytes + value_bytes);
 }
 
-static uint64_t memory_of(const struct kv_items *items)
-{
-    return kv_items_memory(kv_items_count(items), kv_items_bytes(items));
-}
-
 /* Removes old pairs that took at least so much memory. Returns false if no pair was left to remove. */
 static bool remove_old(struct kv *old, uint64_t bytes)
 {
@@ -112,7 +107,7 @@ static bool add_pair(struct loading *loading, const struct kv_pair *pair)
 {
     struct kv *old = loading->old;
     const uint64_t more = kv_items_memory(1, (uint64_t)pair->key_bytes + pair->value_bytes);
-    if (memory_of(old->items) + memory_of(loading->kv->items) + more > old->memory_max) {
+    if (kv_items_total_memory(old->items) + kv_items_total_memory(loading->kv->items) + more > old->memory_max) {
         (void)remove_old(old, 2 * more);
     }
     bool added = kv_items_put(loading->kv->items, pair);
@@ -165,7 +160,6 @@ void *kv_load_begin(void *context, uint64_t size)
     }
     memset(loading, 0, offsetof(struct loading, bytes));
     loading->old = old;
-    old->reading = true;
     loading->kv = kv;
     loading->left = size;
     (void)expect(loading, PART_HEAD, KV_SNAPSHOT_HEAD_BYTES);
@@ -215,8 +209,6 @@ bool kv_load_take(void *context, void *begun)
 void kv_load_drop(void *context, void *begun)
 {
     struct loading *loading = begun;
-    struct kv *kv = context;
-    kv->reading = false;
-    kv_free_aside(kv, loading->kv);
+    kv_free_aside(context, loading->kv);
     free(loading);
 }

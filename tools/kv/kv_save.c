@@ -12,6 +12,9 @@
 #define SIZES_BYTES    8u
 #define PART_BYTES_MAX (KV_PART_BYTES_MIN + SIZES_BYTES + KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX)
 
+/* Beyond the limit, pairs that are only kept for the snapshot may take this fraction of it. */
+#define KEPT_SHARE 32u
+
 struct saving {
     uint8_t head[KV_SNAPSHOT_HEAD_BYTES];
     bool begun;
@@ -152,6 +155,14 @@ enum dgraft_save_step kv_save_piece(void *context, void *begun, struct dgraft_sn
         kv_items_walk_on(kv->items);
     }
     return write_records(saving, writer);
+}
+
+bool kv_save_is_urgent(void *context, void *begun)
+{
+    const struct kv *kv = context;
+    (void)begun;
+    return kv->memory_max != 0 && kv_items_total_memory(kv->items) > kv->memory_max &&
+           kv_items_kept_memory(kv->items) > kv->memory_max / KEPT_SHARE;
 }
 
 void kv_save_end(void *context, void *begun)

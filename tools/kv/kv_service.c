@@ -40,6 +40,7 @@ struct context {
     struct dgraft_address source;
     struct dgraft_buffer *buffer; /* kept until the proposal's bytes are released, or the read is answered */
     size_t bytes;                 /* size of the payload */
+    uint64_t put_bytes;           /* the most that it adds to the store */
     struct iovec piece;
     struct dgraft_proposal proposal;
     struct dgraft_read read;
@@ -58,6 +59,7 @@ struct kv_service {
     struct kv_admin admin;
     struct kv_change change;
     struct kv_since since;
+    uint64_t put_bytes;               /* of all requests under way */
     uint32_t lists;                   /* under way */
     uint8_t found[KV_LIST_BYTES_MAX]; /* buffer for the answer to a GET or LIST */
 };
@@ -111,6 +113,10 @@ static struct context *context_take(struct kv_service *service, struct dgraft_dr
     bool fits = service->stats.bytes == 0 ||
                 (bytes <= service->options.bytes_max && service->stats.bytes <= service->options.bytes_max - bytes);
     const uint32_t lists = kv_kind_lists(request->request.kind) ? 1 : 0;
+    /* lacks_room cannot see PUTs that are not applied yet, so they are limited until they are answered. */
+    const uint64_t put_bytes = request->request.kind == KV_PUT ? kv_items_memory(1, request->request.payload_bytes) : 0;
+    fits = fits &&
+           (put_bytes == 0 || service->options.store_bytes_max == 0 || service->put_bytes < service->options.bytes_max);
     if (context == NULL || !fits || service->lists + lists > LISTS_MAX) {
         return NULL;
     }
@@ -123,9 +129,11 @@ static struct context *context_take(struct kv_service *service, struct dgraft_dr
         .source = request->source,
         .buffer = dgraft_buffer_keep(request->buffer),
         .bytes = bytes,
+        .put_bytes = put_bytes,
     };
     HASH_ADD(hh, service->waiting, name, sizeof(context->name), context);
     service->lists += lists;
+    service->put_bytes += put_bytes;
     service->stats.bytes += bytes;
     service->stats.under_way++;
     return context;
@@ -155,6 +163,7 @@ static void context_give(struct context *context)
     context->next = service->free;
     service->free = context;
     service->lists -= kv_kind_lists(context->kind) ? 1 : 0;
+    service->put_bytes -= context->put_bytes;
     service->stats.under_way--;
 }
 

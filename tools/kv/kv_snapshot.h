@@ -48,8 +48,7 @@ struct kv {
     struct kv_mark marks[KV_MARKS]; /* two for each level, the newer one first; not part of a snapshot */
     struct kv_stats stats;          /* except keys and bytes, which `items` counts */
     uint64_t memory_max;            /* for the keys of this store and of one that is read; 0: no limit */
-    bool reading;                   /* a snapshot is being read that may replace this store */
-    bool partial;                   /* keys were removed to make room for it */
+    bool partial;                   /* keys were removed to make room for that one */
     bool freeing;                   /* `freer` was started, and is not joined yet */
     pthread_t freer;                /* frees the keys that a snapshot has replaced */
 };
@@ -64,6 +63,7 @@ void kv_await_freed(struct kv *kv);
 /* kv_save.c and kv_load.c: the functions of struct dgraft_state_stream, with a struct kv as context. */
 void *kv_save_begin(void *context);
 enum dgraft_save_step kv_save_piece(void *context, void *begun, struct dgraft_snapshot_writer *writer);
+bool kv_save_is_urgent(void *context, void *begun);
 void kv_save_end(void *context, void *begun);
 void *kv_load_begin(void *context, uint64_t size);
 bool kv_load_piece(void *context, void *begun, const uint8_t *bytes, size_t size);

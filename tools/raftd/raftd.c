@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #define EXIT_MISUSE    2
 #define SPARES_DEFAULT 4
@@ -31,6 +32,16 @@
 
 /* Size of the largest key and value with their heads. */
 #define COMMAND_BYTES_MAX (KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX + 4096u)
+
+#define MIB         (UINT64_C(1024) * 1024)
+#define STORE_UNSET UINT64_MAX
+
+/* With a lower bound than this, the node's buffers shrink in proportion. */
+#define FULL_BUFFERS_MIB 2048u
+
+/* With a lower bound than this, large buffers return to the system when they are freed. That is slower. */
+#define SMALL_STORE_MIB    128u
+#define LARGE_BUFFER_BYTES (256 * 1024)
 
 enum option_key {
     OPTION_LISTEN = 'l',
@@ -72,8 +83,9 @@ struct arguments {
     const char *key_file;
     const char *record;
     uint64_t record_mib;
-    uint64_t scrub_mib; /* per hour */
-    uint64_t store_mib; /* 0: none */
+    uint64_t scrub_mib;  /* per hour */
+    uint64_t store_mib;  /* 0: none */
+    uint64_t memory_mib; /* the same, but the default instead of 0 */
     bool check_invariants;
     bool verbose;
 };
@@ -354,6 +366,25 @@ static enum dgraft_status open_node(const char *key_file, struct dgraft_node_opt
     return status;
 }
 
+/* Returns the default for --store-mib: three quarters of the memory that the process may have. */
+static uint64_t default_store_mib(enum dgraft_carrier carrier)
+{
+    const long cores = sysconf(_SC_NPROCESSORS_ONLN);
+    const unsigned own_threads = 7;
+    const unsigned nng_threads = 7 + 3 * (cores > 0 && cores < 8 ? (unsigned)cores : 8);
+    const unsigned threads = own_threads + (carrier != DGRAFT_CARRIER_UDP ? nng_threads : 0);
+    const uint64_t mib = raftd_memory_bytes("", threads) / 4 * 3 / MIB;
+    return mib > 0 ? mib : 1;
+}
+
+/* Returns the size of a buffer that has `full_mib` in a node with enough memory: at least 1 MiB. */
+static uint64_t buffer_bytes(const struct arguments *arguments, uint64_t full_mib)
+{
+    const uint64_t mib = arguments->memory_mib < FULL_BUFFERS_MIB ? arguments->memory_mib : FULL_BUFFERS_MIB;
+    const uint64_t bytes = full_mib * MIB * mib / FULL_BUFFERS_MIB;
+    return bytes > MIB ? bytes : MIB;
+}
+
 /* Opens the node, waits for a signal to end, and closes it. */
 static int serve(const struct arguments *arguments, struct kv *kv, struct kv_service *service, struct raftd_log *log)
 {
@@ -381,6 +412,9 @@ static int serve(const struct arguments *arguments, struct kv *kv, struct kv_ser
         .flight_bytes = arguments->record_mib * 1024u * 1024u,
         .check_invariants = arguments->check_invariants,
         .entry_bytes_max = COMMAND_BYTES_MAX,
+        .cache_bytes_max = buffer_bytes(arguments, 16),
+        .fragmented_bytes_max = buffer_bytes(arguments, 64),
+        .uncommitted_bytes_max = buffer_bytes(arguments, 64),
     };
     struct dgraft_node *node = NULL;
     struct dgraft_why why = {.text = ""};
@@ -430,34 +464,38 @@ int main(int argc, char **argv)
         NULL,
         NULL,
         NULL};
-    const uint64_t store_default = raftd_memory_bytes() / 4 * 3;
     struct arguments arguments = {.spares = SPARES_DEFAULT,
                                   .scrub_mib = SCRUB_DEFAULT,
                                   .snapshot_log_bytes = SNAPSHOT_LOG_BYTES,
-                                  .store_mib = store_default >> 20};
+                                  .store_mib = STORE_UNSET};
     struct kv *kv = NULL;
     struct kv_service *service = NULL;
     struct raftd_log log;
     int code = EXIT_FAILURE;
     cli_standard_files();
     dgraft_advise_commands();
-    /* Use one heap for all threads. The thread that applies a command frees a value that another thread has allocated,
-     * and glibc would keep that memory for the other one (docs/performance.md, "raftd's store under load"). */
+    /* Use one heap for all threads. glibc would reserve 64 MiB of address space for each, and keep freed memory in each. */
     (void)mallopt(M_ARENA_MAX, 1);
-    /* Merge small blocks when they are freed. Otherwise one later allocation merges those of a whole store. */
-    (void)mallopt(M_MXFAST, 0);
     argp_err_exit_status = EXIT_MISUSE;
     argp_program_version_hook = version;
     (void)argp_parse(&argp, argc, argv, 0, NULL, &arguments);
-    if (arguments.carrier != DGRAFT_CARRIER_UDP) {
+    if (arguments.store_mib == STORE_UNSET) {
+        arguments.store_mib = default_store_mib(arguments.carrier);
+    }
+    arguments.memory_mib = arguments.store_mib != 0 ? arguments.store_mib : default_store_mib(arguments.carrier);
+    if (arguments.carrier != DGRAFT_CARRIER_UDP && arguments.memory_mib >= FULL_BUFFERS_MIB) {
         cli_heap_keep();
+    }
+    if (arguments.memory_mib < SMALL_STORE_MIB) {
+        (void)mallopt(M_MMAP_THRESHOLD, LARGE_BUFFER_BYTES);
     }
     raftd_signals_block();
     raftd_log_begin(&log, arguments.directory, arguments.verbose);
     kv = kv_new();
     if (kv != NULL) {
-        kv_limit(kv, arguments.store_mib != 0 ? arguments.store_mib << 20 : store_default);
+        kv_limit(kv, arguments.memory_mib * MIB);
         service = kv_service_new(&(struct kv_service_options){.kv = kv,
+                                                              .bytes_max = buffer_bytes(&arguments, 64),
                                                               .now = now,
                                                               .store_bytes_max = arguments.store_mib << 20,
                                                               .clients_apart = serves_apart(&arguments)});

@@ -1,10 +1,13 @@
-/* How much memory this process may use before the system kills it. */
+/* How much memory this process may use before the system kills it, slows it down, or refuses it more. */
 #ifndef RAFTD_MEMORY_H
 #define RAFTD_MEMORY_H
 
 #include <stdint.h>
 
-/* Returns the machine's memory or, if that is lower, the limit of a container or service (MemoryMax=). */
-uint64_t raftd_memory_bytes(void);
+/* Returns the lowest of: the machine's memory, that of the NUMA nodes which the process may use, the limits of its
+ * control groups, RLIMIT_AS, RLIMIT_DATA, and what strict overcommit has left. The last three count memory that is
+ * mapped but unused, so the present mappings and the stacks of `threads` further threads are subtracted from them.
+ * `root` is put before /proc and /sys: "", except in tests. */
+uint64_t raftd_memory_bytes(const char *root, unsigned threads);
 
 #endif

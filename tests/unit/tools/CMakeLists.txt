@@ -1,6 +1,10 @@
 dgraft_unit_test(kv SOURCES test_kv.c LINKS dgraft_kv)
 dgraft_unit_test(kv_replace SOURCES test_kv_replace.c LINKS dgraft_kv)
 dgraft_unit_test(kv_items SOURCES test_kv_items.c LINKS dgraft_kv)
+dgraft_unit_test(kv_memory SOURCES test_kv_memory.c LINKS dgraft_kv)
+set(raftd "${PROJECT_SOURCE_DIR}/tools/raftd")
+dgraft_unit_test(raftd_memory SOURCES test_raftd_memory.c "${raftd}/raftd_cgroups.c" "${raftd}/raftd_figures.c"
+    "${raftd}/raftd_memory.c" INCLUDES "${raftd}" LINKS Threads::Threads)
 dgraft_unit_test(kv_list SOURCES test_kv_list.c LINKS dgraft_kv)
 dgraft_unit_test(kv_snapshot SOURCES test_kv_snapshot.c LINKS dgraft_kv)
 dgraft_unit_test(cli SOURCES test_cli.c LINKS dgraft_cli)
@@ -64,7 +68,7 @@ set_tests_properties(bench/cluster bench/core bench/storage bench/sustained PROP
 add_executable(recorded_put recorded_put.c)
 dgraft_compile_options(recorded_put)
 target_link_libraries(recorded_put PRIVATE kv_client)
-foreach(script raftctl_misuse raftd_session member_session snapshot_session flight_session repair_session loss_session sealed_session status_session restore_session
+foreach(script raftctl_misuse raftd_session memory_session member_session snapshot_session flight_session repair_session loss_session sealed_session status_session restore_session
         backup_session manual_session)
     if(script STREQUAL snapshot_session)
         set(more $<TARGET_FILE:recorded_put>)

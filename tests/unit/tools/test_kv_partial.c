@@ -1,4 +1,4 @@
-/* A store that lacks keys, because a snapshot takes their place, answers no reads. */
+/* A store that lacks keys, because a snapshot takes their place, answers no reads. One that lags takes few PUTs. */
 #include "fake_driver.h"
 #include "kv_bytes.h"
 
@@ -34,6 +34,39 @@ Test(partial_store, sends_readers_to_another_node)
         cr_assert_eq(driver->answers[i].answer.result, DGRAFT_CLIENT_NOT_LEADER);
         cr_assert_eq(driver->answers[i].answer.leader, 0);
     }
+    kv_service_free(service);
+    kv_free(kv);
+    fake_driver_clear(driver);
+    free(driver);
+}
+
+/* The log has taken their bytes, but the store does not count them yet. */
+Test(bounded_store, limits_puts_that_are_not_applied_yet)
+{
+    static const char value[3000];
+    static uint8_t bytes[sizeof value + 32];
+    struct dgraft_driver *driver = calloc(1, sizeof *driver);
+    struct kv *kv = kv_new();
+    struct kv_service *service =
+        kv_service_new(&(struct kv_service_options){.kv = kv, .bytes_max = 4096, .store_bytes_max = 100000});
+    const struct dgraft_request_handler handler = kv_service_handler(service);
+    const uint32_t size = (uint32_t)kv_bytes_request(bytes, "a", 1, value, sizeof value);
+    struct dgraft_buffer buffer = {.bytes = bytes, .capacity = size, .references = 1, .free = keep};
+    struct dgraft_request request = {.request = {.client = 7, .payload = bytes, .payload_bytes = size, .kind = KV_PUT},
+                                     .buffer = &buffer};
+    for (size_t i = 0; i < 2; i++) {
+        request.request.sequence++;
+        handler.request(handler.context, driver, &request);
+        driver->proposals[i]->released(driver->proposals[i]->context);
+    }
+    request.request.sequence++;
+    handler.request(handler.context, driver, &request);
+    cr_assert_eq(driver->answer_count, 1u);
+    cr_assert_eq(driver->answers[0].answer.result, DGRAFT_CLIENT_BUSY);
+    const struct dgraft_proposal_answer unknown = {.fate = DGRAFT_PROPOSAL_UNKNOWN};
+    driver->proposals[0]->answered(driver->proposals[0]->context, &unknown);
+    handler.request(handler.context, driver, &request);
+    cr_assert_eq(driver->proposal_count, 3u);
     kv_service_free(service);
     kv_free(kv);
     fake_driver_clear(driver);

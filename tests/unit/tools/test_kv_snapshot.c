@@ -6,7 +6,6 @@
 #include <kv_command.h>
 #include <kv_protocol.h>
 #include <kv_snapshot.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -327,12 +326,42 @@ Test(kv_snapshot, takes_the_place_of_keys_if_there_is_no_memory_for_both)
     kv_free(other);
 }
 
-/* The next start reads the node's own snapshot and log. */
-Test(kv_snapshot, without_which_the_log_goes_on_ends_the_process_if_keys_are_missing, .signal = SIGABRT)
+Test(kv_snapshot, that_is_discarded_after_keys_were_removed_loses_the_state)
 {
-    const struct dgraft_state_machine machine = kv_machine(kv);
-    machine.stream->load_drop(kv, load_most(kv));
-    command(KV_PUT, "key", "value");
+    const struct dgraft_state_stream *stream = kv_machine(kv).stream;
+    struct kv *fresh = kv_new();
+    stream->load_drop(kv, stream->load_begin(kv, writer.size));
+    cr_assert_not(stream->state_is_lost(kv));
+    stream->load_drop(kv, load_most(kv));
+    cr_assert(stream->state_is_lost(kv));
+    stream->state_clear(kv);
+    cr_assert(kv_whole(kv));
+    cr_assert_eq(kv_hash(kv), kv_hash(fresh));
+    cr_assert_eq(kv_items_total_memory(kv->items), 0u);
+    kv_free(fresh);
+}
+
+Test(kv_snapshot, is_urgent_while_kept_pairs_exceed_the_limit)
+{
+    const struct dgraft_state_stream *stream = kv_machine(kv).stream;
+    struct kv *store = kv;
+    kv = kv_new();
+    command(KV_PUT, "a", "old");
+    command(KV_PUT, "b", "old");
+    const uint64_t memory = kv_items_total_memory(kv->items);
+    void *saving = stream->save_begin(kv);
+    kv_limit(kv, 1);
+    cr_assert_not(stream->save_is_urgent(kv, saving), "writing would free nothing");
+    command(KV_PUT, "b", "new");
+    kv_limit(kv, 2 * memory);
+    cr_assert_not(stream->save_is_urgent(kv, saving), "there is room");
+    kv_limit(kv, memory);
+    cr_assert(stream->save_is_urgent(kv, saving));
+    cr_assert_eq(stream->save_piece(kv, saving, &writer), DGRAFT_SAVE_DONE);
+    cr_assert_not(stream->save_is_urgent(kv, saving));
+    stream->save_end(kv, saving);
+    kv_free(kv);
+    kv = store;
 }
 
 Test(kv_snapshot, that_finds_no_room_says_so)
