@@ -203,8 +203,8 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
     uint8_t *bytes = datagram->buffer->bytes + (datagram->bytes - datagram->buffer->bytes);
     datagram->refusal = dgraft_seal_senders_open(&key->senders, &key->in, bytes, datagram->size);
     const uint64_t count = datagram->refusal == DGRAFT_ACCEPT ? dgraft_get_u64(bytes + 24) : 0;
-    if (datagram->refusal == DGRAFT_ACCEPT && !dgraft_replays_note(&end->replays, bytes + 8, count)) {
-        datagram->refusal = DGRAFT_REFUSAL_REPEATED;
+    if (datagram->refusal == DGRAFT_ACCEPT) {
+        datagram->refusal = dgraft_replays_note(&end->replays, bytes + 8, count);
     }
     if (datagram->refusal != DGRAFT_ACCEPT) {
         datagram->size = 0;
@@ -279,6 +279,7 @@ static void keys_clear(struct keyed keys[2])
 static void end_clear(struct end *end)
 {
     keys_clear(end->keys);
+    dgraft_replays_clear(&end->replays);
     end->sealed = NULL;
 }
 

@@ -9,7 +9,7 @@ static struct dgraft_replays replays;
 static bool note(uint8_t sender, uint64_t count)
 {
     uint8_t start[16] = {sender, 1};
-    return dgraft_replays_note(&replays, start, count);
+    return dgraft_replays_note(&replays, start, count) == DGRAFT_ACCEPT;
 }
 
 Test(replays, are_refused_also_the_first_and_the_last_number)
@@ -65,14 +65,61 @@ Test(replays, agrees_with_a_list_of_all_that_came)
     cr_assert_gt(fresh, 5000);
 }
 
-Test(replays, forgets_the_sender_of_a_set_that_was_heard_longest_ago)
+/* All of these senders compete for one set of windows. */
+static bool note_rival(uint32_t sender, uint64_t count)
 {
-    for (unsigned i = 0; i < REPLAYS_WAYS; i++) {
-        cr_assert(note((uint8_t)(i * REPLAYS_SETS), 7));
+    uint8_t start[16] = {0, 2};
+    memcpy(start + 12, &sender, sizeof sender);
+    return dgraft_replays_note(&replays, start, count) == DGRAFT_ACCEPT;
+}
+
+/* Returns how many of the senders `first` to `end` - 1 get a datagram accepted. */
+static uint32_t accepted_of(uint32_t first, uint32_t end, uint64_t count)
+{
+    uint32_t accepted = 0;
+    for (uint32_t sender = first; sender < end; sender++) {
+        accepted += note_rival(sender, count) ? 1 : 0;
     }
-    cr_assert_not(note(0, 7), "all have room");
-    uint8_t fifth[16] = {0, 2};
-    cr_assert(dgraft_replays_note(&replays, fifth, 7));
-    cr_assert_not(note(0, 7), "heard just now");
-    cr_assert(note(REPLAYS_SETS, 7), "forgotten");
+    return accepted;
+}
+
+Test(replays, of_senders_that_take_turns_are_refused)
+{
+    for (uint64_t count = 0; count < 3; count++) {
+        cr_assert_eq(accepted_of(0, 5000, count), 5000);
+        cr_assert_eq(accepted_of(0, 5000, count), 0);
+        cr_assert_eq(accepted_of(0, 5000, 0), 0);
+    }
+    dgraft_replays_clear(&replays);
+}
+
+Test(replays, of_a_sender_that_lost_its_window_and_returned_are_refused)
+{
+    cr_assert(note_rival(0, 6) && note_rival(0, 7));
+    cr_assert_eq(accepted_of(1, 1 + REPLAYS_WAYS, 0), REPLAYS_WAYS);
+    cr_assert(note_rival(0, 10));
+    cr_assert_not(note_rival(0, 6));
+    cr_assert_not(note_rival(0, 7));
+    cr_assert(note_rival(0, 8), "it was overtaken");
+    dgraft_replays_clear(&replays);
+}
+
+Test(replays, do_not_cost_another_sender_its_window)
+{
+    cr_assert_eq(accepted_of(1, 100, 0), 99);
+    cr_assert(note_rival(0, 7));
+    cr_assert_eq(accepted_of(1, 90, 0), 0);
+    cr_assert(note_rival(0, 6));
+    dgraft_replays_clear(&replays);
+}
+
+Test(replays, are_refused_up_to_the_limit_of_senders_in_bounded_memory)
+{
+    for (uint32_t end = REPLAYS_SENDERS / 2; end <= 3 * REPLAYS_SENDERS; end += REPLAYS_SENDERS / 2) {
+        const uint32_t first = end > REPLAYS_SENDERS ? end - REPLAYS_SENDERS : 0;
+        cr_assert_eq(accepted_of(end - REPLAYS_SENDERS / 2, end, 0), REPLAYS_SENDERS / 2);
+        cr_assert_eq(accepted_of(first, end, 0), 0);
+        cr_assert_leq((replays.newer.capacity + replays.older.capacity) * sizeof(struct replays_sender), 8u << 20);
+    }
+    dgraft_replays_clear(&replays);
 }
