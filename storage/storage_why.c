@@ -116,10 +116,7 @@ static const char *remedy_beside(int error)
         return "let this process write larger files (`ulimit -f`, or LimitFSIZE= of its service), then start it again";
     }
     if (error == EIDRM) {
-        return dgraft_advice("stop it, and make a new directory that the others fill: `directory_lost` or "
-                             "dgraft_node_format_replacement",
-                             "stop it, and make a new directory that the others fill: `raftctl format DIR --node N "
-                             "--replace SERVERS`");
+        return DGRAFT_ADVICE_LAST_COPY;
     }
     if (error == ESPIPE || error == ENXIO) {
         return "check the path, and put the right file there";

@@ -265,9 +265,20 @@ bool dgraft_storage_wants_spare(const struct dgraft_storage *storage)
     return atomic_load(&storage->writer.spare_wanted);
 }
 
+/* Returns whether `state` is missing from the directory. Its link count does not show that if a hard link keeps it. */
+static bool lacks_state(struct dgraft_disk *disk)
+{
+    if (disk->fs->ops->deleted == NULL || disk->fs->ops->hold == NULL) {
+        return false;
+    }
+    const int file = dgraft_disk_open(disk, "state", DGRAFT_FS_READ);
+    dgraft_disk_close(disk, file);
+    return file == -ENOENT;
+}
+
 bool dgraft_storage_deleted(struct dgraft_storage *storage, struct dgraft_why *why)
 {
-    const bool deleted = dgraft_disk_deleted(&storage->disk, storage->writer.state_file);
+    const bool deleted = dgraft_disk_deleted(&storage->disk, storage->writer.state_file) || lacks_state(&storage->disk);
     if (deleted) {
         (void)dgraft_why_errno(why, &storage->disk, "go on with", "state", -EIDRM);
     }

@@ -100,8 +100,9 @@ static enum dgraft_status refuse_short_log(const struct dgraft_driver *driver, c
         status != DGRAFT_OK || only_voter
             ? "No other node has this data, so keep it: put back the directory that belongs to it, or make "
               "a new one from the data with dgraft_restore"
-            : "Put back the directory that belongs to the data. If it is lost, make a new one with "
-              "dgraft_node_format_replacement, and start without the data: the other members send it");
+            : "Put back the directory that belongs to the data. If it is lost, move the data aside and keep it, and "
+              "make "
+              "a new one with dgraft_node_format_replacement, which a leader fills");
     return DGRAFT_STATUS_FOREIGN;
 }
 

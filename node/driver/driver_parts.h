@@ -65,6 +65,9 @@ void dgraft_driver_watch_room(struct dgraft_driver *driver);
  * trusted. It lasts until the node is started again; or, if only space is lacking, until there is some. */
 void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why);
 
+/* The same, if the directory no longer holds what the state machine has applied. The remedy of `why` is replaced. */
+void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_why *why);
+
 /* driver_mend.c */
 
 /* Copies the records of a frame that a MEND should write. */

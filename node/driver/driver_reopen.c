@@ -45,7 +45,7 @@ static void let_go(struct dgraft_driver *driver)
 
 /* Opens the store again and restarts the core; the state machine keeps what it has applied, unless it has lost that. Nothing may be under way.
  * Everything unanswered is answered or forgotten. */
-static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft_why *why)
+static enum dgraft_status restart_store(struct dgraft_driver *driver, struct dgraft_why *why)
 {
     struct dgraft_storage_options options = driver->options.storage;
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
@@ -68,6 +68,16 @@ static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft
     driver->room.poisoned = driver->room.poisoned || (poisoned && started != DGRAFT_OK);
     driver->room.come_back_at_ns = driver->room.poisoned ? driver->room.come_back_at_ns : 0;
     return started;
+}
+
+/* As restart_store. If data is missing from the directory, a new process would not find it either. */
+static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft_why *why)
+{
+    const enum dgraft_status status = restart_store(driver, why);
+    if (status == DGRAFT_STATUS_DAMAGED || status == DGRAFT_STATUS_NOT_FOUND) {
+        dgraft_driver_lose_files(driver, why);
+    }
+    return status;
 }
 
 static const char *distrusted(const struct dgraft_driver *driver)
@@ -142,7 +152,7 @@ void dgraft_driver_come_back(struct dgraft_driver *driver)
     if (status == DGRAFT_OK) {
         driver->room.came_back++;
         dgraft_driver_log(driver, DGRAFT_LOG_WARNING, "there is room on the disk: this node takes part again");
-    } else if (dgraft_storage_ran_full(driver->storage)) {
+    } else if (!driver->room.files_lost && dgraft_storage_ran_full(driver->storage)) {
         driver->room.why = why;
     } else {
         dgraft_driver_poison(driver, &why);

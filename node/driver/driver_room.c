@@ -12,16 +12,21 @@
 
 #include <dgraft/advice.h>
 
-/* Stops if somebody deleted the directory: everything acknowledged would be lost when the process ends. */
+#include <string.h>
+
+#define CAUSE_BYTES_MAX 350u /* leaves room for DGRAFT_ADVICE_LAST_COPY */
+
+/* Stops if somebody deleted the directory: everything acknowledged would be lost when the process ends. A node
+ * that is poisoned already checks, too, because it has advised a restart. */
 static void watch_files(struct dgraft_driver *driver)
 {
     struct dgraft_why why;
-    if (driver->room.poisoned || driver->now_ns < driver->room.look_at_ns) {
+    if (driver->room.files_lost || driver->now_ns < driver->room.look_at_ns) {
         return;
     }
     driver->room.look_at_ns = driver->now_ns + DRIVER_COME_BACK_NS;
     if (dgraft_storage_deleted(driver->storage, &why)) {
-        dgraft_driver_poison(driver, &why);
+        dgraft_driver_lose_files(driver, &why);
     }
 }
 
@@ -36,15 +41,12 @@ void dgraft_driver_watch_room(struct dgraft_driver *driver)
     }
 }
 
-void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why)
+static void stop_taking_part(struct dgraft_driver *driver, const struct dgraft_why *why)
 {
     const bool again = driver->room.poisoned;
     struct dgraft_core_status core;
-    if (again && driver->room.come_back_at_ns == 0) {
-        return;
-    }
     dgraft_core_status(driver->core, &core);
-    const bool full = !again && !core.poisoned && dgraft_storage_ran_full(driver->storage);
+    const bool full = !again && !core.poisoned && !driver->room.files_lost && dgraft_storage_ran_full(driver->storage);
     driver->room.poisoned_at_ns = again ? driver->room.poisoned_at_ns : driver->now_ns;
     driver->room.poisoned = true;
     driver->room.why = *why;
@@ -64,5 +66,30 @@ void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why 
         struct dgraft_event event = {.kind = DGRAFT_EVENT_POISONED};
         dgraft_driver_step(driver, &event);
         dgraft_driver_give_up_after(driver, driver->durable);
+    }
+}
+
+void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_why *why)
+{
+    struct dgraft_why lost;
+    if (driver->room.files_lost) {
+        return;
+    }
+    /* Any other remedy would end this process. */
+    const size_t cause_bytes = why->remedy != NULL ? why->cause_bytes : strlen(why->text);
+    (void)dgraft_why_set(&lost, why->code, "%.*s", (int)(cause_bytes < CAUSE_BYTES_MAX ? cause_bytes : CAUSE_BYTES_MAX),
+                         why->text);
+    dgraft_why_remedy(&lost, "; ", DGRAFT_ADVICE_LAST_COPY);
+    dgraft_why_place(&lost, why->path, why->offset, why->index);
+    driver->room.files_lost = true;
+    stop_taking_part(driver, &lost);
+}
+
+void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why)
+{
+    if (why->code == DGRAFT_STATUS_NOT_FOUND) {
+        dgraft_driver_lose_files(driver, why);
+    } else if (!driver->room.poisoned || driver->room.come_back_at_ns != 0) {
+        stop_taking_part(driver, why);
     }
 }

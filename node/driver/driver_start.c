@@ -29,11 +29,9 @@ static enum dgraft_status keep_known(const struct dgraft_driver *driver, const s
     const dgraft_index sure = durable > driver->applied ? durable : driver->applied;
     *known = driver->commit < sure ? driver->commit : sure;
     if (found->forgot && sure > 0) { /* the state machine may be ahead of the remaining log */
-        (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
-                             "%.300s: term and vote, or the log's end, were lost while this node ran",
-                             found->damage_found);
-        dgraft_why_remedy(why, "; ", "start it again: it goes on as a new store, which the leader takes up");
-        return DGRAFT_STATUS_DAMAGED;
+        return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
+                              "%.300s: term and vote, or the log's end, were lost while this node ran",
+                              found->damage_found);
     }
     if (found->last.index < sure && !gave_way(driver, found)) { /* its newest batch was taken for unfinished */
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
@@ -61,8 +59,8 @@ static void tell_damage(struct dgraft_driver *driver, const struct dgraft_found 
     if (found->damage_count > 0 && driver->members.now.count == 0) {
         dgraft_driver_log(driver, DGRAFT_LOG_WARNING,
                           "the list of members is damaged, too: this node waits for a leader, which sends it again. If "
-                          "this node was the only voter, nobody can lead: restore %.200s from a copy, or make a new "
-                          "cluster from another member's directory%s",
+                          "this node was the only voter, nobody can lead: keep %.200s, and make a new cluster from a "
+                          "backup or from another member's directory%s",
                           driver->options.directory, dgraft_advice("", " with `raftctl format DIR --from`"));
     }
 }
@@ -85,9 +83,10 @@ static enum dgraft_status tell_forgotten(struct dgraft_driver *driver, const str
         return dgraft_why_set(
             why, DGRAFT_STATUS_DAMAGED,
             "%.200s: term and vote, or the log's end, are lost, and this node is the only voter: nobody can "
-            "tell what is missing. Restore the directory from a copy; or begin a new cluster%s, and load into it what "
-            "a backup of the data has",
-            driver->options.directory, dgraft_advice("", " with `raftctl format`"));
+            "tell what is missing. Keep the directory, and make a new cluster from a backup or from what is left: %s",
+            driver->options.directory,
+            dgraft_advice("dgraft_stored_state_load, then dgraft_restore",
+                          "`raftctl format NEWDIR --from DIR --accept-loss`"));
     }
     if (found->last.index == 0 && !found->forgot) {
         dgraft_driver_log(driver, DGRAFT_LOG_INFO,
@@ -139,10 +138,10 @@ static enum dgraft_status check_alone(const struct dgraft_found *found, const st
         !dgraft_found_means(found, membership)) {
         return DGRAFT_OK;
     }
-    return dgraft_why_set(
-        why, DGRAFT_STATUS_DAMAGED,
-        "%.300s; this node is the only member, so no other node can supply it: restore the directory from a copy",
-        found->damage_found);
+    (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
+                         "%.300s; this node is the only member, so no other node can supply it", found->damage_found);
+    dgraft_why_remedy(why, ": ", "move the directory aside and keep it, then restore a copy");
+    return DGRAFT_STATUS_DAMAGED;
 }
 
 static enum dgraft_status say_no_memory(struct dgraft_why *why)

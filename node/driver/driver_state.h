@@ -298,7 +298,8 @@ struct driver_reopening {
 
 struct driver_room {
     bool poisoned;
-    bool told_full; /* what the core was last told about the disk's space */
+    bool files_lost; /* poisoned, and the directory no longer holds what the state machine has applied */
+    bool told_full;  /* what the core was last told about the disk's space */
     struct dgraft_why why;
     dgraft_time_ns poisoned_at_ns;
     dgraft_time_ns come_back_at_ns; /* poisoned because the disk is full: when to check again; 0: it is not */

@@ -58,6 +58,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     }
     status->scrub_found = driver->scrub.found;
     status->poisoned = driver->room.poisoned;
+    status->files_lost = driver->room.files_lost;
     status->poisoned_why = driver->room.why;
     status->waits_for_room = driver->room.come_back_at_ns != 0;
     status->came_back = driver->room.came_back;

@@ -139,8 +139,7 @@ static int note_name(void *context, const char *name)
         names->snapshots = true;
     } else if (strcmp(name, "moved") != 0 && strcmp(name, "moved.new") != 0) { /* new addresses of members */
         dgraft_disk_path(&names->pass->disk, name, path);
-        dgraft_inspect_tell(names->pass, path, 0, DGRAFT_SEVERITY_NOTE,
-                            "nothing; it may be removed when you know whose it is",
+        dgraft_inspect_tell(names->pass, path, 0, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_NOTHING,
                             "not a file of a node's directory: ignored");
     }
     return 0;

@@ -44,6 +44,9 @@ static int see_name(void *context, const char *name)
     return 0;
 }
 
+/* Founders that are formatted again can form an empty cluster. */
+#define FOUNDERS_ONCE "but never format a member that has run before as a founder again"
+
 enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_disk *disk)
 {
     struct names_seen seen = {0};
@@ -51,7 +54,7 @@ enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_di
     if (error < 0) {
         const enum dgraft_status status = dgraft_why_errno(why, disk, "open", "", error);
         if (error == -ENOENT) {
-            dgraft_why_remedy(why, "; ", "check the path; `raftctl format` makes a new directory");
+            dgraft_why_remedy(why, "; ", "check the path; `raftctl format` makes a new directory, " FOUNDERS_ONCE);
         }
         return status;
     }
@@ -71,9 +74,10 @@ enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_di
             disk->directory, seen.shown);
     }
     if (!seen.ours) {
-        return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
-                              "%.200s is empty: check the path, or prepare it for a node with `raftctl format`",
-                              disk->directory);
+        return dgraft_why_set(
+            why, DGRAFT_STATUS_NOT_FOUND,
+            "%.200s is empty: check the path, or prepare it for a node with `raftctl format`, " FOUNDERS_ONCE,
+            disk->directory);
     }
     return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
                           "%.200s has only what a format leaves that never finished (no `state`); if no node has ever "

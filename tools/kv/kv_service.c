@@ -549,8 +549,9 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
     if (asked->kind == KV_PUT && lacks_room(service, driver, &command)) { /* not for a copy of one under way */
         service->stats.full++;
         answer.result = DGRAFT_CLIENT_REFUSED;
-        answer_text(driver, &request->source, &answer,
-                    "the store is full: delete keys, or give all nodes more memory (raftd --store-mib)");
+        answer_text(
+            driver, &request->source, &answer,
+            "the store is full: give all nodes more memory (raftd --store-mib), or delete keys you no longer need");
         return;
     }
     context = context_take(service, driver, request);

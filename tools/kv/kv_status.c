@@ -253,6 +253,7 @@ static void add_disk(json_t *root, const struct kv_status *status)
     json_object_set_new(disk, "lacks_room", json_boolean(driver->lacks_room));
     json_object_set_new(disk, "waits_for_room", json_boolean(driver->waits_for_room));
     json_object_set_new(disk, "slow", json_boolean(driver->core.disk_alarm && !driver->lacks_room));
+    json_object_set_new(disk, "files_lost", json_boolean(driver->files_lost));
     json_object_set_new(root, "disk", disk);
     json_object_set_new(times, "leader_ms", since(status, status->since.leader_ns));
     json_object_set_new(times, "commit_ms", since(status, status->since.commit_ns));

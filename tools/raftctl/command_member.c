@@ -182,11 +182,13 @@ static bool meet(const char *program, struct kv_client *client, const char *key_
                       program, shown, node);
     } else if (led && strcmp(there.cluster_id, cluster.cluster_id) != 0) {
         (void)fprintf(stderr, "%s: node %" PRIu64 " at %s belongs to another cluster, %s%s\n", program, node, shown,
-                      there.cluster_id, moves ? "" : "; format its directory with --join");
+                      there.cluster_id,
+                      moves ? "" : "; keep its directory, and make a new one with `raftctl format --join`");
     } else if (led && moves && there.generation == 0 && cluster.stores[node - 1] != 0 &&
                cluster.stores[node - 1] != strtoull(there.store, NULL, 16)) {
         (void)fprintf(stderr,
-                      "%s: the disk at %s is not that of node %" PRIu64 "; stop it, and start a copy of the node's "
+                      "%s: the disk at %s is not that of node %" PRIu64
+                      "; stop it, keep its directory, and start a copy of the node's "
                       "directory there, or one made with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`\n",
                       program, shown, node, node);
     } else {

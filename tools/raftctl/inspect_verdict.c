@@ -134,7 +134,7 @@ static void verdict_damaged(const struct dgraft_inspect_summary *summary, const 
         (void)snprintf(
             text, text_bytes,
             "damaged: %u finding%s; %s cannot be read%s; check the disk, and start the node: it fetches them "
-            "from the other members; if it is the cluster's only member, restore its directory from a backup, or save "
+            "from the other members; if it is the cluster's only member, keep the directory, and use a backup or save "
             "what can be read: `raftctl format NEWDIR --from DIR --accept-loss`",
             summary->damages, plural, missing, end);
     }
@@ -166,19 +166,26 @@ char *inspect_verdict(const struct inspect_result *result, char *text, size_t te
             "damaged: %u finding%s; if this is a backup, copy it again or use another one; if it is a file of "
             "a node's directory, inspect the directory",
             summary->damages, summary->damages == 1 ? "" : "s");
-    } else if (summary->recovering) {
+    } else if (summary->running && (summary->recovering || summary->refused)) {
         (void)snprintf(
             text, text_bytes,
-            "damaged: %u finding%s%s; recovering: what this node had promised is lost, and it will say so; "
-            "check the disk, and start the node: the leader takes it up again as a new member; if it is the "
-            "cluster's only voter, restore a backup, or save what is left: `raftctl format NEWDIR --from DIR%s`",
-            summary->damages, summary->damages == 1 ? "" : "s", end, summary->end_lost ? " --accept-loss" : "");
+            "damaged: %u finding%s%s; do not delete anything, and keep the node running: its memory may hold "
+            "the last copy of the data. Try `raftctl backup`, and see `raftctl status`",
+            summary->damages, summary->damages == 1 ? "" : "s", end);
+    } else if (summary->recovering) {
+        (void)snprintf(text, text_bytes,
+                       "damaged: %u finding%s%s; recovering: what this node had promised is lost, and it will say so; "
+                       "check the disk, and start the node: the leader takes it up again as a new member; if it is the "
+                       "cluster's only voter, keep the directory, and use a backup or save what is left: `raftctl "
+                       "format NEWDIR --from DIR%s`",
+                       summary->damages, summary->damages == 1 ? "" : "s", end,
+                       summary->end_lost ? " --accept-loss" : "");
     } else if (!summary->refused) {
         verdict_damaged(summary, end, text, text_bytes);
     } else {
         (void)snprintf(text, text_bytes,
-                       "damaged: %u finding%s; do not delete anything: stop the node, copy the directory away, check "
-                       "the disk, and inspect the other nodes, which hold what was acknowledged. Without other nodes, "
+                       "damaged: %u finding%s; do not delete anything: copy the directory away, check "
+                       "the disk, and inspect the other nodes, which may hold what is missing. Without other nodes, "
                        "save what can be read: `raftctl format NEWDIR --from DIR --accept-loss`",
                        summary->damages, summary->damages == 1 ? "" : "s");
     }

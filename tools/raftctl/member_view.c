@@ -226,7 +226,8 @@ static bool still_heard(struct kv_client *client, uint64_t node)
 const char *member_view_lost(struct kv_client *client, const char *key_file, uint64_t node, struct member_view *leader,
                              char *address, size_t address_bytes)
 {
-    static const char runs[] = "is running: stop it first if its disk is to be replaced";
+    static const char runs[] = "is running: check with `raftctl status` that the other nodes have its data before you "
+                               "stop it and replace its disk";
     json_t *json = await_leader(client, kv_clock() + ELECTION_NS);
     const json_t *member = member_of(json, node);
     const bool known = member != NULL;

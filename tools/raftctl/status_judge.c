@@ -7,6 +7,10 @@
 #define SESSIONS_MAX   4096u /* beyond it, a new one replaces another (docs/embedding.md) */
 #define PAIR_BYTES_MAX (1024u * 1024 + 8192)
 
+/* A node checks once a second whether its files exist. If all directories are deleted together, a leader may therefore
+ * seem intact for a moment after the first node has noticed. */
+#define NOTICE_LOSS_MS 3000u
+
 const char *status_cause_name(enum status_cause_kind kind)
 {
     static const char *const names[] = {"",
@@ -416,21 +420,87 @@ static void judge_member(struct look *look, const json_t *member)
             .good = good, .forgetful = row->recovering, .mute = mute, .away = !mute && place == PLACE_AWAY});
 }
 
-/* Checks whether the leader's store has room, and whether there are too many sessions. */
-static void judge_room(struct look *look)
+static uint64_t memory_bound(const struct status_row *row)
 {
-    const json_t *store = json_object_get(look->out->best->json, "kv");
-    const uint64_t most = status_number(store, "memory_max");
-    const uint64_t used = status_number(store, "memory");
-    const uint64_t sessions = status_number(json_object_get(look->out->best->json, "sessions"), "open");
+    return status_number(json_object_get(row->json, "kv"), "memory_max");
+}
+
+static uint64_t memory_used(const struct status_row *row)
+{
+    return status_number(json_object_get(row->json, "kv"), "memory");
+}
+
+static double memory_share(const struct status_row *row)
+{
+    return memory_bound(row) != 0 ? (double)memory_used(row) / (double)memory_bound(row) : 0;
+}
+
+/* Checks whether a node's store has room. Returns NONE if it has. */
+static struct status_cause fullness(const struct status_row *row)
+{
+    const uint64_t most = memory_bound(row);
+    const uint64_t used = memory_used(row);
+    struct status_cause cause = {.node = row->node, .amount = most >> 20, .other = used >> 20};
     if (most != 0 && used >= most / 10 * 9) {
-        status_look_add(look, (struct status_cause){.kind = used + PAIR_BYTES_MAX > most ? STATUS_CAUSE_STORE_FULL
-                                                                                         : STATUS_CAUSE_STORE_FILLS,
-                                                    .amount = most >> 20,
-                                                    .other = used >> 20});
+        cause.kind = used + PAIR_BYTES_MAX > most ? STATUS_CAUSE_STORE_FULL : STATUS_CAUSE_STORE_FILLS;
     }
-    if (sessions >= SESSIONS_MAX) {
-        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_CROWDED, .amount = sessions});
+    return cause;
+}
+
+/* Checks the stores of the leader, which refuses writes at its bound, and of the fullest member, which cannot. Members
+ * with the leader's bound fill up together with it, and are not named as well. */
+static void judge_memory(struct look *look)
+{
+    const struct status_row *best = look->out->best;
+    const struct status_row *fullest = best;
+    size_t place;
+    const json_t *member;
+    json_array_foreach(json_object_get(best->json, "members"), place, member)
+    {
+        const struct status_row *row = status_row_of(look, look->now, status_number(member, "id"));
+        fullest = row != NULL && memory_share(row) > memory_share(fullest) ? row : fullest;
+    }
+    const struct status_cause of_best = fullness(best);
+    const struct status_cause of_fullest = fullness(fullest);
+    if (of_best.kind != STATUS_CAUSE_NONE) {
+        status_look_add(look, of_best);
+    }
+    if (of_fullest.kind != STATUS_CAUSE_NONE &&
+        (of_fullest.kind != of_best.kind || of_fullest.amount != of_best.amount)) {
+        status_look_add(look, of_fullest);
+    }
+}
+
+/* Returns whether the leader is known to have all that a node without files has committed. */
+static bool leader_has_data_of(const struct look *look, const struct status_row *row)
+{
+    const struct status_row *leader = look->out->best;
+    const json_t *member = status_member_of(leader, row->node);
+    const uint64_t lost_ms = status_since(json_object_get(row->json, "since"), "poisoned_ms");
+    if (!look->out->led || leader->poisoned != NULL || status_repairs(leader) || lost_ms == STATUS_UNKNOWN_MS ||
+        lost_ms < NOTICE_LOSS_MS) {
+        return false;
+    }
+    /* Founders that were formatted again have the cluster's number, but know neither this disk nor its data. */
+    return (member == NULL || status_has_own_disk(row, member)) &&
+           !has(json_object_get(leader->json, "strangers"), row->node) && leader->term >= row->term &&
+           leader->commit >= row->commit &&
+           differs_at(json_object_get(row->json, "kv"), json_object_get(leader->json, "kv")) == 0;
+}
+
+/* Checks, for each server that has lost its files, whether its process may be ended. */
+static void judge_lost_files(struct look *look)
+{
+    for (unsigned i = 0; i < look->now->count; i++) {
+        const struct status_row *row = &look->now->rows[i];
+        if (!json_is_true(json_object_get(json_object_get(row->json, "disk"), "files_lost"))) {
+            continue;
+        }
+        const bool safe = leader_has_data_of(look, row);
+        status_look_add(look, (struct status_cause){.kind = safe ? STATUS_CAUSE_REPLACEABLE : STATUS_CAUSE_LAST_COPY,
+                                                    .node = row->node,
+                                                    .other = safe ? look->out->best->node : 0,
+                                                    .since_ms = STATUS_UNKNOWN_MS});
     }
 }
 
@@ -466,7 +536,10 @@ static void judge_leader(struct look *look)
     if (fragile) {
         status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_FRAGILE});
     }
-    judge_room(look);
+    const uint64_t sessions = status_number(json_object_get(leader->json, "sessions"), "open");
+    if (sessions >= SESSIONS_MAX) {
+        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_CROWDED, .amount = sessions});
+    }
     if (json_is_true(json_object_get(leader->json, "joint"))) {
         status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_JOINT});
     }
@@ -548,6 +621,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
                                                      .other = status_member_at(out->best, other),
                                                      .detail = other->server,
                                                      .other_detail = out->best->server});
+        judge_lost_files(&look);
         return;
     }
     out->led = out->best->node != 0 && out->best->leader == out->best->node;
@@ -562,6 +636,8 @@ void status_judge(const struct status_view *first, const struct status_view *now
     } else {
         status_judge_leaderless(&look);
     }
+    judge_memory(&look);
     judge_others(&look);
+    judge_lost_files(&look);
     conclude(out);
 }

@@ -38,9 +38,11 @@ enum status_severity {
     X(ELSEWHERE, "runs_elsewhere", STATUS_PASSING)                                                                      \
     /* detail: where it runs, which is the address of member `other`; other_detail: its own address */                  \
     X(EXCHANGED, "exchanged_address", STATUS_CONFLICT)                                                                  \
-    X(POISONED, "takes_no_part", STATUS_FAULT) /* detail: why */                                                        \
-    X(DISK_FULL, "disk_full", STATUS_FAULT)    /* it waits for room */                                                  \
-    X(DISK_SHORT, "disk_short", STATUS_FAULT)  /* room for less than a segment */                                       \
+    X(POISONED, "takes_no_part", STATUS_FAULT)  /* detail: why */                                                       \
+    X(LAST_COPY, "last_copy", STATUS_FAULT)     /* its files are lost, and no other node is known to have its data */   \
+    X(REPLACEABLE, "replaceable", STATUS_FAULT) /* its files are lost, but leader `other` has its data */               \
+    X(DISK_FULL, "disk_full", STATUS_FAULT)     /* it waits for room */                                                 \
+    X(DISK_SHORT, "disk_short", STATUS_FAULT)   /* room for less than a segment */                                      \
     X(DISK_SLOW, "disk_slow", STATUS_FAULT)                                                                             \
     X(SNAPSHOT_FAILED, "snapshot_failed", STATUS_FAULT) /* detail: its server */                                        \
     X(OTHER_KEY, "other_key", STATUS_CONFLICT)          /* it cannot open what `other` seals with the key `detail` */   \
@@ -72,8 +74,8 @@ enum status_severity {
     X(ELECTION, "election", STATUS_PASSING)                                                                             \
     X(NO_CANDIDATE, "no_candidate", STATUS_PASSING) /* no leader, and nobody campaigns */                               \
     X(FRAGILE, "no_spare_voter", STATUS_NOTE)       /* stopping one more voter stops all writes */                      \
-    X(STORE_FULL, "store_full", STATUS_FAULT)       /* amount: MiB that keys and values may take */                     \
-    X(STORE_FILLS, "store_fills", STATUS_NOTE)      /* the same; other: MiB that they take */                           \
+    X(STORE_FULL, "store_full", STATUS_FAULT)       /* amount: its bound in MiB; other: MiB in use */                   \
+    X(STORE_FILLS, "store_fills", STATUS_NOTE)      /* the same */                                                      \
     X(CROWDED, "many_clients", STATUS_NOTE)         /* amount: sessions, and there can be no more */                    \
     /* detail: where it answers; other_detail: its address, at which nothing does */                                    \
     X(AWAY, "answers_elsewhere", STATUS_NOTE)                                                                           \

@@ -148,7 +148,8 @@ static void print_help(const struct status_view *view, const struct status_row *
     } else {
         (void)fputs(
             "; all have answered, and none has them: keep all directories as they are, and bring back a disk that "
-            "held them. Once another node leads, `raftctl format --replace` makes this one a new directory",
+            "held them. Once another node leads, move this directory aside, and make a new one with `raftctl format "
+            "--replace`",
             stream);
     }
     (void)fputs("\n", stream);

@@ -101,6 +101,22 @@ static void add_disk(struct line *line, const struct status_cause *cause)
     }
 }
 
+/* Adds whether a node that has lost its files may be stopped. */
+static void add_lost_files(struct line *line, const struct status_cause *cause)
+{
+    const uint64_t node = cause->node;
+    if (cause->kind == STATUS_CAUSE_LAST_COPY) {
+        add(line,
+            "; node %" PRIu64 " may hold the last copy of the data: keep it running, whatever else is advised here",
+            node);
+        return;
+    }
+    add(line,
+        "; node %" PRIu64 " has the data of node %" PRIu64 ": stop node %" PRIu64 ", and give it a new directory: "
+        "`raftctl format NEWDIR --node %" PRIu64 " --replace SERVERS`",
+        cause->other, node, node, node);
+}
+
 static void add_search(struct line *line, uint64_t node)
 {
     add(line,
@@ -352,7 +368,8 @@ static void add_silent_member(struct line *line, const struct status_cause *caus
     add_since(line, cause->since_ms);
     if (cause->other != 0) {
         add(line,
-            ": another node %" PRIu64 " runs at its address. If that one was made with the wrong number, make it again "
+            ": another node %" PRIu64 " runs at its address. If that one was made with the wrong number, move its "
+                                      "directory aside, and make a new one "
             "with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`",
             cause->other, cause->node);
     } else if (cause->other_detail != NULL) {
@@ -387,13 +404,14 @@ static void add_store(struct line *line, const struct status_cause *cause)
     } else {
         add(line,
             "; the disk of node %" PRIu64 " is new, and does not vote, because node %" PRIu64 " remembers another one. "
-            "To keep the cluster's data, make it again: `raftctl format DIR --node %" PRIu64 " --replace SERVERS`; to "
-            "start over without the data, stop node %" PRIu64 " and remove its directory",
+            "To keep the cluster's data, move the new directory aside, and make it again: `raftctl format DIR --node "
+            "%" PRIu64 " --replace SERVERS`; to "
+            "start over without the data, stop node %" PRIu64 " and move its directory aside",
             cause->node, cause->other, cause->node, cause->other);
     }
 }
 
-static void add_room(struct line *line, const struct status_cause *cause)
+static void add_room(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     if (cause->kind == STATUS_CAUSE_CROWDED) {
         add(line,
@@ -403,12 +421,17 @@ static void add_room(struct line *line, const struct status_cause *cause)
             cause->amount);
         return;
     }
-    if (cause->kind == STATUS_CAUSE_STORE_FULL) {
+    if (!judged->led || cause->node != judged->best->node) {
+        add(line,
+            "; keys and values take %" PRIu64 " MiB of %" PRIu64 " on node %" PRIu64
+            ", which may run out of memory, because only the leader's bound refuses writes",
+            cause->other, cause->amount, cause->node);
+    } else if (cause->kind == STATUS_CAUSE_STORE_FULL) {
         add(line, "; the store is full (%" PRIu64 " MiB): it refuses large values, or all", cause->amount);
     } else {
         add(line, "; keys and values take %" PRIu64 " MiB of %" PRIu64, cause->other, cause->amount);
     }
-    add(line, "; delete keys, or start all nodes with more memory or a larger --store-mib");
+    add(line, "; give all nodes more memory or a larger --store-mib, or delete keys that you no longer need");
 }
 
 static void add_note(struct line *line, const struct status_cause *cause)
@@ -431,7 +454,7 @@ static void add_cause(struct line *line, const struct status_judgement *judged, 
     case STATUS_CAUSE_NONE:
     case STATUS_CAUSE_NOBODY:
     case STATUS_CAUSE_TWO_CLUSTERS:
-        break; /* for these, add_only writes the whole line */
+        break; /* add_only writes these */
     case STATUS_CAUSE_SILENT:
         if (judged->led) {
             add_silent_member(line, cause);
@@ -451,6 +474,10 @@ static void add_cause(struct line *line, const struct status_judgement *judged, 
     case STATUS_CAUSE_DISK_SLOW:
     case STATUS_CAUSE_SNAPSHOT_FAILED:
         add_disk(line, cause);
+        break;
+    case STATUS_CAUSE_LAST_COPY:
+    case STATUS_CAUSE_REPLACEABLE:
+        add_lost_files(line, cause);
         break;
     case STATUS_CAUSE_RECOVERING:
     case STATUS_CAUSE_DAMAGED:
@@ -487,7 +514,7 @@ static void add_cause(struct line *line, const struct status_judgement *judged, 
     case STATUS_CAUSE_STORE_FULL:
     case STATUS_CAUSE_STORE_FILLS:
     case STATUS_CAUSE_CROWDED:
-        add_room(line, cause);
+        add_room(line, judged, cause);
         break;
     case STATUS_CAUSE_FRAGILE:
     case STATUS_CAUSE_PROMOTING:
@@ -498,7 +525,7 @@ static void add_cause(struct line *line, const struct status_judgement *judged, 
     }
 }
 
-/* Writes the causes that make up the whole line. Returns false if there is none. */
+/* Writes a cause that leaves no cluster to describe. Returns false if there is none. */
 static bool add_only(struct line *line, const struct status_judgement *judged, const char *silence)
 {
     const struct status_cause *cause = &judged->causes[0];
@@ -516,7 +543,7 @@ static bool add_only(struct line *line, const struct status_judgement *judged, c
         } else {
             add(line,
                 "node %" PRIu64 " of that one should be there. If it is new, its directory was made with another "
-                "--cluster, --members or --from than the others: make it again with theirs",
+                "--cluster, --members or --from than the others: move it aside, and make it again with theirs",
                 cause->other);
         }
     }
@@ -528,9 +555,8 @@ void status_verdict(const struct status_judgement *judged, const char *silence, 
     struct line line = {.text = text, .room = text_bytes};
     text[0] = '\0';
     if (add_only(&line, judged, silence)) {
-        return;
-    }
-    if (judged->led) {
+        /* only warnings about a last copy follow */
+    } else if (judged->led) {
         add(&line, "%s: node %" PRIu64 " leads term %" PRIu64 ", %u of %u reachable",
             judged->healthy ? "healthy" : "not healthy", judged->best->node, judged->best->term, judged->reachable,
             judged->members);

@@ -367,7 +367,7 @@ static void tell_rest(struct merge *merge)
             const dgraft_index first = merge->steps[i].first > commit ? merge->steps[i].first : commit + 1;
             const struct run run = {.of = bit(i), .first = first, .last = UINT64_MAX};
             verify_tell(merge->report, finding_of(VERIFY_REPAIR, &run),
-                        "keep the directory as it is; what was committed is on a majority of the others",
+                        "keep the directory as it is, and those of the other nodes, which may hold these entries",
                         "%s has lost its log's end: it may have held entries from %" PRIu64 " on",
                         verify_names(merge->report, run.of, who, sizeof(who)), first);
         }

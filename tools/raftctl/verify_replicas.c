@@ -167,7 +167,8 @@ static void judge_one(struct verify_report *report, unsigned number)
             return;
         }
         verify_tell(report, finding,
-                    "start the node with its newest directory, or make a new one: `raftctl format DIR --replace`",
+                    "start the node with its newest directory, or keep this one and make a new one: `raftctl format "
+                    "NEWDIR --replace`",
                     "%.200s: the members know node %u by its store %016" PRIx64 ", and this is store %016" PRIx64
                     ": what it holds counts for nothing",
                     replica->path, node, store, replica->summary.identity.store);

@@ -121,7 +121,8 @@ enum dgraft_status dgraft_nng_listen(nng_socket socket, const char *url, const s
     }
     error = error != 0 ? error : nng_listener_start(*out, 0);
     if (error == NNG_EADDRINUSE) {
-        (void)snprintf(why, why_bytes, "%.80s is in use by another program: stop it, or listen elsewhere", url);
+        (void)snprintf(why, why_bytes, "%.80s is in use by another program: find out which one, or listen elsewhere",
+                       url);
     } else if (error != 0) {
         (void)snprintf(why, why_bytes, "cannot listen on %.80s: %s", url, dgraft_nng_error_text(error));
     }

@@ -198,7 +198,8 @@ static enum dgraft_status bind_failed(const char *listen, char *why, size_t why_
 {
     switch (errno) {
     case EADDRINUSE:
-        snprintf(why, why_bytes, "%.80s is in use by another program: stop it, or listen on another port", listen);
+        snprintf(why, why_bytes, "%.80s is in use by another program: find out which one, or listen on another port",
+                 listen);
         return DGRAFT_STATUS_ADDRESS_IN_USE;
     case EADDRNOTAVAIL:
         snprintf(why, why_bytes, "this machine has no address %.80s: listen on one of its own", listen);

@@ -512,6 +512,9 @@ struct dgraft_driver_status {
     uint32_t keys[2];    /* names of the keys (dgraft_key_name): datagrams are sealed with the first; 0: none */
     /* The newest attempt to make a snapshot failed. False again once there is a newer snapshot. */
     bool snapshot_failed;
+    /* The node is poisoned because its files were deleted, or are too damaged to be opened again. The state machine's
+     * memory may then be the last copy of the data. */
+    bool files_lost;
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -128,7 +128,7 @@ Test(misreads, of_term_and_vote_end_a_nodes_part_until_it_is_started_again)
     forgets = false;
     const struct dgraft_driver_status status = rig_status(&cluster, NODE);
     cr_assert(status.poisoned);
-    cr_assert_not_null(strstr(status.poisoned_why.text, "start it again"), "%s", status.poisoned_why.text);
+    cr_assert_not_null(strstr(status.poisoned_why.text, "last copy"), "%s", status.poisoned_why.text);
     rig_commit(&cluster, 3);
     rig_kill(&cluster, NODE, NULL, NULL);
     cr_assert_eq(rig_start(&cluster, NODE, &why), DGRAFT_OK, "%s", why.text);

@@ -142,12 +142,13 @@ static bool notices(struct dgraft_node *node)
 {
     static struct dgraft_driver_status status;
     const struct timespec pause = {.tv_nsec = 50000000};
-    for (int tries = 0; tries < 200 && !status.poisoned; tries++) {
+    for (int tries = 0; tries < 200 && !status.files_lost; tries++) {
         (void)nanosleep(&pause, NULL);
         dgraft_node_status(node, &status);
     }
     cr_expect_not_null(strstr(status.poisoned_why.text, "deleted while this node ran"), "%s", status.poisoned_why.text);
-    return status.poisoned;
+    cr_expect_not_null(strstr(status.poisoned_why.text, "last copy"), "%s", status.poisoned_why.text);
+    return status.poisoned && status.files_lost;
 }
 
 /* As a child that writes a snapshot, or a worker. Closing there what it inherited closes nothing of the parent's. */
@@ -206,6 +207,15 @@ Test(node_directory, that_is_deleted_ends_a_nodes_part, .init = setup, .fini = t
     struct dgraft_node *node = open_node("node");
     cr_expect_eq(commit(node), COMMANDS);
     cr_assert_eq(system("rm -r node || rm -r node"), 0); /* the node may just be making a segment */
+    cr_expect(notices(node));
+    dgraft_node_close(node);
+}
+
+Test(node_directory, that_is_deleted_is_missed_although_its_files_have_other_links, .init = setup, .fini = teardown)
+{
+    struct dgraft_node *node = open_node("node");
+    cr_expect_eq(commit(node), COMMANDS);
+    cr_assert_eq(system("mkdir copy && ln node/state node/log-* copy && (rm -r node || rm -r node)"), 0);
     cr_expect(notices(node));
     dgraft_node_close(node);
 }

@@ -35,7 +35,7 @@ dgraft_unit_test(inspect_follow SOURCES test_inspect_follow.c replica_rig.c
 target_compile_definitions(test_inspect_schema PRIVATE REFERENCE_MD="${PROJECT_SOURCE_DIR}/docs/reference.md")
 dgraft_unit_test(kv_client SOURCES test_kv_client.c fake_servers.c LINKS kv_client dgraft::dgraft)
 dgraft_unit_test(kv_client_names SOURCES test_kv_client_names.c fake_servers.c LINKS kv_client dgraft::dgraft)
-foreach(test status_view status_moved status_order status_empty)
+foreach(test status_view status_moved status_order status_empty status_advice)
     dgraft_unit_test(${test} SOURCES test_${test}.c "${raftctl}/status_view.c" "${raftctl}/status_judge.c"
         "${raftctl}/status_leaderless.c" "${raftctl}/status_look.c" "${raftctl}/status_repair.c" "${raftctl}/status_verdict.c"
         INCLUDES "${raftctl}" LINKS dgraft_cli dgraft::dgraft PkgConfig::JANSSON)

@@ -178,9 +178,9 @@ Test(status_verdict, names_disks_of_another_cluster)
     row("h:3", SAYS(3, 0, "\"poisoned\":\"why\""));
     expect(false,
            "no leader: 3 of 3 reachable; too few voters take part to elect one; the disk of node 2 is new, and does "
-           "not vote, because node 1 remembers another one. To keep the cluster's data, make it again: `raftctl "
-           "format DIR --node 2 --replace SERVERS`; to start over without the data, stop node 1 and remove its "
-           "directory; node 3 takes no part: why");
+           "not vote, because node 1 remembers another one. To keep the cluster's data, move the new directory aside, "
+           "and make it again: `raftctl format DIR --node 2 --replace SERVERS`; to start over without the data, stop "
+           "node 1 and move its directory aside; node 3 takes no part: why");
 }
 
 Test(status_verdict, names_what_a_disk_lacks)
@@ -301,7 +301,8 @@ Test(status_verdict, knows_a_member_that_was_made_for_another_cluster)
     row("h:3", "{\"node\":3,\"role\":\"CANDIDATE\",\"term\":1,\"leader\":0,\"cluster_id\":\"c2\",\"members\":[]}");
     expect(false,
            "two clusters: h:3 is not of the cluster of h:1; node 3 of that one should be there. If it is new, its "
-           "directory was made with another --cluster, --members or --from than the others: make it again with theirs");
+           "directory was made with another --cluster, --members or --from than the others: move it aside, and make it "
+           "again with theirs");
 }
 
 Test(status_verdict, knows_a_member_with_another_key)
@@ -336,11 +337,11 @@ Test(status_verdict, knows_a_node_that_was_made_with_the_number_of_another)
     row("h:2", NODE(2, "FOLLOWER", 5, 1));
     row("h:3", NODE(2, "CANDIDATE", 5, 0));
     cr_expect_not(judge(verdict, sizeof verdict));
-    cr_expect_not_null(
-        strstr(verdict,
-               "node 3 (h:3) does not answer: another node 2 runs at its address. If that one was "
-               "made with the wrong number, make it again with `raftctl format DIR --node 3 --replace SERVERS`"),
-        "%s", verdict);
+    cr_expect_not_null(strstr(verdict,
+                              "node 3 (h:3) does not answer: another node 2 runs at its address. If that one was "
+                              "made with the wrong number, move its directory aside, and make a new one with `raftctl "
+                              "format DIR --node 3 --replace SERVERS`"),
+                       "%s", verdict);
     reset();
 }
 
@@ -451,7 +452,7 @@ Test(status_repair, says_when_all_have_answered_and_none_has_it)
     expect_line(
         "\nnode 1 cannot read entries 6 to 10; node 3: a shorter or another log; node 2: damaged there, too; all have "
         "answered, and none has them: keep all directories as they are, and bring back a disk that held them. Once "
-        "another node leads, `raftctl format --replace` makes this one a new directory\n");
+        "another node leads, move this directory aside, and make a new one with `raftctl format --replace`\n");
     reset();
 }
 

@@ -12,6 +12,13 @@ extern "C" {
 /* What to do when a process has too many files open. */
 #define DGRAFT_ADVICE_FILES "let this process open more files: `ulimit -n`, or LimitNOFILE= of its service"
 
+/* What to do when a running node has lost its files. The node cannot know what the other members still have. */
+#define DGRAFT_ADVICE_LAST_COPY                                                                                        \
+    dgraft_advice("the memory of this process may hold the last copy of the data: keep it running until another "      \
+                  "member leads and has all that this one has applied",                                                \
+                  "the memory of this process may hold the last copy of the data: keep it running until `raftctl "     \
+                  "status` says that another node has the data")
+
 /* Lets this process's messages name the commands of raftd and raftctl. These two call it first; other programs do
  * not. */
 void dgraft_advise_commands(void);

@@ -1,0 +1,123 @@
+/* What `raftctl status` says about nodes that have lost their files, and about members that run out of memory. */
+#include <status_verdict.h>
+
+#include <criterion/criterion.h>
+#include <string.h>
+
+static struct status_view view;
+static struct status_judgement judged;
+static char verdict[4000];
+
+#define LOST "{\"poisoned\":\"deleted\",\"disk\":{\"files_lost\":true},\"since\":{\"poisoned_ms\":9000}}"
+
+/* Adds fields to the status of a node, or replaces them. */
+static void change(unsigned node, const char *fields)
+{
+    cr_assert_eq(json_object_update_new(view.rows[node - 1].json, json_loads(fields, 0, NULL)), 0, "%s", fields);
+}
+
+/* Makes a healthy cluster of three that node 1 leads. */
+static void setup(void)
+{
+    static const char *const servers[] = {"h:1", "h:2", "h:3"};
+    static const char *const stores[] = {"a", "b", "c"};
+    for (view.count = 0; view.count < 3; view.count++) {
+        view.rows[view.count] = (struct status_row){
+            .server = servers[view.count],
+            .json = json_pack("{s:i,s:s}", "node", (int)view.count + 1, "store", stores[view.count])};
+        change(view.count + 1, "{\"cluster_id\":\"c1\",\"term\":5,\"leader\":1,\"commit\":9,\"applied\":9,\"last\":9,"
+                               "\"kv\":{\"applied\":9,\"hash\":\"x\"},\"members\":["
+                               "{\"id\":1,\"address\":\"h:1\",\"role\":\"voter\",\"store\":\"a\"},"
+                               "{\"id\":2,\"address\":\"h:2\",\"role\":\"voter\",\"store\":\"b\"},"
+                               "{\"id\":3,\"address\":\"h:3\",\"role\":\"voter\",\"store\":\"c\"}]}");
+    }
+}
+
+static void teardown(void)
+{
+    for (unsigned i = 0; i < view.count; i++) {
+        json_decref(view.rows[i].json);
+    }
+}
+
+TestSuite(status_advice, .init = setup, .fini = teardown);
+
+/* Judges the cluster. Returns the nodes that have a cause, as the digits of a number. */
+static uint64_t nodes_with(enum status_cause_kind kind)
+{
+    uint64_t nodes = 0;
+    for (unsigned i = 0; i < view.count; i++) {
+        status_row_read(&view.rows[i]);
+    }
+    status_judge(&view, &view, &judged);
+    status_verdict(&judged, "why?", verdict, sizeof verdict);
+    for (unsigned i = 0; i < judged.count; i++) {
+        nodes = judged.causes[i].kind == kind ? 10 * nodes + judged.causes[i].node : nodes;
+    }
+    return nodes;
+}
+
+Test(status_advice, lost_files_are_replaced_if_the_leader_has_the_data)
+{
+    change(3, LOST);
+    cr_assert_eq(nodes_with(STATUS_CAUSE_REPLACEABLE), 3, "%s", verdict);
+    cr_assert_eq(nodes_with(STATUS_CAUSE_LAST_COPY), 0, "%s", verdict);
+    cr_assert_not_null(strstr(verdict, "--node 3 --replace"), "%s", verdict);
+}
+
+Test(status_advice, lost_files_leave_the_last_copy_in_any_doubt)
+{
+    static const struct {
+        unsigned node;
+        const char *fields;
+    } doubts[] = {{1, "{\"leader\":0}"},
+                  {1, "{\"poisoned\":\"a write failed\"}"},
+                  {1, "{\"repair\":{\"under_way\":true}}"},
+                  {1, "{\"strangers\":[3]}"},
+                  {1, "{\"cluster_id\":\"c2\"}"},
+                  {3, "{\"since\":{\"poisoned_ms\":900}}"},
+                  {3, "{\"commit\":10}"},
+                  {3, "{\"store\":\"d\"}"},
+                  {3, "{\"kv\":{\"applied\":9,\"hash\":\"y\"}}"}};
+    for (size_t i = 0; i < sizeof doubts / sizeof doubts[0]; i++) {
+        teardown();
+        setup();
+        change(3, LOST);
+        change(doubts[i].node, doubts[i].fields);
+        cr_expect_eq(nodes_with(STATUS_CAUSE_LAST_COPY), 3, "%s: %s", doubts[i].fields, verdict);
+        cr_expect_not_null(strstr(verdict, "last copy"), "%s", verdict);
+    }
+}
+
+Test(status_advice, nobody_is_replaced_if_all_have_lost_their_files)
+{
+    for (unsigned node = 1; node <= 3; node++) {
+        change(node, LOST);
+    }
+    cr_assert_eq(nodes_with(STATUS_CAUSE_LAST_COPY), 123, "%s", verdict);
+    cr_assert_null(strstr(verdict, "--replace"), "%s", verdict);
+}
+
+#define MEMORY(used, bound) "{\"kv\":{\"memory\":" #used "000000,\"memory_max\":" #bound "000000}}"
+
+Test(status_advice, the_fullest_member_is_named)
+{
+    change(1, "{\"kv\":{\"memory\":95000000,\"memory_max\":0}}");
+    change(2, MEMORY(95, 104));
+    change(3, MEMORY(95, 100));
+    cr_assert_eq(nodes_with(STATUS_CAUSE_STORE_FILLS), 3, "%s", verdict);
+    cr_assert(judged.healthy);
+    change(2, MEMORY(95, 16));
+    cr_assert_eq(nodes_with(STATUS_CAUSE_STORE_FULL), 2, "%s", verdict);
+    cr_assert_not_null(strstr(verdict, "node 2"), "%s", verdict);
+    cr_assert_not(judged.healthy);
+}
+
+Test(status_advice, a_full_leader_is_named_besides_a_member_with_less_memory)
+{
+    change(1, MEMORY(100, 100));
+    change(2, MEMORY(101, 100));
+    cr_assert_eq(nodes_with(STATUS_CAUSE_STORE_FULL), 1, "%s", verdict);
+    change(3, MEMORY(100, 16));
+    cr_assert_eq(nodes_with(STATUS_CAUSE_STORE_FULL), 13, "%s", verdict);
+}
