@@ -1,7 +1,7 @@
 dgraft_room(node INCLUDE include SOURCES
     change_check.c forks.c listen_default.c node.c node_calls.c node_format.c node_keys.c node_loop.c only_voter.c options_check.c preparer.c restore.c
     driver/driver.c driver/driver_acquaint.c driver/driver_actions.c driver/driver_apply.c driver/driver_aside.c driver/driver_base.c driver/driver_bookmark.c
-    driver/driver_calls.c driver/driver_changes.c driver/driver_corrections.c driver/driver_damage.c driver/driver_door.c driver/driver_files.c driver/driver_flight.c
+    driver/driver_calls.c driver/driver_changes.c driver/driver_corrections.c driver/driver_damage.c driver/driver_door.c driver/driver_files.c driver/driver_flight.c driver/driver_flow.c
     driver/driver_frame.c driver/driver_install.c driver/driver_members.c driver/driver_mend.c driver/driver_pace.c driver/driver_poll.c driver/driver_postpone.c
     driver/driver_proposals.c driver/driver_reads.c driver/driver_receive.c driver/driver_reopen.c driver/driver_room.c driver/driver_scrub.c
     driver/driver_send.c driver/driver_sessions.c driver/driver_snapshots.c driver/driver_spare.c
@@ -14,4 +14,6 @@ dgraft_room(node INCLUDE include SOURCES
     flight/flight_image.c flight/flight_open.c flight/flight_reader.c flight/flight_recorder.c flight/flight_replay.c
     flight/flight_tell.c flight/flight_values.c flight/flight_write.c
     SEES core record wire storage LINKS Threads::Threads PkgConfig::XXHASH)
+# Appends and fragments share the arithmetic of flow control, which is not a public interface.
+target_include_directories(dgraft_node_objects PRIVATE ../wire/flow)
 dgraft_optimize(node)

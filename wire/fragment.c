@@ -86,6 +86,16 @@ bool dgraft_fragments_is_peer(const struct dgraft_transport *transport, const st
     return false;
 }
 
+uint32_t dgraft_fragments_peer_count(const struct dgraft_transport *transport)
+{
+    uint32_t count = 0;
+    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
+        struct dgraft_address peer;
+        count += transport->ops->peer_address(transport, id, &peer) ? 1 : 0;
+    }
+    return count;
+}
+
 bool dgraft_fragments_claims(const uint8_t *bytes, size_t size)
 {
     return size >= 4 && dgraft_get_u32(bytes) == DGRAFT_FRAGMENT_MAGIC;

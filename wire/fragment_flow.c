@@ -10,7 +10,12 @@
 #define WAIT_FACTOR_MAX    32u /* times the first wait */
 #define WINDOWS_PER_MS     4u
 #define WINDOWS_MAX        128u
-#define PACE_LEAST         (128u * 1024)
+#define PACE_LEAST         (16u * 1024)
+#define QUEUE_LEAST_NS     UINT64_C(250000) /* shorter delays are those of processes, not of a link */
+#define QUEUED_TRIPS_MAX   8u
+#define OVERFLOW_LOSSES    4u   /* so many in one round trip show an overflow on a long path */
+#define OVERFLOW_UNITS     512u /* so many must arrive before an overflow is forgotten */
+#define GROWTH_UNITS       48u /* meanwhile, so many at least before the window grows by one: each overflow loses some */
 #define ARRIVE_FOR_LOSS    50u /* datagrams: radio links and busy switches lose up to 2 % however little is sent */
 #define LOSSES_FIRST       2u
 #define LOSSES_MAX         8u  /* and the share of a whole window */
@@ -34,7 +39,25 @@ size_t dgraft_flow_most(const struct dgraft_flow *flow, const struct dgraft_flow
     return bounds->window_bytes_max * (size_t)(windows < WINDOWS_MAX ? windows : WINDOWS_MAX);
 }
 
-/* 40 KiB: about 32 datagrams, with which other protocols over UDP begin, too. 1 MB then takes five round trips. */
+/* Returns the window in effect. */
+static size_t window_now(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
+{
+    return smaller(flow->window_bytes, larger(flow->limit_bytes, bounds->unit_bytes));
+}
+
+size_t dgraft_flow_room(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
+{
+    const size_t window = window_now(flow, bounds);
+    return window > flow->on_the_way_bytes ? window - flow->on_the_way_bytes : 0;
+}
+
+/* Returns whether most datagrams wait in a queue. The mean would not tell: a lost acknowledgement raises it, too. */
+static bool much_queued(const struct dgraft_flow *flow)
+{
+    return flow->queued_trips >= QUEUED_TRIPS_MAX / 2;
+}
+
+/* 40 KiB: about 32 datagrams, with which other protocols over UDP begin, too. */
 static size_t window_first(const struct dgraft_flow_bounds *bounds)
 {
     return larger(bounds->window_bytes_max / 8 * 5, UNITS_LEAST * bounds->unit_bytes);
@@ -44,6 +67,7 @@ void dgraft_flow_init(struct dgraft_flow *flow, const struct dgraft_flow_bounds 
 {
     assert(bounds->window_bytes_max >= 4 * bounds->unit_bytes);
     *flow = (struct dgraft_flow){.window_bytes = window_first(bounds),
+                                 .limit_bytes = SIZE_MAX,
                                  .threshold_bytes = SIZE_MAX, /* until the first loss */
                                  .next_order = 1,
                                  .arrived_bytes = LOSSES_FIRST * ARRIVE_FOR_LOSS * bounds->unit_bytes,
@@ -60,7 +84,7 @@ void dgraft_flow_idle(struct dgraft_flow *flow, const struct dgraft_flow_bounds 
 
 void dgraft_flow_anew(struct dgraft_flow *flow)
 {
-    flow->threshold_bytes = SIZE_MAX;
+    flow->threshold_bytes = flow->overflow_bytes == 0 ? SIZE_MAX : flow->threshold_bytes;
     flow->silences = 0;
 }
 
@@ -68,21 +92,29 @@ void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow
 {
     assert(bytes <= flow->on_the_way_bytes);
     /* A window that was not used says nothing about the path [RFC 7661]. */
-    const bool used = flow->on_the_way_bytes * 2 >= flow->window_bytes;
+    const bool used =
+        flow->on_the_way_bytes * (flow->window_bytes < flow->threshold_bytes ? 4 : 2) >= flow->window_bytes;
+    flow->overflow_bytes -= smaller(bytes, flow->overflow_bytes);
+    flow->lossy_bytes -= smaller(bytes, flow->lossy_bytes);
     flow->on_the_way_bytes -= bytes;
     flow->arrived_bytes =
         smaller(flow->arrived_bytes + bytes, LOSSES_MAX * ARRIVE_FOR_LOSS * bounds->unit_bytes + flow->window_bytes);
     if (!used) {
         return;
     }
-    const size_t more =
-        flow->window_bytes < flow->threshold_bytes ? bytes : larger(bounds->unit_bytes * bytes / flow->window_bytes, 1);
+    const size_t per_unit =
+        larger(flow->window_bytes, flow->overflow_bytes != 0 ? GROWTH_UNITS * bounds->unit_bytes : 0);
+    const size_t more = flow->window_bytes < flow->threshold_bytes
+                            ? smaller(2 * bytes, flow->threshold_bytes - flow->window_bytes)
+                            : larger(bounds->unit_bytes * bytes / per_unit, 1);
     flow->window_bytes = smaller(flow->window_bytes + more, dgraft_flow_most(flow, bounds));
 }
 
 static void shrink(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
-    flow->threshold_bytes = larger(flow->window_bytes / 2, UNITS_LEAST * bounds->unit_bytes);
+    const size_t least = flow->overflow_bytes != 0 ? 1 : UNITS_LEAST;
+    const size_t used = flow->limit_bytes != 0 ? window_now(flow, bounds) : flow->window_bytes;
+    flow->threshold_bytes = larger(used / 2, least * bounds->unit_bytes);
     flow->window_bytes = flow->threshold_bytes;
     flow->recovery_order = flow->next_order;
     flow->arrived_bytes = 0;
@@ -97,15 +129,33 @@ static void note_reduction(struct dgraft_flow *flow, uint32_t losses)
     flow->threshold_before = flow->threshold_bytes;
 }
 
+/* Decides whether a loss is the overflow of a queue, or the link's own. */
+static void judge_loss(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order)
+{
+    const bool further = order < flow->recovery_order;
+    const bool frequent = further ? flow->reduced_losses + 1 >= OVERFLOW_LOSSES
+                                  : flow->arrived_bytes < ARRIVE_FOR_LOSS * bounds->unit_bytes;
+    if (!further && !much_queued(flow) && flow->window_bytes < 2 * bounds->unit_bytes) {
+        flow->lossy_bytes = OVERFLOW_UNITS * bounds->unit_bytes;
+        flow->overflow_bytes = 0;
+    } else if (flow->lossy_bytes != 0 && !much_queued(flow)) {
+        flow->lossy_bytes = frequent ? OVERFLOW_UNITS * bounds->unit_bytes : flow->lossy_bytes;
+        flow->overflow_bytes = 0;
+    } else if (much_queued(flow) || frequent) {
+        flow->overflow_bytes = OVERFLOW_UNITS * bounds->unit_bytes;
+    }
+}
+
 void dgraft_flow_lost(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order)
 {
     const size_t cost = ARRIVE_FOR_LOSS * bounds->unit_bytes;
     flow->reorder_ns -= flow->reorder_ns / REORDER_SHARE;
+    judge_loss(flow, bounds, order);
     if (order < flow->recovery_order) {
         flow->reduced_losses += flow->reduced_losses > 0 ? 1 : 0;
         return;
     }
-    if (flow->arrived_bytes >= cost) {
+    if (flow->arrived_bytes >= cost && !much_queued(flow)) {
         flow->arrived_bytes -= cost;
     } else {
         note_reduction(flow, 1);
@@ -124,13 +174,20 @@ void dgraft_flow_probed(struct dgraft_flow *flow)
     }
 }
 
+void dgraft_flow_tail_lost(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order)
+{
+    if (window_now(flow, bounds) < 2 * UNITS_LEAST * bounds->unit_bytes) {
+        dgraft_flow_lost(flow, bounds, order);
+    }
+}
+
 void dgraft_flow_timed_out(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
     if (flow->silences <= 1) {
         note_reduction(flow, 0);
     }
     shrink(flow, bounds);
-    flow->window_bytes = UNITS_UNHEARD * bounds->unit_bytes;
+    flow->window_bytes = smaller(flow->window_bytes, UNITS_UNHEARD * bounds->unit_bytes);
     flow->on_the_way_bytes = 0;
     dgraft_flow_probed(flow);
 }
@@ -138,6 +195,7 @@ void dgraft_flow_timed_out(struct dgraft_flow *flow, const struct dgraft_flow_bo
 static void undo_reduction(struct dgraft_flow *flow)
 {
     flow->reduced_order = 0;
+    flow->overflow_bytes = 0;
     flow->window_bytes = larger(flow->window_bytes, flow->window_before);
     flow->threshold_bytes = flow->threshold_before;
 }
@@ -172,6 +230,11 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
                           dgraft_time_ns trip_ns)
 {
     const bool prompt = order >= flow->probe_order;
+    if (flow->base_ns != 0 && trip_ns >= flow->base_ns / 2 * 3 + QUEUE_LEAST_NS) {
+        flow->queued_trips += flow->queued_trips < QUEUED_TRIPS_MAX ? 1 : 0;
+    } else {
+        flow->queued_trips -= flow->queued_trips > 0 ? 1 : 0;
+    }
     const dgraft_time_ns sure_ns = flow->doubtful ? flow->sure_ns : flow->smoothed_ns != 0 ? flow->wait_ns : 0;
     if (flow->smoothed_ns == 0 || (flow->doubtful && prompt)) {
         flow->smoothed_ns = trip_ns > 0 ? trip_ns : 1;
@@ -203,8 +266,12 @@ dgraft_time_ns dgraft_flow_late(const struct dgraft_flow *flow)
 
 size_t dgraft_flow_pace(const struct dgraft_flow *flow)
 {
-    const dgraft_time_ns trip_ms = flow->smoothed_ns / 1000000;
-    return trip_ms < 2 ? SIZE_MAX : larger(2 * flow->window_bytes / trip_ms, PACE_LEAST);
+    const uint64_t trip_us = flow->smoothed_ns / 1000;
+    if (trip_us < 2000) {
+        return SIZE_MAX;
+    }
+    const uint64_t per_ms = (uint64_t)flow->window_bytes * 1000 / trip_us;
+    return flow->overflow_bytes != 0 ? (size_t)(per_ms + per_ms / 4 + 1) : larger((size_t)(3 * per_ms), PACE_LEAST);
 }
 
 dgraft_time_ns dgraft_flow_wait(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)

@@ -13,8 +13,11 @@ struct dgraft_flow_bounds {
 };
 
 struct dgraft_flow {
-    size_t window_bytes;     /* how many bytes may be in flight */
-    size_t threshold_bytes;  /* below this the window doubles in each round trip, above it grows by one unit */
+    size_t window_bytes;    /* how many bytes may be in flight */
+    size_t limit_bytes;     /* but no more than this, or one datagram: set by the owner (fragment_path.h) */
+    size_t threshold_bytes; /* below this the window triples in each round trip, above it grows by one unit */
+    size_t overflow_bytes;  /* not 0: a short queue has overflowed; the window grows slowly until so many more arrive */
+    size_t lossy_bytes;     /* not 0: the link loses datagrams by itself; this holds until so many more arrive */
     size_t on_the_way_bytes; /* in flight: sent, and neither acknowledged nor regarded as lost */
     uint64_t next_order;     /* number of the next datagram; each one sent gets a new number */
     uint64_t recovery_order; /* losses of earlier datagrams belong to a loss for which the window has already shrunk */
@@ -25,6 +28,9 @@ struct dgraft_flow {
     size_t threshold_before;
     dgraft_time_ns reorder_ns;  /* how much longer than a round trip overtaken datagrams took; 0: none was overtaken */
     dgraft_time_ns smoothed_ns; /* round trip time; 0: not measured */
+    dgraft_time_ns base_ns;     /* the same without a queue: set by the owner */
+    uint32_t
+        queued_trips; /* rises with each round trip that is half as long again as the base, and falls with others */
     dgraft_time_ns variation_ns;
     dgraft_time_ns wait_ns; /* how long to wait for an acknowledgement, before doubling */
     uint32_t doublings;     /* how often the wait was doubled since a round trip was last measured */
@@ -34,28 +40,37 @@ struct dgraft_flow {
     uint32_t silences;      /* timeouts in a row */
 };
 
-/* Returns how large the window may become. The capacity of a path is proportional to its round trip time. */
+/* Returns how large the window may become on the fastest path, so that the buffers of sockets can hold it. */
 size_t dgraft_flow_most(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
+
+/* Returns how many more bytes may be sent. */
+size_t dgraft_flow_room(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
 
 void dgraft_flow_init(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
 
 /* Begins with the first window again, because the knowledge about the path is outdated. */
 void dgraft_flow_idle(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
 
-/* A message begins while no other is under way: the window doubles again until something is lost, as that of a new
- * connection does. */
+/* A message begins while no other is under way: the window grows quickly again until something is lost, as that of a
+ * new connection does, unless a queue has overflowed recently. */
 void dgraft_flow_anew(struct dgraft_flow *flow);
 
 /* Handles the acknowledgement of `bytes` that were in flight. */
 void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, size_t bytes);
 
 /* Handles the loss of a datagram that later ones have overtaken. The window shrinks if more than 2 % are lost: some
- * links lose that much however little is sent, and a window that halves each time would never grow on them. */
+ * links lose that much however little is sent, and a window that halves each time would never grow on them. If
+ * datagrams spend much of their round trip in a queue, that queue has overflowed, and no loss is tolerated.
+ * A short queue may require a window of one datagram. If even that one is lost, the link is at fault. */
 void dgraft_flow_lost(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order);
 
 /* Handles the first timeout in a row. Only a little is sent again, and its acknowledgement will say what else was lost
  * (RFC 9002 §6.2). */
 void dgraft_flow_probed(struct dgraft_flow *flow);
+
+/* Handles the acknowledgement of a datagram that was sent again after that timeout. In a small window, few datagrams
+ * follow that could overtake it, so this is how losses show. */
+void dgraft_flow_tail_lost(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order);
 
 /* Handles a further timeout: everything in flight is regarded as lost. */
 void dgraft_flow_timed_out(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
@@ -79,7 +94,7 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
 /* Returns after what time a datagram that a later one has overtaken is regarded as lost (RFC 9002 §6.1.2). */
 dgraft_time_ns dgraft_flow_late(const struct dgraft_flow *flow);
 
-/* Returns how many bytes may be sent within a millisecond. A large window sent at once would overflow the socket's
+/* Returns how many bytes may be sent within a millisecond; at least 1. A large window sent at once would overflow the socket's
  * buffer, or that of a switch (RFC 9002 §7.7). */
 size_t dgraft_flow_pace(const struct dgraft_flow *flow);
 

@@ -7,7 +7,7 @@
 
 #define DGRAFT_FRAGMENT_NEVER UINT64_MAX
 
-struct dgraft_lane;     /* an address that messages are sent to: fragment_sender.c */
+struct dgraft_lane;     /* an address that messages are sent to: fragment_lane.h */
 struct dgraft_source;   /* an address and stream that messages come from: fragment_receiver.c */
 struct dgraft_incoming; /* a message being reassembled: fragment_receiver.c */
 
@@ -24,6 +24,7 @@ struct dgraft_fragments {
     uint64_t next_message;
     struct dgraft_lane *lanes; /* the one used last is first */
     uint32_t lane_count;
+    dgraft_time_ns quiet_ns;        /* the last time that a message began while no other was under way */
     size_t stranger_outgoing_bytes; /* memory for messages being sent to addresses that are not peers' */
 
     /* Receiving. */
@@ -44,11 +45,14 @@ static inline void dgraft_fragments_wake_by(struct dgraft_fragments *fragments, 
 
 /* Returns whether an address is that of a peer. All others, including clients, are called strangers. */
 bool dgraft_fragments_is_peer(const struct dgraft_transport *transport, const struct dgraft_address *address);
+uint32_t dgraft_fragments_peer_count(const struct dgraft_transport *transport);
 
 /* fragment_sender.c */
 enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
                                               const struct dgraft_fragment *ack);
 void dgraft_fragments_wake_lanes(struct dgraft_fragments *fragments, dgraft_time_ns now_ns);
+
+/* fragment_lane.c */
 void dgraft_fragments_close_lanes(struct dgraft_fragments *fragments);
 
 /* fragment_receiver.c */

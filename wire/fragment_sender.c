@@ -6,80 +6,24 @@
  * was acknowledged and the piece is late, if three later ones of the same message were (RFC 9002 §6.1), or if nothing
  * was acknowledged for long. Each message is acknowledged by itself, and their acknowledgements overtake each other.
  * Once a piece has arrived that three later ones had overtaken, only late pieces are regarded as lost (RFC 8985). */
-#include "fragment_parts.h"
+#include "fragment_lane.h"
 
 #include <assert.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define LANES_MAX         128u
 #define BURST_BYTES_MAX   (60u * 1024)
 #define BURST_COUNT_MAX   64u
 #define TURN_BYTES        (16u * 1024)      /* sent of one message before another one of the same lane gets its turn */
 #define ROUND_BYTES       (8u * TURN_BYTES) /* in each round of this size, one turn does not go to the oldest message */
 #define REORDER_TOLERANCE 3u
 #define PROBES            2u
-#define SILENCES_GONE     6u  /* timeouts in a row after which a client may have left: some round trips, or a second */
-#define SILENCES_LAST     16u /* then its messages are dropped in any case: after 6 to 10 seconds */
+#define SILENCES_LAST     16u /* timeouts in a row after which a client's messages are dropped: 6 to 10 seconds */
 #define STRANGER_GIVE_UPS 12u /* a message to a client may take this many times give_up_ns */
 #define IDLE_NS           (UINT64_C(1000) * 1000 * 1000)
 #define PACE_NS           (UINT64_C(1000) * 1000)
+#define SETTLE_SHARE      10u /* of give_up_ns: the longest wait for the answer to a message that was slow to send */
 #define WRITE_NS_PER_BYTE 16u /* the speed of a slow disk: while a receiver writes a message, it does not answer */
-
-enum piece_state { UNSENT = 0, ON_THE_WAY = 1, LOST = 2, ACKNOWLEDGED = 3 };
-
-struct piece {
-    dgraft_time_ns sent_at_ns;
-    uint64_t order; /* number in the flow when it was last sent */
-    dgraft_time_ns first_at_ns;
-    uint64_t first_order; /* the same for the first time that it was sent */
-    uint8_t state;        /* enum piece_state */
-    bool again;           /* sent more than once: an acknowledgement may belong to any of them */
-    bool overtaken;       /* regarded as lost once, because later ones had overtaken it */
-};
-
-struct outgoing {
-    struct outgoing *next;
-    uint64_t key;
-    uint64_t number;
-    uint32_t message_bytes;
-    uint32_t fragment_bytes;
-    uint32_t count;
-    uint32_t base;   /* the first piece that is not acknowledged */
-    uint32_t unsent; /* the first piece that was never sent */
-    uint32_t lost_count;
-    uint32_t acknowledged_count;
-    uint64_t newest;            /* number of its newest piece acknowledged */
-    dgraft_time_ns deadline_ns; /* when to give up; postponed by each acknowledgement, */
-    dgraft_time_ns latest_ns;   /* but not beyond this time */
-    size_t memory_bytes;
-    uint8_t *image;
-    struct piece pieces[];
-};
-
-/* The messages to one address, and the state of the path to it. */
-struct dgraft_lane {
-    struct dgraft_lane *next;
-    struct dgraft_address address;
-    uint64_t stream;
-    bool peer;                        /* may change while no message is under way, */
-    struct dgraft_flow_bounds bounds; /* as may these: a datagram is as large as the path allows */
-    struct dgraft_flow flow;
-    struct outgoing *first; /* messages under way, the oldest first */
-    uint32_t message_count;
-    uint64_t round_bytes;        /* bytes sent since the oldest message became the oldest */
-    size_t memory_bytes;         /* memory used by its messages */
-    size_t unacknowledged_bytes; /* of pieces that were sent and are not acknowledged */
-    uint64_t through_key;        /* of the last message that was completely acknowledged; */
-    dgraft_time_ns settled_ns;   /* if the peer asks for it again after this time, it did not get it */
-    uint64_t newest;             /* number of the newest piece acknowledged, of any message */
-    dgraft_time_ns late_ns;      /* when the next overtaken piece is regarded as lost */
-    dgraft_time_ns timer_ns;     /* when something must have been acknowledged */
-    dgraft_time_ns pace_ns;      /* until this time no more than dgraft_flow_pace may be sent, */
-    size_t paced_bytes;          /* and this much has been */
-    dgraft_time_ns used_ns;
-};
 
 /* A range of consecutive pieces. */
 struct run {
@@ -87,12 +31,6 @@ struct run {
     uint32_t count;
     size_t bytes; /* with the headers of their datagrams */
 };
-
-static uint32_t datagram_bytes(const struct outgoing *message, uint32_t number)
-{
-    return DGRAFT_FRAGMENT_HEADER_BYTES +
-           dgraft_fragment_piece_bytes(message->message_bytes, message->fragment_bytes, number);
-}
 
 /* Returns the size of a fragment to a peer, or to another address. */
 static uint32_t fragment_bytes_to(const struct dgraft_fragments *fragments, bool peer)
@@ -118,152 +56,6 @@ static void resize_lane(const struct dgraft_fragments *fragments, struct dgraft_
     }
 }
 
-/* Returns the stream to an address. Only receivers of the stream can know its number, so an acknowledgement that names
- * it may come from any address: a host with several may answer from another one than it was asked at. */
-static uint64_t stream_to(const struct dgraft_fragments *fragments, const struct dgraft_address *address)
-{
-    uint64_t stream = 0;
-    _Static_assert(sizeof stream == crypto_shorthash_BYTES, "the hash is the number");
-    _Static_assert(sizeof fragments->stream_key == crypto_shorthash_KEYBYTES, "of this key");
-    const size_t size = address->size < sizeof address->bytes ? address->size : sizeof address->bytes;
-    (void)crypto_shorthash((uint8_t *)&stream, address->bytes, size, fragments->stream_key);
-    return stream != 0 ? stream : 1;
-}
-
-/* Finds the lane of a stream and moves it to the front of the list. */
-static struct dgraft_lane *find_lane(struct dgraft_fragments *fragments, uint64_t stream)
-{
-    for (struct dgraft_lane **at = &fragments->lanes; *at != NULL; at = &(*at)->next) {
-        struct dgraft_lane *lane = *at;
-        if (lane->stream == stream) {
-            *at = lane->next;
-            lane->next = fragments->lanes;
-            fragments->lanes = lane;
-            return lane;
-        }
-    }
-    return NULL;
-}
-
-bool dgraft_fragments_under_way(struct dgraft_fragments *fragments, const struct dgraft_address *address)
-{
-    if (fragments->stats.outgoing_bytes == 0) {
-        return false;
-    }
-    const struct dgraft_lane *lane = find_lane(fragments, stream_to(fragments, address));
-    return lane != NULL && lane->first != NULL;
-}
-
-/* Removes a message from its lane. Its pieces in flight no longer count. */
-static void remove_message(struct dgraft_fragments *fragments, struct dgraft_lane *lane, struct outgoing *message)
-{
-    struct outgoing **at = &lane->first;
-    lane->round_bytes = message == lane->first ? 0 : lane->round_bytes;
-    while (*at != message) {
-        at = &(*at)->next;
-    }
-    *at = message->next;
-    lane->message_count--;
-    for (uint32_t i = message->base; i < message->unsent; i++) {
-        const uint32_t bytes = datagram_bytes(message, i);
-        if (message->pieces[i].state != ACKNOWLEDGED) {
-            lane->unacknowledged_bytes -= bytes;
-        }
-        if (message->pieces[i].state == ON_THE_WAY) {
-            lane->flow.on_the_way_bytes -= bytes;
-        }
-    }
-    lane->memory_bytes -= message->memory_bytes;
-    fragments->stats.outgoing_bytes -= message->memory_bytes;
-    fragments->stranger_outgoing_bytes -= lane->peer ? 0 : message->memory_bytes;
-    free(message->image);
-    free(message);
-}
-
-/* Frees a message, after a flush: a piece of it that was sent again may still be in the transport's queue, which refers
- * to the image. */
-static void end_message(struct dgraft_fragments *fragments, struct dgraft_lane *lane, struct outgoing *message)
-{
-    fragments->transport->ops->flush(fragments->transport);
-    remove_message(fragments, lane, message);
-}
-
-static void give_up_all(struct dgraft_fragments *fragments, struct dgraft_lane *lane)
-{
-    while (lane->first != NULL) {
-        fragments->stats.messages_given_up++;
-        end_message(fragments, lane, lane->first);
-    }
-    lane->timer_ns = DGRAFT_FRAGMENT_NEVER;
-}
-
-/* Returns whether a stranger has acknowledged nothing for so long that its messages give way to others. */
-static bool seems_gone(const struct dgraft_lane *lane)
-{
-    return !lane->peer && lane->first != NULL && lane->flow.silences >= SILENCES_GONE;
-}
-
-/* Drops the messages to a stranger that seems gone. Returns false if no stranger does. */
-static bool gone_gives_way(struct dgraft_fragments *fragments)
-{
-    struct dgraft_lane *lane = fragments->lanes;
-    while (lane != NULL && !seems_gone(lane)) {
-        lane = lane->next;
-    }
-    if (lane != NULL) {
-        give_up_all(fragments, lane);
-    }
-    return lane != NULL;
-}
-
-/* Makes room for a new lane by forgetting the one that has been idle longest, or a stranger's that seems gone. If all
- * are in use, a lane for a peer replaces the stranger's that was used least recently, so that many clients which send
- * requests and acknowledge nothing cannot block messages between nodes. Returns false if there is no such lane. */
-static bool forget_lane(struct dgraft_fragments *fragments, bool for_peer)
-{
-    struct dgraft_lane **idle = NULL;
-    struct dgraft_lane **stranger = NULL;
-    for (struct dgraft_lane **at = &fragments->lanes; *at != NULL; at = &(*at)->next) {
-        if ((*at)->first == NULL || (idle == NULL && seems_gone(*at))) {
-            idle = at;
-        } else if (!(*at)->peer) {
-            stranger = at;
-        }
-    }
-    struct dgraft_lane **victim = idle != NULL ? idle : for_peer ? stranger : NULL;
-    if (victim == NULL) {
-        return false;
-    }
-    struct dgraft_lane *lane = *victim;
-    give_up_all(fragments, lane);
-    *victim = lane->next;
-    fragments->lane_count--;
-    free(lane);
-    return true;
-}
-
-static enum dgraft_status add_lane(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
-                                   const struct dgraft_address *address, bool peer, struct dgraft_lane **out)
-{
-    if (fragments->lane_count >= LANES_MAX && !forget_lane(fragments, peer)) {
-        return DGRAFT_STATUS_BUSY;
-    }
-    struct dgraft_lane *lane = malloc(sizeof *lane);
-    if (lane == NULL) {
-        return DGRAFT_STATUS_NO_MEMORY;
-    }
-    *lane = (struct dgraft_lane){.next = fragments->lanes,
-                                 .address = *address,
-                                 .stream = stream_to(fragments, address),
-                                 .late_ns = DGRAFT_FRAGMENT_NEVER,
-                                 .timer_ns = DGRAFT_FRAGMENT_NEVER,
-                                 .used_ns = now_ns};
-    fragments->lanes = lane;
-    fragments->lane_count++;
-    *out = lane;
-    return DGRAFT_OK;
-}
-
 /* Returns how many messages of a lane are sent at once, the oldest first. This is never more than a receiver
  * reassembles at once, because it would drop acknowledged pieces. */
 static uint32_t active_count(const struct dgraft_fragments *fragments, const struct dgraft_lane *lane)
@@ -283,10 +75,10 @@ static struct outgoing *active_message(const struct dgraft_lane *lane, uint32_t 
 
 /* Returns the message whose turn it is. Usually that is the oldest, because entries are of no use before the earlier
  * ones have arrived. Now and then it is another one, so that small messages need not wait for all of a very large
- * one. */
+ * one; but not for a peer, which would drop a chunk of a snapshot that arrives before its predecessor. */
 static uint32_t next_turn(const struct dgraft_lane *lane, uint32_t active)
 {
-    if (active <= 1 || lane->round_bytes % ROUND_BYTES < ROUND_BYTES - TURN_BYTES) {
+    if (active <= 1 || lane->peer || lane->round_bytes % ROUND_BYTES < ROUND_BYTES - TURN_BYTES) {
         return 0;
     }
     return 1 + (uint32_t)(lane->round_bytes / ROUND_BYTES % (active - 1));
@@ -355,6 +147,33 @@ static void send_run(struct dgraft_fragments *fragments, struct dgraft_lane *lan
     (void)fragments->transport->ops->send(fragments->transport, &outgoing);
 }
 
+/* Returns how long to wait for an acknowledgement. The round trips of a burst that a token bucket lets pass say nothing
+ * about the queue behind it, so the pieces in flight get the time that the delivery rate suggests. But not on a path
+ * that loses pieces: each wait would lower the rate, and make the next one longer. */
+static dgraft_time_ns ack_wait(const struct dgraft_lane *lane)
+{
+    const struct dgraft_flow *flow = &lane->flow;
+    const dgraft_time_ns wait_ns = dgraft_flow_wait(flow, &lane->bounds);
+    if (flow->smoothed_ns == 0 || flow->overflow_bytes != 0 || flow->lossy_bytes != 0) {
+        return wait_ns;
+    }
+    const dgraft_time_ns queued_ns = dgraft_delivery_wait(&lane->path.delivery, flow->on_the_way_bytes);
+    return wait_ns > queued_ns ? wait_ns : queued_ns;
+}
+
+/* Returns how many bytes the window and the pace allow now. */
+static size_t room_now(struct dgraft_fragments *fragments, const struct dgraft_lane *lane, dgraft_time_ns now_ns)
+{
+    if (lane->pace_ns > now_ns + PACE_NS) {
+        dgraft_fragments_wake_by(fragments, lane->pace_ns - PACE_NS);
+        return 0;
+    }
+    const size_t room = dgraft_flow_room(&lane->flow, &lane->bounds);
+    const size_t pace = dgraft_flow_pace(&lane->flow);
+    const size_t burst = pace > lane->bounds.unit_bytes ? pace : lane->bounds.unit_bytes;
+    return room < burst ? room : burst;
+}
+
 /* Sends as much as the window allows. */
 static void pump(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns)
 {
@@ -362,11 +181,7 @@ static void pump(struct dgraft_fragments *fragments, struct dgraft_lane *lane, d
     if (flow->on_the_way_bytes == 0 && now_ns - lane->used_ns > IDLE_NS) {
         dgraft_flow_idle(flow, &lane->bounds);
     }
-    if (now_ns >= lane->pace_ns) {
-        lane->pace_ns = now_ns + PACE_NS;
-        lane->paced_bytes = 0;
-    }
-    const size_t pace = dgraft_flow_pace(flow);
+    flow->limit_bytes = dgraft_path_window(&lane->path);
     const uint32_t active = active_count(fragments, lane);
     const size_t turn = TURN_BYTES > lane->bounds.unit_bytes ? TURN_BYTES : lane->bounds.unit_bytes;
     bool more = true;
@@ -375,27 +190,24 @@ static void pump(struct dgraft_fragments *fragments, struct dgraft_lane *lane, d
         struct outgoing *message = active_message(lane, first);
         more = false;
         for (uint32_t i = 0; i < active && !more; i++) {
-            size_t room = flow->window_bytes > flow->on_the_way_bytes ? flow->window_bytes - flow->on_the_way_bytes : 0;
+            size_t room = room_now(fragments, lane, now_ns);
             if (active > 1 && room > turn) {
                 room = turn;
-            }
-            if (lane->paced_bytes >= pace) {
-                dgraft_fragments_wake_by(fragments, lane->pace_ns);
-                room = 0;
             }
             const struct run run = next_run(fragments, lane, message, room);
             if (run.count > 0) {
                 send_run(fragments, lane, message, &run, now_ns);
                 lane->used_ns = now_ns;
                 lane->round_bytes += run.bytes;
-                lane->paced_bytes += run.bytes;
+                lane->pace_ns =
+                    (lane->pace_ns > now_ns ? lane->pace_ns : now_ns) + run.bytes * PACE_NS / dgraft_flow_pace(flow);
                 more = true;
             }
             message = first + i + 1 == active ? lane->first : message->next;
         }
     }
     if (flow->on_the_way_bytes > 0 && lane->timer_ns == DGRAFT_FRAGMENT_NEVER) {
-        lane->timer_ns = now_ns + dgraft_flow_wait(flow, &lane->bounds);
+        lane->timer_ns = now_ns + ack_wait(lane);
     }
     dgraft_fragments_wake_by(fragments, lane->timer_ns < lane->late_ns ? lane->timer_ns : lane->late_ns);
 }
@@ -461,7 +273,7 @@ static enum dgraft_status new_message(struct dgraft_fragments *fragments, const 
         return DGRAFT_STATUS_BUSY;
     }
     while (!has_room(fragments, peer, memory_bytes)) {
-        if (!gone_gives_way(fragments)) {
+        if (!dgraft_lane_gone_gives_way(fragments)) {
             return DGRAFT_STATUS_BUSY;
         }
     }
@@ -484,8 +296,10 @@ static enum dgraft_status new_message(struct dgraft_fragments *fragments, const 
 /* Returns whether a message with this key is under way, or has just arrived at the peer. */
 static bool key_under_way(const struct dgraft_lane *lane, uint64_t key, dgraft_time_ns now_ns)
 {
-    if (lane->peer && lane->through_key == key && now_ns < lane->settled_ns) {
-        return true;
+    for (uint32_t i = 0; lane->peer && i < DELIVERED_MAX; i++) {
+        if (lane->delivered[i].key == key && now_ns < lane->delivered[i].settled_ns) {
+            return true;
+        }
     }
     for (const struct outgoing *message = lane->first; message != NULL; message = message->next) {
         if (message->key == key) {
@@ -505,6 +319,19 @@ static void append(struct dgraft_lane *lane, struct outgoing *message)
     lane->message_count++;
 }
 
+/* Prepares a lane without messages for the next one. */
+static void resume_lane(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns)
+{
+    dgraft_flow_anew(&lane->flow);
+    dgraft_delivery_resume(&lane->path.delivery, now_ns);
+    lane->path.bounds = dgraft_delivery_bounds_for(fragments->options.queue_delay_ns,
+                                                   dgraft_fragments_peer_count(fragments->transport));
+    fragments->quiet_ns = fragments->stats.outgoing_bytes == 0 ? now_ns : fragments->quiet_ns;
+    if (fragments->quiet_ns == now_ns) {
+        dgraft_path_renew(&lane->path, now_ns);
+    }
+}
+
 enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
                                          const struct dgraft_address *address, uint64_t key, const struct iovec *pieces,
                                          size_t piece_count)
@@ -519,7 +346,7 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
     if (message_bytes == 0 || address->size == 0) {
         return DGRAFT_STATUS_MISUSE;
     }
-    struct dgraft_lane *lane = find_lane(fragments, stream_to(fragments, address));
+    struct dgraft_lane *lane = dgraft_lane_to(fragments, address);
     if (lane != NULL && key != 0 && key_under_way(lane, key, now_ns)) {
         return DGRAFT_OK;
     }
@@ -528,7 +355,7 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
     struct outgoing *message = NULL;
     enum dgraft_status status = new_message(fragments, lane, peer, message_bytes, &message);
     if (status == DGRAFT_OK && lane == NULL) {
-        status = add_lane(fragments, now_ns, address, peer, &lane);
+        status = dgraft_lane_add(fragments, now_ns, address, peer, &lane);
     }
     if (status != DGRAFT_OK) {
         if (message != NULL) {
@@ -539,19 +366,20 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
     }
     assert(message != NULL);
     message->key = key;
+    message->begun_ns = now_ns;
     message->number = fragments->next_message++;
     message->deadline_ns = now_ns + fragments->options.give_up_ns;
     message->latest_ns = peer ? UINT64_MAX : now_ns + STRANGER_GIVE_UPS * fragments->options.give_up_ns;
     resize_lane(fragments, lane, message->fragment_bytes);
     lane->address = *address; /* its key may have changed */
     lane->peer = peer;
+    if (lane->first == NULL) {
+        resume_lane(fragments, lane, now_ns);
+    }
     lane->memory_bytes += message->memory_bytes;
     fragments->stranger_outgoing_bytes += peer ? 0 : message->memory_bytes;
     fragments->stats.outgoing_bytes += message->memory_bytes;
     fill_image(lane, message, pieces, piece_count);
-    if (lane->first == NULL) {
-        dgraft_flow_anew(&lane->flow);
-    }
     append(lane, message);
     dgraft_fragments_wake_by(fragments, message->deadline_ns);
     pump(fragments, lane, now_ns);
@@ -571,7 +399,7 @@ struct news {
  * it is for an earlier sending, and says nothing about datagrams sent since (RFC 8985 §6.2). */
 static bool of_last_sending(const struct dgraft_lane *lane, const struct piece *piece, dgraft_time_ns now_ns)
 {
-    return !piece->again || (lane->flow.smoothed_ns != 0 && now_ns - piece->sent_at_ns >= lane->flow.smoothed_ns / 2);
+    return !piece->again || (lane->flow.base_ns != 0 && now_ns - piece->sent_at_ns >= lane->flow.base_ns / 2);
 }
 
 static void acknowledge(struct dgraft_lane *lane, struct outgoing *message, uint32_t number, dgraft_time_ns now_ns,
@@ -585,6 +413,9 @@ static void acknowledge(struct dgraft_lane *lane, struct outgoing *message, uint
     const bool first_sending = !piece->again || !of_last_sending(lane, piece, now_ns);
     if (piece->overtaken && first_sending) {
         dgraft_flow_reordered(&lane->flow, &lane->bounds, piece->first_order, now_ns - piece->first_at_ns);
+    }
+    if (piece->probed && !first_sending) {
+        dgraft_flow_tail_lost(&lane->flow, &lane->bounds, piece->first_order);
     }
     if (piece->state == LOST) {
         message->lost_count--;
@@ -616,7 +447,7 @@ static void lose(struct dgraft_lane *lane, struct outgoing *message, uint32_t nu
 }
 
 /* Marks the pieces that later ones have overtaken as lost, in all messages: the end of one is overtaken by the next. */
-static void find_lost(struct dgraft_lane *lane, dgraft_time_ns now_ns)
+static void find_lost(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns late = dgraft_flow_late(&lane->flow);
     const bool in_order = lane->flow.reorder_ns == 0;
@@ -631,6 +462,7 @@ static void find_lost(struct dgraft_lane *lane, dgraft_time_ns now_ns)
                 now_ns >= piece->sent_at_ns + late) {
                 lose(lane, message, i);
                 piece->overtaken = !piece->again;
+                fragments->stats.pieces_overtaken++;
                 dgraft_flow_lost(&lane->flow, &lane->bounds, piece->order);
             } else if (piece->sent_at_ns + late < lane->late_ns) {
                 lane->late_ns = piece->sent_at_ns + late;
@@ -677,10 +509,24 @@ static void go_on(const struct dgraft_fragments *fragments, struct dgraft_lane *
     }
 }
 
+/* Ends a message that has arrived. The longer it took, the more a needless copy would cost, and the longer its receiver
+ * may take to answer. */
+static void complete(struct dgraft_fragments *fragments, struct dgraft_lane *lane, struct outgoing *message,
+                     dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns most_ns = fragments->options.give_up_ns / SETTLE_SHARE;
+    const dgraft_time_ns took_ns = now_ns - message->begun_ns < most_ns ? now_ns - message->begun_ns : most_ns;
+    const dgraft_time_ns write_ns = (dgraft_time_ns)message->message_bytes * WRITE_NS_PER_BYTE;
+    lane->delivered[lane->delivered_count++ % DELIVERED_MAX] = (struct delivered){
+        .key = message->key, .settled_ns = now_ns + dgraft_flow_wait(&lane->flow, &lane->bounds) + write_ns + took_ns};
+    fragments->stats.messages_sent++;
+    dgraft_lane_end_message(fragments, lane, message);
+}
+
 enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
                                               const struct dgraft_fragment *ack)
 {
-    struct dgraft_lane *lane = find_lane(fragments, ack->stream);
+    struct dgraft_lane *lane = dgraft_lane_find(fragments, ack->stream);
     struct outgoing *message = find_message(lane, ack->message);
     if (message == NULL) {
         return DGRAFT_ACCEPT; /* late: the message is complete or was given up */
@@ -702,7 +548,10 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
         message->base++;
     }
     dgraft_flow_acknowledged(&lane->flow, &lane->bounds, news.bytes);
+    dgraft_delivery_add(&lane->path.delivery, now_ns, news.bytes);
     if (news.measured != 0) {
+        dgraft_path_measured(&lane->path, now_ns, news.trip_ns);
+        lane->flow.base_ns = lane->path.delivery.base_ns;
         dgraft_flow_measured(&lane->flow, &lane->bounds, news.measured, news.trip_ns);
     }
     if (news.newest != 0) { /* otherwise it may have come for datagrams from before the timeout */
@@ -710,17 +559,12 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     }
     message->newest = news.newest > message->newest ? news.newest : message->newest;
     lane->newest = news.newest > lane->newest ? news.newest : lane->newest;
-    find_lost(lane, now_ns);
+    find_lost(fragments, lane, now_ns);
     go_on(fragments, lane, message, now_ns);
     if (message->acknowledged_count == message->count) {
-        fragments->stats.messages_sent++;
-        lane->through_key = message->key;
-        lane->settled_ns = now_ns + dgraft_flow_wait(&lane->flow, &lane->bounds) +
-                           (dgraft_time_ns)message->message_bytes * WRITE_NS_PER_BYTE;
-        end_message(fragments, lane, message);
+        complete(fragments, lane, message, now_ns);
     }
-    lane->timer_ns =
-        lane->flow.on_the_way_bytes > 0 ? now_ns + dgraft_flow_wait(&lane->flow, &lane->bounds) : DGRAFT_FRAGMENT_NEVER;
+    lane->timer_ns = DGRAFT_FRAGMENT_NEVER; /* pump starts it again */
     lane->used_ns = now_ns;
     pump(fragments, lane, now_ns);
     return DGRAFT_ACCEPT;
@@ -735,6 +579,7 @@ static void time_out(struct dgraft_lane *lane)
         for (uint32_t i = message->base; i < message->unsent && left > 0; i++) {
             if (message->pieces[i].state == ON_THE_WAY) {
                 lose(lane, message, i);
+                message->pieces[i].probed = first;
                 left--;
             }
         }
@@ -754,7 +599,7 @@ static void give_up(struct dgraft_fragments *fragments, struct dgraft_lane *lane
         next = message->next;
         if (now_ns >= message->deadline_ns) {
             fragments->stats.messages_given_up++;
-            end_message(fragments, lane, message);
+            dgraft_lane_end_message(fragments, lane, message);
         } else {
             dgraft_fragments_wake_by(fragments, message->deadline_ns);
         }
@@ -772,28 +617,16 @@ void dgraft_fragments_wake_lanes(struct dgraft_fragments *fragments, dgraft_time
              * messages again. */
             const bool too_large = lane->first->fragment_bytes > fragment_bytes_to(fragments, lane->peer);
             if (too_large || (!lane->peer && lane->flow.silences >= SILENCES_LAST)) {
-                give_up_all(fragments, lane);
+                dgraft_lane_give_up(fragments, lane);
             } else {
                 time_out(lane);
             }
         }
         if (now_ns >= lane->late_ns) {
-            find_lost(lane, now_ns);
+            find_lost(fragments, lane, now_ns);
         }
         if (lane->first != NULL) {
             pump(fragments, lane, now_ns);
         }
-    }
-}
-
-void dgraft_fragments_close_lanes(struct dgraft_fragments *fragments)
-{
-    struct dgraft_lane *lane = NULL;
-    while ((lane = fragments->lanes) != NULL) {
-        while (lane->first != NULL) {
-            remove_message(fragments, lane, lane->first);
-        }
-        fragments->lanes = lane->next;
-        free(lane);
     }
 }

@@ -7,6 +7,8 @@
  * then again one chunk is sent alone. */
 #include "parts.h"
 
+#define REMINDER_BYTES 512u /* fits into any datagram */
+
 bool dgraft_core_needs_snapshot(const struct dgraft_core *core, const struct peer *peer)
 {
     return peer->next <= core->compacted.index || (peer->snapshot_wanted && core->snapshot.position.index != 0);
@@ -39,7 +41,7 @@ static uint32_t chunk_bytes(const struct dgraft_core *core, uint64_t offset)
 }
 
 /* If there was no progress for a while, regards the chunks in flight as lost. If everything is stored, but the follower
- * has not reported that it installed the snapshot, sends the last chunk again, to make it reply. */
+ * has not reported that it installed the snapshot, sends the last bytes again, to make it reply. */
 static void look_again(struct step *step, struct peer *peer)
 {
     const struct dgraft_core *core = step->core;
@@ -53,7 +55,7 @@ static void look_again(struct step *step, struct peer *peer)
         peer->snapshot_slow = true;
         peer->snapshot_at_ns = core->now_ns;
     } else if (peer->snapshot_acked == size && waited >= core->config.election_timeout_ns) {
-        const uint32_t bytes = chunk_bytes(core, 0);
+        const uint32_t bytes = (uint32_t)dgraft_core_min(chunk_bytes(core, 0), REMINDER_BYTES);
         peer->snapshot_at_ns = core->now_ns;
         chunk_emit(step, peer, size - bytes, bytes);
     }

@@ -1,6 +1,7 @@
 /* Opens and closes a driver, with the defaults of its options; driver_state.h lists the other files. */
 #include "driver_acquaint.h"
 #include "driver_corrections.h"
+#include "driver_flow.h"
 #include "driver_parts.h"
 #include "driver_ways.h"
 #include "only_voter.h"
@@ -73,6 +74,7 @@ static enum dgraft_status allocate(struct dgraft_driver *driver)
     driver->applying.batch = calloc(APPLY_BATCH_SLOTS, sizeof *driver->applying.batch);
     driver->sending.heads = calloc(DRIVER_HEADS_MAX, sizeof *driver->sending.heads);
     driver->applying.remembered = calloc(APPLY_BATCH_SLOTS, sizeof *driver->applying.remembered);
+    driver->flow = dgraft_driver_flow_new();
     driver->core = core;
     driver->actions = actions;
     driver->acquaint = calloc(1, sizeof *driver->acquaint);
@@ -87,7 +89,7 @@ static enum dgraft_status allocate(struct dgraft_driver *driver)
     if (core == NULL || driver->acquaint == NULL || driver->ways == NULL || actions == NULL ||
         driver->reads.groups == NULL || driver->scratch.named == NULL || driver->members.addresses == NULL ||
         driver->applying.batch == NULL || driver->sending.heads == NULL || driver->applying.remembered == NULL ||
-        (driver->options.check_invariants && driver->pump.before == NULL) ||
+        driver->flow == NULL || (driver->options.check_invariants && driver->pump.before == NULL) ||
         !dgraft_driver_grow(&driver->sending.scratch, &driver->sending.scratch_bytes, scratch) ||
         !dgraft_pieces_add(&driver->sending.pieces, driver->sending.scratch, 1)) {
         return DGRAFT_STATUS_NO_MEMORY;
@@ -126,7 +128,8 @@ static enum dgraft_status open_all(struct dgraft_driver *driver, struct dgraft_w
                                                  .message_bytes_max = message_bytes_max(&options->core),
                                                  .incoming_bytes_max = fragmented_bytes_max(options),
                                                  .outgoing_bytes_max = fragmented_bytes_max(options),
-                                                 .give_up_ns = 20 * options->core.election_timeout_ns};
+                                                 .give_up_ns = 20 * options->core.election_timeout_ns,
+                                                 .queue_delay_ns = dgraft_driver_queue_delay_ns(driver)};
     status = dgraft_fragments_open(&fragments, options->transport, &driver->fragments);
     if (status == DGRAFT_OK && options->client_transport != NULL) {
         status = dgraft_fragments_open(&fragments, options->client_transport, &driver->client_fragments);
@@ -264,6 +267,7 @@ void dgraft_driver_abandon(struct dgraft_driver *driver)
     free(driver->acquaint);
     free(driver->ways);
     free(driver->pump.before);
+    free(driver->flow);
     free(driver->core);
     free(driver->actions);
     free(driver->reads.groups);

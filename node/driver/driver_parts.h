@@ -45,6 +45,12 @@ void dgraft_driver_receive(struct dgraft_driver *driver);
 void dgraft_driver_refuse(struct dgraft_driver *driver, enum dgraft_refusal refusal,
                           const struct dgraft_address *source);
 
+/* Returns how long a burst of entries or fragments may delay heartbeats on a slow link. */
+static inline dgraft_time_ns dgraft_driver_queue_delay_ns(const struct dgraft_driver *driver)
+{
+    return driver->options.core.election_timeout_ns / 5 * 2;
+}
+
 /* driver_send.c */
 void dgraft_driver_send(struct dgraft_driver *driver, const struct dgraft_action_send *send);
 /* Sends a message followed by records: as a datagram, or in fragments with this key. */

@@ -1,6 +1,7 @@
 /* Turns datagrams into events: reassembles fragments, decodes and checks frames, steps peers' messages, and passes on
  * clients' requests. Nothing is copied: entries that the core appends keep a reference to the datagram's buffer. */
 #include "driver_acquaint.h"
+#include "driver_flow.h"
 #include "driver_parts.h"
 #include "driver_ways.h"
 
@@ -113,6 +114,9 @@ static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_fr
         !dgraft_window_reserve_beyond(&driver->window, (size_t)frame->message.u.fetch_answer.count + 1)) {
         dgraft_driver_refuse(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
         return;
+    }
+    if (frame->message.type == DGRAFT_MESSAGE_APPEND_ACK) {
+        dgraft_driver_flow_acknowledged(driver, &frame->message);
     }
     if (datagram->token != 0) {
         driver->asked[frame->header.from] = datagram->token;

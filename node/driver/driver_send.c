@@ -1,10 +1,15 @@
 /* Turns a SEND into frames, each encoded once for all its receivers. Records are sent from the window without copying;
  * for a follower that lags further behind, they are read from the segments. A SEND consists of as many frames as the
  * kernel accepts in one message, each in a datagram that can be used alone, so the core learns only once how far the
- * SEND got. Frames larger than a datagram are sent as fragments. */
+ * SEND got. Frames larger than a datagram are sent as fragments; so is a backlog, as driver_flow.c decides. */
+#include "driver_flow.h"
 #include "driver_parts.h"
 
 #include <string.h>
+
+/* A follower must find room for all entries of a frame at once, so a frame in fragments takes only this share of the
+ * window's slots. */
+#define SLOTS_SHARE 64u
 
 static void say_sent(struct dgraft_driver *driver, const struct dgraft_action_send *send, dgraft_node_set receivers,
                      dgraft_index last, uint64_t bytes)
@@ -48,25 +53,6 @@ static dgraft_node_set send_in_fragments(struct dgraft_driver *driver, dgraft_no
     return taken;
 }
 
-/* Returns the receivers to which fragments are under way. Their appends wait. A small append sent at once would
- * overtake the large one before it and be refused because of the gap, and each refusal would make the leader send
- * everything again. The appends continue with the acknowledgement; no more than a window of fragments may be in flight
- * in any case. */
-static dgraft_node_set behind_fragments(const struct dgraft_driver *driver, dgraft_node_set receivers)
-{
-    struct dgraft_transport *transport = driver->options.transport;
-    dgraft_node_set behind = 0;
-    for (dgraft_node_set left = receivers; left != 0; left &= left - 1) {
-        struct dgraft_address address;
-        dgraft_node_id id = dgraft_node_set_first(left);
-        if (transport->ops->peer_address(transport, id, &address) &&
-            dgraft_fragments_under_way(driver->fragments, &address)) {
-            behind |= dgraft_node_set_of(id);
-        }
-    }
-    return behind;
-}
-
 /* Sends a frame, which consists of its head (the first piece) and records, as one datagram. */
 static void send_pieces(struct dgraft_driver *driver, struct dgraft_outgoing *outgoing)
 {
@@ -101,8 +87,9 @@ struct packing {
     const struct dgraft_action_send *send;
     struct dgraft_message message; /* of the next frame */
     uint64_t bytes;                /* bytes of records sent so far; 0: the next frame is the first */
-    size_t frame_room;             /* room for records in a datagram */
+    size_t frame_room;             /* room for records in a frame */
     size_t send_room;              /* room in all frames; if too little for two datagrams, there is one frame */
+    uint32_t entries_max;          /* in a frame */
     const uint8_t *stored;         /* records read from the segments and not sent yet */
     size_t stored_bytes;
 };
@@ -115,33 +102,31 @@ struct gathered {
     dgraft_term last_term;
 };
 
-/* Returns the room in a frame: that of one datagram, or of the SEND if that is less. A first record that needs
- * fragments anyway gets more. */
-static size_t room_for(const struct dgraft_driver *driver, const struct packing *packing)
+/* Prepares to send records of up to `bytes` in one frame, whatever the size of a datagram. */
+static struct packing pack_as_one(const struct dgraft_driver *driver, const struct dgraft_action_send *send,
+                                  size_t bytes)
 {
-    const struct window_slot *slot = dgraft_window_at(&driver->window, packing->message.u.append.prev.index + 1);
-    size_t room = packing->frame_room;
-    bool large = slot != NULL && dgraft_record_bytes(slot->entry.payload_bytes) > room;
-    if (large && room < DRIVER_FRAGMENTED_BYTES) {
-        room = DRIVER_FRAGMENTED_BYTES;
-    }
-    return room < packing->send->max_bytes ? room : (size_t)packing->send->max_bytes;
+    const size_t room = bytes < send->max_bytes ? bytes : (size_t)send->max_bytes;
+    return (struct packing){.send = send,
+                            .message = send->message,
+                            .frame_room = room,
+                            .send_room = room,
+                            .entries_max = (uint32_t)(driver->window.capacity_max / SLOTS_SHARE) + 1};
 }
 
-static void begin_packing(const struct dgraft_driver *driver, const struct dgraft_action_send *send,
-                          struct packing *packing)
+/* Prepares to send records of up to `bytes` in frames that each fit into a datagram. */
+static struct packing pack_in_datagrams(const struct dgraft_driver *driver, const struct dgraft_action_send *send,
+                                        size_t bytes)
 {
     const struct dgraft_transport *transport = driver->options.transport;
-    *packing = (struct packing){.send = send, .message = send->message};
-    packing->frame_room = dgraft_transport_peer_bytes(transport) - DGRAFT_FRAME_HEAD_MAX;
-    packing->send_room = packing->frame_room;
+    const size_t datagram = dgraft_transport_peer_bytes(transport) - DGRAFT_FRAME_HEAD_MAX;
     /* A transport that can hold only a few messages needs each place. */
-    if (transport->on_way_max == 0 && packing->send_room < DRIVER_FRAGMENTED_BYTES) {
-        packing->send_room = DRIVER_FRAGMENTED_BYTES;
-    }
-    if (packing->send_room > send->max_bytes) {
-        packing->send_room = (size_t)send->max_bytes;
-    }
+    const size_t most =
+        transport->on_way_max == 0 && datagram < DRIVER_FRAGMENTED_BYTES ? DRIVER_FRAGMENTED_BYTES : datagram;
+    struct packing packing = pack_as_one(driver, send, bytes < most ? bytes : most);
+    packing.frame_room = datagram < packing.send_room ? datagram : packing.send_room;
+    packing.entries_max = DGRAFT_FRAME_ENTRIES_MAX;
+    return packing;
 }
 
 /* Returns whether a record fits into the frame. The first record of a SEND always does, as a datagram or in
@@ -155,13 +140,13 @@ static void gather_from_window(struct dgraft_driver *driver, const struct packin
 {
     const dgraft_index last = packing->send->last.index;
     dgraft_index index = packing->message.u.append.prev.index + 1;
-    while (index <= last && gathered->count < DGRAFT_FRAME_ENTRIES_MAX) {
+    while (index <= last && gathered->count < packing->entries_max) {
         const struct window_slot *slot = dgraft_window_at(&driver->window, index);
         if (slot == NULL || slot->record == NULL ||
             !fits(packing, gathered, dgraft_record_bytes(slot->entry.payload_bytes))) {
             return;
         }
-        const uint32_t places = DGRAFT_FRAME_ENTRIES_MAX - gathered->count;
+        const uint32_t places = packing->entries_max - gathered->count;
         const struct window_run most = {.count = last - index < places ? (uint32_t)(last - index) + 1 : places,
                                         .bytes = gathered->room - gathered->bytes};
         const struct window_run run = dgraft_pieces_add_run(&driver->sending.pieces, &driver->window, index, most);
@@ -177,7 +162,7 @@ static void gather_from_window(struct dgraft_driver *driver, const struct packin
 }
 
 /* Reads records that are no longer in the window, for all frames of the SEND at once. */
-static void read_back(struct dgraft_driver *driver, struct packing *packing, size_t room)
+static void read_back(struct dgraft_driver *driver, struct packing *packing)
 {
     dgraft_index first = packing->message.u.append.prev.index + 1;
     dgraft_index last = packing->send->last.index < driver->durable ? packing->send->last.index : driver->durable;
@@ -187,8 +172,11 @@ static void read_back(struct dgraft_driver *driver, struct packing *packing, siz
     if (first > last) {
         return;
     }
-    room = room < packing->send_room ? packing->send_room : room;
     dgraft_driver_take_back(driver); /* an earlier append may refer to the same buffer */
+    size_t room = packing->send_room;
+    if (!dgraft_driver_grow(&driver->sending.scratch, &driver->sending.scratch_bytes, room)) {
+        room = driver->sending.scratch_bytes;
+    }
     enum dgraft_status status =
         dgraft_storage_read(driver->storage, first, last, driver->sending.scratch, room, &count, &used, &why);
     if (status == DGRAFT_STATUS_TOO_LARGE &&
@@ -211,10 +199,10 @@ static void read_back(struct dgraft_driver *driver, struct packing *packing, siz
 static void gather_from_storage(struct dgraft_driver *driver, struct packing *packing, struct gathered *gathered)
 {
     if (packing->bytes == 0) {
-        read_back(driver, packing, gathered->room);
+        read_back(driver, packing);
     }
     struct dgraft_record record;
-    while (gathered->bytes < packing->stored_bytes && gathered->count < DGRAFT_FRAME_ENTRIES_MAX &&
+    while (gathered->bytes < packing->stored_bytes && gathered->count < packing->entries_max &&
            dgraft_record_decode_header(packing->stored + gathered->bytes, packing->stored_bytes - gathered->bytes,
                                        &record) == DGRAFT_ACCEPT) {
         const uint64_t bytes = dgraft_record_bytes(record.entry.payload_bytes);
@@ -260,7 +248,7 @@ static bool gather(struct dgraft_driver *driver, struct packing *packing, struct
     struct pieces *pieces = &driver->sending.pieces;
     pieces->items[0] = (struct iovec){.iov_base = driver->sending.heads, .iov_len = 0};
     pieces->count = 1;
-    *gathered = (struct gathered){.room = room_for(driver, packing)};
+    *gathered = (struct gathered){.room = packing->frame_room};
     if (packing->stored_bytes == 0) {
         gather_from_window(driver, packing, gathered);
     }
@@ -276,15 +264,14 @@ static bool gather(struct dgraft_driver *driver, struct packing *packing, struct
     return gathered->count > 0 && ends_hold(driver, packing, gathered);
 }
 
-static void send_append(struct dgraft_driver *driver, const struct dgraft_action_send *send)
+/* Sends entries to some receivers of a SEND, and tells the core. Returns those that were sent any. */
+static dgraft_node_set send_entries(struct dgraft_driver *driver, dgraft_node_set receivers, struct packing packing)
 {
-    const dgraft_index prev = send->message.u.append.prev.index;
-    const dgraft_node_set receivers = send->receivers & ~behind_fragments(driver, send->receivers);
-    dgraft_node_set sent = 0;
-    struct packing packing;
-    struct gathered gathered;
-    begin_packing(driver, send, &packing);
+    const struct dgraft_action_send *send = packing.send;
     struct dgraft_append *append = &packing.message.u.append;
+    struct gathered gathered;
+    struct flow_sent newest = {.prev = append->prev};
+    dgraft_node_set sent = 0;
     bool more = receivers != 0;
     while (more && gather(driver, &packing, &gathered)) {
         append->count = gathered.count;
@@ -300,10 +287,24 @@ static void send_append(struct dgraft_driver *driver, const struct dgraft_action
             driver->sending.heads_count++;
         }
         packing.bytes += gathered.bytes;
+        newest.fragmented = fragmented;
         append->prev = (struct dgraft_position){.index = last, .term = gathered.last_term};
         more = !fragmented && last < send->last.index && packing.bytes + packing.frame_room <= packing.send_room;
     }
-    say_sent(driver, send, sent, append->prev.index, packing.bytes);
+    newest.last = append->prev.index;
+    newest.bytes = packing.bytes;
+    dgraft_driver_flow_sent(driver, sent, &newest);
+    say_sent(driver, send, sent, newest.last, newest.bytes);
+    return sent;
+}
+
+static void send_append(struct dgraft_driver *driver, const struct dgraft_action_send *send)
+{
+    const dgraft_index prev = send->message.u.append.prev.index;
+    const struct flow_choice choice = dgraft_driver_flow_choose(driver, send);
+    dgraft_node_set sent =
+        send_entries(driver, choice.in_datagrams, pack_in_datagrams(driver, send, choice.datagrams_bytes));
+    sent |= send_entries(driver, choice.in_fragments, pack_as_one(driver, send, choice.fragments_bytes));
     say_sent(driver, send, send->receivers & ~sent, prev, 0);
 }
 
@@ -331,6 +332,7 @@ static void send_chunk(struct dgraft_driver *driver, const struct dgraft_action_
         !dgraft_driver_grow(&driver->sending.chunk, &driver->sending.chunk_bytes, chunk->bytes)) {
         return;
     }
+    dgraft_driver_flow_cancel(driver, dgraft_node_set_first(send->receivers));
     dgraft_driver_watch_snapshot(driver, send->receivers, chunk->offset, chunk->bytes);
     enum dgraft_status status =
         dgraft_storage_snapshot_read(driver->storage, chunk->offset, driver->sending.chunk, chunk->bytes, &got, &why);
@@ -395,9 +397,38 @@ static void classify(struct dgraft_driver *driver, enum dgraft_message_type type
     }
 }
 
-void dgraft_driver_send(struct dgraft_driver *driver, const struct dgraft_action_send *send)
+/* Sends a message that has no records. */
+static void send_head(struct dgraft_driver *driver, const struct dgraft_message *message, dgraft_node_set receivers)
 {
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
+    /* The first piece is reserved for the head; dgraft_driver_open allocated it. A head is small, and copied. */
+    driver->sending.pieces.items[0] = (struct iovec){.iov_base = head, .iov_len = 0};
+    driver->sending.pieces.count = 1;
+    (void)encode_head(driver, message, receivers);
+    driver->counts.frames_sent++;
+    struct dgraft_outgoing outgoing = {.to = receivers, .class_ = DGRAFT_SEND_ONE_WAY};
+    classify(driver, message->type, &outgoing);
+    send_pieces(driver, &outgoing);
+}
+
+static void send_heartbeat(struct dgraft_driver *driver, const struct dgraft_action_send *send)
+{
+    dgraft_node_set others = send->receivers;
+    for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        struct dgraft_message message = send->message;
+        if (dgraft_driver_flow_overtakes(driver, id, &message.u.append.prev)) {
+            send_head(driver, &message, dgraft_node_set_of(id));
+            others &= ~dgraft_node_set_of(id);
+        }
+    }
+    if (others != 0) {
+        send_head(driver, &send->message, others);
+    }
+}
+
+void dgraft_driver_send(struct dgraft_driver *driver, const struct dgraft_action_send *send)
+{
     const struct dgraft_message *message = &send->message;
     if (message->type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK) {
         send_chunk(driver, send);
@@ -407,16 +438,14 @@ void dgraft_driver_send(struct dgraft_driver *driver, const struct dgraft_action
         dgraft_driver_send_fetched(driver, send);
         return;
     }
-    if (message->type == DGRAFT_MESSAGE_APPEND && send->last.index > message->u.append.prev.index) {
-        send_append(driver, send);
+    if (message->type != DGRAFT_MESSAGE_APPEND) {
+        send_head(driver, message, send->receivers);
         return;
     }
-    /* The first piece is reserved for the head; dgraft_driver_open allocated it. A head is small, and copied. */
-    driver->sending.pieces.items[0] = (struct iovec){.iov_base = head, .iov_len = 0};
-    driver->sending.pieces.count = 1;
-    (void)encode_head(driver, message, send->receivers);
-    driver->counts.frames_sent++;
-    struct dgraft_outgoing outgoing = {.to = send->receivers, .class_ = DGRAFT_SEND_ONE_WAY};
-    classify(driver, message->type, &outgoing);
-    send_pieces(driver, &outgoing);
+    dgraft_driver_flow_begin(driver, send);
+    if (send->last.index > message->u.append.prev.index) {
+        send_append(driver, send);
+    } else {
+        send_heartbeat(driver, send);
+    }
 }

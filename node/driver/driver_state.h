@@ -11,6 +11,7 @@
  *   driver_write.c        WRITE actions become group commits
  *   driver_poll.c         when a busy node polls instead of sleeping or writing
  *   driver_send.c         a SEND becomes frames
+ *   driver_flow.c         how many entries may be in flight to each follower
  *   driver_apply.c        hands committed entries to the state machine
  *   driver_bookmark.c     state machines that are durable by themselves
  *   driver_snapshots.c    snapshots made here, compaction, the order of jobs on files (driver_files.h)
@@ -63,8 +64,7 @@
 /* How many MEMBERSHIP entries are accepted from one frame; later entries are sent again. */
 #define DRIVER_MEMBERSHIPS_MAX 8u
 
-/* How many bytes of records may be in a frame that is sent in fragments, unless the first record alone is larger, and
- * in all frames of one SEND. */
+/* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any path. */
 #define DRIVER_FRAGMENTED_BYTES (64u * 1024)
 
 /* How often a node whose disk ran full checks whether it can continue. This reads its log, so not more often. */
@@ -429,6 +429,7 @@ struct dgraft_driver {
     struct driver_postponing postponing; /* driver_postpone.c */
     struct driver_scrub scrub;
     struct driver_sending sending;
+    struct driver_flow *flow;
     struct driver_proposals proposals;
     struct driver_reads reads;
     struct driver_transfer transfer;

@@ -27,7 +27,8 @@
     X(SLOW, "slow", ACT_SLOW, 100000)                                                                                  \
     X(LOOP, "loop", ACT_LOOP, 100000)                                                                                  \
     X(SHORT, "short", ACT_SHORT, 100000)                                                                               \
-    X(NAT, "nat", ACT_NAT, 150000)
+    X(NAT, "nat", ACT_NAT, 150000)                                                                                     \
+    X(LINK, "link", ACT_LINK, 100000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,

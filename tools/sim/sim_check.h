@@ -123,6 +123,7 @@ struct sim_check {
     uint8_t *fates; /* by operation */
     uint64_t fate_capacity;
     struct sim_message *messages;
+    uint64_t payload_bytes;           /* of all records, chunks and fragments that were sent */
     uint64_t pieces;                  /* number of pieces of messages sent */
     uint64_t begun;                   /* `pieces` when the message being checked was begun */
     struct dgraft_entry *descriptors; /* buffer for decoding an APPEND */

@@ -300,10 +300,11 @@ static bool check_message(struct sim_check *check, const struct dgraft_frame *fr
     return true;
 }
 
-/* Checks the frames in a message. */
-static void check_frames(struct sim_check *check, dgraft_node_id from, dgraft_node_id to, const uint8_t *bytes,
-                         size_t size)
+/* Checks the frames in a message. Returns the size of their records and chunks. */
+static size_t check_frames(struct sim_check *check, dgraft_node_id from, dgraft_node_id to, const uint8_t *bytes,
+                           size_t size)
 {
+    size_t payload_bytes = 0;
     while (size > 0) {
         struct dgraft_frame frame;
         const enum dgraft_refusal refusal =
@@ -311,13 +312,14 @@ static void check_frames(struct sim_check *check, dgraft_node_id from, dgraft_no
         if (refusal != DGRAFT_ACCEPT) {
             sim_check_fail(check, "I-DEC: node %u sends a frame that is refused: %s", from,
                            dgraft_refusal_name(refusal));
-            return;
+            break;
         }
         bytes += frame.frame_bytes;
         size -= frame.frame_bytes;
         if (frame.header.type >= DGRAFT_FRAME_CLIENT_REQUEST) {
             continue;
         }
+        payload_bytes += frame.records_bytes;
         if (check->trace->out != NULL) {
             char text[300];
             dgraft_frame_print(&frame, text, sizeof text);
@@ -325,17 +327,18 @@ static void check_frames(struct sim_check *check, dgraft_node_id from, dgraft_no
         }
         if (frame.header.from != from || frame.header.cluster != check->cluster) {
             sim_check_fail(check, "I-DEC: node %u sends a frame of node %u", from, frame.header.from);
-            return;
+            break;
         }
         if (frame.header.term > check->ghosts[from].state_term) {
             sim_check_fail(check, "I-DURVOTE: node %u sends term %llu, its disk has %llu", from,
                            (unsigned long long)frame.header.term, (unsigned long long)check->ghosts[from].state_term);
-            return;
+            break;
         }
         if (!check_message(check, &frame)) {
-            return;
+            break;
         }
     }
+    return payload_bytes;
 }
 
 static struct sim_message *message_of(struct sim_check *check, dgraft_node_id from, dgraft_node_id to,
@@ -382,6 +385,7 @@ static void check_piece(struct sim_check *check, dgraft_node_id from, dgraft_nod
     if (size < DGRAFT_FRAGMENT_HEADER_BYTES || bytes[17] != 1) {
         return;
     }
+    check->payload_bytes += size - DGRAFT_FRAGMENT_HEADER_BYTES;
     struct sim_message *message = message_of(check, from, to, bytes);
     if (message == NULL || message->bytes == NULL) {
         return;
@@ -401,7 +405,7 @@ static void check_piece(struct sim_check *check, dgraft_node_id from, dgraft_nod
     memcpy(message->bytes + offset, bytes + DGRAFT_FRAGMENT_HEADER_BYTES, here);
     if (--message->pieces_left == 0) {
         check->begun = message->begun;
-        check_frames(check, from, to, message->bytes, message->size);
+        (void)check_frames(check, from, to, message->bytes, message->size);
         message_free(message);
     }
 }
@@ -416,7 +420,7 @@ void sim_check_sent(struct sim_check *check, dgraft_node_id from, dgraft_node_id
         return;
     }
     check->begun = ++check->pieces;
-    check_frames(check, from, to, bytes, size);
+    check->payload_bytes += check_frames(check, from, to, bytes, size);
 }
 
 void sim_check_damaged(struct sim_check *check, const uint8_t *bytes, size_t size)

@@ -150,6 +150,7 @@
     X(ACT_LOOP, "nodes that died of a command")                                                                        \
     X(ACT_SHORT, "clusters whose disks are all short of room")                                                         \
     X(ACT_NAT, "datagrams from a translated address")                                                                  \
+    X(ACT_LINK, "transfers over slow links")                                                                           \
     X(ACT_SWAP, "nodes started at each other's address")                                                               \
     X(HEALED, "clusters healed in time")
 

@@ -41,9 +41,37 @@ static void damage(struct sim_network *network, struct sim_packet *packet)
     }
 }
 
+static uint64_t sending_ns(const struct sim_link *link, uint64_t bytes)
+{
+    return bytes * UINT64_C(1000000000) / link->bytes_per_s;
+}
+
+/* Queues a datagram at its sender's link. Returns after what time it has left; UINT64_MAX if the queue is full. */
+static uint64_t enqueue(struct sim_network *network, uint64_t now_ns, uint32_t from, size_t size)
+{
+    const struct sim_link *link = &network->link;
+    uint64_t *free_ns = &network->link_free_ns[from];
+    if (link->bytes_per_s == 0) {
+        return 0;
+    }
+    const uint64_t busy_ns =
+        (*free_ns > now_ns ? *free_ns - now_ns : 0) + sending_ns(link, size + SIM_LINK_HEADER_BYTES);
+    const uint64_t burst_ns = sending_ns(link, link->burst_bytes);
+    if (busy_ns > burst_ns + sending_ns(link, link->queue_bytes)) {
+        return UINT64_MAX;
+    }
+    *free_ns = now_ns + busy_ns;
+    return busy_ns > burst_ns ? busy_ns - burst_ns : 0;
+}
+
 static void carry(struct sim_network *network, uint64_t now_ns, uint32_t from, uint32_t to, const uint8_t *bytes,
                   size_t size)
 {
+    const uint64_t queued_ns = enqueue(network, now_ns, from, size);
+    if (queued_ns == UINT64_MAX) {
+        network->counts->of[SIM_COUNT_DATAGRAM_LOST]++;
+        return;
+    }
     struct sim_packet *packet = malloc(sizeof *packet + size);
     if (packet == NULL) {
         return;
@@ -57,7 +85,7 @@ static void carry(struct sim_network *network, uint64_t now_ns, uint32_t from, u
         memcpy(packet->bytes, bytes, size);
     }
     damage(network, packet);
-    const uint64_t delay = draw_delay(network);
+    const uint64_t delay = queued_ns + draw_delay(network);
     if (now_ns + delay < network->newest_ns[from][to]) {
         network->counts->of[SIM_COUNT_DATAGRAM_OVERTOOK]++;
     } else {

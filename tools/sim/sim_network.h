@@ -1,5 +1,6 @@
-/* A simulated network that loses, repeats, delays, reorders and damages datagrams, and can be partitioned. It decides
- * what happens to each datagram; its owner plans the arrival. */
+/* A simulated network that loses, repeats, delays, reorders and damages datagrams, and can be partitioned. Each node
+ * may send through a link with a bandwidth and a queue. The network decides what happens to each datagram; its owner
+ * plans the arrival. */
 #ifndef SIM_NETWORK_H
 #define SIM_NETWORK_H
 
@@ -23,6 +24,16 @@ struct sim_network_rates {
     uint64_t late_max_ns; /* of a late one */
 };
 
+/* The link through which a node sends to all others: a token bucket with a queue that drops what does not fit. */
+struct sim_link {
+    uint64_t bytes_per_s; /* 0: unlimited */
+    uint64_t queue_bytes;
+    uint64_t burst_bytes; /* after a pause so many pass at once */
+};
+
+/* What Ethernet, IP and UDP add to a datagram. */
+#define SIM_LINK_HEADER_BYTES 42u
+
 struct sim_packet {
     uint32_t from;
     uint32_t to;
@@ -38,6 +49,8 @@ typedef void sim_network_plan(void *context, uint64_t delay_ns, struct sim_packe
 struct sim_network {
     struct sim_random random;
     struct sim_network_rates rates;
+    struct sim_link link;
+    uint64_t link_free_ns[SIM_NODES_MAX]; /* when a node's link has sent all, and its bucket is full again */
     struct sim_counts *counts;
     sim_network_plan *plan;
     void *context;

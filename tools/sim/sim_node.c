@@ -249,7 +249,7 @@ static void fill_options(struct sim_node *node, struct dgraft_driver_options *op
     options->core.members_max = SIM_NODES_MAX;
     options->core.runs_max = 16;
     options->core.inflight_max = (uint32_t)run->plan.inflight_max;
-    options->core.inflight_bytes_max = 65536;
+    options->core.inflight_bytes_max = run->plan.inflight_bytes_max;
     options->core.uncommitted_bytes_max = 262144;
     options->core.entry_bytes_max = 65536;
     options->core.election_timeout_ns = run->election_timeout_ns;

@@ -426,7 +426,8 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     sim_durable_draw(run);
     if (make_world(run)) {
         fail_faults(run);
-        if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_short_of_room(run)) {
+        if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_transfers(run) &&
+            sim_short_of_room(run)) {
             sim_history_check(run);
         }
     }

@@ -10,6 +10,7 @@
  *   sim_nat.c       address translation
  *   sim_program.c   a program whose callbacks take long, or end it
  *   sim_short.c     disks that all run out of room together
+ *   sim_transfers.c bulk data on slow links
  *   sim_copies.c    a directory that is replaced by an older copy
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
  *   sim_operator.c  an operator who follows the manual, at any time
@@ -52,10 +53,11 @@ struct sim_snapshot_plan {
     uint64_t tail;
     uint64_t slow_max;
     uint32_t chunk_bytes;
-    uint32_t filler_bytes; /* up to so many beside the state */
-    bool alike;            /* nodes write equal states as equal bytes */
-    uint64_t work_max_ns;  /* a piece of work on files is done within */
-    uint32_t work_late;    /* ... but these much later, or never before a crash */
+    uint32_t filler_bytes;       /* up to so many beside the state */
+    uint32_t filler_least_bytes; /* and so many more */
+    bool alike;                  /* nodes write equal states as equal bytes */
+    uint64_t work_max_ns;        /* a piece of work on files is done within */
+    uint32_t work_late;          /* ... but these much later, or never before a crash */
     uint32_t crash_in_work;
     uint32_t asked; /* by an operator, of all faults */
     uint32_t rot;   /* of parts received, at each piece of work */
@@ -88,6 +90,7 @@ struct sim_plan {
     uint64_t segment_bytes;
     uint32_t spares;
     uint64_t inflight_max;
+    uint64_t inflight_bytes_max;
     size_t small_bytes;
     size_t cache_bytes;
     struct sim_snapshot_plan snapshots;
@@ -425,6 +428,10 @@ void sim_program_takes_time(struct sim_node *node);
 /* sim_short.c */
 /* L-ROOM: while all disks are short of room, there is a leader, and commands that fit are committed. */
 bool sim_short_of_room(struct sim_run *run);
+
+/* sim_transfers.c */
+/* L-LINK: a transfer over a slow link costs no election, and sends little more than its bytes. */
+bool sim_transfers(struct sim_run *run);
 
 /* sim_copies.c */
 /* Copies a node's directory or, if there is a copy, replaces the directory by it. */

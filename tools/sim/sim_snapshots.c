@@ -47,7 +47,7 @@ static bool save(void *context, struct dgraft_snapshot_writer *writer)
     const struct sim_snapshot_plan *plan = &node->run->plan.snapshots;
     const uint64_t flavour = plan->alike ? node->machine.hash : node->machine.hash + node->id;
     const uint32_t filler = plan->filler_bytes == 0 ? 0 : (uint32_t)(flavour % plan->filler_bytes);
-    return sim_machine_save(&node->machine, flavour, filler, writer);
+    return sim_machine_save(&node->machine, flavour, plan->filler_least_bytes + filler, writer);
 }
 
 static bool restore(void *context, const uint8_t *bytes, size_t size)

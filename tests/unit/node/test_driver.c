@@ -1,4 +1,5 @@
 /* The driver's promises to whoever proposes and reads, over one node, a real directory and no network. */
+#include "driver_flow.h"
 #include "driver_parts.h"
 
 #include <dgraft/node.h>
@@ -549,6 +550,7 @@ static void open_spied(struct spied *spied, unsigned count)
     cr_assert_eq(dgraft_memory_open(spied->hub, "spy", 1400, 10, &spied->spy), DGRAFT_OK);
     cr_assert_eq(spied->spy->ops->peer_add(spied->spy, 2, "peer"), DGRAFT_OK);
     spied->alone.driver->options.transport = spied->spy;
+    spied->alone.driver->options.core.election_timeout_ns = UINT64_C(100000000000); /* any burst is allowed */
     struct dgraft_core_status status;
     dgraft_core_status(spied->alone.driver->core, &status);
     spied->send =
@@ -575,6 +577,7 @@ static struct dgraft_event_sent send_and_answer(struct spied *spied)
     spied->seen.count = 0;
     driver->pump.answers_count = 0;
     dgraft_driver_send(driver, &spied->send);
+    dgraft_driver_flow_cancel(driver, 2); /* sending the same again does not mean that it was lost */
     cr_assert_eq(driver->pump.answers_count, 1, "one SEND is answered once, however many frames it became");
     cr_assert_eq(spied->seen.count, 0, "what left waits for flush");
     return driver->pump.answers[driver->pump.answers_first].u.sent;

@@ -84,6 +84,7 @@ static void begin(dgraft_time_ns took_ns)
     rig_run(&cluster, 200);
     const dgraft_node_id id = rig_lead(&cluster) % 3 + 1;
     leader = cluster.nodes[rig_lead(&cluster)].driver;
+    leader->options.core.election_timeout_ns = UINT64_C(100000000000); /* any burst is sent in datagrams */
     follower = cluster.nodes[id].driver;
     dgraft_driver_let_in(follower, &(struct driver_threads){.await_peers = await_peers});
     (void)snprintf(name, sizeof name, "node:%u", id);

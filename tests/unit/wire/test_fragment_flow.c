@@ -21,7 +21,7 @@ static void round_trip(struct dgraft_flow *flow)
     }
 }
 
-Test(flow, begins_with_five_eighths_and_doubles_up_to_the_bound)
+Test(flow, begins_with_five_eighths_and_grows_up_to_the_bound)
 {
     struct dgraft_flow flow;
     dgraft_flow_init(&flow, &bounds);
@@ -59,11 +59,6 @@ Test(flow, halves_once_for_all_losses_of_one_round_trip)
     flow.next_order = 140;
     dgraft_flow_lost(&flow, &bounds, 100);
     cr_assert_eq(flow.window_bytes, 10 * UNIT);
-    for (uint64_t order = 140; order < 200; order++) {
-        flow.next_order = order + 1;
-        dgraft_flow_lost(&flow, &bounds, order);
-    }
-    cr_assert_eq(flow.window_bytes, 4 * UNIT, "never below four");
 }
 
 /* Each round trip of a window of 100 datagrams loses `losses` of them. Returns the window after 50 of them. */
@@ -286,17 +281,72 @@ Test(flow, spreads_a_large_window_over_a_long_way)
     dgraft_flow_init(&flow, &bounds);
     flow.window_bytes = 16 * 1024 * 1024;
     dgraft_flow_measured(&flow, &bounds, flow.next_order, 64 * MS);
-    cr_assert_eq(dgraft_flow_pace(&flow), 512u * 1024, "twice as fast as it would be taken");
+    cr_assert_eq(dgraft_flow_pace(&flow), 768u * 1024, "three times as fast as it would be taken");
     flow.window_bytes = WINDOW;
-    cr_assert_eq(dgraft_flow_pace(&flow), 128u * 1024);
+    cr_assert_eq(dgraft_flow_pace(&flow), 16u * 1024);
 }
 
-Test(flow, doubles_again_for_the_next_message)
+/* Round trips take this long on a path whose base is 1 ms. */
+static void measure(struct dgraft_flow *flow, dgraft_time_ns trip_ns)
+{
+    flow->base_ns = MS;
+    for (int i = 0; i < 10; i++) {
+        dgraft_flow_measured(flow, &bounds, flow->next_order, trip_ns);
+    }
+}
+
+static void lose_until_one_is_left(struct dgraft_flow *flow)
+{
+    for (int i = 0; i < 20 && flow->window_bytes >= 2 * UNIT; i++) {
+        dgraft_flow_lost(flow, &bounds, flow->next_order++);
+    }
+    cr_assert_lt(flow->window_bytes, 2 * UNIT);
+}
+
+Test(flow, keeps_to_its_limit_but_lets_one_datagram_pass)
 {
     struct dgraft_flow flow;
     dgraft_flow_init(&flow, &bounds);
-    tolerate_no_more(&flow);
-    dgraft_flow_lost(&flow, &bounds, flow.next_order);
+    flow.limit_bytes = 3 * UNIT;
+    flow.on_the_way_bytes = UNIT;
+    cr_assert_eq(dgraft_flow_room(&flow, &bounds), 2 * UNIT);
+    flow.limit_bytes = 0;
+    cr_assert_eq(dgraft_flow_room(&flow, &bounds), 0);
+    flow.on_the_way_bytes = 0;
+    cr_assert_eq(dgraft_flow_room(&flow, &bounds), UNIT);
+}
+
+Test(flow, stays_small_after_a_short_queue_has_overflowed)
+{
+    struct dgraft_flow flow;
+    dgraft_flow_init(&flow, &bounds);
+    measure(&flow, 3 * MS);
+    lose_until_one_is_left(&flow);
+    dgraft_flow_lost(&flow, &bounds, flow.next_order++);
+    for (int i = 0; i < 20; i++) {
+        dgraft_flow_anew(&flow);
+        round_trip(&flow);
+    }
+    cr_assert_lt(flow.window_bytes, 2 * UNIT);
+}
+
+Test(flow, keeps_four_datagrams_on_a_link_that_loses_single_ones)
+{
+    struct dgraft_flow flow;
+    dgraft_flow_init(&flow, &bounds);
+    measure(&flow, MS);
+    lose_until_one_is_left(&flow);
+    for (int i = 0; i < 10; i++) {
+        dgraft_flow_tail_lost(&flow, &bounds, flow.next_order++);
+        cr_assert_eq(flow.window_bytes, 4 * UNIT);
+    }
+}
+
+Test(flow, grows_quickly_again_for_the_next_message)
+{
+    struct dgraft_flow flow;
+    dgraft_flow_init(&flow, &bounds);
+    flow.window_bytes = flow.threshold_bytes = 10 * UNIT;
     const size_t before = flow.window_bytes;
     dgraft_flow_anew(&flow);
     cr_assert_eq(flow.window_bytes, before);

@@ -2,8 +2,8 @@
  * reassembled in bounded memory.
  *
  * This part has no clock and no socket: the caller passes the time, and datagrams leave through a transport. It does
- * not look into the messages. For each address a window bounds the unacknowledged bytes; it grows with the round trip
- * time and shrinks on loss (RFC 8085). Messages that fit into a datagram are sent directly.
+ * not look into the messages. For each address a window bounds the unacknowledged bytes. It follows the path's
+ * delivery rate and base round trip time, so that queues stay short, and shrinks on loss (RFC 8085). Messages that fit into a datagram are sent directly.
  *
  *   offset  width  field of a fragment's datagram        (little-endian)
  *        0      4  magic "dgfr"
@@ -42,17 +42,19 @@ struct dgraft_fragments_options {
      * address, or one from another address that has been silent for 16 retry_ns; a peer's message replaces any that is
      * not from a peer. Addresses that are not peers', such as clients, share half of it. */
     size_t incoming_bytes_max;
-    size_t outgoing_bytes_max;    /* memory for all messages being sent. One address may use a quarter of it, or more
+    size_t outgoing_bytes_max;     /* memory for all messages being sent. One address may use a quarter of it, or more
                                      for a single message; addresses that are not peers' share half of it. If it is
                                      full, messages to an address that is not a peer's give way after 6 timeouts in a
                                      row; otherwise, further messages are BUSY */
-    uint32_t incoming_per_source; /* how many messages may be reassembled at once per address, and sent at once to one;
+    uint32_t incoming_per_source;  /* how many messages may be reassembled at once per address, and sent at once to one;
                                      the same at both ends; 0: 4 */
-    dgraft_time_ns retry_ns;      /* first wait for an acknowledgement; 0: 20 ms. It doubles up to 32 times this, and
+    dgraft_time_ns retry_ns;       /* first wait for an acknowledgement; 0: 20 ms. It doubles up to 32 times this, and
                                      follows the round trip time once that is known */
-    dgraft_time_ns give_up_ns;    /* a message is dropped if nothing of it was acknowledged for this long; one to an
+    dgraft_time_ns give_up_ns;     /* a message is dropped if nothing of it was acknowledged for this long; one to an
                                      address that is not a peer's also after 12 times this in total, or 16 timeouts in
                                      a row, which take 6 s or more; 0: 5 s */
+    dgraft_time_ns queue_delay_ns; /* how long the first fragments of a transfer may delay urgent datagrams, such as
+                                      heartbeats, on a link of 1 Mbit/s; 0: nothing else is urgent */
 };
 
 /* Returns OK, NO_MEMORY, or CONFIG if options are out of bounds or the transport carries less than 112 bytes a
@@ -80,6 +82,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_fragments_send(struct dgraft_fragments
  * overtake them. */
 bool dgraft_fragments_under_way(struct dgraft_fragments *fragments, const struct dgraft_address *address);
 
+/* Drops the messages to an address, because its receiver has no use for them any more. May flush the transport. */
+void dgraft_fragments_cancel(struct dgraft_fragments *fragments, const struct dgraft_address *address);
+
 /* Handles a datagram for which dgraft_fragments_claims returned true. If it completes a message, returns true and the
  * message in *message (a buffer with one reference, and the datagram's source). *refusal (may be NULL) says why a
  * datagram was refused, otherwise DGRAFT_ACCEPT. The datagram's own reference stays with the caller. */
@@ -104,6 +109,7 @@ struct dgraft_fragments_stats {
     uint64_t pieces_sent_again;
     size_t incoming_bytes;
     size_t outgoing_bytes;
+    uint64_t pieces_overtaken; /* regarded as lost because later ones arrived; timeouts do not count */
 };
 void dgraft_fragments_stats(const struct dgraft_fragments *fragments, struct dgraft_fragments_stats *stats);
 

@@ -1,0 +1,239 @@
+/* At the end of a run, a healthy cluster moves bulk data over slow links that lose only what their queues cannot hold:
+ * large commands to all followers, a backlog of small ones to a follower that was away, and a snapshot. L-LINK: no
+ * transfer costs an election, or sends more than 1.1 times its bytes, and the link does not stand idle for long. */
+#include "sim_run.h"
+
+#define ELECTION_TIMEOUT_NS (300 * SIM_MS) /* raftd's, for which a link of 1 Mbit/s must be enough */
+#define SETTLE_NS           (20 * ELECTION_TIMEOUT_NS)
+#define TRANSFER_BYTES      600000u
+#define UNCOMMITTED_BYTES   200000u
+#define STEP_NS             (5 * SIM_MS)
+#define SLOWNESS_MAX        4u /* times the time that the bytes need on the link, or at 10 Mbit/s if that is longer */
+
+struct transfer {
+    struct sim_run *run;
+    struct sim_node *leader;
+    struct sim_node *follower; /* the one that falls behind */
+    dgraft_node_set members;
+    dgraft_term term;
+    struct sim_link link;
+    const char *name;
+    uint64_t bytes;      /* that must cross the leader's link */
+    uint64_t sent_bytes; /* the count of payload when it began */
+    uint64_t began_ns;
+    uint64_t until_ns;
+};
+
+static struct dgraft_core_status status_of(const struct sim_node *node)
+{
+    struct dgraft_driver_status status = {0};
+    if (node->driver != NULL) {
+        dgraft_driver_status(node->driver, &status);
+    }
+    return status.core;
+}
+
+/* The shortest queue holds one datagram for each node. */
+static struct sim_link draw_link(struct sim_random *random, uint32_t nodes)
+{
+    static const uint64_t megabits[6] = {1, 1, 2, 5, 10, 100};
+    static const uint64_t queues[6] = {0, 4000, 30000, 150000, 1500000, 15000000};
+    struct sim_link link = {.bytes_per_s = megabits[sim_random_below(random, 6)] * 125000};
+    link.queue_bytes = nodes * UINT64_C(1500) + queues[sim_random_below(random, 6)];
+    link.burst_bytes = sim_random_chance(random, 500000) ? 0 : 16384;
+    return link;
+}
+
+/* Returns whether every member has applied the leader's whole log. */
+static bool all_applied(const struct transfer *transfer)
+{
+    const dgraft_index last = status_of(transfer->leader).last.index;
+    for (dgraft_node_set left = transfer->members; left != 0; left &= left - 1) {
+        if (status_of(&transfer->run->nodes[dgraft_node_set_first(left)]).applied < last) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Lets a moment pass. Returns false if the transfers end here, with a finding or because old damage was found. */
+static bool go_on(struct transfer *transfer)
+{
+    struct sim_run *run = transfer->run;
+    if (!sim_go_on(run, run->now_ns + STEP_NS) || sim_damage_found(run) != run->damage_found_healed) {
+        return false;
+    }
+    const struct dgraft_core_status status = status_of(transfer->leader);
+    if (status.role != DGRAFT_ROLE_LEADER || status.term != transfer->term) {
+        return sim_check_fail(&run->check, "L-LINK: node %u loses the leadership during %s", transfer->leader->id,
+                              transfer->name);
+    }
+    return run->now_ns < transfer->until_ns || sim_check_fail(&run->check, "L-LINK: %s takes too long", transfer->name);
+}
+
+/* Proposes commands of one size, as fast as the leader accepts them. */
+static bool propose(struct transfer *transfer, uint32_t command_bytes)
+{
+    const uint32_t outstanding_max = UNCOMMITTED_BYTES / command_bytes < 100 ? UNCOMMITTED_BYTES / command_bytes : 100;
+    const dgraft_index goal = status_of(transfer->leader).last.index + TRANSFER_BYTES / command_bytes;
+    for (;;) {
+        const struct dgraft_core_status status = status_of(transfer->leader);
+        if (status.last.index >= goal) {
+            return true;
+        }
+        for (dgraft_index last = status.last.index; last < goal && last < status.applied + outstanding_max; last++) {
+            (void)sim_propose(transfer->run, transfer->leader, command_bytes);
+        }
+        if (!go_on(transfer)) {
+            return false;
+        }
+    }
+}
+
+static uint64_t log_bytes(uint32_t command_bytes)
+{
+    return TRANSFER_BYTES / command_bytes * dgraft_record_bytes(command_bytes);
+}
+
+/* Slows all links down for a transfer of `bytes`. */
+static void begin(struct transfer *transfer, const char *name, uint64_t bytes)
+{
+    struct sim_run *run = transfer->run;
+    const uint64_t rate = transfer->link.bytes_per_s < 1250000 ? transfer->link.bytes_per_s : 1250000;
+    sim_trace_line(&run->trace, 0, "%s begins", name);
+    sim_network_heal(&run->network);
+    run->network.link = transfer->link;
+    transfer->name = name;
+    transfer->bytes = bytes;
+    transfer->began_ns = run->now_ns;
+    transfer->sent_bytes = run->check.payload_bytes;
+    transfer->until_ns = run->now_ns + SETTLE_NS + SLOWNESS_MAX * bytes * 1000 * SIM_MS / rate;
+}
+
+static bool finish(struct transfer *transfer)
+{
+    struct sim_run *run = transfer->run;
+    do {
+        if (!go_on(transfer)) {
+            return false;
+        }
+    } while (!all_applied(transfer));
+    const uint64_t sent = run->check.payload_bytes - transfer->sent_bytes;
+    sim_trace_line(&run->trace, 0, "%s ends after %llu ms: %llu bytes were sent for %llu", transfer->name,
+                   (unsigned long long)((run->now_ns - transfer->began_ns) / SIM_MS), (unsigned long long)sent,
+                   (unsigned long long)transfer->bytes);
+    if (sent * 10 > transfer->bytes * 11) {
+        return sim_check_fail(&run->check, "L-LINK: %s sends %llu bytes for %llu", transfer->name,
+                              (unsigned long long)sent, (unsigned long long)transfer->bytes);
+    }
+    run->counts.of[SIM_COUNT_ACT_LINK]++;
+    return true;
+}
+
+/* Lets the others commit commands over fast links while one follower is cut off. */
+static bool leave_behind(struct transfer *transfer, uint32_t command_bytes)
+{
+    struct sim_run *run = transfer->run;
+    run->network.link = (struct sim_link){.bytes_per_s = 0};
+    sim_network_isolate(&run->network, run->plan.nodes, transfer->follower->id);
+    transfer->name = "a follower's absence";
+    transfer->until_ns = run->now_ns + 10 * SETTLE_NS;
+    return propose(transfer, command_bytes);
+}
+
+static bool wait_a_while(struct transfer *transfer)
+{
+    const uint64_t until_ns = transfer->run->now_ns + 3 * ELECTION_TIMEOUT_NS;
+    bool good = true;
+    while (good && transfer->run->now_ns < until_ns) {
+        good = go_on(transfer);
+    }
+    return good;
+}
+
+static bool send_commands(struct transfer *transfer, uint32_t command_bytes)
+{
+    begin(transfer, "a series of commands", (dgraft_node_set_count(transfer->members) - 1) * log_bytes(command_bytes));
+    return propose(transfer, command_bytes) && finish(transfer);
+}
+
+static bool send_backlog(struct transfer *transfer, uint32_t command_bytes)
+{
+    if (!leave_behind(transfer, command_bytes) || !wait_a_while(transfer)) {
+        return false;
+    }
+    begin(transfer, "catching up from the log", log_bytes(command_bytes));
+    return finish(transfer);
+}
+
+static bool send_snapshot(struct transfer *transfer)
+{
+    if (!leave_behind(transfer, 20000) || !wait_a_while(transfer)) {
+        return false;
+    }
+    const enum dgraft_status asked = dgraft_driver_snapshot(transfer->leader->driver);
+    sim_node_plan_turn(transfer->leader, transfer->run->now_ns);
+    if (asked != DGRAFT_OK || !wait_a_while(transfer)) {
+        return false;
+    }
+    const struct dgraft_core_status status = status_of(transfer->leader);
+    if (status.compacted.index != status.last.index) {
+        return true; /* the leader would send entries, too */
+    }
+    transfer->follower->installs_healed = 0;
+    begin(transfer, "a snapshot", status.snapshot.size);
+    return finish(transfer);
+}
+
+/* Starts all nodes again with raftd's timeout and limits, and waits for a leader. */
+static bool restart(struct transfer *transfer)
+{
+    struct sim_run *run = transfer->run;
+    struct sim_snapshot_plan *snapshots = &run->plan.snapshots;
+    run->election_timeout_ns = ELECTION_TIMEOUT_NS;
+    run->plan.inflight_max = 512;
+    run->plan.inflight_bytes_max = UINT64_C(8) * 1024 * 1024;
+    run->plan.segment_bytes = UINT64_C(256) * 1024;
+    snapshots->every = snapshots->every != 0 ? UINT32_MAX - 1 : 0; /* only on request */
+    snapshots->tail = snapshots->slow_max = 0;
+    snapshots->chunk_bytes = 65536;
+    snapshots->filler_least_bytes = TRANSFER_BYTES;
+    for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
+        sim_node_crash(&run->nodes[id], SIM_CRASH_PROCESS);
+        sim_node_open(&run->nodes[id]);
+    }
+    if (!sim_go_on(run, run->now_ns + SETTLE_NS) || (transfer->leader = sim_only_leader(run)) == NULL) {
+        return false;
+    }
+    const struct dgraft_core_status status = status_of(transfer->leader);
+    const dgraft_node_set others = status.membership.voters & ~dgraft_node_set_of(transfer->leader->id);
+    transfer->term = status.term;
+    transfer->members = dgraft_membership_all(&status.membership);
+    transfer->follower = others != 0 ? &run->nodes[dgraft_node_set_first(others)] : NULL;
+    return dgraft_node_set_count(others) >= 2 && all_applied(transfer);
+}
+
+bool sim_transfers(struct sim_run *run)
+{
+    static const uint32_t sizes[4] = {400, 1000, 5000, 60000};
+    struct sim_random *random = &run->acts_random;
+    struct transfer transfer = {.run = run};
+    if (!sim_does(run, SIM_ACT_LINK)) {
+        return true;
+    }
+    transfer.link = draw_link(random, run->plan.nodes);
+    run->network.rates.delay_min_ns =
+        sim_random_chance(random, 500000) ? 50000 : sim_random_between(random, 1, 10) * SIM_MS;
+    run->network.rates.delay_max_ns = run->network.rates.delay_min_ns;
+    sim_trace_line(&run->trace, 0, "links get %llu bytes a second, a queue of %llu, bursts of %llu, a delay of %llu us",
+                   (unsigned long long)transfer.link.bytes_per_s, (unsigned long long)transfer.link.queue_bytes,
+                   (unsigned long long)transfer.link.burst_bytes,
+                   (unsigned long long)run->network.rates.delay_min_ns / 1000);
+    if (restart(&transfer) && send_commands(&transfer, sizes[sim_random_below(random, 4)]) &&
+        send_backlog(&transfer, sizes[sim_random_below(random, 4)]) && run->plan.snapshots.every != 0) {
+        (void)send_snapshot(&transfer);
+    }
+    sim_network_heal(&run->network);
+    run->network.link = (struct sim_link){.bytes_per_s = 0};
+    return !sim_check_broken(&run->check);
+}

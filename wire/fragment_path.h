@@ -1,0 +1,30 @@
+/* Finds the base round trip time of the path to one address, and limits the window of fragments by it and by the
+ * delivery rate (delivery.h). Pure arithmetic. Private to wire.
+ *
+ * The base is the shortest round trip. A longer one replaces it only if this node's fragments cannot have delayed it:
+ * after a pause, or after the queue was drained for that purpose. Otherwise the window would grow with the queue that
+ * it fills. */
+#ifndef DGRAFT_FRAGMENT_PATH_H
+#define DGRAFT_FRAGMENT_PATH_H
+
+#include "delivery.h"
+
+struct dgraft_path {
+    struct dgraft_delivery delivery;
+    struct dgraft_delivery_bounds bounds;
+    dgraft_time_ns renew_ns;    /* a datagram sent at this time or later measures the base anew; 0: none does */
+    dgraft_time_ns measured_ns; /* when the last round trip was measured */
+    dgraft_time_ns queued_ns;   /* when the last one was measured that had waited in a queue; 0: never */
+    bool draining;              /* one datagram is sent at a time, until the base is measured anew */
+};
+
+/* Lets the next datagram measure the base anew. Call it if nothing is in flight to any address. */
+void dgraft_path_renew(struct dgraft_path *path, dgraft_time_ns now_ns);
+
+/* Handles a round trip that has just ended. */
+void dgraft_path_measured(struct dgraft_path *path, dgraft_time_ns now_ns, dgraft_time_ns trip_ns);
+
+/* Returns how many bytes may be in flight; that may be less than a datagram. */
+size_t dgraft_path_window(const struct dgraft_path *path);
+
+#endif
