@@ -355,6 +355,16 @@ static void use_up_sequences(struct member *follower)
     CHECK(applied(follower, 'h') == 2, "commands at the end of a block");
 }
 
+/* The leader checks the token of a forwarded command, too. */
+static void forward_with_another_token(struct member *follower)
+{
+    must_submit(follower, "i");
+    const struct replica_line *line = follower->replica->free_lines;
+    struct dgraft_replica_result old = {.session = line->session, .sequence = line->sequence + DGRAFT_SESSION_BLOCK};
+    CHECK(dgraft_replica_retry(follower->replica, "j", 1, &old, 0) == DGRAFT_REPLICA_GIVEN_UP, "%s", old.why);
+    CHECK(applied(follower, 'j') == 0, "the old cluster's command was applied");
+}
+
 int main(void)
 {
     char command[64];
@@ -369,6 +379,7 @@ int main(void)
     lose_session_after_sending(follower);
     lose_session_before_sending(follower);
     use_up_sequences(follower);
+    forward_with_another_token(follower);
     for (unsigned i = 0; i < MEMBERS; i++) {
         dgraft_replica_close(members[i].replica);
     }
