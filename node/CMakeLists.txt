@@ -1,5 +1,6 @@
 dgraft_room(node INCLUDE include SOURCES
     change_check.c forks.c listen_default.c node.c node_calls.c node_format.c node_keys.c node_loop.c only_voter.c options_check.c preparer.c restore.c
+    restore_source.c
     driver/driver.c driver/driver_acquaint.c driver/driver_actions.c driver/driver_apply.c driver/driver_aside.c driver/driver_base.c driver/driver_bookmark.c
     driver/driver_calls.c driver/driver_changes.c driver/driver_corrections.c driver/driver_damage.c driver/driver_door.c driver/driver_files.c driver/driver_flight.c driver/driver_flow.c
     driver/driver_frame.c driver/driver_install.c driver/driver_members.c driver/driver_mend.c driver/driver_pace.c driver/driver_poll.c driver/driver_postpone.c
@@ -9,7 +10,7 @@ dgraft_room(node INCLUDE include SOURCES
     driver/driver_write.c driver/record_ring.c driver/window.c
     replica/replica.c replica/replica_calls.c replica/replica_first.c replica/replica_hand_over.c replica/replica_here.c replica/replica_line.c
     replica/replica_lines.c replica/replica_serve.c replica/replica_status.c replica/replica_submit.c
-    state/machine_stream.c state/moved_members.c state/sessions.c state/sessions_encode.c state/snapshot_loader.c state/snapshot_members.c state/snapshot_state.c state/stored_state.c
+    state/machine_stream.c state/marks.c state/moved_members.c state/sessions.c state/sessions_encode.c state/snapshot_loader.c state/snapshot_members.c state/snapshot_state.c state/stored_state.c
     flight/flight_codec.c flight/flight_fields.c flight/flight_fingerprint.c flight/flight_format.c
     flight/flight_image.c flight/flight_open.c flight/flight_reader.c flight/flight_recorder.c flight/flight_replay.c
     flight/flight_tell.c flight/flight_values.c flight/flight_write.c

@@ -2,6 +2,7 @@
 #include "driver_parts.h"
 #include "forks.h"
 #include "listen_default.h"
+#include "marks.h"
 #include "moved_members.h"
 #include "node_keys.h"
 #include "node_loop.h"
@@ -87,9 +88,9 @@ static enum dgraft_status open_directory(const struct dgraft_node_options *optio
     if (only_voter) {
         dgraft_why_remedy(
             why, "; nothing was changed. This node is the only voter, so no other node has what is missing. ",
-            dgraft_advice("Restore a copy of the directory, or save what is left in it: dgraft_stored_state_load, then "
-                          "dgraft_restore",
-                          "Restore a copy of the directory, or save the keys that raftd left in it: `raftctl format "
+            dgraft_advice("Keep the directory, and make a new one from a backup or from what is left: "
+                          "dgraft_stored_state_load, then dgraft_restore",
+                          "Keep the directory, and make a new one from a backup or from what is left: `raftctl format "
                           "NEWDIR --from DIR --accept-loss`"));
         return status;
     }
@@ -107,7 +108,10 @@ static enum dgraft_status ask_directory(const struct dgraft_node_options *option
     struct dgraft_storage *storage = NULL;
     struct dgraft_found found;
     bool moved;
-    enum dgraft_status status = open_directory(options, &storage, why);
+    enum dgraft_status status = dgraft_program_admit(files(options), options->directory, options->program, why);
+    if (status == DGRAFT_OK) {
+        status = open_directory(options, &storage, why);
+    }
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -348,7 +352,8 @@ static enum dgraft_status say_no_address(dgraft_node_id id, const struct dgraft_
     return dgraft_why_set(
         why, DGRAFT_STATUS_CONFIG,
         "the members' list of node %u is lost, so its address is not known: %s. The other members then "
-        "send what is missing. If there are no others, restore a backup, or save what is left: %s",
+        "send what is missing. If there are no others, keep the directory, and make a new one from a backup or from "
+        "what is left: %s",
         id, dgraft_advice("set `listen` to HOST:PORT", "name it with --listen HOST:PORT"),
         dgraft_advice("dgraft_stored_state_load, then dgraft_restore",
                       "`raftctl format NEWDIR --from DIR --accept-loss`"));
@@ -390,6 +395,21 @@ static void correct(struct dgraft_members *members, const struct dgraft_members 
     }
 }
 
+/* Marks the directory as this program's, once it has accepted the snapshot there. A program without a name marks only a
+ * new directory: one with data may be another program's, which that one must still be able to open. */
+static void claim_directory(const struct dgraft_node_options *options, struct dgraft_driver *driver)
+{
+    struct dgraft_found found;
+    struct dgraft_why why;
+    dgraft_storage_found(driver->storage, &found);
+    const bool named = options->program != NULL && options->program[0] != '\0';
+    const bool is_new = found.last.index <= 1 && found.snapshot.position.index == 0;
+    if ((named || is_new) &&
+        dgraft_program_claim(files(options), options->directory, options->program, &why) != DGRAFT_OK) {
+        dgraft_driver_log(driver, DGRAFT_LOG_WARNING, "the directory is not marked as this program's: %s", why.text);
+    }
+}
+
 static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgraft_node_options *options,
                                      struct dgraft_why *why)
 {
@@ -419,6 +439,7 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     if (status != DGRAFT_OK) {
         return status;
     }
+    claim_directory(options, node->loop.driver);
     node->loop.records = options->flight_path != NULL;
     status = dgraft_loop_start(&node->loop);
     if (status != DGRAFT_OK) {

@@ -68,6 +68,20 @@ enum dgraft_status dgraft_directory_members(struct dgraft_fs *fs, const char *di
     return status;
 }
 
+bool dgraft_votes_alone(const struct dgraft_inspect_summary *summary, const struct dgraft_members *members)
+{
+    unsigned others = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const bool votes = (members->items[i].roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_OUTGOING)) != 0;
+        const bool self = members->items[i].id == summary->identity.node;
+        const uint64_t store = members->items[i].store;
+        others += votes && !self ? 1 : 0;
+        /* A log that is still being filled names the disk before this one. */
+        others += self && summary->joined && store != summary->identity.store && store != summary->successor ? 1 : 0;
+    }
+    return members->count > 0 && others == 0;
+}
+
 enum dgraft_status dgraft_only_voter(struct dgraft_fs *fs, const char *directory, bool *only_voter, bool *alone,
                                      struct dgraft_why *why)
 {
@@ -80,16 +94,7 @@ enum dgraft_status dgraft_only_voter(struct dgraft_fs *fs, const char *directory
     if (status != DGRAFT_OK) {
         return status == DGRAFT_STATUS_DAMAGED ? DGRAFT_OK : status; /* DAMAGED: it has no node's files */
     }
-    unsigned others = 0;
-    for (uint32_t i = 0; i < members.count; i++) {
-        const bool votes = (members.items[i].roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_OUTGOING)) != 0;
-        const bool self = members.items[i].id == summary.identity.node;
-        const uint64_t store = members.items[i].store;
-        others += votes && !self ? 1 : 0;
-        /* A log that is still being filled names the disk before this one. */
-        others += self && summary.joined && store != summary.identity.store && store != summary.successor ? 1 : 0;
-    }
-    *only_voter = members.count > 0 && others == 0;
+    *only_voter = dgraft_votes_alone(&summary, &members);
     *alone = *only_voter && members.count == 1;
     return DGRAFT_OK;
 }

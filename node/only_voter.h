@@ -17,6 +17,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_directory_members(struct dgraft_fs *fs
                                                             struct dgraft_members *members, dgraft_index *index,
                                                             struct dgraft_why *why);
 
+/* Returns whether these members make the directory with this summary that of the only voter. */
+bool dgraft_votes_alone(const struct dgraft_inspect_summary *summary, const struct dgraft_members *members);
+
 /* Determines whether a directory's node is the only voter, by its newest members. *alone: it is the only member, too.
  * Writes nothing, and takes no lock. Reads the whole log: only for directories that a start refuses. Returns OK; or, if
  * the directory cannot be read and nothing is known, why: IO, NO_MEMORY, READ_ONLY, NOT_FOUND. */

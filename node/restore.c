@@ -1,7 +1,9 @@
 /* Makes the directory of a new cluster's founder from a saved state (restore.h). */
 #include <dgraft/restore.h>
 
+#include "last_load.h"
 #include "machine_stream.h"
+#include "marks.h"
 #include "node_format.h"
 
 #include <errno.h>
@@ -148,7 +150,7 @@ static int pick_file(void *context, const char *name)
 /* The same, only for names that a store gives to its files. */
 static int pick_stored(void *context, const char *name)
 {
-    static const char *const begins[] = {"log-", "snapshot-", "spare"};
+    static const char *const begins[] = {"log-", "snapshot-", "spare", DGRAFT_PROGRAM_FILE, DGRAFT_ORIGIN_FILE};
     for (size_t i = 0; i < sizeof begins / sizeof begins[0]; i++) {
         if (strncmp(name, begins[i], strlen(begins[i])) == 0) {
             return pick_file(context, name);
@@ -239,7 +241,8 @@ static enum dgraft_status remove_leftovers(const char *partial, struct dgraft_wh
     if (rmdir(partial) == 0 || errno == ENOENT) {
         return DGRAFT_OK;
     }
-    return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s must not exist", partial);
+    return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                          "%.300s holds files that no restore has made; name another directory", partial);
 }
 
 /* A restore that was killed while it moved its files has left `state` in `partial`, and moved `lock`. Moves the files
@@ -276,9 +279,27 @@ static enum dgraft_status make_room(const char *directory, const char *partial, 
     }
     move_back(partial, directory);
     if (!*made && fs->ops->list(fs, directory, refuse_name, NULL) != 0) {
-        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s must not exist, or be an empty directory", directory);
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s is not an empty directory; name another one",
+                              directory);
     }
     return remove_leftovers(partial, why);
+}
+
+static enum dgraft_status write_marks(const struct dgraft_restore *what, const char *partial, struct dgraft_why *why)
+{
+    const struct last_load loaded = dgraft_last_load();
+    uint64_t fingerprint = what->fingerprint;
+    enum dgraft_status status = DGRAFT_OK;
+    if (fingerprint == 0 && loaded.context == what->machine->context && loaded.origin == what->origin) {
+        fingerprint = loaded.fingerprint;
+    }
+    if (fingerprint != 0) {
+        status = dgraft_origin_write(dgraft_fs_posix(), partial, fingerprint, why);
+    }
+    if (status == DGRAFT_OK && what->program != NULL && what->program[0] != '\0') {
+        status = dgraft_program_claim(dgraft_fs_posix(), partial, what->program, why);
+    }
+    return status;
 }
 
 /* Makes the founder's files in `partial`, and moves them when they are complete. */
@@ -290,6 +311,9 @@ static enum dgraft_status make_founder(const struct dgraft_restore *what, const 
         dgraft_format_founder(partial, what->cluster, what->node, what->members, what->origin, &members, why);
     if (status == DGRAFT_OK) {
         status = fill(partial, &members, what->machine, why);
+    }
+    if (status == DGRAFT_OK) {
+        status = write_marks(what, partial, why);
     }
     if (status == DGRAFT_OK) {
         return appear(partial, what->directory, why);
@@ -312,7 +336,10 @@ enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgra
     if ((size_t)snprintf(partial, sizeof partial, "%s/partial", what->directory) >= sizeof partial) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "the directory's name is too long");
     }
-    enum dgraft_status status = make_room(what->directory, partial, &made, &lock, why);
+    enum dgraft_status status = dgraft_program_check_name(what->program, why);
+    if (status == DGRAFT_OK) {
+        status = make_room(what->directory, partial, &made, &lock, why);
+    }
     if (status == DGRAFT_OK) {
         status = make_founder(what, partial, made, why);
     }

@@ -185,7 +185,7 @@ static enum dgraft_status refuse_directory(struct dgraft_disk *disk, struct dgra
     return dgraft_why_set(why, DGRAFT_STATUS_NOT_EMPTY,
                           has_state(disk) > 0
                               ? "%.250s is a node's directory already: start that node, or name another directory"
-                              : "%.250s is not empty; name another directory, or empty it",
+                              : "%.250s is not empty, and may hold the only copy of some data; name another directory",
                           disk->directory);
 }
 

@@ -19,7 +19,10 @@
  *
  * A founder without committed entries may be a new disk that replaces a lost one. While a member answers that remembers
  * another disk under this node's id, the node takes no part in elections. Otherwise two new disks of three could
- * outvote the one that has the data. */
+ * outvote the one that has the data.
+ *
+ * Restored founders begin with a state that no entry describes, so Log Matching cannot tell whether it is the same.
+ * They compare its fingerprint before they accept any message from a store that no list names. */
 #include "driver_acquaint.h"
 
 #include "driver_parts.h"
@@ -38,6 +41,10 @@
  * another cluster and not receive the requests, because the network fails in one direction. */
 #define ASKS_OF_ANOTHER_DISK 256u
 
+/* An ABOUT carries a restored founder's fingerprint in these bits of `understands`, which version 0.1.1 ignores. */
+#define ORIGIN_SHIFT 8u
+#define ORIGIN_MAX   UINT64_C(0xffffff)
+
 enum { WAY_BYTES = 80 };
 
 /* The driver does not wait for answers that take longer. */
@@ -49,6 +56,17 @@ enum { WAY_BYTES = 80 };
 static dgraft_time_ns timeout_ns(const struct dgraft_driver *driver)
 {
     return driver->options.core.election_timeout_ns;
+}
+
+/* Return the fingerprint of the state that a founder began with, as an ABOUT has it; 0: unknown. */
+static uint64_t own_origin(const struct dgraft_driver *driver)
+{
+    return driver->acquaint->origin != 0 ? driver->acquaint->origin % ORIGIN_MAX + 1 : 0;
+}
+
+static uint64_t origin_of(const struct acquaintance *peer)
+{
+    return peer->about.understands >> ORIGIN_SHIFT & ORIGIN_MAX;
 }
 
 /* Returns whether something happened within that time. */
@@ -199,7 +217,7 @@ void dgraft_driver_send_about(struct dgraft_driver *driver, dgraft_node_id id, c
     const struct acquaintance *peer = &driver->acquaint->of[id];
     const struct dgraft_about about = {.birth = known_birth(driver),
                                        .knows_store = named_store == 0 && peer->admitted ? peer->store : named_store,
-                                       .understands = UNDERSTANDS,
+                                       .understands = UNDERSTANDS | own_origin(driver) << ORIGIN_SHIFT,
                                        .settled = settled,
                                        .asks = kind == ABOUT_QUESTION,
                                        .instance = own_instance(driver)};
@@ -382,12 +400,69 @@ static bool awaits_about(struct dgraft_driver *driver)
     return awaits;
 }
 
+static bool has_other_origin(const struct dgraft_driver *driver, const struct acquaintance *peer)
+{
+    return origin_of(peer) != 0 && origin_of(peer) != own_origin(driver);
+}
+
+/* Refuses node `id`, because `founder` began with another state than this node. Which of them is right is unknown. */
+static enum admission refuse_origin(struct dgraft_driver *driver, dgraft_node_id id, dgraft_node_id founder)
+{
+    struct acquaintance *other = &driver->acquaint->of[founder];
+    driver->acquaint->of[id].refused_at_ns = driver->now_ns;
+    if (!other->complained) {
+        other->complained = true;
+        dgraft_driver_log(
+            driver, DGRAFT_LOG_ERROR,
+            "node %u and this node were restored from different data: the two exchange nothing. Keep both "
+            "directories, decide which data is right, and make the other founder a new directory from "
+            "the same files",
+            founder);
+    }
+    return ADMISSION_REFUSED;
+}
+
+/* Checks that a peer began with the same state as this restored founder. A peer that joined later has no fingerprint:
+ * before this node takes its first entries from such a one, it asks the other founders. */
+static enum admission compare_origins(struct dgraft_driver *driver, dgraft_node_id id)
+{
+    const struct driver_acquaint *acquaint = driver->acquaint;
+    const struct acquaintance *peer = &acquaint->of[id];
+    enum admission admission = ADMISSION_GRANTED;
+    if (acquaint->origin == 0 || named(driver, id, peer->store)) {
+        return ADMISSION_GRANTED;
+    }
+    if (!peer->told && peer->asked < ASKS_MAX) {
+        ask(driver, id);
+        return ADMISSION_WAITS;
+    }
+    if (has_other_origin(driver, peer)) {
+        return refuse_origin(driver, id, id);
+    }
+    for (uint32_t i = 0; i < driver->members.now.count && origin_of(peer) == 0 && !acquaint->settled; i++) {
+        const dgraft_node_id founder = driver->members.now.items[i].id;
+        const struct acquaintance *other = &acquaint->of[founder];
+        if (has_other_origin(driver, other) && other->about.settled != DGRAFT_SETTLED_NOT) {
+            return refuse_origin(driver, id, founder);
+        }
+        if (founder != driver->identity.node && !other->told && other->asked < ASKS_MAX) {
+            ask(driver, founder);
+            admission = ADMISSION_WAITS;
+        }
+    }
+    return admission;
+}
+
 enum admission dgraft_driver_admit(struct dgraft_driver *driver, const struct dgraft_message *message,
                                    const struct dgraft_address *source)
 {
     struct acquaintance *peer = meet(driver, message->from, message->store, source);
     if (peer->admitted) {
         return ADMISSION_GRANTED;
+    }
+    const enum admission by_origin = compare_origins(driver, message->from);
+    if (by_origin != ADMISSION_GRANTED) {
+        return by_origin;
     }
     if (driver->acquaint->remembered_by != 0 && remembers_another(driver, peer)) {
         ask(driver, message->from); /* its list may name this disk by now */

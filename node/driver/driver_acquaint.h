@@ -31,6 +31,7 @@ struct driver_acquaint {
     uint64_t birth;               /* 0: unknown */
     dgraft_index kept_for;        /* the members' list for which the store keeps `birth`, or need not */
     uint64_t kept;                /* what the store keeps as `birth` */
+    uint64_t origin;              /* fingerprint of the state that this founder was restored with; 0: none */
     bool joined;                  /* the disk was made to join, or to replace a lost one */
     bool settled;                 /* this node knows of committed entries after the founders' */
     dgraft_node_id remembered_by; /* a member that remembers another disk under this node's id; 0: none */

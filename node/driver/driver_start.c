@@ -1,6 +1,7 @@
 /* Starts the core with the contents of the store, when the node starts and each time the store was opened again. */
 #include "driver_acquaint.h"
 #include "driver_parts.h"
+#include "marks.h"
 #include "only_voter.h"
 
 #include <dgraft/advice.h>
@@ -171,6 +172,9 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
                               driver->options.directory, found.identity.node, driver->options.core.self);
     }
     status = dgraft_driver_check_bookmark(driver, &found, why);
+    if (status == DGRAFT_OK && driver->counts.turns == 0 && found.snapshot.position.index != 0) {
+        status = dgraft_origin_read(driver->options.fs, driver->options.directory, &driver->acquaint->origin, why);
+    }
     if (status == DGRAFT_OK) {
         status = dgraft_driver_meet_snapshot(driver, &found, why);
     }

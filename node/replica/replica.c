@@ -254,6 +254,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
                                                 .sink = {.context = replica, .log = hear_line},
                                                 .listener = {.context = replica, .notice = hear_notice},
                                                 .snapshot_log_bytes = saves ? SNAPSHOT_LOG_BYTES : 0,
+                                                .program = replica->program.program,
                                                 .addresses = replica->program.members};
     struct dgraft_driver_status status;
     enum dgraft_status opened = dgraft_node_open(&options, &replica->node, why);

@@ -5,10 +5,13 @@
  * called, and stay open until they have been read. */
 #include <dgraft/stored_state.h>
 
+#include "last_load.h"
+#include "marks.h"
 #include "sessions.h"
 #include "snapshot_loader.h"
 
 #include <dgraft/log_walk.h>
+#include <dgraft/restore.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,6 +24,8 @@ enum {
 static const char outrun_text[] =
     "%.300s: the node removes files faster than they can be read; try again, or stop the node first";
 
+static _Thread_local struct last_load last_load;
+
 struct stored {
     struct dgraft_fs *fs;
     const char *path;
@@ -30,7 +35,8 @@ struct stored {
     char snapshot_path[1024];
     int snapshot_file; /* -1: not open */
     bool newer;
-    dgraft_index gone; /* the node removed this entry before it was read: only a snapshot holds it; 0: none */
+    uint64_t log_time_ns; /* of the last entry that was loaded */
+    dgraft_index gone;    /* the node removed this entry before it was read: only a snapshot holds it; 0: none */
 };
 
 static void on_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
@@ -249,9 +255,26 @@ static enum dgraft_status load(struct stored *stored, struct dgraft_inspect_summ
     if (status == DGRAFT_OK) {
         status = apply_log(stored, walk, applied, why);
     }
+    stored->log_time_ns = stored->sessions.log_time_ns;
     dgraft_sessions_free(&stored->sessions);
     dgraft_walk_close(walk);
     return status;
+}
+
+/* The time of an entry is the same on all nodes, and differs in every other cluster. A restored founder that never ran
+ * has no such entry, but a fingerprint of its own. */
+static uint64_t fingerprint_of(const struct stored *stored)
+{
+    uint64_t fingerprint = stored->log_time_ns;
+    struct dgraft_why why;
+    return fingerprint != 0 || dgraft_origin_read(stored->fs, stored->path, &fingerprint, &why) == DGRAFT_OK
+               ? fingerprint
+               : 0;
+}
+
+struct last_load dgraft_last_load(void)
+{
+    return last_load;
 }
 
 enum dgraft_status dgraft_stored_state_load(struct dgraft_fs *fs, const char *path,
@@ -273,5 +296,10 @@ enum dgraft_status dgraft_stored_state_load(struct dgraft_fs *fs, const char *pa
         status = load(&stored, summary, applied, why);
     }
     close_snapshot(&stored);
+    last_load = (struct last_load){.fingerprint = 0};
+    if (status == DGRAFT_OK) {
+        last_load =
+            (struct last_load){machine->context, dgraft_restore_origin(summary, applied), fingerprint_of(&stored)};
+    }
     return status;
 }

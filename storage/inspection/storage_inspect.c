@@ -122,6 +122,13 @@ struct names {
     bool lock;
 };
 
+/* Returns whether a node keeps this file beside its store: new addresses of members, or a mark. */
+static bool is_nodes_own(const char *name)
+{
+    return strcmp(name, "moved") == 0 || strcmp(name, "moved.new") == 0 || strcmp(name, "program.mark") == 0 ||
+           strcmp(name, "origin.mark") == 0;
+}
+
 static int note_name(void *context, const char *name)
 {
     struct names *names = context;
@@ -137,7 +144,7 @@ static int note_name(void *context, const char *name)
     } else if (dgraft_snapshot_named(name).index != 0 || strcmp(name, "snapshot.new") == 0 ||
                strcmp(name, "snapshot.part") == 0) {
         names->snapshots = true;
-    } else if (strcmp(name, "moved") != 0 && strcmp(name, "moved.new") != 0) { /* new addresses of members */
+    } else if (!is_nodes_own(name)) {
         dgraft_disk_path(&names->pass->disk, name, path);
         dgraft_inspect_tell(names->pass, path, 0, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_NOTHING,
                             "not a file of a node's directory: ignored");

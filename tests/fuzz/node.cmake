@@ -16,6 +16,8 @@ target_include_directories(make_corpus_snapshot PRIVATE ${DGRAFT_NODE_FOLDERS})
 target_link_libraries(make_corpus_snapshot PRIVATE dgraft::node)
 target_link_options(make_corpus_snapshot PRIVATE -fsanitize=fuzzer-no-link)
 
+dgraft_fuzzer(marks INPUT_BYTES_MAX 96 SOURCES fuzz_marks.c LINKS dgraft::node INCLUDES ${DGRAFT_NODE_FOLDERS})
+
 dgraft_fuzzer(node INPUT_BYTES_MAX 768 SOURCES fuzz_node.c
               RIG hostile_message.c ../unit/storage/memory_fs.c ../unit/storage/memory_crash.c
               LINKS dgraft::node PkgConfig::XXHASH INCLUDES "${PROJECT_SOURCE_DIR}/tests/unit/storage")

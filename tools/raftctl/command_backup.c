@@ -247,7 +247,8 @@ static bool check(const struct backup *backup, struct kv_stats *stats)
 /* Returns whether the path is, or would be, a file of a node's directory. Any other file there may be a backup. */
 static bool is_nodes_file(const char *path)
 {
-    static const char *const names[] = {"state", "lock", "log-", "spare", "snapshot", "moved", "partial"};
+    static const char *const names[] = {"state", "lock",    "log-",         "spare",      "snapshot",
+                                        "moved", "partial", "program.mark", "origin.mark"};
     const char *slash = strrchr(path, '/');
     const int parent = slash != NULL ? (int)(slash - path) + 1 : 0;
     char state[PATH_MAX];

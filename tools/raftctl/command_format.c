@@ -43,7 +43,9 @@ static const struct argp_option options[] = {
      "same",
      0},
     {"accept-loss", OPTION_ACCEPT_LOSS, NULL, 0,
-     "With --from: go on although PATH lacks confirmed writes: a part is damaged, or other voters may have more", 0},
+     "With --from: go on although PATH may lack confirmed writes: it is damaged, or neither a backup nor the only "
+     "voter's directory",
+     0},
     {"join", 'j', "SERVERS", 0,
      "Instead of --cluster and --members: join the cluster of these servers, HOST:PORT,... At least one must run", 0},
     {"replace", 'r', "SERVERS", 0,
@@ -195,7 +197,8 @@ static int say_made(const struct arguments *arguments)
         return EXIT_SUCCESS;
     }
     if (arguments->taken) {
-        (void)printf("next: node %u is a member already. If its disk is lost, remove %s and make it with --replace; if "
+        (void)printf("next: node %u is a member already. If its disk is lost, remove %s, which holds no data yet, and "
+                     "make it with --replace; if "
                      "this is a new node, make it with another --node\n",
                      summary.identity.node, escaped);
         return EXIT_SUCCESS;
@@ -295,27 +298,7 @@ static enum dgraft_status format_founder(const struct arguments *arguments, stru
                                      .members = arguments->members_text,
                                      .node = node,
                                      .accept_loss = arguments->accept_loss};
-    struct format_from_result result = {0};
-    const enum dgraft_status status = format_from(&what, &result, why);
-    if (status == DGRAFT_OK) {
-        (void)printf("%" PRIu64 " keys, %" PRIu64 " bytes, as of entry %" PRIu64 " of the old cluster\n", result.keys,
-                     result.bytes, result.applied);
-    }
-    if (status == DGRAFT_OK && result.missing.count > 0) {
-        (void)printf("  %" PRIu64 " entr%s cannot be read, from entry %" PRIu64 " to %" PRIu64
-                     ": keys that they changed are missing or have older values\n",
-                     result.missing.count, result.missing.count == 1 ? "y" : "ies", result.missing.first,
-                     result.missing.last);
-    }
-    if (status == DGRAFT_OK && result.end_lost) {
-        (void)printf("  the end of its log is lost: confirmed writes after entry %" PRIu64 " may be missing\n",
-                     result.applied > result.missing.last ? result.applied : result.missing.last);
-    }
-    if (status == DGRAFT_OK && result.voters > 1) {
-        (void)printf("  what its %u voters agreed on after entry %" PRIu64 " may be missing\n", result.voters,
-                     result.known);
-    }
-    return status;
+    return format_from(&what, why);
 }
 
 int command_format(int argc, char **argv)

@@ -6,6 +6,8 @@
 #include <argp.h>
 #include <cli_escape.h>
 #include <cli_number.h>
+#include <dgraft/advice.h>
+#include <kv_owner.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -167,6 +169,17 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     }
 }
 
+/* Keeps raftd's commands out of what is said about another program's files. */
+static void find_owner(const char *path, struct inspect_options *view)
+{
+    view->foreign = kv_foreign(dgraft_fs_posix(), path, NULL);
+    if (view->foreign) {
+        dgraft_advise_functions();
+    } else {
+        dgraft_advise_commands();
+    }
+}
+
 int command_inspect(int argc, char **argv)
 {
     static const struct argp argp = {
@@ -186,6 +199,7 @@ int command_inspect(int argc, char **argv)
     bool healthy = true;
     (void)argp_parse(&argp, argc, argv, 0, NULL, &arguments);
     if (arguments.follow) {
+        find_owner(arguments.paths[0], &arguments.view);
         struct inspect_follow follow = {.stream = stdout,
                                         .fs = dgraft_fs_posix(),
                                         .path = arguments.paths[0],
@@ -195,6 +209,7 @@ int command_inspect(int argc, char **argv)
     }
     for (int i = 0; i < arguments.path_count; i++) {
         const char *path = arguments.paths[i];
+        find_owner(path, &arguments.view);
         bool one = arguments.json ? inspect_show_json(stdout, dgraft_fs_posix(), path, &arguments.view)
                                   : inspect_show_text(stdout, dgraft_fs_posix(), path, &arguments.view);
         healthy = healthy && one;

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <kv_list.h>
+#include <kv_owner.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -185,7 +186,7 @@ static int list_files(const char *program, const struct arguments *arguments, st
     struct dgraft_position applied = {0, 0};
     struct dgraft_why why = {.text = "out of memory"};
     bool done = false;
-    if (kv != NULL && page != NULL) {
+    if (kv != NULL && page != NULL && !kv_foreign(dgraft_fs_posix(), arguments->files, &why)) {
         const struct dgraft_state_machine machine = kv_machine(kv);
         done = dgraft_stored_state_load(dgraft_fs_posix(), arguments->files, &machine, &summary, &applied, &why) ==
                DGRAFT_OK;

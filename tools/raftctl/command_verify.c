@@ -3,6 +3,8 @@
 #include "verify_view.h"
 
 #include <argp.h>
+#include <dgraft/advice.h>
+#include <kv_owner.h>
 
 enum option_key { OPTION_JSON = 'j', OPTION_QUIET = 'q' };
 
@@ -68,6 +70,9 @@ int command_verify(int argc, char **argv)
     const char *paths[VERIFY_DIRECTORIES_MAX];
     for (int i = 0; i < arguments.path_count; i++) {
         paths[i] = arguments.paths[i];
+        if (kv_foreign(dgraft_fs_posix(), paths[i], NULL)) {
+            dgraft_advise_functions(); /* the commands for raftd's keys would refuse it */
+        }
     }
     return (int)(arguments.json ? verify_show_json : verify_show_text)(stdout, dgraft_fs_posix(), paths,
                                                                        (unsigned)arguments.path_count, &arguments.view);

@@ -126,6 +126,7 @@ static enum dgraft_status load_directory(const char *directory, const char *inta
                                      .sessions = snapshot->sessions,
                                      .sessions_bytes = snapshot->sessions_bytes,
                                      .add = snapshot->intact > 0 ? add_snapshot : NULL,
+                                     .partial = snapshot->intact < snapshot->keys,
                                      .context = saving};
     const enum dgraft_status status = format_rest(fs, directory, &machine, &base, applied, &out->missing, &out->why);
     return status != DGRAFT_OK || applied->index != 0
@@ -160,19 +161,32 @@ bool format_damaged_helps(const char *source)
     return helps;
 }
 
+static void say_entries(const struct format_range *range, const char *what)
+{
+    if (range->count > 0) {
+        (void)printf("  %" PRIu64 " entr%s %s, from entry %" PRIu64 " to %" PRIu64
+                     ": keys that they changed may be missing or have older values, and deleted keys may be back\n",
+                     range->count, range->count == 1 ? "y" : "ies", what, range->first, range->last);
+    }
+}
+
 void format_damaged_say(const struct format_damaged *damaged)
 {
     char escaped[2 * sizeof damaged->snapshot];
     const bool one = damaged->missing.doubtful == 1;
     const char *path = cli_escape_text(damaged->snapshot, escaped, sizeof escaped);
     if (damaged->intact > 0) {
-        (void)printf("%s is damaged: %" PRIu64 " of its %" PRIu64 " keys are certainly intact, and saved\n", path,
-                     damaged->intact, damaged->keys);
+        (void)printf("  %s is damaged: %" PRIu64 " of its %" PRIu64 " keys are certainly intact, and saved%s\n", path,
+                     damaged->intact, damaged->keys,
+                     damaged->intact < damaged->keys ? "; the others may be missing" : "");
     } else if (damaged->snapshot[0] != '\0') {
-        (void)printf("%s is damaged, and no intact checksum covers any of its keys: they are left out\n", path);
+        (void)printf("  %s is damaged, and no intact checksum covers any of its keys: they may be missing\n", path);
     }
+    say_entries(&damaged->missing.in_snapshot, "of the damaged snapshot cannot be read from the log either");
+    say_entries(&damaged->missing.entries, "cannot be read");
     if (damaged->missing.doubtful > 0) {
-        (void)printf("%" PRIu64 " command%s in the log may have been applied before, and %s left out\n",
+        (void)printf("  %" PRIu64 " command%s in the log may have been applied before, and %s left out: keys may be "
+                     "missing or have older values, and deleted keys may be back\n",
                      damaged->missing.doubtful, one ? "" : "s", one ? "is" : "are");
     }
 }

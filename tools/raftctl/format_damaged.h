@@ -25,7 +25,7 @@ DGRAFT_MUST_USE enum dgraft_status format_damaged_load(const char *source, const
 /* Returns whether the source is or has a damaged snapshot of which some keys are certain. */
 bool format_damaged_helps(const char *source);
 
-/* Prints how much of a damaged snapshot was loaded, and how many commands were left out. */
+/* Prints how much of a damaged snapshot was loaded, and which entries and commands were left out. */
 void format_damaged_say(const struct format_damaged *damaged);
 
 #endif

@@ -1,66 +1,44 @@
 /* Makes a new cluster from the keys of an old one (format_from.h). */
 #include "format_from.h"
 
+#include "format_damaged.h"
+
+#include <cli_escape.h>
 #include <dgraft/restore.h>
-#include <dgraft/snapshot_members.h>
 #include <dgraft/stored_state.h>
 #include <inttypes.h>
 #include <kv.h>
+#include <kv_owner.h>
 #include <kv_snapshot.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/stat.h>
 
 #define READS_MAX 5 /* for the directory of a running node, which removes files meanwhile */
 
-struct voters {
-    dgraft_index index; /* of the entry that names them */
-    uint32_t count;
+struct format_from_result {
+    uint64_t keys;
+    uint64_t bytes;
+    dgraft_index applied;     /* the last entry of the old log that is included */
+    bool complete;            /* no confirmed write can follow it */
+    struct dgraft_why doubts; /* otherwise: why one may */
+    struct format_damaged damaged;
 };
 
 struct old_files {
-    struct voters voters;
     char snapshot[1024]; /* the newest snapshot's file */
 };
 
-static void count_voters(struct voters *voters, const struct dgraft_members *members, dgraft_index index)
-{
-    if (index >= voters->index) {
-        *voters = (struct voters){.index = index};
-        for (uint32_t i = 0; i < members->count; i++) {
-            voters->count += (members->items[i].roles & DGRAFT_MEMBER_VOTER) != 0;
-        }
-    }
-}
-
-static void on_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
-                      enum dgraft_refusal refusal)
-{
-    struct dgraft_members members;
-    (void)path, (void)offset;
-    if (refusal == DGRAFT_ACCEPT && record->entry.kind == DGRAFT_ENTRY_MEMBERSHIP &&
-        dgraft_membership_decode(record->payload, record->entry.payload_bytes, &members) == DGRAFT_ACCEPT) {
-        count_voters(&((struct old_files *)context)->voters, &members, record->entry.index);
-    }
-}
-
 static void on_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
 {
-    struct dgraft_members members;
-    dgraft_index index = 0;
     struct old_files *old = context;
+    (void)header;
     (void)snprintf(old->snapshot, sizeof old->snapshot, "%s", path);
-    if (header->refusal == DGRAFT_ACCEPT &&
-        dgraft_snapshot_members_in(dgraft_fs_posix(), path, header->snapshot.position.index, &members, &index)) {
-        count_voters(&old->voters, &members, index);
-    }
 }
 
 /* Founders that begin with other keys than these must not take each other for members of one cluster. */
 static uint64_t mix_missing(uint64_t origin, const struct format_damaged *damaged)
 {
     const uint64_t prime = UINT64_C(0x9e3779b97f4a7c15);
-    const struct format_missing *missing = &damaged->missing;
+    const struct format_range *missing = &damaged->missing.entries;
     if (missing->count != 0) {
         origin = (((origin ^ missing->count) * prime ^ missing->first) * prime ^ missing->last) * prime;
     }
@@ -73,21 +51,6 @@ static bool renew(struct kv **kv)
     kv_free(*kv);
     *kv = kv_new();
     return *kv != NULL;
-}
-
-static enum dgraft_status load_damaged(const struct format_from *what, const struct dgraft_inspect_summary *summary,
-                                       struct old_files *old, struct kv *kv, struct dgraft_position *applied,
-                                       struct format_damaged *damaged)
-{
-    struct dgraft_members members;
-    dgraft_index index = 0;
-    const enum dgraft_status status =
-        format_damaged_load(what->source, summary->snapshot.index != 0 ? old->snapshot : NULL,
-                            summary->identity.cluster, kv, applied, damaged);
-    if (dgraft_snapshot_members_in(dgraft_fs_posix(), damaged->snapshot, applied->index, &members, &index)) {
-        count_voters(&old->voters, &members, index); /* only a warning needs them, so they may be damaged */
-    }
-    return status;
 }
 
 /* Adds to a refusal whether --accept-loss helps. `damage`: the source is a node's, and damaged. */
@@ -110,7 +73,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
                                     bool *again, struct format_from_result *result, struct dgraft_why *why)
 {
     struct old_files old = {.snapshot = ""};
-    const struct dgraft_inspect_visitor visitor = {.context = &old, .record = on_record, .snapshot = on_snapshot};
+    const struct dgraft_inspect_visitor visitor = {.context = &old, .snapshot = on_snapshot};
     struct dgraft_inspect_summary summary = {.running = false};
     struct dgraft_position applied = {0, 0};
     if (!renew(kv)) {
@@ -134,17 +97,20 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
         if (!renew(kv)) {
             return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         }
-        status = load_damaged(what, &summary, &old, *kv, &applied, &result->damaged);
-        result->missing = result->damaged.missing;
+        status = format_damaged_load(what->source, summary.snapshot.index != 0 ? old.snapshot : NULL,
+                                     summary.identity.cluster, *kv, &applied, &result->damaged);
+        summary.end_lost = summary.end_lost || result->damaged.missing.end_lost;
+        summary.last = applied; /* `missing` names what was passed over */
         *why = result->damaged.why;
     } else if (status == DGRAFT_STATUS_DAMAGED) {
         say_remedy(what, damaged && !what->accept_loss, summary.damages != 0, why);
     }
     *origin = mix_missing(dgraft_restore_origin(&summary, &applied), &result->damaged);
     result->applied = applied.index;
-    result->known = summary.commit > summary.snapshot.index ? summary.commit : summary.snapshot.index;
-    result->voters = old.voters.count;
-    result->end_lost = summary.end_lost || result->missing.end_lost;
+    if (status == DGRAFT_OK) {
+        result->complete =
+            dgraft_restore_is_complete(dgraft_fs_posix(), what->source, &summary, &applied, &result->doubts);
+    }
     return status;
 }
 
@@ -159,6 +125,21 @@ static enum dgraft_status read_source(const struct format_from *what, struct kv 
     return status;
 }
 
+/* Returns a hash of all keys and values that does not depend on their order. */
+static uint64_t fingerprint_of(const struct kv *kv)
+{
+    struct kv_pair pair;
+    uint64_t sum = 0;
+    for (kv_items_walk_begin(kv->items); kv_items_walk_at(kv->items, &pair); kv_items_walk_on(kv->items)) {
+        uint8_t digests[16];
+        dgraft_put_u64(digests, dgraft_snapshot_digest(pair.key, pair.key_bytes));
+        dgraft_put_u64(digests + 8, dgraft_snapshot_digest(pair.value, pair.value_bytes));
+        sum += dgraft_snapshot_digest(digests, sizeof digests);
+    }
+    kv_items_walk_end(kv->items);
+    return sum | 1;
+}
+
 static enum dgraft_status make(const struct format_from *what, struct kv *kv, uint64_t origin,
                                struct format_from_result *result, struct dgraft_why *why)
 {
@@ -168,7 +149,9 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
                                            .members = what->members,
                                            .node = what->node,
                                            .machine = &machine,
-                                           .origin = origin};
+                                           .origin = origin,
+                                           .fingerprint = fingerprint_of(kv),
+                                           .program = KV_PROGRAM};
     struct kv_stats stats;
     kv->hash = 0; /* it belongs to the old log, like the numbers */
     kv->stats = (struct kv_stats){.applied = 0};
@@ -178,62 +161,38 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
     return dgraft_restore(&restore, why);
 }
 
-/* Returns whether the source is a backup: a file that is not in a node's directory. A backup is meant to be from one
- * moment. */
-static bool is_backup(const char *source)
+static void say_saved(const struct format_from_result *result)
 {
-    char state[4096];
-    struct stat facts;
-    const char *slash = strrchr(source, '/');
-    const int parent = slash != NULL ? (int)(slash - source) + 1 : 0;
-    (void)snprintf(state, sizeof state, "%.*sstate", parent, source);
-    return stat(source, &facts) == 0 && S_ISREG(facts.st_mode) && stat(state, &facts) != 0;
+    char escaped[2 * DGRAFT_WHY_BYTES];
+    (void)printf("%" PRIu64 " keys, %" PRIu64 " bytes, as of entry %" PRIu64 " of the old cluster\n", result->keys,
+                 result->bytes, result->applied);
+    format_damaged_say(&result->damaged);
+    if (!result->complete) {
+        (void)printf("  %s\n", cli_escape_text(result->doubts.text, escaped, sizeof escaped));
+    }
 }
 
-/* Refuses a source that may lack confirmed writes, unless the user accepts that. */
-static enum dgraft_status check_loss(const struct format_from *what, const struct format_from_result *result,
-                                     struct dgraft_why *why)
+enum dgraft_status format_from(const struct format_from *what, struct dgraft_why *why)
 {
-    if (what->accept_loss) {
-        return DGRAFT_OK;
-    }
-    if (result->end_lost) {
-        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                              "%.300s has lost the end of its log: confirmed writes after entry %" PRIu64
-                              " may be missing. %s to go on without them, add --accept-loss",
-                              what->source, result->applied,
-                              result->voters > 1
-                                  ? "While a majority of the other voters lives, use `raftctl member` instead;"
-                                  : "Use a newer copy or backup if there is one;");
-    }
-    if (result->voters > 1 && !is_backup(what->source)) {
-        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                              "%.300s is of a cluster with %u voters: what the others agreed on after entry %" PRIu64
-                              " is not in it. While a majority of them lives, use `raftctl member` instead. If they "
-                              "are lost for good, or "
-                              "you want a copy as of now, add --accept-loss",
-                              what->source, result->voters, result->known);
-    }
-    return DGRAFT_OK;
-}
-
-enum dgraft_status format_from(const struct format_from *what, struct format_from_result *result,
-                               struct dgraft_why *why)
-{
+    struct format_from_result result = {.keys = 0};
     struct kv *kv = NULL;
     uint64_t origin = 0;
-    enum dgraft_status status = read_source(what, &kv, &origin, result, why);
-    if (status == DGRAFT_OK) {
-        status = check_loss(what, result, why);
+    if (kv_foreign(dgraft_fs_posix(), what->source, why)) {
+        return DGRAFT_STATUS_FOREIGN;
+    }
+    enum dgraft_status status = read_source(what, &kv, &origin, &result, why);
+    if (status == DGRAFT_OK && !result.complete && !what->accept_loss) {
+        status =
+            dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                           "%.360s. While a majority of the voters lives, use `raftctl backup` or `raftctl member` "
+                           "instead. If nothing has more than this, add --accept-loss",
+                           result.doubts.text);
     }
     if (status == DGRAFT_OK) {
-        status = make(what, kv, origin, result, why);
+        status = make(what, kv, origin, &result, why);
     }
     if (status == DGRAFT_OK) {
-        format_damaged_say(&result->damaged);
-        if (result->damaged.snapshot[0] != '\0' && result->voters == 0 && !is_backup(what->source)) {
-            (void)printf("its list of members cannot be read: what other voters agreed on may be missing\n");
-        }
+        say_saved(&result);
     }
     kv_free(kv);
     return status;

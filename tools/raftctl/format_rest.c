@@ -17,6 +17,7 @@ struct rest {
     struct format_missing *missing;
     dgraft_index before; /* entries up to this one were applied at the beginning */
     dgraft_index next;   /* the log is complete up to the entry before this one */
+    dgraft_index passed; /* the last entry that was applied, or noted as missing */
     bool based;          /* the snapshot was added */
 };
 
@@ -42,22 +43,42 @@ static void apply_command(const struct dgraft_state_machine *machine, const stru
     machine->apply(machine->context, &command, 1);
 }
 
-/* Returns up to which entry everything is in the state, or will be when the snapshot is added. */
-static dgraft_index covered(const struct rest *rest)
+/* Returns up to which entry the state has some keys of a snapshot, or will have when it is added. */
+static dgraft_index snapshot_end(const struct rest *rest)
 {
     const dgraft_index snapshot = rest->base->add != NULL ? rest->base->position.index : 0;
     return snapshot > rest->before ? snapshot : rest->before;
 }
 
-static void note_missing(struct rest *rest, dgraft_index first, dgraft_index last)
+/* Returns up to which entry it has all keys. */
+static dgraft_index covered(const struct rest *rest)
 {
-    struct format_missing *missing = rest->missing;
-    first = first > covered(rest) ? first : covered(rest) + 1;
-    if (first <= last) {
-        missing->first = missing->count == 0 ? first : missing->first;
-        missing->last = last;
-        missing->count += last - first + 1;
+    return rest->base->partial ? rest->before : snapshot_end(rest);
+}
+
+/* Adds the entries after `before`, up to `last`. */
+static void extend(struct format_range *range, dgraft_index before, dgraft_index last)
+{
+    if (before < last) {
+        range->first = range->count == 0 ? before + 1 : range->first;
+        range->last = last;
+        range->count += last - before;
     }
+}
+
+/* Notes that the log has none of the entries after the last one that was passed, up to this one. */
+static void pass_to(struct rest *rest, dgraft_index last)
+{
+    extend(&rest->missing->in_snapshot, rest->passed > covered(rest) ? rest->passed : covered(rest), last);
+    rest->passed = last > rest->passed ? last : rest->passed;
+}
+
+static void note_damaged(struct rest *rest, dgraft_index first, dgraft_index last)
+{
+    const dgraft_index before = first - 1 > snapshot_end(rest) ? first - 1 : snapshot_end(rest);
+    pass_to(rest, before < last ? before : last);
+    extend(&rest->missing->entries, before, last);
+    rest->passed = last;
 }
 
 /* Adds the snapshot, when the entries that it holds have been passed. Returns false if there is no memory. */
@@ -84,6 +105,8 @@ static bool take_entry(struct rest *rest, const struct dgraft_record *record)
 {
     struct dgraft_session_head head;
     const dgraft_index index = record->entry.index;
+    pass_to(rest, index - 1);
+    rest->passed = index;
     if (rest->next == 1 && !rest->based) {
         rest->sessions.unknown_to = index - 1; /* the log's beginning is missing */
     }
@@ -112,11 +135,12 @@ static enum dgraft_status walk_log(struct dgraft_walk *walk, struct rest *rest, 
             return no_memory(why);
         }
         if (ends) {
+            pass_to(rest, rest->base->position.index);
             rest->missing->end_lost = step.what == DGRAFT_WALKED_UNKNOWN;
             return DGRAFT_OK;
         }
         if (step.what != DGRAFT_WALKED_ENTRY) {
-            note_missing(rest, step.first, step.last);
+            note_damaged(rest, step.first, step.last);
         } else if (!take_entry(rest, &step.record)) {
             return no_memory(why);
         }
@@ -132,7 +156,7 @@ enum dgraft_status format_rest(struct dgraft_fs *fs, const char *directory, cons
     struct dgraft_walk *walk;
     struct rest rest = {
         .machine = machine, .base = base, .applied = applied, .missing = missing, .before = applied->index, .next = 1};
-    *missing = (struct format_missing){.count = 0};
+    *missing = (struct format_missing){.doubtful = 0};
     enum dgraft_status status = dgraft_walk_open(fs, directory, &nothing, &summary, &walk, why);
     if (status != DGRAFT_OK) {
         return status;

@@ -9,13 +9,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Entries that cannot be read. */
-struct format_missing {
+/* Some of the entries between two indexes. */
+struct format_range {
     uint64_t count; /* 0: none, and `first` and `last` are 0 */
     dgraft_index first;
     dgraft_index last;
-    bool end_lost;     /* there may have been more after the last one that was applied */
-    uint64_t doubtful; /* commands that were left out, because they may have been applied before */
+};
+
+/* What cannot be read. */
+struct format_missing {
+    struct format_range entries;     /* damaged ones that no readable snapshot holds */
+    struct format_range in_snapshot; /* others that the log lacks, and whose effects a damaged snapshot may lack, too */
+    bool end_lost;                   /* there may have been more after the last one that was applied */
+    uint64_t doubtful;               /* commands that were left out, because they may have been applied before */
 };
 
 /* The newest snapshot, damaged or not; all zero if no snapshot was found. */
@@ -27,6 +33,7 @@ struct format_base {
      * Returns false if there is no memory. NULL: it has none to add. */
     bool (*add)(void *context);
     void *context;
+    bool partial; /* `add` has only some of the keys, so the snapshot does not replace the entries before it */
 };
 
 /* Applies the readable entries after *applied, which becomes the last of them, and passes over the others. A command

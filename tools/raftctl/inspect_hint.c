@@ -93,11 +93,11 @@ static void hint_session(const struct dgraft_session_entry *entry, char *text, s
     }
 }
 
-char *inspect_hint(const struct dgraft_record *record, enum dgraft_refusal refusal, char *text, size_t text_bytes)
+char *inspect_hint_foreign(const struct dgraft_record *record, enum dgraft_refusal refusal, char *text,
+                           size_t text_bytes)
 {
     const uint8_t *payload = record->payload;
     size_t size = record->entry.payload_bytes;
-    struct kv_command command;
     struct dgraft_members members;
     struct dgraft_session_entry session;
     text[0] = '\0';
@@ -110,11 +110,19 @@ char *inspect_hint(const struct dgraft_record *record, enum dgraft_refusal refus
     } else if (record->entry.kind == DGRAFT_ENTRY_SESSION &&
                dgraft_session_entry_decode(payload, size, &session) == DGRAFT_ACCEPT) {
         hint_session(&session, text, text_bytes);
-    } else if (record->entry.kind == DGRAFT_ENTRY_COMMAND &&
-               kv_entry_parse(record->tag, payload, size, &command) == NULL) {
-        hint_command(&command, record->tag, text, text_bytes);
     } else {
         hint_bytes(payload, size, text, text_bytes);
     }
+    return text;
+}
+
+char *inspect_hint(const struct dgraft_record *record, enum dgraft_refusal refusal, char *text, size_t text_bytes)
+{
+    struct kv_command command;
+    if (refusal != DGRAFT_ACCEPT || record->payload == NULL || record->entry.kind != DGRAFT_ENTRY_COMMAND ||
+        kv_entry_parse(record->tag, record->payload, record->entry.payload_bytes, &command) != NULL) {
+        return inspect_hint_foreign(record, refusal, text, text_bytes);
+    }
+    hint_command(&command, record->tag, text, text_bytes);
     return text;
 }

@@ -12,6 +12,10 @@
  * no payload, or its checksum is wrong. text_bytes is at least 64. */
 char *inspect_hint(const struct dgraft_record *record, enum dgraft_refusal refusal, char *text, size_t text_bytes);
 
+/* The same for a log of another program, whose commands are only bytes. */
+char *inspect_hint_foreign(const struct dgraft_record *record, enum dgraft_refusal refusal, char *text,
+                           size_t text_bytes);
+
 /* Writes "1=HOST:PORT, 2=HOST:PORT/learner", as far as there is room. */
 void inspect_hint_members(const struct dgraft_members *members, char *text, size_t text_bytes);
 

@@ -169,8 +169,10 @@ void inspect_json_record(FILE *stream, const struct inspect_options *options, co
     set(object, "tag", record->tag);
     set(object, "length", record->entry.payload_bytes);
     set(object, "checksum", record->entry.checksum);
-    json_object_set_new(object, "hint", json_string(inspect_hint(record, refusal, hint, sizeof(hint))));
-    json_t *payload = inspect_payload_value(options->payload, record, refusal);
+    json_object_set_new(
+        object, "hint",
+        json_string((options->foreign ? inspect_hint_foreign : inspect_hint)(record, refusal, hint, sizeof(hint))));
+    json_t *payload = inspect_payload_value(inspect_payload_form(options), record, refusal);
     if (payload != NULL) {
         json_object_set_new(object, "payload", payload);
     }

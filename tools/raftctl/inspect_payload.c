@@ -73,7 +73,7 @@ json_t *inspect_members_value(const struct dgraft_members *members)
     return list;
 }
 
-static json_t *json_value(const struct dgraft_record *record)
+static json_t *json_value(enum inspect_payload how, const struct dgraft_record *record)
 {
     struct kv_command command;
     struct dgraft_members members;
@@ -82,7 +82,7 @@ static json_t *json_value(const struct dgraft_record *record)
     if (record->entry.kind == DGRAFT_ENTRY_MEMBERSHIP &&
         dgraft_membership_decode(record->payload, size, &members) == DGRAFT_ACCEPT) {
         json_object_set_new(object, "members", inspect_members_value(&members));
-    } else if (record->entry.kind == DGRAFT_ENTRY_COMMAND &&
+    } else if (how == INSPECT_PAYLOAD_JSON && record->entry.kind == DGRAFT_ENTRY_COMMAND &&
                kv_entry_parse(record->tag, record->payload, size, &command) == NULL) {
         json_object_set_new(object, "command", json_string(record->tag == KV_PUT ? "put" : "delete"));
         json_object_set_new(object, "key", text_value((const uint8_t *)command.key, command.key_bytes));
@@ -109,15 +109,16 @@ json_t *inspect_payload_value(enum inspect_payload how, const struct dgraft_reco
     case INSPECT_PAYLOAD_TEXT:
         return text_value(record->payload, size);
     case INSPECT_PAYLOAD_JSON:
-        return json_value(record);
+    case INSPECT_PAYLOAD_JSON_FOREIGN:
+        return json_value(how, record);
     }
     return NULL;
 }
 
 /* A value that is wider than the terminal is for programs, and is not wrapped. */
-static void print_json(FILE *stream, const struct dgraft_record *record)
+static void print_json(FILE *stream, enum inspect_payload how, const struct dgraft_record *record)
 {
-    json_t *value = json_value(record);
+    json_t *value = json_value(how, record);
     (void)fputs("    ", stream);
     (void)json_dumpf(value, stream, JSON_COMPACT | JSON_ENSURE_ASCII);
     (void)fputs("\n", stream);
@@ -140,7 +141,8 @@ void inspect_payload_print(FILE *stream, enum inspect_payload how, const struct 
         print_text(stream, record->payload, record->entry.payload_bytes);
         break;
     case INSPECT_PAYLOAD_JSON:
-        print_json(stream, record);
+    case INSPECT_PAYLOAD_JSON_FOREIGN:
+        print_json(stream, how, record);
         break;
     }
 }

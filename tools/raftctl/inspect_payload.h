@@ -11,7 +11,8 @@ enum inspect_payload {
     INSPECT_PAYLOAD_HINT = 0, /* only a few words in the table */
     INSPECT_PAYLOAD_HEX = 1,
     INSPECT_PAYLOAD_TEXT = 2,
-    INSPECT_PAYLOAD_JSON = 3 /* the contents of raftd's commands and of memberships; the bytes of others */
+    INSPECT_PAYLOAD_JSON = 3,        /* the contents of raftd's commands and of memberships; the bytes of others */
+    INSPECT_PAYLOAD_JSON_FOREIGN = 4 /* the same for another program's log: the bytes of all commands */
 };
 
 /* Writes lines of at most 80 columns; nothing if the payload is empty or damaged. */

@@ -174,10 +174,11 @@ static void batch_row(const char *path, const struct dgraft_batch *batch, char *
 }
 
 /* Formats a record. If it is refused, its payload cannot be shown, and that column has the reason. */
-static void record_row(const struct dgraft_record *record, enum dgraft_refusal refusal, char *row)
+static void record_row(const struct inspect_options *options, const struct dgraft_record *record,
+                       enum dgraft_refusal refusal, char *row)
 {
     char hint[HINT_BYTES];
-    (void)inspect_hint(record, refusal, hint, sizeof(hint));
+    (void)(options->foreign ? inspect_hint_foreign : inspect_hint)(record, refusal, hint, sizeof(hint));
     if (refusal != DGRAFT_ACCEPT) {
         (void)snprintf(hint, sizeof(hint), "%s: not readable", dgraft_refusal_name(refusal));
     }
@@ -209,7 +210,7 @@ static void on_record(void *context, const char *path, uint64_t offset, const st
     if (inspect_wants_record(view->options, record)) {
         char *row = row_if_shown(&view->records);
         if (row != NULL) {
-            record_row(record, refusal, row);
+            record_row(view->options, record, refusal, row);
         }
     }
 }
@@ -230,9 +231,9 @@ void inspect_text_record(FILE *stream, const struct inspect_options *options, co
                          enum dgraft_refusal refusal)
 {
     char row[LINE_BYTES];
-    record_row(record, refusal, row);
+    record_row(options, record, refusal, row);
     (void)fprintf(stream, "%s\n", row);
-    inspect_payload_print(stream, options->payload, record, refusal);
+    inspect_payload_print(stream, inspect_payload_form(options), record, refusal);
 }
 
 static void stream_batch(void *context, const char *path, const struct dgraft_batch *batch)
@@ -309,6 +310,9 @@ static void print_identity(const struct view *view, const char *path, const stru
                   alone              ? ""
                   : summary->running ? ", running"
                                      : ", not running");
+    if (view->options->foreign) {
+        (void)fputs("  the data of another program than raftd\n", view->stream);
+    }
     if (alone) {
         print_snapshot(view, summary);
         return;

@@ -3,6 +3,7 @@
 #include "inspect_view.h"
 
 #include <cli_escape.h>
+#include <dgraft/advice.h>
 #include <dgraft/snapshot_members.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -108,6 +109,13 @@ static void name_missing(const struct dgraft_inspect_summary *summary, char *tex
     }
 }
 
+/* Returns how to save what can be read. raftd's command does not take another program's data. */
+static const char *way_to_save(void)
+{
+    return dgraft_advice("dgraft_stored_state_load, then dgraft_restore",
+                         "`raftctl format NEWDIR --from DIR --accept-loss`");
+}
+
 /* Describes a damaged store that can be opened: the damaged entries can still be read, or other members have them. */
 static void verdict_damaged(const struct dgraft_inspect_summary *summary, const char *end, char *text,
                             size_t text_bytes)
@@ -128,15 +136,16 @@ static void verdict_damaged(const struct dgraft_inspect_summary *summary, const 
     } else if (summary->running) {
         (void)snprintf(text, text_bytes,
                        "damaged: %u finding%s; %s cannot be read%s; check the disk; the running node fetches them from "
-                       "the other members, and `raftctl status` says from whom",
-                       summary->damages, plural, missing, end);
+                       "the other members%s",
+                       summary->damages, plural, missing, end,
+                       dgraft_advice("", ", and `raftctl status` says from whom"));
     } else {
         (void)snprintf(
             text, text_bytes,
             "damaged: %u finding%s; %s cannot be read%s; check the disk, and start the node: it fetches them "
             "from the other members; if it is the cluster's only member, keep the directory, and use a backup or save "
-            "what can be read: `raftctl format NEWDIR --from DIR --accept-loss`",
-            summary->damages, plural, missing, end);
+            "what can be read: %s",
+            summary->damages, plural, missing, end, way_to_save());
     }
 }
 
@@ -170,24 +179,23 @@ char *inspect_verdict(const struct inspect_result *result, char *text, size_t te
         (void)snprintf(
             text, text_bytes,
             "damaged: %u finding%s%s; do not delete anything, and keep the node running: its memory may hold "
-            "the last copy of the data. Try `raftctl backup`, and see `raftctl status`",
-            summary->damages, summary->damages == 1 ? "" : "s", end);
+            "the last copy of the data%s",
+            summary->damages, summary->damages == 1 ? "" : "s", end,
+            dgraft_advice("", ". Try `raftctl backup`, and see `raftctl status`"));
     } else if (summary->recovering) {
         (void)snprintf(text, text_bytes,
                        "damaged: %u finding%s%s; recovering: what this node had promised is lost, and it will say so; "
                        "check the disk, and start the node: the leader takes it up again as a new member; if it is the "
-                       "cluster's only voter, keep the directory, and use a backup or save what is left: `raftctl "
-                       "format NEWDIR --from DIR%s`",
-                       summary->damages, summary->damages == 1 ? "" : "s", end,
-                       summary->end_lost ? " --accept-loss" : "");
+                       "cluster's only voter, keep the directory, and use a backup or save what is left: %s",
+                       summary->damages, summary->damages == 1 ? "" : "s", end, way_to_save());
     } else if (!summary->refused) {
         verdict_damaged(summary, end, text, text_bytes);
     } else {
         (void)snprintf(text, text_bytes,
                        "damaged: %u finding%s; do not delete anything: copy the directory away, check "
                        "the disk, and inspect the other nodes, which may hold what is missing. Without other nodes, "
-                       "save what can be read: `raftctl format NEWDIR --from DIR --accept-loss`",
-                       summary->damages, summary->damages == 1 ? "" : "s");
+                       "save what can be read: %s",
+                       summary->damages, summary->damages == 1 ? "" : "s", way_to_save());
     }
     return text;
 }

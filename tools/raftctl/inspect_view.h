@@ -20,8 +20,15 @@ struct inspect_options {
     dgraft_index from; /* show only records, and batches with records, from this index on */
     dgraft_index to;   /* and up to this one */
     enum inspect_payload payload;
-    bool quiet; /* show only the verdict */
+    bool quiet;   /* show only the verdict */
+    bool foreign; /* the path holds another program's data: no command is shown as one of raftd */
 };
+
+static inline enum inspect_payload inspect_payload_form(const struct inspect_options *options)
+{
+    return options->foreign && options->payload == INSPECT_PAYLOAD_JSON ? INSPECT_PAYLOAD_JSON_FOREIGN
+                                                                        : options->payload;
+}
 
 /* The result for one path; `summary` is valid if `status` is OK. */
 struct inspect_result {

@@ -2,21 +2,30 @@
  * memory. */
 #include "verify_replicas.h"
 
+#include <dgraft/advice.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 /* What to do about entries that some nodes lack. Each entry has one of these, whichever finding is about it. */
-static const char fetch_text[] =
-    "start it together with all others, and it fetches them. Keep the directories that hold them unchanged until then. "
-    "If raftd asks for the node's address, name it with --listen";
-static const char rescue_text[] =
-    "start none of the nodes: those that can vote would elect a leader without these entries, or none. Copy the "
-    "directories that hold them, and make a new cluster of one: `raftctl format NEWDIR --from DIR --accept-loss`";
-static const char sides_text[] =
-    "start none of the nodes, and keep all directories and flight records. If some of them were set back to older "
-    "copies, each side holds confirmed writes that the other lacks: compare them with `raftctl list --files DIR`, and "
-    "make a new cluster of the better one: `raftctl format NEWDIR --from DIR`. If nobody did that, report it";
+#define FETCH_START                                                                                                    \
+    "start it together with all others, and it fetches them. Keep the directories that hold them unchanged until then"
+#define RESCUE_START                                                                                                   \
+    "start none of the nodes: those that can vote would elect a leader without these entries, or none. Copy the "      \
+    "directories that hold them, and make a new cluster of one: "
+#define SIDES_START                                                                                                    \
+    "start none of the nodes, and keep all directories and flight records. If some of them were set back to older "    \
+    "copies, each side holds confirmed writes that the other lacks: compare them with "
+#define FETCH_TEXT                                                                                                     \
+    dgraft_advice(FETCH_START, FETCH_START ". If raftd asks for the node's address, name it with --listen")
+#define RESCUE_TEXT                                                                                                    \
+    dgraft_advice(RESCUE_START "dgraft_stored_state_load, then dgraft_restore",                                        \
+                  RESCUE_START "`raftctl format NEWDIR --from DIR --accept-loss`")
+#define SIDES_TEXT                                                                                                     \
+    dgraft_advice(SIDES_START "dgraft_stored_state_load, and make a new cluster of the better one with "               \
+                              "dgraft_restore. If nobody did that, report it",                                         \
+                  SIDES_START "`raftctl list --files DIR`, and make a new cluster of the better one: `raftctl format " \
+                              "NEWDIR --from DIR --accept-loss`. If nobody did that, report it")
 
 /* A finding about a range of indexes, which is reported when the range ends. */
 struct run {
@@ -99,7 +108,7 @@ static void tell_repair(struct merge *merge, const struct run *run)
     char what[64];
     (void)verify_names(merge->report, run->of, who, sizeof(who));
     (void)verify_names(merge->report, run->holders, from, sizeof(from));
-    const char *remedy = merge->contradicted ? sides_text : run->stuck ? rescue_text : fetch_text;
+    const char *remedy = merge->contradicted ? SIDES_TEXT : run->stuck ? RESCUE_TEXT : FETCH_TEXT;
     if (run->holders == 0) {
         verify_tell(merge->report, finding_of(VERIFY_REPAIR, run), nowhere(merge),
                     "%s has lost %s, and none of these directories has an intact copy", who, stretch(run, what));
@@ -117,7 +126,7 @@ static void tell_differ(struct merge *merge, const struct run *run)
     char who[256];
     char what[64];
     (void)verify_names(merge->report, run->of, who, sizeof(who));
-    verify_tell(merge->report, finding_of(VERIFY_DIFFER, run), sides_text,
+    verify_tell(merge->report, finding_of(VERIFY_DIFFER, run), SIDES_TEXT,
                 "%s: %s of the same term, but not the same bytes", stretch(run, what), who);
 }
 
@@ -126,7 +135,7 @@ static void tell_committed(struct merge *merge, const struct run *run)
     char who[256];
     char what[64];
     (void)verify_names(merge->report, run->of, who, sizeof(who));
-    verify_tell(merge->report, finding_of(VERIFY_COMMITTED, run), sides_text,
+    verify_tell(merge->report, finding_of(VERIFY_COMMITTED, run), SIDES_TEXT,
                 "%s: %s know it committed, of different terms", stretch(run, what), who);
 }
 
@@ -143,8 +152,8 @@ static void tell_covered(struct merge *merge, const struct run *run)
     } else {
         verify_tell(merge->report, finding,
                     run->holders == 0     ? nowhere(merge)
-                    : merge->contradicted ? sides_text
-                    : run->stuck          ? rescue_text
+                    : merge->contradicted ? SIDES_TEXT
+                    : run->stuck          ? RESCUE_TEXT
                                           : "start all nodes together: those that lack it fetch it",
                     "no majority holds %s, which is committed: intact on %s", stretch(run, what), who);
     }
@@ -203,7 +212,7 @@ static void compare(struct merge *merge)
                 merge->contradicted = true;
                 char who[128];
                 const struct run run = {.of = bit(a) | bit(b), .first = *parted, .last = merge->first};
-                verify_tell(merge->report, finding_of(VERIFY_PARTED, &run), sides_text,
+                verify_tell(merge->report, finding_of(VERIFY_PARTED, &run), SIDES_TEXT,
                             "the logs of %s differ at index %" PRIu64 " and agree again at %" PRIu64,
                             verify_names(report, run.of, who, sizeof(who)), *parted, merge->first);
                 *parted = 0;

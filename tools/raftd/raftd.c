@@ -12,6 +12,8 @@
 #include <cli_number.h>
 #include <dgraft/advice.h>
 #include <dgraft/node.h>
+#include <dgraft/program.h>
+#include <kv_owner.h>
 #include <kv_protocol.h>
 #include <kv_service.h>
 #include <malloc.h>
@@ -346,11 +348,34 @@ static void die_as_usual(void)
     }
 }
 
+/* The log of this process, for apply_own. */
+static struct raftd_log *own_log;
+
+/* Applies commands, and ends the process if one is not raftd's: an empty directory does not show that it is for another
+ * program's cluster. A snapshot made here would lack that program's state, and could be sent to its other members. */
+static void apply_own(void *kv, const struct dgraft_applied *entries, size_t count)
+{
+    struct kv_stats before;
+    struct kv_stats after;
+    kv_stats(kv, &before);
+    kv_apply(kv, entries, count);
+    kv_stats(kv, &after);
+    if (after.ignored != before.ignored) {
+        raftd_log_line(own_log, DGRAFT_LOG_ERROR,
+                       "the log has a command of another program than raftd, so this node stops; run that program on "
+                       "this directory, without the file " DGRAFT_PROGRAM_FILE " that marks it as raftd's");
+        _exit(EXIT_FAILURE);
+    }
+}
+
 /* Opens the node with its keys, if there are any. Afterwards only the node has them in memory. */
 static enum dgraft_status open_node(const char *key_file, struct dgraft_node_options *node_options,
                                     struct dgraft_node **node, struct dgraft_why *why)
 {
     struct dgraft_key keys[2];
+    if (kv_foreign(dgraft_fs_posix(), node_options->directory, why)) {
+        return DGRAFT_STATUS_FOREIGN;
+    }
     if (key_file != NULL) {
         enum dgraft_status status = dgraft_keys_read(key_file, &keys[0], &keys[1], why->text, sizeof(why->text));
         if (status != DGRAFT_OK) {
@@ -415,9 +440,12 @@ static int serve(const struct arguments *arguments, struct kv *kv, struct kv_ser
         .cache_bytes_max = buffer_bytes(arguments, 16),
         .fragmented_bytes_max = buffer_bytes(arguments, 64),
         .uncommitted_bytes_max = buffer_bytes(arguments, 64),
+        .program = KV_PROGRAM,
     };
     struct dgraft_node *node = NULL;
     struct dgraft_why why = {.text = ""};
+    own_log = log;
+    node_options.machine.apply = apply_own;
     enum dgraft_status status = open_node(arguments->key_file, &node_options, &node, &why);
     if (status != DGRAFT_OK) {
         raftd_log_line(log, DGRAFT_LOG_ERROR, why.text[0] != '\0' ? why.text : dgraft_status_text(status));

@@ -8,6 +8,11 @@ void dgraft_advise_commands(void)
     names_commands = true;
 }
 
+void dgraft_advise_functions(void)
+{
+    names_commands = false;
+}
+
 const char *dgraft_advice(const char *functions, const char *commands)
 {
     return names_commands ? commands : functions;

@@ -89,6 +89,10 @@ struct dgraft_node_options {
      * what its own disk has not yet written. */
     uint64_t uncommitted_bytes_max;
     size_t fragmented_bytes_max; /* as in struct dgraft_driver_options */
+    /* Your program's name: at most 63 printable ASCII characters, the same in all its versions. It is stored in the
+     * directory, and a directory with another name is refused as FOREIGN (program.h). NULL or empty: any directory is
+     * opened. Borrowed for the call. */
+    const char *program;
 };
 
 /* Makes a directory for node `id` of a new cluster: parses `members` ("1=HOST:PORT,2=HOST:PORT,..."), draws a random

@@ -62,7 +62,7 @@
  * with a library that has the same structs. If the linker says "undefined reference to dgraft_replica_...", compile the
  * program again with the headers of that library. These lines stand before the declarations: after them, g++ ignores
  * them in headers that it finds by -isystem. */
-#define DGRAFT_REPLICA_LAYOUT 383273299
+#define DGRAFT_REPLICA_LAYOUT 3866609932
 
 #define DGRAFT_REPLICA_PRAGMA(text)      _Pragma(#text)
 #define DGRAFT_REPLICA_NAME(name, stamp) DGRAFT_REPLICA_PRAGMA(redefine_extname name name##_layout_##stamp)
@@ -156,6 +156,11 @@ struct dgraft_replica_options {
      * because the program may just have been given the wrong name. Never use an old copy of the directory after
      * this. */
     bool directory_lost;
+
+    /* Your program's name: at most 63 printable ASCII characters, the same in all its versions. It is stored in the
+     * directory, and a directory with another name is refused, so that two programs cannot destroy each other's data.
+     * NULL: any directory is opened. */
+    const char *program;
 };
 
 /* Opens this member, and creates its directory at the first start. Returns NULL on failure, and writes a sentence with

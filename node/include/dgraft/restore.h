@@ -6,8 +6,8 @@
  *     if (dgraft_stored_state_load(dgraft_fs_posix(), "n1", &machine, &summary, &applied, &why) != DGRAFT_OK) {
  *         return failed(why.text);
  *     }
- *     if (applied.index < summary.last.index) {
- *         return failed("the next entry is damaged, so the state lacks it and all later ones");
+ *     if (!dgraft_restore_is_complete(dgraft_fs_posix(), "n1", &summary, &applied, &why) && !loss_accepted) {
+ *         return failed(why.text);
  *     }
  *     const struct dgraft_restore what = {.directory = "new1", .cluster = "again", .node = 1,
  *                                         .members = "1=a:7001,2=b:7001,3=c:7001", .machine = &machine,
@@ -36,11 +36,24 @@ struct dgraft_restore {
                                                    for each of them */
     dgraft_node_id node;                        /* the founder whose directory this is */
     const struct dgraft_state_machine *machine; /* holds the state, and can save it; borrowed for the call */
-    /* A number that identifies the state. Each founder's directory is made separately. Directories made with different
-     * numbers belong to different clusters and refuse each other, so that no cluster can have members with different
-     * states. */
+    /* A number that says where the state comes from. Each founder's directory is made separately. Directories made with
+     * different numbers belong to different clusters and refuse each other. */
     uint64_t origin;
+    /* A hash of the state: equal for equal states. Founders with different fingerprints refuse each other even if their
+     * origin is the same, as for two clusters that one script has set up. 0: if this thread's last
+     * dgraft_stored_state_load filled the machine and gave this origin, the log that it read is the fingerprint;
+     * otherwise only origins are compared. */
+    uint64_t fingerprint;
+    const char *program; /* your program's name, as in struct dgraft_node_options; NULL: none */
 };
+
+/* Returns whether a state that dgraft_stored_state_load loaded from `path` certainly has every write that its cluster
+ * confirmed: `path` is the undamaged directory of the only voter, or a snapshot file outside of a node's directory,
+ * which counts as a backup of one moment. Otherwise `why` says what may be missing. Nothing can tell that a directory
+ * is an old copy. Reads a directory once more. */
+DGRAFT_MUST_USE bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path,
+                                                const struct dgraft_inspect_summary *summary,
+                                                const struct dgraft_position *applied, struct dgraft_why *why);
 
 /* Returns the origin of a state that dgraft_stored_state_load loaded. It is the same for all files of one cluster from
  * which the same entries were applied. */

@@ -12,6 +12,8 @@ dgraft_unit_test(listen_default SOURCES test_listen_default.c ../wire/names_by_h
                  INCLUDES ${NODE_PRIVATE} "${PROJECT_SOURCE_DIR}/tests/unit/wire")
 dgraft_unit_test(node SOURCES test_node.c LINKS dgraft::node)
 dgraft_unit_test(restore SOURCES test_restore.c LINKS dgraft::node)
+dgraft_unit_test(restore_source SOURCES test_restore_source.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
+dgraft_unit_test(marks SOURCES test_marks.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(stored_state SOURCES test_stored_state.c LINKS dgraft::node)
 dgraft_unit_test(node_options SOURCES test_node_options.c LINKS dgraft::node)
 dgraft_unit_test(forks SOURCES test_forks.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
@@ -71,6 +73,8 @@ dgraft_unit_test(snapshot_loader SOURCES test_snapshot_loader.c LINKS dgraft::no
 dgraft_unit_test(driver_room SOURCES test_driver_room.c snapshot_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_acquaint SOURCES test_driver_acquaint.c snapshot_rig.c LINKS dgraft::node storage_rig
+                 INCLUDES ${NODE_PRIVATE})
+dgraft_unit_test(driver_origin SOURCES test_driver_origin.c snapshot_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_given SOURCES test_driver_given.c snapshot_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})

@@ -64,7 +64,9 @@ static enum dgraft_status restore(const char *directory, dgraft_node_id node, st
                                         .members = FOUNDERS,
                                         .node = node,
                                         .machine = &machine,
-                                        .origin = origin};
+                                        .origin = origin,
+                                        .fingerprint = 5,
+                                        .program = "text"};
     return dgraft_restore(&what, &why);
 }
 
@@ -125,7 +127,7 @@ static void move(const char *name)
 
 Test(restore, begins_again_where_another_was_killed_while_it_moved_its_files)
 {
-    static const char *const order[] = {"lock", "log-*1", "snapshot-*", "log-*"};
+    static const char *const order[] = {"lock", "*.mark", "log-*1", "snapshot-*", "log-*"};
     struct state state = {.text = "all there is"};
     struct state got = {.text = ""};
     for (size_t moved = 1; moved <= sizeof order / sizeof order[0]; moved++) {

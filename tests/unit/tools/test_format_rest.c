@@ -62,9 +62,9 @@ Test(format_rest, goes_on_after_damage_and_applies_a_retry_once)
     cr_assert_eq(format_rest(memory_fs_seam(memory), "n1", &machine, &base, &position, &missing, &why), DGRAFT_OK, "%s",
                  why.text);
     cr_assert_eq(position.index, 7);
-    cr_assert_eq(missing.count, 1);
-    cr_assert_eq(missing.first, 5);
-    cr_assert_eq(missing.last, 5);
+    cr_assert_eq(missing.entries.count, 1);
+    cr_assert_eq(missing.entries.first, 5);
+    cr_assert_eq(missing.entries.last, 5);
     cr_assert_not(missing.end_lost);
     cr_assert_eq(applied.count, 3);
     cr_assert_eq(memcmp(applied.indexes, expected, sizeof expected), 0);
@@ -130,8 +130,8 @@ Test(format_rest, knows_from_the_snapshot_which_commands_took_effect)
         .sessions = table, .sessions_bytes = make_table(table), .add = add_nothing, .context = &calls};
     read_after_snapshot(&base, &applied, &missing);
     cr_assert_eq(calls, 1);
-    cr_assert_eq(missing.count, 0, "the snapshot holds these entries");
-    cr_assert_eq(missing.doubtful, 0);
+    cr_assert_eq(missing.entries.count, 0, "the snapshot holds these entries");
+    cr_assert_eq(missing.in_snapshot.count + missing.doubtful, 0);
     cr_assert_eq(applied.count, 3);
     cr_assert_eq(memcmp(applied.indexes, expected, sizeof expected), 0);
 }
@@ -145,9 +145,24 @@ Test(format_rest, leaves_out_what_may_have_taken_effect_if_the_sessions_are_lost
     struct format_base base = {.sessions = table, .sessions_bytes = make_table(table)};
     table[64] ^= 1;
     read_after_snapshot(&base, &applied, &missing);
-    cr_assert_eq(missing.count, 2);
-    cr_assert_eq(missing.last, 3);
+    cr_assert_eq(missing.entries.count, 2);
+    cr_assert_eq(missing.entries.last, 3);
     cr_assert_eq(missing.doubtful, 2);
     cr_assert_eq(applied.count, 2);
     cr_assert_eq(memcmp(applied.indexes, expected, sizeof expected), 0);
+}
+
+Test(format_rest, names_the_entries_that_a_partial_snapshot_does_not_replace)
+{
+    uint8_t table[128];
+    unsigned calls = 0;
+    struct applied applied = {.count = 0};
+    struct format_missing missing;
+    struct format_base base = {
+        .sessions = table, .sessions_bytes = make_table(table), .add = add_nothing, .context = &calls, .partial = true};
+    read_after_snapshot(&base, &applied, &missing);
+    cr_assert_eq(missing.entries.count, 0);
+    cr_assert_eq(missing.in_snapshot.count, 2);
+    cr_assert_eq(missing.in_snapshot.first, 2);
+    cr_assert_eq(missing.in_snapshot.last, 3);
 }

@@ -23,6 +23,10 @@ extern "C" {
  * not. */
 void dgraft_advise_commands(void);
 
+/* Lets them name functions again, as raftctl does while it describes another program's files. No other thread may be
+ * running. */
+void dgraft_advise_functions(void);
+
 /* Returns `functions`, or `commands` after dgraft_advise_commands. As formats, both take the same arguments. */
 __attribute__((format_arg(1), format_arg(2))) const char *dgraft_advice(const char *functions, const char *commands);
 

@@ -1,0 +1,125 @@
+/* Decides whether the files from which a state was loaded hold every write that their cluster confirmed (restore.h).
+ *
+ * Only the directory of a cluster's only voter can prove that, because nothing is committed without that node. A backup
+ * is meant to be of one moment, and holds every write that was confirmed before it. */
+#include <dgraft/restore.h>
+
+#include "only_voter.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { TRIES_MAX = 5 }; /* to read the members of a running node, which replaces its snapshot meanwhile */
+
+/* The reasons why writes may be missing. */
+struct doubts {
+    char text[DGRAFT_WHY_BYTES];
+};
+
+__attribute__((format(printf, 2, 3))) static void add_doubt(struct doubts *doubts, const char *format, ...)
+{
+    char doubt[DGRAFT_WHY_BYTES];
+    const size_t used = strlen(doubts->text);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(doubt, sizeof doubt, format, arguments);
+    va_end(arguments);
+    (void)snprintf(doubts->text + used, sizeof doubts->text - used, "%s%.300s", used > 0 ? "; " : "", doubt);
+}
+
+static void check_log(const struct dgraft_inspect_summary *summary, dgraft_index applied, struct doubts *doubts)
+{
+    if (applied < summary->last.index) {
+        add_doubt(doubts, "entries %" PRIu64 " to %" PRIu64 " are missing", applied + 1, summary->last.index);
+    }
+    if (summary->end_lost) {
+        add_doubt(doubts, "the end of its log is lost: confirmed writes after entry %" PRIu64 " may be missing",
+                  applied);
+    } else if (summary->recovering) { /* an interrupted copy lacks `state` and the newest segments */
+        add_doubt(doubts,
+                  "its `state` is lost, which says where the log ends: confirmed writes after entry %" PRIu64
+                  " may be missing",
+                  applied);
+    }
+}
+
+/* Fills in *now, the directory's present summary. */
+static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_index applied,
+                         struct dgraft_inspect_summary *now, struct doubts *doubts)
+{
+    struct dgraft_members members;
+    dgraft_index index;
+    struct dgraft_why unread;
+    enum dgraft_status status = DGRAFT_STATUS_IO;
+    for (int tries = 0; tries < TRIES_MAX && status == DGRAFT_STATUS_IO; tries++) {
+        status = dgraft_directory_members(fs, directory, now, &members, &index, &unread);
+    }
+    if (status != DGRAFT_OK || members.count == 0) {
+        add_doubt(doubts,
+                  "it has no readable list of members: what other nodes confirmed after entry %" PRIu64
+                  " may be missing",
+                  applied);
+        return;
+    }
+    if (index <= applied && dgraft_votes_alone(now, &members)) {
+        return;
+    }
+    dgraft_index known = now->commit > now->snapshot.index ? now->commit : now->snapshot.index;
+    known = known < applied ? known : applied;
+    add_doubt(
+        doubts,
+        "node %u is not its cluster's only voter: what the voters confirmed after entry %" PRIu64 " may be missing%s",
+        now->identity.node, known, known < applied ? ", and its later entries may never have been confirmed" : "");
+}
+
+static int is_log_file(void *context, const char *name)
+{
+    (void)context;
+    return strcmp(name, "state") == 0 || strncmp(name, "log-0", strlen("log-0")) == 0;
+}
+
+/* Returns whether a file is not a backup, but the snapshot of a node, and writes the path of that node's directory. */
+static bool is_nodes_snapshot(struct dgraft_fs *fs, const char *path, const struct dgraft_position *position,
+                              char directory[PATH_MAX])
+{
+    char name[64];
+    if (fs != dgraft_fs_posix() || realpath(path, directory) == NULL) {
+        (void)snprintf(directory, PATH_MAX, "%s%s", strchr(path, '/') == NULL ? "./" : "", path);
+    }
+    char *slash = strrchr(directory, '/');
+    (void)snprintf(name, sizeof name, "/snapshot-%016" PRIu64 "-%016" PRIu64, position->index, position->term);
+    if (slash == NULL || strcmp(slash, name) != 0) {
+        return false;
+    }
+    slash[1] = '\0';
+    return fs->ops->list(fs, directory, is_log_file, NULL) > 0;
+}
+
+bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_summary *summary,
+                                const struct dgraft_position *applied, struct dgraft_why *why)
+{
+    struct doubts doubts = {.text = ""};
+    struct dgraft_inspect_summary now = {.running = false};
+    char directory[PATH_MAX];
+    if (fs->ops->list(fs, path, is_log_file, NULL) != -ENOTDIR) {
+        check_log(summary, applied->index, &doubts);
+        check_voters(fs, path, applied->index, &now, &doubts);
+    } else if (is_nodes_snapshot(fs, path, applied, directory)) {
+        check_voters(fs, directory, applied->index, &now, &doubts);
+        if (now.last.index > applied->index || now.damages != 0) {
+            add_doubt(&doubts,
+                      "it is only a part of a node's directory: the writes in the log after entry %" PRIu64
+                      " are missing",
+                      applied->index);
+        }
+    }
+    if (doubts.text[0] != '\0') {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.160s: %s", path, doubts.text);
+    }
+    return doubts.text[0] == '\0';
+}

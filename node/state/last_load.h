@@ -1,0 +1,20 @@
+/* Passes the fingerprint of a loaded state from dgraft_stored_state_load to dgraft_restore.
+ *
+ * Programs pass only the `origin` between the two. It determines the new cluster's number, so it cannot change, and it
+ * is the same for two clusters that one script has set up with different data. The bytes that a machine saves are no
+ * substitute: equal states need not give equal bytes. So each thread remembers what it loaded last. */
+#ifndef DGRAFT_NODE_LAST_LOAD_H
+#define DGRAFT_NODE_LAST_LOAD_H
+
+#include <stdint.h>
+
+struct last_load {
+    const void *context; /* of the machine that was filled; only compared */
+    uint64_t origin;
+    uint64_t fingerprint; /* 0: unknown, or the load failed */
+};
+
+/* Returns what this thread's last call of dgraft_stored_state_load has loaded. */
+struct last_load dgraft_last_load(void);
+
+#endif

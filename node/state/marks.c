@@ -1,0 +1,203 @@
+/* Reads and writes the marks of a directory (marks.h). A mark is a magic, a CRC32C of the payload, and the payload. It
+ * is written in place: one that a crash has torn counts as missing, and is written again at the next start. */
+#include "marks.h"
+
+#include "snapshot_state.h"
+
+#include <dgraft/advice.h>
+#include <dgraft/record.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define PROGRAM_MAGIC 0x67706764u /* "dgpg" */
+#define ORIGIN_MAGIC  0x726f6764u /* "dgor" */
+
+enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, PATH_BYTES = 4096 };
+
+static size_t put_head(uint32_t magic, size_t payload_bytes, uint8_t *out)
+{
+    dgraft_put_u32(out, magic);
+    dgraft_put_u32(out + 4, dgraft_crc32c(0, out + HEAD_BYTES, payload_bytes));
+    return HEAD_BYTES + payload_bytes;
+}
+
+static bool is_intact(uint32_t magic, const uint8_t *bytes, size_t size)
+{
+    return size >= HEAD_BYTES && dgraft_get_u32(bytes) == magic &&
+           dgraft_get_u32(bytes + 4) == dgraft_crc32c(0, bytes + HEAD_BYTES, size - HEAD_BYTES);
+}
+
+static bool is_name(const char *name, size_t length)
+{
+    size_t i = 0;
+    while (i < length && name[i] >= ' ' && name[i] <= '~') {
+        i++;
+    }
+    return i == length && length < DGRAFT_PROGRAM_NAME_BYTES;
+}
+
+size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARK_BYTES_MAX])
+{
+    const size_t length = strnlen(name, DGRAFT_PROGRAM_NAME_BYTES - 1);
+    memcpy(out + HEAD_BYTES, name, length);
+    return put_head(PROGRAM_MAGIC, length, out);
+}
+
+size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX])
+{
+    dgraft_put_u64(out + HEAD_BYTES, fingerprint);
+    return put_head(ORIGIN_MAGIC, ORIGIN_BYTES, out);
+}
+
+struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size)
+{
+    struct dgraft_program program = {.marked = false};
+    if (is_intact(PROGRAM_MAGIC, bytes, size) && is_name((const char *)bytes + HEAD_BYTES, size - HEAD_BYTES)) {
+        program.marked = true;
+        memcpy(program.name, bytes + HEAD_BYTES, size - HEAD_BYTES);
+    }
+    return program;
+}
+
+uint64_t dgraft_origin_decode(const uint8_t *bytes, size_t size)
+{
+    const bool valid = size == HEAD_BYTES + ORIGIN_BYTES && is_intact(ORIGIN_MAGIC, bytes, size);
+    return valid ? dgraft_get_u64(bytes + HEAD_BYTES) : 0;
+}
+
+static enum dgraft_status say_failed(const char *verb, const char *path, int error, struct dgraft_why *why)
+{
+    enum dgraft_status status = DGRAFT_STATUS_IO;
+    const char *remedy = error == EMFILE ? DGRAFT_ADVICE_FILES : "check the path and the disk";
+    if (error == EACCES || error == EPERM || error == EROFS) {
+        status = DGRAFT_STATUS_READ_ONLY;
+        remedy = "give this user access";
+    } else if (error == ENOSPC || error == EDQUOT) {
+        status = DGRAFT_STATUS_FULL;
+        remedy = "make room on this file system";
+    } else if (error == ENOMEM) {
+        status = DGRAFT_STATUS_NO_MEMORY;
+        remedy = "give this process more memory";
+    }
+    (void)dgraft_why_set(why, status, "cannot %s %.250s: %s", verb, path, strerror(error));
+    dgraft_why_remedy(why, "; ", remedy);
+    dgraft_why_place(why, path, 0, 0);
+    return status;
+}
+
+/* *size is 0 if there is no such file. */
+static enum dgraft_status read_mark(struct dgraft_fs *fs, const char *directory, const char *file,
+                                    uint8_t bytes[DGRAFT_MARK_BYTES_MAX], size_t *size, struct dgraft_why *why)
+{
+    char path[PATH_BYTES];
+    (void)snprintf(path, sizeof path, "%s/%s", directory, file);
+    const int64_t got = dgraft_file_read(fs, path, 0, bytes, DGRAFT_MARK_BYTES_MAX);
+    *size = got > 0 ? (size_t)got : 0;
+    const bool missing = got == -ENOENT || got == -ENOTDIR || got == -ENAMETOOLONG;
+    return got >= 0 || missing ? DGRAFT_OK : say_failed("read", path, (int)-got, why);
+}
+
+/* Returns 0 or a negative errno. */
+static int fill_file(struct dgraft_fs *fs, int file, struct iovec rest)
+{
+    for (uint64_t offset = 0; rest.iov_len > 0;) {
+        const ssize_t wrote = fs->ops->pwritev(fs, file, &rest, 1, offset);
+        if (wrote == -EINTR) {
+            continue;
+        }
+        if (wrote <= 0) {
+            return wrote < 0 ? (int)wrote : -EIO;
+        }
+        offset += (uint64_t)wrote;
+        rest = (struct iovec){(uint8_t *)rest.iov_base + wrote, rest.iov_len - (size_t)wrote};
+    }
+    return fs->ops->sync(fs, file);
+}
+
+static enum dgraft_status write_mark(struct dgraft_fs *fs, const char *directory, const char *name, struct iovec mark,
+                                     struct dgraft_why *why)
+{
+    char path[PATH_BYTES];
+    (void)snprintf(path, sizeof path, "%s/%s", directory, name);
+    (void)fs->ops->unlink(fs, path);
+    const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
+    int result = file;
+    if (file >= 0) {
+        result = fill_file(fs, file, mark);
+        (void)fs->ops->close(fs, file);
+    }
+    result = result < 0 ? result : fs->ops->sync_directory(fs, directory);
+    return result < 0 ? say_failed("write", path, -result, why) : DGRAFT_OK;
+}
+
+enum dgraft_status dgraft_program_read(struct dgraft_fs *fs, const char *directory, struct dgraft_program *program,
+                                       struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    size_t size;
+    const enum dgraft_status status = read_mark(fs, directory, DGRAFT_PROGRAM_FILE, bytes, &size, why);
+    *program = dgraft_program_decode(bytes, size);
+    return status;
+}
+
+enum dgraft_status dgraft_program_check_name(const char *name, struct dgraft_why *why)
+{
+    if (name == NULL || is_name(name, strnlen(name, DGRAFT_PROGRAM_NAME_BYTES))) {
+        return DGRAFT_OK;
+    }
+    return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                          "`program` is not a valid name: use at most %u printable ASCII characters",
+                          DGRAFT_PROGRAM_NAME_BYTES - 1);
+}
+
+enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, const char *directory, const char *name,
+                                        struct dgraft_why *why)
+{
+    struct dgraft_program owner;
+    enum dgraft_status status = dgraft_program_check_name(name, why);
+    if (status != DGRAFT_OK || name == NULL || name[0] == '\0') {
+        return status;
+    }
+    status = dgraft_program_read(fs, directory, &owner, why);
+    if (status != DGRAFT_OK || owner.name[0] == '\0' || strcmp(owner.name, name) == 0) {
+        return status;
+    }
+    (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "%.250s belongs to the program \"%s\", not to \"%s\"", directory,
+                         owner.name, name);
+    dgraft_why_remedy(why, "; nothing was changed; ", "check the name of the directory");
+    dgraft_why_place(why, directory, 0, 0);
+    return DGRAFT_STATUS_FOREIGN;
+}
+
+enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, const char *directory, const char *name,
+                                        struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    struct dgraft_program owner;
+    name = name != NULL ? name : "";
+    const enum dgraft_status status = dgraft_program_read(fs, directory, &owner, why);
+    if (status != DGRAFT_OK || owner.name[0] != '\0' || (owner.marked && name[0] == '\0')) {
+        return status;
+    }
+    const struct iovec mark = {bytes, dgraft_program_encode(name, bytes)};
+    return write_mark(fs, directory, DGRAFT_PROGRAM_FILE, mark, why);
+}
+
+enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *directory, uint64_t *fingerprint,
+                                      struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    size_t size;
+    const enum dgraft_status status = read_mark(fs, directory, DGRAFT_ORIGIN_FILE, bytes, &size, why);
+    *fingerprint = dgraft_origin_decode(bytes, size);
+    return status;
+}
+
+enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory, uint64_t fingerprint,
+                                       struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    const struct iovec mark = {bytes, dgraft_origin_encode(fingerprint, bytes)};
+    return write_mark(fs, directory, DGRAFT_ORIGIN_FILE, mark, why);
+}

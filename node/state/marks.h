@@ -1,0 +1,38 @@
+/* Two small files that describe a directory's data, and that versions before 0.2.0 ignore: the program that it belongs
+ * to, and the fingerprint of the state that a restored founder began with (docs/log-format.md, "Marks"). */
+#ifndef DGRAFT_NODE_MARKS_H
+#define DGRAFT_NODE_MARKS_H
+
+#include <dgraft/program.h>
+
+#define DGRAFT_ORIGIN_FILE    "origin.mark"
+#define DGRAFT_MARK_BYTES_MAX (8u + DGRAFT_PROGRAM_NAME_BYTES)
+
+/* Encode a mark, and return its size. */
+size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
+size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
+
+/* Decode a mark. Invalid bytes count as no mark: not `marked`, or the fingerprint 0. */
+struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size);
+uint64_t dgraft_origin_decode(const uint8_t *bytes, size_t size);
+
+/* Checks a program's name, which may be NULL. Returns OK or CONFIG. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_program_check_name(const char *name, struct dgraft_why *why);
+
+/* Decides whether the program with this name (NULL or empty: none) may open a directory. Returns OK; CONFIG: the name is
+ * invalid; FOREIGN: the directory has another name; or, for a program with a name, as dgraft_program_read. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, const char *directory, const char *name,
+                                                        struct dgraft_why *why);
+
+/* Marks a directory durably as this program's (NULL: one without a name), unless it has a name, or this mark, already.
+ * Returns OK, FULL, IO, or as dgraft_program_read. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, const char *directory, const char *name,
+                                                        struct dgraft_why *why);
+
+/* Read and write a restored founder's fingerprint; 0: there is none. They return as the functions above. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *directory,
+                                                      uint64_t *fingerprint, struct dgraft_why *why);
+DGRAFT_MUST_USE enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory,
+                                                       uint64_t fingerprint, struct dgraft_why *why);
+
+#endif

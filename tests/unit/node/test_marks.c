@@ -1,0 +1,139 @@
+/* A directory says which program it belongs to. */
+#include "marks.h"
+
+#include <criterion/criterion.h>
+#include <dgraft/node.h>
+#include <dgraft/replica.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static char room[] = "/tmp/dgraft-marks-XXXXXX";
+static struct dgraft_why why;
+
+static void enter(void)
+{
+    cr_assert_not_null(mkdtemp(room));
+    cr_assert_eq(chdir(room), 0);
+    cr_assert_eq(dgraft_node_format("n1", "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
+}
+
+static void leave(void)
+{
+    char command[64];
+    (void)snprintf(command, sizeof command, "rm -rf %s", room);
+    cr_assert_eq(system(command), 0);
+}
+
+TestSuite(marks, .init = enter, .fini = leave);
+
+static void apply(void *context, const struct dgraft_applied *entries, size_t count)
+{
+    (void)context, (void)entries, (void)count;
+}
+
+/* Opens n1 as a program, and closes it when it has committed an entry. */
+static enum dgraft_status run_as(const char *program)
+{
+    const struct dgraft_node_options options = {.directory = "n1",
+                                                .listen = "127.0.0.1:0",
+                                                .machine = {.apply = apply},
+                                                .segment_bytes = 16384,
+                                                .election_timeout_ns = 20000000,
+                                                .program = program};
+    struct dgraft_driver_status status = {.poisoned = false};
+    struct dgraft_node *node = NULL;
+    const enum dgraft_status opened = dgraft_node_open(&options, &node, &why);
+    while (opened == DGRAFT_OK && status.core.commit < 2) {
+        (void)usleep(1000);
+        dgraft_node_status(node, &status);
+    }
+    dgraft_node_close(node);
+    return opened;
+}
+
+/* Returns the name in a directory's mark, or "(no mark)". */
+static const char *owner_of(const char *directory)
+{
+    static struct dgraft_program program;
+    cr_assert_eq(dgraft_program_read(dgraft_fs_posix(), directory, &program, &why), DGRAFT_OK, "%s", why.text);
+    return program.marked ? program.name : "(no mark)";
+}
+
+Test(marks, refuse_a_program_only_if_both_have_names_that_differ)
+{
+    cr_assert_str_eq(owner_of("n1"), "(no mark)", "a format is for any program");
+    cr_assert_eq(run_as("ledger"), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(system("cp -r n1 before"), 0);
+    cr_assert_eq(run_as("ledger 2"), DGRAFT_STATUS_FOREIGN);
+    cr_assert_not_null(strstr(why.text, "\"ledger\""), "%s", why.text);
+    cr_assert_eq(system("diff -r n1 before"), 0, "a refusal changes nothing");
+    cr_assert_eq(run_as(NULL), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(run_as(""), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(run_as("ledger"), DGRAFT_OK, "%s", why.text);
+    cr_assert_str_eq(owner_of("n1"), "ledger");
+}
+
+Test(marks, of_a_program_without_a_name_are_made_only_in_new_directories_and_yield_to_a_name)
+{
+    cr_assert_eq(run_as(NULL), DGRAFT_OK, "%s", why.text);
+    cr_assert_str_eq(owner_of("n1"), "");
+    cr_assert_eq(run_as("ledger"), DGRAFT_OK, "%s", why.text);
+    cr_assert_str_eq(owner_of("n1"), "ledger");
+    cr_assert_eq(unlink("n1/" DGRAFT_PROGRAM_FILE), 0);
+    cr_assert_eq(run_as(NULL), DGRAFT_OK, "%s", why.text);
+    cr_assert_str_eq(owner_of("n1"), "(no mark)");
+}
+
+Test(marks, that_are_damaged_are_written_again)
+{
+    cr_assert_eq(run_as("ledger"), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(truncate("n1/" DGRAFT_PROGRAM_FILE, 11), 0);
+    cr_assert_str_eq(owner_of("n1"), "(no mark)");
+    cr_assert_eq(run_as("ledger"), DGRAFT_OK, "%s", why.text);
+    cr_assert_str_eq(owner_of("n1"), "ledger");
+}
+
+Test(marks, have_names_of_up_to_63_printable_characters)
+{
+    char name[DGRAFT_PROGRAM_NAME_BYTES + 1] = "";
+    memset(name, 'x', DGRAFT_PROGRAM_NAME_BYTES);
+    cr_assert_eq(run_as(name), DGRAFT_STATUS_CONFIG);
+    cr_assert_eq(run_as("two\nlines"), DGRAFT_STATUS_CONFIG);
+    name[DGRAFT_PROGRAM_NAME_BYTES - 1] = '\0';
+    cr_assert_eq(run_as(name), DGRAFT_OK, "%s", why.text);
+    cr_assert_str_eq(owner_of("n1"), name);
+}
+
+static size_t apply_nothing(void *state, const void *command, size_t size, void *result)
+{
+    (void)state, (void)command, (void)size, (void)result;
+    return 0;
+}
+
+Test(marks, keep_two_replica_programs_apart)
+{
+    struct dgraft_replica_options options = {.directory = "r1", .apply = apply_nothing, .program = "ledger"};
+    struct dgraft_replica *replica = dgraft_replica_open(&options, why.text, sizeof why.text);
+    cr_assert_not_null(replica, "%s", why.text);
+    dgraft_replica_close(replica);
+    options.program = "queue";
+    cr_assert_null(dgraft_replica_open(&options, why.text, sizeof why.text));
+    cr_assert_not_null(strstr(why.text, "\"ledger\""), "%s", why.text);
+}
+
+/* Files as version 0.2.0 writes them. */
+Test(marks, are_read_as_they_were_stored)
+{
+    static const uint8_t program[] = "dgpg"
+                                     "\x6f\xca\x52\x97"
+                                     "raftd";
+    static const uint8_t origin[] = "dgor"
+                                    "\x81\x1f\x89\x46"
+                                    "\x01\x02\x03\x04\x05\x06\x07\x08";
+    const struct dgraft_program read = dgraft_program_decode(program, sizeof program - 1);
+    cr_assert_str_eq(read.name, "raftd");
+    cr_assert_eq(dgraft_origin_decode(origin, sizeof origin - 1), UINT64_C(0x0807060504030201));
+    cr_assert_not(dgraft_program_decode(origin, sizeof origin - 1).marked);
+}

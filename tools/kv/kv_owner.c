@@ -1,0 +1,160 @@
+/* Judges whose data files hold (kv_owner.h), by the directory's mark and by the contents.
+ *
+ * The contents count even if the mark says "raftd", because programs without a name may open any directory. Each file is
+ * read by itself, so that damage in one does not hide the others. */
+#include "kv_owner.h"
+
+#include "kv_command.h"
+#include "kv_snapshot.h"
+
+#include <dgraft/inspect.h>
+#include <dgraft/program.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    PATH_BYTES = 4096,
+    HEADER_BYTES = 4096, /* of a snapshot's file: docs/log-format.md */
+    FRONT_BYTES = 32     /* of the bytes after it */
+};
+
+struct evidence {
+    struct dgraft_fs *fs;
+    const char *directory;
+    uint64_t newest; /* sequence of the newest segment that was listed; 0: none */
+    uint64_t below;  /* only segments before this one are listed */
+    uint64_t own_commands;
+    dgraft_index foreign_command; /* 0: none */
+    bool foreign_snapshot;
+};
+
+static bool read_all(struct dgraft_fs *fs, int file, uint64_t offset, uint8_t *bytes, size_t size)
+{
+    for (size_t have = 0; have < size;) {
+        const ssize_t got = fs->ops->pread(fs, file, bytes + have, size - have, offset + have);
+        if (got <= 0 && got != -EINTR) {
+            return false;
+        }
+        have += got > 0 ? (size_t)got : 0;
+    }
+    return true;
+}
+
+/* Returns whether the state machine's part of a snapshot begins like a store. */
+static bool begins_as_store(struct dgraft_fs *fs, const char *path)
+{
+    uint8_t bytes[FRONT_BYTES];
+    const int file = fs->ops->open(fs, path, DGRAFT_FS_READ);
+    if (file < 0) {
+        return false;
+    }
+    bool store = read_all(fs, file, HEADER_BYTES, bytes, FRONT_BYTES);
+    if (store) {
+        const uint64_t front = (uint64_t)FRONT_BYTES + dgraft_get_u32(bytes + 16) + dgraft_get_u32(bytes + 20);
+        store = read_all(fs, file, HEADER_BYTES + front, bytes, 8) && dgraft_get_u64(bytes) == KV_SNAPSHOT_MAGIC;
+    }
+    (void)fs->ops->close(fs, file);
+    return store;
+}
+
+static void see_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
+                       enum dgraft_refusal refusal)
+{
+    struct evidence *evidence = context;
+    struct kv_command command;
+    (void)path, (void)offset;
+    if (refusal != DGRAFT_ACCEPT || record->entry.kind != DGRAFT_ENTRY_COMMAND) {
+        return;
+    }
+    if (kv_entry_parse(record->tag, record->payload, record->entry.payload_bytes, &command) == NULL) {
+        evidence->own_commands++;
+    } else if (evidence->foreign_command == 0) {
+        evidence->foreign_command = record->entry.index;
+    }
+}
+
+/* Reads a segment or a snapshot. A snapshot that does not begin like a store is foreign only if it is intact. */
+static void see_file(struct evidence *evidence, const char *path)
+{
+    const struct dgraft_inspect_visitor visitor = {.context = evidence, .record = see_record};
+    struct dgraft_inspect_summary summary;
+    struct dgraft_why why;
+    if (!begins_as_store(evidence->fs, path) &&
+        dgraft_inspect(evidence->fs, path, &visitor, &summary, &why) == DGRAFT_OK && summary.snapshot.index != 0) {
+        evidence->foreign_snapshot = true;
+    }
+}
+
+/* Finds the newest segment before evidence->below. */
+static int see_segment_name(void *context, const char *name)
+{
+    struct evidence *evidence = context;
+    const uint64_t sequence = strncmp(name, "log-", 4) == 0 ? strtoull(name + 4, NULL, 10) : 0;
+    if (sequence < evidence->below && sequence > evidence->newest) {
+        evidence->newest = sequence;
+    }
+    return 0;
+}
+
+static int see_snapshot_name(void *context, const char *name)
+{
+    struct evidence *evidence = context;
+    char path[PATH_BYTES];
+    if (strncmp(name, "snapshot-0", strlen("snapshot-0")) == 0) {
+        (void)snprintf(path, sizeof path, "%s/%s", evidence->directory, name);
+        see_file(evidence, path);
+    }
+    return 0;
+}
+
+/* Reads segments from the newest one back, until a command is foreign, or `enough` are raftd's. */
+static void see_log(struct evidence *evidence, uint64_t enough)
+{
+    struct dgraft_fs *fs = evidence->fs;
+    char path[PATH_BYTES];
+    evidence->below = UINT64_MAX;
+    while (evidence->foreign_command == 0 && evidence->own_commands < enough) {
+        evidence->newest = 0;
+        if (fs->ops->list(fs, evidence->directory, see_segment_name, evidence) != 0 || evidence->newest == 0) {
+            return;
+        }
+        (void)snprintf(path, sizeof path, "%s/log-%016" PRIu64, evidence->directory, evidence->newest);
+        see_file(evidence, path);
+        evidence->below = evidence->newest;
+    }
+}
+
+bool kv_foreign(struct dgraft_fs *fs, const char *path, struct dgraft_why *why)
+{
+    struct evidence evidence = {.fs = fs, .directory = path};
+    struct dgraft_program mark;
+    struct dgraft_why unread;
+    char reason[128] = "";
+    if (dgraft_program_read(fs, path, &mark, &unread) != DGRAFT_OK) {
+        mark.marked = false;
+    }
+    if (mark.marked && mark.name[0] == '\0') {
+        (void)snprintf(reason, sizeof reason, "a program without a name has marked it as its own");
+    } else if (mark.marked && strcmp(mark.name, KV_PROGRAM) != 0) {
+        (void)snprintf(reason, sizeof reason, "it is marked as that of \"%s\"", mark.name);
+    } else if (fs->ops->list(fs, path, see_snapshot_name, &evidence) == -ENOTDIR) {
+        see_file(&evidence, path);
+    } else {
+        see_log(&evidence, mark.marked ? 1 : UINT64_MAX);
+    }
+    if (evidence.foreign_snapshot) {
+        (void)snprintf(reason, sizeof reason, "the state in its snapshot is not a store of keys");
+    } else if (evidence.foreign_command != 0) {
+        (void)snprintf(reason, sizeof reason, "entry %" PRIu64 " is not a command of raftd", evidence.foreign_command);
+    }
+    if (reason[0] != '\0') {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                             "%.250s holds the data of another program than raftd: %s; nothing was changed; check the "
+                             "path, or use that program",
+                             path, reason);
+    }
+    return reason[0] != '\0';
+}

@@ -1,0 +1,16 @@
+/* Decides whether files hold raftd's keys or another program's data. raftd would ignore another program's commands, and
+ * delete them at its first snapshot. */
+#ifndef KV_OWNER_H
+#define KV_OWNER_H
+
+#include <dgraft/fs.h>
+#include <dgraft/why.h>
+
+#define KV_PROGRAM "raftd" /* the name in the mark of its directories (dgraft/program.h) */
+
+/* Returns whether a node's directory, one of its files, or a backup belongs to another program, and says why in `why`
+ * (may be NULL). Files that are damaged or cannot be read prove nothing: whatever opens them next reports that. Never
+ * writes. Reads the log once; of a directory that is marked as raftd's, only the newest segment with commands. */
+bool kv_foreign(struct dgraft_fs *fs, const char *path, struct dgraft_why *why);
+
+#endif
