@@ -2,6 +2,10 @@ set(tools "${PROJECT_SOURCE_DIR}/tools")
 dgraft_fuzzer(command INPUT_BYTES_MAX 320 SOURCES fuzz_command.c "${tools}/raftctl/inspect_hint.c"
               LINKS dgraft_kv dgraft_cli INCLUDES "${tools}/raftctl")
 dgraft_fuzzer(kv_restore INPUT_BYTES_MAX 2304 SOURCES fuzz_kv_restore.c LINKS dgraft_kv INCLUDES ${DGRAFT_NODE_FOLDERS})
+dgraft_fuzzer(limits INPUT_BYTES_MAX 512
+              SOURCES fuzz_limits.c "${tools}/raftd/raftd_cgroups.c" "${tools}/raftd/raftd_figures.c"
+                      "${tools}/raftd/raftd_memory.c"
+              LINKS Threads::Threads INCLUDES "${tools}/raftd")
 dgraft_fuzzer(answer INPUT_BYTES_MAX 512 SOURCES fuzz_answer.c RIG numeric_hosts.c LINKS kv_client PkgConfig::XXHASH)
 dgraft_fuzzer(address INPUT_BYTES_MAX 320 SOURCES fuzz_address.c RIG numeric_hosts.c LINKS dgraft::wire)
 dgraft_fuzzer(status INPUT_BYTES_MAX 768
