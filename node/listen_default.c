@@ -34,7 +34,9 @@ static enum where look_up(const char *text, int *family)
     struct sockaddr_in four = {0};
     struct sockaddr_in6 six = {0};
     char why[200];
-    if (dgraft_udp_resolve(text, &address, why, sizeof why) != DGRAFT_OK) {
+    char plain[DGRAFT_LISTEN_BYTES];
+    dgraft_address_normalize(text, plain, sizeof plain);
+    if (dgraft_udp_resolve(plain, &address, why, sizeof why) != DGRAFT_OK) {
         return UNKNOWN;
     }
     if (address.size == sizeof four) {
@@ -120,7 +122,7 @@ bool dgraft_listen_default(const struct dgraft_members *members, dgraft_node_id 
 {
     const struct dgraft_member *own = dgraft_members_find(members, self);
     struct timespec limit;
-    (void)snprintf(text, DGRAFT_LISTEN_BYTES, "%s", own != NULL ? own->address : "");
+    dgraft_address_normalize(own != NULL ? own->address : "", text, DGRAFT_LISTEN_BYTES);
     struct search *search = own != NULL && !means_loopback(text) ? begin(members, self) : NULL;
     if (search == NULL) {
         return false;

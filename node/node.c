@@ -410,6 +410,21 @@ static void claim_directory(const struct dgraft_node_options *options, struct dg
     }
 }
 
+/* Checks the addresses in the options, except those that only repeat what the directory holds. */
+static enum dgraft_status check_given(const struct dgraft_members *stored, const struct dgraft_members *given,
+                                      struct dgraft_why *why)
+{
+    for (uint32_t i = 0; i < given->count; i++) {
+        const char *address = given->items[i].address;
+        const struct dgraft_member *member = dgraft_members_find(stored, given->items[i].id);
+        if ((member == NULL || strcmp(member->address, address) != 0) &&
+            dgraft_address_check(address, alone(why), sizeof why->text) != DGRAFT_OK) {
+            return DGRAFT_STATUS_CONFIG;
+        }
+    }
+    return DGRAFT_OK;
+}
+
 static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgraft_node_options *options,
                                      struct dgraft_why *why)
 {
@@ -419,15 +434,18 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     struct dgraft_identity identity;
     struct dgraft_storage *storage = NULL;
     if (options->addresses != NULL &&
-        dgraft_members_parse(options->addresses, &given, alone(why), sizeof why->text) != DGRAFT_OK) {
+        dgraft_members_parse_stored(options->addresses, &given, alone(why), sizeof why->text) != DGRAFT_OK) {
         return DGRAFT_STATUS_CONFIG;
     }
     enum dgraft_status status = ask_directory(options, &identity, &members, &storage, why);
     if (status != DGRAFT_OK) {
         return status;
     }
-    correct(&members, &given);
-    status = open_carriers(node, options, &identity, &members, storage, why);
+    status = check_given(&members, &given, why);
+    if (status == DGRAFT_OK) {
+        correct(&members, &given);
+        status = open_carriers(node, options, &identity, &members, storage, why);
+    }
     if (status != DGRAFT_OK) {
         dgraft_storage_abandon(storage);
         return status;

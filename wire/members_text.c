@@ -2,6 +2,7 @@
 #include <dgraft/advice.h>
 #include <dgraft/membership.h>
 #include <dgraft/record.h>
+#include <dgraft/transport.h>
 
 #include <assert.h>
 #include <stdarg.h>
@@ -210,7 +211,8 @@ static bool has_voter(const struct dgraft_members *members)
     return false;
 }
 
-enum dgraft_status dgraft_members_parse(const char *text, struct dgraft_members *out, char *why, size_t why_bytes)
+enum dgraft_status dgraft_members_parse_stored(const char *text, struct dgraft_members *out, char *why,
+                                               size_t why_bytes)
 {
     const char *at = text;
     memset(out, 0, sizeof *out);
@@ -252,6 +254,20 @@ enum dgraft_status dgraft_members_parse(const char *text, struct dgraft_members 
         return wrong(&whole, "has no voter: at least one member must not be a learner");
     }
     return DGRAFT_OK;
+}
+
+enum dgraft_status dgraft_members_parse(const char *text, struct dgraft_members *out, char *why, size_t why_bytes)
+{
+    const enum dgraft_status status = dgraft_members_parse_stored(text, out, why, why_bytes);
+    for (uint32_t i = 0; status == DGRAFT_OK && i < out->count; i++) {
+        const char *address = out->items[i].address;
+        char fault[200];
+        if (dgraft_address_check(address, fault, sizeof fault) != DGRAFT_OK) {
+            const struct part part = {.text = address, .length = strlen(address), .why = why, .why_bytes = why_bytes};
+            return wrong(&part, "is refused, because %s", fault);
+        }
+    }
+    return status;
 }
 
 uint64_t dgraft_cluster_id(const char *name, const struct dgraft_members *founders)

@@ -182,7 +182,7 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
     replica->id = options->id != 0 ? options->id : 1;
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
     if (options->members != NULL) {
-        if (dgraft_members_parse(options->members, replica->list, why->text, sizeof why->text) != DGRAFT_OK) {
+        if (dgraft_members_parse_stored(options->members, replica->list, why->text, sizeof why->text) != DGRAFT_OK) {
             return false;
         }
         const struct dgraft_member *self = dgraft_members_find(replica->list, replica->id);

@@ -134,12 +134,13 @@ static enum replica_verdict try_listed(struct dgraft_replica *replica, struct re
                                        const struct dgraft_member *member, struct replica_ask *ask)
 {
     struct dgraft_address to;
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    dgraft_address_normalize(member->address, address, sizeof address);
     ask->client = replica->id;
     ask->sequence = line->sequence + member->id;
     ask->member = member->id;
-    return dgraft_udp_resolve(member->address, &to, NULL, 0) == DGRAFT_OK
-               ? dgraft_replica_try_there(replica, line, &to, ask)
-               : REPLICA_VERDICT_AGAIN;
+    return dgraft_udp_resolve(address, &to, NULL, 0) == DGRAFT_OK ? dgraft_replica_try_there(replica, line, &to, ask)
+                                                                  : REPLICA_VERDICT_AGAIN;
 }
 
 /* Asks a member that expects this one for its founders. Returns false if this member can only join. */
@@ -281,7 +282,11 @@ bool dgraft_replica_first_start(struct dgraft_replica *replica, const struct dgr
                                   members != NULL ? members : "1=" REPLICA_NOWHERE, why) == DGRAFT_OK;
     }
     dgraft_put_u64(first.who, replica->list_sum);
+    (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
     for (uint32_t i = 0; i < replica->list->count; i++) {
+        if (dgraft_address_check(replica->list->items[i].address, why->text, sizeof why->text) != DGRAFT_OK) {
+            return false;
+        }
         if (replica->list->items[i].id != replica->id) {
             first.others[first.count++].member = &replica->list->items[i];
         }

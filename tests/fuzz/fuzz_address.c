@@ -36,6 +36,10 @@ static void from_text(const uint8_t *bytes, size_t size)
     require(text != NULL && why != NULL);
     memcpy(text, bytes, size);
     text[size] = '\0';
+    char plain[TEXT_BYTES_MAX + 16];
+    dgraft_address_normalize(text, plain, sizeof plain); /* it changes only what is refused, and makes that valid */
+    require(strcmp(text, plain) == 0 ||
+            (dgraft_address_check(text, NULL, 0) != DGRAFT_OK && dgraft_address_check(plain, NULL, 0) == DGRAFT_OK));
     const unsigned long before = numeric_hosts_count();
     if (dgraft_udp_resolve(text, &address, why, WHY_BYTES) == DGRAFT_OK) {
         require(numeric_hosts_count() == before + 1 && address.size > 0 && address.size <= sizeof address.bytes);

@@ -76,6 +76,9 @@ static enum dgraft_status servers_parse(struct kv_client *client, const char *li
                            DGRAFT_ADDRESS_TEXT_BYTES - 1);
             return DGRAFT_STATUS_ADDRESS;
         }
+        if (dgraft_address_check(text, why, why_bytes) != DGRAFT_OK) {
+            return DGRAFT_STATUS_ADDRESS;
+        }
         const enum dgraft_status status = kv_address_read(text, &address, why, why_bytes);
         if (status != DGRAFT_OK && status != DGRAFT_STATUS_NOT_FOUND) {
             return status;

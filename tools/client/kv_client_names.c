@@ -58,7 +58,8 @@ enum dgraft_status kv_address_read(const char *text, struct dgraft_address *out,
     char numbers[DGRAFT_ADDRESS_TEXT_BYTES + 16];
     const char *port = split(text, host);
     if (port == NULL || is_numeric(host)) {
-        return dgraft_udp_resolve(text, out, why, why_bytes);
+        dgraft_address_normalize(text, numbers, sizeof numbers); /* a server may send an address from its log */
+        return dgraft_udp_resolve(numbers, out, why, why_bytes);
     }
     if (strchr(host, ':') != NULL) {
         (void)snprintf(why, why_bytes, "%.80s is not an address: an IPv6 address is written [ADDRESS]:PORT", text);

@@ -280,8 +280,9 @@ static int change(const char *program, struct kv_client *client, const struct ar
     }
     struct dgraft_members parsed;
     char why[KV_WHY_BYTES] = "";
-    if (change.kind == DGRAFT_CHANGE_MOVE &&
-        dgraft_members_parse(arguments->what, &parsed, why, sizeof(why)) != DGRAFT_OK) {
+    if (dgraft_address_check(change.address, why, sizeof(why)) != DGRAFT_OK ||
+        (change.kind == DGRAFT_CHANGE_MOVE &&
+         dgraft_members_parse(arguments->what, &parsed, why, sizeof(why)) != DGRAFT_OK)) {
         (void)fprintf(stderr, "%s: %s\n", program, why);
         return EXIT_MISUSE;
     }

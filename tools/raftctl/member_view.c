@@ -237,7 +237,7 @@ const char *member_view_lost(struct kv_client *client, const char *key_file, uin
         return "cannot get a new disk now, because no leader answers: see `raftctl status`";
     }
     fill(json, leader);
-    (void)snprintf(address, address_bytes, "%s", string(member, "address"));
+    dgraft_address_normalize(string(member, "address"), address, address_bytes);
     json_decref(json);
     if (!known) {
         return "is not a member of this cluster: check --node, or use --join for a new member";

@@ -156,6 +156,10 @@ static const char *address_or_misuse(const char *name, const char *text, const s
     if (colon == NULL || colon == text || colon[1] == '\0') {
         argp_error(state, "%s wants HOST:PORT, not '%s'", name, cli_escape_text(text, escaped, sizeof(escaped)));
     }
+    char why[200];
+    if (dgraft_address_check(text, why, sizeof(why)) != DGRAFT_OK) {
+        argp_error(state, "%s: %s", name, why);
+    }
     return text;
 }
 

@@ -135,6 +135,9 @@ enum dgraft_status dgraft_udp_lookup(const char *text, int family, enum dgraft_u
                                      struct dgraft_address *out, char *why, size_t why_bytes)
 {
     struct dgraft_udp_answers found;
+    if (dgraft_address_check(text, why, why_bytes) != DGRAFT_OK) {
+        return DGRAFT_STATUS_ADDRESS;
+    }
     const enum dgraft_status status = look_up(text, family, 0, kind, &found, why, why_bytes);
     if (status == DGRAFT_OK) {
         *out = found.of[0];

@@ -86,3 +86,4 @@ dgraft_unit_test(driver_scrub SOURCES test_driver_scrub.c snapshot_rig.c LINKS d
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_sources SOURCES test_driver_sources.c snapshot_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
+dgraft_unit_test(ipv4_forms SOURCES test_ipv4_forms.c LINKS dgraft::dgraft)

@@ -57,6 +57,9 @@ expect 2 '--cluster NAME is missing' "$raftctl" format d --node 1 --members $mem
 expect 2 '--node N is missing' "$raftctl" format d --cluster c --members $members
 expect 2 '--members .* is missing' "$raftctl" format d --cluster c --node 1
 expect 2 'not among the members' "$raftctl" format d --cluster c --node 3 --members $members
+expect 2 'four decimal' "$raftctl" status --servers 127.0.0.1:1,127.0.0.010:1
+expect 2 'four decimal' "$raftctl" member add 4=127.1:1 --servers 127.0.0.1:1
+expect 2 'four decimal' "$raftd" a --listen 0x7f.0.0.1:1
 expect 2 'is a URL' "$raftctl" format d --cluster c --node 1 --members 1=http://a:1
 expect 2 'from 1 to 64' "$raftctl" format d --cluster c --node 0 --members $members
 expect 2 'from 1 to 64' "$raftctl" format d --cluster c --node 65 --members $members

@@ -633,7 +633,7 @@ Test(udp, says_what_is_wrong_with_an_address)
                  {"[::1:7001", "[ADDRESS]:PORT"},
                  {"[]:7001", "[ADDRESS]:PORT"},
                  {"[:7001", "[ADDRESS]:PORT"},
-                 {"1.2.3.4.5:7001", "unknown"},
+                 {"1.2.3.4.5:7001", "four decimal"},
                  {"no such host:7001", "space"},
                  {"http://127.0.0.1:7001", "URL"}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {

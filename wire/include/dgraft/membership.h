@@ -72,6 +72,10 @@ const struct dgraft_member *dgraft_members_find(const struct dgraft_members *mem
 DGRAFT_MUST_USE enum dgraft_status dgraft_members_parse(const char *text, struct dgraft_members *out, char *why,
                                                         size_t why_bytes);
 
+/* The same for a list that may repeat addresses from a log: accepts those that dgraft_address_check refuses. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_members_parse_stored(const char *text, struct dgraft_members *out, char *why,
+                                                               size_t why_bytes);
+
 /* Returns the cluster's number: the XXH3-64 of its name and founders, never 0. Founders that were formatted with
  * different lists of members belong to different clusters. They refuse each other's frames, which prevents them from
  * sharing a log while their first entries differ. */

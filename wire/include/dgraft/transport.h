@@ -133,6 +133,16 @@ struct dgraft_transport_ops {
 
 /* Writes an address as text, for messages to people. */
 void dgraft_address_text(const struct dgraft_address *address, char *text, size_t text_bytes);
+
+/* Returns ADDRESS and a sentence if the host in "[SCHEME://]HOST:PORT" is an IPv4 address in any other form than four
+ * decimal numbers without leading zeros; otherwise OK. It checks nothing else. Options and dgraft_udp_resolve refuse
+ * such an address. A transport accepts it for a peer, because a log of version 0.1 may hold it. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_address_check(const char *text, char *why, size_t why_bytes);
+
+/* Copies a member's address. If it has such a form, writes four decimal numbers instead, with the meaning that
+ * inet_aton(3) gives it. */
+void dgraft_address_normalize(const char *stored, char *text, size_t text_bytes);
+
 bool dgraft_address_equal(const struct dgraft_address *a, const struct dgraft_address *b);
 
 struct dgraft_udp_options {
