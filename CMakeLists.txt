@@ -1,11 +1,18 @@
 cmake_minimum_required(VERSION 3.25)
+set(version "") # a parent project may have one of this name
 file(READ core/include/dgraft/version.h version_header)
 foreach(part MAJOR MINOR PATCH)
     string(REGEX MATCH "DGRAFT_VERSION_${part} ([0-9]+)" found "${version_header}")
     list(APPEND version ${CMAKE_MATCH_1})
 endforeach()
 list(JOIN version . version)
-project(dgraft VERSION ${version} DESCRIPTION "Raft consensus over one-way datagrams" LANGUAGES C)
+if(CMAKE_CURRENT_SOURCE_DIR STREQUAL CMAKE_SOURCE_DIR) # a parent project without a version would inherit it
+    set(dgraft_version_arguments VERSION ${version})
+else()
+    set(dgraft_version_arguments "")
+endif()
+project(dgraft ${dgraft_version_arguments} DESCRIPTION "Raft consensus over one-way datagrams" LANGUAGES C)
+set(PROJECT_VERSION ${version})
 
 # Tests and the tools' extras are for whoever develops dgraft; a parent project that adds us as a folder gets the
 # library alone.
@@ -20,11 +27,13 @@ option(DGRAFT_LIBCRYPTO "encrypt large datagrams with OpenSSL's libcrypto, which
 option(DGRAFT_WERROR "stop at warnings" OFF)
 set(DGRAFT_SANITIZE "" CACHE STRING "sanitizers, as for -fsanitize=")
 
-if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/tools/cmake")
+if(NOT PROJECT_IS_TOP_LEVEL)
+    include(DgraftSubproject)
+elseif(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
     set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "type of build" FORCE)
 endif()
 
-list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/tools/cmake")
 include(GNUInstallDirs)
 include(DgraftTargets)
 
@@ -68,7 +77,7 @@ target_include_directories(dgraft INTERFACE
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/core/include> $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/wire/record/include>
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/wire/include> $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/storage/include>
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/node/include>)
-target_link_libraries(dgraft PUBLIC Threads::Threads PkgConfig::XXHASH PkgConfig::ISAL PkgConfig::SODIUM $<$<BOOL:${DGRAFT_LIBCRYPTO}>:PkgConfig::CRYPTO> $<$<BOOL:${DGRAFT_BUS}>:nng::nng>)
+target_link_libraries(dgraft PUBLIC Threads::Threads PkgConfig::DGRAFT_XXHASH PkgConfig::DGRAFT_ISAL PkgConfig::DGRAFT_SODIUM $<$<BOOL:${DGRAFT_LIBCRYPTO}>:PkgConfig::DGRAFT_CRYPTO> $<$<BOOL:${DGRAFT_BUS}>:nng::nng>)
 target_link_options(dgraft INTERFACE ${DGRAFT_LIBCRYPTO_OPTIONS})
 add_library(dgraft::dgraft ALIAS dgraft)
 

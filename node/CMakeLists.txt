@@ -14,7 +14,7 @@ dgraft_room(node INCLUDE include SOURCES
     flight/flight_codec.c flight/flight_fields.c flight/flight_fingerprint.c flight/flight_format.c
     flight/flight_image.c flight/flight_open.c flight/flight_reader.c flight/flight_recorder.c flight/flight_replay.c
     flight/flight_tell.c flight/flight_values.c flight/flight_write.c
-    SEES core record wire storage LINKS Threads::Threads PkgConfig::XXHASH)
+    SEES core record wire storage LINKS Threads::Threads PkgConfig::DGRAFT_XXHASH)
 # Appends and fragments share the arithmetic of flow control, which is not a public interface.
 target_include_directories(dgraft_node_objects PRIVATE ../wire/flow)
 dgraft_optimize(node)

@@ -9,6 +9,6 @@ dgraft_room(storage INCLUDE include
     snapshots/snapshot_file.c
     inspection/inspect_map.c inspection/inspect_segment.c inspection/inspect_start.c inspection/log_walk.c
     inspection/storage_inspect.c
-    SEES core record LINKS PkgConfig::XXHASH Threads::Threads)
+    SEES core record LINKS PkgConfig::DGRAFT_XXHASH Threads::Threads)
 dgraft_optimize(storage)
 target_include_directories(dgraft_storage_objects PRIVATE ${DGRAFT_RECORD_FOLDERS}) # crc32c_short.h

@@ -3,6 +3,13 @@
 set(DGRAFT_SANITIZER_WORDS "LeakSanitizer|AddressSanitizer|runtime error:")
 set(DGRAFT_CRITERION_WORDS "${DGRAFT_SANITIZER_WORDS}|\\[SKIP\\]|Tested: 0 ")
 
+# Short names for the libraries, in this folder only.
+foreach(library XXHASH ISAL SODIUM CRYPTO JANSSON PCAP CRITERION)
+    if(TARGET PkgConfig::DGRAFT_${library})
+        add_library(PkgConfig::${library} ALIAS PkgConfig::DGRAFT_${library})
+    endif()
+endforeach()
+
 # All tests link this: Criterion, or what stands in for it.
 if(DGRAFT_PLAIN_TESTS)
     add_library(dgraft_criterion STATIC plain/plain_tests.c)

@@ -1,7 +1,28 @@
 # A program of somebody else's that takes dgraft in as a folder. tests/embed/run builds it.
 cmake_minimum_required(VERSION 3.25)
 project(somebody LANGUAGES C)
+
+# This project uses a common name for a library of its own.
+add_library(PkgConfig::CRYPTO INTERFACE IMPORTED)
+set_target_properties(PkgConfig::CRYPTO PROPERTIES INTERFACE_LINK_LIBRARIES not_for_dgraft)
+set(CRYPTO_LIBRARIES not_for_dgraft CACHE INTERNAL "")
+
+# settings(OUT): the cache, except for dgraft's own entries.
+function(settings out)
+    get_cmake_property(names CACHE_VARIABLES)
+    list(FILTER names EXCLUDE REGEX "DGRAFT_|^dgraft_")
+    foreach(name IN LISTS names)
+        string(APPEND all "${name}=$CACHE{${name}}\n")
+    endforeach()
+    set(${out} "${all}" PARENT_SCOPE)
+endfunction()
+
+settings(before)
 add_subdirectory("${CMAKE_CURRENT_SOURCE_DIR}/../.." dgraft)
+settings(after)
+if(NOT before STREQUAL after)
+    message(FATAL_ERROR "dgraft has changed its parent's cache from\n${before}\nto\n${after}")
+endif()
 
 # embed(NAME LIBRARY): NAME.c as a program, and as a shared library of somebody's that has dgraft inside.
 function(embed name library)

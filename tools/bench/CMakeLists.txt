@@ -12,4 +12,4 @@ add_library(dgraft_bench STATIC
 dgraft_compile_options(dgraft_bench)
 target_compile_definitions(dgraft_bench PRIVATE _GNU_SOURCE)
 target_include_directories(dgraft_bench PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
-target_link_libraries(dgraft_bench PUBLIC dgraft::dgraft PRIVATE dgraft_cli PkgConfig::JANSSON ${DGRAFT_BENCH_NNG_LINKS})
+target_link_libraries(dgraft_bench PUBLIC dgraft::dgraft PRIVATE dgraft_cli PkgConfig::DGRAFT_JANSSON ${DGRAFT_BENCH_NNG_LINKS})

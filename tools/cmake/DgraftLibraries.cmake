@@ -9,12 +9,13 @@ macro(dgraft_missing library package use options)
     string(APPEND DGRAFT_MISSING_PACKAGES " ${package}")
 endmacro()
 
-# dgraft_pkg_config(PREFIX MODULE LIBRARY PACKAGE USE OPTIONS): makes PkgConfig::PREFIX.
+# dgraft_pkg_config(PREFIX MODULE LIBRARY PACKAGE USE OPTIONS): makes PkgConfig::DGRAFT_PREFIX. A parent project
+# may use the plain name for another library.
 macro(dgraft_pkg_config prefix module)
     if(PKG_CONFIG_FOUND)
-        pkg_check_modules(${prefix} QUIET IMPORTED_TARGET ${module})
+        pkg_check_modules(DGRAFT_${prefix} QUIET IMPORTED_TARGET ${module})
     endif()
-    if(NOT TARGET PkgConfig::${prefix})
+    if(NOT TARGET PkgConfig::DGRAFT_${prefix})
         dgraft_missing(${ARGN})
     endif()
 endmacro()
@@ -41,7 +42,9 @@ if(DGRAFT_LIBCRYPTO)
     set(DGRAFT_LIBCRYPTO_OPTIONS "LINKER:--undefined=dgraft_libcrypto")
 endif()
 if(DGRAFT_BUS)
-    find_package(nng CONFIG QUIET)
+    if(NOT TARGET nng::nng) # a parent project may build it
+        find_package(nng CONFIG QUIET)
+    endif()
     if(NOT TARGET nng::nng)
         dgraft_missing("nng" libnng-dev "the transports bus and survey" "-DDGRAFT_BUS=OFF")
     endif()

@@ -17,4 +17,4 @@ add_executable(raftctl
 dgraft_compile_options(raftctl)
 target_compile_definitions(raftctl PRIVATE _GNU_SOURCE)
 target_include_directories(raftctl PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
-target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore kv_client dgraft_kv dgraft_cli dgraft::sim dgraft::dgraft PkgConfig::JANSSON PkgConfig::PCAP)
+target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore kv_client dgraft_kv dgraft_cli dgraft::sim dgraft::dgraft PkgConfig::DGRAFT_JANSSON PkgConfig::DGRAFT_PCAP)
