@@ -87,7 +87,8 @@ enum dgraft_status dgraft_inspect_header(struct dgraft_inspect_pass *pass, uint6
     if (status != DGRAFT_OK) {
         return status;
     }
-    const int error = dgraft_scan_header(&pass->scan, older, &segment->header, &segment->behind);
+    const int error = dgraft_scan_header(&pass->scan, older, segment->newest ? DGRAFT_RANK_NEWEST : DGRAFT_RANK_OLDER,
+                                         &segment->header, &segment->behind);
     pass->newer = pass->newer || segment->header.refusal == DGRAFT_REFUSAL_VERSION;
     dgraft_scan_close(&pass->scan);
     return error == 0 ? DGRAFT_OK : dgraft_why_errno(pass->why, &pass->disk, "read", segment->name, error);

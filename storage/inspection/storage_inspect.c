@@ -546,10 +546,11 @@ static enum dgraft_file_type type_of(struct dgraft_inspect_pass *pass, const cha
     if (memcmp(magic, "dgsn", 4) == 0 || dgraft_snapshot_named(last_part(path)).index != 0 || is_draft(path)) {
         return DGRAFT_FILE_SNAPSHOT;
     }
-    if (memcmp(magic, "dglg", 4) == 0 || dgraft_segment_sequence(last_part(path)) != 0) {
-        return DGRAFT_FILE_SEGMENT;
+    if (dgraft_pool_number(last_part(path)) != 0) { /* it may begin with the header of the segment that it was */
+        return DGRAFT_FILE_SPARE;
     }
-    return dgraft_pool_number(last_part(path)) != 0 ? DGRAFT_FILE_SPARE : DGRAFT_FILE_UNKNOWN;
+    return memcmp(magic, "dglg", 4) == 0 || dgraft_segment_sequence(last_part(path)) != 0 ? DGRAFT_FILE_SEGMENT
+                                                                                          : DGRAFT_FILE_UNKNOWN;
 }
 
 /* Reports an unfinished snapshot that a crash or a stopped node left. A running node may also be writing it. */

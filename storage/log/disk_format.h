@@ -58,6 +58,9 @@ void dgraft_slot_decode(const uint8_t *bytes, size_t size, uint32_t number, stru
 uint32_t dgraft_slot_of_version(uint64_t version);
 
 /* header->refusal and file_bytes are not written; a decoder sets refusal. */
+/* `made_bytes` of a placeholder: the header of a segment that is prepared and not used yet. No segment has this size. */
+#define DGRAFT_PLACEHOLDER_BYTES 1u
+
 void dgraft_segment_encode(const struct dgraft_segment_header *header, uint8_t out[DGRAFT_BLOCK_BYTES]);
 void dgraft_segment_decode(const uint8_t *bytes, size_t size, struct dgraft_segment_header *out);
 

@@ -1,8 +1,6 @@
 /* Fills, counts and hands out segments that are prepared ahead of their use (segment_pool.h). */
 #include "segment_pool.h"
 
-#include "disk_format.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,26 +10,34 @@
 /* How much is written and synced at once. A sync of the log that begins meanwhile may have to wait for it. */
 #define SLICE_BYTES (1024u * 1024)
 
-/* What is cleared of a used segment: its header, and the place of the first batch. */
-#define CLEARED_BYTES (2u * DGRAFT_BLOCK_BYTES)
+/* Marks the number of a file `spare-<number>` between the listing and its renaming. */
+#define OLD_NAME (UINT64_C(1) << 63)
 
 enum { NAME_BYTES = 32, NUMBER_DIGITS = 16 };
 
 static const char draft_name[] = "spare.new";
+static const char prefix[] = "spare.";
+static const char old_prefix[] = "spare-"; /* of versions 0.1.0 and 0.1.1; as long as `prefix` */
 
 static void spare_name(uint64_t number, char name[NAME_BYTES])
 {
-    (void)snprintf(name, NAME_BYTES, "spare-%016" PRIu64, number);
+    (void)snprintf(name, NAME_BYTES, "%s%016" PRIu64, (number & OLD_NAME) != 0 ? old_prefix : prefix,
+                   number & ~OLD_NAME);
+}
+
+static bool has_old_prefix(const char *name)
+{
+    return strncmp(name, old_prefix, sizeof old_prefix - 1) == 0;
 }
 
 uint64_t dgraft_pool_number(const char *name)
 {
-    static const char prefix[] = "spare-";
     uint64_t number = 0;
     if (strcmp(name, draft_name) == 0) {
         return UINT64_MAX;
     }
-    if (strncmp(name, prefix, sizeof prefix - 1) != 0 || strlen(name) != sizeof prefix - 1 + NUMBER_DIGITS) {
+    if ((strncmp(name, prefix, sizeof prefix - 1) != 0 && !has_old_prefix(name)) ||
+        strlen(name) != sizeof prefix - 1 + NUMBER_DIGITS) {
         return 0;
     }
     for (const char *digit = name + sizeof prefix - 1; *digit != '\0'; digit++) {
@@ -72,7 +78,29 @@ static int list_name(void *context, const char *name)
     if (number >= pool->next_number) {
         pool->next_number = number + 1;
     }
-    return add(pool, number) ? 0 : -ENOMEM;
+    return add(pool, has_old_prefix(name) ? number | OLD_NAME : number) ? 0 : -ENOMEM;
+}
+
+/* Renames the spares of earlier versions, durably. Returns 0 or a negative errno. */
+static int rename_old_spares(struct dgraft_pool *pool)
+{
+    char old[NAME_BYTES];
+    char name[NAME_BYTES];
+    bool found = false;
+    for (size_t i = pool->count; i-- > 0;) {
+        if ((pool->numbers[i] & OLD_NAME) == 0) {
+            continue;
+        }
+        found = true;
+        spare_name(pool->numbers[i], old);
+        pool->numbers[i] = pool->next_number++;
+        spare_name(pool->numbers[i], name);
+        if (dgraft_disk_rename(pool->disk, old, name) != 0) { /* a full disk may have no room for the name */
+            (void)dgraft_disk_unlink(pool->disk, old);
+            pool->numbers[i] = pool->numbers[--pool->count];
+        }
+    }
+    return found ? dgraft_disk_sync_directory(pool->disk) : 0;
 }
 
 int dgraft_pool_open(struct dgraft_pool *pool, struct dgraft_disk *disk, uint64_t segment_bytes, uint32_t wanted)
@@ -90,7 +118,7 @@ int dgraft_pool_open(struct dgraft_pool *pool, struct dgraft_disk *disk, uint64_
         pool->count = 0;
         result = disk->fs->ops->list(disk->fs, disk->place, list_name, pool);
     } while (result == -EINTR && ++tries < 1000);
-    return result;
+    return result != 0 ? result : rename_old_spares(pool);
 }
 
 void dgraft_pool_close(struct dgraft_pool *pool)
@@ -217,16 +245,14 @@ static bool take_back(struct dgraft_pool *pool, const char *name)
     return true;
 }
 
-/* Clears the beginning of the segment that was taken back, and adds it to the pool. If a program still reads the file,
- * it must not see it change; no other can open it, because its old name is gone. Returns 0 or a negative errno. */
+/* Adds the segment that was taken back to the pool. If a program still reads the file, it must not see it change; no
+ * other can open it, because its old name is gone. Returns 0 or a negative errno. */
 static int recycle(struct dgraft_pool *pool)
 {
     struct dgraft_disk *disk = pool->disk;
     const int result = dgraft_disk_sync_directory(disk);
-    const bool cleared = result == 0 && dgraft_disk_unshared(disk, pool->draft) &&
-                         dgraft_disk_zero(disk, pool->draft, 0, CLEARED_BYTES) == 0 &&
-                         dgraft_disk_sync(disk, pool->draft) == 0;
-    (void)(cleared ? finish(pool) : give_up(pool));
+    const bool usable = result == 0 && dgraft_disk_unshared(disk, pool->draft);
+    (void)(usable ? finish(pool) : give_up(pool));
     return result;
 }
 
@@ -275,9 +301,21 @@ void dgraft_pool_return(struct dgraft_pool *pool, const char *name)
     (void)pthread_mutex_unlock(&pool->drafting);
 }
 
-int dgraft_pool_take(struct dgraft_pool *pool, const char *name)
+/* Writes the placeholder, clears the place of the first batch, and syncs both. Returns 0 or a negative errno. */
+static int write_placeholder(struct dgraft_disk *disk, int file, const struct dgraft_segment_header *placeholder)
+{
+    uint8_t blocks[2 * DGRAFT_BLOCK_BYTES] = {0};
+    struct iovec piece = {blocks, sizeof blocks};
+    dgraft_segment_encode(placeholder, blocks);
+    const int result = dgraft_disk_write(disk, file, &piece, 1, 0);
+    return result < 0 ? result : dgraft_disk_sync(disk, file);
+}
+
+int dgraft_pool_take(struct dgraft_pool *pool, const struct dgraft_segment_header *placeholder)
 {
     char spare[NAME_BYTES];
+    char name[DGRAFT_SEGMENT_NAME_BYTES];
+    dgraft_segment_name(placeholder->sequence, name);
     atomic_store(&pool->given_up, false);
     for (uint64_t number = pop(pool, 0); number != 0; number = pop(pool, 0)) {
         spare_name(number, spare);
@@ -289,8 +327,8 @@ int dgraft_pool_take(struct dgraft_pool *pool, const char *name)
             return file;
         }
         const int64_t size = dgraft_disk_size(pool->disk, file);
-        if (size != (int64_t)pool->segment_bytes) {
-            /* It was made when segments had another size. */
+        if (size != (int64_t)pool->segment_bytes || write_placeholder(pool->disk, file, placeholder) < 0) {
+            /* It was made when segments had another size, or it cannot be written. */
             dgraft_disk_close(pool->disk, file);
             (void)dgraft_disk_unlink(pool->disk, spare);
             continue;

@@ -175,7 +175,8 @@ static int find_batches(struct dgraft_scan *scan, uint64_t older, bool empty, bo
     return error;
 }
 
-int dgraft_scan_header(struct dgraft_scan *scan, uint64_t older, struct dgraft_segment_header *out, bool *behind)
+int dgraft_scan_header(struct dgraft_scan *scan, uint64_t older, enum dgraft_segment_rank rank,
+                       struct dgraft_segment_header *out, bool *behind)
 {
     const uint64_t file_bytes = scan->window.file_bytes;
     const size_t size = file_bytes < DGRAFT_BLOCK_BYTES ? (size_t)file_bytes : DGRAFT_BLOCK_BYTES;
@@ -188,6 +189,10 @@ int dgraft_scan_header(struct dgraft_scan *scan, uint64_t older, struct dgraft_s
             return error;
         }
         dgraft_segment_decode(bytes == NULL ? (const uint8_t *)"" : bytes, bytes == NULL ? 0 : size, out);
+        if (rank == DGRAFT_RANK_NEWEST && out->refusal == DGRAFT_ACCEPT &&
+            out->made_bytes == DGRAFT_PLACEHOLDER_BYTES) {
+            *out = (struct dgraft_segment_header){.refusal = DGRAFT_REFUSAL_EMPTY};
+        }
         out->file_bytes = file_bytes;
         if (out->refusal == DGRAFT_ACCEPT) {
             *behind = false;

@@ -11,6 +11,10 @@ enum { LOOK_EVERY = 16 };
 /* A batch counts as large if it takes this fraction of a segment: 8 KiB by default. */
 enum { LARGE_BATCH_PART = 1024 };
 
+/* A placeholder's first batch is this far ahead of the log: further than the current segment can take it. Earlier
+ * versions would report the batch as lost if the log had passed its number. */
+#define PLACEHOLDER_LEAD (UINT64_C(1) << 32)
+
 static void note_failure(struct dgraft_writer *writer, const char *verb, const char *name, int error)
 {
     writer->failure.verb = verb;
@@ -102,7 +106,11 @@ static int make_segment(struct dgraft_writer *writer, const char *name, uint64_t
  * errno. */
 static int take_from_pool(struct dgraft_writer *writer, const char *name)
 {
-    const int file = dgraft_pool_take(&writer->pool, name);
+    const struct dgraft_segment_header placeholder = {.identity = writer->identity,
+                                                      .sequence = dgraft_segment_sequence(name),
+                                                      .first_batch = writer->next_number + PLACEHOLDER_LEAD,
+                                                      .made_bytes = DGRAFT_PLACEHOLDER_BYTES};
+    const int file = dgraft_pool_take(&writer->pool, &placeholder);
     const int result = file < 0 ? file : dgraft_disk_sync_directory(writer->disk);
     if (result < 0 && file >= 0) {
         dgraft_disk_close(writer->disk, file);

@@ -28,7 +28,7 @@ struct dgraft_writer {
     struct dgraft_segment_header header; /* of the current segment, unless `fresh` */
     uint64_t number;                     /* number of the newest batch in force */
     uint32_t chain;                      /* its checksum */
-    uint64_t next_number;                /* number of the next batch: higher than any that was ever begun */
+    _Atomic uint64_t next_number;        /* number of the next batch: higher than any that was ever begun */
     struct dgraft_direct direct;         /* active while `file` is written past the page cache */
     atomic_bool log_was_read;            /* since the current segment began */
     pthread_mutex_t spare_lock; /* held while a segment is prepared or taken; protects the next three fields and
@@ -70,8 +70,8 @@ void dgraft_writer_lack(struct dgraft_writer *writer);
  * checks whether there is enough space again. */
 void dgraft_writer_spare(struct dgraft_writer *writer);
 
-/* Returns the next segment to the pool, where its contents do not count. Version e6f125e does not know that it may hold
- * old batches, and would take it for a segment that lost its header. */
+/* Returns the next segment to the pool, where its contents do not count. If version 0.1.1 prepared it, it may
+ * hold old batches without a placeholder (segment_pool.h). */
 void dgraft_writer_return(struct dgraft_writer *writer);
 
 /* Closes all files. */

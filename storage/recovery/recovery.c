@@ -132,14 +132,16 @@ static enum dgraft_status read_header(struct dgraft_pass *pass, size_t at, uint6
         return status;
     }
     bool behind = false;
-    const int error = dgraft_scan_header(&pass->scan, older, &segment->header, &behind);
+    const bool newest = at + 1 == out->segment_count;
+    const int error = dgraft_scan_header(&pass->scan, older, newest ? DGRAFT_RANK_NEWEST : DGRAFT_RANK_OLDER,
+                                         &segment->header, &behind);
     dgraft_scan_close(&pass->scan);
     if (error != 0) {
         return dgraft_pass_failed(pass, segment->sequence, error);
     }
     const struct dgraft_segment_facts facts = {
         .header = segment->header.refusal,
-        .newest = at + 1 == out->segment_count,
+        .newest = newest,
         .only = out->segment_count == 1,
         .behind = behind,
         .own = dgraft_identity_equal(&segment->header.identity, &out->identity),

@@ -4,7 +4,7 @@
  *     DIR/lock                   held by the process that has the directory open
  *     DIR/state                  identity, term and vote: two pairs of slots (docs/log-format.md)
  *     DIR/log-0000000000000001   segments of the log: a chain of batches
- *     DIR/spare-0000000000000001 future segments, prepared while the node was idle
+ *     DIR/spare.0000000000000001 future segments, prepared while the node was idle
  *     DIR/snapshot-<index>-<term>  the state machine's state after that entry; the log may begin after it
  *
  * One thread, the owner, uses a store. dgraft_storage_perform may run on another thread, one call at a time; meanwhile

@@ -90,10 +90,10 @@ Test(pool, fills_slice_by_slice_and_names_what_is_durable)
     cr_assert(dgraft_storage_fill(storage));
     cr_assert(there("node/spare.new"));
     cr_assert(dgraft_storage_fill(storage));
-    cr_assert_not(there("node/spare-0000000000000001"));
+    cr_assert_not(there("node/spare.0000000000000001"));
     cr_assert_eq(stats_now().spares, 0);
     cr_assert_not(dgraft_storage_fill(storage), "the third slice is the last");
-    cr_assert(there("node/spare-0000000000000001"));
+    cr_assert(there("node/spare.0000000000000001"));
     cr_assert_not(there("node/spare.new"));
     cr_assert_eq(stats_now().spares, 1);
     cr_assert_not(dgraft_storage_wants_fill(storage));
@@ -109,7 +109,7 @@ Test(pool, the_next_segment_is_taken_from_it_and_not_made)
     const uint64_t before = stats_now().bytes_written;
     dgraft_storage_spare(storage);
     cr_assert_not(dgraft_storage_wants_spare(storage));
-    cr_assert_eq(stats_now().bytes_written, before);
+    cr_assert_eq(stats_now().bytes_written, before + 8192, "only the placeholder and the first batch's place");
     cr_assert_eq(stats_now().spares, 1);
     cr_assert(there("node/log-0000000000000002"));
     begin_segment(100);
@@ -127,7 +127,7 @@ Test(pool, serves_a_write_that_finds_no_next_segment)
     begin_segment(100);
     cr_assert_eq(stats_now().spares, 0);
     cr_assert_eq(stats_now().spares_late, 1);
-    cr_assert_not(there("node/spare-0000000000000001"));
+    cr_assert_not(there("node/spare.0000000000000001"));
     dgraft_storage_abandon(storage);
     open_store(1, 16384);
     const char *differs = rig_differs(storage, wanted);
@@ -238,7 +238,7 @@ Test(pool, what_a_spare_holds_is_no_part_of_the_log)
     /* A segment of this very log, of the right size, under a spare's name. */
     uint64_t size;
     const uint8_t *bytes = memory_fs_bytes(memory, "node/log-0000000000000002", &size);
-    memory_fs_put(memory, "node", "node/spare-0000000000000007", bytes, size);
+    memory_fs_put(memory, "node", "node/spare.0000000000000007", bytes, size);
     open_store(1, 16384);
     const char *differs = rig_differs(storage, wanted);
     cr_assert_null(differs, "%s", differs);
@@ -248,19 +248,19 @@ Test(pool, what_another_process_left_is_used_or_removed)
 {
     static const uint8_t bytes[16384];
     memory_fs_put(memory, "node", "node/spare.new", bytes, 700);
-    memory_fs_put(memory, "node", "node/spare-0000000000000004", bytes, sizeof bytes);
-    memory_fs_put(memory, "node", "node/spare-0000000000000009", bytes, 8192);
+    memory_fs_put(memory, "node", "node/spare.0000000000000004", bytes, sizeof bytes);
+    memory_fs_put(memory, "node", "node/spare.0000000000000009", bytes, 8192);
     open_store(2, 16384);
     cr_assert_eq(stats_now().spares, 2);
     (void)fill();
     cr_assert_not(there("node/spare.new"));
     /* The one of another size is found out when its turn comes. */
     begin_segment(100);
-    cr_assert_not(there("node/spare-0000000000000009"));
-    cr_assert_not(there("node/spare-0000000000000004"));
+    cr_assert_not(there("node/spare.0000000000000009"));
+    cr_assert_not(there("node/spare.0000000000000004"));
     cr_assert_eq(stats_now().spares, 0);
     (void)fill();
-    cr_assert(there("node/spare-0000000000000010"), "numbers are not used again");
+    cr_assert(there("node/spare.0000000000000010"), "numbers are not used again");
     const char *differs = rig_differs(storage, wanted);
     cr_assert_null(differs, "%s", differs);
 }
@@ -274,8 +274,8 @@ Test(pool, gives_back_what_is_more_than_wanted)
     cr_assert(dgraft_storage_wants_fill(storage));
     cr_assert_eq(fill(), 3);
     cr_assert_eq(stats_now().spares, 2);
-    cr_assert(there("node/spare-0000000000000002"));
-    cr_assert_not(there("node/spare-0000000000000003"));
+    cr_assert(there("node/spare.0000000000000002"));
+    cr_assert_not(there("node/spare.0000000000000003"));
 }
 
 Test(pool, ends_trying_on_a_full_disk_until_the_next_segment_begins)
@@ -316,12 +316,12 @@ Test(pool, is_counted_by_inspection_and_not_looked_into)
     const struct dgraft_inspect_visitor silent = {.context = NULL};
     open_store(3, 16384);
     (void)fill();
-    memory_fs_bytes(memory, "node/spare-0000000000000002", &(uint64_t){0})[5000] = 7;
+    memory_fs_bytes(memory, "node/spare.0000000000000002", &(uint64_t){0})[5000] = 7;
     cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), "node", &silent, &summary, &why), DGRAFT_OK);
     cr_assert_eq(summary.spares, 3);
     cr_assert_eq(summary.notes, 0);
     cr_assert_eq(summary.damages, 0);
-    cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), "node/spare-0000000000000002", &silent, &summary, &why),
+    cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), "node/spare.0000000000000002", &silent, &summary, &why),
                  DGRAFT_OK);
     cr_assert_eq(summary.spares, 1);
     cr_assert_eq(summary.damages, 0);
@@ -334,7 +334,9 @@ Test(pool, knows_its_names)
         uint64_t number;
     } names[] = {{"spare-0000000000000001", 1},
                  {"spare-9999999999999999", UINT64_C(9999999999999999)},
+                 {"spare.0000000000000007", 7},
                  {"spare.new", UINT64_MAX},
+                 {"spare_0000000000000001", 0},
                  {"spare-0000000000000000", 0},
                  {"spare-1", 0},
                  {"spare-00000000000000001", 0},
@@ -387,7 +389,7 @@ Test(pool, keeps_segments_that_the_log_drops_and_the_log_writes_over_them)
     fill_segment();
     fill_segment();
     cr_assert_eq(stats_now().spares, 0);
-    cr_assert_lt(stats_now().bytes_written - before, 3 * 16384u, "no segment was filled with zeros");
+    cr_assert_lt(stats_now().bytes_written - before, 2 * 26000u, "no segment was filled with zeros");
     reopen();
     begin_segment(100);
     reopen();
@@ -456,6 +458,115 @@ Test(pool, a_used_segment_without_a_header_is_lost_although_old_batches_follow)
         cr_assert(there("node/log-0000000000000005"));
         cr_assert_eq(lose_beginning("node/log-0000000000000005", size), DGRAFT_STATUS_DAMAGED);
     }
+}
+
+static struct dgraft_segment_header header_of(const char *path)
+{
+    struct dgraft_segment_header header;
+    uint64_t size;
+    const uint8_t *bytes = memory_fs_bytes(memory, path, &size);
+    cr_assert_not_null(bytes, "%s", path);
+    dgraft_segment_decode(bytes, size, &header);
+    return header;
+}
+
+static void assert_inspection_finds_nothing(void)
+{
+    struct dgraft_inspect_summary summary;
+    const struct dgraft_inspect_visitor silent = {.context = NULL};
+    cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), "node", &silent, &summary, &why), DGRAFT_OK);
+    cr_assert_eq(summary.damages + summary.notes + summary.torn_bytes, 0);
+}
+
+/* Version 0.1.0 takes old batches for a lost segment, unless a valid header announces a batch that is not due yet. */
+Test(pool, old_batches_follow_a_placeholder_whatever_a_crash_leaves)
+{
+    open_store(0, 16384);
+    drop_two();
+    cr_assert_not(there("node/spare-0000000000000001"));
+    dgraft_storage_spare(storage);
+    write_entries(1, 10);
+    const uint64_t newest_batch = storage->writer.number;
+    cr_assert_eq(memory_fs_uncertain(memory), 0);
+    const struct dgraft_segment_header header = header_of("node/log-0000000000000005");
+    cr_assert_eq(header.refusal, DGRAFT_ACCEPT);
+    cr_assert_eq(header.sequence, 5);
+    cr_assert(dgraft_identity_equal(&header.identity, &storage->identity));
+    cr_assert_gt(header.first_batch, newest_batch + (1u << 30) / DGRAFT_BATCH_HEADER_BYTES);
+}
+
+Test(pool, a_segment_with_a_placeholder_is_used_next)
+{
+    open_store(0, 16384);
+    drop_two();
+    dgraft_storage_spare(storage);
+    assert_inspection_finds_nothing();
+    reopen();
+    fill_segment();
+    cr_assert_lt(header_of("node/log-0000000000000005").first_batch, 100);
+    reopen();
+}
+
+Test(pool, a_placeholder_that_an_earlier_version_skipped_is_no_damage)
+{
+    static const uint8_t zeros[16384];
+    open_store(0, 16384);
+    drop_two();
+    dgraft_storage_spare(storage);
+    memory_fs_put(memory, "node", "node/log-0000000000000006", zeros, sizeof zeros);
+    reopen();
+    begin_segment(100);
+    reopen();
+    struct dgraft_inspect_summary summary;
+    const struct dgraft_inspect_visitor silent = {.context = NULL};
+    cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), "node", &silent, &summary, &why), DGRAFT_OK);
+    cr_assert_eq(summary.damages, 0);
+}
+
+Test(pool, a_placeholder_before_new_batches_is_a_lost_header)
+{
+    const struct dgraft_storage_options options = {.segment_bytes = 16384, .runs_max = 8};
+    uint8_t placeholder[DGRAFT_BLOCK_BYTES];
+    uint64_t size;
+    open_store(0, 16384);
+    drop_two();
+    dgraft_storage_spare(storage);
+    memcpy(placeholder, memory_fs_bytes(memory, "node/log-0000000000000005", &size), sizeof placeholder);
+    begin_segment(6000);
+    dgraft_storage_abandon(storage);
+    storage = NULL;
+    memcpy(memory_fs_bytes(memory, "node/log-0000000000000005", &size), placeholder, sizeof placeholder);
+    cr_assert_eq(dgraft_storage_open(memory_fs_seam(memory), "node", &options, &storage, &why), DGRAFT_STATUS_DAMAGED);
+}
+
+Test(pool, renames_the_spares_of_earlier_versions_and_keeps_its_own)
+{
+    static const uint8_t bytes[16384] = {[9000] = 1};
+    memory_fs_put(memory, "node", "node/spare-0000000000000001", bytes, sizeof bytes);
+    memory_fs_put(memory, "node", "node/spare-0000000000000002", bytes, sizeof bytes);
+    memory_fs_put(memory, "node", "node/spare.0000000000000002", bytes, sizeof bytes);
+    open_store(3, 16384);
+    cr_assert_not(there("node/spare-0000000000000001"));
+    cr_assert_not(there("node/spare-0000000000000002"));
+    cr_assert_eq(memory_fs_uncertain(memory), 0);
+    const uint64_t before = stats_now().bytes_written;
+    for (uint64_t left = 3; left > 0; left--) {
+        cr_assert_eq(stats_now().spares, left);
+        fill_segment();
+    }
+    cr_assert_lt(stats_now().bytes_written - before, 3 * 26000u, "no segment was filled with zeros");
+    reopen();
+}
+
+Test(pool, an_old_segment_is_inspected_as_a_spare)
+{
+    struct dgraft_inspect_summary summary;
+    const struct dgraft_inspect_visitor silent = {.context = NULL};
+    open_store(0, 16384);
+    drop_two();
+    cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), "node/spare.0000000000000002", &silent, &summary, &why),
+                 DGRAFT_OK);
+    cr_assert_eq(summary.spares, 1);
 }
 
 /* At each sync somebody else prepares the next segment, if it may, and the power fails. */

@@ -103,7 +103,7 @@ static void name_call(const struct memory_fs_call *failed, char name[CELL_BYTES]
         const char *begins;
         const char *kind;
     } kinds[] = {{"lock", "lock"},    {"state", "state"},        {"log-", "log"},           {"spare.new", "draft"},
-                 {"spare-", "spare"}, {"snapshot.part", "part"}, {"snapshot.new", "draft"}, {"snapshot-", "snapshot"}};
+                 {"spare.", "spare"}, {"snapshot.part", "part"}, {"snapshot.new", "draft"}, {"snapshot-", "snapshot"}};
     const char *file = strncmp(failed->path, "node/", 5) == 0 ? failed->path + 5 : "directory";
     const char *kind = "directory";
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
