@@ -1,6 +1,6 @@
 /* proposers DIRECTORY PORT THREADS EACH SECONDS: prints how many commands of 128 bytes a second are committed by three
  * nodes in one process, proposed by so many threads with so many commands under way each. A thread sleeps until its
- * oldest command is answered. Compiles with the headers of the last release, too. */
+ * oldest command is answered. Compiles with the headers of 0.1.0, too. */
 #include <dgraft/node.h>
 
 #include <pthread.h>

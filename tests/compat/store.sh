@@ -1,112 +1,157 @@
 #!/bin/bash
-# store.sh PREFIX [joined | moved | reused]: has the dgraft that is installed in PREFIX make the directories of tests/compat/stored, which later
-# versions must open. Run it once for each release.
+# store.sh PREFIX VERSION NAME...: has the dgraft that is installed in PREFIX make the archives stored/VERSION-NAME.tar.xz, which
+# later versions must open (stored.sh). A release makes all that it can.
 #
 #   one      a cluster of one: a snapshot, and a log that begins behind it
 #   three    node 1 ended well; 2 was killed within a write; 3 has a damaged entry; 4 was made to join, and never started
 #   five     nodes 1 to 3 ended well; 4 has a new disk, and 5 is a founder: neither was ever started
-#   joined   nodes 1, 2 and 4 ended well, and 4 had joined; 3 is a founder that was never started. Made by itself, by a version
-#            whose `state` may have slots of version 3
-#   moved    a cluster of one, whose log names a member by an address of more than 63 characters; a file `moved` replaces that
-#   reused   a cluster of one that was killed while it wrote over old segments
+#   copy     the backup of 0.1.0, which has no command for it: a copy of the stopped only voter's directory
+# From 0.1.1:
+#   joined   nodes 1, 2 and 4 ended well, and 4 had joined; 3 is a founder that was never started. `state` has version 3
+#   moved    a cluster of one, whose log and snapshot name a member by an address of more than 63 characters (member list
+#            version 2); a file `moved` replaces that
+#   reused   a cluster of one that was killed while it wrote over old segments, with one as its next segment and one as a spare
+#   keys     a cluster of one, a file with two keys, a clients' key for each, and what `raftctl key show` prints
+#   backup   a backup, and node 1 of a cluster of three that was formatted from it
+#   replica  the directory of programs/0.1.1/replica_member.c, with a saved state and later commands
 #
 # Each also has the files that were loaded into it, as `files`.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/cluster/nodes.sh
 source "$here/../cluster/nodes.sh"
-prefix=$(realpath "$1")
+# shellcheck source=tests/compat/common.sh
+source "$here/common.sh"
+prefix=$(realpath "$1") version=$2
 PATH=$prefix/bin:$PATH
 cd "$work"
 mkdir files
-for number in {1..30}; do echo "number $number" >files/$number; done
+for number in {1..30}; do echo "number $number" >"files/$number"; done
 printf 'large%.0s' {1..200000} >files/large
-
-# keep NAME: segments are mostly zeros, which take no room here.
-keep() {
-    tar --create --sparse --hole-detection=raw --sort=name --owner=0 --group=0 n? files | xz -9e >"$here/stored/$1.tar.xz"
-    rm -rf n? flight?
-}
 
 # offset NODE SELECT: where in its newest segment the last batch or record lies that jq selects.
 offset() {
     raftctl inspect --json --records "n$1" | jq -r "select($2) | \"\(.path) \(.offset)\"" | tail -n 1
 }
 
-mkdir -p "$here/stored"
-if [ "${2:-}" = joined ]; then
-    DGRAFT_SERVERS=$(servers 1 2 4)
-    for node in {1..3}; do raftctl format n$node --cluster compat --node $node --members "$(members 3)"; done
-    for node in 1 2; do start $node "$prefix/bin"; done
+# holds CONDITION: on the status of node 1.
+holds() {
+    { raftctl status --json || true; } | jq -e ".servers[0].status | $1"
+}
+
+# alone [OPTION...]: starts a cluster of one, and loads the files.
+alone() {
+    DGRAFT_SERVERS=$(servers 1)
+    found 1 "$prefix/bin" "$@"
+    patiently raftctl load files
+}
+
+make_one() {
+    alone --snapshot-tail 1
+    for _ in {1..10}; do raftctl load files/large; done # a segment holds 8 MiB
+    raftctl snapshot
+    patiently holds '.snapshots.segments_dropped > 0'
+    raftctl load files
+    stop TERM 1
+}
+
+make_three() {
+    local file at
+    found 3 "$prefix/bin"
     patiently raftctl load files
     raftctl format n4 --node 4 --join "$DGRAFT_SERVERS"
-    start 4 "$prefix/bin" --listen 127.83.0.4:7001
-    patiently raftctl member add 4=127.83.0.4:7001
-    voter() {
-        raftctl member list | grep -qE '^ *4 .*voter'
-    }
-    patiently voter
-    stop TERM 1 2 4
-    keep joined
-    exit
-fi
-if [ "${2:-}" = moved ]; then
-    DGRAFT_SERVERS=$(servers 1)
-    found 1 "$prefix/bin"
+    stop KILL 2
+    stop TERM 1 3
+    read -r file at < <(offset 2 '.type == "batch"')
+    dd if=/dev/zero of="$file" bs=1 seek=$((at + 100)) count=400 conv=notrunc status=none
+    read -r file at < <(offset 3 '.type == "record" and .kind == "COMMAND"')
+    printf '\xff' | dd of="$file" bs=1 seek=$((at + 41)) conv=notrunc status=none
+}
+
+make_five() {
+    for node in {1..5}; do raftctl format "n$node" --cluster compat --node "$node" --members "$(members 5)"; done
+    for node in {1..4}; do start "$node" "$prefix/bin"; done
     patiently raftctl load files
+    stop TERM 4
+    rm -rf n4
+    patiently raftctl format n4 --node 4 --replace "$DGRAFT_SERVERS"
+    stop TERM 1 2 3
+}
+
+make_copy() {
+    alone --spares 0
+    raftctl put deleted value
+    raftctl snapshot
+    patiently holds '.snapshots.made > 0'
+    raftctl delete deleted
+    stop TERM 1
+    mv n1 stored-backup
+}
+
+make_joined() {
+    DGRAFT_SERVERS=$(servers 1 2 4)
+    for node in {1..3}; do raftctl format "n$node" --cluster compat --node "$node" --members "$(members 3)"; done
+    for node in 1 2; do start "$node" "$prefix/bin"; done
+    patiently raftctl load files
+    raftctl format n4 --node 4 --join "$DGRAFT_SERVERS"
+    start 4 "$prefix/bin"
+    patiently raftctl member add 4=127.83.0.4:7001
+    patiently holds 'any(.members[]; .id == 4 and .role == "voter")'
+    stop TERM 1 2 4
+}
+
+make_moved() {
+    alone
     patiently raftctl member move 1="$(printf '0%.0s' {1..60})177.0123.0.1:7001" # octal numbers: 127.83.0.1
+    raftctl snapshot
+    patiently holds '.snapshots.made > 0'
     stop TERM 1
     raftctl member move n1 1=127.83.0.1:7001
-    keep moved
-    exit
-fi
-if [ "${2:-}" = reused ]; then
-    DGRAFT_SERVERS=$(servers 1)
-    found 1 "$prefix/bin" --snapshot-tail 1
-    snapshots() {
-        raftctl status --json | jq -e ".servers[0].status.snapshots.made >= $1"
-    }
-    for number in {1..3}; do
-        for _ in {1..20}; do patiently raftctl load files/large; done
-        raftctl snapshot
-        patiently snapshots "$number"
-    done
-    for _ in {1..10}; do patiently raftctl load files/large; done
-    patiently raftctl load files
-    stop KILL 1
-    keep reused
-    exit
-fi
-found 1 "$prefix/bin" --snapshot-tail 1
-DGRAFT_SERVERS=$(servers 1)
-patiently raftctl load files
-for number in {1..10}; do raftctl load files/large; done # a segment holds 8 MiB
-raftctl snapshot
-dropped() {
-    raftctl status --json | jq -e '.servers[0].status.snapshots.segments_dropped > 0'
 }
-patiently dropped
-raftctl load files
-stop TERM 1
-keep one
 
-DGRAFT_SERVERS=$(servers {1..3})
-found 3 "$prefix/bin"
-patiently raftctl load files
-raftctl format n4 --node 4 --join "$DGRAFT_SERVERS"
-stop KILL 2
-stop TERM 1 3
-read -r file at < <(offset 2 '.type == "batch"')
-dd if=/dev/zero of="$file" bs=1 seek=$((at + 100)) count=400 conv=notrunc status=none
-read -r file at < <(offset 3 '.type == "record" and .kind == "COMMAND"')
-printf '\xff' | dd of="$file" bs=1 seek=$((at + 41)) conv=notrunc status=none
-keep three
+# It reuses a segment only if it drops one before it has filled a new spare, which may take long on a busy machine.
+make_reused() {
+    alone --snapshot-every 2 --snapshot-tail 1 --spares 1 --scrub 0 # the scrubber would hold the segment open
+    until reuses 1; do raftctl load files/large; done
+    for _ in {1..8}; do raftctl load files/large; done
+    raftctl load files
+    until reuses 1; do raftctl load files/large; done
+    stop KILL 1
+}
 
-for node in {1..5}; do raftctl format n$node --cluster compat --node $node --members "$(members 5)"; done
-for node in {1..4}; do start $node "$prefix/bin"; done
-patiently raftctl load files
-stop TERM 4
-rm -rf n4
-patiently raftctl format n4 --node 4 --replace "$DGRAFT_SERVERS"
-stop TERM 1 2 3
-keep five
+make_keys() {
+    for key in first second; do
+        raftctl key new $key.key
+        raftctl key client $key.key stored-$key-client.key
+    done
+    (umask 077 && cat first.key second.key >stored-cluster.key)
+    raftctl key show stored-cluster.key >stored-numbers
+    DGRAFT_KEY=stored-first-client.key alone --key stored-cluster.key
+    stop TERM 1
+}
+
+make_backup() {
+    alone
+    raftctl put deleted value
+    raftctl delete deleted
+    raftctl backup stored-backup
+    stop TERM 1
+    rm -rf n1
+    raftctl format n1 --cluster restored --node 1 --members "$(members 3)" --from stored-backup
+}
+
+make_replica() {
+    build_member "$prefix" member
+    ./member n1 large >/dev/null
+    ./member n1 | tail -n 1 | cut -d ' ' -f 2 >stored-count
+    ls n1/snapshot-*
+}
+
+shopt -s nullglob
+for name in "${@:3}"; do
+    DGRAFT_SERVERS=$(servers 1 2 3)
+    "make_$name"
+    # Segments are mostly zeros, which take no room here.
+    tar --create --sparse --hole-detection=raw --sort=name --owner=0 --group=0 n? stored-* files | xz -9e >"$here/stored/$version-$name.tar.xz"
+    rm -rf n? stored-* flight?
+done

@@ -40,8 +40,8 @@ fields() {
         sed 's/ seed string$/ seed number/' # text when it is beyond 2^63
 }
 
-for command in raftd raftctl\ {format,inspect,verify,put,get,delete,load,status,member,snapshot,transfer,key,replay,decode}; do
-    options "$command"
+for command in raftd raftctl\ {format,inspect,verify,put,get,list,delete,load,status,member,snapshot,backup,transfer,key,replay,decode}; do
+    if $command --help >/dev/null 2>&1; then options "$command"; fi # an earlier release has fewer commands
 done | sort -u
 
 found 1 "$servers"
@@ -64,11 +64,22 @@ raftctl member remove 1
 raftctl member remove 7
 raftctl member add nonsense
 raftctl member add 2=127.83.0.9:7001 --timeout 1
+raftctl member move 7=127.83.0.9:7001
+raftctl list
+raftctl list --json --sizes key
+raftctl list --files missing
+raftctl backup cluster.backup --timeout 3
+raftctl backup
+raftctl list --files cluster.backup
+raftctl inspect cluster.backup
+raftctl format restored --cluster restored --node 1 --members 1=127.83.0.9:7001 --from cluster.backup
+raftctl format empty --cluster restored --node 1 --members 1=127.83.0.9:7001 --from format.out
 raftctl transfer 2
 raftctl snapshot
 raftctl key new cluster.key
 raftctl key new cluster.key
 raftctl key client cluster.key client.key
+raftctl key show cluster.key
 raftctl format n2 --node 2 --join 127.83.0.1:7001
 raftctl format n2 --node 2 --join 127.83.0.1:7001
 raftctl format n3 --node 3
@@ -105,6 +116,7 @@ if [ $# -eq 2 ]; then
     fields status <status | sort -u
     exit
 fi
+{ raftctl list --json && raftctl list --json --sizes; } >"list" 2>/dev/null || true
 stop TERM 1 2 3
 # A byte in the middle of node 1's log changes; node 1 alone cannot mend it.
 read -r file offset < <(raftctl inspect --json n1 | jq -r 'select(.type == "record" and .kind == "COMMAND") | "\(.path) \(.offset)"' | tail -n 1)
@@ -116,6 +128,6 @@ raftctl inspect --json --payload json n1 >inspect || true
 raftctl verify --json n1 n2 n3 >verify || true
 raftctl replay --json --print state --print actions flight1 >replay
 for capture in "$captures"/*.pcap; do raftctl decode --json --records "$capture" 2>/dev/null || true; done >decode
-for command in status inspect verify replay decode; do
+for command in status list inspect verify replay decode; do
     fields $command <$command
 done | sort -u

@@ -1,9 +1,9 @@
 #!/bin/bash
-# upgrade.sh RELEASE TODAY first|last [sealed|survey]: three nodes of the last release are upgraded one by one while clients of
+# upgrade.sh RELEASE TODAY first|last [sealed|survey]: three nodes of a release are upgraded one by one while clients of
 # both versions write, the leader first or last. In between, with versions mixed, disks are lost and replaced, and a fourth
-# member joins; not over survey, where the release cannot do that. Every write succeeds, and is there at the end.
+# member joins; not over survey, where 0.1.0 cannot do that. Every write succeeds, and is there at the end.
 #
-# RELEASE and TODAY are folders that dgraft was installed into.
+# RELEASE and TODAY are folders that dgraft was installed into. RELEASE has its version as its name.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/cluster/nodes.sh
@@ -68,7 +68,7 @@ newcomers() {
     nodes+=(4)
 }
 
-# A leader of the new version does not move while members of the old one would lose it.
+# A leader of the new version does not move while members of 0.1.0 would lose it.
 stays() {
     patiently "$new/raftctl" transfer "${nodes[0]}"
     ! "$new/raftctl" member move "${nodes[0]}=127.83.0.9:7001" >moved 2>&1 || die "node ${nodes[0]} leads, and moved"
@@ -89,11 +89,11 @@ if [ "$order" = first ]; then nodes=("$leader" "${nodes[@]}"); else nodes+=("$le
 upgrade "${nodes[0]}"
 
 if [ "${4:-}" != survey ]; then
-    stays
+    [ "${1##*/}" != 0.1.0 ] || stays
     newcomers
 fi
 for node in "${nodes[@]:1}"; do upgrade "$node"; done
-if [ "${4:-}" = sealed ]; then # the others use a cipher by now that a node of the release does not know
+if [ "${4:-}" = sealed ]; then # the others use a cipher by now that a node of 0.1.0 does not know
     upgrade "${nodes[-1]}" "$old"
     upgrade "${nodes[-1]}"
 fi

@@ -72,6 +72,12 @@ works "$work/build"/{c_core,cxx_core,c_node,cxx_node,readme_example,counter,one_
 
 say 'found by pkg-config'
 [ "$(pkg-config --modversion libdgraft)" = "$(pkg-config --modversion libdgraft_core)" ]
+pkg-config --print-errors --exists 'libdgraft >= 0.1' 'libdgraft_core >= 0.1'
+version=$(pkg-config --modversion libdgraft)
+grep -q "^| $version |" CHANGELOG.md || { echo "the table in CHANGELOG.md lacks version $version" && exit 1; }
+for tool in raftd raftctl; do
+    [ "$("$prefix/bin/$tool" --version)" = "$tool $version" ] || { echo "$tool does not report $version" && exit 1; }
+done
 read -ra core < <(pkg-config --static --cflags --libs libdgraft_core)
 read -ra all < <(pkg-config --static --cflags --libs libdgraft)
 read -ra plain < <(pkg-config --cflags --libs libdgraft) # there is only an archive: without --static it must link, too

@@ -1,4 +1,4 @@
-// node_members DIRECTORY: a program for the nodes of the last release, in C++. Three nodes commit in a session, read,
+// node_members DIRECTORY: a program for the nodes of version 0.1.0, in C++. Three nodes commit in a session, read,
 // hand leadership over, make a snapshot, add a fourth node and remove the first one.
 #include <dgraft/node.h>
 

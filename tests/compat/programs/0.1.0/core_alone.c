@@ -1,4 +1,4 @@
-/* A program for the core of the last release: its own host for four cores, with logs and messages in memory, and stores
+/* A program for the core of version 0.1.0: its own host for four cores, with logs and messages in memory, and stores
  * that have no identity. Three nodes elect a leader and commit; a fourth joins and is promoted; then the leader is
  * lost, and the other three need each other's votes.
  */

@@ -1,4 +1,4 @@
-/* driver_own DIRECTORY: a program for the driver of the last release, with a transport and a file system of its own.
+/* driver_own DIRECTORY: a program for the driver of version 0.1.0, with a transport and a file system of its own.
  * Three drivers share one thread and a clock that moves only here. They commit with snapshots; one is killed, misses
  * more than the log keeps, and catches up.
  */
