@@ -369,7 +369,7 @@ static void add_silent_member(struct line *line, const struct status_cause *caus
     if (cause->other != 0) {
         add(line,
             ": another node %" PRIu64 " runs at its address. If that one was made with the wrong number, move its "
-                                      "directory aside, and make a new one "
+            "directory aside, and make a new one "
             "with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`",
             cause->other, cause->node);
     } else if (cause->other_detail != NULL) {
@@ -380,8 +380,33 @@ static void add_silent_member(struct line *line, const struct status_cause *caus
     }
 }
 
+static bool holds_last_copy(const struct status_judgement *judged, uint64_t node)
+{
+    for (unsigned i = 0; i < judged->count; i++) {
+        if (judged->causes[i].kind == STATUS_CAUSE_LAST_COPY && judged->causes[i].node == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds that a founder was formatted again, although another node remembers its old disk. */
+static void add_new_disk(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    add(line,
+        "; the disk of node %" PRIu64 " is new, and does not vote, because node %" PRIu64 " remembers another one",
+        cause->node, cause->other);
+    if (!holds_last_copy(judged, cause->other)) { /* otherwise it has no directory that could be kept */
+        add(line,
+            ". To keep the cluster's data, move the new directory aside, and make it again: `raftctl format DIR "
+            "--node %" PRIu64 " --replace SERVERS`; to start over without the data, stop node %" PRIu64
+            " and move its directory aside",
+            cause->node, cause->other);
+    }
+}
+
 /* Adds that a disk is not the recorded one, or lacks data that it had. */
-static void add_store(struct line *line, const struct status_cause *cause)
+static void add_store(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     if (cause->kind == STATUS_CAUSE_EMPTY) {
         add_empty(line, cause);
@@ -402,12 +427,7 @@ static void add_store(struct line *line, const struct status_cause *cause)
             "remove %" PRIu64 "`, then add it again",
             cause->node, cause->node);
     } else {
-        add(line,
-            "; the disk of node %" PRIu64 " is new, and does not vote, because node %" PRIu64 " remembers another one. "
-            "To keep the cluster's data, move the new directory aside, and make it again: `raftctl format DIR --node "
-            "%" PRIu64 " --replace SERVERS`; to "
-            "start over without the data, stop node %" PRIu64 " and move its directory aside",
-            cause->node, cause->other, cause->node, cause->other);
+        add_new_disk(line, judged, cause);
     }
 }
 
@@ -484,7 +504,7 @@ static void add_cause(struct line *line, const struct status_judgement *judged, 
     case STATUS_CAUSE_FOREIGN_STORE:
     case STATUS_CAUSE_REMEMBERED:
     case STATUS_CAUSE_EMPTY:
-        add_store(line, cause);
+        add_store(line, judged, cause);
         break;
     case STATUS_CAUSE_OTHER_KEY:
     case STATUS_CAUSE_STRANGER:

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -73,8 +74,9 @@ static int commit(struct dgraft_node *node)
     const struct timespec pause = {.tv_nsec = 10000000};
     struct iovec piece = {.iov_base = bytes, .iov_len = sizeof bytes};
     struct dgraft_proposal proposal = {.pieces = &piece, .piece_count = 1, .answered = on_answer};
+    struct dgraft_driver_status status = {.poisoned = false};
     int committed = 0;
-    for (int tries = 0; committed < COMMANDS && tries < 1000; tries++) {
+    for (int tries = 0; committed < COMMANDS && tries < 1000 && !status.poisoned; tries++) {
         if (dgraft_node_propose(node, &proposal) != DGRAFT_OK) {
             return committed;
         }
@@ -82,6 +84,7 @@ static int commit(struct dgraft_node *node)
         committed += said.fate == DGRAFT_PROPOSAL_COMMITTED;
         if (said.fate == DGRAFT_PROPOSAL_REFUSED) { /* it does not lead yet, or any more */
             (void)nanosleep(&pause, NULL);
+            dgraft_node_status(node, &status);
         }
     }
     return committed;
@@ -216,6 +219,21 @@ Test(node_directory, that_is_deleted_is_missed_although_its_files_have_other_lin
     struct dgraft_node *node = open_node("node");
     cr_expect_eq(commit(node), COMMANDS);
     cr_assert_eq(system("mkdir copy && ln node/state node/log-* copy && (rm -r node || rm -r node)"), 0);
+    cr_expect(notices(node));
+    dgraft_node_close(node);
+}
+
+/* As when somebody makes room on a full disk by deleting the directory. */
+Test(node_directory, that_is_deleted_is_missed_after_a_write_has_failed, .init = setup, .fini = teardown)
+{
+    struct rlimit before;
+    struct dgraft_node *node = open_node("node");
+    cr_assert(signal(SIGXFSZ, SIG_IGN) != SIG_ERR && getrlimit(RLIMIT_FSIZE, &before) == 0);
+    cr_assert_eq(setrlimit(RLIMIT_FSIZE, &(struct rlimit){.rlim_cur = 4096, .rlim_max = before.rlim_max}), 0);
+    const int committed = commit(node);
+    const int removed = system("rm -r node || rm -r node");
+    cr_assert_eq(setrlimit(RLIMIT_FSIZE, &before), 0);
+    cr_assert(committed < COMMANDS && removed == 0);
     cr_expect(notices(node));
     dgraft_node_close(node);
 }

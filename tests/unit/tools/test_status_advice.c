@@ -98,6 +98,15 @@ Test(status_advice, nobody_is_replaced_if_all_have_lost_their_files)
     cr_assert_null(strstr(verdict, "--replace"), "%s", verdict);
 }
 
+Test(status_advice, the_last_copy_is_not_stopped_for_founders_that_were_formatted_again)
+{
+    change(1, "{\"leader\":0,\"remembered_by\":3}");
+    change(2, "{\"leader\":0,\"remembered_by\":3}");
+    change(3, LOST);
+    cr_assert_eq(nodes_with(STATUS_CAUSE_REMEMBERED), 12, "%s", verdict);
+    cr_assert_null(strstr(verdict, "stop node 3"), "%s", verdict);
+}
+
 #define MEMORY(used, bound) "{\"kv\":{\"memory\":" #used "000000,\"memory_max\":" #bound "000000}}"
 
 Test(status_advice, the_fullest_member_is_named)
