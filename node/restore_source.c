@@ -84,16 +84,13 @@ static int is_log_file(void *context, const char *name)
 }
 
 /* Returns whether a file is not a backup, but the snapshot of a node, and writes the path of that node's directory. */
-static bool is_nodes_snapshot(struct dgraft_fs *fs, const char *path, const struct dgraft_position *position,
-                              char directory[PATH_MAX])
+static bool is_nodes_snapshot(struct dgraft_fs *fs, const char *path, char directory[PATH_MAX])
 {
-    char name[64];
     if (fs != dgraft_fs_posix() || realpath(path, directory) == NULL) {
         (void)snprintf(directory, PATH_MAX, "%s%s", strchr(path, '/') == NULL ? "./" : "", path);
     }
     char *slash = strrchr(directory, '/');
-    (void)snprintf(name, sizeof name, "/snapshot-%016" PRIu64 "-%016" PRIu64, position->index, position->term);
-    if (slash == NULL || strcmp(slash, name) != 0) {
+    if (slash == NULL || strncmp(slash, "/snapshot-0", strlen("/snapshot-0")) != 0) {
         return false;
     }
     slash[1] = '\0';
@@ -109,7 +106,7 @@ bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path, const st
     if (fs->ops->list(fs, path, is_log_file, NULL) != -ENOTDIR) {
         check_log(summary, applied->index, &doubts);
         check_voters(fs, path, applied->index, &now, &doubts);
-    } else if (is_nodes_snapshot(fs, path, applied, directory)) {
+    } else if (is_nodes_snapshot(fs, path, directory)) {
         check_voters(fs, directory, applied->index, &now, &doubts);
         if (now.last.index > applied->index || now.damages != 0) {
             add_doubt(&doubts,

@@ -1,6 +1,7 @@
 /* Opens the directories of a cluster's nodes and checks each of them (verify_replicas.h). */
 #include "verify_replicas.h"
 
+#include <dgraft/advice.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -167,8 +168,10 @@ static void judge_one(struct verify_report *report, unsigned number)
             return;
         }
         verify_tell(report, finding,
-                    "start the node with its newest directory, or keep this one and make a new one: `raftctl format "
-                    "NEWDIR --replace`",
+                    dgraft_advice("start the node with its newest directory, or keep this one and make a new one with "
+                                  "`directory_lost` or dgraft_node_format_replacement",
+                                  "start the node with its newest directory, or keep this one and make a new one: "
+                                  "`raftctl format NEWDIR --replace`"),
                     "%.200s: the members know node %u by its store %016" PRIx64 ", and this is store %016" PRIx64
                     ": what it holds counts for nothing",
                     replica->path, node, store, replica->summary.identity.store);
