@@ -360,9 +360,13 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
     }
 }
 
-static void add_silent_member(struct line *line, const struct status_cause *cause)
+static void add_silent_member(struct line *line, const struct status_judgement *judged,
+                              const struct status_cause *cause)
 {
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    if (!judged->led) {
+        return; /* add_leaderless names the voters that are needed */
+    }
     add(line, "; node %" PRIu64 " (%s) does not answer", cause->node,
         cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address)));
     add_since(line, cause->since_ms);
@@ -408,7 +412,9 @@ static void add_new_disk(struct line *line, const struct status_judgement *judge
 /* Adds that a disk is not the recorded one, or lacks data that it had. */
 static void add_store(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    if (cause->kind == STATUS_CAUSE_EMPTY) {
+    if (cause->kind == STATUS_CAUSE_LAST_COPY || cause->kind == STATUS_CAUSE_REPLACEABLE) {
+        add_lost_files(line, cause);
+    } else if (cause->kind == STATUS_CAUSE_EMPTY) {
         add_empty(line, cause);
     } else if (cause->kind == STATUS_CAUSE_RECOVERING) {
         add(line,
@@ -476,9 +482,7 @@ static void add_cause(struct line *line, const struct status_judgement *judged, 
     case STATUS_CAUSE_TWO_CLUSTERS:
         break; /* add_only writes these */
     case STATUS_CAUSE_SILENT:
-        if (judged->led) {
-            add_silent_member(line, cause);
-        }
+        add_silent_member(line, judged, cause);
         break;
     case STATUS_CAUSE_CLAIMED:
     case STATUS_CAUSE_CLAIMED_UNSEEN:
@@ -497,8 +501,6 @@ static void add_cause(struct line *line, const struct status_judgement *judged, 
         break;
     case STATUS_CAUSE_LAST_COPY:
     case STATUS_CAUSE_REPLACEABLE:
-        add_lost_files(line, cause);
-        break;
     case STATUS_CAUSE_RECOVERING:
     case STATUS_CAUSE_DAMAGED:
     case STATUS_CAUSE_FOREIGN_STORE:
