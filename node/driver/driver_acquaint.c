@@ -517,8 +517,8 @@ static void look_back(struct dgraft_driver *driver)
             driver, DGRAFT_LOG_ERROR,
             "node %u remembers another disk of node %u: this cluster exists already, and this new disk "
             "does not vote. If another node %u runs, this one was made with the wrong number. To keep the "
-            "cluster's data, move %.200s aside and make it again with %s. To start over without the data, stop node %u "
-            "and move its directory aside: it may be the last copy",
+            "cluster's data, move %.200s aside and make it again with %s. Node %u may hold the last copy of that "
+            "data: stop it only if the data is no longer wanted",
             by, driver->identity.node, driver->identity.node, driver->options.directory,
             way_to_renew(driver->identity.node, way), by);
     } else if (by == 0 && before != 0 && !driver->acquaint->settled) {
