@@ -13,6 +13,7 @@
 #define PACE_LEAST         (16u * 1024)
 #define QUEUE_LEAST_NS     UINT64_C(250000) /* shorter delays are those of processes, not of a link */
 #define QUEUED_TRIPS_MAX   8u
+#define SINGLY_UNITS       16u
 #define OVERFLOW_LOSSES    4u   /* so many in one round trip show an overflow on a long path */
 #define OVERFLOW_UNITS     512u /* so many must arrive before an overflow is forgotten */
 #define GROWTH_UNITS       48u /* meanwhile, so many at least before the window grows by one: each overflow loses some */
@@ -272,6 +273,12 @@ size_t dgraft_flow_pace(const struct dgraft_flow *flow)
     }
     const uint64_t per_ms = (uint64_t)flow->window_bytes * 1000 / trip_us;
     return flow->overflow_bytes != 0 ? (size_t)(per_ms + per_ms / 4 + 1) : larger((size_t)(3 * per_ms), PACE_LEAST);
+}
+
+bool dgraft_flow_singly(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
+{
+    return (flow->overflow_bytes != 0 || flow->lossy_bytes != 0) &&
+           flow->window_bytes < SINGLY_UNITS * bounds->unit_bytes;
 }
 
 dgraft_time_ns dgraft_flow_wait(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)

@@ -98,6 +98,10 @@ dgraft_time_ns dgraft_flow_late(const struct dgraft_flow *flow);
  * buffer, or that of a switch (RFC 9002 §7.7). */
 size_t dgraft_flow_pace(const struct dgraft_flow *flow);
 
+/* Returns whether datagrams should leave one by one. The kernel passes a batch on as one large packet, and a queue that
+ * is shorter than that drops all of it, every time. */
+bool dgraft_flow_singly(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
+
 /* Returns how long to wait for an acknowledgement now. */
 dgraft_time_ns dgraft_flow_wait(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
 

@@ -18,6 +18,7 @@
 #define ROUND_BYTES       (8u * TURN_BYTES) /* in each round of this size, one turn does not go to the oldest message */
 #define REORDER_TOLERANCE 3u
 #define PROBES            2u
+#define SILENCES_NARROW   3u
 #define SILENCES_LAST     16u /* timeouts in a row after which a client's messages are dropped: 6 to 10 seconds */
 #define STRANGER_GIVE_UPS 12u /* a message to a client may take this many times give_up_ns */
 #define IDLE_NS           (UINT64_C(1000) * 1000 * 1000)
@@ -145,6 +146,9 @@ static void send_run(struct dgraft_fragments *fragments, struct dgraft_lane *lan
                                              .segment_bytes = run->count > 1 ? unit : 0};
     /* If the transport refuses a datagram, it counts as lost, and is sent again. */
     (void)fragments->transport->ops->send(fragments->transport, &outgoing);
+    if (dgraft_flow_singly(&lane->flow, &lane->bounds)) {
+        fragments->transport->ops->flush(fragments->transport);
+    }
 }
 
 /* Returns how long to wait for an acknowledgement. The round trips of a burst that a token bucket lets pass say nothing
@@ -169,7 +173,7 @@ static size_t room_now(struct dgraft_fragments *fragments, const struct dgraft_l
         return 0;
     }
     const size_t room = dgraft_flow_room(&lane->flow, &lane->bounds);
-    const size_t pace = dgraft_flow_pace(&lane->flow);
+    const size_t pace = dgraft_flow_singly(&lane->flow, &lane->bounds) ? 0 : dgraft_flow_pace(&lane->flow);
     const size_t burst = pace > lane->bounds.unit_bytes ? pace : lane->bounds.unit_bytes;
     return room < burst ? room : burst;
 }
@@ -614,8 +618,9 @@ void dgraft_fragments_wake_lanes(struct dgraft_fragments *fragments, dgraft_time
             lane->timer_ns = DGRAFT_FRAGMENT_NEVER;
         } else if (now_ns >= lane->timer_ns) {
             /* Where the path now carries only smaller datagrams, it may never deliver these. Their sender will send the
-             * messages again. */
-            const bool too_large = lane->first->fragment_bytes > fragment_bytes_to(fragments, lane->peer);
+             * messages again. One timeout does not prove it, because a full queue drops path MTU probes, too. */
+            const bool too_large = lane->flow.silences >= SILENCES_NARROW &&
+                                   lane->first->fragment_bytes > fragment_bytes_to(fragments, lane->peer);
             if (too_large || (!lane->peer && lane->flow.silences >= SILENCES_LAST)) {
                 dgraft_lane_give_up(fragments, lane);
             } else {

@@ -117,9 +117,12 @@ static enum dgraft_status lossy_send(struct dgraft_transport *transport, const s
     }
     const size_t segment = outgoing->segment_bytes > 0 ? outgoing->segment_bytes : size;
     size_t count = 0;
+    if (transport->peer_bytes_max > end->peer_bytes_seen) {
+        end->peer_bytes_seen = transport->peer_bytes_max;
+    }
     for (at = 0; at < size; at += segment, count++) {
         const size_t step = size - at < segment ? size - at : segment;
-        cr_assert(step <= transport->datagram_bytes_max || step <= transport->peer_bytes_max);
+        cr_assert(step <= transport->datagram_bytes_max || step <= end->peer_bytes_seen);
         carry(end->net, end->index, whole + at, step);
     }
     end->net->burst_bytes_max = size > end->net->burst_bytes_max ? size : end->net->burst_bytes_max;

@@ -21,6 +21,7 @@ struct lossy_end {
     struct dgraft_transport transport; /* first: the end is found from it */
     struct lossy_net *net;
     int index;
+    size_t peer_bytes_seen; /* the largest so far: datagrams that were made for it are still sent */
 };
 
 struct lossy_net {

@@ -576,9 +576,11 @@ Test(fragments, follow_the_way_to_a_peer)
     cr_assert_eq(send_bytes(fixture, 0, 0, 100 * KIB), DGRAFT_OK);
     cr_assert(sent(fixture, &piece) && piece.size == 2000);
     transport->peer_bytes_max = 1000;
-    fixture->net.now_ns += 30 * MS;
-    (void)dgraft_fragments_wake(fixture->fragments, fixture->net.now_ns);
-    cr_assert_eq(stats_of(fixture).messages_given_up, 3u);
+    for (int timeouts = 1; timeouts <= 4; timeouts++) {
+        fixture->net.now_ns = dgraft_fragments_wake(fixture->fragments, fixture->net.now_ns);
+        (void)dgraft_fragments_wake(fixture->fragments, fixture->net.now_ns);
+        cr_assert_eq(stats_of(fixture).messages_given_up, timeouts < 4 ? 2u : 3u);
+    }
     while (sent(fixture, &piece)) {
     }
     cr_assert_eq(send_bytes(fixture, 0, 0, 100 * KIB), DGRAFT_OK);

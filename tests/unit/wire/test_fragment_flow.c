@@ -328,6 +328,7 @@ Test(flow, stays_small_after_a_short_queue_has_overflowed)
         round_trip(&flow);
     }
     cr_assert_lt(flow.window_bytes, 2 * UNIT);
+    cr_assert(dgraft_flow_singly(&flow, &bounds));
 }
 
 Test(flow, keeps_four_datagrams_on_a_link_that_loses_single_ones)

@@ -1,0 +1,87 @@
+# shellcheck shell=bash
+# Cases with three hosts (hosts.sh) that each send through a slow link. Transfers over such links must cost no election,
+# and send at most 1.1 times their bytes.
+
+# shape [RATE QUEUE]: limits what each host sends, or removes the limit.
+shape() {
+    local n
+    for n in 1 2 3; do
+        tc qdisc del dev up$n root 2>/dev/null || true
+        [ $# = 0 ] || tc qdisc add dev up$n root tbf rate "$1" burst 16k limit "$2"
+    done
+}
+
+start_on_host() {
+    nsenter --net="/run/netns/h$1" "$build/tools/raftd/raftd" "n$1" "${node_options[@]}" >"n$1.out" 2>>"n$1.err" &
+    pids[$1]=$!
+}
+
+# ask_node N COMMAND...: raftctl on host N, for node N only.
+ask_node() { on "$1" raftctl "${@:2}" --servers "10.9.0.$1:7001"; }
+applied_on() { { ask_node "$1" status 2>/dev/null || true; } | awk -v n="$1" '$1 == n && $7 ~ /^[0-9]+$/ { print $7 }'; }
+# The leader answers each status, too, and that counts as sent: so it is asked rarely.
+has_caught_up() { [ "0$(applied_on "$1")" -ge "$2" ] || { sleep 0.5 && false; }; }
+elections() { cat n?.err | grep -c 'is now leader'; }
+bytes_from_leader() { ip -s -j link show port1 | jq '.[0].stats64.rx.bytes'; }
+node_1_leads() { ask_node 1 transfer 1 && ask_node 1 put leads 1; }
+
+# transfer NAME BYTES COMMAND...: runs the command on slow links, and waits until both followers have everything.
+transfer() {
+    local goal before elected begun sent
+    sleep 1 # a link that becomes slow in the middle of a burst is another matter
+    shape "${link[@]}"
+    before=$(bytes_from_leader) elected=$(elections) begun=$SECONDS
+    "${@:3}" >transfer.out 2>&1 || die "$1: $(cat transfer.out)"
+    goal=$(applied_on 1)
+    patiently has_caught_up 2 "$goal"
+    patiently has_caught_up 3 "$goal"
+    sent=$(($(bytes_from_leader) - before)) elected=$(($(elections) - elected))
+    echo "$1: $sent bytes for $2 in $((SECONDS - begun)) s, $elected elections"
+    [ "$elected" = 0 ] || die "$1 cost $elected elections"
+    # Headers take up to a tenth, heartbeats and path MTU probes 15 kB a second.
+    [ "$sent" -le $(($2 * 121 / 100 + (SECONDS - begun + 1) * 15000)) ] || die "$1 sent too much"
+    shape
+}
+
+# transfers RATE QUEUE BYTES [OPTION...]: a large command, a backlog of small ones and a snapshot, of about BYTES each.
+transfers() {
+    local n link=("$1" "$2") bytes=$3 node_options=(--snapshot-tail 1 "${@:4}")
+    own_names
+    hosts 3
+    for n in 1 2 3; do # the limit is in a switch, where the sender's socket does not notice it
+        ip link add switch$n type bridge
+        ip link add name up$n type veth peer name down$n
+        ip link set port$n master switch$n
+        ip link set up$n master switch$n up
+        ip link set down$n master bridge0 up
+        ip link set switch$n up
+        raftctl format n$n --cluster slow --node $n --members 1=10.9.0.1:7001,2=10.9.0.2:7001,3=10.9.0.3:7001
+        start_on_host $n
+    done
+    patiently node_1_leads
+    head -c "$bytes" /dev/urandom >value
+    mkdir small
+    split -b 1000 -a 4 value small/
+    transfer 'a large command' $((2 * bytes)) ask_node 1 put large @value --timeout 60
+    stop KILL 3
+    ask_node 1 load small
+    transfer 'catching up' $((bytes * 11 / 10)) start_on_host 3 # each entry has a key and headers, too
+    stop KILL 3
+    ask_node 1 put large @value
+    ask_node 1 snapshot
+    patiently grep -q 'snapshot .* is stored' n1.err
+    transfer 'a snapshot' "$(cat n1/snapshot-* | wc -c)" start_on_host 3
+    grep -q 'installed the snapshot' n3.err
+}
+
+# The queue holds 1,000 packets, as is usual on Linux: more than two seconds.
+case_a_slow_link_has_a_long_queue() {
+    transfers 5mbit 1500k 1000000 --election-timeout 500
+}
+
+# The queue holds five packets, and the cluster has a key.
+case_a_slow_link_has_a_short_queue() {
+    raftctl key new cluster.key
+    export DGRAFT_KEY=$PWD/cluster.key
+    transfers 5mbit 8k 1000000 --election-timeout 500 --key cluster.key
+}
