@@ -52,10 +52,17 @@ size_t dgraft_flow_room(const struct dgraft_flow *flow, const struct dgraft_flow
     return window > flow->on_the_way_bytes ? window - flow->on_the_way_bytes : 0;
 }
 
-/* Returns whether most datagrams wait in a queue. The mean would not tell: a lost acknowledgement raises it, too. */
-static bool much_queued(const struct dgraft_flow *flow)
+/* The mean round trip would not tell: a lost acknowledgement raises it, too. */
+bool dgraft_flow_queued(const struct dgraft_flow *flow)
 {
     return flow->queued_trips >= QUEUED_TRIPS_MAX / 2;
+}
+
+/* Returns whether a loss is due to a queue. A path's own round trips do not show that if others kept the queue filled
+ * while its base was measured. */
+static bool much_queued(const struct dgraft_flow *flow)
+{
+    return flow->crowded || dgraft_flow_queued(flow);
 }
 
 /* 40 KiB: about 32 datagrams, with which other protocols over UDP begin, too. */

@@ -29,8 +29,8 @@ struct dgraft_flow {
     dgraft_time_ns reorder_ns;  /* how much longer than a round trip overtaken datagrams took; 0: none was overtaken */
     dgraft_time_ns smoothed_ns; /* round trip time; 0: not measured */
     dgraft_time_ns base_ns;     /* the same without a queue: set by the owner */
-    uint32_t
-        queued_trips; /* rises with each round trip that is half as long again as the base, and falls with others */
+    uint32_t queued_trips;      /* counts up for round trips of 1.5 times the base or more, and down for others */
+    bool crowded;               /* another path has overflowed a queue that this one may share: set by the owner */
     dgraft_time_ns variation_ns;
     dgraft_time_ns wait_ns; /* how long to wait for an acknowledgement, before doubling */
     uint32_t doublings;     /* how often the wait was doubled since a round trip was last measured */
@@ -42,6 +42,9 @@ struct dgraft_flow {
 
 /* Returns how large the window may become on the fastest path, so that the buffers of sockets can hold it. */
 size_t dgraft_flow_most(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
+
+/* Returns whether most datagrams wait in a queue. */
+bool dgraft_flow_queued(const struct dgraft_flow *flow);
 
 /* Returns how many more bytes may be sent. */
 size_t dgraft_flow_room(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);

@@ -24,8 +24,9 @@ struct dgraft_fragments {
     uint64_t next_message;
     struct dgraft_lane *lanes; /* the one used last is first */
     uint32_t lane_count;
-    dgraft_time_ns quiet_ns;        /* the last time that a message began while no other was under way */
-    size_t stranger_outgoing_bytes; /* memory for messages being sent to addresses that are not peers' */
+    dgraft_time_ns crowded_until_ns; /* a lane has overflowed a queue a moment before this time */
+    dgraft_time_ns quiet_ns;         /* the last time that a message began while no other was under way */
+    size_t stranger_outgoing_bytes;  /* memory for messages being sent to addresses that are not peers' */
 
     /* Receiving. */
     struct dgraft_source *sources; /* the one heard last is first */

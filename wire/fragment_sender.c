@@ -22,6 +22,7 @@
 #define SILENCES_LAST     16u /* timeouts in a row after which a client's messages are dropped: 6 to 10 seconds */
 #define STRANGER_GIVE_UPS 12u /* a message to a client may take this many times give_up_ns */
 #define IDLE_NS           (UINT64_C(1000) * 1000 * 1000)
+#define CROWDED_NS        (UINT64_C(1000) * 1000 * 1000)
 #define PACE_NS           (UINT64_C(1000) * 1000)
 #define SETTLE_SHARE      10u /* of give_up_ns: the longest wait for the answer to a message that was slow to send */
 #define WRITE_NS_PER_BYTE 16u /* the speed of a slow disk: while a receiver writes a message, it does not answer */
@@ -539,6 +540,10 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
         acknowledges_unsent(message, ack)) {
         return DGRAFT_REFUSAL_FIELD;
     }
+    if (lane->flow.overflow_bytes != 0 && dgraft_flow_queued(&lane->flow)) {
+        fragments->crowded_until_ns = now_ns + CROWDED_NS;
+    }
+    lane->flow.crowded = now_ns < fragments->crowded_until_ns;
     struct news news = {.bytes = 0};
     for (uint32_t i = message->base; i < message->unsent; i++) {
         if (i < ack->number || dgraft_fragment_bit(ack, i - ack->number)) {
@@ -555,7 +560,10 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     dgraft_delivery_add(&lane->path.delivery, now_ns, news.bytes);
     if (news.measured != 0) {
         dgraft_path_measured(&lane->path, now_ns, news.trip_ns);
-        lane->flow.base_ns = lane->path.delivery.base_ns;
+        /* A short queue never drains while several lanes share it, so a longer base is not believed then. */
+        if (!lane->flow.crowded || lane->flow.base_ns == 0 || lane->path.delivery.base_ns < lane->flow.base_ns) {
+            lane->flow.base_ns = lane->path.delivery.base_ns;
+        }
         dgraft_flow_measured(&lane->flow, &lane->bounds, news.measured, news.trip_ns);
     }
     if (news.newest != 0) { /* otherwise it may have come for datagrams from before the timeout */
