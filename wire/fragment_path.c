@@ -35,7 +35,9 @@ size_t dgraft_path_window(const struct dgraft_path *path)
     if (path->draining) {
         return 0;
     }
-    const bool queued = path->queued_ns != 0 && path->queued_ns == path->measured_ns;
+    /* A slow path may share that queue without noticing, if its base was measured behind the others' first window. */
+    const bool slow = path->delivery.recent_bytes < path->bounds.doubtful_bytes;
+    const bool queued = (path->queued_ns != 0 && path->queued_ns == path->measured_ns) || (slow && path->beside_queue);
     return dgraft_delivery_window(&path->delivery, &path->bounds,
                                   queued ? DGRAFT_DELIVERY_STEADY : DGRAFT_DELIVERY_GROWING);
 }

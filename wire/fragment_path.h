@@ -15,6 +15,7 @@ struct dgraft_path {
     dgraft_time_ns renew_ns;    /* a datagram sent at this time or later measures the base anew; 0: none does */
     dgraft_time_ns measured_ns; /* when the last round trip was measured */
     dgraft_time_ns queued_ns;   /* when the last one was measured that had waited in a queue; 0: never */
+    bool beside_queue;          /* some path of this node has recently met a queue: set by the owner */
     bool draining;              /* one datagram is sent at a time, until the base is measured anew */
 };
 

@@ -186,6 +186,7 @@ static void pump(struct dgraft_fragments *fragments, struct dgraft_lane *lane, d
     if (flow->on_the_way_bytes == 0 && now_ns - lane->used_ns > IDLE_NS) {
         dgraft_flow_idle(flow, &lane->bounds);
     }
+    lane->path.beside_queue = now_ns < fragments->queued_until_ns;
     flow->limit_bytes = dgraft_path_window(&lane->path);
     const uint32_t active = active_count(fragments, lane);
     const size_t turn = TURN_BYTES > lane->bounds.unit_bytes ? TURN_BYTES : lane->bounds.unit_bytes;
@@ -560,6 +561,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     dgraft_delivery_add(&lane->path.delivery, now_ns, news.bytes);
     if (news.measured != 0) {
         dgraft_path_measured(&lane->path, now_ns, news.trip_ns);
+        fragments->queued_until_ns = lane->path.queued_ns == now_ns ? now_ns + CROWDED_NS : fragments->queued_until_ns;
         /* A short queue never drains while several lanes share it, so a longer base is not believed then. */
         if (!lane->flow.crowded || lane->flow.base_ns == 0 || lane->path.delivery.base_ns < lane->flow.base_ns) {
             lane->flow.base_ns = lane->path.delivery.base_ns;

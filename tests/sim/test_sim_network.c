@@ -115,3 +115,20 @@ Test(network, a_partition_stops_what_it_should_and_heals)
     }
     cr_assert(one_way && both && bridge);
 }
+
+Test(sim_network, queues_at_a_slow_link_and_drops_what_does_not_fit)
+{
+    const uint64_t size = sizeof sent + SIM_LINK_HEADER_BYTES;
+    struct heard heard;
+    struct sim_network network = network_for(&heard);
+    network.rates.delay_max_ns = network.rates.delay_min_ns;
+    network.link = (struct sim_link){.bytes_per_s = 1000 * size, .queue_bytes = 5 * size, .burst_bytes = 2 * size};
+    for (uint32_t i = 0; i < 20; i++) {
+        sim_network_send(&network, 0, 1, 2 + i % 2, sent, sizeof sent);
+    }
+    cr_assert_eq(heard.arrived, 7, "the receivers share the sender's link");
+    cr_assert_eq(heard.shortest_ns, 1000);
+    cr_assert_eq(heard.longest_ns, 5001000);
+    sim_network_send(&network, 0, 2, 1, sent, sizeof sent);
+    cr_assert_eq(heard.arrived, 8, "another sender has its own");
+}

@@ -36,6 +36,7 @@ target_compile_definitions(test_messages_table
                            PRIVATE WIRE_FORMAT_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/wire-format.md"
                                    WIRESHARK_DISSECTOR="${PROJECT_SOURCE_DIR}/tools/wireshark/dgraft.lua")
 dgraft_unit_test(fragment_flow SOURCES test_fragment_flow.c LINKS dgraft::wire INCLUDES ${PROJECT_SOURCE_DIR}/wire)
+dgraft_unit_test(fragment_path SOURCES test_fragment_path.c LINKS dgraft::wire INCLUDES ${PROJECT_SOURCE_DIR}/wire ${PROJECT_SOURCE_DIR}/wire/flow)
 dgraft_unit_test(replays SOURCES test_replays.c LINKS dgraft::wire INCLUDES ${PROJECT_SOURCE_DIR}/wire)
 dgraft_unit_test(sealer SOURCES test_sealer.c LINKS dgraft::wire)
 dgraft_unit_test(seal_ciphers SOURCES test_seal_ciphers.c LINKS dgraft::wire INCLUDES ${PROJECT_SOURCE_DIR}/wire)
