@@ -16,6 +16,8 @@ alone() {
     count=$((count + 1))
     printf '#include "%s"\n#include "%s"\nint main(void);\n' "$header" "$header" |
         gcc -std=c11 "${common[@]}" -Wshadow -Wstrict-prototypes "$@" -x c - || { echo "$header: not C11 by itself" && status=1; }
+    # Programs of the releases could be compiled as C99, and still can.
+    gcc -std=gnu99 -fsyntax-only "$@" -include "$header" -x c /dev/null || { echo "$header: not C99" && status=1; }
     printf '#include "%s"\n#include "%s"\n' "$header" "$header" |
         g++ -std=c++17 "${common[@]}" "$@" -x c++ - || { echo "$header: not C++17 by itself" && status=1; }
 }

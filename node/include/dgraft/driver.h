@@ -20,9 +20,6 @@
 #include <dgraft/storage.h>
 #include <dgraft/transport.h>
 
-#include <stdalign.h>
-#include <stddef.h>
-
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -34,7 +31,7 @@ struct dgraft_driver; /* opaque */
 /* The state machine's answer to a command. It is stored with the session, and a retry gets the same one. */
 struct dgraft_remembered {
     uint32_t size; /* 0 to DGRAFT_SESSION_ANSWER_BYTES_MAX; 0 when `apply` is called */
-    alignas(max_align_t) uint8_t bytes[DGRAFT_SESSION_ANSWER_BYTES_MAX]; /* aligned for any type */
+    uint8_t bytes[DGRAFT_SESSION_ANSWER_BYTES_MAX] __attribute__((aligned)); /* aligned for any type */
 };
 
 /* A committed entry that is handed to the state machine. */

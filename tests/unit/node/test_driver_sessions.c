@@ -37,7 +37,7 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
         alone->sequence = entries[i].sequence;
         cr_assert_eq(entries[i].remembered != NULL, entries[i].session != 0);
         if (entries[i].remembered != NULL) {
-            cr_assert_eq((uintptr_t)entries[i].remembered->bytes % alignof(max_align_t), 0);
+            cr_assert_eq((uintptr_t)entries[i].remembered->bytes % _Alignof(max_align_t), 0);
             entries[i].remembered->size = 1;
             entries[i].remembered->bytes[0] = (uint8_t)alone->counter;
         }
