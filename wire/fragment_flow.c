@@ -16,8 +16,8 @@
 #define SINGLY_UNITS       16u
 #define OVERFLOW_LOSSES    4u   /* so many in one round trip show an overflow on a long path */
 #define OVERFLOW_UNITS     512u /* so many must arrive before an overflow is forgotten */
-#define GROWTH_UNITS       48u /* meanwhile, so many at least before the window grows by one: each overflow loses some */
-#define ARRIVE_FOR_LOSS    50u /* datagrams: radio links and busy switches lose up to 2 % however little is sent */
+#define GROWTH_UNITS       48u  /* until then, the window grows by one only after at least this many */
+#define ARRIVE_FOR_LOSS    50u  /* datagrams: radio links and busy switches lose up to 2 % however little is sent */
 #define LOSSES_FIRST       2u
 #define LOSSES_MAX         8u  /* and the share of a whole window */
 #define REORDER_SHARE      16u /* each loss takes this share of the time for reordering */

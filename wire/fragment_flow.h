@@ -97,8 +97,8 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
 /* Returns after what time a datagram that a later one has overtaken is regarded as lost (RFC 9002 §6.1.2). */
 dgraft_time_ns dgraft_flow_late(const struct dgraft_flow *flow);
 
-/* Returns how many bytes may be sent within a millisecond; at least 1. A large window sent at once would overflow the socket's
- * buffer, or that of a switch (RFC 9002 §7.7). */
+/* Returns how many bytes may be sent within a millisecond; at least 1. A large window sent at once would overflow the
+ * socket's buffer, or that of a switch (RFC 9002 §7.7). */
 size_t dgraft_flow_pace(const struct dgraft_flow *flow);
 
 /* Returns whether datagrams should leave one by one. The kernel passes a batch on as one large packet, and a queue that

@@ -19,8 +19,8 @@ uint64_t dgraft_origin_decode(const uint8_t *bytes, size_t size);
 /* Checks a program's name, which may be NULL. Returns OK or CONFIG. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_check_name(const char *name, struct dgraft_why *why);
 
-/* Decides whether the program with this name (NULL or empty: none) may open a directory. Returns OK; CONFIG: the name is
- * invalid; FOREIGN: the directory has another name; or, for a program with a name, as dgraft_program_read. */
+/* Decides whether the program with this name (NULL or empty: none) may open a directory. Returns OK; CONFIG: the name
+ * is invalid; FOREIGN: the directory has another name; or, for a program with a name, as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, const char *directory, const char *name,
                                                         struct dgraft_why *why);
 

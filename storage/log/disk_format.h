@@ -57,10 +57,10 @@ void dgraft_slot_decode(const uint8_t *bytes, size_t size, uint32_t number, stru
 /* Returns the first of the two slots to which a save of this version is written: 0 or 2. */
 uint32_t dgraft_slot_of_version(uint64_t version);
 
-/* header->refusal and file_bytes are not written; a decoder sets refusal. */
-/* `made_bytes` of a placeholder: the header of a segment that is prepared and not used yet. No segment has this size. */
+/* `made_bytes` of a placeholder: the header of a prepared segment that is not used yet. No segment has this size. */
 #define DGRAFT_PLACEHOLDER_BYTES 1u
 
+/* header->refusal and file_bytes are not written; a decoder sets refusal. */
 void dgraft_segment_encode(const struct dgraft_segment_header *header, uint8_t out[DGRAFT_BLOCK_BYTES]);
 void dgraft_segment_decode(const uint8_t *bytes, size_t size, struct dgraft_segment_header *out);
 

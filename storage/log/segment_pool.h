@@ -4,9 +4,9 @@
  * that the log no longer needs, with its old batches. The name proves that the file is complete, so nobody needs to
  * read it. To use a segment, the log renames it. The pool is not part of the log, whatever its files contain.
  *
- * Version 0.1.0 requires zeros in a file `spare-<number>`, and in a segment without a header. It takes anything else for
- * a segment that lost its header. So that a node can go back to it, also after a crash, the pool does not use that name,
- * and a file gets a placeholder header before it gets a segment's name.
+ * Version 0.1.0 requires zeros in a file `spare-<number>`, and in a segment without a header. It takes anything else
+ * for a segment that lost its header. So that a node can go back to it, also after a crash, the pool does not use that
+ * name, and a file gets a placeholder header before it gets a segment's name.
  *
  * One thread may fill segments, and one may add used ones, while others take them. */
 #ifndef DGRAFT_SEGMENT_POOL_H
@@ -36,7 +36,8 @@ struct dgraft_pool {
     atomic_bool given_up; /* an attempt failed: the next one begins with the log's next segment */
 };
 
-/* Lists the segments that are ready, without reading them, and renames those of earlier versions. Returns 0 or a negative errno. */
+/* Lists the segments that are ready, without reading them, and renames those of earlier versions. Returns 0 or a
+ * negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_open(struct dgraft_pool *pool, struct dgraft_disk *disk, uint64_t segment_bytes,
                                      uint32_t wanted);
 
@@ -62,8 +63,8 @@ size_t dgraft_pool_count(const struct dgraft_pool *pool);
  * pool meanwhile or afterwards. Returns 0 or a negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_probe(struct dgraft_pool *pool);
 
-/* Writes this placeholder to a prepared segment, and gives it the name of the placeholder's sequence, which is not durable yet. Returns the file, open for writing; -ENOENT if none is
- * ready, or another negative errno. */
+/* Writes this placeholder to a prepared segment, and gives it the name of the placeholder's sequence, which is not
+ * durable yet. Returns the file, open for writing; -ENOENT if none is ready, or another negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_take(struct dgraft_pool *pool, const struct dgraft_segment_header *placeholder);
 
 /* Takes back an unused segment of this name. After a failure it keeps the name. */

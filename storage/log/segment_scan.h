@@ -64,7 +64,8 @@ enum dgraft_segment_rank { DGRAFT_RANK_OLDER = 1, DGRAFT_RANK_NEWEST = 2 };
 
 /* Reads the segment's header. A bad one is read again, because too much depends on it to trust a single read. *behind:
  * the header is bad, but batches were written after it. Those up to the number `older` do not count: they are from a
- * time when the file was another segment. In the newest segment a placeholder reads as zeros. In an older one it is an ordinary header without a batch: an earlier version has skipped that segment. Returns 0 or a negative errno. */
+ * time when the file was another segment. In the newest segment a placeholder reads as zeros. In an older one it is an
+ * ordinary header without a batch: an earlier version has skipped that segment. Returns 0 or a negative errno. */
 DGRAFT_MUST_USE int dgraft_scan_header(struct dgraft_scan *scan, uint64_t older, enum dgraft_segment_rank rank,
                                        struct dgraft_segment_header *out, bool *behind);
 

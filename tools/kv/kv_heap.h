@@ -42,7 +42,8 @@ static inline void *kv_heap_at(const struct kv_heap *heap, kv_ref block)
     return heap->arrays[kv_ref_class(block)].bytes + (block >> KV_HEAP_CLASS_BITS);
 }
 
-/* Allocates a block of at least 1 byte. Returns 0 if there is no memory, or the size is above KV_HEAP_BLOCK_BYTES_MAX. */
+/* Allocates a block of at least 1 byte. Returns 0 if there is no memory, or the size is above
+ * KV_HEAP_BLOCK_BYTES_MAX. */
 kv_ref kv_heap_allocate(struct kv_heap *heap, size_t bytes);
 
 /* Returns whether an allocation of this size would be as large as this block. */

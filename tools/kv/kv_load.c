@@ -1,8 +1,8 @@
 /* Reads a store from bytes that arrive in pieces, while the old store is in use. Every length is checked against the
  * bytes that are left.
  *
- * If there is no memory for both stores, pairs of the old one are removed for each pair that is added. If the snapshot is
- * discarded after that, the node rebuilds the store from its disk (state_is_lost in dgraft/driver.h). */
+ * If there is no memory for both stores, pairs of the old one are removed for each pair that is added. If the snapshot
+ * is discarded after that, the node rebuilds the store from its disk (state_is_lost in dgraft/driver.h). */
 #include "kv_snapshot.h"
 
 #include "kv_protocol.h"

@@ -1,7 +1,7 @@
 /* Judges whose data files hold (kv_owner.h), by the directory's mark and by the contents.
  *
- * The contents count even if the mark says "raftd", because programs without a name may open any directory. Each file is
- * read by itself, so that damage in one does not hide the others. */
+ * The contents count even if the mark says "raftd", because programs without a name may open any directory. Each file
+ * is read by itself, so that damage in one does not hide the others. */
 #include "kv_owner.h"
 
 #include "kv_command.h"
@@ -152,8 +152,8 @@ bool kv_foreign(struct dgraft_fs *fs, const char *path, struct dgraft_why *why)
     }
     if (reason[0] != '\0') {
         (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                             "%.250s holds the data of another program than raftd: %s; nothing was changed; check the "
-                             "path, or use that program",
+                             "%.250s holds the data of another program, not of raftd: %s; nothing was changed; check "
+                             "the path, or use that program",
                              path, reason);
     }
     return reason[0] != '\0';

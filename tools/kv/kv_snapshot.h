@@ -48,7 +48,7 @@ struct kv {
     struct kv_mark marks[KV_MARKS]; /* two for each level, the newer one first; not part of a snapshot */
     struct kv_stats stats;          /* except keys and bytes, which `items` counts */
     uint64_t memory_max;            /* for the keys of this store and of one that is read; 0: no limit */
-    bool partial;                   /* keys were removed to make room for that one */
+    bool partial;                   /* keys were removed to make room for a snapshot */
     bool freeing;                   /* `freer` was started, and is not joined yet */
     pthread_t freer;                /* frees the keys that a snapshot has replaced */
 };

@@ -198,8 +198,7 @@ static int say_made(const struct arguments *arguments)
     }
     if (arguments->taken) {
         (void)printf("next: node %u is a member already. If its disk is lost, remove %s, which holds no data yet, and "
-                     "make it with --replace; if "
-                     "this is a new node, make it with another --node\n",
+                     "make it with --replace; if this is a new node, make it with another --node\n",
                      summary.identity.node, escaped);
         return EXIT_SUCCESS;
     }

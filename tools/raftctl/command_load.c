@@ -250,7 +250,8 @@ static void lane_end(struct load *load, struct lane *lane)
     lane_free(load, lane);
 }
 
-/* Prepares the request for the next file, and skips entries that are not files. Returns false at the end, or if it is too early. */
+/* Prepares the request for the next file, and skips entries that are not files. Returns false at the end, or if it is
+ * too early. */
 static bool lane_fill(struct load *load, struct lane *lane)
 {
     const uint64_t now_ns = kv_clock();

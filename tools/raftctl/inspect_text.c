@@ -311,7 +311,7 @@ static void print_identity(const struct view *view, const char *path, const stru
                   : summary->running ? ", running"
                                      : ", not running");
     if (view->options->foreign) {
-        (void)fputs("  the data of another program than raftd\n", view->stream);
+        (void)fputs("  the data of another program, not of raftd\n", view->stream);
     }
     if (alone) {
         print_snapshot(view, summary);

@@ -373,8 +373,7 @@ static void add_silent_member(struct line *line, const struct status_judgement *
     if (cause->other != 0) {
         add(line,
             ": another node %" PRIu64 " runs at its address. If that one was made with the wrong number, move its "
-            "directory aside, and make a new one "
-            "with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`",
+            "directory aside, and make a new one with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`",
             cause->other, cause->node);
     } else if (cause->other_detail != NULL) {
         add(line,

@@ -366,8 +366,8 @@ static void apply_own(void *kv, const struct dgraft_applied *entries, size_t cou
     kv_stats(kv, &after);
     if (after.ignored != before.ignored) {
         raftd_log_line(own_log, DGRAFT_LOG_ERROR,
-                       "the log has a command of another program than raftd, so this node stops; run that program on "
-                       "this directory, without the file " DGRAFT_PROGRAM_FILE " that marks it as raftd's");
+                       "the log has a command of another program, not of raftd, so this node stops; run that program "
+                       "on this directory, without the file " DGRAFT_PROGRAM_FILE " that marks it as raftd's");
         _exit(EXIT_FAILURE);
     }
 }
@@ -506,7 +506,8 @@ int main(int argc, char **argv)
     int code = EXIT_FAILURE;
     cli_standard_files();
     dgraft_advise_commands();
-    /* Use one heap for all threads. glibc would reserve 64 MiB of address space for each, and keep freed memory in each. */
+    /* Use one heap for all threads. glibc would reserve 64 MiB of address space for each, and keep freed memory in
+     * each. */
     (void)mallopt(M_ARENA_MAX, 1);
     argp_err_exit_status = EXIT_MISUSE;
     argp_program_version_hook = version;

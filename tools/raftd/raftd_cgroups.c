@@ -142,7 +142,8 @@ static bool parse_mount(char *line, const char *type, struct mount *out)
     return strcmp(type, "cgroup2") == 0 || names_memory(tail);
 }
 
-/* Looks at every mount of a type, and at the usual place: a container may have other files there than its mounts say. */
+/* Looks at every mount of a type, and at the usual place: a container may have other files there than its mounts
+ * say. */
 static uint64_t group_bytes(const char *root, const char *type, const char *usual, const char *group)
 {
     struct mount mount = {.point = usual, .top = "/"};

@@ -190,9 +190,9 @@ struct dgraft_proposal {
     uint32_t made_bytes;
     uint8_t made[16];   /* bytes that the driver puts before the payload */
     uint64_t under_way; /* detects a proposal that is proposed again too early */
-    /* A random number that the client draws for each session, and gives when it opens, uses and closes it. A restored or
-     * newly formatted cluster gives out the same session ids again, and only the token tells the sessions apart. If the
-     * session has another token, the answer is NO_SESSION; until the leader has applied the session's entry, it is
+    /* A random number that the client draws for each session, and gives when it opens, uses and closes it. A restored
+     * or newly formatted cluster gives out the same session ids again, and only the token tells the sessions apart. If
+     * the session has another token, the answer is NO_SESSION; until the leader has applied the session's entry, it is
      * REFUSED with BUSY. 0: not checked; nor is a session that was opened with 0 and a timeout of whole seconds. */
     uint64_t session_token;
 };

@@ -2,8 +2,9 @@
  * reassembled in bounded memory.
  *
  * This part has no clock and no socket: the caller passes the time, and datagrams leave through a transport. It does
- * not look into the messages. For each address a window bounds the unacknowledged bytes. It follows the path's
- * delivery rate and base round trip time, so that queues stay short, and shrinks on loss (RFC 8085). Messages that fit into a datagram are sent directly.
+ * not look into the messages. For each address a window bounds the unacknowledged bytes. It follows the path's delivery
+ * rate and base round trip time, so that queues stay short, and shrinks on loss (RFC 8085). Messages that fit into a
+ * datagram are sent directly.
  *
  *   offset  width  field of a fragment's datagram        (little-endian)
  *        0      4  magic "dgfr"

@@ -126,8 +126,8 @@ struct dgraft_transport_ops {
     void (*stats)(const struct dgraft_transport *transport, struct dgraft_transport_stats *stats);
     /* Closes the transport. Queued datagrams that were not flushed are lost, and their pieces are not read. */
     void (*close)(struct dgraft_transport *transport);
-    /* Tells a transport that has connections, looks up names or probes paths that a datagram from `source` came from this peer.
-     * NULL: the transport does not need this. */
+    /* Tells a transport that has connections, looks up names or probes paths that a datagram from `source` came from
+     * this peer. NULL: the transport does not need this. */
     void (*peer_heard)(struct dgraft_transport *transport, dgraft_node_id id, const struct dgraft_address *source);
 };
 

@@ -47,14 +47,15 @@ void dgraft_session_head_encode(const struct dgraft_session_head *head, uint8_t 
 /* Reads such a head. Returns ACCEPT, LENGTH or FIELD. */
 enum dgraft_refusal dgraft_session_head_decode(const uint8_t *payload, size_t size, struct dgraft_session_head *out);
 
-/* A session's token (driver.h) can travel in the sequences of its requests, so that a protocol needs no field for it and
- * older servers can ignore it. Each session uses one block of DGRAFT_SESSION_BLOCK sequences, and the block's number is
- * the token. A client begins at a random block, and moves to the next one whenever it opens a session. Clients that
- * count from 1 stay below DGRAFT_SESSION_BLOCKS_FROM, and share the token 1. */
+/* A session's token (driver.h) can travel in the sequences of its requests, so that a protocol needs no field for it
+ * and older servers can ignore it. Each session uses one block of DGRAFT_SESSION_BLOCK sequences, and the block's
+ * number is the token. A client begins at a random block, and moves to the next one whenever it opens a session.
+ * Clients that count from 1 stay below DGRAFT_SESSION_BLOCKS_FROM, and share the token 1. */
 #define DGRAFT_SESSION_BLOCK       UINT64_C(1000000)
 #define DGRAFT_SESSION_BLOCKS_FROM UINT64_C(1000000000000)
 
-/* Returns the beginning of a block, chosen by 64 random bits. It has at most 15 digits, which JSON readers keep exact. */
+/* Returns the beginning of a block, chosen by 64 random bits. It has at most 15 digits, which JSON readers keep
+ * exact. */
 static inline uint64_t dgraft_session_random_block(uint64_t random)
 {
     return DGRAFT_SESSION_BLOCKS_FROM + random % UINT64_C(990000000) * DGRAFT_SESSION_BLOCK;
