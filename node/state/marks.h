@@ -29,9 +29,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, co
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, const char *directory, const char *name,
                                                         struct dgraft_why *why);
 
-/* Read and write a restored founder's fingerprint; 0: there is none. They return as the functions above. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *directory,
-                                                      uint64_t *fingerprint, struct dgraft_why *why);
+/* Writes a restored founder's fingerprint durably. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory,
                                                        uint64_t fingerprint, struct dgraft_why *why);
 

@@ -2,6 +2,7 @@
 #include "verify_replicas.h"
 
 #include <dgraft/advice.h>
+#include <dgraft/program.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -68,6 +69,9 @@ static enum dgraft_status open_one(struct verify_replica *replica, struct dgraft
     replica->damages = 0;
     replica->snapshot_path[0] = '\0';
     replica->newer[0] = '\0';
+    if (dgraft_origin_read(fs, replica->path, &replica->origin, why) != DGRAFT_OK) {
+        replica->origin = 0; /* for example, the path is a snapshot's file */
+    }
     const enum dgraft_status status =
         dgraft_walk_open(fs, replica->path, &visitor, &replica->summary, &replica->walk, why);
     return status != DGRAFT_OK || replica->newer[0] == '\0'
@@ -95,6 +99,13 @@ static bool are_replicas(const struct verify_report *report, struct dgraft_why *
                                "%.120s is of cluster %.63s (%016" PRIx64 "), %.120s of %.63s (%016" PRIx64
                                "): name the directories of one cluster",
                                a->path, one->cluster_name, one->cluster, b->path, other->cluster_name, other->cluster);
+                return false;
+            }
+            if (a->origin != 0 && b->origin != 0 && a->origin != b->origin) {
+                (void)snprintf(
+                    why->text, sizeof(why->text),
+                    "%.180s and %.180s were restored from different data: name the directories of one cluster", a->path,
+                    b->path);
                 return false;
             }
             if (one->node == other->node) {

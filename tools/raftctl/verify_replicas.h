@@ -19,6 +19,7 @@ struct verify_replica {
     char newer[1024];                    /* what a newer version wrote; "": nothing */
     uint32_t damages;                    /* damage found by inspection */
     char damage[DGRAFT_WHY_BYTES + 256]; /* the first damage: file, offset, text */
+    uint64_t origin;                     /* fingerprint of the state that it was restored with; 0: none */
     bool counts;                         /* its node is a member, and this is the member's disk */
 };
 

@@ -47,13 +47,28 @@ found 0 n1 1 second
 found 0 of-first 2 first
 
 # Two backups that end at the same entry give the same cluster id: then only this file differs.
+expect 0 "$raftctl" verify n1 n2
 cp of-first/origin.mark n2/
+expect 2 "$raftctl" verify n1 n2
+says out 'different data'
 start 1
 start 2
 for n in 1 2; do until_says 'different data' cat "log.$n"; done
 until_says 'exchange nothing' "$raftctl" status --servers "$(at 1),$(at 2)"
 stop 1
 stop 2
+
+# After a crash, damage in the last write looks like a write that never finished.
+expect 0 "$raftctl" format n3 --cluster old --node 3 --members "3=$(at 3)"
+start 3
+expect 0 "$raftctl" put key "last value" --servers "$(at 3)"
+stop 3 KILL 137
+found 0 whole 1 n3
+grep -q missing out && die "a crash alone loses nothing"
+segment=$(grep -al 'last value' n3/log-*)
+dd if=/dev/zero of="$segment" bs=1 seek="$(grep -abo 'last value' "$segment" | cut -d : -f 1)" count=8192 conv=notrunc status=none
+found 0 torn 1 n3
+says out 'may be missing'
 
 # A part of the snapshot is damaged, and so is a `delete` that it holds.
 spoil 'value 2\.' voter/snapshot-*
