@@ -95,7 +95,6 @@ int main(int count, char **arguments)
 {
     const unsigned long keys = count == 2 ? strtoul(arguments[1], NULL, 10) : 0;
     (void)mallopt(M_ARENA_MAX, 1); /* as raftd does */
-    (void)mallopt(M_MXFAST, 0);
     struct dgraft_snapshot_writer writer = {.bytes = malloc(keys * 128 + (size_t)1024 * 1024)};
     struct kv *kv = kv_new();
     end_step(writer.bytes != NULL && kv != NULL);
