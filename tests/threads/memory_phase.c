@@ -24,14 +24,18 @@ void *__wrap_calloc(size_t count, size_t size);
 void *__wrap_realloc(void *memory, size_t size);
 void __wrap_free(void *memory);
 
-static void *gained(void *memory)
+void memory_count(long long size)
 {
-    const long long size = memory != NULL ? (long long)malloc_usable_size(memory) : 0;
-    atomic_fetch_add(&allocations, 1);
     const long long now = atomic_fetch_add(&live, size) + size;
     long long before = atomic_load(&most);
     while (now > before && !atomic_compare_exchange_weak(&most, &before, now)) {
     }
+}
+
+static void *gained(void *memory)
+{
+    atomic_fetch_add(&allocations, 1);
+    memory_count(memory != NULL ? (long long)malloc_usable_size(memory) : 0);
     return memory;
 }
 

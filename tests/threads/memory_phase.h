@@ -17,6 +17,9 @@ struct memory_phase memory_phase_begin(void);
 /* Prints what it took above `state` bytes, which it was to take. Returns how much heap, in bytes. */
 long long memory_phase_end(const struct memory_phase *phase, long long state, const char *what);
 
+/* Counts bytes as heap that were taken in another way; below zero: given back. */
+void memory_count(long long size);
+
 /* Bytes of heap now: below zero by what the C library allocated, and the archives gave back. */
 long long memory_live(void);
 

@@ -11,6 +11,8 @@
 #include <dgraft/record.h>
 #include <kv.h>
 #include <kv_command.h>
+#include <stdarg.h>
+#include <sys/mman.h>
 
 #include <arpa/inet.h>
 #include <malloc.h>
@@ -155,6 +157,36 @@ static void load_for(double seconds)
     for (const double until = memory_seconds() + seconds; memory_seconds() < until;) {
         put_some();
     }
+}
+
+/* The store maps its memory itself. */
+void *__real_mmap(void *at, size_t size, int protection, int flags, int file, off_t offset);
+void *__real_mremap(void *at, size_t old_size, size_t size, int flags, ...);
+int __real_munmap(void *at, size_t size);
+void *__wrap_mmap(void *at, size_t size, int protection, int flags, int file, off_t offset);
+void *__wrap_mremap(void *at, size_t old_size, size_t size, int flags, ...);
+int __wrap_munmap(void *at, size_t size);
+
+void *__wrap_mmap(void *at, size_t size, int protection, int flags, int file, off_t offset)
+{
+    memory_count((long long)size);
+    return __real_mmap(at, size, protection, flags, file, offset);
+}
+
+void *__wrap_mremap(void *at, size_t old_size, size_t size, int flags, ...)
+{
+    va_list more;
+    va_start(more, flags);
+    void *place = (flags & MREMAP_FIXED) != 0 ? va_arg(more, void *) : NULL; /* mmap has counted it */
+    va_end(more);
+    memory_count((place != NULL ? 0 : (long long)size) - (long long)old_size);
+    return __real_mremap(at, old_size, size, flags, place);
+}
+
+int __wrap_munmap(void *at, size_t size)
+{
+    memory_count(-(long long)size);
+    return __real_munmap(at, size);
 }
 
 static struct memory_phase begin(void)

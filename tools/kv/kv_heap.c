@@ -15,6 +15,14 @@
 /* The most that one call unmaps. Other threads cannot change mappings meanwhile. */
 #define UNMAPPED_BYTES_MAX ((size_t)16 * 1024 * 1024)
 
+#if defined(__SANITIZE_THREAD__)
+#define THREAD_SANITIZER 1
+#elif defined(__has_feature)
+#define THREAD_SANITIZER __has_feature(thread_sanitizer)
+#else
+#define THREAD_SANITIZER 0
+#endif
+
 static unsigned class_of(size_t bytes)
 {
     unsigned shift = FINEST_SHIFT;
@@ -45,11 +53,26 @@ static size_t round_up(size_t bytes, size_t step)
     return (bytes + step - 1) & ~(step - 1);
 }
 
+static void *map(size_t size)
+{
+    return mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+}
+
+static void *remap(const struct kv_array *array, size_t size)
+{
+#if THREAD_SANITIZER /* it forgets earlier accesses to an address only when mmap returns that address */
+    void *place = map(size);
+    return place != MAP_FAILED ? mremap(array->bytes, array->mapped, size, MREMAP_MAYMOVE | MREMAP_FIXED, place)
+                               : place;
+#else
+    return mremap(array->bytes, array->mapped, size, MREMAP_MAYMOVE);
+#endif
+}
+
 static bool grow(struct kv_array *array, size_t used)
 {
     const size_t mapped = round_up(used, step_bytes(used));
-    void *bytes = array->mapped == 0 ? mmap(NULL, mapped, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
-                                     : mremap(array->bytes, array->mapped, mapped, MREMAP_MAYMOVE);
+    void *bytes = array->mapped == 0 ? map(mapped) : remap(array, mapped);
     if (bytes == MAP_FAILED) {
         return false;
     }
