@@ -192,6 +192,12 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
     out->core.snapshot_chunk_bytes = out->core.entry_bytes_max > DGRAFT_SNAPSHOT_CHUNK_MAX ? DGRAFT_SNAPSHOT_CHUNK_MAX
                                      : out->core.entry_bytes_max > SNAPSHOT_CHUNK_MIN      ? out->core.entry_bytes_max
                                                                                            : SNAPSHOT_CHUNK_MIN;
+    /* Four parts are in flight, and one peer may use a quarter of the memory for fragments. A part that does not fit
+     * would be sent only after a timeout. The fifth share is for headers. */
+    const size_t chunk_room = options->fragmented_bytes_max / 4 / 5;
+    if (options->fragmented_bytes_max != 0 && chunk_room < out->core.snapshot_chunk_bytes) {
+        out->core.snapshot_chunk_bytes = chunk_room > SNAPSHOT_CHUNK_MIN ? (uint32_t)chunk_room : SNAPSHOT_CHUNK_MIN;
+    }
     if (options->uncommitted_bytes_max != 0) {
         out->core.uncommitted_bytes_max = options->uncommitted_bytes_max;
     }
