@@ -108,9 +108,13 @@ static size_t message_bytes_max(const struct dgraft_config *config)
     return DGRAFT_FRAME_HEAD_MAX + (append > chunk ? append : chunk);
 }
 
-static size_t fragmented_bytes_max(const struct dgraft_driver_options *options)
+/* Messages of the largest size for which there is always room. Clients get half of it, and each sends four at once. If
+ * a client's later messages took the room of its oldest, it would keep repeating that one, and finish none. */
+enum { INCOMING_MESSAGES_MIN = 16, OUTGOING_MESSAGES_MIN = 6 };
+
+static size_t fragmented_bytes_max(const struct dgraft_driver_options *options, size_t messages_min)
 {
-    const size_t least = 6 * message_bytes_max(&options->core);
+    const size_t least = messages_min * message_bytes_max(&options->core);
     if (options->fragmented_bytes_max == 0) {
         return (size_t)64 * 1024 * 1024;
     }
@@ -124,12 +128,13 @@ static enum dgraft_status open_all(struct dgraft_driver *driver, struct dgraft_w
     if (status != DGRAFT_OK) {
         return dgraft_why_set(why, status, "%s", dgraft_status_text(status));
     }
-    struct dgraft_fragments_options fragments = {.seed = options->fragment_seed,
-                                                 .message_bytes_max = message_bytes_max(&options->core),
-                                                 .incoming_bytes_max = fragmented_bytes_max(options),
-                                                 .outgoing_bytes_max = fragmented_bytes_max(options),
-                                                 .give_up_ns = 20 * options->core.election_timeout_ns,
-                                                 .queue_delay_ns = dgraft_driver_queue_delay_ns(driver)};
+    struct dgraft_fragments_options fragments = {
+        .seed = options->fragment_seed,
+        .message_bytes_max = message_bytes_max(&options->core),
+        .incoming_bytes_max = fragmented_bytes_max(options, INCOMING_MESSAGES_MIN),
+        .outgoing_bytes_max = fragmented_bytes_max(options, OUTGOING_MESSAGES_MIN),
+        .give_up_ns = 20 * options->core.election_timeout_ns,
+        .queue_delay_ns = dgraft_driver_queue_delay_ns(driver)};
     status = dgraft_fragments_open(&fragments, options->transport, &driver->fragments);
     if (status == DGRAFT_OK && options->client_transport != NULL) {
         status = dgraft_fragments_open(&fragments, options->client_transport, &driver->client_fragments);

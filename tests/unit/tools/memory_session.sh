@@ -50,6 +50,8 @@ for limit in -v -d; do
     raftd=./limited start 4
     "$raftctl" load large --servers "$(at 4)" --timeout 30 >out 2>err
     says err 'the store is full'
+    until_says 'leads' "$raftctl" status --servers "$(at 4)"
+    grep -q MEMORY out && die "there is no room for the messages of one client"
     expect 0 "$raftctl" list --servers "$(at 4)"
     [ "$(wc -l <out)" -ge 15 ] || die "under ulimit $limit the bound is needlessly low"
     stop 4
