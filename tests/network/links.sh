@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2034,SC2154 # build and pids belong to tests/cluster/nodes.sh
 # Cases with three hosts (hosts.sh) that each send through a slow link. Transfers over such links must cost no election,
 # and send at most 1.1 times their bytes.
 
