@@ -23,6 +23,7 @@
 #define STRANGER_GIVE_UPS 12u /* a message to a client may take this many times give_up_ns */
 #define IDLE_NS           (UINT64_C(1000) * 1000 * 1000)
 #define CROWDED_NS        (UINT64_C(1000) * 1000 * 1000)
+#define CATCH_UP_NS       (UINT64_C(4) * 1000 * 1000)
 #define PACE_NS           (UINT64_C(1000) * 1000)
 #define SETTLE_SHARE      10u /* of give_up_ns: the longest wait for the answer to a message that was slow to send */
 #define WRITE_NS_PER_BYTE 16u /* the speed of a slow disk: while a receiver writes a message, it does not answer */
@@ -179,6 +180,16 @@ static size_t room_now(struct dgraft_fragments *fragments, const struct dgraft_l
     return room < burst ? room : burst;
 }
 
+/* Counts bytes that were sent against the pace. A sender whose turns come late on a busy host may catch up a little. */
+static void count_paced(struct dgraft_lane *lane, dgraft_time_ns now_ns, size_t bytes)
+{
+    const dgraft_time_ns late_ns = dgraft_flow_singly(&lane->flow, &lane->bounds) ? 0 : CATCH_UP_NS;
+    if (lane->pace_ns + late_ns < now_ns) {
+        lane->pace_ns = now_ns - late_ns;
+    }
+    lane->pace_ns += bytes * PACE_NS / dgraft_flow_pace(&lane->flow);
+}
+
 /* Sends as much as the window allows. */
 static void pump(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns)
 {
@@ -205,8 +216,7 @@ static void pump(struct dgraft_fragments *fragments, struct dgraft_lane *lane, d
                 send_run(fragments, lane, message, &run, now_ns);
                 lane->used_ns = now_ns;
                 lane->round_bytes += run.bytes;
-                lane->pace_ns =
-                    (lane->pace_ns > now_ns ? lane->pace_ns : now_ns) + run.bytes * PACE_NS / dgraft_flow_pace(flow);
+                count_paced(lane, now_ns, run.bytes);
                 more = true;
             }
             message = first + i + 1 == active ? lane->first : message->next;
