@@ -342,7 +342,7 @@ struct dgraft_driver_options {
      * addresses are used. Borrowed for the call; NULL: the log is right. */
     const struct dgraft_members *addresses;
     /* Memory for the messages that arrive in several datagrams, and as much for those being sent; clients get half.
-     * Further messages must be sent again. 0: 64 MiB. At least 16 of the largest can arrive, and 6 be sent. */
+     * Further messages must be sent again. 0: 64 MiB. At least 32 of the largest can arrive, and 6 be sent. */
     size_t fragmented_bytes_max;
 };
 
