@@ -18,7 +18,7 @@ for header in dgraft/*.h; do
 done
 
 clang "${options[@]}" -E -dM "$all" | sed -nE '/_H $/d; s/^#define (DGRAFT_[A-Z0-9_]+).*/constant \1/p' | sort
-clang "${options[@]}" -fsyntax-only -Xclang -ast-print "$all" | sed -E 's/^__attribute__\(\([^)]*\("?"?\)\)\) //; s/ __attribute__\(\([^)]*\("?"?\)\)\)//g; /^[a-z]/s/\(void\)( \{|;)$/()\1/; s/ _Alignas\([^;]*\)//; s/_Bool/bool/g; s/\[[0-9]+\]/[]/g' | awk '
+clang "${options[@]}" -fsyntax-only -Xclang -ast-print "$all" | sed -E 's/^__attribute__\(\([^)]*\("?"?\)\)\) //; s/ __attribute__\(\([^)]*\("?"?\)\)\)//g; s/ __attribute__\(\(aligned\)\)//; /^[a-z]/s/\(void\)( \{|;)$/()\1/; s/ _Alignas\([^;]*\)//; s/_Bool/bool/g; s/\[[0-9]+\]/[]/g' | awk '
     /^(struct|enum) dgraft_[a-z0-9_]+ \{$/ { kind = $1; name = $2; place = 0; next }
     /^}/ { kind = "" }
     kind != "" { sub(/^ +/, ""); sub(/[;,]$/, "") }
