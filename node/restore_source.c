@@ -37,6 +37,13 @@ static void check_log(const struct dgraft_inspect_summary *summary, dgraft_index
     if (applied < summary->last.index) {
         add_doubt(doubts, "entries %" PRIu64 " to %" PRIu64 " are missing", applied + 1, summary->last.index);
     }
+    if (summary->torn_bytes != 0 && !summary->running) {
+        add_doubt(
+            doubts,
+            "its last write is unreadable. If a crash interrupted it, it was never confirmed; if the disk damaged it "
+            "later, confirmed writes after entry %" PRIu64 " may be missing",
+            applied);
+    }
     if (summary->end_lost) {
         add_doubt(doubts, "the end of its log is lost: confirmed writes after entry %" PRIu64 " may be missing",
                   applied);

@@ -20,7 +20,6 @@ struct format_from_result {
     dgraft_index applied;     /* the last entry of the old log that is included */
     bool complete;            /* no confirmed write can follow it */
     struct dgraft_why doubts; /* otherwise: why one may */
-    uint64_t torn_bytes;      /* of an unreadable last write, which counts as never confirmed */
     struct format_damaged damaged;
 };
 
@@ -108,7 +107,6 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
     }
     *origin = mix_missing(dgraft_restore_origin(&summary, &applied), &result->damaged);
     result->applied = applied.index;
-    result->torn_bytes = summary.running ? 0 : summary.torn_bytes;
     if (status == DGRAFT_OK) {
         result->complete =
             dgraft_restore_is_complete(dgraft_fs_posix(), what->source, &summary, &applied, &result->doubts);
@@ -169,12 +167,6 @@ static void say_saved(const struct format_from_result *result)
     (void)printf("%" PRIu64 " keys, %" PRIu64 " bytes, as of entry %" PRIu64 " of the old cluster\n", result->keys,
                  result->bytes, result->applied);
     format_damaged_say(&result->damaged);
-    if (result->torn_bytes != 0) {
-        (void)printf(
-            "  the last write (%" PRIu64 " bytes) is unreadable and left out. If a crash interrupted it, it was "
-            "never confirmed; if the disk damaged it later, confirmed writes after entry %" PRIu64 " may be missing\n",
-            result->torn_bytes, result->applied);
-    }
     if (!result->complete) {
         (void)printf("  %s\n", cli_escape_text(result->doubts.text, escaped, sizeof escaped));
     }

@@ -67,7 +67,8 @@ found 0 whole 1 n3
 grep -q missing out && die "a crash alone loses nothing"
 segment=$(grep -al 'last value' n3/log-*)
 dd if=/dev/zero of="$segment" bs=1 seek="$(grep -abo 'last value' "$segment" | cut -d : -f 1)" count=8192 conv=notrunc status=none
-found 0 torn 1 n3
+found 2 torn 1 n3
+found 0 torn 1 n3 --accept-loss
 says out 'may be missing'
 
 # A part of the snapshot is damaged, and so is a `delete` that it holds.
