@@ -44,9 +44,6 @@ else()
     set(DGRAFT_EVERY "EVERY=1u")
 endif()
 
-# tests/run builds the others with sanitizers only.
-option(DGRAFT_ONLY_CASES "Build only those unit tests of which the sanitizers see fewer cases" OFF)
-
 # dgraft_unit_test(NAME SOURCES ... LINKS ...): a Criterion program tests/unit/.../test_NAME.c
 #   ONLY PATTERN: runs those of its tests alone
 #   CASES: the sanitizers see fewer of its cases (EVERY), so that it has to run without them as well
@@ -65,8 +62,9 @@ function(dgraft_unit_test name)
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_CRITERION_WORDS}")
     if(TEST_CASES)
         set_property(TEST unit/${name} APPEND PROPERTY LABELS cases)
-    elseif(DGRAFT_ONLY_CASES AND CMAKE_CURRENT_SOURCE_DIR MATCHES "/tests/unit/")
-        set_target_properties(test_${name} PROPERTIES EXCLUDE_FROM_ALL ON)
+    else()
+        # Criterion's macros take twice as long to compile with optimization, and these tests spend their time elsewhere.
+        set_property(SOURCE test_${name}.c APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Debug>:-O0>)
     endif()
 endfunction()
 

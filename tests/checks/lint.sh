@@ -75,6 +75,7 @@ for folder in "${rooms[@]}" "${folders[@]}" -Itests/unit/storage; do includes+=(
 case ${1:-} in
 --all) cat "$work/names" >"$work/chosen" ;;
 '')
+    git -c safe.directory='*' cat-file -e $RELEASE || { echo "this needs the history: git fetch --unshallow" && exit 1; }
     git -c safe.directory='*' diff --name-only --diff-filter=A -M -l0 $RELEASE -- '*.c' >"$work/chosen"
     mapfile -t others < <(grep -vFxf "$work/chosen" "$work/names")
     draw lint $DRAWN "${others[@]}" | tee -a "$work/chosen" | sed 's/^/drawn: /'
