@@ -13,8 +13,8 @@
  * datagrams. */
 #define BACKLOG_BYTES_MAX ((size_t)1024 * 1024)
 
-/* After datagrams were lost, this many times their bytes are sent in fragments. That limits the share of wasted bytes
- * on a link whose queue is too short for a burst. */
+/* The loss of a datagram wastes all that follow it. To limit the share of wasted bytes, this many times the bytes in
+ * flight must have been delivered before, and as many are sent in fragments after a loss. */
 #define CAUTION_FACTOR 16u
 
 /* Entries in flight, up to `last`. */
@@ -31,10 +31,11 @@ struct peer_flow {
     uint32_t count;
     uint64_t in_flight_bytes;
     struct flow_sent newest;
-    uint64_t overtaken;     /* how many fragments this node had lost when `newest` was sent */
-    uint64_t caution_bytes; /* until so many more are acknowledged, only single datagrams are sent */
-    uint64_t round;         /* the newest that was sent */
-    uint64_t timed_round;   /* the round whose acknowledgement ends a round trip; 0: none */
+    uint64_t overtaken;       /* how many fragments this node had lost when `newest` was sent */
+    uint64_t caution_bytes;   /* until so many more are acknowledged, only single datagrams are sent */
+    uint64_t delivered_bytes; /* since the last long pause */
+    uint64_t round;           /* the newest that was sent */
+    uint64_t timed_round;     /* the round whose acknowledgement ends a round trip; 0: none */
     dgraft_time_ns timed_ns;
     bool timed_alone; /* nothing else was in flight to any peer */
 };
@@ -133,6 +134,8 @@ static size_t room_for_datagrams(const struct dgraft_driver *driver, const struc
     const struct dgraft_delivery_bounds bounds = dgraft_delivery_bounds_for(
         dgraft_driver_queue_delay_ns(driver), dgraft_node_set_count(driver->members.reached));
     size_t window = dgraft_delivery_window(&peer->delivery, &bounds, DGRAFT_DELIVERY_STEADY);
+    const uint64_t earned = bounds.first_bytes + peer->delivered_bytes / CAUTION_FACTOR;
+    window = earned < window ? (size_t)earned : window;
     const bool fast = window >= BACKLOG_BYTES_MAX && peer->caution_bytes == 0;
     window = peer->caution_bytes > 0 || window < datagram ? datagram : window;
     const size_t room = window > peer->in_flight_bytes ? window - (size_t)peer->in_flight_bytes : 0;
@@ -176,6 +179,7 @@ struct flow_choice dgraft_driver_flow_choose(struct dgraft_driver *driver, const
         }
         if (peer->count == 0) {
             dgraft_delivery_resume(&peer->delivery, driver->now_ns);
+            peer->delivered_bytes = peer->delivery.recent_bytes != 0 ? peer->delivered_bytes : 0;
         }
         const size_t room = large ? 0 : connected ? SIZE_MAX : room_for_datagrams(driver, peer, send);
         if (room > 0) {
@@ -239,6 +243,7 @@ void dgraft_driver_flow_acknowledged(struct dgraft_driver *driver, const struct 
         return;
     }
     peer->in_flight_bytes -= bytes;
+    peer->delivered_bytes += bytes;
     peer->caution_bytes -= bytes < peer->caution_bytes ? bytes : peer->caution_bytes;
     dgraft_delivery_add(&peer->delivery, driver->now_ns, bytes);
     if (peer->count == 0) {
