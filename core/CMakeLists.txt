@@ -1,5 +1,5 @@
 dgraft_room(core INCLUDE include SOURCES
-    config.c core_status.c emit.c finish.c full_step.c layout.c receive.c start.c status.c step.c timer.c
+    config.c core_status.c emit.c finish.c layout.c receive.c start.c status.c step.c timer.c
     log/commit.c log/log_match.c log/term_runs.c log/uncommitted.c log/write_queue.c
     election/campaign.c election/deadlines.c election/quorum.c election/recv_timeout_now.c election/recv_vote_reply.c
     election/recv_vote_request.c election/role.c election/transfer.c
@@ -11,6 +11,5 @@ dgraft_room(core INCLUDE include SOURCES
     snapshots/snapshot_send.c
     reads/follower_reads.c reads/lease.c reads/reads.c
     repair/disk_alarm.c repair/recv_fetch.c repair/recv_fetch_answer.c repair/repair.c
-    shortcuts/calm.c shortcuts/calm_follower.c shortcuts/calm_leader.c
     checks/adopt.c checks/broken.c checks/core_check.c checks/core_check_snapshot.c checks/core_check_step.c)
 dgraft_optimize(core)

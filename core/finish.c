@@ -1,6 +1,32 @@
 /* The end of a step: turns the step's notes into actions, in a fixed order. A WRITE with new entries comes before any
  * SEND that names them. */
-#include "emit.h"
+#include "parts.h"
+
+static void write_emit(struct step *step)
+{
+    struct dgraft_core *core = step->core;
+    const bool state = core->term != core->written_term || core->vote != core->written_vote;
+    if ((!state && !step->write_entries) || core->poisoned) {
+        return; /* a poisoned node neither saves nor sends its state */
+    }
+    const uint64_t seq = ++core->write_seq;
+    const dgraft_index keep = step->write_entries ? step->keep : core->last.index;
+    dgraft_core_emit(step, DGRAFT_ACTION_WRITE)->u.write = (struct dgraft_action_write){
+        .seq = seq,
+        .state = state,
+        .term = core->term,
+        .vote = core->vote,
+        .keep = keep,
+        .first = keep + 1,
+        .count = step->count,
+        .skip = step->skip,
+        .entry_term = step->entry_term,
+        .made = step->made,
+    };
+    core->written_term = core->term;
+    core->written_vote = core->vote;
+    dgraft_core_writes_push(core, seq);
+}
 
 static void unknown_emit(struct step *step)
 {
@@ -16,7 +42,8 @@ static void unknown_emit(struct step *step)
     };
 }
 
-/* Sends the replies that waited for the disk: the grant when the vote is durable, and the acknowledgement. */
+/* Sends the replies that waited for the disk: the grant when the vote is durable, and the newest acknowledgement, which
+ * covers all earlier ones. */
 static void replies_emit(struct step *step)
 {
     struct dgraft_core *core = step->core;
@@ -38,9 +65,37 @@ static void replies_emit(struct step *step)
             dgraft_core_emit_send(step, dgraft_node_set_of(core->leader), DGRAFT_MESSAGE_APPEND_REFUSE);
         send->message.u.append_refuse = core->refusal;
     }
-    ack_emit(step);
+    const dgraft_index match = dgraft_core_min(core->durable, core->verified);
+    if (core->ack_due || match > core->acked) {
+        core->ack_due = false;
+        core->acked = dgraft_core_max(core->acked, match);
+        struct dgraft_action_send *send =
+            dgraft_core_emit_send(step, dgraft_node_set_of(core->leader), DGRAFT_MESSAGE_APPEND_ACK);
+        send->message.u.append_ack = (struct dgraft_append_ack){.match = match, .round = core->leader_round};
+    }
     if (core->snapshot_ack_due) {
         dgraft_core_snapshot_reply(step);
+    }
+}
+
+/* Hands committed entries to the state machine, but only those that are durable here (rule C6). */
+static void apply_emit(struct step *step)
+{
+    struct dgraft_core *core = step->core;
+    const dgraft_index last = dgraft_core_min(core->commit, core->durable);
+    if (last <= core->apply_sent) {
+        return;
+    }
+    dgraft_core_emit(step, DGRAFT_ACTION_APPLY)->u.apply =
+        (struct dgraft_action_apply){.first = core->apply_sent + 1, .last = last};
+    core->apply_sent = last;
+}
+
+static void notice(struct step *step, enum dgraft_notice_kind kind, uint64_t before, uint64_t after)
+{
+    if (before != after) {
+        dgraft_core_emit(step, DGRAFT_ACTION_NOTICE)->u.notice =
+            (struct dgraft_action_notice){.kind = kind, .before = before, .after = after};
     }
 }
 
@@ -87,10 +142,10 @@ void dgraft_core_finish(struct step *step)
         }
     }
     apply_emit(step);
-    notice_emit(step, DGRAFT_NOTICE_TERM, step->term_before, core->term);
-    notice_emit(step, DGRAFT_NOTICE_ROLE, step->role_before, core->role);
-    notice_emit(step, DGRAFT_NOTICE_LEADER, step->leader_before, core->leader);
-    notice_emit(step, DGRAFT_NOTICE_COMMIT, step->commit_before, core->commit);
-    notice_emit(step, DGRAFT_NOTICE_DISK, step->disk_alarm_before, core->disk_alarm);
-    notice_emit(step, DGRAFT_NOTICE_MEMBERSHIP, step->membership_before, core->membership.index);
+    notice(step, DGRAFT_NOTICE_TERM, step->term_before, core->term);
+    notice(step, DGRAFT_NOTICE_ROLE, step->role_before, core->role);
+    notice(step, DGRAFT_NOTICE_LEADER, step->leader_before, core->leader);
+    notice(step, DGRAFT_NOTICE_COMMIT, step->commit_before, core->commit);
+    notice(step, DGRAFT_NOTICE_DISK, step->disk_alarm_before, core->disk_alarm);
+    notice(step, DGRAFT_NOTICE_MEMBERSHIP, step->membership_before, core->membership.index);
 }

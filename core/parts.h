@@ -82,8 +82,6 @@ void dgraft_core_writes_push(struct dgraft_core *core, uint64_t seq);
 void dgraft_core_writes_clip(struct dgraft_core *core, dgraft_index keep);
 void dgraft_core_writes_done(struct dgraft_core *core, uint64_t seq);
 dgraft_time_ns dgraft_core_writes_begun(const struct dgraft_core *core);
-/* Returns whether the oldest WRITE under way has taken too long at this time. */
-bool dgraft_core_writes_stall(const struct dgraft_core *core, dgraft_time_ns now_ns);
 /* Returns whether the disk is short of space, or a write takes too long. */
 bool dgraft_core_disk_ails(const struct dgraft_core *core);
 
@@ -170,14 +168,6 @@ struct dgraft_action_send *dgraft_core_emit_send(struct step *step, dgraft_node_
 
 /* finish.c */
 void dgraft_core_finish(struct step *step);
-
-/* full_step.c */
-/* Handles any event, without shortcuts. */
-enum dgraft_status dgraft_core_full_step(struct dgraft_core *core, const struct dgraft_event *event,
-                                         struct dgraft_actions *actions);
-
-/* calm.c */
-bool dgraft_core_calm(const struct dgraft_core *core);
 
 /* receive.c and one file per message */
 void dgraft_core_receive(struct step *step);
@@ -272,8 +262,6 @@ enum dgraft_status dgraft_core_snapshot_received(struct step *step);
 /* compact.c */
 enum dgraft_status dgraft_core_snapshot_made(struct step *step);
 void dgraft_core_compact(struct step *step);
-/* Returns whether a compaction waits for followers, or for entries to be applied. */
-bool dgraft_core_compact_waits(const struct dgraft_core *core);
 
 /* repair.c: repairs damaged entries. */
 bool dgraft_core_damage_valid(const struct dgraft_event_start *start);

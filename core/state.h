@@ -37,10 +37,6 @@
 /* How many chunks of a snapshot may be in flight to a peer, and how many STOREs under way at the receiver. */
 #define DGRAFT_CORE_CHUNKS 4u
 
-/* Followers learn a new commit index from the next append. Without one, the leader sends the index after this fraction
- * of the heartbeat interval. A client that continues at once then causes no extra message and no extra replies. */
-#define DGRAFT_CORE_NEWS_PART 32u
-
 /* A WRITE under way, and what becomes durable with it. */
 struct pending_write {
     uint64_t seq;
@@ -157,7 +153,6 @@ struct dgraft_core {
     bool started;
     bool poisoned;
     dgraft_time_ns now_ns;
-    dgraft_time_ns calm_until_ns; /* frequent events may take a shortcut before this time (calm.c); 0: they may not */
     uint64_t random;
     uint64_t store;
     uint32_t generation;

@@ -26,16 +26,6 @@ if(DGRAFT_NANOMSG)
     set(DGRAFT_CRITERION "-Wl,--push-state,--no-as-needed,${DGRAFT_NANOMSG},--pop-state")
 endif()
 
-# Compares the core's shortcuts with its full step, in every program that links it (unit/core/both_ways.h).
-file(STRINGS "${PROJECT_SOURCE_DIR}/core/include/dgraft/version.h" layout REGEX "^#define DGRAFT_LAYOUT ")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/core/include/dgraft/version.h")
-string(REGEX MATCH "[0-9]+$" layout "${layout}")
-add_library(dgraft_both_ways OBJECT EXCLUDE_FROM_ALL unit/core/both_ways.c)
-dgraft_compile_options(dgraft_both_ways)
-target_include_directories(dgraft_both_ways PRIVATE ${DGRAFT_CORE_FOLDERS})
-target_link_libraries(dgraft_both_ways PUBLIC dgraft::core)
-target_link_options(dgraft_both_ways INTERFACE "LINKER:--wrap=dgraft_step_layout_${layout},--wrap=dgraft_core_full_step")
-
 # Of an enumeration that takes a minute and more under the sanitizers, or on an emulated machine, they see every so many-th
 # case; without them all run.
 if(DGRAFT_SANITIZE OR DGRAFT_PLAIN_TESTS)

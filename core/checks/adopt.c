@@ -85,7 +85,7 @@ struct dgraft_core *dgraft_core_adopt(void *memory, const struct dgraft_config *
         !peers_valid(core)) {
         return NULL;
     }
-    if (core->started ? !before_valid(core) || dgraft_core_check(core) != NULL : core->calm_until_ns != 0) {
+    if (core->started && (!before_valid(core) || dgraft_core_check(core) != NULL)) {
         return NULL;
     }
     return core;

@@ -227,14 +227,6 @@ static const char *check_leader(const struct dgraft_core *core)
     return NULL;
 }
 
-static const char *check_calm(const struct dgraft_core *core)
-{
-    if (core->calm_until_ns != 0 && (!dgraft_core_calm(core) || core->calm_until_ns != dgraft_core_wake_at(core))) {
-        return "only a calm core takes shortcuts, until its next timer";
-    }
-    return NULL;
-}
-
 const char *dgraft_core_check(const struct dgraft_core *core)
 {
     if (!core->started) {
@@ -251,5 +243,5 @@ const char *dgraft_core_check(const struct dgraft_core *core)
     if (broken == NULL && core->role == DGRAFT_ROLE_LEADER) {
         broken = check_leader(core);
     }
-    return broken != NULL ? broken : check_calm(core);
+    return broken;
 }

@@ -1,10 +1,15 @@
 /* How a leader determines the commit index. */
 #include "parts.h"
 
+/* Followers learn the new commit index from the next append. Without one, the leader sends the index after this
+ * fraction of the heartbeat interval. A client that continues at once then causes no extra message and no extra
+ * replies. */
+#define NEWS_PART 32u
+
 void dgraft_core_news(struct dgraft_core *core)
 {
     if (core->peer_count > 0 && core->news_due_ns == DGRAFT_CORE_NEVER) {
-        core->news_due_ns = dgraft_core_after(core, core->config.heartbeat_interval_ns / DGRAFT_CORE_NEWS_PART);
+        core->news_due_ns = dgraft_core_after(core, core->config.heartbeat_interval_ns / NEWS_PART);
     }
 }
 

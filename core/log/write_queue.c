@@ -50,14 +50,14 @@ void dgraft_core_writes_done(struct dgraft_core *core, uint64_t seq)
     }
 }
 
-bool dgraft_core_writes_stall(const struct dgraft_core *core, dgraft_time_ns now_ns)
+static bool stalls(const struct dgraft_core *core)
 {
     const dgraft_time_ns begun_ns = dgraft_core_writes_begun(core);
     return core->config.write_stall_ns != 0 && begun_ns != DGRAFT_CORE_NEVER &&
-           now_ns - begun_ns >= core->config.write_stall_ns;
+           core->now_ns - begun_ns >= core->config.write_stall_ns;
 }
 
 bool dgraft_core_disk_ails(const struct dgraft_core *core)
 {
-    return core->disk_full || dgraft_core_writes_stall(core, core->now_ns);
+    return core->disk_full || stalls(core);
 }

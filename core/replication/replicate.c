@@ -14,7 +14,7 @@
  * all three and have flags of their own. That is why there is no enum.
  *
  * Peers at the same position share one SEND (rule C9). */
-#include "emit.h"
+#include "parts.h"
 
 /* Finds the position before peer->next. Returns false if neither the core nor a LOOKUP knows its term. Such a position
  * is never sent, because an unknown term would look like a real one. */
@@ -38,6 +38,15 @@ static void lookup_emit(struct step *step, struct peer *peer)
     core->lookups++;
     peer->looked_up = (struct dgraft_position){.index = peer->next - 1, .term = 0};
     dgraft_core_emit(step, DGRAFT_ACTION_LOOKUP)->u.lookup = (struct dgraft_action_lookup){.index = peer->next - 1};
+}
+
+static struct dgraft_action_send *append_emit(struct step *step, dgraft_node_set receivers, struct dgraft_position prev)
+{
+    struct dgraft_action_send *send = dgraft_core_emit_send(step, receivers, DGRAFT_MESSAGE_APPEND);
+    send->last = prev;
+    send->message.u.append =
+        (struct dgraft_append){.prev = prev, .commit = step->core->commit, .round = step->core->round};
+    return send;
 }
 
 /* Sends an empty append with prev[slot] to every peer in `wanted`. Peers with the same position share a SEND. */

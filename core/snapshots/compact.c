@@ -57,17 +57,6 @@ static dgraft_index too_heavy(const struct dgraft_core *core)
     return core->disk_full ? last : dgraft_core_min(core->tail_begins, last);
 }
 
-/* Returns the index up to which the log is compacted if no follower needs it. */
-static dgraft_index dispensable(const struct dgraft_core *core)
-{
-    return dgraft_core_max(less(core->snapshot.position.index, core->config.compact_tail), too_heavy(core));
-}
-
-bool dgraft_core_compact_waits(const struct dgraft_core *core)
-{
-    return core->snapshot_ahead.position.index != 0 || dispensable(core) > core->compacted.index;
-}
-
 void dgraft_core_compact(struct step *step)
 {
     struct dgraft_core *core = step->core;
@@ -79,7 +68,7 @@ void dgraft_core_compact(struct step *step)
         core->snapshot_ahead = (struct dgraft_snapshot){.size = 0};
     }
     const dgraft_index heavy = too_heavy(core);
-    dgraft_index target = dispensable(core);
+    dgraft_index target = dgraft_core_max(less(core->snapshot.position.index, core->config.compact_tail), heavy);
     if (target <= core->compacted.index) {
         return;
     }

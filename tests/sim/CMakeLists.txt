@@ -18,13 +18,7 @@ target_include_directories(test_sim_check_snapshot PRIVATE ${DGRAFT_STORAGE_FOLD
 dgraft_sim_test(sim_determinism)
 dgraft_sim_test(sim_flight)
 
-# The simulator, with every shortcut of the core compared with the full step.
-add_executable(sim_both_ways "${PROJECT_SOURCE_DIR}/tools/sim/main.c")
-dgraft_compile_options(sim_both_ways)
-target_compile_definitions(sim_both_ways PRIVATE _GNU_SOURCE)
-target_link_libraries(sim_both_ways PRIVATE dgraft_both_ways dgraft::sim)
-
-add_test(NAME sim/slice COMMAND sim_both_ways --seeds 40 --slice)
+add_test(NAME sim/slice COMMAND dgraft_sim --seeds 40 --slice)
 add_test(NAME sim/seeds COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/replay_seeds" $<TARGET_FILE:dgraft_sim>
                                 "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
 set_tests_properties(sim/slice sim/seeds PROPERTIES LABELS sim TIMEOUT 300

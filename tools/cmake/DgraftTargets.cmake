@@ -72,8 +72,8 @@ function(dgraft_room name)
 endfunction()
 
 # dgraft_optimize(ROOM): for a room that runs through many small functions for each command. Inlining more of them, and
-# copying fields one by one instead of in vectors, makes the core a fifth faster (`raftctl bench --core`); either
-# option alone brings less. The other rooms gain up to a tenth, and nothing under some loads.
+# copying fields one by one instead of in vectors, saves the core 8 % of its instructions (`raftctl bench --core`).
+# The other rooms gain up to a tenth, and nothing under some loads.
 function(dgraft_optimize room)
     target_compile_options(dgraft_${room}_objects PRIVATE
         $<$<AND:$<C_COMPILER_ID:GNU,Clang>,$<NOT:$<CONFIG:Debug>>>:-O3;-fno-tree-slp-vectorize>)

@@ -72,7 +72,6 @@ static void times(struct dgraft_core *core)
 {
     const bool follows = core->leader != 0 && core->role != DGRAFT_ROLE_LEADER;
     core->leader_heard_ns = follows ? happened(core, core->leader_heard_ns, ELECTION_NS) : 0;
-    core->calm_until_ns = 0;
     core->random = core->config.seed;
     core->election_drawn_ns = DRAWN_NS;
     clock_set(&core->election_deadline_ns, EXPLORE_CLOCK_ELECTION);
