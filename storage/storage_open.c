@@ -112,12 +112,6 @@ static enum dgraft_status open_files(struct dgraft_storage *storage, const struc
     return DGRAFT_OK;
 }
 
-enum dgraft_status dgraft_storage_failed(struct dgraft_storage *storage, struct dgraft_why *why)
-{
-    const struct dgraft_failure *failure = &storage->writer.failure;
-    return dgraft_why_errno(why, &storage->disk, failure->verb, failure->name, failure->error);
-}
-
 /* Writes the unproven batch again, to a new segment whose header says that the log continues after the previous batch.
  * The old copy is in force until that write is complete. After that it is not, even if it can still be read. */
 static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dgraft_recovery *recovery,

@@ -171,9 +171,6 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_storage_start_term(struct dgraft_stora
  * term of such a position is lost; IO, NO_MEMORY. Only a start uses the positions, and it determines them again. */
 enum dgraft_status dgraft_storage_note_damage(struct dgraft_storage *storage, struct dgraft_why *why);
 
-/* Describes a failure of the writer before the store is open. */
-enum dgraft_status dgraft_storage_failed(struct dgraft_storage *storage, struct dgraft_why *why);
-
 /* Ends work on an unfinished snapshot, and removes its file if `gone`. */
 void dgraft_draft_end(struct dgraft_storage *storage, enum dgraft_snapshot_draft which, bool gone);
 

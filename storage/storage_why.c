@@ -1,6 +1,8 @@
 /* Makes error messages for storage, with a remedy for each kind of error (storage_why.h). */
 #include "storage_why.h"
 
+#include "storage_private.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -166,4 +168,10 @@ enum dgraft_status dgraft_why_running(struct dgraft_why *why, const struct dgraf
     const enum dgraft_status status = status_of((int)-error);
     return say(why, disk, verb, name, error,
                status == DGRAFT_STATUS_FULL ? "make room on this file system" : remedy_of(status));
+}
+
+enum dgraft_status dgraft_storage_failed(struct dgraft_storage *storage, struct dgraft_why *why)
+{
+    const struct dgraft_failure *failure = &storage->writer.failure;
+    return dgraft_why_errno(why, &storage->disk, failure->verb, failure->name, failure->error);
 }

@@ -53,4 +53,7 @@ enum dgraft_status dgraft_why_errno(struct dgraft_why *why, const struct dgraft_
 enum dgraft_status dgraft_why_running(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
                                       const char *name, int64_t error);
 
+/* Describes a failure of the writer before the store is open. */
+enum dgraft_status dgraft_storage_failed(struct dgraft_storage *storage, struct dgraft_why *why);
+
 #endif
