@@ -1,20 +1,47 @@
-# One command a file; raftctl.c has the table of them.
-add_executable(raftctl
-    raftctl.c
-    command_format.c format_damaged.c format_from.c format_rest.c format_sessions.c format_snapshot.c
-    command_put.c command_get.c command_delete.c client_options.c value_file.c
-    command_list.c list_print.c
-    command_load.c load_progress.c load_walk.c
-    command_key.c
-    command_snapshot.c command_backup.c
-    command_transfer.c
-    command_member.c member_view.c
-    command_status.c status_judge.c status_leaderless.c status_look.c status_repair.c status_verdict.c status_view.c
-    command_decode.c decode_capture.c decode_datagram.c decode_seals.c
-    command_replay.c replay_json.c replay_text.c replay_verdict.c
-    command_inspect.c hex_value.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c inspect_payload.c inspect_text.c inspect_verdict.c
-    command_verify.c verify_json.c verify_logs.c verify_members.c verify_replicas.c verify_text.c verify_verdict.c)
+# raftctl_folder(NAME SOURCES ... LINKS ...): makes the library raftctl_NAME of the folder NAME, for the program, its unit tests and
+# the fuzz targets. A folder finds only the headers of the libraries that it links.
+function(raftctl_folder name)
+    cmake_parse_arguments(FOLDER "" "" "SOURCES;LINKS" ${ARGN})
+    list(TRANSFORM FOLDER_SOURCES PREPEND ${name}/)
+    add_library(raftctl_${name} STATIC ${FOLDER_SOURCES})
+    dgraft_compile_options(raftctl_${name})
+    target_compile_definitions(raftctl_${name} PRIVATE _GNU_SOURCE)
+    target_include_directories(raftctl_${name} PUBLIC ${name})
+    target_link_libraries(raftctl_${name} PUBLIC ${FOLDER_LINKS})
+    target_link_libraries(raftctl PRIVATE raftctl_${name})
+endfunction()
+
+# raftctl.c has the table of commands. Each command begins in a file command_NAME.c.
+add_executable(raftctl raftctl.c)
 dgraft_compile_options(raftctl)
 target_compile_definitions(raftctl PRIVATE _GNU_SOURCE)
-target_include_directories(raftctl PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
-target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore kv_client dgraft_kv dgraft_cli dgraft::sim dgraft::dgraft PkgConfig::DGRAFT_JANSSON PkgConfig::DGRAFT_PCAP)
+target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore dgraft::sim)
+
+raftctl_folder(common LINKS kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
+    SOURCES client_options.c hex_value.c)
+
+# Commands for a running cluster
+raftctl_folder(store LINKS raftctl_common
+    SOURCES command_delete.c command_get.c command_list.c command_load.c command_put.c
+            list_print.c load_progress.c load_walk.c value_file.c)
+raftctl_folder(status LINKS raftctl_common
+    SOURCES command_status.c status_judge.c status_leaderless.c status_look.c status_repair.c status_verdict.c status_view.c)
+raftctl_folder(member LINKS raftctl_common
+    SOURCES command_member.c command_transfer.c member_view.c)
+raftctl_folder(backup LINKS raftctl_member
+    SOURCES command_backup.c command_snapshot.c)
+
+# Commands for files and directories
+raftctl_folder(format LINKS raftctl_member
+    SOURCES command_format.c format_damaged.c format_from.c format_rest.c format_sessions.c format_snapshot.c)
+raftctl_folder(key LINKS raftctl_common
+    SOURCES command_key.c)
+raftctl_folder(inspect LINKS raftctl_common
+    SOURCES command_inspect.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c inspect_payload.c
+            inspect_text.c inspect_verdict.c)
+raftctl_folder(verify LINKS raftctl_common
+    SOURCES command_verify.c verify_json.c verify_logs.c verify_members.c verify_replicas.c verify_text.c verify_verdict.c)
+raftctl_folder(decode LINKS raftctl_inspect PkgConfig::DGRAFT_PCAP
+    SOURCES command_decode.c decode_capture.c decode_datagram.c decode_seals.c)
+raftctl_folder(replay LINKS raftctl_common
+    SOURCES command_replay.c replay_json.c replay_text.c replay_verdict.c)

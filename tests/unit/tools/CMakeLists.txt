@@ -13,32 +13,17 @@ dgraft_unit_test(kv_service SOURCES test_kv_service.c fake_driver.c LINKS dgraft
 dgraft_unit_test(kv_partial SOURCES test_kv_partial.c fake_driver.c LINKS dgraft_kv PkgConfig::JANSSON)
 dgraft_unit_test(kv_copies SOURCES test_kv_copies.c fake_driver.c LINKS dgraft_kv PkgConfig::JANSSON)
 dgraft_unit_test(kv_status SOURCES test_kv_status.c LINKS dgraft_kv PkgConfig::JANSSON)
-dgraft_unit_test(inspect_hint SOURCES test_inspect_hint.c "${PROJECT_SOURCE_DIR}/tools/raftctl/inspect_hint.c"
-    INCLUDES "${PROJECT_SOURCE_DIR}/tools/raftctl" LINKS dgraft_kv dgraft_cli)
-dgraft_unit_test(verify SOURCES test_verify.c replica_rig.c "${PROJECT_SOURCE_DIR}/tools/raftctl/verify_replicas.c"
-    "${PROJECT_SOURCE_DIR}/tools/raftctl/verify_logs.c" "${PROJECT_SOURCE_DIR}/tools/raftctl/verify_members.c"
-    INCLUDES "${PROJECT_SOURCE_DIR}/tools/raftctl" LINKS storage_rig dgraft::dgraft)
-set(raftctl "${PROJECT_SOURCE_DIR}/tools/raftctl")
-dgraft_unit_test(format_rest SOURCES test_format_rest.c replica_rig.c "${raftctl}/format_rest.c" "${raftctl}/format_sessions.c"
-    INCLUDES "${raftctl}" LINKS storage_rig dgraft::dgraft)
-dgraft_unit_test(format_snapshot SOURCES test_format_snapshot.c "${raftctl}/format_snapshot.c"
-    INCLUDES "${raftctl}" LINKS storage_rig dgraft_kv)
-dgraft_unit_test(inspect_schema SOURCES test_inspect_schema.c replica_rig.c
-    "${raftctl}/inspect_hint.c" "${raftctl}/inspect_json.c" "${raftctl}/inspect_other.c" "${raftctl}/inspect_payload.c" "${raftctl}/hex_value.c" "${raftctl}/inspect_verdict.c"
-    "${raftctl}/verify_json.c" "${raftctl}/verify_logs.c" "${raftctl}/verify_members.c" "${raftctl}/verify_replicas.c"
-    "${raftctl}/verify_verdict.c"
-    INCLUDES "${raftctl}" LINKS storage_rig dgraft_kv dgraft_cli dgraft::dgraft PkgConfig::JANSSON)
-dgraft_unit_test(inspect_follow SOURCES test_inspect_follow.c replica_rig.c
-    "${raftctl}/inspect_follow.c" "${raftctl}/inspect_hint.c" "${raftctl}/inspect_json.c" "${raftctl}/inspect_other.c" "${raftctl}/inspect_payload.c" "${raftctl}/hex_value.c"
-    "${raftctl}/inspect_text.c" "${raftctl}/inspect_verdict.c"
-    INCLUDES "${raftctl}" LINKS storage_rig dgraft_kv dgraft_cli dgraft::dgraft PkgConfig::JANSSON)
+dgraft_unit_test(inspect_hint SOURCES test_inspect_hint.c LINKS raftctl_inspect)
+dgraft_unit_test(verify SOURCES test_verify.c replica_rig.c LINKS raftctl_verify storage_rig)
+dgraft_unit_test(format_rest SOURCES test_format_rest.c replica_rig.c LINKS raftctl_format storage_rig)
+dgraft_unit_test(format_snapshot SOURCES test_format_snapshot.c LINKS raftctl_format storage_rig)
+dgraft_unit_test(inspect_schema SOURCES test_inspect_schema.c replica_rig.c LINKS raftctl_inspect raftctl_verify storage_rig)
+dgraft_unit_test(inspect_follow SOURCES test_inspect_follow.c replica_rig.c LINKS raftctl_inspect storage_rig)
 target_compile_definitions(test_inspect_schema PRIVATE REFERENCE_MD="${PROJECT_SOURCE_DIR}/docs/reference.md")
 dgraft_unit_test(kv_client SOURCES test_kv_client.c fake_servers.c LINKS kv_client dgraft::dgraft)
 dgraft_unit_test(kv_client_names SOURCES test_kv_client_names.c fake_servers.c LINKS kv_client dgraft::dgraft)
 foreach(test status_view status_moved status_order status_empty status_advice)
-    dgraft_unit_test(${test} SOURCES test_${test}.c "${raftctl}/status_view.c" "${raftctl}/status_judge.c"
-        "${raftctl}/status_leaderless.c" "${raftctl}/status_look.c" "${raftctl}/status_repair.c" "${raftctl}/status_verdict.c"
-        INCLUDES "${raftctl}" LINKS dgraft_cli dgraft::dgraft PkgConfig::JANSSON)
+    dgraft_unit_test(${test} SOURCES test_${test}.c LINKS raftctl_status)
 endforeach()
 dgraft_unit_test(bench_histogram SOURCES test_bench_histogram.c LINKS dgraft_bench m)
 
@@ -95,10 +80,8 @@ if(DGRAFT_BUS)
                              FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
     endforeach()
 endif()
-dgraft_unit_test(value_file SOURCES test_value_file.c "${PROJECT_SOURCE_DIR}/tools/raftctl/value_file.c"
-    INCLUDES "${PROJECT_SOURCE_DIR}/tools/raftctl" LINKS kv_client)
-dgraft_unit_test(load_end SOURCES test_load_end.c "${raftctl}/command_load.c" "${raftctl}/load_progress.c"
-    "${raftctl}/client_options.c" "${raftctl}/value_file.c" INCLUDES "${raftctl}" LINKS kv_client dgraft_cli dgraft::dgraft)
+dgraft_unit_test(value_file SOURCES test_value_file.c LINKS raftctl_store)
+dgraft_unit_test(load_end SOURCES test_load_end.c LINKS raftctl_store)
 dgraft_unit_test(explore_pool SOURCES test_explore_pool.c LINKS dgraft_explore)
 dgraft_unit_test(explore_members SOURCES test_explore_members.c LINKS dgraft_explore)
 dgraft_unit_test(explore_search CASES SOURCES test_explore_search.c LINKS dgraft_explore)
