@@ -25,22 +25,24 @@ raftctl_folder(store LINKS raftctl_common
     SOURCES command_delete.c command_get.c command_list.c command_load.c command_put.c
             list_print.c load_progress.c load_walk.c value_file.c)
 raftctl_folder(status LINKS raftctl_common
-    SOURCES command_status.c status_judge.c status_leaderless.c status_look.c status_repair.c status_verdict.c status_view.c)
+    SOURCES command_status.c status_judge.c status_judge_member.c status_leaderless.c status_line.c status_look.c
+            status_repair.c status_text_address.c status_text_disk.c status_verdict.c status_view.c)
 raftctl_folder(member LINKS raftctl_common
-    SOURCES command_member.c command_transfer.c member_view.c)
+    SOURCES command_member.c command_transfer.c member_change.c member_json.c member_report.c member_view.c)
 raftctl_folder(backup LINKS raftctl_member
-    SOURCES command_backup.c command_snapshot.c)
+    SOURCES backup_fetch.c command_backup.c command_snapshot.c)
 
 # Commands for files and directories
 raftctl_folder(format LINKS raftctl_member
-    SOURCES command_format.c format_damaged.c format_from.c format_rest.c format_sessions.c format_snapshot.c)
+    SOURCES command_format.c format_damaged.c format_from.c format_join.c format_rest.c format_sessions.c format_snapshot.c)
 raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_common
     SOURCES command_inspect.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c inspect_payload.c
-            inspect_text.c inspect_verdict.c)
+            inspect_row.c inspect_text.c inspect_verdict.c)
 raftctl_folder(verify LINKS raftctl_common
-    SOURCES command_verify.c verify_json.c verify_logs.c verify_members.c verify_replicas.c verify_text.c verify_verdict.c)
+    SOURCES command_verify.c verify_findings.c verify_json.c verify_logs.c verify_members.c verify_replicas.c
+            verify_text.c verify_verdict.c)
 raftctl_folder(decode LINKS raftctl_inspect PkgConfig::DGRAFT_PCAP
     SOURCES command_decode.c decode_capture.c decode_datagram.c decode_seals.c)
 raftctl_folder(replay LINKS raftctl_common

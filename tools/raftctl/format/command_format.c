@@ -2,7 +2,7 @@
 #include "client_options.h"
 #include "commands.h"
 #include "format_from.h"
-#include "member_view.h"
+#include "format_join.h"
 
 #include <argp.h>
 #include <cli_escape.h>
@@ -21,10 +21,8 @@ struct arguments {
     const char *key_file;
     const char *from; /* files from which to copy the first keys */
     bool accept_loss;
-    const char *join;                        /* servers of the cluster to join; NULL: a new cluster */
-    bool replace;                            /* the node is a member whose disk is lost */
-    bool taken;                              /* the cluster already has a member with this id */
-    char address[DGRAFT_ADDRESS_TEXT_BYTES]; /* that member's address */
+    const char *join; /* servers of the cluster to join; NULL: a new cluster */
+    bool replace;     /* the node is a member whose disk is lost */
     uint64_t node;
     struct dgraft_members members;
 };
@@ -165,7 +163,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 }
 
 /* Reads the new directory, and prints what was made. */
-static int say_made(const struct arguments *arguments)
+static int say_made(const struct arguments *arguments, const struct format_join *join)
 {
     static const struct dgraft_inspect_visitor nothing = {.context = NULL};
     struct dgraft_inspect_summary summary;
@@ -193,10 +191,10 @@ static int say_made(const struct arguments *arguments)
     if (arguments->replace) {
         (void)printf("next: start it with `raftd %s --listen %s%s`; the leader takes it up again by itself: "
                      "`raftctl member list`\n",
-                     escaped, cli_escape_text(arguments->address, address, sizeof(address)), key);
+                     escaped, cli_escape_text(join->address, address, sizeof(address)), key);
         return EXIT_SUCCESS;
     }
-    if (arguments->taken) {
+    if (join->taken) {
         (void)printf("next: node %u is a member already. If its disk is lost, remove %s, which holds no data yet, and "
                      "make it with --replace; if this is a new node, make it with another --node\n",
                      summary.identity.node, escaped);
@@ -223,65 +221,6 @@ static int say_made(const struct arguments *arguments)
     (void)printf("next: format the other members with the same --cluster and --members, then start each: raftd %s\n",
                  escaped);
     return EXIT_SUCCESS;
-}
-
-/* Takes the status of the first server that answers. All are asked at once. Returns false if none answers. */
-static bool ask_any(struct kv_client *client, struct member_view *view)
-{
-    static struct kv_ask asks[KV_SERVERS_MAX];
-    const unsigned count = kv_client_server_count(client);
-    unsigned waiting = count;
-    bool found = false;
-    for (unsigned i = 0; i < count; i++) {
-        asks[i] = (struct kv_ask){.kind = KV_STATUS, .server = (int)i};
-        (void)kv_client_begin(client, &asks[i]); /* no other request is under way */
-    }
-    while (waiting > 0 && !found) {
-        kv_client_turn(client, UINT64_MAX);
-        waiting = 0;
-        for (unsigned i = 0; i < count && !found; i++) {
-            found = member_view_read(&asks[i], view);
-            waiting += asks[i].fate == KV_UNDER_WAY ? 1 : 0;
-        }
-    }
-    for (unsigned i = 0; i < count; i++) {
-        kv_client_drop(client, &asks[i]);
-        kv_ask_clear(&asks[i]);
-    }
-    return found;
-}
-
-/* Asks the cluster to join for its name and number, and makes the directory. */
-static enum dgraft_status format_joiner(struct arguments *arguments, struct dgraft_why *why)
-{
-    struct kv_client *client = NULL;
-    struct member_view view = {.node = 0};
-    enum dgraft_status status = kv_client_open(arguments->join, client_key_file(arguments->key_file),
-                                               UINT64_C(3000000000), &client, why->text, sizeof(why->text));
-    if (status != DGRAFT_OK) {
-        return DGRAFT_STATUS_CONFIG;
-    }
-    if (arguments->replace) {
-        const char *wrong = member_view_lost(client, client_key_file(arguments->key_file), arguments->node, &view,
-                                             arguments->address, sizeof(arguments->address));
-        kv_client_close(client);
-        if (wrong != NULL) {
-            (void)snprintf(why->text, sizeof(why->text), "node %" PRIu64 " %s", arguments->node, wrong);
-            return DGRAFT_STATUS_TIMEOUT;
-        }
-        return dgraft_node_format_replacement(arguments->directory, view.cluster, strtoull(view.cluster_id, NULL, 16),
-                                              (dgraft_node_id)arguments->node, why);
-    }
-    const bool found = ask_any(client, &view);
-    const char *silence = kv_client_silence(client);
-    kv_client_close(client);
-    arguments->taken = (view.members >> (arguments->node - 1) & 1) != 0;
-    if (!found) {
-        (void)snprintf(why->text, sizeof(why->text), "no answer from %.200s: %s", arguments->join, silence);
-        return DGRAFT_STATUS_TIMEOUT;
-    }
-    return dgraft_node_format_joiner(arguments->directory, view.cluster, strtoull(view.cluster_id, NULL, 16),
-                                     (dgraft_node_id)arguments->node, why);
 }
 
 /* Makes the directory for a new cluster, with the keys from other files if requested. */
@@ -323,13 +262,17 @@ int command_format(int argc, char **argv)
     struct dgraft_why why = {.text = ""};
     char escaped[2 * DGRAFT_WHY_BYTES];
     (void)argp_parse(&argp, argc, argv, 0, NULL, &arguments);
-    enum dgraft_status status =
-        arguments.join != NULL ? format_joiner(&arguments, &why) : format_founder(&arguments, &why);
+    struct format_join join = {.directory = arguments.directory,
+                               .servers = arguments.join,
+                               .key_file = arguments.key_file,
+                               .node = arguments.node,
+                               .replace = arguments.replace};
+    enum dgraft_status status = arguments.join != NULL ? format_join(&join, &why) : format_founder(&arguments, &why);
     if (status != DGRAFT_OK) {
         (void)fprintf(
             stderr, "raftctl format: %s\n",
             cli_escape_text(why.text[0] != '\0' ? why.text : dgraft_status_text(status), escaped, sizeof(escaped)));
         return status == DGRAFT_STATUS_CONFIG ? EXIT_MISUSE : EXIT_FAILURE;
     }
-    return say_made(&arguments);
+    return say_made(&arguments, &join);
 }

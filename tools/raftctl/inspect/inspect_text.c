@@ -2,7 +2,7 @@
  * are the last is known only after counting them, so they are formatted in a second pass, because formatting a row
  * takes longer than reading it. A complete table is printed in a pass of its own. So the memory is bounded. */
 #include "inspect_hint.h"
-#include "inspect_payload.h"
+#include "inspect_row.h"
 #include "inspect_view.h"
 
 #include <cli_escape.h>
@@ -10,14 +10,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
-#define LINE_BYTES   256u
 #define HEAD_ROWS    12u
 #define TAIL_ROWS    12u
 #define FINDINGS_MAX 200u
-#define HINT_BYTES   96u /* length before it is cut to HINT_COLUMNS */
-#define HINT_COLUMNS 31u
 
 /* The first and the last rows of a table. */
 struct rows {
@@ -25,8 +21,8 @@ struct rows {
     const char *heading;
     uint64_t count;
     uint64_t tail_begin; /* rows from here on are kept; none until it is known */
-    char head[HEAD_ROWS][LINE_BYTES];
-    char tail[TAIL_ROWS][LINE_BYTES]; /* a ring: row n after the head's is at n % TAIL_ROWS */
+    char head[HEAD_ROWS][ROW_BYTES];
+    char tail[TAIL_ROWS][ROW_BYTES]; /* a ring: row n after the head's is at n % TAIL_ROWS */
 };
 
 struct view {
@@ -45,13 +41,6 @@ struct view {
     size_t findings_bytes;
     uint64_t findings_count;
 };
-
-/* At most CLI_COLUMNS wide if indexes have up to nine digits and terms up to six. */
-#define SLOTS_HEADING     "  slot   offset  verdict      save         term  vote  generation  node"
-#define SNAPSHOTS_HEADING "         index       term  verdict         bytes            digest"
-#define SEGMENTS_HEADING  "       segment  verdict        bytes  first batch  first index     chain"
-#define BATCHES_HEADING   "  segment  offset     batch  verdict       keep count    commit  written (UTC)"
-#define RECORDS_HEADING   "       index   term  kind         tag    length  payload"
 
 /* Returns the buffer for the next row. */
 static char *row_next(struct rows *rows)
@@ -89,105 +78,27 @@ static void rows_print(FILE *stream, const struct rows *rows, const char *rest)
     }
 }
 
-static const char *verdict(enum dgraft_refusal refusal)
-{
-    return refusal == DGRAFT_ACCEPT ? "ok" : dgraft_refusal_name(refusal);
-}
-
-/* Returns the number in a segment's name, without leading zeros; "?" for another name. */
-static const char *segment_number(const char *path)
-{
-    const char *dash = strrchr(path, '-');
-    const char *digits = dash == NULL ? "" : dash + 1 + strspn(dash + 1, "0");
-    size_t length = strlen(digits);
-    return length >= 1 && length <= 16 && strspn(digits, "0123456789") == length ? digits : "?";
-}
-
 static void on_slot(void *context, const char *path, const struct dgraft_state_slot *slot)
 {
     struct view *view = context;
-    char *row = row_next(&view->slots);
     (void)path;
-    if (slot->refusal != DGRAFT_ACCEPT) {
-        (void)snprintf(row, LINE_BYTES, "  %4u %8" PRIu64 "  %-8s %8s %12s %5s %11s %5s", slot->slot, slot->offset,
-                       verdict(slot->refusal), "-", "-", "-", "-", "-");
-        return;
-    }
-    (void)snprintf(row, LINE_BYTES, "  %4u %8" PRIu64 "  %-8s %8" PRIu64 " %12" PRIu64 " %5u %11u %5u", slot->slot,
-                   slot->offset, "ok", slot->version, slot->term, slot->vote, slot->generation, slot->identity.node);
+    inspect_row_slot(slot, row_next(&view->slots));
 }
 
 static void on_segment(void *context, const char *path, const struct dgraft_segment_header *header)
 {
     struct view *view = context;
-    char *row = row_next(&view->segments);
-    if (header->refusal != DGRAFT_ACCEPT) {
-        (void)snprintf(row, LINE_BYTES, "  %12s  %-8s %11" PRIu64 " %12s %12s %9s", segment_number(path),
-                       verdict(header->refusal), header->file_bytes, "-", "-", "-");
-        return;
-    }
-    (void)snprintf(row, LINE_BYTES, "  %12" PRIu64 "  %-8s %11" PRIu64 " %12" PRIu64 " %12" PRIu64 "  %08" PRIx32,
-                   header->sequence, "ok", header->file_bytes, header->first_batch, header->first, header->chain);
+    inspect_row_segment(path, header, row_next(&view->segments));
 }
 
 static void on_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
 {
     struct view *view = context;
     struct dgraft_members members;
-    char *row = row_next(&view->snapshots);
     if (inspect_snapshot_members(view->fs, path, header, &members)) {
         inspect_hint_members(&members, view->members, sizeof(view->members));
     }
-    if (header->refusal != DGRAFT_ACCEPT) {
-        (void)snprintf(row, LINE_BYTES, "  %12s %10s  %-8s %11" PRIu64 "  %16s", "-", "-", verdict(header->refusal),
-                       header->file_bytes, "-");
-        return;
-    }
-    (void)snprintf(row, LINE_BYTES, "  %12" PRIu64 " %10" PRIu64 "  %-8s %11" PRIu64 "  %016" PRIx64,
-                   header->snapshot.position.index, header->snapshot.position.term, "ok", header->snapshot.size,
-                   header->snapshot.digest);
-}
-
-static void wall_clock(uint64_t wall_ns, char *text, size_t text_bytes)
-{
-    struct tm parts;
-    uint64_t seconds = wall_ns / 1000000000u;
-    time_t time = seconds > INT32_MAX * UINT64_C(8) ? -1 : (time_t)seconds; /* damage may result in an invalid date */
-    if (wall_ns == 0 || time < 0 || gmtime_r(&time, &parts) == NULL ||
-        strftime(text, text_bytes, "%m-%d %H:%M:%S", &parts) == 0) {
-        (void)snprintf(text, text_bytes, "-");
-    }
-}
-
-static void batch_row(const char *path, const struct dgraft_batch *batch, char *row)
-{
-    char written[32];
-    if (batch->refusal != DGRAFT_ACCEPT) {
-        (void)snprintf(row, LINE_BYTES, "  %7s %7" PRIu64 " %9s  %-8s", segment_number(path), batch->offset, "-",
-                       verdict(batch->refusal));
-        return;
-    }
-    wall_clock(batch->wall_clock_ns, written, sizeof(written));
-    (void)snprintf(row, LINE_BYTES, "  %7s %7" PRIu64 " %9" PRIu64 "  %-8s %9" PRIu64 " %5u %9" PRIu64 "  %s",
-                   segment_number(path), batch->offset, batch->number, batch->mends ? "mends" : "ok", batch->first - 1,
-                   batch->count, batch->commit, written);
-}
-
-/* Formats a record. If it is refused, its payload cannot be shown, and that column has the reason. */
-static void record_row(const struct inspect_options *options, const struct dgraft_record *record,
-                       enum dgraft_refusal refusal, char *row)
-{
-    char hint[HINT_BYTES];
-    (void)(options->foreign ? inspect_hint_foreign : inspect_hint)(record, refusal, hint, sizeof(hint));
-    if (refusal != DGRAFT_ACCEPT) {
-        (void)snprintf(hint, sizeof(hint), "%s: not readable", dgraft_refusal_name(refusal));
-    }
-    if (strlen(hint) > HINT_COLUMNS) {
-        memcpy(hint + HINT_COLUMNS - 3, "...", 4);
-    }
-    (void)snprintf(row, LINE_BYTES, "  %10" PRIu64 " %6" PRIu64 "  %-10s %5u %9u%s%s", record->entry.index,
-                   record->entry.term, inspect_kind_name(record->entry.kind), record->tag, record->entry.payload_bytes,
-                   hint[0] == '\0' ? "" : "  ", hint);
+    inspect_row_snapshot(header, row_next(&view->snapshots));
 }
 
 static void on_batch(void *context, const char *path, const struct dgraft_batch *batch)
@@ -196,7 +107,7 @@ static void on_batch(void *context, const char *path, const struct dgraft_batch 
     if (inspect_wants_batch(view->options, batch)) {
         char *row = row_if_shown(&view->batches);
         if (row != NULL) {
-            batch_row(path, batch, row);
+            inspect_row_batch(path, batch, row);
         }
     }
 }
@@ -210,30 +121,9 @@ static void on_record(void *context, const char *path, uint64_t offset, const st
     if (inspect_wants_record(view->options, record)) {
         char *row = row_if_shown(&view->records);
         if (row != NULL) {
-            record_row(view->options, record, refusal, row);
+            inspect_row_record(view->options, record, refusal, row);
         }
     }
-}
-
-void inspect_text_batch_heading(FILE *stream)
-{
-    (void)fprintf(stream, "%s\n", BATCHES_HEADING);
-}
-
-void inspect_text_batch(FILE *stream, const char *path, const struct dgraft_batch *batch)
-{
-    char row[LINE_BYTES];
-    batch_row(path, batch, row);
-    (void)fprintf(stream, "%s\n", row);
-}
-
-void inspect_text_record(FILE *stream, const struct inspect_options *options, const struct dgraft_record *record,
-                         enum dgraft_refusal refusal)
-{
-    char row[LINE_BYTES];
-    record_row(options, record, refusal, row);
-    (void)fprintf(stream, "%s\n", row);
-    inspect_payload_print(stream, inspect_payload_form(options), record, refusal);
 }
 
 static void stream_batch(void *context, const char *path, const struct dgraft_batch *batch)

@@ -1,12 +1,12 @@
 /* raftctl member: adds, removes, moves, promotes and demotes members, and lists them. */
 #include "client_options.h"
 #include "commands.h"
-#include "member_view.h"
+#include "member_change.h"
+#include "member_report.h"
 
 #include <cli_escape.h>
 #include <cli_number.h>
 #include <dgraft/node.h>
-#include <dgraft/record.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,15 +25,6 @@ struct arguments {
 
 #define TIMEOUT_SECONDS 10.0
 #define PATIENCE_NS     UINT64_C(30000000000)
-
-struct change {
-    uint32_t kind; /* enum dgraft_change_kind */
-    uint64_t node;
-    uint64_t store;
-    const char *address; /* "" except for add and move */
-    bool answers;        /* the node answers at this address */
-    bool apart;          /* it serves clients at another address, so this one cannot be asked */
-};
 
 static const struct argp_option options[] = {
     {"learner", 'l', NULL, 0, "add: it only receives, and does not become a voter by itself", 0},
@@ -125,155 +116,9 @@ static const char *parse_member(const char *program, const struct arguments *arg
     return at ? equals + 1 : "";
 }
 
-static bool is_ipc(const char *address)
-{
-    return strncmp(address, "ipc://", 6) == 0;
-}
-
-/* Prints how to start a new member at whose address nothing answers. */
-static void complain_silent(const char *program, const char *key_file, const struct change *change)
-{
-    char shown[DGRAFT_ADDRESS_TEXT_BYTES];
-    char key[1024 + 8];
-    (void)cli_escape_text(change->address, shown, sizeof(shown));
-    (void)fprintf(stderr,
-                  "%s: no raftd answers at %s; make its directory with `raftctl format DIR --node %" PRIu64
-                  " --join SERVERS`, and start it with `raftd DIR --listen %s%s%s`. If it has --listen-clients, add "
-                  "that address to --servers\n",
-                  program, shown, change->node, shown,
-                  is_ipc(change->address) ? " --carrier bus --listen-clients HOST:PORT" : "",
-                  client_raftd_key(key_file, key, sizeof(key)));
-}
-
-/* Checks which node answers at a member's future address. Returns false after an error message if it is another node,
- * or if the member is new and nothing answers there. */
-static bool meet(const char *program, struct kv_client *client, const char *key_file, struct change *change)
-{
-    char shown[DGRAFT_ADDRESS_TEXT_BYTES];
-    struct member_view cluster;
-    struct member_view there;
-    char why[KV_WHY_BYTES] = "";
-    const uint64_t node = change->node;
-    const bool moves = change->kind == DGRAFT_CHANGE_MOVE;
-    (void)cli_escape_text(change->address, shown, sizeof(shown));
-    change->answers = member_view_ask_at(change->address, key_file, &there, why, sizeof(why));
-    change->apart = !change->answers && member_view_of_node(client, node, &there) && there.clients_apart;
-    if (!change->answers && moves) {
-        return true; /* it may be down, and its name unknown until it runs */
-    }
-    if (why[0] != '\0' && !is_ipc(change->address)) {
-        char escaped[2 * KV_WHY_BYTES];
-        (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why, escaped, sizeof(escaped)));
-        return false;
-    }
-    if (!change->answers && !change->apart) {
-        complain_silent(program, key_file, change);
-        return false;
-    }
-    if (change->answers) { /* the leader itself may have moved there, where the other members do not know it */
-        (void)kv_client_server_add(client, change->address);
-    }
-    const bool led = member_view_of_leader(client, 0, &cluster);
-    if (there.node != node) {
-        (void)fprintf(stderr, "%s: at %s is node %" PRIu64 ", not node %" PRIu64 "\n", program, shown, there.node,
-                      node);
-    } else if (!moves && change->answers && there.clients_apart) {
-        (void)fprintf(stderr, "%s: at %s node %" PRIu64 " serves only clients: give the address of its --listen\n",
-                      program, shown, node);
-    } else if (led && strcmp(there.cluster_id, cluster.cluster_id) != 0) {
-        (void)fprintf(stderr, "%s: node %" PRIu64 " at %s belongs to another cluster, %s%s\n", program, node, shown,
-                      there.cluster_id,
-                      moves ? "" : "; keep its directory, and make a new one with `raftctl format --join`");
-    } else if (led && moves && there.generation == 0 && cluster.stores[node - 1] != 0 &&
-               cluster.stores[node - 1] != strtoull(there.store, NULL, 16)) {
-        (void)fprintf(stderr,
-                      "%s: the disk at %s is not that of node %" PRIu64
-                      "; stop it, keep its directory, and start a copy of the node's "
-                      "directory there, or one made with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`\n",
-                      program, shown, node, node);
-    } else {
-        change->store = moves ? 0 : strtoull(there.store, NULL, 16);
-        return true;
-    }
-    return false;
-}
-
-/* Writes a request that is valid only for the leader's present members. Returns its size. */
-static uint32_t encode(const struct change *change, const struct member_view *leader, bool force, uint8_t *out)
-{
-    const size_t address_bytes = strlen(change->address);
-    uint8_t *tail = out + KV_CHANGE_HEAD_BYTES + address_bytes;
-    dgraft_put_u32(out, change->kind);
-    dgraft_put_u32(out + 4, (uint32_t)change->node);
-    dgraft_put_u64(out + 8, change->store);
-    memcpy(out + KV_CHANGE_HEAD_BYTES, change->address, address_bytes);
-    if (leader->membership == 0) { /* an older server */
-        return (uint32_t)(KV_CHANGE_HEAD_BYTES + address_bytes);
-    }
-    memset(tail, 0, KV_CHANGE_TAIL_BYTES);
-    tail[1] = force ? KV_CHANGE_FORCE : 0;
-    dgraft_put_u32(tail + 4, leader->membership_checksum);
-    dgraft_put_u64(tail + 8, leader->membership);
-    return (uint32_t)(KV_CHANGE_HEAD_BYTES + address_bytes + KV_CHANGE_TAIL_BYTES);
-}
-
-/* Asks the leader whether a refused change is in force already, for instance because the answer to an earlier request
- * was lost. A request that is meant for other members changes nothing, and the leader answers OK if they are as
- * requested. A node that is no member may also be a mistyped number, so `remove` fails. */
-static bool is_in_force(struct kv_client *client, const struct change *change, const struct member_view *leader)
-{
-    uint8_t payload[KV_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + KV_CHANGE_TAIL_BYTES];
-    struct member_view other = *leader;
-    if (change->kind == DGRAFT_CHANGE_REMOVE || leader->membership == 0) {
-        return false;
-    }
-    other.membership_checksum ^= 1;
-    struct kv_ask ask = {.kind = KV_CHANGE,
-                         .payload = payload,
-                         .payload_bytes = encode(change, &other, false, payload),
-                         .server = KV_LEADER};
-    kv_client_call(client, &ask);
-    kv_ask_clear(&ask);
-    return ask.fate == KV_DONE;
-}
-
-/* Requests a change, and repeats the request if the members changed before it arrived. Returns the exit code. *already:
- * the change was in force before. */
-static int ask_change(const char *program, struct kv_client *client, const struct arguments *arguments,
-                      const struct change *change, bool *already)
-{
-    uint8_t payload[KV_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + KV_CHANGE_TAIL_BYTES];
-    const dgraft_time_ns deadline = kv_clock() + (dgraft_time_ns)(arguments->client.timeout_seconds * 1e9);
-    bool unnamed = false;
-    for (;;) {
-        struct member_view leader;
-        if (!member_view_of_leader(client, deadline, &leader)) {
-            return member_view_no_leader(program, client);
-        }
-        leader.membership = unnamed ? 0 : leader.membership;
-        struct kv_ask ask = {.kind = KV_CHANGE,
-                             .payload = payload,
-                             .payload_bytes = encode(change, &leader, arguments->force, payload),
-                             .server = KV_LEADER};
-        kv_client_call(client, &ask);
-        if (kv_clock() < deadline && member_view_ask_again(&ask, &unnamed)) {
-            continue;
-        }
-        if (ask.fate == KV_REFUSED && ask.leader == 0 && change->kind == DGRAFT_CHANGE_MOVE) {
-            (void)snprintf(ask.why, sizeof(ask.why),
-                           "node %" PRIu64 ", which leads, is of a version that moves no members: update it first",
-                           leader.node);
-        }
-        *already = ask.fate == KV_REFUSED && ask.leader != 0 && is_in_force(client, change, &leader);
-        const int exit_code = ask.fate == KV_DONE || *already ? EXIT_SUCCESS : client_failed(program, &ask);
-        kv_ask_clear(&ask);
-        return exit_code;
-    }
-}
-
 static int change(const char *program, struct kv_client *client, const struct arguments *arguments)
 {
-    struct change change = {.kind = kind_of(arguments)};
+    struct member_change change = {.kind = kind_of(arguments), .force = arguments->force};
     change.address = parse_member(program, arguments, &change.node);
     if (change.address == NULL) {
         return EXIT_MISUSE;
@@ -290,11 +135,12 @@ static int change(const char *program, struct kv_client *client, const struct ar
         (void)fprintf(stderr, "%s: an address has at most %u characters\n", program, DGRAFT_ADDRESS_TEXT_BYTES - 1);
         return EXIT_MISUSE;
     }
-    if (change.address[0] != '\0' && !meet(program, client, arguments->client.key_file, &change)) {
+    if (change.address[0] != '\0' &&
+        !member_change_check_address(program, client, arguments->client.key_file, &change)) {
         return EXIT_FAILURE;
     }
     bool already = false;
-    const int exit_code = ask_change(program, client, arguments, &change, &already);
+    const int exit_code = member_change_request(program, client, arguments->client.timeout_seconds, &change, &already);
     if (exit_code != EXIT_SUCCESS) {
         return exit_code;
     }
@@ -312,7 +158,7 @@ static int change(const char *program, struct kv_client *client, const struct ar
         (void)printf("nothing to change: node %" PRIu64 " is such a member already\n", node);
     }
     if (votes && !arguments->no_wait) {
-        return member_view_wait(program, client, node, arguments->patience_ns);
+        return member_report_wait(program, client, node, arguments->patience_ns);
     }
     if (already) {
         return EXIT_SUCCESS;
@@ -391,7 +237,7 @@ int command_member(int argc, char **argv)
     if (client == NULL) {
         return exit_code;
     }
-    exit_code = list ? member_view_list(argv[0], client) : change(argv[0], client, &arguments);
+    exit_code = list ? member_report_list(argv[0], client) : change(argv[0], client, &arguments);
     kv_client_close(client);
     return exit_code;
 }

@@ -3,7 +3,11 @@
 #define RAFTCTL_MEMBER_VIEW_H
 
 #include <dgraft/types.h>
+#include <jansson.h>
 #include <kv_client.h>
+
+#define ELECTION_NS   UINT64_C(3000000000) /* for an election */
+#define LOOK_EVERY_NS UINT64_C(200000000)
 
 /* The status of one server. */
 struct member_view {
@@ -40,6 +44,9 @@ bool member_view_ask_at(const char *address, const char *key_file, struct member
  * (kv_clock). Returns false if no leader answers. */
 bool member_view_of_leader(struct kv_client *client, dgraft_time_ns deadline_ns, struct member_view *view);
 
+/* As member_view_of_leader, but returns the leader's whole status, which the caller releases; NULL: no leader. */
+json_t *member_view_leader_json(struct kv_client *client, dgraft_time_ns deadline_ns);
+
 /* Asks all servers at once until one answers that is this node. Returns false if none is. */
 bool member_view_of_node(struct kv_client *client, uint64_t node, struct member_view *view);
 
@@ -57,12 +64,5 @@ int member_view_no_leader(const char *program, const struct kv_client *client);
  * a member, or its node runs. */
 const char *member_view_lost(struct kv_client *client, const char *key_file, uint64_t node, struct member_view *leader,
                              char *address, size_t address_bytes);
-
-/* Prints the leader's list of members. Returns the exit code. */
-int member_view_list(const char *program, struct kv_client *client);
-
-/* Waits until a node is a voter, and prints its progress to stderr. Gives up after patience_ns without any progress.
- * Returns the exit code. */
-int member_view_wait(const char *program, struct kv_client *client, uint64_t node, dgraft_time_ns patience_ns);
 
 #endif

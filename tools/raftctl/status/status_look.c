@@ -1,6 +1,7 @@
 /* What the judgement of a cluster has in common (status_look.h). */
 #include "status_look.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 void status_look_add(struct look *look, struct status_cause cause)
@@ -96,4 +97,40 @@ uint64_t status_since_leader(const struct status_row *row)
 unsigned status_majority_of(const struct voters *voters)
 {
     return voters->all / 2 + 1;
+}
+
+bool status_set_has(const json_t *set, uint64_t node)
+{
+    size_t place;
+    const json_t *item;
+    json_array_foreach(set, place, item)
+    {
+        if (json_is_integer(item) && (uint64_t)json_integer_value(item) == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool differ(const json_t *hash, const json_t *other)
+{
+    return json_is_string(hash) && json_is_string(other) &&
+           strcmp(json_string_value(hash), json_string_value(other)) != 0;
+}
+
+uint64_t status_differs_at(json_t *mine, const json_t *other)
+{
+    const char *index;
+    json_t *hash;
+    if (status_number(mine, "applied") == status_number(other, "applied") &&
+        differ(json_object_get(mine, "hash"), json_object_get(other, "hash"))) {
+        return status_number(mine, "applied");
+    }
+    json_object_foreach(json_object_get(mine, "hashes"), index, hash)
+    {
+        if (differ(hash, json_object_get(json_object_get(other, "hashes"), index))) {
+            return strtoull(index, NULL, 10);
+        }
+    }
+    return 0;
 }

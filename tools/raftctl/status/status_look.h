@@ -1,5 +1,4 @@
-/* What the parts of the judgement of a cluster share: the input, the result, and how to find a member's answer. Only
- * status_judge.c, status_leaderless.c and status_look.c include it. */
+/* What the parts of the judgement of a cluster share: the input, the result, and how to find a member's answer. */
 #ifndef RAFTCTL_STATUS_LOOK_H
 #define RAFTCTL_STATUS_LOOK_H
 
@@ -53,7 +52,17 @@ bool status_has_other_disk(const struct status_row *row, const json_t *member);
  * otherwise the one with the member's disk. */
 const struct status_row *status_row_of(const struct look *look, const struct status_view *view, uint64_t node);
 
+/* Returns whether an array of ids contains the node. */
+bool status_set_has(const json_t *set, uint64_t node);
+
+/* Returns an index up to which two nodes have applied different commands, as far as their hashes tell; 0: none. While
+ * they apply more, they are compared at round indexes that both have passed. */
+uint64_t status_differs_at(json_t *mine, const json_t *other);
+
 unsigned status_majority_of(const struct voters *voters);
+
+/* Adds the causes that concern one member, and counts it among the voters. */
+void status_judge_member(struct look *look, const json_t *member);
 
 /* Finds out why there is no leader. This becomes the first cause. */
 void status_judge_leaderless(struct look *look);

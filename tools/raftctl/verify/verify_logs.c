@@ -1,62 +1,8 @@
 /* Compares the logs of all directories in one pass, in the order of indexes, with at most one entry of each log in
  * memory. */
-#include "verify_replicas.h"
+#include "verify_merge.h"
 
-#include <dgraft/advice.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
-
-/* What to do about entries that some nodes lack. Each entry has one of these, whichever finding is about it. */
-#define FETCH_START                                                                                                    \
-    "start it together with all others, and it fetches them. Keep the directories that hold them unchanged until then"
-#define RESCUE_START                                                                                                   \
-    "start none of the nodes: those that can vote would elect a leader without these entries, or none. Copy the "      \
-    "directories that hold them, and make a new cluster of one: "
-#define SIDES_START                                                                                                    \
-    "start none of the nodes, and keep all directories and flight records. If some of them were set back to older "    \
-    "copies, each side holds confirmed writes that the other lacks: compare them with "
-#define FETCH_TEXT                                                                                                     \
-    dgraft_advice(FETCH_START, FETCH_START ". If raftd asks for the node's address, name it with --listen")
-#define RESCUE_TEXT                                                                                                    \
-    dgraft_advice(RESCUE_START "dgraft_stored_state_load, then dgraft_restore",                                        \
-                  RESCUE_START "`raftctl format NEWDIR --from DIR --accept-loss`")
-#define SIDES_TEXT                                                                                                     \
-    dgraft_advice(SIDES_START "dgraft_stored_state_load, and make a new cluster of the better one with "               \
-                              "dgraft_restore. If nobody did that, report it",                                         \
-                  SIDES_START "`raftctl list --files DIR`, and make a new cluster of the better one: `raftctl format " \
-                              "NEWDIR --from DIR --accept-loss`. If nobody did that, report it")
-
-/* A finding about a range of indexes, which is reported when the range ends. */
-struct run {
-    bool open;
-    verify_set of;
-    verify_set holders;
-    dgraft_index first;
-    dgraft_index last;
-    bool whole; /* for a repair: a snapshot can supply all; for entries without a majority: other nodes may hold them */
-    bool stuck; /* a start of all nodes does not bring the entries back */
-};
-
-struct merge {
-    struct verify_report *report;
-    struct dgraft_walk_step steps[VERIFY_DIRECTORIES_MAX];
-    dgraft_index parted[VERIFY_DIRECTORIES_MAX][VERIFY_DIRECTORIES_MAX]; /* index at which two logs differ; 0: none */
-    struct run repairs[VERIFY_DIRECTORIES_MAX];
-    struct run differ;
-    struct run committed;
-    struct run covered;
-    /* The current range of indexes, and which directories hold its entries. */
-    dgraft_index first;
-    dgraft_index last;
-    verify_set entries;
-    verify_set lost; /* damaged, or after a lost end */
-    verify_set snapshots;
-    verify_set gone;
-    dgraft_node_set absent; /* members whose directories were not given */
-    bool stuck;             /* see struct run */
-    bool contradicted;      /* an earlier entry is committed in two versions: there are two histories */
-};
 
 static verify_set bit(unsigned number)
 {
@@ -71,92 +17,6 @@ static bool in(verify_set set, unsigned number)
 static dgraft_term term_of(const struct merge *merge, unsigned number)
 {
     return merge->steps[number].record.entry.term;
-}
-
-/* "entry 5", or "entries 5 to 9". */
-static const char *stretch(const struct run *run, char text[64])
-{
-    if (run->first == run->last) {
-        (void)snprintf(text, 64, "entry %" PRIu64, run->first);
-    } else {
-        (void)snprintf(text, 64, "entries %" PRIu64 " to %" PRIu64, run->first, run->last);
-    }
-    return text;
-}
-
-static struct verify_finding finding_of(enum verify_kind kind, const struct run *run)
-{
-    return (struct verify_finding){.kind = kind,
-                                   .severity = DGRAFT_SEVERITY_DAMAGE,
-                                   .of = run->of,
-                                   .holders = run->holders,
-                                   .first = run->first,
-                                   .last = run->last};
-}
-
-/* Returns the remedy for entries that none of the directories holds. */
-static const char *nowhere(const struct merge *merge)
-{
-    return merge->absent != 0 ? "name the directories of the other nodes: one of them may hold it"
-                              : "keep every directory as it is, and look for a disk that held it";
-}
-
-static void tell_repair(struct merge *merge, const struct run *run)
-{
-    char who[128];
-    char from[256];
-    char what[64];
-    (void)verify_names(merge->report, run->of, who, sizeof(who));
-    (void)verify_names(merge->report, run->holders, from, sizeof(from));
-    const char *remedy = merge->contradicted ? SIDES_TEXT : run->stuck ? RESCUE_TEXT : FETCH_TEXT;
-    if (run->holders == 0) {
-        verify_tell(merge->report, finding_of(VERIFY_REPAIR, run), nowhere(merge),
-                    "%s has lost %s, and none of these directories has an intact copy", who, stretch(run, what));
-    } else if (run->whole) {
-        verify_tell(merge->report, finding_of(VERIFY_REPAIR, run), remedy,
-                    "%s has lost %s; a snapshot of %s stands for it", who, stretch(run, what), from);
-    } else {
-        verify_tell(merge->report, finding_of(VERIFY_REPAIR, run), remedy, "%s has lost %s; intact on %s", who,
-                    stretch(run, what), from);
-    }
-}
-
-static void tell_differ(struct merge *merge, const struct run *run)
-{
-    char who[256];
-    char what[64];
-    (void)verify_names(merge->report, run->of, who, sizeof(who));
-    verify_tell(merge->report, finding_of(VERIFY_DIFFER, run), SIDES_TEXT,
-                "%s: %s of the same term, but not the same bytes", stretch(run, what), who);
-}
-
-static void tell_committed(struct merge *merge, const struct run *run)
-{
-    char who[256];
-    char what[64];
-    (void)verify_names(merge->report, run->of, who, sizeof(who));
-    verify_tell(merge->report, finding_of(VERIFY_COMMITTED, run), SIDES_TEXT,
-                "%s: %s know it committed, of different terms", stretch(run, what), who);
-}
-
-static void tell_covered(struct merge *merge, const struct run *run)
-{
-    char who[256];
-    char what[64];
-    (void)verify_names(merge->report, run->holders, who, sizeof(who));
-    struct verify_finding finding = finding_of(run->whole ? VERIFY_UNSHOWN : VERIFY_UNCOVERED, run);
-    if (run->whole) {
-        finding.severity = DGRAFT_SEVERITY_NOTE;
-        verify_tell(merge->report, finding, "name the directories of all members",
-                    "whether a majority holds %s cannot be seen: of those named, %s", stretch(run, what), who);
-    } else {
-        verify_tell(merge->report, finding,
-                    run->holders == 0     ? nowhere(merge)
-                    : merge->contradicted ? SIDES_TEXT
-                    : run->stuck          ? RESCUE_TEXT
-                                          : "start all nodes together: those that lack it fetch it",
-                    "no majority holds %s, which is committed: intact on %s", stretch(run, what), who);
-    }
 }
 
 /* Ends a range, if there is one, and reports it. */
@@ -210,11 +70,8 @@ static void compare(struct merge *merge)
             }
             if (*parted != 0) {
                 merge->contradicted = true;
-                char who[128];
                 const struct run run = {.of = bit(a) | bit(b), .first = *parted, .last = merge->first};
-                verify_tell(merge->report, finding_of(VERIFY_PARTED, &run), SIDES_TEXT,
-                            "the logs of %s differ at index %" PRIu64 " and agree again at %" PRIu64,
-                            verify_names(report, run.of, who, sizeof(who)), *parted, merge->first);
+                verify_report_parted(merge, &run);
                 *parted = 0;
             }
         }
@@ -222,7 +79,7 @@ static void compare(struct merge *merge)
     if (differ != 0) {
         merge->contradicted = true;
         const struct run now = run_now(merge, differ, 0);
-        extend(merge, &merge->differ, &now, tell_differ);
+        extend(merge, &merge->differ, &now, verify_report_differ);
     }
 }
 
@@ -264,7 +121,7 @@ static verify_set holders_of(struct merge *merge)
             who |= in(merge->entries, i) && report->replicas[i].summary.commit >= merge->first ? bit(i) : 0;
         }
         const struct run now = run_now(merge, who, 0);
-        extend(merge, &merge->committed, &now, tell_committed);
+        extend(merge, &merge->committed, &now, verify_report_committed);
     }
     return known != 0 ? known : best;
 }
@@ -287,13 +144,13 @@ static void cover(struct merge *merge, verify_set holders)
     const struct verify_report *report = merge->report;
     holders |= merge->snapshots | merge->gone;
     if (merge->first > report->commit || verify_decides(report, holders, 0)) {
-        end(merge, &merge->covered, tell_covered);
+        end(merge, &merge->covered, verify_report_covered);
         return;
     }
     merge->stuck = !verify_decides(report, guards_of(merge, holders), merge->absent);
     struct run now = run_now(merge, 0, holders);
     now.whole = verify_decides(report, holders, merge->absent);
-    extend(merge, &merge->covered, &now, tell_covered);
+    extend(merge, &merge->covered, &now, verify_report_covered);
 }
 
 static void repair(struct merge *merge, verify_set holders)
@@ -302,7 +159,7 @@ static void repair(struct merge *merge, verify_set holders)
         /* A log whose end is lost may never have had entries that are not known to be committed. */
         const bool unknown = merge->steps[i].what == DGRAFT_WALKED_UNKNOWN && merge->first > merge->report->commit;
         if (!in(merge->lost, i) || in(merge->snapshots, i) || unknown) {
-            end(merge, &merge->repairs[i], tell_repair);
+            end(merge, &merge->repairs[i], verify_report_repair);
             continue;
         }
         struct run now = run_now(merge, bit(i), holders);
@@ -310,7 +167,7 @@ static void repair(struct merge *merge, verify_set holders)
             now.holders = merge->snapshots;
             now.whole = now.holders != 0;
         }
-        extend(merge, &merge->repairs[i], &now, tell_repair);
+        extend(merge, &merge->repairs[i], &now, verify_report_repair);
     }
 }
 
@@ -364,21 +221,17 @@ static bool advance(struct merge *merge, struct dgraft_why *why)
 static void tell_rest(struct merge *merge)
 {
     for (unsigned i = 0; i < merge->report->count; i++) {
-        end(merge, &merge->repairs[i], tell_repair);
+        end(merge, &merge->repairs[i], verify_report_repair);
     }
-    end(merge, &merge->differ, tell_differ);
-    end(merge, &merge->committed, tell_committed);
-    end(merge, &merge->covered, tell_covered);
+    end(merge, &merge->differ, verify_report_differ);
+    end(merge, &merge->committed, verify_report_committed);
+    end(merge, &merge->covered, verify_report_covered);
     for (unsigned i = 0; i < merge->report->count; i++) {
         if (merge->steps[i].what == DGRAFT_WALKED_UNKNOWN) {
-            char who[128];
             const dgraft_index commit = merge->report->commit;
             const dgraft_index first = merge->steps[i].first > commit ? merge->steps[i].first : commit + 1;
             const struct run run = {.of = bit(i), .first = first, .last = UINT64_MAX};
-            verify_tell(merge->report, finding_of(VERIFY_REPAIR, &run),
-                        "keep the directory as it is, and those of the other nodes, which may hold these entries",
-                        "%s has lost its log's end: it may have held entries from %" PRIu64 " on",
-                        verify_names(merge->report, run.of, who, sizeof(who)), first);
+            verify_report_lost_end(merge, &run);
         }
     }
 }

@@ -1,0 +1,66 @@
+#include "format_join.h"
+
+#include "client_options.h"
+#include "member_view.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Takes the status of the first server that answers. All are asked at once. Returns false if none answers. */
+static bool ask_any(struct kv_client *client, struct member_view *view)
+{
+    static struct kv_ask asks[KV_SERVERS_MAX];
+    const unsigned count = kv_client_server_count(client);
+    unsigned waiting = count;
+    bool found = false;
+    for (unsigned i = 0; i < count; i++) {
+        asks[i] = (struct kv_ask){.kind = KV_STATUS, .server = (int)i};
+        (void)kv_client_begin(client, &asks[i]); /* no other request is under way */
+    }
+    while (waiting > 0 && !found) {
+        kv_client_turn(client, UINT64_MAX);
+        waiting = 0;
+        for (unsigned i = 0; i < count && !found; i++) {
+            found = member_view_read(&asks[i], view);
+            waiting += asks[i].fate == KV_UNDER_WAY ? 1 : 0;
+        }
+    }
+    for (unsigned i = 0; i < count; i++) {
+        kv_client_drop(client, &asks[i]);
+        kv_ask_clear(&asks[i]);
+    }
+    return found;
+}
+
+enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
+{
+    struct kv_client *client = NULL;
+    struct member_view view = {.node = 0};
+    enum dgraft_status status = kv_client_open(join->servers, client_key_file(join->key_file), UINT64_C(3000000000),
+                                               &client, why->text, sizeof(why->text));
+    if (status != DGRAFT_OK) {
+        return DGRAFT_STATUS_CONFIG;
+    }
+    if (join->replace) {
+        const char *wrong = member_view_lost(client, client_key_file(join->key_file), join->node, &view, join->address,
+                                             sizeof(join->address));
+        kv_client_close(client);
+        if (wrong != NULL) {
+            (void)snprintf(why->text, sizeof(why->text), "node %" PRIu64 " %s", join->node, wrong);
+            return DGRAFT_STATUS_TIMEOUT;
+        }
+        return dgraft_node_format_replacement(join->directory, view.cluster, strtoull(view.cluster_id, NULL, 16),
+                                              (dgraft_node_id)join->node, why);
+    }
+    const bool found = ask_any(client, &view);
+    const char *silence = kv_client_silence(client);
+    kv_client_close(client);
+    join->taken = (view.members >> (join->node - 1) & 1) != 0;
+    if (!found) {
+        (void)snprintf(why->text, sizeof(why->text), "no answer from %.200s: %s", join->servers, silence);
+        return DGRAFT_STATUS_TIMEOUT;
+    }
+    return dgraft_node_format_joiner(join->directory, view.cluster, strtoull(view.cluster_id, NULL, 16),
+                                     (dgraft_node_id)join->node, why);
+}

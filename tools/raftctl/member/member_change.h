@@ -1,0 +1,27 @@
+/* Asks the leader to change one member. */
+#ifndef RAFTCTL_MEMBER_CHANGE_H
+#define RAFTCTL_MEMBER_CHANGE_H
+
+#include <kv_client.h>
+
+struct member_change {
+    uint32_t kind; /* enum dgraft_change_kind */
+    uint64_t node;
+    uint64_t store;
+    const char *address; /* "" except for add and move */
+    bool answers;        /* the node answers at this address */
+    bool apart;          /* it serves clients at another address, so this one cannot be asked */
+    bool force;          /* go on although the other voters that answer are no majority */
+};
+
+/* Checks which node answers at a member's future address. Returns false after an error message if it is another node,
+ * or if the member is new and nothing answers there. */
+bool member_change_check_address(const char *program, struct kv_client *client, const char *key_file,
+                                 struct member_change *change);
+
+/* Requests a change, and repeats the request if the members changed before it arrived. Returns the exit code. *already:
+ * the change was in force before. */
+int member_change_request(const char *program, struct kv_client *client, double timeout_seconds,
+                          const struct member_change *change, bool *already);
+
+#endif

@@ -1,0 +1,14 @@
+/* Prints what the leader reports about the members. */
+#ifndef RAFTCTL_MEMBER_REPORT_H
+#define RAFTCTL_MEMBER_REPORT_H
+
+#include <kv_client.h>
+
+/* Prints the leader's list of members. Returns the exit code. */
+int member_report_list(const char *program, struct kv_client *client);
+
+/* Waits until a node is a voter, and prints its progress to stderr. Gives up after patience_ns without any progress.
+ * Returns the exit code. */
+int member_report_wait(const char *program, struct kv_client *client, uint64_t node, dgraft_time_ns patience_ns);
+
+#endif

@@ -1,0 +1,356 @@
+/* Finds out what is wrong with one member: its identity, address, disk, keys, log and data. */
+#include "status_look.h"
+
+#include <string.h>
+
+/* Returns in which groups a member votes: a set of bits 1 << VOTERS_PRESENT and 1 << VOTERS_OUTGOING. */
+static unsigned votes_in(const struct status_row *best, const json_t *member)
+{
+    const char *role = json_string_value(json_object_get(member, "role"));
+    const json_t *outgoing = json_object_get(member, "outgoing");
+    const bool learns = role != NULL && strcmp(role, "learner") == 0;
+    const bool leaves = role != NULL && strcmp(role, "outgoing") == 0;
+    /* An older server does not report whether a voter was one before. It was, unless it is just being promoted. */
+    const bool before = outgoing != NULL ? json_is_true(outgoing) : !learns;
+    const bool joint = json_is_true(json_object_get(best->json, "joint"));
+    return (learns || leaves ? 0u : 1u << VOTERS_PRESENT) | (joint && before ? 1u << VOTERS_OUTGOING : 0u);
+}
+
+/* Checks whether other nodes report that a member belongs to another cluster. If there is a leader, only its followers
+ * are believed. Without one, if two nodes report it of each other, the one with the lower id is believed. */
+static bool judge_cluster(struct look *look, uint64_t node)
+{
+    const struct status_row *row = status_row_of(look, look->now, node);
+    for (unsigned i = 0; i < look->now->count; i++) {
+        const struct status_row *other = &look->now->rows[i];
+        const bool mutual = row != NULL && status_set_has(json_object_get(row->json, "strangers"), other->node);
+        const bool believed = look->out->led ? other->leader == look->out->best->node : !mutual || other->node < node;
+        if (other->json != NULL && believed && status_set_has(json_object_get(other->json, "strangers"), node)) {
+            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_STRANGER,
+                                                        .node = node,
+                                                        .other = other->node,
+                                                        .since_ms = STATUS_UNKNOWN_MS});
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Checks what a node reports about its disk. Returns whether the node takes part fully. */
+static bool judge_disk(struct look *look, const struct status_row *row)
+{
+    const json_t *disk = json_object_get(row->json, "disk");
+    const json_t *since_ms = json_object_get(row->json, "since");
+    struct status_cause cause = {
+        .node = row->node, .since_ms = status_since(since_ms, "disk_ms"), .detail = row->poisoned};
+    if (row->poisoned != NULL) {
+        cause.kind =
+            json_is_true(json_object_get(disk, "waits_for_room")) ? STATUS_CAUSE_DISK_FULL : STATUS_CAUSE_POISONED;
+        cause.since_ms = status_since(since_ms, "poisoned_ms");
+        status_look_add(look, cause);
+        return false;
+    }
+    if (json_is_true(json_object_get(disk, "lacks_room"))) {
+        cause.kind = STATUS_CAUSE_DISK_SHORT;
+        status_look_add(look, cause);
+    } else if (json_is_true(json_object_get(disk, "slow"))) {
+        cause.kind = STATUS_CAUSE_DISK_SLOW;
+        status_look_add(look, cause);
+    }
+    if (json_is_true(json_object_get(json_object_get(row->json, "snapshots"), "last_failed"))) {
+        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_SNAPSHOT_FAILED,
+                                                    .node = row->node,
+                                                    .since_ms = STATUS_UNKNOWN_MS,
+                                                    .detail = row->server});
+    }
+    if (row->recovering) {
+        cause.kind = STATUS_CAUSE_RECOVERING;
+        cause.since_ms = STATUS_UNKNOWN_MS;
+        status_look_add(look, cause);
+        return false;
+    }
+    cause.other = status_number(row->json, "remembered_by");
+    if (cause.other != 0) {
+        cause.kind = STATUS_CAUSE_REMEMBERED;
+        cause.since_ms = STATUS_UNKNOWN_MS;
+        status_look_add(look, cause);
+        return false;
+    }
+    if (status_repairs(row)) {
+        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_DAMAGED,
+                                                    .node = row->node,
+                                                    .amount = status_repair_entries(row),
+                                                    .since_ms = STATUS_UNKNOWN_MS});
+        return false;
+    }
+    return true;
+}
+
+/* Checks whether a node can open what the others seal, while their key is being changed. */
+static void judge_keys(struct look *look, const struct status_row *row)
+{
+    const json_t *keys = json_object_get(row->json, "keys");
+    for (unsigned i = 0; i < look->now->count && json_array_size(keys) > 0; i++) {
+        const struct status_row *other = &look->now->rows[i];
+        const char *sealed = json_string_value(json_array_get(json_object_get(other->json, "keys"), 0));
+        bool opens = sealed == NULL;
+        for (size_t place = 0; place < json_array_size(keys) && !opens; place++) {
+            const char *key = json_string_value(json_array_get(keys, place));
+            opens = key == NULL || strcmp(key, sealed) == 0;
+        }
+        if (!opens) {
+            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_OTHER_KEY,
+                                                        .node = row->node,
+                                                        .other = other->node,
+                                                        .since_ms = STATUS_UNKNOWN_MS,
+                                                        .detail = sealed});
+            return;
+        }
+    }
+}
+
+/* Checks whether a node follows the present leader. */
+static bool judge_following(struct look *look, const struct status_row *row)
+{
+    struct status_cause cause = {.node = row->node, .other = row->leader, .amount = row->term};
+    if (row->leader == look->out->best->node) {
+        return true;
+    }
+    cause.since_ms = status_since_leader(row);
+    cause.kind = row->leader == 0           ? STATUS_CAUSE_FOLLOWS_NOBODY
+                 : row->leader == row->node ? STATUS_CAUSE_STILL_LEADS
+                                            : STATUS_CAUSE_FOLLOWS_OTHER;
+    status_look_add(look, cause);
+    return false;
+}
+
+/* Compares a member's log with the leader's. An older answer of one is compared with a newer one of the other, so that
+ * events between the two answers cannot cause a false alarm. Returns whether the member has everything that was
+ * committed at the first look. */
+static bool judge_log(struct look *look, const struct status_row *row, const json_t *member)
+{
+    const struct status_row *leader = look->out->best;
+    const struct status_row *best_first = status_view_best(look->first);
+    const struct status_row *leader_first = status_row_of(look, look->first, leader->node);
+    const struct status_row *row_first = status_row_of(look, look->first, row->node);
+    const json_t *member_first = leader_first != NULL ? status_member_of(leader_first, row->node) : NULL;
+    /* A node of a newer term may have truncated what it had acknowledged. */
+    const uint64_t acknowledged =
+        leader_first != NULL && leader_first->term == row->term ? status_number(member_first, "match") : 0;
+    const uint64_t wanted = best_first != NULL ? best_first->commit : leader->commit;
+    struct status_cause cause = {.node = row->node, .since_ms = STATUS_UNKNOWN_MS};
+    /* A leader has everything that was committed in its own term and in older ones [§3.6.3]. */
+    if (row_first != NULL && row_first->term <= leader->term && row_first->commit > leader->last) {
+        cause.kind = STATUS_CAUSE_AHEAD;
+        cause.amount = row_first->commit;
+        cause.other = leader->last;
+    } else if (acknowledged > row->last) {
+        cause.kind = STATUS_CAUSE_SET_BACK;
+        cause.amount = row->last;
+        cause.other = acknowledged;
+    } else if (json_is_false(json_object_get(member, "reachable"))) {
+        cause.kind = STATUS_CAUSE_UNHEARD;
+        cause.since_ms = status_since(member, "heard_ms");
+    } else if (row->applied < wanted) {
+        cause.kind = STATUS_CAUSE_BEHIND;
+        cause.amount = (leader->commit > wanted ? leader->commit : wanted) - row->applied;
+        cause.other = row_first != NULL && row_first->applied < row->applied;
+    } else {
+        return true;
+    }
+    status_look_add(look, cause);
+    return false;
+}
+
+/* Checks that a node has the same data as the leader. */
+static bool judge_data(struct look *look, const struct status_row *row)
+{
+    const uint64_t index =
+        status_differs_at(json_object_get(row->json, "kv"), json_object_get(look->out->best->json, "kv"));
+    if (index != 0) {
+        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_DIFFERS,
+                                                    .node = row->node,
+                                                    .other = look->out->best->node,
+                                                    .amount = index,
+                                                    .since_ms = STATUS_UNKNOWN_MS});
+    }
+    return index == 0;
+}
+
+/* Reports other nodes that answer with a member's id, and counts them in *claims. `row` is the member's answer; NULL:
+ * none. Returns false if `row` has another disk than the member, which one of the others has. */
+static bool judge_claims(struct look *look, const json_t *member, const struct status_row *row, unsigned *claims)
+{
+    const char *address = json_string_value(json_object_get(member, "address"));
+    bool own = true;
+    for (unsigned i = 0; i < look->now->count; i++) {
+        const struct status_row *other = &look->now->rows[i];
+        if (other->json == NULL || other->node != status_number(member, "id") || other == row ||
+            (row != NULL && status_row_same_process(other, row))) {
+            continue;
+        }
+        /* A directory that was made with --replace is empty until the leader finds it. */
+        const bool waits = row == NULL && other->generation != 0 && other->last == 0;
+        const bool mistaken = row != NULL && row->generation == 0 && status_has_own_disk(other, member) &&
+                              status_has_other_disk(row, member);
+        status_look_add(look,
+                        (struct status_cause){.kind = waits || mistaken ? STATUS_CAUSE_ELSEWHERE : STATUS_CAUSE_CLAIMED,
+                                              .node = other->node,
+                                              .other = mistaken,
+                                              .since_ms = STATUS_UNKNOWN_MS,
+                                              .detail = other->server,
+                                              .other_detail = address});
+        own = own && !mistaken;
+        ++*claims;
+    }
+    return own;
+}
+
+static bool is_silent(const struct status_view *view, const char *address)
+{
+    for (unsigned i = 0; i < view->count; i++) {
+        if (view->rows[i].json == NULL && status_row_is_at(&view->rows[i], address)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum place { PLACE_OWN, PLACE_AWAY, PLACE_EXCHANGED };
+
+/* Checks that a node does not answer at the address of another member. If nothing answers at its own, that is noted only:
+ * this client may have to use other addresses than the members. */
+static enum place judge_address(struct look *look, const json_t *member, const struct status_row *row)
+{
+    const char *address = json_string_value(json_object_get(member, "address"));
+    const uint64_t there = status_member_at(look->out->best, row);
+    const bool exchanged = there != 0 && there != row->node;
+    look->at_home += status_row_is_at(row, address) ? 1 : 0;
+    if (!status_row_is_at(row, address) && (exchanged || is_silent(look->now, address))) {
+        status_look_add(look, (struct status_cause){.kind = exchanged ? STATUS_CAUSE_EXCHANGED : STATUS_CAUSE_AWAY,
+                                                    .node = row->node,
+                                                    .other = there,
+                                                    .since_ms = STATUS_UNKNOWN_MS,
+                                                    .detail = row->server,
+                                                    .other_detail = address});
+        return exchanged ? PLACE_EXCHANGED : PLACE_AWAY;
+    }
+    return PLACE_OWN;
+}
+
+/* Checks what the leader reports about a member's disk; without a leader, the best-informed node. `claims` tells how many
+ * other nodes answer with its id. Returns whether the leader hears the recorded disk. */
+static bool judge_store(struct look *look, const json_t *member, const struct status_row *row, unsigned claims)
+{
+    struct status_cause cause = {.node = status_number(member, "id"), .since_ms = STATUS_UNKNOWN_MS};
+    if (row != NULL && row->recovering) {
+        return false; /* the node reports this itself */
+    }
+    const bool foreign = json_is_string(json_object_get(member, "foreign_store"));
+    if (foreign && row != NULL && status_has_own_disk(row, member)) { /* so the other one is another node */
+        cause.kind = STATUS_CAUSE_CLAIMED_UNSEEN;
+        cause.detail = json_string_value(json_object_get(member, "address"));
+        if (claims == 0) {
+            status_look_add(look, cause);
+        }
+        return true;
+    }
+    const bool exchanged =
+        look->out->led && claims == 0 && row != NULL && row->generation == 0 && status_has_other_disk(row, member);
+    if (json_is_true(json_object_get(member, "recovering"))) {
+        cause.kind = STATUS_CAUSE_RECOVERING;
+    } else if (exchanged && !foreign && json_is_true(json_object_get(member, "reachable"))) {
+        cause.kind = STATUS_CAUSE_ELSEWHERE; /* the leader hears the member's own disk */
+        cause.other = 1;
+        cause.other_detail = json_string_value(json_object_get(member, "address"));
+    } else if (foreign || exchanged) {
+        cause.kind = STATUS_CAUSE_FOREIGN_STORE;
+    } else {
+        return true;
+    }
+    if (claims == 0) {
+        status_look_add(look, cause);
+    }
+    return false;
+}
+
+/* Describes a member that does not answer, with what the others report about it. */
+static struct status_cause silent(const struct status_view *view, const json_t *member, unsigned votes)
+{
+    const char *address = json_string_value(json_object_get(member, "address"));
+    struct status_cause cause = {.kind = STATUS_CAUSE_SILENT,
+                                 .node = status_number(member, "id"),
+                                 .since_ms = status_since(member, "heard_ms"),
+                                 .amount = votes,
+                                 .detail = address};
+    for (unsigned i = 0; address != NULL && i < view->count; i++) {
+        const struct status_row *row = &view->rows[i];
+        const json_t *refused = json_object_get(row->json, "refused");
+        const char *from = json_string_value(json_object_get(row->json, "refused_from"));
+        if (row->json != NULL && status_row_is_at(row, address)) {
+            cause.other = row->node;
+        }
+        /* A node without a key does not recognize sealed datagrams as its own protocol. */
+        const bool open = json_is_false(json_object_get(row->json, "sealed"));
+        const uint64_t sealed_otherwise = status_number(refused, "KEY") + status_number(refused, "UNSEALED") +
+                                          (open ? status_number(refused, "MAGIC") : 0);
+        if (from != NULL && strcmp(from, address) == 0 && sealed_otherwise > 0) {
+            cause.other_detail = row->server;
+        }
+    }
+    return cause;
+}
+
+/* Counts a voter that answers. */
+static void count_answering(struct look *look, unsigned votes, const struct voters *voter)
+{
+    for (unsigned group = 0; group < VOTERS_GROUPS; group++) {
+        if ((votes >> group & 1) != 0) {
+            look->voters[group].answering++;
+            look->voters[group].good += voter->good;
+            look->voters[group].forgetful += voter->forgetful;
+            look->voters[group].mute += voter->mute;
+            look->voters[group].away += voter->away;
+        }
+    }
+}
+
+void status_judge_member(struct look *look, const json_t *member)
+{
+    const bool led = look->out->led;
+    const uint64_t node = status_number(member, "id");
+    const struct status_row *row = status_row_of(look, look->now, node);
+    const unsigned votes = votes_in(look->out->best, member);
+    look->out->members++;
+    look->voters[VOTERS_PRESENT].all += votes >> VOTERS_PRESENT & 1;
+    look->voters[VOTERS_OUTGOING].all += votes >> VOTERS_OUTGOING & 1;
+    unsigned claims = 0;
+    const bool own = judge_claims(look, member, row, &claims);
+    bool good = judge_store(look, member, row, claims);
+    if (row == NULL) {
+        status_look_add(look, silent(look->now, member, votes));
+        return;
+    }
+    look->out->reachable++;
+    if (!own) {
+        count_answering(look, votes, &(struct voters){.mute = 1});
+        return;
+    }
+    const bool known = judge_cluster(look, node);
+    const enum place place = judge_address(look, member, row);
+    const bool placed = place != PLACE_EXCHANGED;
+    const bool mute =
+        !known || !placed || row->poisoned != NULL || row->recovering || status_number(row->json, "remembered_by") != 0;
+    judge_keys(look, row);
+    good = judge_disk(look, row) && known && placed && good;
+    if (led) {
+        good = good && judge_following(look, row) && judge_log(look, row, member) && judge_data(look, row);
+    }
+    if (json_is_true(json_object_get(member, "promote"))) {
+        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_PROMOTING, .node = node});
+    }
+    count_answering(
+        look, votes,
+        &(struct voters){
+            .good = good, .forgetful = row->recovering, .mute = mute, .away = !mute && place == PLACE_AWAY});
+}

@@ -1,0 +1,30 @@
+/* Describes single causes, and what to do about them, for the verdict (status_verdict.c). */
+#ifndef RAFTCTL_STATUS_TEXT_H
+#define RAFTCTL_STATUS_TEXT_H
+
+#include "status_judge.h"
+#include "status_line.h"
+
+/* status_text_address.c */
+
+/* Adds which other node answers with a member's id, or which member runs at the wrong address. */
+void status_text_claim(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
+
+/* Adds that the nodes cannot elect a leader, because they have moved. */
+void status_text_scattered(struct line *line, const struct status_judgement *judged);
+
+/* Adds which nodes follow a leader that this command does not reach: "nodes 2 and 3 follow node 1". */
+void status_text_hidden(struct line *line, const struct status_cause *cause);
+
+/* status_text_disk.c */
+
+/* Adds what a node reports about its disk. */
+void status_text_disk(struct line *line, const struct status_cause *cause);
+
+/* Adds how a node's key, cluster or log differs from the others'. */
+void status_text_log(struct line *line, const struct status_cause *cause);
+
+/* Adds that a disk is not the recorded one, or lacks data that it had. */
+void status_text_store(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
+
+#endif

@@ -1,0 +1,121 @@
+/* Describes the causes that concern where a node runs: it has moved, or another node has its id or its address. */
+#include "status_text.h"
+
+#include <cli_escape.h>
+#include <dgraft/membership.h>
+#include <inttypes.h>
+
+static void add_search(struct line *line, uint64_t node)
+{
+    line_add(line,
+             "stop that one, find out where node %" PRIu64 " runs, and tell the others: `raftctl member move %" PRIu64
+             "=HOST:PORT --servers HOST:PORT`",
+             node, node);
+}
+
+/* Adds the command that tells the members where a node runs. If the leader has moved, too, the others cannot name its
+ * address, so the command does. */
+static void add_move(struct line *line, const struct status_judgement *judged, uint64_t node, const char *there)
+{
+    char leader[DGRAFT_ADDRESS_TEXT_BYTES];
+    line_add(line, "`raftctl member move %" PRIu64 "=%s", node, there);
+    for (unsigned i = 0; i < judged->count; i++) {
+        if (judged->causes[i].kind == STATUS_CAUSE_LEADER_AWAY) {
+            line_add(line, " --servers %s", cli_escape_text(judged->causes[i].detail, leader, sizeof(leader)));
+        }
+    }
+    line_add(line, "`");
+}
+
+/* Adds that a node does not answer at its own address. */
+static void add_away(struct line *line, const struct status_judgement *judged, const struct status_cause *cause,
+                     const char *there, const char *own)
+{
+    if (cause->kind == STATUS_CAUSE_LEADER_AWAY) {
+        line_add(line, "; clients cannot find node %" PRIu64 ", which leads: it answers at %s, ", cause->node, there);
+        line_add(line, "and nothing at its address %s. Start it there, or tell the others: ", own);
+        add_move(line, judged, cause->node, there);
+        return;
+    }
+    line_add(line, "; node %" PRIu64 " answers at %s, and nothing at its address %s", cause->node, there, own);
+    if (judged->causes[0].kind != STATUS_CAUSE_SCATTERED) { /* otherwise that one says what to do */
+        line_add(line, ": if it has moved, tell the others%s: ", judged->led ? "" : " when there is a leader");
+        add_move(line, judged, cause->node, there);
+    }
+}
+
+void status_text_scattered(struct line *line, const struct status_judgement *judged)
+{
+    char there[DGRAFT_ADDRESS_TEXT_BYTES];
+    const char *separator = "";
+    line_add(
+        line,
+        "; the nodes do not find each other at their addresses. If they have moved, stop all of them, run `raftctl "
+        "member move DIR ");
+    for (unsigned i = 0; i < judged->count; i++) {
+        const struct status_cause *cause = &judged->causes[i];
+        if (cause->kind == STATUS_CAUSE_AWAY) {
+            line_add(line, "%s%" PRIu64 "=%s", separator, cause->node,
+                     cli_escape_text(cause->detail, there, sizeof(there)));
+            separator = ",";
+        }
+    }
+    line_add(line, "` for the directory DIR of each, and start them");
+}
+
+void status_text_claim(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    const uint64_t node = cause->node;
+    char there[DGRAFT_ADDRESS_TEXT_BYTES];
+    char own[DGRAFT_ADDRESS_TEXT_BYTES];
+    (void)cli_escape_text(cause->detail != NULL ? cause->detail : "?", there, sizeof(there));
+    (void)cli_escape_text(cause->other_detail != NULL ? cause->other_detail : "?", own, sizeof(own));
+    if (cause->kind == STATUS_CAUSE_CLAIMED) {
+        line_add(line, "; another node %" PRIu64 " runs at %s: stop it", node, there);
+    } else if (cause->kind == STATUS_CAUSE_CLAIMED_UNSEEN) {
+        line_add(line,
+                 "; another node %" PRIu64 " runs with an older or other disk, and not at %s: look where node %" PRIu64
+                 " ran before, and stop it",
+                 node, there, node);
+    } else if (cause->kind == STATUS_CAUSE_ELSEWHERE && cause->detail == NULL) {
+        line_add(line, "; node %" PRIu64 " does not run at its address %s, where another disk is: ", node, own);
+        add_search(line, node);
+    } else if (cause->kind == STATUS_CAUSE_ELSEWHERE) {
+        line_add(line, "; node %" PRIu64 " runs at %s, and the others look for it at %s", node, there, own);
+        if (cause->other != 0) {
+            line_add(line, ", where another disk is: stop the one at %s, then", own);
+        }
+        line_add(line, cause->other != 0 ? " " : ": ");
+        add_move(line, judged, node, there);
+    } else if (cause->kind == STATUS_CAUSE_AWAY || cause->kind == STATUS_CAUSE_LEADER_AWAY) {
+        add_away(line, judged, cause, there, own);
+    } else {
+        line_add(line,
+                 "; node %" PRIu64 " runs at %s, which is the address of node %" PRIu64
+                 ": stop both, then start node %" PRIu64 " at its own, %s",
+                 node, there, cause->other, node, own);
+    }
+}
+
+void status_text_hidden(struct line *line, const struct status_cause *cause)
+{
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    const bool one = (cause->amount & (cause->amount - 1)) == 0;
+    const char *separator = one ? "; node " : "; nodes ";
+    for (uint64_t left = cause->amount; left != 0; left &= left - 1) {
+        line_add(line, "%s%d", separator, __builtin_ctzll(left) + 1);
+        separator = (left & (left - 1) & ((left & (left - 1)) - 1)) == 0 ? " and " : ", ";
+    }
+    (void)cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address));
+    line_add(line, " follow%s node %" PRIu64, one ? "s" : "", cause->node);
+    if (cause->other == 0) {
+        line_add(
+            line,
+            ", which does not answer you: check the network from here to %s. If it runs at another address, tell the "
+            "others: `raftctl member move %" PRIu64 "=HOST:PORT`",
+            address, cause->node);
+    } else {
+        line_add(line, ", which does not run at its address %s, where another disk is: ", address);
+        add_search(line, cause->node);
+    }
+}

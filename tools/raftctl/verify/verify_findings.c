@@ -1,0 +1,129 @@
+/* Describes what the comparison of logs has found about a range of entries, and what to do about it. */
+#include "verify_merge.h"
+
+#include <dgraft/advice.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+/* What to do about entries that some nodes lack. Each entry has one of these, whichever finding is about it. */
+#define FETCH_START                                                                                                    \
+    "start it together with all others, and it fetches them. Keep the directories that hold them unchanged until then"
+#define RESCUE_START                                                                                                   \
+    "start none of the nodes: those that can vote would elect a leader without these entries, or none. Copy the "      \
+    "directories that hold them, and make a new cluster of one: "
+#define SIDES_START                                                                                                    \
+    "start none of the nodes, and keep all directories and flight records. If some of them were set back to older "    \
+    "copies, each side holds confirmed writes that the other lacks: compare them with "
+#define FETCH_TEXT                                                                                                     \
+    dgraft_advice(FETCH_START, FETCH_START ". If raftd asks for the node's address, name it with --listen")
+#define RESCUE_TEXT                                                                                                    \
+    dgraft_advice(RESCUE_START "dgraft_stored_state_load, then dgraft_restore",                                        \
+                  RESCUE_START "`raftctl format NEWDIR --from DIR --accept-loss`")
+#define SIDES_TEXT                                                                                                     \
+    dgraft_advice(SIDES_START "dgraft_stored_state_load, and make a new cluster of the better one with "               \
+                              "dgraft_restore. If nobody did that, report it",                                         \
+                  SIDES_START "`raftctl list --files DIR`, and make a new cluster of the better one: `raftctl format " \
+                              "NEWDIR --from DIR --accept-loss`. If nobody did that, report it")
+
+/* "entry 5", or "entries 5 to 9". */
+static const char *stretch(const struct run *run, char text[64])
+{
+    if (run->first == run->last) {
+        (void)snprintf(text, 64, "entry %" PRIu64, run->first);
+    } else {
+        (void)snprintf(text, 64, "entries %" PRIu64 " to %" PRIu64, run->first, run->last);
+    }
+    return text;
+}
+
+static struct verify_finding finding_of(enum verify_kind kind, const struct run *run)
+{
+    return (struct verify_finding){.kind = kind,
+                                   .severity = DGRAFT_SEVERITY_DAMAGE,
+                                   .of = run->of,
+                                   .holders = run->holders,
+                                   .first = run->first,
+                                   .last = run->last};
+}
+
+/* Returns the remedy for entries that none of the directories holds. */
+static const char *nowhere(const struct merge *merge)
+{
+    return merge->absent != 0 ? "name the directories of the other nodes: one of them may hold it"
+                              : "keep every directory as it is, and look for a disk that held it";
+}
+
+void verify_report_repair(struct merge *merge, const struct run *run)
+{
+    char who[128];
+    char from[256];
+    char what[64];
+    (void)verify_names(merge->report, run->of, who, sizeof(who));
+    (void)verify_names(merge->report, run->holders, from, sizeof(from));
+    const char *remedy = merge->contradicted ? SIDES_TEXT : run->stuck ? RESCUE_TEXT : FETCH_TEXT;
+    if (run->holders == 0) {
+        verify_tell(merge->report, finding_of(VERIFY_REPAIR, run), nowhere(merge),
+                    "%s has lost %s, and none of these directories has an intact copy", who, stretch(run, what));
+    } else if (run->whole) {
+        verify_tell(merge->report, finding_of(VERIFY_REPAIR, run), remedy,
+                    "%s has lost %s; a snapshot of %s stands for it", who, stretch(run, what), from);
+    } else {
+        verify_tell(merge->report, finding_of(VERIFY_REPAIR, run), remedy, "%s has lost %s; intact on %s", who,
+                    stretch(run, what), from);
+    }
+}
+
+void verify_report_differ(struct merge *merge, const struct run *run)
+{
+    char who[256];
+    char what[64];
+    (void)verify_names(merge->report, run->of, who, sizeof(who));
+    verify_tell(merge->report, finding_of(VERIFY_DIFFER, run), SIDES_TEXT,
+                "%s: %s of the same term, but not the same bytes", stretch(run, what), who);
+}
+
+void verify_report_committed(struct merge *merge, const struct run *run)
+{
+    char who[256];
+    char what[64];
+    (void)verify_names(merge->report, run->of, who, sizeof(who));
+    verify_tell(merge->report, finding_of(VERIFY_COMMITTED, run), SIDES_TEXT,
+                "%s: %s know it committed, of different terms", stretch(run, what), who);
+}
+
+void verify_report_covered(struct merge *merge, const struct run *run)
+{
+    char who[256];
+    char what[64];
+    (void)verify_names(merge->report, run->holders, who, sizeof(who));
+    struct verify_finding finding = finding_of(run->whole ? VERIFY_UNSHOWN : VERIFY_UNCOVERED, run);
+    if (run->whole) {
+        finding.severity = DGRAFT_SEVERITY_NOTE;
+        verify_tell(merge->report, finding, "name the directories of all members",
+                    "whether a majority holds %s cannot be seen: of those named, %s", stretch(run, what), who);
+    } else {
+        verify_tell(merge->report, finding,
+                    run->holders == 0     ? nowhere(merge)
+                    : merge->contradicted ? SIDES_TEXT
+                    : run->stuck          ? RESCUE_TEXT
+                                          : "start all nodes together: those that lack it fetch it",
+                    "no majority holds %s, which is committed: intact on %s", stretch(run, what), who);
+    }
+}
+
+void verify_report_parted(struct merge *merge, const struct run *run)
+{
+    char who[128];
+    verify_tell(merge->report, finding_of(VERIFY_PARTED, run), SIDES_TEXT,
+                "the logs of %s differ at index %" PRIu64 " and agree again at %" PRIu64,
+                verify_names(merge->report, run->of, who, sizeof(who)), run->first, run->last);
+}
+
+void verify_report_lost_end(struct merge *merge, const struct run *run)
+{
+    char who[128];
+    verify_tell(merge->report, finding_of(VERIFY_REPAIR, run),
+                "keep the directory as it is, and those of the other nodes, which may hold these entries",
+                "%s has lost its log's end: it may have held entries from %" PRIu64 " on",
+                verify_names(merge->report, run->of, who, sizeof(who)), run->first);
+}
