@@ -84,6 +84,11 @@ uint64_t dgraft_snapshot_front_bytes(const uint8_t *head)
            dgraft_get_u32(head + AT_SESSIONS);
 }
 
+uint32_t dgraft_snapshot_sessions_bytes(const uint8_t *head)
+{
+    return dgraft_get_u32(head + AT_MAGIC) == MAGIC ? dgraft_get_u32(head + AT_SESSIONS) : 0;
+}
+
 enum dgraft_refusal dgraft_snapshot_members_decode(const uint8_t *bytes, size_t size, dgraft_index index,
                                                    struct dgraft_members *members, dgraft_index *members_index)
 {

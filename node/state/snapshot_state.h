@@ -35,6 +35,11 @@ bool dgraft_snapshot_state_begin(struct dgraft_snapshot_writer *writer, dgraft_i
 /* Returns the size of everything before the machine's state, from a snapshot's first SNAPSHOT_STATE_HEAD_BYTES. */
 uint64_t dgraft_snapshot_front_bytes(const uint8_t *head);
 
+/* Returns the size of the sessions, which end where the machine's state begins, from a snapshot's first
+ * SNAPSHOT_STATE_HEAD_BYTES; 0 if the magic number is wrong. Nothing else is checked, so that the sessions of a damaged
+ * snapshot can be found: they have a version and a checksum of their own. */
+uint32_t dgraft_snapshot_sessions_bytes(const uint8_t *head);
+
 /* Reads the first `size` bytes of a snapshot with `total` bytes and this index: at least everything before the
  * machine's state. Returns ACCEPT; SHORT, MAGIC, VERSION, LENGTH, FIELD, or why the members or the sessions were
  * refused; `out` is then empty. Time and memory are limited by size. */

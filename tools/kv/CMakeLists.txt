@@ -4,4 +4,5 @@ add_library(dgraft_kv STATIC kv.c kv_admin.c kv_change.c kv_command.c kv_heap.c 
 dgraft_compile_options(dgraft_kv)
 target_compile_definitions(dgraft_kv PRIVATE _GNU_SOURCE)
 target_include_directories(dgraft_kv PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
+target_include_directories(dgraft_kv PRIVATE "${PROJECT_SOURCE_DIR}/node/state") # where the store begins in a snapshot
 target_link_libraries(dgraft_kv PUBLIC dgraft::dgraft PRIVATE dgraft_cli PkgConfig::DGRAFT_XXHASH PkgConfig::DGRAFT_JANSSON)

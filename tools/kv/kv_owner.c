@@ -11,14 +11,14 @@
 #include <dgraft/program.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <snapshot_state.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
     PATH_BYTES = 4096,
-    HEADER_BYTES = 4096, /* of a snapshot's file: docs/log-format.md */
-    FRONT_BYTES = 32     /* of the bytes after it */
+    HEADER_BYTES = 4096 /* of a snapshot's file: docs/log-format.md */
 };
 
 struct evidence {
@@ -31,33 +31,17 @@ struct evidence {
     bool foreign_snapshot;
 };
 
-static bool read_all(struct dgraft_fs *fs, int file, uint64_t offset, uint8_t *bytes, size_t size)
-{
-    for (size_t have = 0; have < size;) {
-        const ssize_t got = fs->ops->pread(fs, file, bytes + have, size - have, offset + have);
-        if (got <= 0 && got != -EINTR) {
-            return false;
-        }
-        have += got > 0 ? (size_t)got : 0;
-    }
-    return true;
-}
-
 /* Returns whether the state machine's part of a snapshot begins like a store. */
 static bool begins_as_store(struct dgraft_fs *fs, const char *path)
 {
-    uint8_t bytes[FRONT_BYTES];
-    const int file = fs->ops->open(fs, path, DGRAFT_FS_READ);
-    if (file < 0) {
+    uint8_t head[SNAPSHOT_STATE_HEAD_BYTES];
+    uint8_t magic[8];
+    if (dgraft_file_read(fs, path, HEADER_BYTES, head, sizeof head) != (int64_t)sizeof head) {
         return false;
     }
-    bool store = read_all(fs, file, HEADER_BYTES, bytes, FRONT_BYTES);
-    if (store) {
-        const uint64_t front = (uint64_t)FRONT_BYTES + dgraft_get_u32(bytes + 16) + dgraft_get_u32(bytes + 20);
-        store = read_all(fs, file, HEADER_BYTES + front, bytes, 8) && dgraft_get_u64(bytes) == KV_SNAPSHOT_MAGIC;
-    }
-    (void)fs->ops->close(fs, file);
-    return store;
+    const uint64_t store = HEADER_BYTES + dgraft_snapshot_front_bytes(head);
+    return dgraft_file_read(fs, path, store, magic, sizeof magic) == (int64_t)sizeof magic &&
+           dgraft_get_u64(magic) == KV_SNAPSHOT_MAGIC;
 }
 
 static void see_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,

@@ -35,6 +35,7 @@ raftctl_folder(backup LINKS raftctl_member
 # Commands for files and directories
 raftctl_folder(format LINKS raftctl_member
     SOURCES command_format.c format_damaged.c format_from.c format_join.c format_rest.c format_sessions.c format_snapshot.c)
+target_include_directories(raftctl_format PRIVATE "${PROJECT_SOURCE_DIR}/node/state") # the decoders of a snapshot
 raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_common

@@ -15,7 +15,7 @@ dgraft_unit_test(kv_copies SOURCES test_kv_copies.c fake_driver.c LINKS dgraft_k
 dgraft_unit_test(kv_status SOURCES test_kv_status.c LINKS dgraft_kv PkgConfig::JANSSON)
 dgraft_unit_test(inspect_hint SOURCES test_inspect_hint.c LINKS raftctl_inspect)
 dgraft_unit_test(verify SOURCES test_verify.c replica_rig.c LINKS raftctl_verify storage_rig)
-dgraft_unit_test(format_rest SOURCES test_format_rest.c replica_rig.c LINKS raftctl_format storage_rig)
+dgraft_unit_test(format_rest SOURCES test_format_rest.c replica_rig.c INCLUDES ${DGRAFT_NODE_FOLDERS} LINKS raftctl_format storage_rig)
 dgraft_unit_test(format_snapshot SOURCES test_format_snapshot.c LINKS raftctl_format storage_rig)
 dgraft_unit_test(inspect_schema SOURCES test_inspect_schema.c replica_rig.c LINKS raftctl_inspect raftctl_verify storage_rig)
 dgraft_unit_test(inspect_follow SOURCES test_inspect_follow.c replica_rig.c LINKS raftctl_inspect storage_rig)

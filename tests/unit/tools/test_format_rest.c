@@ -5,6 +5,7 @@
 #include <dgraft/record.h>
 #include <format_rest.h>
 #include <memory_fs.h>
+#include <sessions.h>
 #include <string.h>
 
 struct applied {
@@ -74,16 +75,16 @@ Test(format_rest, goes_on_after_damage_and_applies_a_retry_once)
 /* Writes a snapshot's table of sessions, with session 1 in which only sequence 1 took effect. Returns its size. */
 static size_t make_table(uint8_t out[128])
 {
-    const size_t size = 32 + 48 + 24;
-    memset(out, 0, 128);
-    memcpy(out, "dgrs", 4);
-    dgraft_put_u32(out + 4, 1);
-    dgraft_put_u32(out + 24, 1);
-    dgraft_put_u64(out + 32, 1);
-    dgraft_put_u64(out + 64, 1);
-    dgraft_put_u64(out + 72, 2); /* bit 1: sequence 1 */
-    dgraft_put_u32(out + size, dgraft_crc32c(0, out, size));
-    return size + 8;
+    struct sessions sessions = {.count = 0};
+    const struct dgraft_session_head first = {.session = 1, .sequence = 1};
+    cr_assert(dgraft_sessions_reserve(&sessions));
+    dgraft_sessions_open(&sessions, 1, UINT64_C(1000000000));
+    cr_assert_eq(dgraft_sessions_take(&sessions, &first, (struct dgraft_position){2, 1}, NULL), SESSION_FRESH);
+    const size_t size = dgraft_sessions_encoded_bytes(&sessions);
+    cr_assert(size <= 128);
+    dgraft_sessions_encode(&sessions, out);
+    dgraft_sessions_free(&sessions);
+    return size;
 }
 
 static bool add_nothing(void *context)

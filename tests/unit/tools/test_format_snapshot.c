@@ -134,3 +134,24 @@ Test(format_snapshot, does_not_take_the_keys_of_a_snapshot_in_a_value)
     cr_assert_eq(count_intact(file, 2 * SIZE + 100), 0);
     cr_assert_eq(count_intact(file, 2 * SIZE + KV_SNAPSHOT_CLIENT_BYTES), 0);
 }
+
+Test(format_snapshot, finds_the_sessions_although_the_version_and_the_members_are_damaged)
+{
+    enum { HEADER = 4096, MEMBERS = 16, TABLE = 40 };
+    static uint8_t file[SIZE];
+    struct format_snapshot snapshot;
+    make_file(file);
+    memset(file + HEADER, 0xa5, 32 + MEMBERS);
+    memcpy(file + HEADER, "dgrn", 4);
+    dgraft_put_u32(file + HEADER + 16, MEMBERS);
+    dgraft_put_u32(file + HEADER + 20, TABLE);
+    memset(file + HEADER + 32 + MEMBERS, 7, TABLE);
+    cr_assert_eq(read_bytes(file, SIZE, &snapshot), KEYS);
+    cr_assert_eq(snapshot.sessions_bytes, TABLE);
+    cr_assert_eq(memcmp(snapshot.sessions, file + HEADER + 32 + MEMBERS, TABLE), 0);
+    format_snapshot_free(&snapshot);
+    dgraft_put_u32(file + HEADER + 16, SIZE); /* the table would lie beyond the file */
+    cr_assert_eq(read_bytes(file, SIZE, &snapshot), KEYS);
+    cr_assert(snapshot.sessions == NULL);
+    format_snapshot_free(&snapshot);
+}

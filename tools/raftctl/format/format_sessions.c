@@ -2,16 +2,9 @@
  * are not recognized. */
 #include "format_sessions.h"
 
+#include <sessions.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum {
-    WINDOW = 64, /* a command this far behind its session's newest one is never applied */
-    TABLE_HEAD_BYTES = 32,
-    TABLE_SESSION_BYTES = 48,
-    TABLE_DONE_BYTES = 24,
-    TABLE_TAIL_BYTES = 8
-};
 
 struct format_session {
     dgraft_index id;
@@ -59,55 +52,34 @@ static struct format_session *find_session(struct format_sessions *sessions, dgr
     return added;
 }
 
-/* Adds a session of a snapshot's table. Returns its size there; 0 if it is wrong, or there is no memory. */
-static size_t load_session(struct format_sessions *sessions, const uint8_t *at, size_t left)
+/* Adds a session of a snapshot's table. Returns false if there is no memory. */
+static bool load_session(struct format_sessions *sessions, const struct session *stored)
 {
-    size_t size = TABLE_SESSION_BYTES;
-    if (left < size) {
-        return 0;
-    }
-    const uint64_t newest = dgraft_get_u64(at + 32);
-    const uint64_t mask = dgraft_get_u64(at + 40); /* bit s: the sequence with s = sequence modulo 64 took effect */
-    struct format_session *session = find_session(sessions, dgraft_get_u64(at));
+    struct format_session *session = find_session(sessions, stored->id);
     if (session == NULL) {
-        return 0;
+        return false;
     }
-    session->newest = newest;
+    session->newest = stored->newest;
     session->complete = true;
-    for (unsigned behind = 0; behind < WINDOW && behind < newest; behind++) {
-        session->seen |= (mask >> (newest - behind) % WINDOW & 1) << behind;
+    for (unsigned behind = 0; behind < SESSION_WINDOW && behind < stored->newest; behind++) {
+        const bool done = stored->done[(stored->newest - behind) % SESSION_WINDOW].position.index != 0;
+        session->seen |= (uint64_t)done << behind;
     }
-    for (uint64_t rest = mask; rest != 0; rest &= rest - 1) {
-        if (left - size < TABLE_DONE_BYTES) {
-            return 0;
-        }
-        const uint64_t answer = dgraft_get_u32(at + size + 16);
-        const uint64_t done = TABLE_DONE_BYTES + (answer + 7) / 8 * 8;
-        if (left - size < done) {
-            return 0;
-        }
-        size += done;
-    }
-    return size;
+    return true;
 }
 
 bool format_sessions_load(struct format_sessions *sessions, const uint8_t *table, size_t size, dgraft_index last)
 {
+    struct sessions stored = {.count = 0};
     struct format_sessions loaded = {.count = 0};
-    if (size < TABLE_HEAD_BYTES + TABLE_TAIL_BYTES || memcmp(table, "dgrs", 4) != 0 || dgraft_get_u32(table + 4) != 1 ||
-        dgraft_get_u32(table + size - TABLE_TAIL_BYTES) != dgraft_crc32c(0, table, size - TABLE_TAIL_BYTES)) {
-        return false;
+    bool good = dgraft_sessions_decode(table, size, &stored) == DGRAFT_ACCEPT;
+    for (uint32_t i = 0; good && i < stored.count; i++) {
+        good = load_session(&loaded, stored.items[i]);
     }
-    size_t left = size - TABLE_HEAD_BYTES - TABLE_TAIL_BYTES;
-    const uint8_t *at = table + TABLE_HEAD_BYTES;
-    for (uint32_t count = dgraft_get_u32(table + 24); count > 0; count--) {
-        const size_t used = load_session(&loaded, at, left);
-        if (used == 0) {
-            format_sessions_free(&loaded);
-            return false;
-        }
-        at += used;
-        left -= used;
+    dgraft_sessions_free(&stored);
+    if (!good) {
+        format_sessions_free(&loaded);
+        return false;
     }
     format_sessions_free(sessions);
     *sessions = loaded;
@@ -121,12 +93,12 @@ static bool take_sequence(struct format_session *session, uint64_t sequence)
     session->lowest = session->lowest == 0 || sequence < session->lowest ? sequence : session->lowest;
     if (sequence > session->newest) {
         const uint64_t further = sequence - session->newest;
-        session->seen = (further < WINDOW ? session->seen << further : 0) | 1;
+        session->seen = (further < SESSION_WINDOW ? session->seen << further : 0) | 1;
         session->newest = sequence;
         return true;
     }
     const uint64_t behind = session->newest - sequence;
-    const bool fresh = behind < WINDOW && (session->seen >> behind & 1) == 0;
+    const bool fresh = behind < SESSION_WINDOW && (session->seen >> behind & 1) == 0;
     session->seen |= fresh ? UINT64_C(1) << behind : 0;
     return fresh;
 }
@@ -140,10 +112,10 @@ static enum format_verdict note_command(struct format_sessions *sessions, const 
     if (!take_sequence(session, head->sequence)) {
         return FORMAT_NOTHING;
     }
-    /* A client has at most WINDOW commands under way. So when it sent the lowest one, none that is WINDOW higher had
+    /* A client has at most SESSION_WINDOW commands under way. So when it sent the lowest one, none that is SESSION_WINDOW higher had
      * been sent before. */
     const bool known =
-        session->complete || session->id > sessions->unknown_to || head->sequence - session->lowest >= WINDOW;
+        session->complete || session->id > sessions->unknown_to || head->sequence - session->lowest >= SESSION_WINDOW;
     return known ? FORMAT_FRESH : FORMAT_DOUBTFUL;
 }
 

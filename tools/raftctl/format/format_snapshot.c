@@ -11,12 +11,11 @@
 #include <errno.h>
 #include <kv_protocol.h>
 #include <kv_snapshot.h>
+#include <snapshot_state.h>
 #include <stdlib.h>
-#include <string.h>
 
 enum {
     HEADER_BYTES = 4096, /* of a snapshot's file: docs/log-format.md */
-    FRONT_BYTES = 32,    /* of the bytes after it */
     PART_BYTES_MAX = KV_PART_BYTES_MIN + 8 + KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX
 };
 
@@ -144,21 +143,20 @@ static bool read_items(const struct file *file, struct format_snapshot *out)
     return good;
 }
 
-/* Reads the table of sessions, which has a checksum of its own. */
+/* Reads the bytes of the table of sessions. format_sessions_load checks them. */
 static void read_sessions(const struct file *file, struct format_snapshot *out)
 {
-    uint8_t front[FRONT_BYTES];
-    if (!read_at(file, HEADER_BYTES, front, sizeof front) || memcmp(front, "dgrn", 4) != 0) {
+    uint8_t head[SNAPSHOT_STATE_HEAD_BYTES];
+    if (!read_at(file, HEADER_BYTES, head, sizeof head)) {
         return;
     }
-    const uint64_t offset = HEADER_BYTES + FRONT_BYTES + (uint64_t)dgraft_get_u32(front + 16);
-    const uint32_t size = dgraft_get_u32(front + 20);
-    if (size < 8 || offset > file->end || size > file->end - offset) {
+    const uint64_t end = HEADER_BYTES + dgraft_snapshot_front_bytes(head);
+    const uint32_t size = dgraft_snapshot_sessions_bytes(head);
+    if (size == 0 || size > SESSIONS_ENCODED_MAX || end > file->end) {
         return;
     }
     uint8_t *table = malloc(size);
-    if (table != NULL && read_at(file, offset, table, size) && memcmp(table, "dgrs", 4) == 0 &&
-        dgraft_get_u32(table + size - 8) == dgraft_crc32c(0, table, size - 8)) {
+    if (table != NULL && read_at(file, end - size, table, size)) {
         out->sessions = table;
         out->sessions_bytes = size;
         return;

@@ -17,7 +17,7 @@ struct format_snapshot {
     uint64_t intact;                 /* how many these are */
     uint64_t keys;                   /* how many there were; 0: unknown */
     uint64_t mark;                   /* differs if other parts are intact */
-    uint8_t *sessions;               /* the table of sessions; NULL: it cannot be read */
+    uint8_t *sessions;               /* the table of sessions, maybe damaged; NULL: it cannot be read */
     size_t sessions_bytes;
 };
 
