@@ -1,5 +1,5 @@
 /* Opens and closes a node: the directory, the transports, the driver and its threads (node_loop.h). */
-#include "driver_parts.h"
+#include "driver_private.h"
 #include "forks.h"
 #include "listen_default.h"
 #include "marks.h"
@@ -405,12 +405,9 @@ static void correct(struct dgraft_members *members, const struct dgraft_members 
  * new directory: one with data may be another program's, which that one must still be able to open. */
 static void claim_directory(const struct dgraft_node_options *options, struct dgraft_driver *driver)
 {
-    struct dgraft_found found;
     struct dgraft_why why;
-    dgraft_storage_found(driver->storage, &found);
     const bool named = options->program != NULL && options->program[0] != '\0';
-    const bool is_new = found.last.index <= 1 && found.snapshot.position.index == 0;
-    if ((named || is_new) &&
+    if ((named || dgraft_driver_found_new(driver)) &&
         dgraft_program_claim(files(options), options->directory, options->program, &why) != DGRAFT_OK) {
         dgraft_driver_log(driver, DGRAFT_LOG_WARNING, "the directory is not marked as this program's: %s", why.text);
     }

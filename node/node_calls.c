@@ -1,5 +1,10 @@
 /* The functions that any thread may call for a node. */
+#include "driver_private.h"
 #include "node_loop.h"
+#include "node_private.h"
+
+#define NS_PER_S          UINT64_C(1000000000)
+#define ROUTE_PATIENCE_NS UINT64_C(1000000)
 
 enum dgraft_status dgraft_node_propose(struct dgraft_node *node, struct dgraft_proposal *proposal)
 {
@@ -55,4 +60,33 @@ enum dgraft_status dgraft_node_snapshot(struct dgraft_node *node)
 void dgraft_node_status(struct dgraft_node *node, struct dgraft_driver_status *status)
 {
     dgraft_loop_status(&node->loop, status);
+}
+
+void dgraft_node_warn(struct dgraft_node *node, const char *text)
+{
+    (void)pthread_mutex_lock(&node->loop.turn);
+    dgraft_driver_log(node->loop.driver, DGRAFT_LOG_WARNING, "%s", text);
+    (void)pthread_mutex_unlock(&node->loop.turn);
+}
+
+bool dgraft_node_has_member(struct dgraft_node *node, dgraft_node_id id)
+{
+    (void)pthread_mutex_lock(&node->loop.turn);
+    const bool has = dgraft_driver_has_member(node->loop.driver, id);
+    (void)pthread_mutex_unlock(&node->loop.turn);
+    return has;
+}
+
+struct node_route dgraft_node_route(struct dgraft_node *node, dgraft_node_id peer, dgraft_index session)
+{
+    struct node_loop *loop = &node->loop;
+    struct node_route route = {.found = false};
+    const uint64_t at = dgraft_loop_wall_clock_ns() + ROUTE_PATIENCE_NS;
+    const struct timespec until = {.tv_sec = (time_t)(at / NS_PER_S), .tv_nsec = (long)(at % NS_PER_S)};
+    if (pthread_mutex_timedlock(&loop->turn, &until) == 0) {
+        route.found = loop->transport->ops->peer_address(loop->transport, peer, &route.address);
+        route.session_ended = session != 0 && dgraft_driver_session_ended(loop->driver, session);
+        (void)pthread_mutex_unlock(&loop->turn);
+    }
+    return route;
 }

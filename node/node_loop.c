@@ -1,7 +1,7 @@
 /* The threads that run a node's driver (node_loop.h explains their roles). */
 #include "node_loop.h"
 
-#include "driver_parts.h"
+#include "driver_private.h"
 #include "node_keys.h"
 
 #include <errno.h>

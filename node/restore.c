@@ -22,16 +22,6 @@
 /* The position after the founders' first entry, from which the log continues like that of any new cluster. */
 static const struct dgraft_position beginning = {1, 1};
 
-uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, const struct dgraft_position *applied)
-{
-    const uint64_t numbers[3] = {summary->identity.cluster, applied->index, applied->term};
-    uint8_t bytes[sizeof numbers];
-    for (size_t i = 0; i < 3; i++) {
-        dgraft_put_u64(bytes + 8 * i, numbers[i]);
-    }
-    return dgraft_snapshot_digest(bytes, sizeof bytes) | 1;
-}
-
 /* Makes the state machine write the next piece. Returns false if it fails. */
 static bool save_piece(const struct dgraft_state_machine *machine, void *saving, struct dgraft_snapshot_writer *writer,
                        bool *more)

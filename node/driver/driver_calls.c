@@ -1,302 +1,155 @@
-/* Calls all of the program's functions except those of its state machine.
- *
- * The program's functions are never called concurrently. While the state machine applies commands, another thread may
- * run brief turns, so that the node remains a member of its cluster (driver_turn.c). Calls that result from them wait
- * here until the state machine has returned. */
-#include "driver_parts.h"
+/* The functions of driver.h and driver_private.h that a single module answers. */
+#include "driver_top.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include <stdarg.h>
 
-/* How many clients' requests may wait for the state machine, and how many bytes they may take together. */
-#define REQUESTS_MAX       4096u
-#define REQUESTS_BYTES_MAX ((size_t)16 * 1024 * 1024)
-
-/* After how many answers in one turn it is worth waiting a little for the next proposals. */
-#define MANY_ANSWERS 16u
-
-struct driver_late {
-    struct driver_late *next;
-    void (*call)(struct dgraft_driver *driver, const struct driver_late *late);
-    void *context;
-    union {
-        struct {
-            void (*answered)(void *context, const struct dgraft_proposal_answer *answer);
-            struct dgraft_proposal_answer said;
-        } proposal;
-        void (*released)(void *context);
-        struct {
-            void (*ready)(void *context, enum dgraft_status status, dgraft_node_id leader);
-            enum dgraft_status status;
-            dgraft_node_id leader;
-        } read;
-        struct {
-            void (*ended)(void *context, enum dgraft_outcome how, dgraft_node_id leader);
-            enum dgraft_outcome how;
-            dgraft_node_id leader;
-        } transfer;
-        struct {
-            void (*answered)(void *context, const struct dgraft_change_answer *answer);
-            struct dgraft_change_answer said;
-            char why[256];
-        } change;
-        struct dgraft_action_notice notice;
-        struct dgraft_request request;
-        struct {
-            struct dgraft_address to;
-            struct dgraft_client_answer said;
-            struct dgraft_buffer *payload;
-        } answer;
-        struct {
-            enum dgraft_log_level level;
-            struct dgraft_buffer *text;
-        } line;
-    } u;
-};
-
-/* Has a call made when the state machine has returned. Returns false if it is not running, or there is no memory. */
-static bool postpone(struct dgraft_driver *driver, const struct driver_late *what)
+enum dgraft_status dgraft_driver_propose(struct dgraft_driver *driver, struct dgraft_proposal *proposal)
 {
-    struct driver_late *late = driver->calls.machine_runs ? malloc(sizeof *late) : NULL;
-    if (late == NULL) {
-        return false;
-    }
-    *late = *what;
-    late->next = NULL;
-    *(driver->calls.last != NULL ? &driver->calls.last->next : &driver->calls.first) = late;
-    driver->calls.last = late;
-    return true;
+    return dgraft_proposals_submit(&driver->requests, proposal);
 }
 
-/* Makes a call, at once if it cannot be postponed: two concurrent calls are better than none. Frequent calls come here
- * only if they have to wait. */
-static void call(struct dgraft_driver *driver, const struct driver_late *what)
+enum dgraft_status dgraft_driver_session_open(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
+                                              uint64_t timeout_ns)
 {
-    if (!postpone(driver, what)) {
-        what->call(driver, what);
-    }
+    return dgraft_proposals_open_session(&driver->requests, proposal, timeout_ns);
 }
 
-static struct dgraft_buffer *copy_payload(const uint8_t *bytes, size_t size)
+enum dgraft_status dgraft_driver_session_close(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
+                                               dgraft_index session)
 {
-    struct dgraft_buffer *copy = dgraft_buffer_new(size);
-    if (copy != NULL && size > 0) {
-        memcpy(copy->bytes, bytes, size);
-    }
-    return copy;
+    return dgraft_proposals_close_session(&driver->requests, proposal, session);
+}
+
+enum dgraft_status dgraft_driver_read(struct dgraft_driver *driver, struct dgraft_read *read)
+{
+    return dgraft_reads_submit(&driver->requests, read);
+}
+
+enum dgraft_status dgraft_driver_transfer(struct dgraft_driver *driver, struct dgraft_transfer *transfer)
+{
+    return dgraft_transfer_submit(&driver->requests, transfer);
+}
+
+enum dgraft_status dgraft_driver_change(struct dgraft_driver *driver, struct dgraft_change *change)
+{
+    return dgraft_changes_submit(&driver->requests, change);
+}
+
+enum dgraft_status dgraft_driver_snapshot(struct dgraft_driver *driver)
+{
+    return dgraft_inbox_ask_snapshot(&driver->requests);
+}
+
+bool dgraft_driver_answers_many(const struct dgraft_driver *driver)
+{
+    return dgraft_proposals_answers_many(&driver->requests);
+}
+
+uint64_t dgraft_driver_sessions_digest(const struct dgraft_driver *driver)
+{
+    return dgraft_sessions_digest(&driver->applier.sessions);
+}
+
+void dgraft_driver_answer(struct dgraft_driver *driver, const struct dgraft_address *to,
+                          const struct dgraft_client_answer *answer)
+{
+    dgraft_sender_answer(&driver->sender, to, answer);
+}
+
+bool dgraft_driver_write_ready(const struct dgraft_driver *driver)
+{
+    return dgraft_log_write_state(&driver->log) == WRITE_READY;
+}
+
+void dgraft_driver_perform(struct dgraft_driver *driver)
+{
+    dgraft_log_perform(&driver->log);
+}
+
+void dgraft_driver_spare(struct dgraft_driver *driver)
+{
+    dgraft_log_spare(&driver->log);
+}
+
+bool dgraft_driver_wants_spare(const struct dgraft_driver *driver)
+{
+    return dgraft_log_wants_spare(&driver->log);
+}
+
+bool dgraft_driver_lacks_room(const struct dgraft_driver *driver)
+{
+    return dgraft_log_lacks_room(&driver->log);
+}
+
+bool dgraft_driver_fill(struct dgraft_driver *driver)
+{
+    return dgraft_log_fill(&driver->log);
+}
+
+bool dgraft_driver_wants_fill(const struct dgraft_driver *driver)
+{
+    return dgraft_log_wants_fill(&driver->log);
+}
+
+dgraft_time_ns dgraft_driver_busy_until(const struct dgraft_driver *driver)
+{
+    return driver->log.polling.until_ns;
+}
+
+bool dgraft_driver_file_work_ready(const struct dgraft_driver *driver)
+{
+    return dgraft_snapshotter_job_state(&driver->snapshotter) == FILE_READY;
+}
+
+bool dgraft_driver_file_work(struct dgraft_driver *driver)
+{
+    return dgraft_snapshotter_do_job(&driver->snapshotter);
+}
+
+enum dgraft_status dgraft_driver_copy_snapshot(struct dgraft_driver *driver, uint64_t offset, void *bytes, size_t size,
+                                               size_t *got, dgraft_index *index, struct dgraft_why *why)
+{
+    *index = dgraft_storage_snapshot(driver->log.storage).position.index;
+    return dgraft_storage_snapshot_copy(driver->log.storage, offset, bytes, size, got, why);
 }
 
 void dgraft_driver_let_in(struct dgraft_driver *driver, const struct driver_threads *threads)
 {
-    driver->calls.threads = *threads;
+    dgraft_base_set_threads(&driver->base, threads);
 }
 
-/* Callbacks that propose again themselves keep the number of unanswered proposals up, and nothing needs to wait. */
-void dgraft_driver_let_propose(const struct dgraft_driver *driver, uint32_t unanswered)
+void dgraft_driver_log(struct dgraft_driver *driver, enum dgraft_log_level level, const char *format, ...)
 {
-    const struct driver_threads *threads = &driver->calls.threads;
-    if (threads->make_way != NULL && driver->proposals.unanswered + MANY_ANSWERS <= unanswered) {
-        threads->make_way(threads->context);
-    }
+    va_list arguments;
+    va_start(arguments, format);
+    dgraft_base_vlog(&driver->base, level, format, arguments);
+    va_end(arguments);
 }
 
-/* Sends the answers that the state machine gave while it applied. */
-static void send_answers(struct dgraft_driver *driver)
+bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id id)
 {
-    (void)dgraft_driver_door_lock(driver);
-    struct driver_late *late = driver->calls.answers;
-    driver->calls.answers = NULL;
-    dgraft_driver_door_unlock(driver);
-    while (late != NULL) {
-        struct driver_late *next = late->next;
-        dgraft_driver_answer(driver, &late->u.answer.to, &late->u.answer.said);
-        dgraft_buffer_release(late->u.answer.payload);
-        free(late);
-        late = next;
-    }
+    const struct driver_members *members = &driver->peers.members;
+    const bool certain = members->index <= 1 || members->index <= driver->base.commit; /* the first entry stays */
+    return dgraft_members_find(&members->now, id) != NULL &&
+           (certain || dgraft_members_find(&members->before, id) != NULL);
 }
 
-void dgraft_driver_answer_late(struct dgraft_driver *driver, const struct dgraft_address *to,
-                               const struct dgraft_client_answer *answer)
+bool dgraft_driver_read_members(const struct dgraft_driver *driver, dgraft_index index, struct dgraft_members *members)
 {
-    struct driver_late *late = malloc(sizeof *late);
-    struct dgraft_buffer *payload = copy_payload(answer->payload, answer->payload_bytes);
-    if (late == NULL || payload == NULL) { /* as if it were lost: the client repeats its request */
-        dgraft_buffer_release(payload);
-        free(late);
-        return;
-    }
-    *late = (struct driver_late){.u.answer = {.to = *to, .said = *answer, .payload = payload}};
-    late->u.answer.said.payload = payload->bytes;
-    (void)dgraft_driver_door_lock(driver);
-    late->next = driver->calls.answers;
-    driver->calls.answers = late;
-    dgraft_driver_door_unlock(driver);
+    struct dgraft_why why;
+    return dgraft_log_read_members(&driver->log, index, members, &why) == DGRAFT_OK;
 }
 
-void dgraft_driver_call_late(struct dgraft_driver *driver)
+bool dgraft_driver_session_ended(const struct dgraft_driver *driver, dgraft_index session)
 {
-    send_answers(driver);
-    while (driver->calls.first != NULL && !driver->calls.machine_runs) {
-        struct driver_late *late = driver->calls.first;
-        driver->calls.first = late->next;
-        driver->calls.last = late->next == NULL ? NULL : driver->calls.last;
-        late->call(driver, late);
-        free(late);
-    }
+    const struct dgraft_session_head head = {.session = session, .sequence = 1};
+    return session <= driver->applier.applied &&
+           dgraft_sessions_look(&driver->applier.sessions, &head, NULL) == SESSION_NONE;
 }
 
-static void call_answered(struct dgraft_driver *driver, const struct driver_late *late)
+bool dgraft_driver_found_new(const struct dgraft_driver *driver)
 {
-    (void)driver;
-    late->u.proposal.answered(late->context, &late->u.proposal.said);
-}
-
-void dgraft_driver_call_answered(struct dgraft_driver *driver, const struct dgraft_proposal *proposal,
-                                 const struct dgraft_proposal_answer *said)
-{
-    if (!driver->calls.machine_runs) {
-        proposal->answered(proposal->context, said);
-        return;
-    }
-    call(driver, &(struct driver_late){.call = call_answered,
-                                       .context = proposal->context,
-                                       .u.proposal = {.answered = proposal->answered, .said = *said}});
-}
-
-static void call_released(struct dgraft_driver *driver, const struct driver_late *late)
-{
-    (void)driver;
-    late->u.released(late->context);
-}
-
-void dgraft_driver_call_released(struct dgraft_driver *driver, void (*released)(void *context), void *context)
-{
-    if (released != NULL && !driver->calls.machine_runs) {
-        released(context);
-    } else if (released != NULL) {
-        call(driver, &(struct driver_late){.call = call_released, .context = context, .u.released = released});
-    }
-}
-
-static void call_ready(struct dgraft_driver *driver, const struct driver_late *late)
-{
-    (void)driver;
-    late->u.read.ready(late->context, late->u.read.status, late->u.read.leader);
-}
-
-void dgraft_driver_call_ready(struct dgraft_driver *driver, const struct dgraft_read *read, enum dgraft_status status,
-                              dgraft_node_id leader)
-{
-    if (!driver->calls.machine_runs) {
-        read->ready(read->context, status, leader);
-        return;
-    }
-    call(driver, &(struct driver_late){.call = call_ready,
-                                       .context = read->context,
-                                       .u.read = {.ready = read->ready, .status = status, .leader = leader}});
-}
-
-static void call_ended(struct dgraft_driver *driver, const struct driver_late *late)
-{
-    (void)driver;
-    late->u.transfer.ended(late->context, late->u.transfer.how, late->u.transfer.leader);
-}
-
-void dgraft_driver_call_ended(struct dgraft_driver *driver, const struct dgraft_transfer *transfer,
-                              enum dgraft_outcome how, dgraft_node_id leader)
-{
-    call(driver, &(struct driver_late){.call = call_ended,
-                                       .context = transfer->context,
-                                       .u.transfer = {.ended = transfer->ended, .how = how, .leader = leader}});
-}
-
-static void call_changed(struct dgraft_driver *driver, const struct driver_late *late)
-{
-    struct dgraft_change_answer said = late->u.change.said;
-    (void)driver;
-    said.why = said.why != NULL ? late->u.change.why : NULL;
-    late->u.change.answered(late->context, &said);
-}
-
-void dgraft_driver_call_changed(struct dgraft_driver *driver, const struct dgraft_change *change,
-                                const struct dgraft_change_answer *said)
-{
-    struct driver_late late = {
-        .call = call_changed, .context = change->context, .u.change = {.answered = change->answered, .said = *said}};
-    (void)snprintf(late.u.change.why, sizeof late.u.change.why, "%s", said->why != NULL ? said->why : "");
-    call(driver, &late);
-}
-
-static void call_notice(struct dgraft_driver *driver, const struct driver_late *late)
-{
-    driver->options.listener.notice(driver->options.listener.context, &late->u.notice);
-}
-
-void dgraft_driver_call_notice(struct dgraft_driver *driver, const struct dgraft_action_notice *notice)
-{
-    struct driver_late *last = driver->calls.last;
-    if (driver->options.listener.notice != NULL && !driver->calls.machine_runs) {
-        driver->options.listener.notice(driver->options.listener.context, notice);
-    } else if (notice->kind == DGRAFT_NOTICE_COMMIT && last != NULL && last->call == call_notice &&
-               last->u.notice.kind == DGRAFT_NOTICE_COMMIT) {
-        last->u.notice.after = notice->after; /* one for all: there may be thousands a second */
-    } else if (driver->options.listener.notice != NULL) {
-        call(driver, &(struct driver_late){.call = call_notice, .u.notice = *notice});
-    }
-}
-
-static void call_request(struct dgraft_driver *driver, const struct driver_late *late)
-{
-    driver->calls.requests--;
-    driver->calls.request_bytes -= late->u.request.request.payload_bytes;
-    driver->options.requests.request(driver->options.requests.context, driver, &late->u.request);
-    dgraft_buffer_release(late->u.request.buffer);
-}
-
-void dgraft_driver_call_request(struct dgraft_driver *driver, const struct dgraft_request *request)
-{
-    if (!driver->calls.machine_runs) {
-        driver->options.requests.request(driver->options.requests.context, driver, request);
-        return;
-    }
-    /* If there is no room, it is as if the request were lost: its client repeats it. The payload is copied, because the
-     * transport has only so much memory for what it receives. */
-    struct driver_late late = {.call = call_request, .u.request = *request};
-    const size_t bytes = request->request.payload_bytes;
-    if (driver->calls.requests >= REQUESTS_MAX || bytes > REQUESTS_BYTES_MAX - driver->calls.request_bytes) {
-        return;
-    }
-    late.u.request.buffer = copy_payload(request->request.payload, bytes);
-    if (late.u.request.buffer == NULL) {
-        return;
-    }
-    late.u.request.request.payload = late.u.request.buffer->bytes;
-    if (!postpone(driver, &late)) {
-        dgraft_buffer_release(late.u.request.buffer);
-        return;
-    }
-    driver->calls.requests++;
-    driver->calls.request_bytes += bytes;
-}
-
-static void call_line(struct dgraft_driver *driver, const struct driver_late *late)
-{
-    struct dgraft_buffer *text = late->u.line.text;
-    driver->options.sink.log(driver->options.sink.context, late->u.line.level, (const char *)text->bytes);
-    dgraft_buffer_release(text);
-}
-
-void dgraft_driver_call_log(struct dgraft_driver *driver, enum dgraft_log_level level, const char *text)
-{
-    if (driver->options.sink.log == NULL) {
-        return;
-    }
-    struct driver_late late = {.call = call_line, .u.line.level = level};
-    late.u.line.text = driver->calls.machine_runs ? copy_payload((const uint8_t *)text, strlen(text) + 1) : NULL;
-    if (late.u.line.text == NULL || !postpone(driver, &late)) {
-        dgraft_buffer_release(late.u.line.text);
-        driver->options.sink.log(driver->options.sink.context, level, text);
-    }
+    struct dgraft_found found;
+    dgraft_storage_found(driver->log.storage, &found);
+    return found.last.index <= 1 && found.snapshot.position.index == 0;
 }

@@ -1,5 +1,5 @@
 /* Runs the flight recorder for the core: opens it before START, passes it the time of day, and reports its failure. */
-#include "driver_parts.h"
+#include "driver_top.h"
 
 #include <string.h>
 
@@ -7,17 +7,18 @@
  * prevent a node's start. */
 enum dgraft_status dgraft_driver_flight_open(struct dgraft_driver *driver, struct dgraft_why *why)
 {
-    struct dgraft_flight_options *options = &driver->options.flight;
-    if (options->path == NULL) {
+    struct dgraft_flight_options options = driver->base.options.flight;
+    if (options.path == NULL) {
         return DGRAFT_OK;
     }
-    options->fs = options->fs != NULL ? options->fs : driver->options.fs;
-    options->cluster = driver->identity.cluster;
-    const enum dgraft_status status = dgraft_flight_open(options, &driver->options.core, &driver->recorder.flight, why);
+    options.fs = options.fs != NULL ? options.fs : driver->base.options.fs;
+    options.cluster = driver->base.identity.cluster;
+    const enum dgraft_status status =
+        dgraft_flight_open(&options, &driver->base.options.core, &driver->recorder.flight, why);
     if (status != DGRAFT_STATUS_FULL && status != DGRAFT_STATUS_IO) {
         return status;
     }
-    dgraft_driver_log(driver, DGRAFT_LOG_WARNING, "%s; the node goes on without one", why->text);
+    dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "%s; the node goes on without one", why->text);
     return DGRAFT_OK;
 }
 
@@ -27,13 +28,13 @@ void dgraft_driver_flight_turn(struct dgraft_driver *driver)
     if (driver->recorder.flight == NULL || driver->recorder.failed) {
         return;
     }
-    dgraft_flight_wall_clock(driver->recorder.flight, driver->wall_ns);
+    dgraft_flight_wall_clock(driver->recorder.flight, driver->base.wall_ns);
     dgraft_flight_stats(driver->recorder.flight, &stats);
     if (stats.error != 0) {
         driver->recorder.failed = true;
-        dgraft_driver_log(driver, DGRAFT_LOG_WARNING,
-                          "the flight record %s can no longer be written: %s; the node goes on",
-                          driver->options.flight.path, strerror(stats.error));
+        dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING,
+                        "the flight record %s can no longer be written: %s; the node goes on",
+                        driver->base.options.flight.path, strerror(stats.error));
     }
 }
 

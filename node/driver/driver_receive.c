@@ -1,12 +1,8 @@
 /* Turns datagrams into events: reassembles fragments, decodes and checks frames, steps peers' messages, and passes on
  * clients' requests. Nothing is copied: entries that the core appends keep a reference to the datagram's buffer. */
-#include "driver_acquaint.h"
-#include "driver_flow.h"
-#include "driver_parts.h"
-#include "driver_ways.h"
+#include "driver_top.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 /* Limits per turn. A flood of datagrams must not delay proposals and timers, and a node that lags should write and
  * apply what it has before it receives more. A leader may send many entries for each reply, so the time counts, too. */
@@ -23,8 +19,7 @@ struct door {
     bool clients;
 };
 
-void dgraft_driver_refuse(struct dgraft_driver *driver, enum dgraft_refusal refusal,
-                          const struct dgraft_address *source)
+static void refuse_frame(struct dgraft_driver *driver, enum dgraft_refusal refusal, const struct dgraft_address *source)
 {
     driver->counts.refused[refusal]++;
     driver->counts.refused_last = *source;
@@ -48,9 +43,9 @@ static bool overwrites(const struct dgraft_driver *driver, const struct dgraft_a
 static bool has_room(struct dgraft_driver *driver, const struct dgraft_append *append)
 {
     const size_t slots = (size_t)append->count + 1;
-    size_t bound = 4 * driver->options.cache_bytes_max + driver->options.core.uncommitted_bytes_max;
-    return (driver->window.bytes <= bound && dgraft_window_reserve(&driver->window, slots)) ||
-           (overwrites(driver, append) && dgraft_window_reserve_beyond(&driver->window, slots));
+    size_t bound = 4 * driver->base.options.cache_bytes_max + driver->base.options.core.uncommitted_bytes_max;
+    return (driver->log.window.bytes <= bound && dgraft_window_reserve(&driver->log.window, slots)) ||
+           (overwrites(driver, append) && dgraft_window_reserve_beyond(&driver->log.window, slots));
 }
 
 /* Removes the entries from an append, but keeps the rest: it shows that the leader lives, and how much before the
@@ -64,68 +59,50 @@ static void leave_entries(struct dgraft_append *append)
     append->membership_count = 0;
 }
 
-/* Returns whether there is room for an entry that the core makes itself. Any frame may win an election or let a change
- * continue, which needs one. */
-static bool has_room_for_made(struct dgraft_driver *driver)
-{
-    return dgraft_record_ring_reserve(&driver->ring, DRIVER_MADE_BYTES) &&
-           dgraft_window_reserve_beyond(&driver->window, 1);
-}
-
 static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_frame *frame,
                             const struct dgraft_datagram *datagram)
 {
     struct dgraft_event event = {.kind = DGRAFT_EVENT_RECEIVE};
-    enum dgraft_refusal refusal = has_room_for_made(driver) ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_MEMORY;
+    enum dgraft_refusal refusal = dgraft_log_reserve_entry(&driver->log) ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_MEMORY;
     const bool append = frame->message.type == DGRAFT_MESSAGE_APPEND;
     event.u.receive = frame->message;
     if (refusal == DGRAFT_ACCEPT && append) {
-        refusal = dgraft_driver_read_memberships(driver, frame, &event.u.receive);
+        refusal = dgraft_peers_read_memberships(frame, driver->scratch.named, &event.u.receive);
     }
     if (refusal != DGRAFT_ACCEPT) {
-        dgraft_driver_refuse(driver, refusal, &datagram->source);
+        refuse_frame(driver, refusal, &datagram->source);
         return;
     }
-    dgraft_driver_meet_guest(driver, frame->header.from, &datagram->source);
-    const enum admission admission = dgraft_driver_admit(driver, &frame->message, &datagram->source);
+    const enum admission admission = dgraft_peers_admit(&driver->peers, &frame->message, &datagram->source);
     if (admission == ADMISSION_REFUSED) {
-        dgraft_driver_refuse(driver, DGRAFT_REFUSAL_CLUSTER, &datagram->source);
+        refuse_frame(driver, DGRAFT_REFUSAL_CLUSTER, &datagram->source);
     }
     if (admission != ADMISSION_GRANTED) {
+        driver->counts.frames_received += admission == ADMISSION_IGNORED;
         return;
     }
-    if (!dgraft_driver_hear_way(driver, frame->header.from, &datagram->source)) {
-        driver->counts.frames_received++;
-        return;
-    }
-    if (frame->message.type == DGRAFT_MESSAGE_TIMEOUT_NOW && dgraft_driver_refuses_to_lead(driver)) {
+    if (frame->message.type == DGRAFT_MESSAGE_TIMEOUT_NOW && dgraft_applier_refuses_to_lead(&driver->applier)) {
         driver->counts.frames_received++;
         return;
     }
     const bool entries = append && frame->message.u.append.count > 0;
     if (entries && !has_room(driver, &frame->message.u.append)) {
-        dgraft_driver_refuse(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
+        refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
         leave_entries(&event.u.receive.u.append);
     } else if (entries) {
-        event.u.receive.u.append.count = dgraft_driver_entries_to_take(driver, &event.u.receive.u.append);
-        dgraft_driver_note_append(driver, frame);
+        event.u.receive.u.append.count = dgraft_applier_entries_to_take(&driver->applier, &event.u.receive.u.append);
+        dgraft_log_note_append(&driver->log, frame);
     }
     if (frame->message.type == DGRAFT_MESSAGE_FETCH_ANSWER &&
-        !dgraft_window_reserve_beyond(&driver->window, (size_t)frame->message.u.fetch_answer.count + 1)) {
-        dgraft_driver_refuse(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
+        !dgraft_window_reserve_beyond(&driver->log.window, (size_t)frame->message.u.fetch_answer.count + 1)) {
+        refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
         return;
     }
-    if (frame->message.type == DGRAFT_MESSAGE_APPEND_ACK) {
-        dgraft_driver_flow_acknowledged(driver, &frame->message);
-    }
-    if (datagram->token != 0) {
-        driver->asked[frame->header.from] = datagram->token;
-    }
+    dgraft_sender_note_message(&driver->sender, &frame->message, datagram->token);
     driver->counts.frames_received++;
-    const struct driver_frame taken = {.records = frame->records,
-                                       .buffer = datagram->buffer,
-                                       .entries = driver->scratch.entries,
-                                       .named = append ? driver->scratch.named : NULL};
+    const struct driver_frame taken = {
+        .records = {.bytes = frame->records, .entries = driver->scratch.entries, .buffer = datagram->buffer},
+        .named = append ? driver->scratch.named : NULL};
     dgraft_driver_step_frame(driver, &event, &taken);
 }
 
@@ -140,9 +117,9 @@ static void take_frame(struct dgraft_driver *driver, const struct door *door, co
                        const struct dgraft_datagram *datagram)
 {
     bool client = frame->header.type == DGRAFT_FRAME_CLIENT_REQUEST;
-    struct dgraft_frame_expect expect = {.cluster = driver->identity.cluster,
-                                         .group = driver->identity.group,
-                                         .self = driver->identity.node,
+    struct dgraft_frame_expect expect = {.cluster = driver->base.identity.cluster,
+                                         .group = driver->base.identity.group,
+                                         .self = driver->base.identity.node,
                                          .members = UINT64_MAX}; /* the core decides which messages count */
     enum dgraft_refusal refusal = dgraft_frame_check(frame, &expect);
     if ((refusal == DGRAFT_ACCEPT || refusal == DGRAFT_REFUSAL_RECEIVER) && !client && door->peers) {
@@ -156,23 +133,22 @@ static void take_frame(struct dgraft_driver *driver, const struct door *door, co
         refusal = DGRAFT_REFUSAL_SENDER;
     }
     if (refusal != DGRAFT_ACCEPT) {
-        dgraft_driver_refuse(driver, refusal, &datagram->source);
+        refuse_frame(driver, refusal, &datagram->source);
         return;
     }
     if (client) {
-        if (driver->options.requests.request != NULL) {
+        if (driver->base.options.requests.request != NULL) {
             const struct dgraft_request request = {
                 .request = frame->request, .source = datagram->source, .buffer = datagram->buffer};
             driver->counts.frames_received++;
-            dgraft_driver_call_request(driver, &request);
+            dgraft_base_call_request(&driver->base, &request);
         }
     } else if (frame->header.type == DGRAFT_FRAME_CLIENT_ANSWER) {
         /* A node never sends requests as a client. */
-        dgraft_driver_refuse(driver, DGRAFT_REFUSAL_RECEIVER, &datagram->source);
+        refuse_frame(driver, DGRAFT_REFUSAL_RECEIVER, &datagram->source);
     } else if (frame->header.type == DGRAFT_FRAME_ABOUT) {
-        dgraft_driver_meet_guest(driver, frame->header.from, &datagram->source);
         driver->counts.frames_received++;
-        dgraft_driver_take_about(driver, frame, &datagram->source);
+        dgraft_peers_take_about(&driver->peers, frame, &datagram->source);
     } else {
         take_peer_frame(driver, frame, datagram);
     }
@@ -205,7 +181,7 @@ static void take_frames(struct dgraft_driver *driver, const struct door *door, c
         enum dgraft_refusal refusal = dgraft_frame_decode(datagram->bytes + offset, datagram->size - offset,
                                                           driver->scratch.entries, driver->scratch.entries_max, &frame);
         if (refusal != DGRAFT_ACCEPT) {
-            dgraft_driver_refuse(driver, refusal, &datagram->source);
+            refuse_frame(driver, refusal, &datagram->source);
             return;
         }
         take_frame(driver, door, &frame, datagram);
@@ -221,51 +197,53 @@ static void take_datagram(struct dgraft_driver *driver, const struct door *door,
     }
     struct dgraft_datagram message;
     enum dgraft_refusal refusal = DGRAFT_ACCEPT;
-    if (dgraft_fragments_receive(door->fragments, driver->now_ns, datagram, &message, &refusal)) {
+    if (dgraft_sender_reassemble(&driver->sender, door->fragments, datagram, &message, &refusal)) {
         take_frames(driver, door, &message);
         dgraft_buffer_release(message.buffer);
     }
     if (refusal != DGRAFT_ACCEPT) {
-        dgraft_driver_refuse(driver, refusal, &datagram->source);
+        refuse_frame(driver, refusal, &datagram->source);
     }
-    driver->fragments_at_ns = 0;
 }
 
 static void receive_by(struct dgraft_driver *driver, const struct door *door)
 {
     struct dgraft_datagram batch[DATAGRAMS_PER_BATCH];
     struct dgraft_transport *transport = door->transport;
-    dgraft_index end = driver->window.end;
+    dgraft_index end = driver->log.window.end;
     dgraft_time_ns now_ns = 0;
     dgraft_time_ns until_ns = UINT64_MAX;
     size_t taken = 0;
-    while (taken < DATAGRAMS_PER_TURN && driver->window.end < end + ENTRIES_PER_TURN && now_ns < until_ns) {
+    while (taken < DATAGRAMS_PER_TURN && driver->log.window.end < end + ENTRIES_PER_TURN && now_ns < until_ns) {
         size_t count = transport->ops->receive(transport, batch, DATAGRAMS_PER_BATCH);
         for (size_t i = 0; i < count; i++) {
             if (batch[i].refusal == DGRAFT_ACCEPT) {
                 take_datagram(driver, door, &batch[i]);
             } else {
-                dgraft_driver_refuse(driver, batch[i].refusal, &batch[i].source);
+                refuse_frame(driver, batch[i].refusal, &batch[i].source);
             }
             dgraft_buffer_release(batch[i].buffer);
         }
         taken += count;
-        if (count < DATAGRAMS_PER_BATCH && !(door->peers && dgraft_driver_await_rest(driver))) {
+        if (count < DATAGRAMS_PER_BATCH && !(door->peers && dgraft_log_await_rest(&driver->log))) {
             return;
         }
-        now_ns = dgraft_driver_clock_ns(driver); /* not earlier: most turns receive little */
+        now_ns = dgraft_base_clock_ns(&driver->base); /* not earlier: most turns receive little */
         until_ns = until_ns == UINT64_MAX ? now_ns + RECEIVING_NS : until_ns;
     }
-    driver->more_waits = true;
+    dgraft_base_request_turn(&driver->base);
 }
 
 void dgraft_driver_receive(struct dgraft_driver *driver)
 {
-    bool apart = driver->client_fragments != NULL;
-    struct door first = {
-        .transport = driver->options.transport, .fragments = driver->fragments, .peers = true, .clients = !apart};
-    struct door second = {
-        .transport = driver->options.client_transport, .fragments = driver->client_fragments, .clients = true};
+    bool apart = driver->sender.client_fragments != NULL;
+    struct door first = {.transport = driver->base.options.transport,
+                         .fragments = driver->sender.fragments,
+                         .peers = true,
+                         .clients = !apart};
+    struct door second = {.transport = driver->base.options.client_transport,
+                          .fragments = driver->sender.client_fragments,
+                          .clients = true};
     receive_by(driver, &first);
     if (apart) {
         receive_by(driver, &second);

@@ -1,10 +1,10 @@
-/* Opens the store again after damage, after the state machine has lost its state, or when a full disk has room again. The lines that report success are warnings,
- * too: a log that has only warnings and errors would otherwise end with the fault. */
-#include "driver_parts.h"
+/* Opens the store again: after damage, after the state machine has lost its state, or when a full disk has room again.
+ * The only member of a cluster first makes a snapshot that replaces the damaged entries. The lines that report success
+ * are warnings, too: a log that has only warnings and errors would otherwise end with the fault. */
+#include "driver_top.h"
 #include "only_voter.h"
 
 #include <stdio.h>
-#include <string.h>
 
 /* How often a store may report damage when it is read, and have none when it is opened, before it counts as unreliable;
  * and how often it may be opened again for any reason. A wrong bit now and then does not mean that the disk is bad, so
@@ -12,61 +12,80 @@
 #define REOPENED_FOR_NOTHING_MAX 3u
 #define REOPENED_MAX             32u
 
-/* Answers or forgets everything that depended on the old log. */
-static void let_go(struct dgraft_driver *driver)
+/* After a quiet minute, damage is counted from zero again: a wrong bit now and then does not mean that the disk is
+ * bad. */
+#define QUIET_NS UINT64_C(60000000000)
+
+/* Forgets earlier damage after a quiet time. */
+static void forgive(struct dgraft_driver *driver)
 {
-    struct driver_files *files = &driver->files;
-    dgraft_driver_give_up_after(driver, 0);
-    dgraft_driver_overwrite_after(driver, driver->window.first - 1);
-    dgraft_driver_drop_reads(driver);
-    dgraft_driver_end_transfer(driver);
-    dgraft_driver_end_files(driver);
-    dgraft_driver_drop_mend(driver);
-    files->next_received = FILE_NONE;
-    files->stores_count = 0;
-    files->forget = 0;
-    files->drop = false;
-    driver->pending.seq = 0;
-    driver->pending.state = false;
-    driver->pending.log = false;
-    driver->pending.restart = 0;
-    driver->writing.mark_floor_at_ns = 0;
-    driver->applying.to = driver->applied;
-    driver->leads = false;
-    driver->room.told_full = false;
-    driver->damage.noticed = false;
-    driver->damage.told = false;
-    driver->damage.saves_first = false;
-    driver->applying.again_at_ns = 0;
-    driver->damage.hopeless = false;
-    driver->reopening.wanted = false;
-    memset(driver->lag_bytes, 0, sizeof driver->lag_bytes);
+    if (driver->reopening.quiet_since_ns != 0 && driver->base.now_ns - driver->reopening.quiet_since_ns >= QUIET_NS) {
+        driver->reopening.for_nothing = 0;
+        driver->reopening.in_a_row = 0;
+    }
 }
 
-/* Opens the store again and restarts the core; the state machine keeps what it has applied, unless it has lost that. Nothing may be under way.
- * Everything unanswered is answered or forgotten. */
+/* Returns whether a snapshot should be made first. The only member of a cluster cannot fetch damaged entries. But if
+ * they were applied, its state machine includes them, and a snapshot makes the log before it unnecessary. */
+static bool save_first(struct dgraft_driver *driver, const struct dgraft_why *why)
+{
+    const dgraft_node_set members = dgraft_membership_all(dgraft_core_membership(driver->core));
+    if (members != dgraft_node_set_of(driver->base.identity.node) ||
+        !dgraft_machine_saves(&driver->base.options.machine) || dgraft_applier_machine_ahead(&driver->applier)) {
+        return false;
+    }
+    if (dgraft_health_await_snapshot(&driver->base, why)) {
+        dgraft_snapshotter_replace(&driver->snapshotter, why);
+    }
+    return driver->snapshotter.making.renew;
+}
+
+void dgraft_driver_damaged(struct dgraft_driver *driver, const struct dgraft_why *why)
+{
+    if (!dgraft_health_take_damage(&driver->base) || save_first(driver, why)) {
+        return;
+    }
+    struct dgraft_event event = dgraft_health_damage_event(&driver->base, why);
+    forgive(driver);
+    driver->reopening.for_nothing++;
+    dgraft_driver_step(driver, &event);
+}
+
+/* Answers or forgets everything that depended on the old log. */
+static void reset_modules(struct dgraft_driver *driver)
+{
+    dgraft_requests_reset(&driver->requests);
+    dgraft_snapshotter_reset(&driver->snapshotter);
+    dgraft_applier_reset(&driver->applier);
+    dgraft_peers_reset(&driver->peers);
+    dgraft_log_reset(&driver->log);
+    dgraft_base_reset(&driver->base);
+}
+
+/* Opens the store again and restarts the core. The state machine keeps what it has applied, unless it has lost that.
+ * Nothing may be under way. Everything unanswered is answered or forgotten. */
 static enum dgraft_status restart_store(struct dgraft_driver *driver, struct dgraft_why *why)
 {
-    struct dgraft_storage_options options = driver->options.storage;
+    struct dgraft_storage_options options = driver->base.options.storage;
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
     struct dgraft_found before;
-    dgraft_storage_found(driver->storage, &before);
-    if ((members->voters | members->outgoing) == dgraft_node_set_of(driver->identity.node) &&
+    dgraft_storage_found(driver->log.storage, &before);
+    if ((members->voters | members->outgoing) == dgraft_node_set_of(driver->base.identity.node) &&
         dgraft_found_means(&before, members)) {
         options.successor = 0; /* no other voter knows what it forgot: then nothing is changed */
     }
-    let_go(driver);
-    (void)pthread_rwlock_wrlock(&driver->store_lock);
-    const enum dgraft_status status = dgraft_storage_reopen(&options, &driver->storage, why);
-    (void)pthread_rwlock_unlock(&driver->store_lock);
+    reset_modules(driver);
+    const enum dgraft_status status = dgraft_log_reopen_storage(&driver->log, &options, why);
     if (status != DGRAFT_OK) {
         return status;
     }
-    const bool poisoned = driver->room.poisoned;
-    driver->room.poisoned = false;
+    const bool poisoned = driver->base.health.poisoned;
+    dgraft_health_resume(&driver->base);
     const enum dgraft_status started = dgraft_driver_start(driver, why);
-    driver->room.poisoned = driver->room.poisoned || (poisoned && started != DGRAFT_OK);
-    driver->room.come_back_at_ns = driver->room.poisoned ? driver->room.come_back_at_ns : 0;
+    if (poisoned && started != DGRAFT_OK) {
+        dgraft_health_stop(&driver->base);
+    }
+    driver->room.come_back_at_ns = driver->base.health.poisoned ? driver->room.come_back_at_ns : 0;
     return started;
 }
 
@@ -96,10 +115,9 @@ static void look_through(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};
     struct dgraft_found found;
-    dgraft_driver_forgive(driver);
+    forgive(driver);
     driver->reopening.count++;
     driver->reopening.in_a_row++;
-    driver->damage.told = false;
     const char *distrust = distrusted(driver);
     if (distrust != NULL) {
         (void)snprintf(why.text, sizeof why.text, "%s", distrust);
@@ -109,29 +127,28 @@ static void look_through(struct dgraft_driver *driver)
         return;
     }
     driver->reopening.quiet_since_ns = 0; /* this may have taken long, so use the next turn's time */
-    dgraft_storage_found(driver->storage, &found);
+    dgraft_storage_found(driver->log.storage, &found);
     driver->reopening.for_nothing = found.damage_found[0] != '\0' ? 0 : driver->reopening.for_nothing;
-    dgraft_driver_log(driver, DGRAFT_LOG_WARNING, "the directory was opened again: %s",
-                      found.damage_count == 0 ? "nothing is damaged" : "some entries are damaged");
+    dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "the directory was opened again: %s",
+                    found.damage_count == 0 ? "nothing is damaged" : "some entries are damaged");
 }
 
 void dgraft_driver_reopen(struct dgraft_driver *driver)
 {
     driver->reopening.quiet_since_ns =
-        driver->reopening.quiet_since_ns != 0 ? driver->reopening.quiet_since_ns : driver->now_ns;
-    if (driver->damage.hopeless) {
-        dgraft_driver_poison(driver, &driver->damage.why);
-    } else if (driver->damage.noticed) {
-        dgraft_driver_damaged(driver, &driver->damage.why);
+        driver->reopening.quiet_since_ns != 0 ? driver->reopening.quiet_since_ns : driver->base.now_ns;
+    if (driver->base.health.damage.hopeless) {
+        dgraft_driver_poison(driver, &driver->base.health.damage.why);
+    } else if (driver->base.health.damage.noticed) {
+        dgraft_driver_damaged(driver, &driver->base.health.damage.why);
     }
-    if (driver->files.state_lost && !driver->room.poisoned) {
+    if (driver->applier.state_lost && !driver->base.health.poisoned) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_DAMAGED}; /* the core ends its writes, then asks to reopen */
         dgraft_driver_step(driver, &event);
     }
-    if (driver->reopening.wanted && !driver->room.poisoned && !driver->closing && driver->pending.seq == 0 &&
-        driver->mend.count == 0 && atomic_load_explicit(&driver->writing.state, memory_order_acquire) == WRITE_IDLE &&
-        atomic_load_explicit(&driver->files.state, memory_order_acquire) == FILE_IDLE) {
-        driver->reopening.wanted = false;
+    if (driver->base.health.reopen_wanted && !driver->base.health.poisoned && !driver->base.closing &&
+        driver->log.pending.seq == 0 && driver->log.mend.count == 0 && dgraft_driver_files_idle(driver)) {
+        dgraft_health_begin_reopen(&driver->base);
         look_through(driver);
     }
 }
@@ -139,20 +156,19 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
 void dgraft_driver_come_back(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};
-    if (driver->room.come_back_at_ns == 0 || driver->now_ns < driver->room.come_back_at_ns || driver->closing ||
-        atomic_load_explicit(&driver->writing.state, memory_order_acquire) != WRITE_IDLE ||
-        atomic_load_explicit(&driver->files.state, memory_order_acquire) != FILE_IDLE) {
+    if (driver->room.come_back_at_ns == 0 || driver->base.now_ns < driver->room.come_back_at_ns ||
+        driver->base.closing || !dgraft_driver_files_idle(driver)) {
         return;
     }
-    driver->room.come_back_at_ns = driver->now_ns + DRIVER_COME_BACK_NS;
-    if (!dgraft_storage_room_again(driver->storage)) {
+    driver->room.come_back_at_ns = driver->base.now_ns + DRIVER_COME_BACK_NS;
+    if (!dgraft_storage_room_again(driver->log.storage)) {
         return;
     }
     const enum dgraft_status status = open_again(driver, &why);
     if (status == DGRAFT_OK) {
         driver->room.came_back++;
-        dgraft_driver_log(driver, DGRAFT_LOG_WARNING, "there is room on the disk: this node takes part again");
-    } else if (!driver->room.files_lost && dgraft_storage_ran_full(driver->storage)) {
+        dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "there is room on the disk: this node takes part again");
+    } else if (!driver->room.files_lost && dgraft_storage_ran_full(driver->log.storage)) {
         driver->room.why = why;
     } else {
         dgraft_driver_poison(driver, &why);

@@ -1,20 +1,14 @@
 /* Starts the core with the contents of the store, when the node starts and each time the store was opened again. */
-#include "driver_acquaint.h"
-#include "driver_parts.h"
-#include "marks.h"
+#include "driver_top.h"
 #include "only_voter.h"
 
 #include <dgraft/advice.h>
-#include <stdio.h>
-
-/* How many records may be in memory, so that some slots remain for the entries that may exceed this. */
-#define WINDOW_SLOTS_MAX ((1u << 18) - 4096u)
 
 /* Returns whether a leader's snapshot, stored just before, replaced a log that contradicts it. */
 static bool gave_way(const struct dgraft_driver *driver, const struct dgraft_found *found)
 {
     const dgraft_index index = found->snapshot.position.index;
-    return index > driver->applied && found->last.index == index &&
+    return index > driver->applier.applied && found->last.index == index &&
            dgraft_core_term_at(driver->core, index) != found->snapshot.position.term;
 }
 
@@ -26,9 +20,9 @@ static enum dgraft_status keep_known(const struct dgraft_driver *driver, const s
 {
     struct dgraft_core_status core;
     dgraft_core_status(driver->core, &core);
-    const dgraft_index durable = driver->durable < core.last.index ? driver->durable : core.last.index;
-    const dgraft_index sure = durable > driver->applied ? durable : driver->applied;
-    *known = driver->commit < sure ? driver->commit : sure;
+    const dgraft_index durable = driver->log.durable < core.last.index ? driver->log.durable : core.last.index;
+    const dgraft_index sure = durable > driver->applier.applied ? durable : driver->applier.applied;
+    *known = driver->base.commit < sure ? driver->base.commit : sure;
     if (found->forgot && sure > 0) { /* the state machine may be ahead of the remaining log */
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "%.300s: term and vote, or the log's end, were lost while this node ran",
@@ -37,7 +31,7 @@ static enum dgraft_status keep_known(const struct dgraft_driver *driver, const s
     if (found->last.index < sure && !gave_way(driver, found)) { /* its newest batch was taken for unfinished */
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "%s: entry %llu was acknowledged, and now that the log was opened again it ends at %llu",
-                              driver->options.directory, (unsigned long long)sure,
+                              driver->base.options.directory, (unsigned long long)sure,
                               (unsigned long long)found->last.index);
     }
     return DGRAFT_OK;
@@ -47,22 +41,21 @@ static enum dgraft_status keep_known(const struct dgraft_driver *driver, const s
 static void tell_damage(struct dgraft_driver *driver, const struct dgraft_found *found)
 {
     if (found->damage_found[0] != '\0') {
-        dgraft_driver_log(driver, DGRAFT_LOG_WARNING, "%s", found->damage_found);
+        dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "%s", found->damage_found);
     }
     for (uint32_t i = 0; i < found->damage_count; i++) {
         const struct dgraft_damage *damage = &found->damage[i];
-        dgraft_driver_log(
-            driver, DGRAFT_LOG_WARNING,
-            "entries %llu to %llu are damaged: the other members are asked for them; until then this node "
-            "votes, but neither leads nor takes entries",
-            (unsigned long long)damage->first, (unsigned long long)damage->last);
+        dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING,
+                        "entries %llu to %llu are damaged: the other members are asked for them; until then this node "
+                        "votes, but neither leads nor takes entries",
+                        (unsigned long long)damage->first, (unsigned long long)damage->last);
     }
-    if (found->damage_count > 0 && driver->members.now.count == 0) {
-        dgraft_driver_log(driver, DGRAFT_LOG_WARNING,
-                          "the list of members is damaged, too: this node waits for a leader, which sends it again. If "
-                          "this node was the only voter, nobody can lead: keep %.200s, and make a new cluster from a "
-                          "backup or from another member's directory%s",
-                          driver->options.directory, dgraft_advice("", " with `raftctl format DIR --from`"));
+    if (found->damage_count > 0 && driver->peers.members.now.count == 0) {
+        dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING,
+                        "the list of members is damaged, too: this node waits for a leader, which sends it again. If "
+                        "this node was the only voter, nobody can lead: keep %.200s, and make a new cluster from a "
+                        "backup or from another member's directory%s",
+                        driver->base.options.directory, dgraft_advice("", " with `raftctl format DIR --from`"));
     }
 }
 
@@ -73,9 +66,8 @@ static enum dgraft_status tell_forgotten(struct dgraft_driver *driver, const str
 {
     const dgraft_node_id self = found->identity.node;
     const dgraft_node_set voters = membership->voters | membership->outgoing;
-    uint64_t *successor = &driver->options.storage.successor;
     if (found->forgot) {
-        *successor = *successor * UINT64_C(6364136223846793005) | 1; /* that one is used */
+        dgraft_base_draw_successor(&driver->base);
     }
     if (found->generation == 0 || dgraft_membership_store(membership, self) == found->identity.store) {
         return DGRAFT_OK;
@@ -85,22 +77,22 @@ static enum dgraft_status tell_forgotten(struct dgraft_driver *driver, const str
             why, DGRAFT_STATUS_DAMAGED,
             "%.200s: term and vote, or the log's end, are lost, and this node is the only voter: nobody can "
             "tell what is missing. Keep the directory, and make a new cluster from a backup or from what is left: %s",
-            driver->options.directory,
+            driver->base.options.directory,
             dgraft_advice("dgraft_stored_state_load, then dgraft_restore",
                           "`raftctl format NEWDIR --from DIR --accept-loss`"));
     }
     if (found->last.index == 0 && !found->forgot) {
-        dgraft_driver_log(driver, DGRAFT_LOG_INFO,
-                          "this directory is new, and replaces the one that node %u had: the leader brings it up to "
-                          "date, as a learner first",
-                          self);
+        dgraft_base_log(&driver->base, DGRAFT_LOG_INFO,
+                        "this directory is new, and replaces the one that node %u had: the leader brings it up to "
+                        "date, as a learner first",
+                        self);
         return DGRAFT_OK;
     }
-    dgraft_driver_log(driver, DGRAFT_LOG_ERROR,
-                      "this node has forgotten what it had promised, and counts for nothing until the leader accepts "
-                      "its new store %016llx, as a learner first. No action is needed except to check the disk. If no "
-                      "leader can be elected, start the other voters",
-                      (unsigned long long)found->identity.store);
+    dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR,
+                    "this node has forgotten what it had promised, and counts for nothing until the leader accepts "
+                    "its new store %016llx, as a learner first. No action is needed except to check the disk. If no "
+                    "leader can be elected, start the other voters",
+                    (unsigned long long)found->identity.store);
     return DGRAFT_OK;
 }
 
@@ -116,18 +108,15 @@ static void fill_start(struct dgraft_driver *driver, const struct dgraft_found *
     start->last = found->last;
     start->floor = found->floor;
     start->commit = found->commit > known ? found->commit : known;
-    start->commit = start->commit > driver->applied ? start->commit : driver->applied;
-    start->applied = driver->applied;
+    start->commit = start->commit > driver->applier.applied ? start->commit : driver->applier.applied;
+    start->applied = driver->applier.applied;
     start->runs = found->runs;
     start->run_count = found->run_count;
     start->damage = found->damage;
     start->damage_count = found->damage_count;
     start->joined = found->joined;
-    driver->acquaint->joined = found->joined;
-    driver->acquaint->kept_for = UINT64_MAX; /* nothing was kept yet */
-    driver->acquaint->kept = found->birth;
-    driver->acquaint->birth = found->birth != 0 ? found->birth : driver->acquaint->birth;
-    driver->commit = start->commit;
+    dgraft_peers_load_cluster(&driver->peers, found);
+    dgraft_base_set_commit(&driver->base, start->commit);
 }
 
 /* Refuses damage that no other node can repair. A log that is still being filled may end with a membership in which the
@@ -158,28 +147,27 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     struct dgraft_event event = {.kind = DGRAFT_EVENT_START};
     struct dgraft_event_start *start = &event.u.start;
     dgraft_index known = 0;
-    dgraft_storage_found(driver->storage, &found);
-    driver->scrub.damage_found = found.damage_found[0] != '\0';
+    dgraft_storage_found(driver->log.storage, &found);
+    driver->reopening.damage_found = found.damage_found[0] != '\0';
     enum dgraft_status status = keep_known(driver, &found, &known, why);
     if (status != DGRAFT_OK) {
         return status;
     }
-    driver->identity = found.identity;
-    driver->generation = found.generation;
-    driver->durable = found.last.index;
-    if (found.identity.node != driver->options.core.self) {
+    dgraft_base_load_identity(&driver->base, &found);
+    dgraft_log_load(&driver->log, &found);
+    if (found.identity.node != driver->base.options.core.self) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "%s belongs to node %u, not to node %u",
-                              driver->options.directory, found.identity.node, driver->options.core.self);
+                              driver->base.options.directory, found.identity.node, driver->base.options.core.self);
     }
-    status = dgraft_driver_check_bookmark(driver, &found, why);
-    if (status == DGRAFT_OK && driver->counts.turns == 0 && found.snapshot.position.index != 0) {
-        status = dgraft_origin_read(driver->options.fs, driver->options.directory, &driver->acquaint->origin, why);
-    }
-    if (status == DGRAFT_OK) {
-        status = dgraft_driver_meet_snapshot(driver, &found, why);
+    status = dgraft_applier_check_bookmark(&driver->applier, &found, why);
+    if (status == DGRAFT_OK && driver->base.turns == 0 && found.snapshot.position.index != 0) {
+        status = dgraft_peers_load_origin(&driver->peers, why);
     }
     if (status == DGRAFT_OK) {
-        status = dgraft_driver_meet_members(driver, &found, start, why);
+        status = dgraft_snapshotter_load_stored(&driver->snapshotter, &found, why);
+    }
+    if (status == DGRAFT_OK) {
+        status = dgraft_peers_load_members(&driver->peers, &found, start, why);
     }
     if (status != DGRAFT_OK) {
         return status;
@@ -194,18 +182,13 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     const bool ends_damaged = found.damage_count > 0 && found.damage[found.damage_count - 1].last == found.last.index;
     tell_damage(driver, &found);
     if (found.last.index > found.compacted.index && !ends_damaged) {
-        status = dgraft_driver_meet_time(driver, found.last.index, why);
+        status = dgraft_log_load_time(&driver->log, found.last.index, why);
         if (status != DGRAFT_OK) {
             return status;
         }
     }
     fill_start(driver, &found, known, start);
-    if (driver->window.slots != NULL) {
-        dgraft_window_restart(&driver->window, found.last.index + 1);
-    } else if (!dgraft_window_open(&driver->window, found.last.index + 1, WINDOW_SLOTS_MAX)) {
-        return say_no_memory(why);
-    }
-    if (!dgraft_record_ring_reserve(&driver->ring, DRIVER_MADE_ROOM)) {
+    if (!dgraft_log_start(&driver->log)) {
         return say_no_memory(why);
     }
     if (driver->recorder.flight == NULL && !driver->recorder.failed) {
@@ -214,8 +197,7 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     if (status != DGRAFT_OK) {
         return status;
     }
-    driver->core =
-        dgraft_core_init(driver->core, &driver->options.core); /* it may have continued from an earlier start */
+    (void)dgraft_core_init(driver->core, &driver->base.options.core); /* it may have continued from an earlier start */
     dgraft_driver_step(driver, &event);
     if (found.receiving.position.index != 0) {
         struct dgraft_event stored = {.kind = DGRAFT_EVENT_SNAPSHOT_STORED};

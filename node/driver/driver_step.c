@@ -1,33 +1,25 @@
 /* Passes one event through the core, and lets driver_actions.c carry out the actions. The driver's answers to them,
  * such as how far a SEND got or the term of an old entry, are stepped at once, until none is left. */
-#include "driver_parts.h"
+#include "driver_top.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-void dgraft_driver_answer_core(struct dgraft_driver *driver, const struct dgraft_event *event)
-{
-    assert(driver->pump.answers_count < DRIVER_ANSWERS_MAX);
-    uint32_t at = (driver->pump.answers_first + driver->pump.answers_count) % DRIVER_ANSWERS_MAX;
-    driver->pump.answers[at] = *event;
-    driver->pump.answers_count++;
-}
-
 /* The driver whose core this thread is running. */
 static _Thread_local struct dgraft_driver *stepping;
 
-void dgraft_driver_broken(struct dgraft_driver *driver, const char *rule)
+/* Ends the process, and logs which rule is broken: continuing could lose data. */
+static void broken(struct dgraft_driver *driver, const char *rule)
 {
     dgraft_driver_flight_save(driver);
-    driver->calls.machine_runs = false; /* calls are no longer postponed */
-    if (driver->options.sink.log != NULL) {
-        dgraft_driver_log(driver, DGRAFT_LOG_ERROR,
-                          "node %u ends, because going on could lose data: broken invariant: %s", driver->identity.node,
-                          rule);
+    dgraft_base_stop_deferring(&driver->base);
+    if (driver->base.options.sink.log != NULL) {
+        dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR,
+                        "node %u ends, because going on could lose data: broken invariant: %s",
+                        driver->base.identity.node, rule);
     } else {
-        (void)fprintf(stderr, "dgraft: node %u: broken invariant: %s\n", driver->identity.node, rule);
+        (void)fprintf(stderr, "dgraft: node %u: broken invariant: %s\n", driver->base.identity.node, rule);
     }
     abort();
 }
@@ -37,7 +29,7 @@ void dgraft_core_broken(const char *function, const char *rule)
     char text[512];
     (void)snprintf(text, sizeof text, "%s: %s", function, rule);
     if (stepping != NULL) {
-        dgraft_driver_broken(stepping, text);
+        broken(stepping, text);
     }
     (void)fprintf(stderr, "dgraft: broken invariant: %s\n", text);
 }
@@ -48,18 +40,18 @@ void dgraft_core_broken(const char *function, const char *rule)
  *   2. The leader reads under a lease from 110 on. If the follower had used time 0, it would vote 110 ms too early. */
 static dgraft_time_ns event_time(const struct dgraft_driver *driver)
 {
-    if (driver->options.core.lease_drift_ppm == 0) {
-        return driver->now_ns;
+    if (driver->base.options.core.lease_drift_ppm == 0) {
+        return driver->base.now_ns;
     }
-    const dgraft_time_ns now_ns = driver->options.clock(driver->options.clock_context);
-    return now_ns > driver->now_ns ? now_ns : driver->now_ns;
+    const dgraft_time_ns now_ns = driver->base.options.clock(driver->base.options.clock_context);
+    return now_ns > driver->base.now_ns ? now_ns : driver->base.now_ns;
 }
 
 static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, const struct driver_frame *frame)
 {
     event->now_ns = event_time(driver);
     if (driver->pump.before != NULL) {
-        memcpy(driver->pump.before, driver->core, dgraft_core_size(&driver->options.core));
+        memcpy(driver->pump.before, driver->core, dgraft_core_size(&driver->base.options.core));
     }
     if (driver->recorder.flight != NULL) {
         dgraft_flight_event(driver->recorder.flight, driver->core, event);
@@ -72,7 +64,7 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
     }
     if (status != DGRAFT_OK) {
         (void)fprintf(stderr, "dgraft: event %d: %s\n", (int)event->kind, dgraft_status_text(status));
-        dgraft_driver_broken(driver, "the driver makes only events that the core allows");
+        broken(driver, "the driver makes only events that the core allows");
     }
     if (driver->pump.before != NULL) {
         const char *rule = dgraft_core_check(driver->core);
@@ -80,10 +72,13 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
             rule = dgraft_core_check_step(driver->pump.before, driver->core, event, driver->actions);
         }
         if (rule != NULL) {
-            dgraft_driver_broken(driver, rule);
+            broken(driver, rule);
         }
     }
-    driver->carry_out(driver, frame);
+    dgraft_driver_carry_out(driver, frame);
+    if (driver->pump.before != NULL && !dgraft_peers_members_agree(&driver->peers)) {
+        broken(driver, "the driver goes by the members that the core goes by");
+    }
 }
 
 void dgraft_driver_step(struct dgraft_driver *driver, struct dgraft_event *event)

@@ -1,8 +1,6 @@
 /* One turn: takes what arrived, carries out the core's actions, applies committed entries, and computes when the next
  * turn is due. */
-#include "driver_acquaint.h"
-#include "driver_parts.h"
-#include "driver_ways.h"
+#include "driver_top.h"
 
 /* How many bytes of proposals one turn takes. Copying them and computing their checksums takes some milliseconds, in
  * which no heartbeat is sent. */
@@ -11,146 +9,237 @@
 /* Steps WAKE if the time has come that the core requested. */
 static void wake(struct dgraft_driver *driver)
 {
-    if (driver->now_ns >= driver->actions->wake_at_ns) {
+    if (driver->base.now_ns >= driver->actions->wake_at_ns) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_WAKE};
         dgraft_driver_step(driver, &event);
     }
 }
 
-static void wake_fragments(struct dgraft_driver *driver)
+void dgraft_driver_complete_write(struct dgraft_driver *driver)
 {
-    if (driver->now_ns < driver->fragments_at_ns) {
+    if (dgraft_log_write_state(&driver->log) != WRITE_DONE) {
         return;
     }
-    driver->fragments_at_ns = dgraft_fragments_wake(driver->fragments, driver->now_ns);
-    if (driver->client_fragments != NULL) {
-        dgraft_time_ns at = dgraft_fragments_wake(driver->client_fragments, driver->now_ns);
-        driver->fragments_at_ns = at < driver->fragments_at_ns ? at : driver->fragments_at_ns;
+    struct dgraft_why why = {.text = ""};
+    struct dgraft_event event;
+    const bool written = dgraft_log_complete_write(&driver->log, &why);
+    dgraft_proposals_release_written(&driver->requests);
+    if (!written) {
+        dgraft_driver_poison(driver, &why);
+    } else if (dgraft_log_durable_event(&driver->log, &event)) {
+        dgraft_driver_step(driver, &event);
     }
 }
 
-/* Makes room for two entries that the core makes itself. Nothing may be stepped without it. */
-static bool reserve_made(struct dgraft_driver *driver)
+void dgraft_driver_begin_write(struct dgraft_driver *driver)
 {
-    return dgraft_record_ring_reserve(&driver->ring, DRIVER_MADE_ROOM) &&
-           dgraft_window_reserve_beyond(&driver->window, 2);
+    struct dgraft_why why;
+    if (!dgraft_log_plan_write(&driver->log, driver->peers.members.index, &why)) {
+        dgraft_driver_poison(driver, &why);
+    }
+}
+
+static void complete_file_work(struct dgraft_driver *driver)
+{
+    struct dgraft_why why;
+    struct dgraft_event event;
+    if (dgraft_snapshotter_job_state(&driver->snapshotter) == FILE_DONE) {
+        if (dgraft_snapshotter_take_result(&driver->snapshotter, &event)) {
+            dgraft_driver_step(driver, &event);
+        }
+        if (!dgraft_snapshotter_end_job(&driver->snapshotter, &why)) {
+            dgraft_driver_poison(driver, &why);
+        }
+    }
+    dgraft_snapshotter_compact(&driver->snapshotter);
+}
+
+static void begin_file_work(struct dgraft_driver *driver)
+{
+    struct dgraft_why why;
+    if (!dgraft_snapshotter_plan(&driver->snapshotter, &why)) {
+        dgraft_driver_poison(driver, &why);
+    }
+}
+
+/* Steps the next `count` proposals, as far as *room lasts. */
+static void step_next_proposals(struct dgraft_driver *driver, uint32_t count, size_t *room)
+{
+    struct proposal_round round = {.left = count,
+                                   .room = *room,
+                                   .recorded = driver->recorder.flight != NULL,
+                                   .applied = driver->applier.applied,
+                                   .sessions = &driver->applier.sessions};
+    struct dgraft_event event;
+    while (dgraft_proposals_next_event(&driver->requests, &round, &event)) {
+        dgraft_driver_step(driver, &event);
+    }
+    *room = round.room;
+}
+
+/* Steps only proposals that wait now: an answer's callback may propose again, and this would never end. */
+static void step_proposals(struct dgraft_driver *driver, size_t *room)
+{
+    const uint32_t waiting = dgraft_proposals_take_in(&driver->requests);
+    const uint32_t ahead = dgraft_proposals_ahead(&driver->requests);
+    if (ahead > 0) {
+        step_next_proposals(driver, ahead, room);
+        dgraft_sender_flush(&driver->sender);
+    }
+    step_next_proposals(driver, waiting - ahead, room);
+}
+
+static void step_changes(struct dgraft_driver *driver, struct dgraft_change *list)
+{
+    struct dgraft_event event;
+    while (dgraft_changes_next_event(&driver->requests, &list, &event)) {
+        dgraft_driver_step(driver, &event);
+    }
+}
+
+static void step_requests(struct dgraft_driver *driver, size_t *room)
+{
+    struct requests *requests = &driver->requests;
+    struct dgraft_event event;
+    step_proposals(driver, room);
+    if (dgraft_reads_next_event(requests, &event)) {
+        dgraft_driver_step(driver, &event);
+    }
+    if (dgraft_changes_address_event(requests, &event)) {
+        dgraft_driver_step(driver, &event);
+    }
+    /* Changes that wait for voters come first. A leader wakes with each heartbeat, so they do not wait much longer than
+     * necessary. */
+    step_changes(driver, dgraft_changes_take_held(requests));
+    step_changes(driver, dgraft_changes_take_in(requests));
+    if (dgraft_transfer_next_event(requests, &event)) {
+        dgraft_driver_step(driver, &event);
+    }
+}
+
+static void evict(struct dgraft_driver *driver)
+{
+    dgraft_sender_flush_appends(&driver->sender); /* appends may refer to the records */
+    dgraft_log_evict(&driver->log, driver->applier.applied);
+}
+
+void dgraft_driver_apply(struct dgraft_driver *driver)
+{
+    struct dgraft_why why;
+    const dgraft_index before = driver->applier.applied;
+    if (dgraft_applier_puts_off(&driver->applier)) {
+        return;
+    }
+    switch (dgraft_applier_run(&driver->applier, driver->snapshotter.making.saving, &why)) {
+    case APPLY_OK:
+        break;
+    case APPLY_DAMAGED:
+        dgraft_driver_damaged(driver, &why);
+        break;
+    case APPLY_FATAL:
+        dgraft_driver_poison(driver, &why);
+        break;
+    }
+    if (driver->applier.applied > before) {
+        struct dgraft_event event = {.kind = DGRAFT_EVENT_APPLIED, .u.applied.index = driver->applier.applied};
+        dgraft_driver_step(driver, &event);
+    }
+    evict(driver);
 }
 
 /* Runs a turn while the state machine applies commands on another thread. The node remains a member: it receives and
  * stores messages, and leads. Everything that belongs to the program or its state waits. */
 static void brief_turn(struct dgraft_driver *driver)
 {
+    struct dgraft_event event;
     dgraft_driver_complete_write(driver);
-    if (reserve_made(driver)) {
-        dgraft_driver_receive(driver);
-        wake_fragments(driver);
-        wake(driver);
-        dgraft_driver_watch_machine(driver);
-        dgraft_driver_flush_all(driver);
-        dgraft_driver_plan_write(driver);
+    if (!dgraft_log_reserve_turn(&driver->log)) {
+        return;
     }
+    dgraft_driver_receive(driver);
+    dgraft_sender_wake(&driver->sender);
+    wake(driver);
+    if (dgraft_applier_watchdog_event(&driver->applier, &event)) {
+        dgraft_driver_step(driver, &event);
+    }
+    dgraft_sender_flush_all(&driver->sender);
+    dgraft_driver_begin_write(driver);
 }
 
 static void whole_turn(struct dgraft_driver *driver)
 {
     size_t room = PROPOSED_PER_TURN;
-    driver->more_waits = false;
     dgraft_driver_flight_turn(driver);
     dgraft_driver_complete_write(driver);
-    dgraft_driver_flush(driver); /* a leader may wait for the acknowledgement */
+    dgraft_sender_flush(&driver->sender); /* a leader may wait for the acknowledgement */
     dgraft_driver_reopen(driver);
     dgraft_driver_come_back(driver);
-    if (!reserve_made(driver)) { /* there is no memory: the next turn tries again */
-        dgraft_driver_evict(driver);
-        driver->more_waits = true;
+    if (!dgraft_log_reserve_turn(&driver->log)) { /* there is no memory: the next turn tries again */
+        evict(driver);
+        dgraft_base_request_turn(&driver->base);
         return;
     }
     dgraft_driver_watch_room(driver);
-    dgraft_driver_take_file_work(driver);
-    dgraft_driver_introduce(driver);
-    dgraft_driver_try_ways(driver);
+    complete_file_work(driver);
+    dgraft_peers_handshake(&driver->peers);
+    dgraft_peers_probe_routes(&driver->peers);
     dgraft_driver_receive(driver);
-    wake_fragments(driver);
-    dgraft_driver_step_proposals(driver, &room);
-    dgraft_driver_step_reads(driver);
-    dgraft_driver_step_changes(driver);
-    dgraft_driver_step_transfer(driver);
+    dgraft_sender_wake(&driver->sender);
+    step_requests(driver, &room);
     wake(driver);
     /* Send what other nodes wait for before the checksums of this node's own records are computed, and entries are
      * applied. */
-    dgraft_driver_flush(driver);
-    if (!driver->leads) {
-        dgraft_driver_plan_write(driver); /* a follower that has one may apply later */
+    dgraft_sender_flush(&driver->sender);
+    if (!driver->base.leads) {
+        dgraft_driver_begin_write(driver); /* a follower that has one may apply later */
     }
-    const uint32_t unanswered = driver->proposals.unanswered;
+    const uint32_t unanswered = driver->requests.proposals.unanswered;
     dgraft_driver_apply(driver);
-    dgraft_driver_let_propose(driver, unanswered);
-    if (dgraft_driver_door_waits(driver)) {
+    dgraft_proposals_let_propose(&driver->requests, unanswered);
+    if (dgraft_inbox_waits(&driver->requests)) {
         /* Programs often propose again when they are answered. */
-        dgraft_driver_step_proposals(driver, &room);
-        dgraft_driver_flush(driver);
+        step_proposals(driver, &room);
+        dgraft_sender_flush(&driver->sender);
     }
-    dgraft_driver_plan_write(driver);
-    dgraft_driver_answer_reads(driver);
-    dgraft_driver_plan_file_work(driver);
-    dgraft_driver_flush_all(driver);
+    dgraft_driver_begin_write(driver);
+    dgraft_reads_answer(&driver->requests, driver->applier.applied);
+    begin_file_work(driver);
+    dgraft_sender_flush_all(&driver->sender);
 }
 
 void dgraft_driver_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns)
 {
-    driver->now_ns = now_ns > driver->now_ns ? now_ns : driver->now_ns;
-    driver->wall_ns = wall_ns;
-    driver->counts.turns++;
-    if (driver->calls.machine_runs) {
+    dgraft_base_set_time(&driver->base, now_ns, wall_ns);
+    if (driver->base.calls.machine_runs) {
         brief_turn(driver);
         return;
     }
-    atomic_store_explicit(&driver->calls.thread, (uintptr_t)pthread_self(), memory_order_relaxed);
+    dgraft_base_begin_turn(&driver->base);
     whole_turn(driver);
-    atomic_store_explicit(&driver->calls.thread, 0, memory_order_relaxed);
+    dgraft_base_end_turn(&driver->base);
+}
+
+static dgraft_time_ns earlier(dgraft_time_ns a, dgraft_time_ns b)
+{
+    return a < b ? a : b;
 }
 
 dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
 {
-    if (driver->calls.machine_runs) {
-        const dgraft_time_ns core_at = driver->actions->wake_at_ns;
-        return driver->fragments_at_ns < core_at ? driver->fragments_at_ns : core_at;
+    dgraft_time_ns at = earlier(driver->actions->wake_at_ns, driver->sender.fragments_at_ns);
+    if (driver->base.calls.machine_runs) {
+        return at;
     }
-    if (driver->more_waits || dgraft_driver_door_waits(driver) ||
-        (driver->reads.queue.first != NULL && driver->reads.groups_count < driver->reads.groups_max) ||
-        atomic_load(&driver->writing.state) == WRITE_DONE || atomic_load(&driver->files.state) == FILE_DONE) {
+    if (driver->base.more_waits) {
         return 0;
     }
-    dgraft_time_ns at = driver->actions->wake_at_ns;
-    if (driver->fragments_at_ns < at) {
-        at = driver->fragments_at_ns;
-    }
-    if (driver->reads.groups_count > 0 && driver->reads.give_up_at_ns < at) {
-        at = driver->reads.give_up_at_ns;
-    }
-    if (driver->writing.mark_floor_at_ns != 0 && driver->writing.mark_floor_at_ns < at && !driver->room.poisoned) {
-        at = driver->writing.mark_floor_at_ns;
-    }
+    at = earlier(at, dgraft_log_wake_at(&driver->log));
+    at = earlier(at, driver->peers.acquaint.introduce_at_ns);
+    at = earlier(at, dgraft_requests_wake_at(&driver->requests));
+    at = earlier(at, dgraft_applier_wake_at(&driver->applier));
+    at = earlier(at, dgraft_snapshotter_wake_at(&driver->snapshotter));
     /* Not while files are being worked on: the end of that work wakes the loop, and until then nothing could be
      * done. */
-    if (driver->room.come_back_at_ns != 0 && driver->room.come_back_at_ns < at &&
-        atomic_load(&driver->files.state) == FILE_IDLE && atomic_load(&driver->writing.state) == WRITE_IDLE) {
-        at = driver->room.come_back_at_ns;
-    }
-    at = driver->acquaint->introduce_at_ns < at ? driver->acquaint->introduce_at_ns : at;
-    if (driver->applying.again_at_ns > driver->now_ns && driver->applying.again_at_ns < at) {
-        at = driver->applying.again_at_ns;
-    }
-    if (driver->files.next == FILE_AWAIT && driver->files.ask_at_ns < at && !driver->room.poisoned) {
-        at = driver->files.ask_at_ns;
-    }
-    if (driver->files.next_received == FILE_AWAIT && driver->files.load_at_ns > driver->now_ns &&
-        driver->files.load_at_ns < at && !driver->room.poisoned) {
-        at = driver->files.load_at_ns;
-    }
-    if (driver->postponing.look_at_ns > driver->now_ns && driver->postponing.look_at_ns < at) {
-        at = driver->postponing.look_at_ns;
-    }
-    const dgraft_time_ns scrub_at = dgraft_driver_scrub_wake_at(driver);
-    return scrub_at < at ? scrub_at : at;
+    const bool resumes = driver->room.come_back_at_ns != 0 && dgraft_driver_files_idle(driver);
+    return resumes ? earlier(at, driver->room.come_back_at_ns) : at;
 }

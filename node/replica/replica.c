@@ -1,87 +1,19 @@
 /* Opens and closes a replica, and calls the program's state machine (replica_state.h). */
-#include "driver_parts.h"
 #include "listen_default.h"
-#include "node_loop.h"
+#include "node_private.h"
 #include "replica_state.h"
 
 #include <assert.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define SNAPSHOT_LOG_BYTES (UINT64_C(64) * 1024 * 1024)
-
-/* The replica whose function is running on this thread. */
-static _Thread_local const struct dgraft_replica *entered;
 
 struct dgraft_replica_writer {
     struct dgraft_snapshot_writer *to;
     bool failed;
 };
-
-dgraft_time_ns dgraft_replica_now_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (dgraft_time_ns)now.tv_sec * 1000 * REPLICA_MS + (dgraft_time_ns)now.tv_nsec;
-}
-
-void dgraft_replica_condition(pthread_cond_t *condition)
-{
-    pthread_condattr_t monotonic;
-    (void)pthread_condattr_init(&monotonic);
-    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(condition, &monotonic);
-    (void)pthread_condattr_destroy(&monotonic);
-}
-
-void dgraft_replica_wait(struct dgraft_replica *replica, pthread_cond_t *condition, dgraft_time_ns until_ns)
-{
-    const struct timespec until = {.tv_sec = (time_t)(until_ns / (1000 * REPLICA_MS)),
-                                   .tv_nsec = (long)(until_ns % (1000 * REPLICA_MS))};
-    (void)pthread_cond_timedwait(condition, &replica->lock, &until);
-}
-
-void dgraft_replica_enter(struct dgraft_replica *replica, const char *function)
-{
-    entered = replica;
-    atomic_store(&replica->function, function);
-    atomic_store(&replica->entered_at_ns, dgraft_replica_now_ns());
-}
-
-void dgraft_replica_return(struct dgraft_replica *replica)
-{
-    atomic_store(&replica->entered_at_ns, 0);
-    entered = NULL;
-}
-
-bool dgraft_replica_entered(const struct dgraft_replica *replica)
-{
-    return entered != NULL && entered == replica;
-}
-
-bool dgraft_replica_entered_any(void)
-{
-    return entered != NULL;
-}
-
-void dgraft_replica_log(const struct dgraft_replica *replica, const char *format, ...)
-{
-    char line[2 * DGRAFT_WHY_BYTES];
-    va_list arguments;
-    const struct dgraft_replica *outer = entered;
-    if (replica->program.log == NULL) {
-        return;
-    }
-    va_start(arguments, format);
-    (void)vsnprintf(line, sizeof line, format, arguments);
-    va_end(arguments);
-    entered = replica;
-    replica->program.log(replica->program.state, line);
-    entered = outer;
-}
 
 /* The program's state machine, as the node calls it. */
 
@@ -208,12 +140,10 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
 }
 
 /* Checks how the members in force differ from the program's list. Returns false if the replica cannot work like that.
- * The node applies commands already, so the driver must log: it calls one of the program's functions at a time. Called
- * with the node's turn held. */
+ * The node applies commands already, so it must do the logging: it calls one of the program's functions at a time. */
 static bool compare_members(const struct dgraft_replica *replica, const struct dgraft_driver_status *status,
                             struct dgraft_why *why)
 {
-    struct dgraft_driver *driver = replica->node->loop.driver;
     const char *directory = replica->program.directory;
     if (status->identity.node != replica->id) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
@@ -230,9 +160,11 @@ static bool compare_members(const struct dgraft_replica *replica, const struct d
     for (uint32_t i = 0; i < status->members.count && replica->list->count > 0; i++) {
         const struct dgraft_member *known = &status->members.items[i];
         if (dgraft_members_find(replica->list, known->id) == NULL) {
-            dgraft_driver_log(driver, DGRAFT_LOG_WARNING,
-                              "member %u at %s is missing in the list of members, and still takes part: add it",
-                              known->id, known->address);
+            char text[DGRAFT_WHY_BYTES];
+            (void)snprintf(text, sizeof text,
+                           "member %u at %s is missing in the list of members, and still takes part: add it", known->id,
+                           known->address);
+            dgraft_node_warn(replica->node, text);
         }
     }
     return true;
@@ -265,11 +197,9 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
         return false;
     }
     dgraft_node_status(replica->node, &status);
-    (void)pthread_mutex_lock(&replica->node->loop.turn);
-    const bool fits = compare_members(replica, &status, why);
-    const bool accepted = dgraft_replica_accepted(replica->node->loop.driver, replica->id);
-    (void)pthread_mutex_unlock(&replica->node->loop.turn);
-    return fits && (replica->list->count <= 1 || accepted || dgraft_replica_join(replica, why));
+    return compare_members(replica, &status, why) &&
+           (replica->list->count <= 1 || dgraft_node_has_member(replica->node, replica->id) ||
+            dgraft_replica_join(replica, why));
 }
 
 static bool open_with_key(struct dgraft_replica *replica, struct dgraft_why *why)

@@ -1,4 +1,5 @@
 /* Sends a request to another member and waits for its answer (replica_state.h). */
+#include "frame_send.h"
 #include "replica_state.h"
 
 #include <dgraft/fragment.h>
@@ -101,15 +102,9 @@ static void send_ask(struct replica_line *line, const struct dgraft_address *to,
                                     {.iov_base = (void *)(uintptr_t)ask->bytes, .iov_len = ask->size},
                                     {.iov_base = (void *)(uintptr_t)zeros, .iov_len = padding}};
     /* If sending fails, the datagram counts as lost, and is sent again. */
-    if (head_bytes + ask->size + padding <= line->transport->datagram_bytes_max) {
-        const struct dgraft_outgoing outgoing = {
-            .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 3};
-        (void)line->transport->ops->send(line->transport, &outgoing);
-    } else {
-        const enum dgraft_status sent =
-            dgraft_fragments_send(line->fragments, dgraft_replica_now_ns(), to, ask->sequence, pieces, 3);
-        (void)sent;
-    }
+    const struct dgraft_outgoing frame = {
+        .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 3};
+    (void)dgraft_frame_send(line->transport, line->fragments, dgraft_replica_now_ns(), &frame, ask->sequence);
     line->transport->ops->flush(line->transport);
 }
 

@@ -1,5 +1,5 @@
 /* Answers requests of other members (replica_state.h). */
-#include "driver_parts.h"
+#include "driver_private.h"
 #include "replica_state.h"
 
 #include <dgraft/record.h>
@@ -121,19 +121,12 @@ static void change_answered(void *context, const struct dgraft_change_answer *sa
     served_end(served, said->fate == DGRAFT_PROPOSAL_COMMITTED ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_NOT_LEADER);
 }
 
-bool dgraft_replica_accepted(const struct dgraft_driver *driver, dgraft_node_id id)
-{
-    const bool certain = driver->members.index <= FOUNDERS_INDEX || driver->members.index <= driver->commit;
-    return dgraft_members_find(&driver->members.now, id) != NULL &&
-           (certain || dgraft_members_find(&driver->members.before, id) != NULL);
-}
-
 /* Returns whether this member has neither voted in an election nor any entry after the founders' list. */
 static bool never_led(const struct dgraft_driver *driver)
 {
-    struct dgraft_core_status core;
-    dgraft_core_status(driver->core, &core);
-    return core.term == FOUNDERS_TERM && core.last.index == FOUNDERS_INDEX;
+    struct dgraft_driver_status status;
+    dgraft_driver_status(driver, &status);
+    return status.core.term == FOUNDERS_TERM && status.core.last.index == FOUNDERS_INDEX;
 }
 
 /* Adds a member that is also in this member's list. */
@@ -143,23 +136,25 @@ static void add(const struct dgraft_replica *replica, struct dgraft_driver *driv
     const dgraft_node_id id = (dgraft_node_id)request->request.client;
     const struct dgraft_member *wanted = dgraft_members_find(replica->list, id);
     struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_OK);
-    if (driver->members.now.count == 0) { /* this one waits as well: others know why */
+    struct dgraft_driver_status status;
+    dgraft_driver_status(driver, &status);
+    if (status.members.count == 0) { /* this one waits as well: others know why */
         answer.result = DGRAFT_CLIENT_BUSY;
         dgraft_driver_answer(driver, &request->source, &answer);
         return;
     }
-    if (dgraft_replica_accepted(driver, id) && never_led(driver)) {
+    if (dgraft_driver_has_member(driver, id) && never_led(driver)) {
         answer.result = DGRAFT_CLIENT_BUSY;
         answer_text(driver, &request->source, &answer,
                     "no member has ever led, and a disk that joins cannot vote. If this lasts, move the new "
                     "member's directory away, and start it again");
         return;
     }
-    if (dgraft_replica_accepted(driver, id)) {
+    if (dgraft_driver_has_member(driver, id)) {
         dgraft_driver_answer(driver, &request->source, &answer);
         return;
     }
-    if (dgraft_members_find(&driver->members.now, id) != NULL) {
+    if (dgraft_members_find(&status.members, id) != NULL) {
         answer.result = DGRAFT_CLIENT_BUSY;
         answer_text(driver, &request->source, &answer, "most of the old members have not agreed yet: they must run");
         return;
@@ -206,21 +201,6 @@ static void tell(const struct dgraft_replica *replica, struct dgraft_driver *dri
     dgraft_driver_answer(driver, &request->source, &answer);
 }
 
-/* Reads the founders' list from the log. Their present addresses may be others. */
-static bool read_founders(const struct dgraft_driver *driver, struct dgraft_members *founders)
-{
-    uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8];
-    struct dgraft_record record;
-    struct dgraft_why why;
-    uint32_t count = 0;
-    size_t used = 0;
-    return dgraft_storage_read(driver->storage, FOUNDERS_INDEX, FOUNDERS_INDEX, bytes, sizeof bytes, &count, &used,
-                               &why) == DGRAFT_OK &&
-           dgraft_record_decode(bytes, used, &record, NULL) == DGRAFT_ACCEPT &&
-           record.entry.kind == DGRAFT_ENTRY_MEMBERSHIP &&
-           dgraft_membership_decode(record.payload, record.entry.payload_bytes, founders) == DGRAFT_ACCEPT;
-}
-
 /* Answers with the founders' list if there has been no leader yet, as far as this member knows. Otherwise the answer is
  * empty: the member that asks may have had another disk, which voted or acknowledged entries. */
 static void tell_founders(struct dgraft_driver *driver, const struct dgraft_request *request)
@@ -229,7 +209,7 @@ static void tell_founders(struct dgraft_driver *driver, const struct dgraft_requ
     size_t used = 0;
     struct dgraft_members founders;
     struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_OK);
-    if (never_led(driver) && read_founders(driver, &founders)) {
+    if (never_led(driver) && dgraft_driver_read_members(driver, FOUNDERS_INDEX, &founders)) {
         for (uint32_t i = 0; i < founders.count; i++) {
             used += (size_t)snprintf(list + used, sizeof list - used, "%s%u=%s", i > 0 ? "," : "", founders.items[i].id,
                                      founders.items[i].address);

@@ -216,10 +216,6 @@ void dgraft_replica_note_commit(struct dgraft_replica *replica, dgraft_index com
 /* As dgraft_replica_get_status, within a call. */
 void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_replica_status *status);
 
-/* Returns whether the members have accepted a node as one of them. The newest list is not enough: until it is
- * committed, another leader may replace it by one without that node. Called within a turn of the driver. */
-bool dgraft_replica_accepted(const struct dgraft_driver *driver, dgraft_node_id id);
-
 /* Answers other members' requests. */
 void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request);
 

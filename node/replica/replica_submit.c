@@ -1,6 +1,5 @@
 /* Submits a command, and repeats it until its result is known or the time is up (replica_state.h). */
-#include "driver_parts.h"
-#include "node_loop.h"
+#include "node_private.h"
 #include "replica_state.h"
 #include "sessions.h"
 
@@ -8,13 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define PAUSE_FIRST_NS (1 * REPLICA_MS)
 #define PAUSE_MAX_NS   (50 * REPLICA_MS)
-
-#define NS_PER_S         1000000000L
-#define NODE_PATIENCE_NS 1000000L /* how long to wait for the node's turn to end */
 
 enum { TIMEOUT_MS = 10000 };
 
@@ -49,40 +44,21 @@ static bool begin(struct dgraft_replica *replica, struct dgraft_replica_result *
     return refusal == NULL;
 }
 
-/* Returns whether this member has applied the end of a command's session. Called with the node's turn held. */
-static bool session_ended(const struct dgraft_driver *driver, const struct replica_ask *ask)
-{
-    const struct dgraft_session_head head = {.session = ask->client, .sequence = ask->sequence};
-    return ask->kind == REPLICA_COMMAND && head.session <= driver->applied &&
-           dgraft_sessions_look(&driver->sessions, &head, NULL) == SESSION_NONE;
-}
-
-/* Finds the address at which this node reaches the leader. The node has looked it up already: here nobody waits for a
- * name server. While the node is busy, the last address counts. *ended becomes true if the request's session is known
- * to have ended. */
+/* Finds the address at which this node reaches the leader. While the node is busy, the last address counts. *ended
+ * becomes true if the request's session is known to have ended. */
 static bool find_leader(struct dgraft_replica *replica, dgraft_node_id leader, const struct replica_ask *ask,
                         struct dgraft_address *to, bool *ended)
 {
-    struct node_loop *loop = &replica->node->loop;
-    struct timespec until;
-    bool found = false;
-    (void)clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_nsec += NODE_PATIENCE_NS;
-    until.tv_sec += until.tv_nsec / NS_PER_S;
-    until.tv_nsec %= NS_PER_S;
-    if (pthread_mutex_timedlock(&loop->turn, &until) == 0) {
-        found = loop->transport->ops->peer_address(loop->transport, leader, to);
-        *ended = session_ended(loop->driver, ask);
-        (void)pthread_mutex_unlock(&loop->turn);
-    }
+    const struct node_route route =
+        dgraft_node_route(replica->node, leader, ask->kind == REPLICA_COMMAND ? ask->client : 0);
+    *ended = route.session_ended;
     (void)pthread_mutex_lock(&replica->lock);
-    if (found) {
-        replica->leader_at = *to;
+    if (route.found) {
+        replica->leader_at = route.address;
         replica->leader_was = leader;
-    } else if (replica->leader_was == leader) {
-        *to = replica->leader_at;
-        found = true;
     }
+    const bool found = replica->leader_was == leader;
+    *to = replica->leader_at;
     (void)pthread_mutex_unlock(&replica->lock);
     return found;
 }

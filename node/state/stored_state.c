@@ -277,6 +277,16 @@ struct last_load dgraft_last_load(void)
     return last_load;
 }
 
+uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, const struct dgraft_position *applied)
+{
+    const uint64_t numbers[3] = {summary->identity.cluster, applied->index, applied->term};
+    uint8_t bytes[sizeof numbers];
+    for (size_t i = 0; i < 3; i++) {
+        dgraft_put_u64(bytes + 8 * i, numbers[i]);
+    }
+    return dgraft_snapshot_digest(bytes, sizeof bytes) | 1;
+}
+
 enum dgraft_status dgraft_stored_state_load(struct dgraft_fs *fs, const char *path,
                                             const struct dgraft_state_machine *machine,
                                             struct dgraft_inspect_summary *summary, struct dgraft_position *applied,

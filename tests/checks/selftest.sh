@@ -51,6 +51,14 @@ expect refuse 'a header without a guard' $here/headers.sh "$work/once.h"
 expect pass 'the rooms as they are' $here/arrows.sh "$build"
 expect refuse 'a core that sees records' $here/arrows.sh "$build" -Iwire/record/include
 
+archive upwards <<<'void dgraft_sender_flush(void); void dgraft_e(void); void dgraft_e(void) { dgraft_sender_flush(); }'
+printf 'void a(void) { sender->log->durable = 0; }\n' >"$work/assigns.c"
+expect pass 'the modules as they are' $here/modules.sh "$build"
+expect pass 'a call downwards' $here/modules.sh "$build" --object apply "$work/upwards.o"
+expect refuse 'a call upwards' $here/modules.sh "$build" --object log "$work/upwards.o"
+expect refuse "a higher module's header" $here/modules.sh "$build" --include node/driver/apply
+expect refuse "an assignment to another module's field" $here/modules.sh "$build" --source "$work/assigns.c"
+
 printf 'int a(void)\n{\n    return 0;\n}\n' >"$work/good.c"
 printf 'int a(void) { return 0; }\n' >"$work/bad.c"
 expect pass 'a file laid out well' $here/format.sh "$work/good.c"

@@ -2,7 +2,8 @@
 #
 # A room is a set of objects (they go into libdgraft.a), a static library dgraft_NAME for whoever wants the room alone,
 # and the alias dgraft::NAME. It sees its own headers and those of the rooms named, so that a wrong include does not
-# compile. DGRAFT_NAME_FOLDERS lists its folders, for tests that look inside.
+# compile. DGRAFT_NAME_FOLDERS lists its folders, for tests that look inside. With SHARED folders..., its files find only
+# the headers of those folders, of their own, and of those that dgraft_folder_sees names.
 set(DGRAFT_WARNINGS
     -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wcast-align -Wcast-qual -Wstrict-prototypes
     -Wmissing-prototypes -Wundef -Wvla -Wformat=2 -Wswitch-enum -Wimplicit-fallthrough -Wnull-dereference)
@@ -28,7 +29,7 @@ function(dgraft_compile_options target)
 endfunction()
 
 function(dgraft_room name)
-    cmake_parse_arguments(ROOM "" "INCLUDE" "SOURCES;SEES;LINKS" ${ARGN})
+    cmake_parse_arguments(ROOM "" "INCLUDE" "SOURCES;SEES;LINKS;SHARED" ${ARGN})
     set(objects dgraft_${name}_objects)
     add_library(${objects} OBJECT ${ROOM_SOURCES})
     dgraft_compile_options(${objects})
@@ -45,6 +46,9 @@ function(dgraft_room name)
     list(REMOVE_DUPLICATES folders)
     string(TOUPPER ${name} upper)
     set(DGRAFT_${upper}_FOLDERS ${folders} CACHE INTERNAL "folders of the room ${name}")
+    if(ROOM_SHARED)
+        list(TRANSFORM ROOM_SHARED PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/" OUTPUT_VARIABLE folders)
+    endif()
     target_include_directories(${objects} PRIVATE ${folders}
                                PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/${ROOM_INCLUDE}")
     foreach(seen IN LISTS ROOM_SEES)
@@ -69,6 +73,14 @@ function(dgraft_room name)
         target_link_options(dgraft_${name} PUBLIC $<BUILD_INTERFACE:-fsanitize=${DGRAFT_SANITIZE}>)
     endif()
     add_library(dgraft::${name} ALIAS dgraft_${name})
+endfunction()
+
+# dgraft_folder_sees(ROOM FOLDER OTHERS...): lets the sources in one folder of a room find the headers in others.
+function(dgraft_folder_sees room folder)
+    get_target_property(sources dgraft_${room}_objects SOURCES)
+    list(FILTER sources INCLUDE REGEX "^${folder}/[^/]+$")
+    list(TRANSFORM ARGN PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
+    set_property(SOURCE ${sources} APPEND PROPERTY INCLUDE_DIRECTORIES ${ARGN})
 endfunction()
 
 # dgraft_optimize(ROOM): for a room that runs through many small functions for each command. Inlining more of them, and

@@ -1,4 +1,4 @@
-set(NODE_PRIVATE ${DGRAFT_NODE_FOLDERS})
+set(NODE_PRIVATE ${DGRAFT_NODE_FOLDERS} "${PROJECT_SOURCE_DIR}/wire/flow")
 dgraft_unit_test(change_check SOURCES test_change_check.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(window SOURCES test_window.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(record_ring SOURCES test_record_ring.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})

@@ -3,7 +3,7 @@
 #ifndef SNAPSHOT_RIG_H
 #define SNAPSHOT_RIG_H
 
-#include "driver_state.h"
+#include "driver_top.h"
 #include "memory_fs.h"
 
 #define RIG_NODES    3u

@@ -1,5 +1,5 @@
 /* A core that breaks one of its own rules ends the process, and the node's log says which rule it was. */
-#include "driver_parts.h"
+#include "driver_top.h"
 #include "state.h"
 
 #include <dgraft/node.h>
@@ -53,14 +53,14 @@ static void lead_and_break(const char *directory, int log)
     if (dgraft_driver_open(&options, now_ns, &driver, &why) != DGRAFT_OK) {
         return;
     }
-    for (int i = 0; i < 1000 && !driver->leads; i++) {
+    for (int i = 0; i < 1000 && !driver->base.leads; i++) {
         now_ns += options.core.heartbeat_interval_ns;
         dgraft_driver_turn(driver, now_ns, 0);
         dgraft_driver_perform(driver);
     }
     driver->core->last.term--;
     struct dgraft_proposal proposal = {.answered = ignore_answer};
-    if (driver->leads && dgraft_driver_propose(driver, &proposal) == DGRAFT_OK) {
+    if (driver->base.leads && dgraft_driver_propose(driver, &proposal) == DGRAFT_OK) {
         dgraft_driver_turn(driver, now_ns, 0);
     }
 }

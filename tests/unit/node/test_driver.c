@@ -1,6 +1,5 @@
 /* The driver's promises to whoever proposes and reads, over one node, a real directory and no network. */
-#include "driver_flow.h"
-#include "driver_parts.h"
+#include "driver_top.h"
 
 #include <dgraft/node.h>
 
@@ -448,7 +447,7 @@ Test(driver, drops_a_send_whose_entries_were_overwritten)
     struct dgraft_transport *spy = NULL;
     cr_assert_eq(dgraft_memory_open(hub, "spy", 1400, 10, &spy), DGRAFT_OK);
     cr_assert_eq(spy->ops->peer_add(spy, 2, "peer"), DGRAFT_OK);
-    alone.driver->options.transport = spy;
+    alone.driver->base.options.transport = spy;
     struct dgraft_core_status status;
     dgraft_core_status(alone.driver->core, &status);
     dgraft_index last = status.last.index;
@@ -459,11 +458,11 @@ Test(driver, drops_a_send_whose_entries_were_overwritten)
                                       .message = {.type = DGRAFT_MESSAGE_APPEND, .from = 1, .term = status.term}};
     send.message.u.append.prev = (struct dgraft_position){last - 2, status.term};
 
-    dgraft_driver_send(alone.driver, &send);
+    dgraft_sender_send_append(&alone.driver->sender, &send);
     spy->ops->flush(spy);
     cr_assert_eq(sent, 1, "as long as the terms are what the core said, it is sent");
-    cr_assert_eq(alone.driver->pump.answers_count, 1);
-    cr_assert_eq(alone.driver->pump.answers[alone.driver->pump.answers_first].u.sent.last, last);
+    cr_assert_eq(alone.driver->sender.reports_count, 1);
+    cr_assert_eq(alone.driver->sender.reports[0].last, last);
 
     for (int i = 0; i < 3; i++) {
         struct dgraft_action_send wrong = send;
@@ -473,16 +472,13 @@ Test(driver, drops_a_send_whose_entries_were_overwritten)
             wrong.last.term -= 1;
             wrong.message.u.append.prev = (struct dgraft_position){1, 1};
         }
-        alone.driver->pump.answers_count = 0;
-        dgraft_driver_send(alone.driver, &wrong);
+        dgraft_sender_send_append(&alone.driver->sender, &wrong);
         spy->ops->flush(spy);
         cr_assert_eq(sent, 1, "case %d was sent", i);
-        cr_assert_eq(alone.driver->pump.answers_count, 1, "every SEND of entries is answered");
-        cr_assert_eq(alone.driver->pump.answers[alone.driver->pump.answers_first].u.sent.last,
-                     wrong.message.u.append.prev.index);
+        cr_assert_eq(alone.driver->sender.reports_count, 1, "every SEND of entries is answered");
+        cr_assert_eq(alone.driver->sender.reports[0].last, wrong.message.u.append.prev.index);
     }
-    alone.driver->pump.answers_count = 0;
-    alone.driver->options.transport = alone.transport;
+    alone.driver->base.options.transport = alone.transport;
     spy->ops->close(spy);
     dgraft_memory_hub_close(hub);
     close_alone(&alone);
@@ -549,8 +545,8 @@ static void open_spied(struct spied *spied, unsigned count)
     spied->hub = dgraft_memory_hub_open(see, &spied->seen);
     cr_assert_eq(dgraft_memory_open(spied->hub, "spy", 1400, 10, &spied->spy), DGRAFT_OK);
     cr_assert_eq(spied->spy->ops->peer_add(spied->spy, 2, "peer"), DGRAFT_OK);
-    spied->alone.driver->options.transport = spied->spy;
-    spied->alone.driver->options.core.election_timeout_ns = UINT64_C(100000000000); /* any burst is allowed */
+    spied->alone.driver->base.options.transport = spied->spy;
+    spied->alone.driver->base.options.core.election_timeout_ns = UINT64_C(100000000000); /* any burst is allowed */
     struct dgraft_core_status status;
     dgraft_core_status(spied->alone.driver->core, &status);
     spied->send =
@@ -563,8 +559,7 @@ static void open_spied(struct spied *spied, unsigned count)
 
 static void close_spied(struct spied *spied)
 {
-    spied->alone.driver->pump.answers_count = 0;
-    spied->alone.driver->options.transport = spied->alone.transport;
+    spied->alone.driver->base.options.transport = spied->alone.transport;
     spied->spy->ops->close(spied->spy);
     dgraft_memory_hub_close(spied->hub);
     close_alone(&spied->alone);
@@ -575,12 +570,11 @@ static struct dgraft_event_sent send_and_answer(struct spied *spied)
 {
     struct dgraft_driver *driver = spied->alone.driver;
     spied->seen.count = 0;
-    driver->pump.answers_count = 0;
-    dgraft_driver_send(driver, &spied->send);
-    dgraft_driver_flow_cancel(driver, 2); /* sending the same again does not mean that it was lost */
-    cr_assert_eq(driver->pump.answers_count, 1, "one SEND is answered once, however many frames it became");
+    dgraft_sender_send_append(&driver->sender, &spied->send);
+    dgraft_sender_flow_cancel(&driver->sender, 2); /* sending the same again does not mean that it was lost */
+    cr_assert_eq(driver->sender.reports_count, 1, "one SEND is answered once, however many frames it became");
     cr_assert_eq(spied->seen.count, 0, "what left waits for flush");
-    return driver->pump.answers[driver->pump.answers_first].u.sent;
+    return driver->sender.reports[0];
 }
 
 Test(driver, sends_many_entries_as_frames_that_each_stand_alone)
@@ -588,7 +582,7 @@ Test(driver, sends_many_entries_as_frames_that_each_stand_alone)
     static struct spied spied;
     open_spied(&spied, 100);
     struct dgraft_event_sent sent = send_and_answer(&spied);
-    dgraft_driver_flush(spied.alone.driver);
+    dgraft_sender_flush(&spied.alone.driver->sender);
     cr_assert_eq(sent.last, spied.send.last.index);
     cr_assert_eq(sent.bytes, 100 * dgraft_record_bytes(100));
     cr_assert_eq(spied.seen.count, 100 / ((1400 - DGRAFT_FRAME_HEAD_MAX) / dgraft_record_bytes(100)) + 1);
@@ -596,14 +590,14 @@ Test(driver, sends_many_entries_as_frames_that_each_stand_alone)
     /* No more than the window of the slowest receiver has room for. */
     spied.send.max_bytes = 5000;
     sent = send_and_answer(&spied);
-    dgraft_driver_flush(spied.alone.driver);
+    dgraft_sender_flush(&spied.alone.driver->sender);
     cr_assert_leq(sent.bytes, 5000);
     cr_assert_geq(sent.bytes, 5000 - 1400);
     cr_assert_eq(expect_entries(&spied.seen, 3), sent.last);
     /* A carrier that holds few messages gets one. */
     spied.spy->on_way_max = 16;
     sent = send_and_answer(&spied);
-    dgraft_driver_flush(spied.alone.driver);
+    dgraft_sender_flush(&spied.alone.driver->sender);
     cr_assert_eq(spied.seen.count, 1);
     cr_assert_eq(expect_entries(&spied.seen, 3), sent.last);
     close_spied(&spied);
@@ -613,19 +607,19 @@ Test(driver, reads_back_once_for_all_frames_of_a_send)
 {
     static struct spied spied;
     open_spied(&spied, 600);
-    dgraft_window_evict(&spied.alone.driver->window, spied.send.last.index, 0);
-    cr_assert_null(dgraft_window_at(&spied.alone.driver->window, 3), "only the segments have it");
+    dgraft_window_evict(&spied.alone.driver->log.window, spied.send.last.index, 0);
+    cr_assert_null(dgraft_window_at(&spied.alone.driver->log.window, 3), "only the segments have it");
     struct dgraft_event_sent sent = send_and_answer(&spied);
-    dgraft_driver_flush(spied.alone.driver);
+    dgraft_sender_flush(&spied.alone.driver->sender);
     cr_assert_gt(sent.bytes, 60000);
     cr_assert_leq(sent.bytes, 65536);
     cr_assert_eq(expect_entries(&spied.seen, 3), sent.last);
     /* Twice without a flush between: the scratch is written anew only when what lay there has left. */
     (void)send_and_answer(&spied);
-    dgraft_driver_send(spied.alone.driver, &spied.send);
+    dgraft_sender_send_append(&spied.alone.driver->sender, &spied.send);
     cr_assert_eq(expect_entries(&spied.seen, 3), sent.last, "the second has flushed the first");
     spied.seen.count = 0;
-    dgraft_driver_flush(spied.alone.driver);
+    dgraft_sender_flush(&spied.alone.driver->sender);
     cr_assert_eq(expect_entries(&spied.seen, 3), sent.last);
     close_spied(&spied);
 }
@@ -637,12 +631,12 @@ Test(driver, lets_an_append_leave_before_its_entries_are_overwritten)
     static struct spied spied;
     open_spied(&spied, 10);
     (void)send_and_answer(&spied);
-    dgraft_driver_overwrite_after(spied.alone.driver, spied.send.last.index);
+    dgraft_proposals_overwrite_after(&spied.alone.driver->requests, spied.send.last.index);
     cr_assert_eq(spied.seen.count, 0, "nothing was overwritten");
-    dgraft_driver_overwrite_after(spied.alone.driver, spied.send.last.index - 1);
+    dgraft_proposals_overwrite_after(&spied.alone.driver->requests, spied.send.last.index - 1);
     cr_assert_gt(spied.seen.count, 0);
     cr_assert_eq(expect_entries(&spied.seen, 3), spied.send.last.index);
-    cr_assert_eq(spied.alone.driver->sending.heads_count, 0);
+    cr_assert_eq(spied.alone.driver->sender.heads_count, 0);
     close_spied(&spied);
 }
 
@@ -728,7 +722,7 @@ static uint64_t refused_senders(const struct doors *doors)
 
 static size_t peer_frame(const struct doors *doors, dgraft_node_id to, uint8_t head[DGRAFT_FRAME_HEAD_MAX])
 {
-    struct dgraft_frame_header header = {.cluster = doors->alone.driver->identity.cluster,
+    struct dgraft_frame_header header = {.cluster = doors->alone.driver->base.identity.cluster,
                                          .to = dgraft_node_set_of(to)};
     struct dgraft_message message = {.type = DGRAFT_MESSAGE_VOTE_REQUEST, .from = 2, .term = 1};
     message.u.vote_request.term = 1;
@@ -744,7 +738,7 @@ Test(driver, lets_clients_in_by_their_own_door_only_and_peers_by_theirs)
     size_t padding = 0;
     struct dgraft_driver_status status;
     open_doors(&doors);
-    struct dgraft_frame_header header = {.cluster = doors.alone.driver->identity.cluster, .to = 1};
+    struct dgraft_frame_header header = {.cluster = doors.alone.driver->base.identity.cluster, .to = 1};
     struct dgraft_client_request request = {.client = 5, .sequence = 1, .kind = 1};
     size_t size = dgraft_frame_encode_request(&header, &request, head, &padding);
     cr_assert_eq(padding, 0);
@@ -794,6 +788,6 @@ Test(driver, has_half_of_what_a_carrier_holds_for_a_peer_taken_by_appends)
 {
     static struct doors doors;
     open_doors(&doors);
-    cr_assert_eq(doors.alone.driver->options.core.inflight_max, 8);
+    cr_assert_eq(doors.alone.driver->base.options.core.inflight_max, 8);
     close_doors(&doors);
 }

@@ -1,6 +1,5 @@
 /* Two clusters of the same name and members never mix, and new disks do not outvote one that has the data. */
-#include "driver_acquaint.h"
-#include "driver_parts.h"
+#include "driver_top.h"
 #include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
@@ -36,7 +35,7 @@ static void expect_untouched(dgraft_index commit)
     cr_assert_eq(old.core.commit, commit);
     cr_assert_eq(old.core.leader, 0u, "it serves nothing");
     cr_assert_not(old.poisoned || old.core.poisoned);
-    cr_assert_neq(dgraft_driver_strangers(cluster.nodes[3].driver), 0u, "it names whom it hears");
+    cr_assert_neq(dgraft_peers_foreign(&cluster.nodes[3].driver->peers), 0u, "it names whom it hears");
 }
 
 Test(clusters, of_the_same_name_exchange_nothing)
@@ -55,7 +54,7 @@ Test(clusters, of_the_same_name_exchange_nothing)
         rig_run(&cluster, 3000);
         expect_untouched(commit);
         cr_assert_eq(rig_lead(&cluster), leader, "the new cluster goes on");
-        cr_assert_eq(dgraft_driver_strangers(cluster.nodes[leader].driver), 4u);
+        cr_assert_eq(dgraft_peers_foreign(&cluster.nodes[leader].driver->peers), 4u);
         const uint64_t round = rig_status(&cluster, leader).core.commit;
         cluster.cut = dgraft_node_set_of(3 - leader);
         rig_run(&cluster, 1000);
@@ -77,7 +76,7 @@ Test(new_founders, do_not_outvote_a_member_that_remembers_other_disks)
     rig_run(&cluster, 5000);
     for (dgraft_node_id id = 1; id <= 2; id++) {
         cr_assert_eq(rig_status(&cluster, id).core.term, 1u, "no election was held");
-        cr_assert_eq(cluster.nodes[id].driver->acquaint->remembered_by, 3u);
+        cr_assert_eq(cluster.nodes[id].driver->peers.acquaint.remembered_by, 3u);
     }
     cr_assert_eq(rig_status(&cluster, 3).core.commit, commit);
     /* The operator gives the old disk up. */
@@ -96,12 +95,14 @@ Test(new_founders, give_no_vote_before_a_member_that_joined_later_has_answered)
     start(2);
     rig_run(&cluster, 10);
     struct dgraft_driver *driver = cluster.nodes[1].driver;
-    const struct dgraft_message founder = {
-        .type = DGRAFT_MESSAGE_VOTE_REQUEST, .from = 2, .term = 2, .store = cluster.nodes[2].driver->identity.store};
-    const struct dgraft_address second = driver->acquaint->of[2].source;
-    cr_assert_eq(dgraft_driver_admit(driver, &founder, &second), ADMISSION_GRANTED);
-    cr_assert_eq(dgraft_driver_admit(driver, &joined, &source), ADMISSION_WAITS);
-    cr_assert_eq(dgraft_driver_admit(driver, &founder, &second), ADMISSION_WAITS);
+    const struct dgraft_message founder = {.type = DGRAFT_MESSAGE_VOTE_REQUEST,
+                                           .from = 2,
+                                           .term = 2,
+                                           .store = cluster.nodes[2].driver->base.identity.store};
+    const struct dgraft_address second = driver->peers.of[2].acquaintance.source;
+    cr_assert_eq(dgraft_peers_admit(&driver->peers, &founder, &second), ADMISSION_GRANTED);
+    cr_assert_eq(dgraft_peers_admit(&driver->peers, &joined, &source), ADMISSION_WAITS);
+    cr_assert_eq(dgraft_peers_admit(&driver->peers, &founder, &second), ADMISSION_WAITS);
     rig_run(&cluster, 4000);
     cr_assert_neq(rig_status(&cluster, 1).core.leader, 0u, "a node that never answers only delays the election");
     rig_close(&cluster);
@@ -119,7 +120,7 @@ Test(new_founders, of_a_new_cluster_wait_for_nobody)
     cr_assert_neq(rig_status(&cluster, 3).core.leader, 0u, "a founder that starts late is taken up at once");
     rig_commit(&cluster, 5);
     cr_assert(rig_settled(&cluster, 1000));
-    cr_assert_eq(dgraft_driver_understood(cluster.nodes[1].driver),
+    cr_assert_eq(dgraft_peers_understood(&cluster.nodes[1].driver->peers),
                  (uint64_t)DGRAFT_UNDERSTANDS_ABOUT | DGRAFT_UNDERSTANDS_LONG_NAMES);
     rig_close(&cluster);
 }
@@ -159,8 +160,8 @@ Test(founders, that_led_alone_for_a_moment_are_known_again)
     rig_run(&cluster, 500);
     cluster.cut = 0;
     cr_assert(rig_settled(&cluster, 3000), "it installs a snapshot in place of its own entries");
-    const uint64_t birth = cluster.nodes[first].driver->acquaint->birth;
-    cr_assert(birth == 0 || birth == cluster.nodes[rig_lead(&cluster)].driver->acquaint->birth);
+    const uint64_t birth = cluster.nodes[first].driver->peers.acquaint.birth;
+    cr_assert(birth == 0 || birth == cluster.nodes[rig_lead(&cluster)].driver->peers.acquaint.birth);
     rig_close(&cluster);
 }
 
@@ -178,7 +179,7 @@ Test(members, that_know_each_other_stop_asking)
         cr_assert(rig_settled(&cluster, 3000));
         rig_run(&cluster, 1000);
         for (dgraft_node_id id = 1; id <= 3; id++) {
-            cr_expect_eq(cluster.nodes[id].driver->acquaint->introduce_at_ns, UINT64_MAX, "node %u", id);
+            cr_expect_eq(cluster.nodes[id].driver->peers.acquaint.introduce_at_ns, UINT64_MAX, "node %u", id);
         }
         rig_close(&cluster);
     }
@@ -222,7 +223,7 @@ static void change(enum dgraft_change_kind kind, dgraft_node_id member)
 static void format_joiner(dgraft_node_id id)
 {
     struct rig_node *node = &cluster.nodes[id];
-    struct dgraft_identity identity = cluster.nodes[1].driver->identity;
+    struct dgraft_identity identity = cluster.nodes[1].driver->base.identity;
     struct dgraft_why why = {.text = ""};
     identity.node = id;
     identity.store = UINT64_C(5000) << DGRAFT_STORE_NAME_BITS;
@@ -254,7 +255,7 @@ static void replace_all(void)
     rig_kill(&cluster, 3, NULL, NULL);
     start(3);
     rig_commit(&cluster, 1);
-    cr_assert_eq(cluster.nodes[3].driver->acquaint->birth, 0u);
+    cr_assert_eq(cluster.nodes[3].driver->peers.acquaint.birth, 0u);
 }
 
 /* Its store is not given, and neither node knows whether the other belongs to its cluster. */

@@ -1,5 +1,5 @@
 /* Large answers to a client that repeats its requests. */
-#include "driver_parts.h"
+#include "driver_top.h"
 
 #include <dgraft/node.h>
 
@@ -79,7 +79,7 @@ static size_t memory_after(struct served *served, uint64_t sequence)
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
     struct dgraft_driver_status status;
-    const struct dgraft_frame_header header = {.cluster = served->driver->identity.cluster, .to = 1};
+    const struct dgraft_frame_header header = {.cluster = served->driver->base.identity.cluster, .to = 1};
     const struct dgraft_client_request request = {.client = 5, .sequence = sequence, .kind = 1};
     const struct iovec piece = {head, dgraft_frame_encode_request(&header, &request, head, &padding)};
     struct dgraft_outgoing outgoing = {.class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};

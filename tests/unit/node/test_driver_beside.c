@@ -1,6 +1,6 @@
 /* Turns of a node while its state machine applies commands. The machine of this test lets the whole cluster go on
  * before it returns, as another thread would (dgraft_driver_let_in). */
-#include "driver_parts.h"
+#include "driver_top.h"
 #include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
@@ -134,7 +134,7 @@ static void send_large_requests(struct rig_node *node)
     const struct dgraft_request request = {.request = {.payload = buffer->bytes, .payload_bytes = LARGE_BYTES},
                                            .buffer = buffer};
     for (uint32_t i = 0; i < LARGE_SENT; i++) {
-        dgraft_driver_call_request(node->driver, &request);
+        dgraft_base_call_request(&node->driver->base, &request);
     }
     cr_assert_eq(buffer->references, 1u, "the transport has its memory back");
     dgraft_buffer_release(buffer);
@@ -144,7 +144,7 @@ static void send_large_requests(struct rig_node *node)
 Test(driver_beside, requests_wait_for_the_machine_but_only_so_many_bytes)
 {
     const dgraft_node_id leader = begin();
-    cluster.nodes[leader].driver->options.requests.request = on_request;
+    cluster.nodes[leader].driver->base.options.requests.request = on_request;
     meanwhile = send_large_requests;
     for (uint32_t i = 1; i <= 2; i++) {
         requests = 0;
@@ -220,7 +220,7 @@ Test(driver_beside, one_notice_tells_all_commits_that_happened_meanwhile)
     const dgraft_node_id follower = leader % 3 + 1;
     cluster.cut = dgraft_node_set_of(follower);
     rig_commit(&cluster, 1);
-    cluster.nodes[follower].driver->options.listener.notice = on_notice;
+    cluster.nodes[follower].driver->base.options.listener.notice = on_notice;
     meanwhile = commit_others;
     hanging = dgraft_node_set_of(follower);
     cluster.cut = 0;

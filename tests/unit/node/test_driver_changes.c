@@ -1,7 +1,6 @@
 /* Changes of the members that must not be made: one that leaves too few voters that answer, and one that was asked of
  * other members than there are by now. */
-#include "driver_acquaint.h"
-#include "driver_state.h"
+#include "driver_top.h"
 #include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
@@ -243,7 +242,7 @@ Test(driver_changes, refuse_addresses_that_cannot_be)
 Test(driver_changes, write_long_names_once_all_members_read_them)
 {
     const dgraft_node_id member = other(0);
-    struct acquaintance *known = &cluster.nodes[leader].driver->acquaint->of[member];
+    struct acquaintance *known = &cluster.nodes[leader].driver->peers.of[member].acquaintance;
     char name[DGRAFT_ADDRESS_TEXT_BYTES];
     char who[16];
     memset(name, 'n', 255);

@@ -49,7 +49,7 @@ TestSuite(driver_corrections, .init = begin, .fini = end);
 /* Returns the address that the log has for a member, as a node has applied it. */
 static const char *logged(dgraft_node_id at, dgraft_node_id id)
 {
-    return dgraft_members_find(&cluster.nodes[at].driver->members.applied, id)->address;
+    return dgraft_members_find(&cluster.nodes[at].driver->peers.members.applied, id)->address;
 }
 
 Test(driver_corrections, let_all_members_move_at_once)
@@ -101,7 +101,7 @@ Test(driver_corrections, that_are_wrong_lose_no_leader_and_stay_out_of_the_log)
     rig_commit(&cluster, 3);
     start_at(3, "node", &lists[2]);
     rig_commit(&cluster, 3);
-    const dgraft_index named = cluster.nodes[1].driver->members.applied_index;
+    const dgraft_index named = cluster.nodes[1].driver->peers.members.applied_index;
     for (int i = 0; i < 6; i++) { /* each may lead */
         const dgraft_node_id leader = rig_lead(&cluster);
         start_at(leader, "node", &lists[leader - 1]);
@@ -109,7 +109,7 @@ Test(driver_corrections, that_are_wrong_lose_no_leader_and_stay_out_of_the_log)
         rig_run(&cluster, 1000);
     }
     cr_assert(rig_settled(&cluster, 3000));
-    cr_assert_eq(cluster.nodes[1].driver->members.applied_index, named);
+    cr_assert_eq(cluster.nodes[1].driver->peers.members.applied_index, named);
     cr_assert_str_eq(logged(1, 2), "node:2");
 }
 
@@ -128,5 +128,5 @@ Test(driver_corrections, end_when_the_log_gets_another_address)
         rig_run(&cluster, 5000);
     }
     cr_assert_str_eq(logged(1, 3), "away:3");
-    cr_assert_str_eq(dgraft_members_find(&cluster.nodes[1].driver->members.now, 3)->address, "away:3");
+    cr_assert_str_eq(dgraft_members_find(&cluster.nodes[1].driver->peers.members.now, 3)->address, "away:3");
 }

@@ -1,5 +1,5 @@
 /* Whatever happens to the flight record's disk, the node does its work: it elects itself, commits and applies. */
-#include "driver_state.h"
+#include "driver_top.h"
 
 #include <dgraft/node.h>
 

@@ -1,7 +1,6 @@
 /* A follower goes by the members that its log names, whatever index they stand at: an index may be used again. */
-#include "driver_state.h"
+#include "driver_top.h"
 #include "moved_members.h"
-#include "replica_state.h"
 
 #include <dgraft/node.h>
 
@@ -112,7 +111,7 @@ static void append(dgraft_node_id from, dgraft_term term, struct dgraft_position
     record.entry.checksum = dgraft_crc32c(0, payload, record.entry.payload_bytes);
     dgraft_record_encode_header(&record, bytes);
     const struct iovec tail = {bytes, dgraft_record_bytes(record.entry.payload_bytes)};
-    const struct dgraft_frame_header header = {.cluster = driver->identity.cluster, .to = dgraft_node_set_of(1)};
+    const struct dgraft_frame_header header = {.cluster = driver->base.identity.cluster, .to = dgraft_node_set_of(1)};
     struct dgraft_message message = {.type = DGRAFT_MESSAGE_APPEND, .from = from, .term = term};
     message.u.append = (struct dgraft_append){.prev = prev, .commit = committed, .round = 1, .count = 1};
     const size_t head = dgraft_frame_encode(&header, &message, &tail, 1, frame);
@@ -138,7 +137,7 @@ static const char *way_to(dgraft_node_id id)
 
 static const char *listed(dgraft_node_id id)
 {
-    const struct dgraft_member *member = dgraft_members_find(&driver->members.now, id);
+    const struct dgraft_member *member = dgraft_members_find(&driver->peers.members.now, id);
     return member == NULL ? "" : member->address;
 }
 
@@ -166,7 +165,7 @@ Test(driver_members, of_a_newer_version_wait_until_this_node_is_upgraded)
     newer = true;
     append(2, 5, first, FOUNDERS ",4=[::1]:7004");
     cr_assert_eq(driver->counts.refused[DGRAFT_REFUSAL_VERSION], 1u);
-    cr_assert_eq(driver->members.now.count, 3u);
+    cr_assert_eq(driver->peers.members.now.count, 3u);
     newer = false;
     append(2, 5, first, FOUNDERS ",4=[::1]:7004");
     cr_assert_str_eq(listed(4), "[::1]:7004", "nothing was left behind");
@@ -182,7 +181,7 @@ Test(driver_members, of_a_newer_version_are_not_taken_for_damage)
     struct dgraft_members members;
     struct dgraft_why why = {.text = ""};
     begin();
-    struct dgraft_driver_options options = driver->options;
+    struct dgraft_driver_options options = driver->base.options;
     options.directory = "members-newer";
     cr_assert_eq(dgraft_members_parse(FOUNDERS, &members, NULL, 0), DGRAFT_OK);
     record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(&members, payload);
@@ -217,7 +216,7 @@ Test(driver_members, are_those_before_when_their_entry_is_truncated)
     append(3, 6, first, NULL);
     cr_assert_str_eq(listed(4), "");
     cr_assert_str_eq(way_to(4), "");
-    cr_assert_eq(driver->members.index, 1u);
+    cr_assert_eq(driver->peers.members.index, 1u);
     append(3, 6, (struct dgraft_position){2, 6}, FOUNDERS ",5=[::1]:7005");
     append(3, 6, (struct dgraft_position){3, 6}, FOUNDERS ",6=[::1]:7006");
     cr_assert_str_neq(way_to(5), "", "a node that is removed is still to be told");
@@ -229,17 +228,17 @@ Test(driver_members, are_those_before_when_their_entry_is_truncated)
 Test(driver_members, have_accepted_another_when_its_list_is_committed)
 {
     begin();
-    cr_assert(dgraft_replica_accepted(driver, 1), "a founder");
-    cr_assert_not(dgraft_replica_accepted(driver, 4));
+    cr_assert(dgraft_driver_has_member(driver, 1), "a founder");
+    cr_assert_not(dgraft_driver_has_member(driver, 4));
     append(2, 5, first, FOUNDERS ",4=[::1]:7004");
     cr_assert_str_eq(listed(4), "[::1]:7004");
-    cr_assert_not(dgraft_replica_accepted(driver, 4));
-    cr_assert(dgraft_replica_accepted(driver, 1), "the list before names it, too");
+    cr_assert_not(dgraft_driver_has_member(driver, 4));
+    cr_assert(dgraft_driver_has_member(driver, 1), "the list before names it, too");
     committed = 2;
     append(2, 5, (struct dgraft_position){2, 5}, NULL);
-    cr_assert(dgraft_replica_accepted(driver, 4));
+    cr_assert(dgraft_driver_has_member(driver, 4));
     append(2, 5, (struct dgraft_position){3, 5}, FOUNDERS ",4=[::1]:7044");
-    cr_assert(dgraft_replica_accepted(driver, 4), "only its address is new");
+    cr_assert(dgraft_driver_has_member(driver, 4), "only its address is new");
     end();
 }
 
@@ -253,7 +252,7 @@ Test(driver_members, of_the_past_are_no_reason_for_a_new_one_to_warn)
     append(2, 5, (struct dgraft_position){0, 0}, FOUNDERS);
     append(2, 5, (struct dgraft_position){1, 5}, "2=[::1]:7002,3=[::1]:7003");
     append(2, 5, (struct dgraft_position){2, 5}, "2=[::1]:7002,3=[::1]:7003,4=[::1]:7004");
-    cr_assert_eq(driver->members.index, 3u);
+    cr_assert_eq(driver->peers.members.index, 3u);
     cr_assert_eq(warnings, 0u);
     end();
 }
@@ -264,7 +263,7 @@ Test(driver_members, warn_a_node_once_that_they_have_removed)
     append(2, 5, first, "2=[::1]:7002,3=[::1]:7003");
     cr_assert_eq(warnings, 1u);
     append(2, 5, (struct dgraft_position){2, 5}, "2=[::1]:7002,3=[::1]:7003,4=[::1]:7004");
-    cr_assert_eq(driver->members.index, 3u);
+    cr_assert_eq(driver->peers.members.index, 3u);
     cr_assert_eq(warnings, 1u);
     end();
 }
@@ -272,7 +271,7 @@ Test(driver_members, warn_a_node_once_that_they_have_removed)
 /* Has node 2 lead in term 5 and show a sign of life, after `silence` election timeouts. */
 static void hear_leader_from(unsigned base, unsigned silence)
 {
-    now_ns += silence * driver->options.core.election_timeout_ns;
+    now_ns += silence * driver->base.options.core.election_timeout_ns;
     port = base;
     append(2, 5, first, NULL);
 }
@@ -301,7 +300,7 @@ Test(driver_members, that_fall_silent_are_tried_at_both_addresses)
     hear_leader_from(7100, 3);
     hear_leader_from(7100, 3);
     for (int i = 0; i < 8; i++) {
-        now_ns += 2 * driver->options.core.election_timeout_ns;
+        now_ns += 2 * driver->base.options.core.election_timeout_ns;
         turn();
         there += strcmp(way_to(2), "[::1]:7102") == 0;
         listed_again += strcmp(way_to(2), "[::1]:7002") == 0;

@@ -1,6 +1,6 @@
 /* A disk that reads wrongly, or not at all, though what is on it is whole. Now and then that is no matter; when it goes
  * on, the node stops taking part and says why. */
-#include "driver_parts.h"
+#include "driver_top.h"
 #include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
@@ -121,7 +121,7 @@ Test(misreads, of_term_and_vote_end_a_nodes_part_until_it_is_started_again)
 {
     struct dgraft_why why = {.text = ""};
     begin(64u * 1024 * 1024);
-    cluster.nodes[NODE].driver->options.storage.successor = 4711;
+    cluster.nodes[NODE].driver->base.options.storage.successor = 4711;
     cluster.nodes[NODE].options.storage.successor = 4712;
     forgets = true;
     misread();
@@ -186,13 +186,13 @@ Test(reads, of_several_entries_that_fail_for_long_end_a_nodes_part)
     begin(0);
     struct dgraft_driver *driver = cluster.nodes[NODE].driver;
     for (dgraft_index i = 0; i < 40; i++) { /* now and then: the disk recovers in between */
-        dgraft_driver_unread(driver, 1 + i % 2, DGRAFT_STATUS_IO, &why);
+        dgraft_health_notice_unreadable(&driver->base, 1 + i % 2, DGRAFT_STATUS_IO, &why);
         cluster.now_ns += 10000 * RIG_MS;
         rig_run(&cluster, 1);
         cr_assert_not(rig_status(&cluster, NODE).poisoned);
     }
     for (dgraft_index i = 0; i < 40; i++) {
-        dgraft_driver_unread(driver, 1 + i % 2, DGRAFT_STATUS_IO, &why);
+        dgraft_health_notice_unreadable(&driver->base, 1 + i % 2, DGRAFT_STATUS_IO, &why);
         cluster.now_ns += 1000 * RIG_MS;
         rig_run(&cluster, 1);
     }
@@ -205,7 +205,7 @@ Test(reads, that_fail_at_a_leader_end_its_part)
 {
     static struct dgraft_transfer transfer;
     begin(0);
-    cluster.nodes[NODE].driver->options.cache_bytes_max = 0; /* nothing stays in memory that is applied */
+    cluster.nodes[NODE].driver->base.options.cache_bytes_max = 0; /* nothing stays in memory that is applied */
     for (int i = 0; i < 50 && rig_lead(&cluster) != NODE; i++) {
         transfer = (struct dgraft_transfer){.target = NODE, .ended = on_ended};
         cr_assert_eq(dgraft_driver_transfer(cluster.nodes[rig_lead(&cluster)].driver, &transfer), DGRAFT_OK);

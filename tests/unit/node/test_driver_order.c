@@ -1,5 +1,5 @@
 /* What a node does first when there is something to write and something to apply, or when its window is full. */
-#include "driver_state.h"
+#include "driver_top.h"
 
 #include <dgraft/node.h>
 
@@ -59,7 +59,7 @@ static void append(dgraft_term term, struct dgraft_position prev, dgraft_index c
     uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES];
     struct dgraft_record record = {.entry = {.index = prev.index + 1, .term = term, .kind = DGRAFT_ENTRY_COMMAND}};
     const struct iovec tail = {bytes, sizeof bytes};
-    const struct dgraft_frame_header header = {.cluster = driver->identity.cluster, .to = dgraft_node_set_of(1)};
+    const struct dgraft_frame_header header = {.cluster = driver->base.identity.cluster, .to = dgraft_node_set_of(1)};
     struct dgraft_message message = {.type = DGRAFT_MESSAGE_APPEND, .from = 2, .term = term};
     message.u.append = (struct dgraft_append){.prev = prev, .commit = commit, .round = 1, .count = 1};
     dgraft_record_encode_header(&record, bytes);
@@ -93,16 +93,16 @@ Test(driver_order, entries_that_replace_others_are_taken_into_a_full_window)
 {
     dgraft_time_ns now_ns = MS;
     open_driver("1=127.0.0.1:7001,2=127.0.0.1:7002");
-    driver->window.capacity_max = SLOTS;
+    driver->log.window.capacity_max = SLOTS;
     for (dgraft_index index = 1; index < 2 * SLOTS; index++) { /* none becomes durable */
         append(TERM, (struct dgraft_position){index, index == 1 ? 1 : TERM}, 1);
         dgraft_driver_turn(driver, ++now_ns, 0);
     }
-    const dgraft_index end = driver->window.end;
-    cr_assert_leq(end - driver->window.first, SLOTS);
+    const dgraft_index end = driver->log.window.end;
+    cr_assert_leq(end - driver->log.window.first, SLOTS);
     append(TERM + 1, (struct dgraft_position){end - 2, TERM}, 1);
     dgraft_driver_turn(driver, ++now_ns, 0);
-    cr_assert_eq(driver->window.end, end);
+    cr_assert_eq(driver->log.window.end, end);
     cr_assert_eq(dgraft_core_term_at(driver->core, end - 1), TERM + 1);
 }
 
@@ -130,7 +130,7 @@ Test(driver_order, what_is_proposed_in_an_answer_is_in_the_next_write_of_a_leade
 {
     dgraft_time_ns now_ns = MS;
     open_driver("1=127.0.0.1:7001");
-    while (!driver->leads || dgraft_driver_write_ready(driver)) {
+    while (!driver->base.leads || dgraft_driver_write_ready(driver)) {
         now_ns += 100 * MS;
         cr_assert_lt(now_ns, 10000 * MS, "it leads within ten seconds");
         dgraft_driver_turn(driver, now_ns, 0);

@@ -1,6 +1,5 @@
 /* Founders that were restored from different data exchange nothing. */
-#include "driver_acquaint.h"
-#include "driver_parts.h"
+#include "driver_top.h"
 #include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
@@ -12,7 +11,7 @@ static void start(dgraft_node_id id, uint64_t origin)
 {
     struct dgraft_why why = {.text = ""};
     cr_assert_eq(rig_start(&cluster, id, &why), DGRAFT_OK, "%s", why.text);
-    cluster.nodes[id].driver->acquaint->origin = origin;
+    cluster.nodes[id].driver->peers.acquaint.origin = origin;
 }
 
 static void expect_apart(dgraft_node_id id)
@@ -21,7 +20,7 @@ static void expect_apart(dgraft_node_id id)
     const struct dgraft_driver_status status = rig_status(&cluster, id);
     cr_assert_eq(status.core.leader, 0u);
     cr_assert_eq(status.core.last.index, 1u, "it took no entry");
-    cr_assert_neq(dgraft_driver_strangers(cluster.nodes[id].driver), 0u, "it names whom it refuses");
+    cr_assert_neq(dgraft_peers_foreign(&cluster.nodes[id].driver->peers), 0u, "it names whom it refuses");
 }
 
 Test(restored_founders, with_different_data_elect_nobody)

@@ -1,5 +1,5 @@
 /* When a node polls: for the rest of a batch before it writes, and for more work after a large write. */
-#include "driver_parts.h"
+#include "driver_top.h"
 #include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
@@ -20,7 +20,7 @@ static dgraft_time_ns spent_ns; /* since the turn began */
 static dgraft_time_ns write_ns;
 
 /* The datagrams of a batch on their way to the follower. */
-static struct way {
+static struct batch {
     struct dgraft_address from;
     struct dgraft_address to;
     uint8_t bytes[DATAGRAMS_MAX][1400];
@@ -34,7 +34,7 @@ static struct way {
 static dgraft_time_ns look_at_clock(void *context)
 {
     const struct rig_node *node = context;
-    const bool writes = node->driver != NULL && atomic_load(&node->driver->writing.state) == WRITE_PERFORMING;
+    const bool writes = node->driver != NULL && atomic_load(&node->driver->log.writing.state) == WRITE_PERFORMING;
     spent_ns += writes ? write_ns : 0;
     return cluster.now_ns + spent_ns;
 }
@@ -84,7 +84,7 @@ static void begin(dgraft_time_ns took_ns)
     rig_run(&cluster, 200);
     const dgraft_node_id id = rig_lead(&cluster) % 3 + 1;
     leader = cluster.nodes[rig_lead(&cluster)].driver;
-    leader->options.core.election_timeout_ns = UINT64_C(100000000000); /* any burst is sent in datagrams */
+    leader->base.options.core.election_timeout_ns = UINT64_C(100000000000); /* any burst is sent in datagrams */
     follower = cluster.nodes[id].driver;
     dgraft_driver_let_in(follower, &(struct driver_threads){.await_peers = await_peers});
     (void)snprintf(name, sizeof name, "node:%u", id);
@@ -128,7 +128,7 @@ static uint32_t send_batch(uint32_t commands, size_t bytes, dgraft_time_ns gap_n
     arrive();
     turn(follower);
     cr_assert(dgraft_driver_write_ready(follower));
-    return follower->writing.count;
+    return follower->log.writing.count;
 }
 
 TestSuite(driver_poll, .fini = end);

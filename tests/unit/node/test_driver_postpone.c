@@ -24,12 +24,12 @@ static uint64_t made(void)
 
 static bool is_making(void)
 {
-    return cluster.nodes[1].driver->files.next != FILE_NONE;
+    return cluster.nodes[1].driver->snapshotter.making.next != FILE_NONE;
 }
 
 static uint64_t log_bytes(void)
 {
-    return dgraft_storage_bytes_after(cluster.nodes[1].driver->storage,
+    return dgraft_storage_bytes_after(cluster.nodes[1].driver->log.storage,
                                       rig_status(&cluster, 1).core.snapshot.position.index);
 }
 

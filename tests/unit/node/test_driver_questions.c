@@ -1,5 +1,5 @@
 /* Requests for votes leave as questions, and their answers by the token that the question came with. */
-#include "driver_state.h"
+#include "driver_top.h"
 
 #include <dgraft/node.h>
 
@@ -55,7 +55,7 @@ static void ask_for_vote(const struct dgraft_driver *driver, struct dgraft_memor
     struct dgraft_address from;
     struct dgraft_address to;
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
-    const struct dgraft_frame_header header = {.cluster = driver->identity.cluster, .to = dgraft_node_set_of(1)};
+    const struct dgraft_frame_header header = {.cluster = driver->base.identity.cluster, .to = dgraft_node_set_of(1)};
     struct dgraft_message message = {.type = DGRAFT_MESSAGE_VOTE_REQUEST, .from = 2, .term = term};
     message.u.vote_request = (struct dgraft_vote_request){.term = term, .last = {.index = 1000, .term = term - 1}};
     dgraft_memory_address("127.0.0.1:7002", &from);

@@ -1,6 +1,6 @@
 /* Sessions through a driver: a retry applies once and gets the same answer, whatever happened in between. One node, a
  * real directory and no network. */
-#include "driver_state.h"
+#include "driver_top.h"
 
 #include <dgraft/node.h>
 

@@ -34,7 +34,7 @@ static dgraft_node_id begin(void)
     }
     rig_start_all(&cluster);
     for (dgraft_node_id id = 1; id <= 3; id++) {
-        cluster.nodes[id].driver->window.capacity_max = SLOTS;
+        cluster.nodes[id].driver->log.window.capacity_max = SLOTS;
     }
     return rig_lead(&cluster);
 }

@@ -49,7 +49,7 @@ static uint64_t log_until_next(void)
     while (rig_status(&cluster, 1).snapshots.made == before.snapshots.made) {
         rig_commit(&cluster, 1);
         const uint64_t now =
-            dgraft_storage_bytes_after(cluster.nodes[1].driver->storage, before.core.snapshot.position.index);
+            dgraft_storage_bytes_after(cluster.nodes[1].driver->log.storage, before.core.snapshot.position.index);
         bytes = now > bytes ? now : bytes; /* the log may be compacted already */
     }
     return bytes;
@@ -89,7 +89,7 @@ Test(snapshots, are_made_when_asked_for)
     rig_run(&cluster, 20);
     cr_assert_eq(rig_status(&cluster, 1).snapshots.made, 1u);
     cr_assert_gt(dgraft_driver_wake_at(cluster.nodes[1].driver), 0u);
-    cluster.nodes[1].driver->options.machine.snapshot = NULL;
+    cluster.nodes[1].driver->base.options.machine.snapshot = NULL;
     cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[1].driver), DGRAFT_STATUS_UNSUPPORTED);
     rig_close(&cluster);
 }
@@ -444,7 +444,7 @@ Test(snapshots, whose_file_is_gone_are_made_again)
     struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[leader].disk);
     name_newest(leader, path);
     cr_assert_eq(fs->ops->unlink(fs, path), 0);
-    cluster.nodes[leader].driver->options.scrub_bytes_per_s = UINT64_C(1) << 30;
+    cluster.nodes[leader].driver->base.options.scrub_bytes_per_s = UINT64_C(1) << 30;
     rig_run(&cluster, 500);
     check_renewed(leader);
     rig_close(&cluster);
@@ -611,7 +611,7 @@ Test(snapshots, for_which_the_machine_has_no_memory_say_so)
 Test(snapshots, are_not_for_a_machine_that_never_takes_one_up)
 {
     (void)leave_third_behind(50, 1000);
-    cluster.nodes[3].driver->options.machine.restore = NULL;
+    cluster.nodes[3].driver->base.options.machine.restore = NULL;
     cluster.cut = 0;
     rig_run(&cluster, 1000);
     cr_assert(rig_status(&cluster, 3).poisoned);

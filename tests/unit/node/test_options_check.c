@@ -1,5 +1,5 @@
 /* Options that cannot work are refused when a node or a driver is opened, with a sentence that names the option. */
-#include "driver_state.h"
+#include "driver_top.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
@@ -143,7 +143,7 @@ static uint64_t seed_used(struct dgraft_driver_options *options, uint64_t given)
     struct dgraft_driver *driver = NULL;
     options->fragment_seed = given;
     cr_assert_eq(dgraft_driver_open(options, 1, &driver, &why), DGRAFT_OK, "%s", why.text);
-    const uint64_t used = driver->options.fragment_seed;
+    const uint64_t used = driver->base.options.fragment_seed;
     dgraft_driver_close(driver);
     return used;
 }

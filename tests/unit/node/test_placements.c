@@ -22,7 +22,7 @@ struct place {
 };
 
 /* A cluster that has committed four commands, and was closed. */
-struct base {
+struct origin {
     struct memory_fs *disks[RIG_NODES + 1];
     struct place places[RIG_NODES + 1][LOOKED_AT];
     struct rig_cluster cluster; /* what it committed */
@@ -65,7 +65,7 @@ static void open_rig(struct rig_cluster *cluster, uint32_t payload_bytes, uint64
     }
 }
 
-static void make_base(struct base *base, uint32_t payload_bytes, uint64_t segment_bytes)
+static void make_base(struct origin *base, uint32_t payload_bytes, uint64_t segment_bytes)
 {
     struct rig_cluster *cluster = &base->cluster;
     open_rig(cluster, payload_bytes, segment_bytes);
@@ -92,7 +92,7 @@ static void make_base(struct base *base, uint32_t payload_bytes, uint64_t segmen
 
 /* Damages one copy: a bit of the record, or all of the block that the batch's header lies in. Returns which entries of
  * the node lie in what was damaged. */
-static uint32_t damage(const struct base *base, dgraft_node_id id, uint32_t entry, struct memory_fs *disk, bool block)
+static uint32_t damage(const struct origin *base, dgraft_node_id id, uint32_t entry, struct memory_fs *disk, bool block)
 {
     const struct place *place = &base->places[id][entry];
     uint64_t size = 0;
@@ -164,7 +164,7 @@ static void check_disks(struct rig_cluster *cluster)
 }
 
 /* Returns whether everything could be recovered. */
-static bool try_placement(const struct base *base, uint32_t placement, bool block)
+static bool try_placement(const struct origin *base, uint32_t placement, bool block)
 {
     static struct rig_cluster cluster;
     uint32_t bad[RIG_NODES + 1] = {0};
@@ -204,7 +204,7 @@ struct tally {
 
 static struct tally try_all(uint32_t payload_bytes, uint64_t segment_bytes, bool block)
 {
-    static struct base base;
+    static struct origin base;
     struct tally tally = {0};
     make_base(&base, payload_bytes, segment_bytes);
     for (uint32_t placement = 0; placement < PLACEMENTS; placement += EVERY) {

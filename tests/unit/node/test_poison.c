@@ -1,5 +1,5 @@
 /* A disk that fails: the node says so, answers everything, acknowledges nothing more. */
-#include "driver_state.h"
+#include "driver_top.h"
 
 #include <dgraft/node.h>
 
@@ -132,7 +132,8 @@ Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_o
         dgraft_driver_perform(driver);
     }
     failing.fails = false;
-    driver->files.drop = true; /* an old snapshot was being freed: that must end, because its room may be needed */
+    driver->snapshotter.drop =
+        true; /* an old snapshot was being freed: that must end, because its room may be needed */
     dgraft_driver_turn(driver, now, 0);
     cr_assert(dgraft_driver_file_work(driver));
     propose(driver, &calls[3], 10);

@@ -1,7 +1,8 @@
 /* Snapshots in pieces: what is written is the state as it was when it began, whatever is applied meanwhile; whatever is
  * begun is ended once, however it ends. */
-#include "driver_parts.h"
+#include "driver_top.h"
 #include "snapshot_rig.h"
+#include "snapshotter_parts.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -518,7 +519,8 @@ static void interrupt_load(void)
     sides[3].makes_room = false;
     cluster.cut = dgraft_node_set_of(3);
     struct dgraft_driver *driver = cluster.nodes[3].driver;
-    dgraft_driver_drop_received(driver); /* as after a read error, or when a newer snapshot begins to arrive */
+    dgraft_snapshotter_drop_received(
+        &driver->snapshotter); /* as after a read error, or when a newer snapshot begins to arrive */
 }
 
 Test(pieces, that_are_discarded_after_the_state_made_room_make_the_node_rebuild_it)

@@ -1,0 +1,31 @@
+/* Sends a frame as a datagram or in fragments (frame_send.h). */
+#include "frame_send.h"
+
+struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct dgraft_fragments *fragments,
+                                    dgraft_time_ns now_ns, const struct dgraft_outgoing *frame, uint64_t key)
+{
+    const size_t room = frame->to != 0 ? dgraft_transport_peer_bytes(transport) : transport->datagram_bytes_max;
+    struct frame_sent sent = {.fragmented = true};
+    size_t bytes = 0;
+    for (size_t i = 0; i < frame->piece_count; i++) {
+        bytes += frame->pieces[i].iov_len;
+    }
+    if (bytes <= room) {
+        (void)transport->ops->send(transport, frame);
+        return (struct frame_sent){.taken = frame->to};
+    }
+    if (frame->to == 0) {
+        const enum dgraft_status status =
+            dgraft_fragments_send(fragments, now_ns, &frame->address, key, frame->pieces, frame->piece_count);
+        (void)status;
+    }
+    for (dgraft_node_set left = frame->to; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        struct dgraft_address address;
+        if (transport->ops->peer_address(transport, id, &address) &&
+            dgraft_fragments_send(fragments, now_ns, &address, key, frame->pieces, frame->piece_count) == DGRAFT_OK) {
+            sent.taken |= dgraft_node_set_of(id);
+        }
+    }
+    return sent;
+}

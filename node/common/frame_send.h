@@ -1,0 +1,18 @@
+/* Sends a frame as one datagram if it fits, and otherwise in fragments. */
+#ifndef DGRAFT_NODE_FRAME_SEND_H
+#define DGRAFT_NODE_FRAME_SEND_H
+
+#include <dgraft/fragment.h>
+#include <dgraft/transport.h>
+
+struct frame_sent {
+    bool fragmented;
+    dgraft_node_set taken; /* the receivers in `to`, except those for which fragments could not be queued */
+};
+
+/* `key` identifies the frame, so that its fragments are not queued again while they are under way. A frame that cannot be
+ * sent counts as lost. */
+struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct dgraft_fragments *fragments,
+                                    dgraft_time_ns now_ns, const struct dgraft_outgoing *frame, uint64_t key);
+
+#endif

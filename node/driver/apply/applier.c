@@ -1,0 +1,101 @@
+/* Opens and closes the applier, and replaces the state as a whole (applier.h). */
+#include "applier.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+bool dgraft_applier_open(struct applier *applier, struct requests *requests)
+{
+    applier->base = requests->base;
+    applier->log = requests->log;
+    applier->peers = requests->peers;
+    applier->sender = requests->sender;
+    applier->requests = requests;
+    applier->batch_max = 1;
+    applier->bookmark = applier->base->options.machine.bookmark;
+    applier->batch = calloc(APPLY_BATCH_MAX, sizeof *applier->batch);
+    applier->remembered = calloc(APPLY_BATCH_MAX, sizeof *applier->remembered);
+    return applier->batch != NULL && applier->remembered != NULL;
+}
+
+void dgraft_applier_reset(struct applier *applier)
+{
+    applier->to = applier->applied;
+    applier->again_at_ns = 0;
+}
+
+void dgraft_applier_close(struct applier *applier)
+{
+    dgraft_sessions_free(&applier->sessions);
+    free(applier->batch);
+    free(applier->remembered);
+    free(applier->scratch.bytes);
+}
+
+void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply)
+{
+    assert(apply->first == applier->to + 1);
+    applier->to = apply->last;
+}
+
+void dgraft_applier_note_arrived(struct applier *applier, uint32_t count)
+{
+    applier->arrived += count;
+}
+
+enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader)
+{
+    struct snapshot_state *state = &loader->state;
+    const dgraft_index index = loader->snapshot.position.index;
+    const struct dgraft_position position = loader->snapshot.position;
+    const uint64_t log_time_ns = state->sessions.log_time_ns;
+    const bool newer =
+        !dgraft_applier_has_applied(applier, index) || !dgraft_applier_bookmark_fits(applier, position, log_time_ns);
+    const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
+    if (step != LOADER_DONE) {
+        return step;
+    }
+    state->sessions.stats = applier->sessions.stats;
+    dgraft_sessions_free(&applier->sessions);
+    applier->sessions = state->sessions;
+    state->sessions = (struct sessions){.items = NULL};
+    dgraft_peers_set_applied(applier->peers, state->members_index, &state->members);
+    applier->applied = index;
+    atomic_store(&applier->machine_at, index);
+    applier->to = index;
+    dgraft_log_see_time(applier->log, applier->sessions.log_time_ns);
+    if (newer) {
+        dgraft_applier_set_bookmark(applier, position);
+    }
+    return LOADER_DONE;
+}
+
+void dgraft_applier_lose_state(struct applier *applier)
+{
+    applier->state_lost = true;
+    dgraft_base_request_turn(applier->base);
+}
+
+void dgraft_applier_clear(struct applier *applier)
+{
+    const struct dgraft_state_machine *machine = &applier->base->options.machine;
+    dgraft_base_log(applier->base, DGRAFT_LOG_WARNING,
+                    "the state machine made room for a snapshot that was not installed: rebuilding its state from "
+                    "this node's snapshot and log");
+    machine->stream->state_clear(machine->context);
+    struct sessions cleared = {.stats = applier->sessions.stats};
+    dgraft_sessions_free(&applier->sessions);
+    applier->sessions = cleared;
+    dgraft_peers_set_applied(applier->peers, 0, &(struct dgraft_members){.count = 0});
+    applier->applied = 0;
+    atomic_store(&applier->machine_at, 0);
+    applier->to = 0;
+    applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
+    applier->pace = (struct driver_pace){.from = 0};
+    applier->state_lost = false;
+}
+
+dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier)
+{
+    return applier->again_at_ns > applier->base->now_ns ? applier->again_at_ns : UINT64_MAX;
+}

@@ -1,0 +1,124 @@
+/* The replicated state: hands committed entries to the state machine, and keeps the session table and the bookmark. */
+#ifndef DGRAFT_NODE_APPLIER_H
+#define DGRAFT_NODE_APPLIER_H
+
+#include "requests.h"
+#include "snapshot_loader.h"
+
+/* The most commands that the state machine gets at once. */
+#define APPLY_BATCH_MAX 256u
+
+/* How fast the state machine applies (applier_backpressure.c). */
+struct driver_pace {
+    dgraft_index from;    /* applied when the watch began */
+    dgraft_index to;      /* committed at that time */
+    dgraft_time_ns at_ns; /* that time */
+    bool lags;
+    dgraft_index taken;        /* applied when new entries were taken last, while it lagged */
+    dgraft_time_ns take_at_ns; /* the earliest time for the next ones */
+    dgraft_time_ns say_at_ns;
+};
+
+/* The state machine's call under way, as seen by the turns beside it. */
+struct driver_aside {
+    dgraft_time_ns since_ns;         /* time of the first of these turns; 0: there was none */
+    dgraft_time_ns ask_at_ns;        /* when to ask the next voter to lead; 0: none was asked */
+    dgraft_node_id asked;            /* the last voter that was asked */
+    dgraft_time_ns refuses_until_ns; /* until then this node does not take over from a leader */
+};
+
+struct applier {
+    struct base *base;
+    struct log *log;
+    struct peers *peers;
+    struct sender *sender;
+    struct requests *requests;
+    dgraft_index applied;
+    _Atomic dgraft_index machine_at; /* what the state machine has applied, for threads that ask outside of a turn */
+    struct sessions sessions;        /* after entry `applied` */
+    bool state_lost;                 /* the state machine freed state for a snapshot that was not installed */
+    dgraft_index to;                 /* the core wants entries applied up to here */
+    bool put_off;                    /* applying was postponed in the last turn, because of a write */
+    uint64_t arrived;                /* entries from a leader since the last applying */
+    uint32_t batch_max;              /* how many commands the state machine gets at once, depending on its speed */
+    bool in_sessions;                /* the batch has a command of a session */
+    dgraft_time_ns complain_at_ns;
+    struct dgraft_applied *batch;
+    struct dgraft_remembered *remembered; /* where it writes the answers to remember */
+    struct bytes scratch;
+    uint64_t store;                  /* the store's identity when the directory was made, for bookmarks */
+    struct dgraft_bookmark bookmark; /* the newest one of a machine that is durable by itself; otherwise all zero */
+    dgraft_time_ns again_at_ns;      /* entries could not be read: do not try before this time */
+    struct driver_pace pace;
+    struct driver_aside aside;
+};
+
+/* Why applying has ended. */
+enum apply_result {
+    APPLY_OK = 1,  /* nothing is left, the turn's share is used up, or it tries again by itself */
+    APPLY_DAMAGED, /* an entry is damaged */
+    APPLY_FATAL    /* this node must stop */
+};
+
+/* applier.c */
+
+/* Returns false if there is no memory. It must be closed in any case. */
+bool dgraft_applier_open(struct applier *applier, struct requests *requests);
+/* Forgets what was to be applied, before the storage is opened again. */
+void dgraft_applier_reset(struct applier *applier);
+void dgraft_applier_close(struct applier *applier);
+void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply);
+/* Notes that entries have arrived from a leader. */
+void dgraft_applier_note_arrived(struct applier *applier, uint32_t count);
+/* Uses a loaded snapshot: the state machine's state, the sessions (owned from then on) and the members. Returns DONE; or
+ * MACHINE or MACHINE_MEMORY if the state machine fails. */
+enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader);
+/* Notes that the state machine has lost its state. Nothing is applied until dgraft_applier_clear. */
+void dgraft_applier_lose_state(struct applier *applier);
+/* Returns the state machine and the node's own part of the state to what they are before the first entry. */
+void dgraft_applier_clear(struct applier *applier);
+dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier);
+
+/* applier_entries.c */
+
+/* Returns whether applying should wait for the next turn, because a write is more urgent. */
+bool dgraft_applier_puts_off(struct applier *applier);
+/* Applies committed entries, and answers their proposals. `saving` is the state machine's handle of a snapshot that it
+ * is writing; NULL: none. Unless the result is OK, `why` has the cause. */
+enum apply_result dgraft_applier_run(struct applier *applier, void *saving, struct dgraft_why *why);
+/* Makes a state machine that is durable by itself store its position, if entries without a command have followed its
+ * last batch. */
+void dgraft_applier_store_bookmark(struct applier *applier, struct dgraft_position position);
+
+/* applier_bookmark.c */
+
+/* Returns whether the state machine has already applied an entry, according to its bookmark. */
+bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index);
+/* Returns whether the state machine is ahead of the node, which must still read sessions and members from the log. */
+bool dgraft_applier_machine_ahead(const struct applier *applier);
+/* Makes the state machine store a bookmark after it took the state of a snapshot that ends here. */
+void dgraft_applier_set_bookmark(struct applier *applier, struct dgraft_position position);
+struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier, struct dgraft_position position,
+                                                  uint64_t log_time_ns);
+/* Returns false if the bookmark names another entry at this position. */
+bool dgraft_applier_bookmark_fits(const struct applier *applier, struct dgraft_position position, uint64_t log_time_ns);
+/* Reports that. Returns FOREIGN. */
+enum dgraft_status dgraft_applier_bookmark_differs(const struct applier *applier, struct dgraft_why *why);
+/* Checks the bookmark against the store's contents. */
+enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const struct dgraft_found *found,
+                                                 struct dgraft_why *why);
+
+/* applier_backpressure.c */
+
+/* Returns how many of an append's entries this node takes; the others are as good as lost. */
+uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dgraft_append *append);
+
+/* applier_watchdog.c */
+
+/* Call it in each turn beside a call of the state machine. Returns a TRANSFER if another node should lead. */
+bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event *event);
+void dgraft_applier_machine_returned(struct applier *applier);
+/* Returns whether this node should not take over from a leader that asks it to, because its machine is slow. */
+bool dgraft_applier_refuses_to_lead(const struct applier *applier);
+
+#endif

@@ -1,0 +1,138 @@
+/* Handles state machines that are durable by themselves: how far they have applied the log, and whether that fits the
+ * log.
+ *
+ * Such a machine stores a bookmark in the transaction of each batch, and has its state back after a start. The node's
+ * own part of the state, the sessions and members, must still come from its snapshot and the log. So a start begins
+ * after the snapshot as usual, but does not hand over commands up to the bookmark again:
+ *
+ *     snapshot          bookmark              last
+ *        |--- skipped ------|--- handed over ---|
+ *
+ * A machine may be behind the snapshot, because it lost its newest transactions or is an older copy. It then takes the
+ * snapshot's state. Until the node has reached the bookmark, no snapshot is made, because the machine's state belongs
+ * to a later entry than the sessions. */
+#include "applier.h"
+#include "only_voter.h"
+
+bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index)
+{
+    return index <= applier->bookmark.position.index;
+}
+
+bool dgraft_applier_machine_ahead(const struct applier *applier)
+{
+    return applier->bookmark.position.index > applier->applied;
+}
+
+struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier, struct dgraft_position position,
+                                                  uint64_t log_time_ns)
+{
+    return (struct dgraft_bookmark){.cluster = applier->base->identity.cluster,
+                                    .store = applier->store,
+                                    .position = position,
+                                    .log_time_ns = log_time_ns};
+}
+
+void dgraft_applier_set_bookmark(struct applier *applier, struct dgraft_position position)
+{
+    const struct dgraft_state_machine *machine = &applier->base->options.machine;
+    const struct dgraft_bookmark bookmark =
+        dgraft_applier_bookmark_at(applier, position, applier->sessions.log_time_ns);
+    if (machine->apply_durably != NULL) {
+        machine->apply_durably(machine->context, NULL, 0, &bookmark);
+        applier->bookmark = bookmark;
+    }
+}
+
+bool dgraft_applier_bookmark_fits(const struct applier *applier, struct dgraft_position position, uint64_t log_time_ns)
+{
+    const struct dgraft_bookmark *bookmark = &applier->bookmark;
+    return position.index != bookmark->position.index ||
+           (position.term == bookmark->position.term && log_time_ns == bookmark->log_time_ns);
+}
+
+enum dgraft_status dgraft_applier_bookmark_differs(const struct applier *applier, struct dgraft_why *why)
+{
+    const struct dgraft_position position = applier->bookmark.position;
+    (void)dgraft_why_set(
+        why, DGRAFT_STATUS_FOREIGN,
+        "the state machine's data ends with entry %llu of term %llu, and the log in %.200s has another entry there",
+        (unsigned long long)position.index, (unsigned long long)position.term, applier->base->options.directory);
+    dgraft_why_remedy(
+        why, ": ",
+        "start with the data that belongs to this directory; or move the data away, and the node builds its own");
+    return DGRAFT_STATUS_FOREIGN;
+}
+
+/* Compares the bookmark with the entry in the log. */
+static enum dgraft_status compare(struct applier *applier, dgraft_index index, struct dgraft_why *why)
+{
+    struct dgraft_record record;
+    const enum dgraft_status status = dgraft_log_read_header(applier->log, index, &record, why);
+    if (status != DGRAFT_OK) { /* a damaged entry is compared after its repair, when it is applied */
+        return status == DGRAFT_STATUS_DAMAGED ? DGRAFT_OK : status;
+    }
+    const struct dgraft_position position = {index, record.entry.term};
+    return dgraft_applier_bookmark_fits(applier, position, record.log_time_ns)
+               ? DGRAFT_OK
+               : dgraft_applier_bookmark_differs(applier, why);
+}
+
+/* The log ends before the data: never build on both. Without other voters, nobody else has what the data holds. */
+static enum dgraft_status refuse_short_log(const struct applier *applier, const struct dgraft_found *found,
+                                           struct dgraft_why *why)
+{
+    const char *directory = applier->base->options.directory;
+    struct dgraft_why unread;
+    bool only_voter;
+    bool alone;
+    const enum dgraft_status status =
+        dgraft_only_voter(applier->base->options.fs, directory, &only_voter, &alone, &unread);
+    (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                         "the state machine's data holds all up to entry %llu, and the log in %.140s ends with %llu: "
+                         "the directory is new or an older copy, or has lost its end",
+                         (unsigned long long)applier->bookmark.position.index, directory,
+                         (unsigned long long)found->last.index);
+    dgraft_why_remedy(
+        why, ". ",
+        status != DGRAFT_OK || only_voter
+            ? "No other node has this data, so keep it: put back the directory that belongs to it, or make "
+              "a new one from the data with dgraft_restore"
+            : "Put back the directory that belongs to the data. If it is lost, move the data aside and keep it, and "
+              "make a new one with dgraft_node_format_replacement, which a leader fills");
+    return DGRAFT_STATUS_FOREIGN;
+}
+
+enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const struct dgraft_found *found,
+                                                 struct dgraft_why *why)
+{
+    const struct dgraft_bookmark *bookmark = &applier->bookmark;
+    const dgraft_index index = bookmark->position.index;
+    const char *directory = applier->base->options.directory;
+    applier->store = found->made_store;
+    if (!dgraft_applier_machine_ahead(applier)) {
+        return DGRAFT_OK;
+    }
+    if (bookmark->cluster != found->identity.cluster) {
+        return dgraft_why_set(
+            why, DGRAFT_STATUS_FOREIGN,
+            "the state machine's data belongs to cluster %016llx, and %.200s to cluster %016llx: "
+            "start with the data that belongs to this directory, or without data if the directory is new",
+            (unsigned long long)bookmark->cluster, directory, (unsigned long long)found->identity.cluster);
+    }
+    if (index > found->last.index) {
+        return refuse_short_log(applier, found, why);
+    }
+    if (index > found->compacted.index) {
+        return compare(applier, index, why);
+    }
+    /* The bookmark must fit the snapshot. If the snapshot is newer, it replaces the machine's state, but not that of
+     * another cluster. */
+    return index == found->snapshot.position.index || bookmark->store == found->made_store
+               ? DGRAFT_OK
+               : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                                "the state machine's data ends with entry %llu and comes from another node's directory "
+                                "than %.200s, whose log no longer tells whether the two belong together: move the data "
+                                "away, and the node builds its own",
+                                (unsigned long long)index, directory);
+}

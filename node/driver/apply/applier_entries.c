@@ -1,0 +1,528 @@
+/* Hands committed, locally durable entries to the state machine: from the window, or after a restart from segments. */
+#include "applier.h"
+
+#include <assert.h>
+#include <string.h>
+
+/* Limits for one turn. A state machine may be slow: if there is a clock, the driver also stops after half of a
+ * heartbeat interval, and then hands over fewer commands at once. */
+#define APPLY_PER_TURN      4096u
+#define APPLY_SCRATCH_BYTES (256u * 1024)
+#define SHARE_LEAST_NS      UINT64_C(100000)
+
+/* How many records ahead to prefetch. */
+#define APPLY_AHEAD UINT64_C(16)
+
+/* How often a slow state machine is reported in the log. */
+#define COMPLAIN_EVERY_NS UINT64_C(10000000000)
+
+/* When to try again after entries could not be read. */
+#define READ_AGAIN_NS UINT64_C(200000000)
+
+/* An entry to apply, from the window or a segment. */
+struct to_apply {
+    struct dgraft_applied applied; /* payload and its size are the record's */
+    enum dgraft_entry_kind kind;
+    struct dgraft_session_head head; /* of a command in a session; session 0: none */
+};
+
+/* Answers the proposal of an applied entry, and releases a payload that was read in place. */
+static inline void answer_applied(struct applier *applier, dgraft_index index, struct dgraft_proposal_answer *said)
+{
+    struct window_slot *slot = dgraft_window_at(&applier->log->window, index);
+    if (slot == NULL || (slot->proposal == NULL && slot->gathered == NULL)) {
+        return;
+    }
+    said->leader = applier->base->identity.node;
+    if (said->position.index == 0) {
+        said->position = (struct dgraft_position){slot->entry.index, slot->entry.term};
+    }
+    dgraft_proposals_answer_slot(applier->requests, slot, said);
+    if (slot->gathered != NULL) {
+        dgraft_proposals_release(applier->requests, dgraft_window_forget_payload(&applier->log->window, slot));
+    }
+}
+
+static dgraft_time_ns turn_share_ns(const struct applier *applier)
+{
+    const dgraft_time_ns half = applier->base->options.core.heartbeat_interval_ns / 2;
+    return half > SHARE_LEAST_NS ? half : SHARE_LEAST_NS;
+}
+
+/* Adapts the number of commands per call to how long the state machine took: doubles it after a quick call, and halves
+ * it after a slow one. */
+static void weigh(struct applier *applier, size_t commands, dgraft_time_ns took_ns)
+{
+    const struct base *base = applier->base;
+    if (took_ns > turn_share_ns(applier)) {
+        applier->batch_max = commands > 1 ? (uint32_t)commands / 2 : 1;
+    } else if (took_ns < turn_share_ns(applier) / 4 && applier->batch_max < APPLY_BATCH_MAX) {
+        applier->batch_max = 2 * applier->batch_max < APPLY_BATCH_MAX ? 2 * applier->batch_max : APPLY_BATCH_MAX;
+    }
+    if (took_ns > base->options.core.election_timeout_ns / 2 && base->now_ns >= applier->complain_at_ns) {
+        applier->complain_at_ns = base->now_ns + COMPLAIN_EVERY_NS;
+        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "the state machine took %llu ms to apply %zu command%s",
+                        (unsigned long long)(took_ns / 1000000), commands, commands == 1 ? "" : "s");
+    }
+}
+
+/* Calls the state machine. Another thread may run brief turns meanwhile. */
+static void run_machine(struct applier *applier, size_t commands, const struct dgraft_bookmark *bookmark)
+{
+    const struct dgraft_state_machine *machine = &applier->base->options.machine;
+    const bool beside = dgraft_base_begin_apply(applier->base);
+    if (machine->apply_durably != NULL) {
+        machine->apply_durably(machine->context, applier->batch, commands, bookmark);
+    } else {
+        machine->apply(machine->context, applier->batch, commands);
+    }
+    if (beside) {
+        dgraft_base_end_apply(applier->base);
+        dgraft_applier_machine_returned(applier);
+        dgraft_sender_send_deferred(applier->sender);
+        dgraft_base_run_deferred(applier->base);
+    }
+    if (machine->apply_durably != NULL) {
+        applier->bookmark = *bookmark;
+    }
+}
+
+static void hand_over(struct applier *applier, size_t commands)
+{
+    const struct dgraft_applied *newest = &applier->batch[commands - 1];
+    const struct dgraft_bookmark bookmark = dgraft_applier_bookmark_at(applier, newest->position, newest->log_time_ns);
+    const dgraft_time_ns began_ns = dgraft_base_clock_ns(applier->base);
+    run_machine(applier, commands, &bookmark);
+    weigh(applier, commands, dgraft_base_clock_ns(applier->base) - began_ns);
+}
+
+void dgraft_applier_store_bookmark(struct applier *applier, struct dgraft_position position)
+{
+    const struct dgraft_bookmark bookmark =
+        dgraft_applier_bookmark_at(applier, position, applier->sessions.log_time_ns);
+    if (applier->base->options.machine.apply_durably != NULL && !dgraft_applier_has_applied(applier, position.index)) {
+        run_machine(applier, 0, &bookmark);
+    }
+}
+
+/* Returns the remembered answer to a command; NULL if the machine is durable by itself and remembers its own. */
+static const struct dgraft_remembered *remembered(const struct dgraft_applied *applied)
+{
+    static const struct dgraft_remembered nothing = {.size = 0};
+    return applied->session != 0 && applied->remembered == NULL ? &nothing : applied->remembered;
+}
+
+/* Returns the last applied entry, up to `last`, whose proposal waits for an answer; 0: no proposal waits. */
+static dgraft_index last_awaited(const struct applier *applier, dgraft_index last)
+{
+    for (; last > applier->applied; last--) {
+        const struct window_slot *slot = dgraft_window_at(&applier->log->window, last);
+        if (slot != NULL && slot->proposal != NULL) {
+            return last;
+        }
+    }
+    return 0;
+}
+
+/* Answers the proposals of applied entries up to `last`, the last one that is awaited; `applied` advances with each.
+ * None of them may be in a session, or be read in place. */
+static void answer_run(struct applier *applier, dgraft_index last)
+{
+    const struct window *window = &applier->log->window;
+    struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->base->identity.node};
+    while (applier->applied < last) {
+        const dgraft_index index = ++applier->applied;
+        struct window_slot *slot = dgraft_window_at(window, index);
+        if (slot != NULL && slot->proposal != NULL) {
+            said.more = index < last;
+            said.position = (struct dgraft_position){index, slot->entry.term};
+            dgraft_proposals_answer_slot(applier->requests, slot, &said);
+        }
+    }
+}
+
+/* Hands a batch to the state machine, remembers the answers to commands in sessions, then answers its proposals. */
+static void apply_batch(struct applier *applier, size_t commands, dgraft_index last)
+{
+    size_t next = 0;
+    if (commands > 0) {
+        hand_over(applier, commands);
+    }
+    atomic_store_explicit(&applier->machine_at, last, memory_order_release);
+    const bool in_sessions = applier->in_sessions;
+    applier->in_sessions = false;
+    for (size_t i = 0; in_sessions && i < commands; i++) {
+        const struct dgraft_applied *applied = &applier->batch[i];
+        if (applied->remembered != NULL) {
+            const struct dgraft_session_head head = {applied->session, applied->sequence};
+            assert(applied->remembered->size <= DGRAFT_SESSION_ANSWER_BYTES_MAX);
+            dgraft_sessions_remember(&applier->sessions, &head, applied->remembered);
+        }
+    }
+    if (applier->requests->proposals.unanswered == 0 && applier->log->window.gathered == 0) {
+        applier->applied = last; /* no proposal waits */
+        return;
+    }
+    struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED};
+    const dgraft_index awaited = last_awaited(applier, last);
+    if (!in_sessions && applier->log->window.gathered == 0) {
+        answer_run(applier, awaited);
+        applier->applied = last;
+    }
+    while (applier->applied < last) {
+        applier->applied++;
+        said.more = applier->applied < awaited;
+        said.position.index = 0;
+        said.remembered = NULL;
+        if (next < commands && applier->batch[next].position.index == applier->applied) {
+            said.remembered = remembered(&applier->batch[next]);
+            next++;
+        }
+        answer_applied(applier, applier->applied, &said);
+    }
+}
+
+/* Applies an entry that only affects the sessions. */
+static void apply_alone(struct applier *applier, const struct to_apply *entry)
+{
+    const struct session_done *done = NULL;
+    struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED};
+    assert(applier->applied + 1 == entry->applied.position.index);
+    if (entry->kind == DGRAFT_ENTRY_SESSION) {
+        dgraft_sessions_apply(&applier->sessions, entry->applied.position.index, entry->applied.payload,
+                              entry->applied.payload_bytes);
+    } else {
+        const enum session_verdict verdict =
+            dgraft_sessions_take(&applier->sessions, &entry->head, entry->applied.position, &done);
+        const bool filtered = dgraft_proposals_set_verdict(verdict, done, &said);
+        assert(filtered);
+        (void)filtered;
+    }
+    applier->applied++;
+    atomic_store_explicit(&applier->machine_at, applier->applied, memory_order_release);
+    answer_applied(applier, applier->applied, &said);
+}
+
+/* Adds a command to the batch. */
+static void batch_add(struct applier *applier, size_t *commands, const struct to_apply *entry)
+{
+    struct dgraft_applied *applied = &applier->batch[*commands];
+    *applied = entry->applied;
+    if (entry->head.session != 0) {
+        applier->in_sessions = true;
+        applied->session = entry->head.session;
+        applied->sequence = entry->head.sequence;
+        if (applier->base->options.machine.apply_durably == NULL) {
+            applied->remembered = &applier->remembered[*commands];
+            applied->remembered->size = 0;
+        }
+    }
+    (*commands)++;
+}
+
+/* One call of dgraft_applier_run. */
+struct apply_pass {
+    size_t commands; /* in the batch */
+    enum apply_result result;
+    struct dgraft_why *why;
+};
+
+/* Checks that the state machine has not applied another entry at this position. That shows here only if the entry was
+ * damaged when the node started. */
+static bool is_the_machines(const struct applier *applier, struct apply_pass *pass, const struct to_apply *entry)
+{
+    if (dgraft_applier_bookmark_fits(applier, entry->applied.position, entry->applied.log_time_ns)) {
+        return true;
+    }
+    (void)dgraft_applier_bookmark_differs(applier, pass->why);
+    pass->result = APPLY_FATAL;
+    return false;
+}
+
+/* Applies the next entry: adds it to the batch, or hands over the batch and applies the entry alone, or
+ * only notes it if the machine has applied it already. Returns false, and changes nothing, if it cannot. */
+static bool take_entry(struct applier *applier, struct apply_pass *pass, const struct to_apply *entry)
+{
+    const struct dgraft_position position = entry->applied.position;
+    bool alone = false;
+    if ((entry->kind == DGRAFT_ENTRY_SESSION && !dgraft_sessions_reserve(&applier->sessions)) ||
+        !is_the_machines(applier, pass, entry)) {
+        return false;
+    }
+    dgraft_sessions_advance(&applier->sessions, entry->applied.log_time_ns);
+    switch (entry->kind) {
+    case DGRAFT_ENTRY_NOOP:
+        return true;
+    case DGRAFT_ENTRY_MEMBERSHIP:
+        dgraft_peers_apply_members(applier->peers, position.index, entry->applied.payload,
+                                   entry->applied.payload_bytes);
+        return true;
+    case DGRAFT_ENTRY_SESSION:
+        alone = true;
+        break;
+    case DGRAFT_ENTRY_COMMAND:
+        alone =
+            entry->head.session != 0 && dgraft_sessions_look(&applier->sessions, &entry->head, NULL) != SESSION_FRESH;
+        break;
+    }
+    if (alone) {
+        /* The earlier try may be in the batch, and must be remembered first. */
+        apply_batch(applier, pass->commands, position.index - 1);
+        pass->commands = 0;
+        apply_alone(applier, entry);
+        return true;
+    }
+    if (entry->head.session != 0) {
+        (void)dgraft_sessions_take(&applier->sessions, &entry->head, position, NULL);
+    }
+    if (!dgraft_applier_has_applied(applier, position.index)) {
+        batch_add(applier, &pass->commands, entry);
+    }
+    return true;
+}
+
+/* Separates the session header from the payload of a command. */
+static void split_head(struct to_apply *entry, const uint8_t *payload)
+{
+    const enum dgraft_refusal refusal = dgraft_session_head_decode(payload, entry->applied.payload_bytes, &entry->head);
+    assert(refusal == DGRAFT_ACCEPT); /* checked when the record was received or read */
+    (void)refusal;
+    entry->applied.payload = payload + DGRAFT_SESSION_BYTES;
+    entry->applied.payload_bytes -= DGRAFT_SESSION_BYTES;
+}
+
+/* Returns a contiguous view of a gathered payload, and copies it if it has several pieces. */
+static const uint8_t *gathered_payload(struct applier *applier, const struct window_slot *slot)
+{
+    const struct dgraft_proposal *proposal = slot->gathered;
+    if (proposal->piece_count == 1) {
+        return proposal->pieces[0].iov_base;
+    }
+    if (!dgraft_bytes_reserve(&applier->scratch, slot->entry.payload_bytes)) {
+        return NULL;
+    }
+    uint8_t *at = applier->scratch.bytes;
+    for (size_t i = 0; i < proposal->piece_count; i++) {
+        if (proposal->pieces[i].iov_len > 0) { /* an empty piece may have no address */
+            memcpy(at, proposal->pieces[i].iov_base, proposal->pieces[i].iov_len);
+            at += proposal->pieces[i].iov_len;
+        }
+    }
+    return applier->scratch.bytes;
+}
+
+/* Gets the entry of a slot. Returns false if there is no memory. */
+static bool view_slot(struct applier *applier, const struct window_slot *slot, struct to_apply *entry)
+{
+    const uint8_t *payload = slot->record + DGRAFT_RECORD_HEADER_BYTES;
+    *entry = (struct to_apply){.kind = slot->entry.kind,
+                               .applied = {.position = {slot->entry.index, slot->entry.term},
+                                           .tag = dgraft_record_tag(slot->record),
+                                           .log_time_ns = dgraft_record_log_time_ns(slot->record),
+                                           .payload = payload,
+                                           .payload_bytes = slot->entry.payload_bytes,
+                                           .proposal = slot->proposal != NULL ? slot->proposal->context : NULL}};
+    if ((dgraft_record_flags(slot->record) & DGRAFT_RECORD_IN_SESSION) != 0) {
+        split_head(entry, payload);
+    }
+    if (slot->gathered != NULL) {
+        entry->applied.payload = gathered_payload(applier, slot);
+    }
+    return entry->applied.payload != NULL || entry->applied.payload_bytes == 0;
+}
+
+/* Returns whether a command is in one piece and in no session. Nearly all are, and go directly into the batch. */
+static bool is_plain(const struct window_slot *slot)
+{
+    return slot->entry.kind == DGRAFT_ENTRY_COMMAND && slot->gathered == NULL && slot->record != NULL &&
+           dgraft_record_flags(slot->record) == 0;
+}
+
+/* Fetches later slots and the headers of their records, which sending and writing have pushed out of the processor's
+ * cache. A header may span two of its lines. Slots beyond the window's end have any address, which does no harm. */
+__attribute__((always_inline)) static inline void prefetch(const struct window_slot *slots, size_t mask,
+                                                           dgraft_index index)
+{
+    const uintptr_t header = (uintptr_t)slots[(index + APPLY_AHEAD) & mask].record;
+    __builtin_prefetch(&slots[(index + 3 * APPLY_AHEAD) & mask]);
+    __builtin_prefetch((const void *)header);
+    __builtin_prefetch((const void *)(header + DGRAFT_RECORD_HEADER_BYTES - 1));
+}
+
+/* Adds the plain commands from `first` on to the batch, up to `last`. Returns how many. */
+static size_t take_plain(struct applier *applier, size_t commands, dgraft_index first, dgraft_index last)
+{
+    const struct window_slot *const slots = applier->log->window.slots;
+    const size_t mask = applier->log->window.capacity - 1;
+    const dgraft_index room = first + (applier->batch_max - commands) - 1;
+    struct dgraft_applied *applied = &applier->batch[commands];
+    dgraft_index index = first;
+    last = last < room ? last : room;
+    last = last < applier->log->window.end ? last : applier->log->window.end - 1;
+    for (; index <= last && is_plain(&slots[index & mask]); index++, applied++) {
+        const struct window_slot *slot = &slots[index & mask];
+        prefetch(slots, mask, index);
+        applied->position.index = index;
+        applied->position.term = slot->entry.term;
+        applied->tag = dgraft_record_tag(slot->record);
+        applied->payload = slot->record + DGRAFT_RECORD_HEADER_BYTES;
+        applied->payload_bytes = slot->entry.payload_bytes;
+        applied->log_time_ns = dgraft_record_log_time_ns(slot->record);
+        applied->session = 0;
+        applied->sequence = 0;
+        applied->remembered = NULL;
+        applied->proposal = slot->proposal != NULL ? slot->proposal->context : NULL;
+        if (applied->log_time_ns > applier->sessions.log_time_ns) {
+            dgraft_sessions_advance(&applier->sessions, applied->log_time_ns);
+        }
+    }
+    return (size_t)(index - first);
+}
+
+/* Applies one batch from the window, up to `last`. Returns false if it could not take an entry. */
+static bool apply_from_window(struct applier *applier, struct apply_pass *pass, dgraft_index last)
+{
+    pass->commands = 0;
+    bool room = true;
+    dgraft_index index = applier->applied + 1;
+    while (index <= last && pass->commands < applier->batch_max) {
+        const struct window_slot *slot = dgraft_window_at(&applier->log->window, index);
+        struct to_apply entry;
+        if (slot == NULL || slot->record == NULL) {
+            break;
+        }
+        if (is_plain(slot) && !dgraft_applier_has_applied(applier, index)) {
+            const size_t taken = take_plain(applier, pass->commands, index, last);
+            pass->commands += taken;
+            index += taken;
+            continue;
+        }
+        bool in_scratch = slot->gathered != NULL && slot->gathered->piece_count != 1;
+        if (in_scratch && pass->commands > 0) {
+            break; /* the buffer holds one payload: it gets a batch of its own */
+        }
+        room = view_slot(applier, slot, &entry) && take_entry(applier, pass, &entry);
+        if (!room) {
+            break;
+        }
+        index++;
+        if (in_scratch) {
+            break;
+        }
+    }
+    apply_batch(applier, pass->commands, index - 1);
+    return room;
+}
+
+/* Gets the entry of a record that storage has checked. Returns the record's size. */
+static size_t view_record(const uint8_t *bytes, size_t size, struct to_apply *entry)
+{
+    const uint8_t *payload = bytes + DGRAFT_RECORD_HEADER_BYTES;
+    struct dgraft_record record;
+    enum dgraft_refusal refusal = dgraft_record_decode_header(bytes, size, &record);
+    assert(refusal == DGRAFT_ACCEPT);
+    (void)refusal;
+    *entry = (struct to_apply){.kind = record.entry.kind,
+                               .applied = {.position = {record.entry.index, record.entry.term},
+                                           .tag = record.tag,
+                                           .log_time_ns = record.log_time_ns,
+                                           .payload = payload,
+                                           .payload_bytes = record.entry.payload_bytes}};
+    if ((record.flags & DGRAFT_RECORD_IN_SESSION) != 0) {
+        split_head(entry, payload);
+    }
+    return dgraft_record_bytes(record.entry.payload_bytes);
+}
+
+static bool apply_from_storage(struct applier *applier, struct apply_pass *pass, dgraft_index last)
+{
+    struct log_read read;
+    dgraft_index first = applier->applied + 1;
+    dgraft_index most = applier->batch_max;
+    if (dgraft_applier_has_applied(applier, first)) { /* no matter how slow the machine is */
+        const dgraft_index left = applier->bookmark.position.index - applier->applied;
+        most = left < APPLY_BATCH_MAX ? left : APPLY_BATCH_MAX;
+    }
+    last = last > applier->applied + most ? applier->applied + most : last;
+    const enum dgraft_status status =
+        dgraft_log_read(applier->log, first, last, applier->scratch.capacity, &applier->scratch, &read, pass->why);
+    if (status == DGRAFT_STATUS_DAMAGED) {
+        applier->again_at_ns = applier->base->now_ns + READ_AGAIN_NS; /* a snapshot may have to come first */
+        pass->result = APPLY_DAMAGED;
+    } else if (status == DGRAFT_STATUS_IO || status == DGRAFT_STATUS_NO_MEMORY) {
+        dgraft_health_notice_unreadable(applier->base, first, status, pass->why);
+        applier->again_at_ns = applier->base->now_ns + READ_AGAIN_NS;
+    } else if (status != DGRAFT_OK) {
+        pass->result = APPLY_FATAL;
+    }
+    if (status != DGRAFT_OK) {
+        return false;
+    }
+    pass->commands = 0;
+    size_t offset = 0;
+    dgraft_index index = first;
+    for (; index < first + read.count; index++) {
+        struct to_apply entry;
+        offset += view_record(applier->scratch.bytes + offset, read.bytes - offset, &entry);
+        const struct window_slot *slot = dgraft_window_at(&applier->log->window, index);
+        entry.applied.proposal = slot != NULL && slot->proposal != NULL ? slot->proposal->context : NULL;
+        if (!take_entry(applier, pass, &entry)) {
+            break;
+        }
+    }
+    apply_batch(applier, pass->commands, index - 1);
+    return read.count > 0 && index == first + read.count;
+}
+
+/* Returns whether entries wait, and the state machine may get them now. */
+static bool may_apply(const struct applier *applier, void *saving)
+{
+    const struct base *base = applier->base;
+    return applier->applied < applier->to && !base->health.damage.told && !applier->state_lost &&
+           base->now_ns >= applier->again_at_ns && !dgraft_machine_save_is_urgent(&base->options.machine, saving);
+}
+
+enum apply_result dgraft_applier_run(struct applier *applier, void *saving, struct dgraft_why *why)
+{
+    struct apply_pass pass = {.result = APPLY_OK, .why = why};
+    const dgraft_index before = applier->applied;
+    /* Apply at least as many as arrived in this turn, or a node that lags would never catch up. */
+    const dgraft_index most = applier->arrived > APPLY_PER_TURN ? applier->arrived : APPLY_PER_TURN;
+    applier->arrived = 0;
+    dgraft_sender_flush_appends(applier->sender); /* large payloads return to their owners */
+    if (!may_apply(applier, saving)) {
+        return APPLY_OK;
+    }
+    if (!dgraft_bytes_reserve(&applier->scratch, APPLY_SCRATCH_BYTES)) {
+        dgraft_base_request_turn(applier->base);
+        return APPLY_OK;
+    }
+    const dgraft_time_ns until_ns = dgraft_base_clock_ns(applier->base) + turn_share_ns(applier);
+    while (may_apply(applier, saving) && applier->applied - before < most &&
+           dgraft_base_clock_ns(applier->base) < until_ns) {
+        const struct window_slot *slot = dgraft_window_at(&applier->log->window, applier->applied + 1);
+        const bool here = slot != NULL && slot->record != NULL;
+        if (!(here ? apply_from_window(applier, &pass, applier->to)
+                   : apply_from_storage(applier, &pass, applier->to))) {
+            break;
+        }
+    }
+    if (pass.result == APPLY_OK && may_apply(applier, saving) && !applier->base->health.poisoned) {
+        dgraft_base_request_turn(applier->base);
+    }
+    return pass.result;
+}
+
+/* A follower writes first: the leader waits for the write, but no client here for the applied
+ * entries. Not twice in a row, or a follower that always has something to write would never apply anything. */
+bool dgraft_applier_puts_off(struct applier *applier)
+{
+    const bool waits = applier->base->leads || applier->requests->proposals.unanswered > 0 ||
+                       applier->requests->reads.groups_count > 0;
+    applier->put_off = !applier->put_off && !waits && applier->applied < applier->to &&
+                       dgraft_log_write_state(applier->log) == WRITE_READY;
+    if (applier->put_off) {
+        dgraft_base_request_turn(applier->base);
+    }
+    return applier->put_off;
+}

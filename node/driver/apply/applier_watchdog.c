@@ -1,0 +1,72 @@
+/* Steps aside while the state machine hangs. A node whose machine does not return from a call keeps its place in the
+ * cluster (driver_turn.c), but as the leader it answers nobody. If a call takes longer than write_stall_ns, the leader
+ * therefore asks one voter after the other to take over, until one does or the call ends.
+ *
+ * If all machines are slow, another leader is no better, and each change of leaders delays the clients. So a node whose
+ * machine has taken half as long refuses: it is most likely applying the same command. It still refuses for a while
+ * after the call, because the next one may be just as slow. */
+#include "applier.h"
+
+/* Returns the next voter that was heard lately, in the order of their ids. Returns 0 if no voter was. */
+static dgraft_node_id next_voter(const struct applier *applier, dgraft_node_id after)
+{
+    struct dgraft_core_status core;
+    dgraft_node_id first = 0;
+    dgraft_core_status(applier->base->core, &core);
+    for (uint32_t i = 0; i < core.peer_count; i++) {
+        const struct dgraft_peer_status *peer = &core.peers[i];
+        if (!peer->voter || !peer->recent) {
+            continue;
+        }
+        if (peer->id > after) {
+            return peer->id;
+        }
+        first = first == 0 ? peer->id : first;
+    }
+    return first;
+}
+
+static bool ask_next(struct applier *applier, dgraft_time_ns took_ns, struct dgraft_event *event)
+{
+    struct driver_aside *aside = &applier->aside;
+    const dgraft_node_id target = next_voter(applier, aside->asked);
+    if (target == 0) {
+        return false;
+    }
+    if (aside->ask_at_ns == 0) {
+        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING,
+                        "the state machine has not returned for %llu ms: another node is to lead",
+                        (unsigned long long)(took_ns / 1000000));
+    }
+    aside->asked = target;
+    aside->ask_at_ns = applier->base->now_ns +
+                       2 * applier->base->options.core.election_timeout_ns; /* the transfer has ended by then */
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER};
+    event->u.transfer = (struct dgraft_event_transfer){.id = dgraft_base_next_id(applier->base), .target = target};
+    return true;
+}
+
+bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event *event)
+{
+    const struct base *base = applier->base;
+    struct driver_aside *aside = &applier->aside;
+    const dgraft_time_ns limit_ns = base->options.core.write_stall_ns;
+    aside->since_ns = aside->since_ns == 0 ? base->now_ns : aside->since_ns;
+    const dgraft_time_ns took_ns = base->now_ns - aside->since_ns;
+    if (limit_ns == 0 || took_ns < limit_ns / 2) {
+        return false;
+    }
+    aside->refuses_until_ns = base->now_ns + limit_ns / 2;
+    return base->leads && took_ns >= limit_ns && base->now_ns >= aside->ask_at_ns && ask_next(applier, took_ns, event);
+}
+
+void dgraft_applier_machine_returned(struct applier *applier)
+{
+    applier->aside.since_ns = 0;
+    applier->aside.ask_at_ns = 0;
+}
+
+bool dgraft_applier_refuses_to_lead(const struct applier *applier)
+{
+    return applier->base->now_ns < applier->aside.refuses_until_ns;
+}

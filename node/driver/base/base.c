@@ -1,0 +1,138 @@
+/* The options with their defaults, the node's identity, the time, and logging (base.h). */
+#include "base.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+#define RING_CHUNK_MIN (64u * 1024)
+#define RING_CHUNK_MAX (256u * 1024)
+
+size_t dgraft_base_chunk_bytes(const struct base *base)
+{
+    const size_t fitting = base->options.cache_bytes_max / 4;
+    return fitting < RING_CHUNK_MIN ? RING_CHUNK_MIN : fitting > RING_CHUNK_MAX ? RING_CHUNK_MAX : fitting;
+}
+
+/* Peers ignore messages with a number that they have already seen, so each start needs other numbers. */
+static uint64_t draw_seed(dgraft_time_ns now_ns)
+{
+    uint64_t seed = 0;
+    const ssize_t drawn = getrandom(&seed, sizeof seed, 0);
+    return drawn == (ssize_t)sizeof seed ? seed : now_ns;
+}
+
+static void defaults(struct base *base, dgraft_time_ns now_ns)
+{
+    struct dgraft_driver_options *options = &base->options;
+    /* Limit the bytes in flight to a peer to half of its receive buffer, which is assumed to be as large as ours. */
+    struct dgraft_transport_stats stats = {0};
+    options->transport->ops->stats(options->transport, &stats);
+    if (stats.receive_buffer_bytes != 0 && options->core.inflight_bytes_max > stats.receive_buffer_bytes / 2) {
+        options->core.inflight_bytes_max = stats.receive_buffer_bytes / 2;
+    }
+    uint32_t on_way = options->transport->on_way_max;
+    /* One half is for appends, because heartbeats, votes and answers need places, too. */
+    if (on_way != 0 && options->core.inflight_max > (on_way + 1) / 2) {
+        options->core.inflight_max = (on_way + 1) / 2;
+    }
+    options->cache_bytes_max = options->cache_bytes_max != 0 ? options->cache_bytes_max : 16u * 1024 * 1024;
+    options->small_bytes = options->small_bytes != 0 ? options->small_bytes : 1024;
+    options->fragment_seed = options->fragment_seed != 0 ? options->fragment_seed : draw_seed(now_ns);
+    options->proposals_max = options->proposals_max != 0 ? options->proposals_max : 65536;
+    /* A small payload and its header must fit into a chunk of the ring. */
+    const size_t small_max = dgraft_base_chunk_bytes(base) / 4;
+    if (options->small_bytes > small_max) {
+        options->small_bytes = small_max;
+    }
+    options->storage.runs_max = dgraft_config_runs(&options->core);
+}
+
+void dgraft_base_open(struct base *base, const struct dgraft_driver_options *options, dgraft_time_ns now_ns,
+                      struct dgraft_driver *driver)
+{
+    *base = (struct base){.options = *options, .driver = driver, .identity.node = options->core.self, .now_ns = now_ns};
+    base->options.addresses = NULL; /* borrowed for the call */
+    defaults(base, now_ns);
+}
+
+void dgraft_base_set_core(struct base *base, const struct dgraft_core *core)
+{
+    base->core = core;
+}
+
+void dgraft_base_load_identity(struct base *base, const struct dgraft_found *found)
+{
+    base->identity = found->identity;
+    base->generation = found->generation;
+}
+
+void dgraft_base_draw_successor(struct base *base)
+{
+    base->options.storage.successor = base->options.storage.successor * UINT64_C(6364136223846793005) | 1;
+}
+
+void dgraft_base_reset(struct base *base)
+{
+    base->leads = false;
+    dgraft_health_reset(base);
+}
+
+void dgraft_base_begin_closing(struct base *base)
+{
+    base->closing = true;
+}
+
+void dgraft_base_set_time(struct base *base, dgraft_time_ns now_ns, uint64_t wall_ns)
+{
+    base->now_ns = now_ns > base->now_ns ? now_ns : base->now_ns;
+    base->wall_ns = wall_ns;
+    base->turns++;
+}
+
+void dgraft_base_begin_turn(struct base *base)
+{
+    atomic_store_explicit(&base->calls.thread, (uintptr_t)pthread_self(), memory_order_relaxed);
+    base->more_waits = false;
+}
+
+void dgraft_base_end_turn(struct base *base)
+{
+    atomic_store_explicit(&base->calls.thread, 0, memory_order_relaxed);
+}
+
+void dgraft_base_take_notice(struct base *base, const struct dgraft_action_notice *notice)
+{
+    if (notice->kind == DGRAFT_NOTICE_ROLE) {
+        base->leads = notice->after == DGRAFT_ROLE_LEADER;
+    } else if (notice->kind == DGRAFT_NOTICE_COMMIT) {
+        base->commit = notice->after;
+    }
+}
+
+void dgraft_base_set_commit(struct base *base, dgraft_index commit)
+{
+    base->commit = commit;
+}
+
+void dgraft_base_vlog(struct base *base, enum dgraft_log_level level, const char *format, va_list arguments)
+{
+    char text[1024];
+    if (base->options.sink.log != NULL) {
+        (void)vsnprintf(text, sizeof text, format, arguments);
+        dgraft_base_call_log(base, level, text);
+    }
+}
+
+void dgraft_base_log(struct base *base, enum dgraft_log_level level, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    dgraft_base_vlog(base, level, format, arguments);
+    va_end(arguments);
+}
+
+dgraft_time_ns dgraft_base_clock_ns(const struct base *base)
+{
+    return base->options.clock != NULL ? base->options.clock(base->options.clock_context) : 0;
+}

@@ -1,0 +1,161 @@
+/* What all modules of the driver share: options, identity, time, logging, calls of the program, and the node's health.
+ * It is the lowest module. It has the core only to read it: the top files alone step it. */
+#ifndef DGRAFT_NODE_BASE_H
+#define DGRAFT_NODE_BASE_H
+
+#include "driver_private.h"
+
+#include <pthread.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+
+struct driver_late;
+
+struct driver_calls {
+    atomic_uintptr_t thread;   /* the thread in whose turn callbacks are made; 0: none */
+    bool machine_runs;         /* the state machine is applying commands, and the turn is not locked */
+    struct driver_late *first; /* calls that wait until it has returned */
+    struct driver_late *last;
+    uint32_t requests;    /* number of clients' requests among them */
+    size_t request_bytes; /* of their payloads */
+    struct driver_threads threads;
+};
+
+/* Entries that cannot be read because of an I/O error, not because they are damaged. */
+struct driver_unread {
+    dgraft_time_ns since_ns;
+    dgraft_time_ns newest_ns;
+};
+
+struct driver_damage {
+    bool noticed;     /* an entry could not be read: the core must be told */
+    bool saves_first; /* before that, a snapshot should be made that includes the damaged entries */
+    bool told;        /* the core was told: nothing more is read before the store is opened again */
+    bool hopeless;    /* the damage cannot be repaired: this node must stop taking part */
+    struct dgraft_why why;
+    struct driver_unread unread;
+};
+
+struct health {
+    bool poisoned;      /* this node acknowledges nothing more */
+    bool told_full;     /* what the core was last told about the disk's space */
+    bool reopen_wanted; /* the core has asked for the storage to be opened again */
+    struct driver_damage damage;
+};
+
+struct base {
+    struct dgraft_driver_options options; /* with defaults */
+    struct dgraft_driver *driver;         /* only to be passed to the program's callbacks */
+    const struct dgraft_core *core;
+    struct dgraft_identity identity;
+    uint32_t generation;
+    dgraft_time_ns now_ns;
+    uint64_t wall_ns;
+    uint64_t turns;
+    uint64_t last_id;    /* of the requests that the core was given */
+    dgraft_index commit; /* from the core's notices */
+    bool leads;
+    bool more_waits; /* the next turn is due at once */
+    bool closing;
+    struct driver_calls calls;
+    struct health health;
+};
+
+/* base.c */
+
+/* Copies the options, and fills in their defaults. */
+void dgraft_base_open(struct base *base, const struct dgraft_driver_options *options, dgraft_time_ns now_ns,
+                      struct dgraft_driver *driver);
+void dgraft_base_set_core(struct base *base, const struct dgraft_core *core);
+/* Takes the identity that the storage has, each time it was opened. */
+void dgraft_base_load_identity(struct base *base, const struct dgraft_found *found);
+/* Replaces the identity that is kept ready for a disk that has forgotten its promises, because it was used. */
+void dgraft_base_draw_successor(struct base *base);
+/* Forgets what depended on the storage before it is opened again. */
+void dgraft_base_reset(struct base *base);
+void dgraft_base_begin_closing(struct base *base);
+void dgraft_base_set_time(struct base *base, dgraft_time_ns now_ns, uint64_t wall_ns);
+/* Enclose a turn in which this thread makes callbacks. */
+void dgraft_base_begin_turn(struct base *base);
+void dgraft_base_end_turn(struct base *base);
+/* Follows the role and the commit index. */
+void dgraft_base_take_notice(struct base *base, const struct dgraft_action_notice *notice);
+void dgraft_base_set_commit(struct base *base, dgraft_index commit);
+void dgraft_base_log(struct base *base, enum dgraft_log_level level, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+void dgraft_base_vlog(struct base *base, enum dgraft_log_level level, const char *format, va_list arguments)
+    __attribute__((format(printf, 3, 0)));
+/* Returns the current time, to measure how long something takes; 0: there is no clock. */
+dgraft_time_ns dgraft_base_clock_ns(const struct base *base);
+/* Returns the size of the memory chunks that hold records: smaller for a node with a small cache. */
+size_t dgraft_base_chunk_bytes(const struct base *base);
+
+/* Makes the next turn due at once. */
+static inline void dgraft_base_request_turn(struct base *base)
+{
+    base->more_waits = true;
+}
+
+/* Returns a new id for a request to the core. */
+static inline uint64_t dgraft_base_next_id(struct base *base)
+{
+    return ++base->last_id;
+}
+
+/* base_callbacks.c: calls the program's functions, at once or after its state machine has returned. */
+void dgraft_base_call_answered(struct base *base, const struct dgraft_proposal *proposal,
+                               const struct dgraft_proposal_answer *said);
+void dgraft_base_call_released(struct base *base, void (*released)(void *context), void *context);
+void dgraft_base_call_ready(struct base *base, const struct dgraft_read *read, enum dgraft_status status,
+                            dgraft_node_id leader);
+void dgraft_base_call_ended(struct base *base, const struct dgraft_transfer *transfer, enum dgraft_outcome how,
+                            dgraft_node_id leader);
+void dgraft_base_call_changed(struct base *base, const struct dgraft_change *change,
+                              const struct dgraft_change_answer *said);
+void dgraft_base_call_notice(struct base *base, const struct dgraft_action_notice *notice);
+void dgraft_base_call_request(struct base *base, const struct dgraft_request *request);
+void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const char *text);
+void dgraft_base_set_threads(struct base *base, const struct driver_threads *threads);
+/* Lets another thread run brief turns while the state machine applies commands. Returns false if there is no such
+ * thread; otherwise dgraft_base_end_apply must follow. */
+bool dgraft_base_begin_apply(struct base *base);
+void dgraft_base_end_apply(struct base *base);
+/* Makes all further calls at once, because the process is about to end. */
+void dgraft_base_stop_deferring(struct base *base);
+/* Makes the calls that waited. */
+void dgraft_base_run_deferred(struct base *base);
+
+/* Returns whether the calling thread is in a callback within a turn, and may therefore use the driver's state. While
+ * the state machine applies commands it may not, because another thread may run brief turns. */
+static inline bool dgraft_base_in_callback(const struct base *base)
+{
+    return atomic_load_explicit(&base->calls.thread, memory_order_relaxed) == (uintptr_t)pthread_self() &&
+           !base->calls.machine_runs;
+}
+
+/* base_health.c. A module that finds a fault reports it here. The top files act on it in the next turn. */
+
+/* Reports stored data that is damaged. */
+void dgraft_health_notice_damage(struct base *base, const struct dgraft_why *why);
+/* Reports a fault after which this node must stop taking part. */
+void dgraft_health_notice_fatal(struct base *base, const struct dgraft_why *why);
+/* Handles entries from `first` on that cannot be read at the moment, for another reason than damage. They are read
+ * again later. If that fails for long, this node stops taking part. */
+void dgraft_health_notice_unreadable(struct base *base, dgraft_index first, enum dgraft_status status,
+                                     const struct dgraft_why *why);
+/* Takes the report of damage. Returns false if nothing is left to do about it. */
+bool dgraft_health_take_damage(struct base *base);
+/* Puts the damage off until a snapshot is made. Returns false if it is put off already. */
+bool dgraft_health_await_snapshot(struct base *base, const struct dgraft_why *why);
+void dgraft_health_snapshot_made(struct base *base);
+/* Returns the event that tells the core about damage. Nothing more is read until the storage is opened again. */
+struct dgraft_event dgraft_health_damage_event(struct base *base, const struct dgraft_why *why);
+/* Returns the event that tells the core that the disk has become short of space, or no longer is. */
+struct dgraft_event dgraft_health_disk_event(struct base *base);
+void dgraft_health_want_reopen(struct base *base);
+void dgraft_health_begin_reopen(struct base *base);
+void dgraft_health_stop(struct base *base);
+void dgraft_health_resume(struct base *base);
+void dgraft_health_reset(struct base *base);
+
+#endif

@@ -1,0 +1,102 @@
+/* The node's health: whether it takes part, and which faults the modules have found (base.h). */
+#include "base.h"
+
+/* How long entries may be unreadable before the disk counts as failed. The path to a disk may recover, or other parts
+ * of the process may close some files. */
+#define UNREAD_NS UINT64_C(30000000000)
+
+/* After a pause of this length without a failed read, the time begins again. Failed reads are repeated more often. */
+#define READABLE_NS UINT64_C(5000000000)
+
+void dgraft_health_notice_damage(struct base *base, const struct dgraft_why *why)
+{
+    base->health.damage.noticed = true;
+    base->health.damage.why = *why;
+}
+
+void dgraft_health_notice_fatal(struct base *base, const struct dgraft_why *why)
+{
+    base->health.damage.hopeless = true;
+    base->health.damage.why = *why;
+}
+
+void dgraft_health_notice_unreadable(struct base *base, dgraft_index first, enum dgraft_status status,
+                                     const struct dgraft_why *why)
+{
+    struct driver_unread *unread = &base->health.damage.unread;
+    if (unread->newest_ns == 0 || base->now_ns - unread->newest_ns >= READABLE_NS) {
+        unread->since_ns = base->now_ns;
+        dgraft_base_log(base, DGRAFT_LOG_ERROR, "entries from index %llu on cannot be read; trying again: %s",
+                        (unsigned long long)first, why->text);
+    }
+    unread->newest_ns = base->now_ns;
+    if (status == DGRAFT_STATUS_IO && base->now_ns - unread->since_ns >= UNREAD_NS) {
+        dgraft_health_notice_fatal(base, why);
+    }
+}
+
+bool dgraft_health_take_damage(struct base *base)
+{
+    base->health.damage.noticed = false;
+    return !base->health.poisoned && !base->health.damage.told;
+}
+
+bool dgraft_health_await_snapshot(struct base *base, const struct dgraft_why *why)
+{
+    if (base->health.damage.saves_first) {
+        return false;
+    }
+    base->health.damage.saves_first = true;
+    base->health.damage.why = *why;
+    return true;
+}
+
+void dgraft_health_snapshot_made(struct base *base)
+{
+    if (base->health.damage.saves_first) {
+        base->health.damage.noticed = true;
+        dgraft_base_request_turn(base);
+    }
+}
+
+struct dgraft_event dgraft_health_damage_event(struct base *base, const struct dgraft_why *why)
+{
+    base->health.damage.told = true;
+    dgraft_base_log(base, DGRAFT_LOG_ERROR, "stored data cannot be read: %s; checking the whole directory", why->text);
+    return (struct dgraft_event){.kind = DGRAFT_EVENT_DAMAGED};
+}
+
+struct dgraft_event dgraft_health_disk_event(struct base *base)
+{
+    base->health.told_full = !base->health.told_full;
+    return (struct dgraft_event){.kind = DGRAFT_EVENT_DISK, .u.disk.full = base->health.told_full};
+}
+
+void dgraft_health_want_reopen(struct base *base)
+{
+    base->health.reopen_wanted = true;
+}
+
+void dgraft_health_begin_reopen(struct base *base)
+{
+    base->health.reopen_wanted = false;
+    base->health.damage.told = false;
+}
+
+void dgraft_health_stop(struct base *base)
+{
+    base->health.poisoned = true;
+}
+
+void dgraft_health_resume(struct base *base)
+{
+    base->health.poisoned = false;
+}
+
+void dgraft_health_reset(struct base *base)
+{
+    struct health *health = &base->health;
+    health->told_full = false;
+    health->reopen_wanted = false;
+    health->damage = (struct driver_damage){.why = health->damage.why, .unread = health->damage.unread};
+}

@@ -1,0 +1,94 @@
+/* Handles space on the disk: tells the core about it, and stops a node whose disk fails or is full.
+ *
+ *   takes part --a write fails--> poisoned, for good
+ *       |   ^
+ *       |   +------------------- the store is opened again: START, with what is applied kept
+ *       |                                          ^
+ *       +--a write finds no room--> ran full ------+ once a second, when there is room
+ *
+ * A write that found no room may have succeeded partly. Its proposals are answered UNKNOWN, and the node continues with
+ * what is on the disk, as after a crash. Other nodes may have the entries. */
+#include "driver_top.h"
+
+#include <dgraft/advice.h>
+#include <string.h>
+
+#define CAUSE_BYTES_MAX 350u /* leaves room for DGRAFT_ADVICE_LAST_COPY */
+
+/* Stops if somebody deleted the directory: everything acknowledged would be lost when the process ends. A node
+ * that is poisoned already checks, too, because it has advised a restart. */
+static void watch_files(struct dgraft_driver *driver)
+{
+    struct dgraft_why why;
+    if (driver->room.files_lost || driver->base.now_ns < driver->room.look_at_ns) {
+        return;
+    }
+    driver->room.look_at_ns = driver->base.now_ns + DRIVER_COME_BACK_NS;
+    if (dgraft_storage_deleted(driver->log.storage, &why)) {
+        dgraft_driver_lose_files(driver, &why);
+    }
+}
+
+void dgraft_driver_watch_room(struct dgraft_driver *driver)
+{
+    watch_files(driver);
+    const bool lacks = dgraft_log_lacks_room(&driver->log);
+    if (lacks != driver->base.health.told_full) {
+        struct dgraft_event event = dgraft_health_disk_event(&driver->base);
+        dgraft_driver_step(driver, &event);
+    }
+}
+
+static void stop_taking_part(struct dgraft_driver *driver, const struct dgraft_why *why)
+{
+    const bool again = driver->base.health.poisoned;
+    struct dgraft_core_status core;
+    dgraft_core_status(driver->core, &core);
+    const bool full =
+        !again && !core.poisoned && !driver->room.files_lost && dgraft_storage_ran_full(driver->log.storage);
+    driver->room.poisoned_at_ns = again ? driver->room.poisoned_at_ns : driver->base.now_ns;
+    dgraft_health_stop(&driver->base);
+    driver->room.why = *why;
+    driver->room.come_back_at_ns = full ? driver->base.now_ns + DRIVER_COME_BACK_NS : 0;
+    const char *remedy = full                  ? "; it tries again when there is room"
+                         : why->remedy != NULL ? ""
+                         : core.poisoned
+                             ? dgraft_advice("; to follow that leader, give this node a new directory with "
+                                             "`directory_lost` or dgraft_node_format_replacement; keep the old one "
+                                             "until nothing in it is missed",
+                                             "; to follow that leader, give this node a new directory with `raftctl "
+                                             "format --replace`; keep the old one until nothing in it is missed")
+                             : "; mend the disk and start it again";
+    dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR, "this node stops taking part, and acknowledges nothing more: %s%s",
+                    why->text, remedy);
+    if (!again) {
+        struct dgraft_event event = {.kind = DGRAFT_EVENT_POISONED};
+        dgraft_driver_step(driver, &event);
+        dgraft_proposals_give_up_after(&driver->requests, driver->log.durable);
+    }
+}
+
+void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_why *why)
+{
+    struct dgraft_why lost;
+    if (driver->room.files_lost) {
+        return;
+    }
+    /* Any other remedy would end this process. */
+    const size_t cause_bytes = why->remedy != NULL ? why->cause_bytes : strlen(why->text);
+    (void)dgraft_why_set(&lost, why->code, "%.*s", (int)(cause_bytes < CAUSE_BYTES_MAX ? cause_bytes : CAUSE_BYTES_MAX),
+                         why->text);
+    dgraft_why_remedy(&lost, "; ", DGRAFT_ADVICE_LAST_COPY);
+    dgraft_why_place(&lost, why->path, why->offset, why->index);
+    driver->room.files_lost = true;
+    stop_taking_part(driver, &lost);
+}
+
+void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why)
+{
+    if (why->code == DGRAFT_STATUS_NOT_FOUND) {
+        dgraft_driver_lose_files(driver, why);
+    } else if (!driver->base.health.poisoned || driver->room.come_back_at_ns != 0) {
+        stop_taking_part(driver, why);
+    }
+}

@@ -1,0 +1,154 @@
+/* The driver: a core, and the modules that carry out its actions. Only the files of this folder see this struct, and only
+ * they step the core. A module returns its events and failures to them. docs/architecture.md has the table of modules.
+ *
+ *   driver.c          open and close
+ *   driver_calls.c    the functions of driver.h that one module answers
+ *   driver_turn.c     the order of a turn, and when the next one is due
+ *   driver_receive.c  turns datagrams into events and clients' requests
+ *   driver_start.c    starts the core with the contents of the storage
+ *   driver_reopen.c   opens the storage again, after damage or when a full disk has room
+ *   driver_stop.c     stops a node whose disk fails or is full
+ *   driver_step.c     passes one event through the core
+ *   driver_actions.c  hands each action to its module
+ *   driver_status.c   the status for people and programs
+ *   driver_flight.c   the flight recorder */
+#ifndef DGRAFT_NODE_DRIVER_TOP_H
+#define DGRAFT_NODE_DRIVER_TOP_H
+
+#include "snapshotter.h"
+
+/* How many answers the core may wait for. They are stepped after the actions that requested them. */
+#define DRIVER_ANSWERS_MAX 64u
+
+/* How often a node whose disk ran full checks whether it can continue. This reads its log, so not more often. */
+#define DRIVER_COME_BACK_NS UINT64_C(1000000000)
+
+/* A peer's frame that is being handled. */
+struct driver_frame {
+    struct log_records records;
+    const struct driver_named *named; /* NULL: it cannot contain any */
+};
+
+/* Buffers into which driver_receive.c decodes a frame; reused for each. */
+struct driver_scratch {
+    struct dgraft_entry *entries;
+    size_t entries_max;
+    struct driver_named *named;
+};
+
+struct driver_pump {
+    struct dgraft_core *before;                      /* copy of the core before a step, for checking invariants */
+    struct dgraft_event answers[DRIVER_ANSWERS_MAX]; /* ring: first, count */
+    uint32_t answers_first;
+    uint32_t answers_count;
+    uint64_t steps;
+};
+
+struct driver_recorder {
+    struct dgraft_flight *flight; /* NULL: no recorder */
+    bool failed;                  /* it failed, and this was logged */
+};
+
+struct driver_reopening {
+    bool damage_found; /* when the storage was last opened */
+    uint64_t count;
+    uint32_t for_nothing;          /* openings in close succession that found no damage */
+    uint32_t in_a_row;             /* openings in close succession, for any reason */
+    dgraft_time_ns quiet_since_ns; /* time of the first turn after the store was opened; 0: not yet */
+};
+
+struct driver_room {
+    bool files_lost; /* poisoned, and the directory no longer holds what the state machine has applied */
+    struct dgraft_why why;
+    dgraft_time_ns poisoned_at_ns;
+    dgraft_time_ns come_back_at_ns; /* poisoned because the disk is full: when to check again; 0: it is not */
+    uint64_t came_back;
+    dgraft_time_ns look_at_ns; /* when to check whether the directory still exists */
+};
+
+struct driver_counts {
+    uint64_t refused[DGRAFT_REFUSAL_TOTAL];
+    struct dgraft_address refused_last;
+    uint64_t frames_received;
+    uint64_t frames_overheard;
+};
+
+struct dgraft_driver {
+    struct dgraft_core *core;
+    struct dgraft_actions *actions;
+    struct driver_pump pump;
+    struct driver_recorder recorder;
+    struct driver_scratch scratch;
+    struct driver_reopening reopening;
+    struct driver_room room;
+    struct driver_counts counts;
+
+    /* The modules, from the bottom up. */
+    struct base base;
+    struct log log;
+    struct peers peers;
+    struct sender sender;
+    struct requests requests;
+    struct applier applier;
+    struct snapshotter snapshotter;
+};
+
+/* Returns whether no other thread uses the storage for a write or a job. */
+static inline bool dgraft_driver_files_idle(const struct dgraft_driver *driver)
+{
+    return dgraft_log_write_state(&driver->log) == WRITE_IDLE &&
+           dgraft_snapshotter_job_state(&driver->snapshotter) == FILE_IDLE;
+}
+
+/* driver_turn.c: phases of a turn that closing needs, too. */
+void dgraft_driver_complete_write(struct dgraft_driver *driver);
+void dgraft_driver_begin_write(struct dgraft_driver *driver);
+void dgraft_driver_apply(struct dgraft_driver *driver);
+
+/* driver_receive.c */
+void dgraft_driver_receive(struct dgraft_driver *driver);
+
+/* driver_start.c */
+
+/* Starts the core with the contents of the store. */
+enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgraft_why *why);
+
+/* driver_reopen.c */
+
+/* Handles an entry that is damaged. */
+void dgraft_driver_damaged(struct dgraft_driver *driver, const struct dgraft_why *why);
+/* Opens the store again if that is needed and nothing is under way. */
+void dgraft_driver_reopen(struct dgraft_driver *driver);
+/* Continues after the disk was full, if it has room again. */
+void dgraft_driver_come_back(struct dgraft_driver *driver);
+
+/* driver_stop.c */
+
+/* Tells the core when the disk becomes short of space, and when it has enough again. */
+void dgraft_driver_watch_room(struct dgraft_driver *driver);
+/* Stops taking part, because the disk failed, or because of another error after which this node's messages cannot be
+ * trusted. It lasts until the node is started again; or, if only space is lacking, until there is some. */
+void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why);
+/* The same, if the directory no longer holds what the state machine has applied. The remedy of `why` is replaced. */
+void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_why *why);
+
+/* driver_step.c */
+
+/* Steps one event, and everything that follows from it at once. */
+void dgraft_driver_step(struct dgraft_driver *driver, struct dgraft_event *event);
+/* The same, for an event from a peer's frame. */
+void dgraft_driver_step_frame(struct dgraft_driver *driver, struct dgraft_event *event,
+                              const struct driver_frame *frame);
+
+/* driver_actions.c */
+
+/* Carries out the core's actions after a step. */
+void dgraft_driver_carry_out(struct dgraft_driver *driver, const struct driver_frame *frame);
+
+/* driver_flight.c */
+
+enum dgraft_status dgraft_driver_flight_open(struct dgraft_driver *driver, struct dgraft_why *why);
+/* Once a turn: sets the time of day, and checks whether the recorder has failed. */
+void dgraft_driver_flight_turn(struct dgraft_driver *driver);
+
+#endif

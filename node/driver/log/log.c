@@ -1,0 +1,162 @@
+/* Opens and closes the log, and decides which records stay in memory (log.h). */
+#include "log.h"
+
+#include <stdlib.h>
+
+/* How many records may be in memory, so that some slots remain for the entries that may exceed this. */
+#define WINDOW_SLOTS_MAX ((1u << 18) - 4096u)
+
+#define RING_CHUNKS_FREE 16u /* kept in addition to the memory for recent records */
+
+/* How much memory is kept for records that no node is waiting for. It is small, because memory that is reused soon is
+ * still in the processor's cache, and a command passes through it several times. */
+#define KEPT_BYTES (256u * 1024)
+
+void dgraft_log_open(struct log *log, struct base *base)
+{
+    const size_t chunk_bytes = dgraft_base_chunk_bytes(base);
+    log->base = base;
+    log->storage = base->options.opened;
+    (void)pthread_rwlock_init(&log->store_lock, NULL); /* on Linux it cannot fail without attributes */
+    /* The cache fills and empties whenever a follower pauses. Memory returned to the heap would have to be requested
+     * from the system again, which fills it with zeros. */
+    dgraft_record_ring_open(&log->ring, chunk_bytes, RING_CHUNKS_FREE + base->options.cache_bytes_max / chunk_bytes);
+}
+
+enum dgraft_status dgraft_log_open_storage(struct log *log, struct dgraft_why *why)
+{
+    const struct dgraft_driver_options *options = &log->base->options;
+    if (log->storage != NULL) {
+        return DGRAFT_OK;
+    }
+    const enum dgraft_status status =
+        dgraft_storage_open(options->fs, options->directory, &options->storage, &log->storage, why);
+    log->storage = status == DGRAFT_OK ? log->storage : NULL;
+    return status;
+}
+
+enum dgraft_status dgraft_log_reopen_storage(struct log *log, const struct dgraft_storage_options *options,
+                                             struct dgraft_why *why)
+{
+    (void)pthread_rwlock_wrlock(&log->store_lock);
+    const enum dgraft_status status = dgraft_storage_reopen(options, &log->storage, why);
+    (void)pthread_rwlock_unlock(&log->store_lock);
+    return status;
+}
+
+enum dgraft_status dgraft_log_close_storage(struct log *log, struct dgraft_why *why)
+{
+    const enum dgraft_status status = dgraft_storage_close(log->storage, why);
+    log->storage = NULL;
+    return status;
+}
+
+void dgraft_log_load(struct log *log, const struct dgraft_found *found)
+{
+    log->durable = found->last.index;
+}
+
+bool dgraft_log_start(struct log *log)
+{
+    if (log->window.slots != NULL) {
+        dgraft_window_restart(&log->window, log->durable + 1);
+    } else if (!dgraft_window_open(&log->window, log->durable + 1, WINDOW_SLOTS_MAX)) {
+        return false;
+    }
+    return dgraft_record_ring_reserve(&log->ring, DRIVER_MADE_ROOM);
+}
+
+void dgraft_log_reset(struct log *log)
+{
+    dgraft_log_drop_repair(log);
+    log->forget = 0;
+    log->pending = (struct driver_pending){.term = log->pending.term, .vote = log->pending.vote};
+    log->writing.mark_floor_at_ns = 0;
+}
+
+void dgraft_log_close(struct log *log)
+{
+    struct driver_writing *writing = &log->writing;
+    for (size_t i = 0; i < writing->buffers_count; i++) {
+        dgraft_buffer_release(writing->buffers[i]);
+    }
+    if (log->window.slots != NULL) {
+        dgraft_window_close(&log->window);
+    }
+    dgraft_record_ring_close(&log->ring);
+    if (log->storage != NULL) {
+        dgraft_storage_abandon(log->storage);
+    }
+    dgraft_log_drop_repair(log);
+    (void)pthread_rwlock_destroy(&log->store_lock);
+    free(writing->pieces.items);
+    free(writing->entries);
+    free(writing->buffers);
+}
+
+bool dgraft_log_reserve_entry(struct log *log)
+{
+    return dgraft_record_ring_reserve(&log->ring, DRIVER_MADE_BYTES) && dgraft_window_reserve_beyond(&log->window, 1);
+}
+
+bool dgraft_log_reserve_turn(struct log *log)
+{
+    return dgraft_record_ring_reserve(&log->ring, DRIVER_MADE_ROOM) && dgraft_window_reserve_beyond(&log->window, 2);
+}
+
+/* Returns the last entry that every member has. */
+static dgraft_index everywhere(const struct log *log)
+{
+    struct dgraft_core_status status;
+    dgraft_core_status(log->base->core, &status);
+    dgraft_index least = status.durable;
+    for (uint32_t i = 0; i < status.peer_count; i++) {
+        least = status.peers[i].match < least ? status.peers[i].match : least;
+    }
+    return least;
+}
+
+/* Returns up to which index a leader's log grows while it takes another `bytes`, if its entries are as large as those in
+ * the window. */
+static dgraft_index grown_by(const struct window *window, size_t bytes)
+{
+    const uint64_t entries = (window->end - window->first) * bytes / (window->bytes + 1);
+    return window->end + entries;
+}
+
+/* A follower keeps only a few records, because no node requests them. A leader keeps them until every member has them,
+ * as far as the cache and half of the window's slots reach, for followers that lag. Records that are durable but not
+ * applied are freed last, because they would have to be read back. */
+void dgraft_log_evict(struct log *log, dgraft_index applied)
+{
+    struct window *window = &log->window;
+    size_t cache = log->base->options.cache_bytes_max;
+    dgraft_index done = log->durable < applied ? log->durable : applied;
+    const size_t keep = KEPT_BYTES < cache ? KEPT_BYTES : cache;
+    if (!log->base->leads) {
+        dgraft_window_evict(window, done, keep);
+    } else if (window->bytes > keep && window->end > log->evict_after) {
+        dgraft_index had = everywhere(log);
+        dgraft_window_evict(window, had < done ? had : done, keep);
+        log->evict_after = grown_by(window, keep / 2); /* so as not to check in every turn */
+    }
+    dgraft_window_evict(window, done, cache);
+    dgraft_window_evict_slots(window, done, window->capacity_max / 2);
+    dgraft_window_evict(window, log->durable, 2 * cache);
+    dgraft_window_evict_slots(window, log->durable, window->capacity_max / 4 * 3);
+}
+
+void dgraft_log_compact(struct log *log, dgraft_index last)
+{
+    log->forget = last;
+}
+
+bool dgraft_log_forget_compacted(struct log *log)
+{
+    if (log->forget == 0 || log->pending.restart != 0 || dgraft_log_write_state(log) != WRITE_IDLE) {
+        return false;
+    }
+    dgraft_storage_forget(log->storage, log->forget);
+    log->forget = 0;
+    return true;
+}

@@ -1,0 +1,203 @@
+/* The log: the storage, the newest records in memory, the pending and the running write, and the log's time. Every read
+ * of entries from the disk is made here. */
+#ifndef DGRAFT_NODE_LOG_H
+#define DGRAFT_NODE_LOG_H
+
+#include "base.h"
+#include "record_ring.h"
+#include "window.h"
+
+/* Size in the ring of an entry that the core makes itself; room for two is kept free. */
+#define DRIVER_MADE_BYTES (DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8u)
+#define DRIVER_MADE_ROOM  (2u * DRIVER_MADE_BYTES)
+
+enum write_state {
+    WRITE_IDLE,
+    WRITE_READY, /* prepared: dgraft_driver_perform must be called */
+    WRITE_PERFORMING,
+    WRITE_DONE /* performed: the next turn completes it */
+};
+
+/* The next write, which is being prepared. */
+struct driver_pending {
+    bool state;
+    bool log;
+    dgraft_term term;
+    dgraft_node_id vote;
+    dgraft_index keep;
+    dgraft_term restart; /* the log restarts after (keep, this); 0: it continues */
+    uint64_t seq;        /* 0: no write is pending */
+};
+
+/* The write under way. */
+struct driver_writing {
+    uint64_t seq;
+    dgraft_index last;
+    bool log;
+    uint32_t count;         /* of its entries */
+    dgraft_time_ns took_ns; /* duration of the last one, on any thread */
+    bool quick;             /* as determined by that duration */
+    _Atomic int state;      /* enum write_state */
+    struct pieces pieces;
+    struct dgraft_entry *entries;
+    size_t entries_capacity;
+    struct dgraft_buffer **buffers; /* references held until the write is complete */
+    size_t buffers_count;
+    size_t buffers_capacity;
+    dgraft_time_ns mark_floor_at_ns; /* 0: the floor is marked, or writes continue */
+};
+
+/* Copied records of a FETCH_ANSWER; count 0: none. They are rare, so copying them is acceptable. */
+struct driver_mend {
+    uint64_t seq;
+    dgraft_index first;
+    uint32_t count;
+    bool writing;
+    uint8_t *bytes;
+    size_t size;
+    struct dgraft_entry *entries;
+    struct iovec piece;
+};
+
+struct driver_polling {
+    dgraft_time_ns until_ns; /* the loop should not sleep before this time */
+    bool more_follows;       /* the newest append filled its datagram */
+};
+
+struct log {
+    struct base *base;
+    struct dgraft_storage *storage;
+    pthread_rwlock_t store_lock; /* held for writing while `storage` is replaced; threads that prepare segments hold it
+                                    for reading */
+    struct window window;
+    struct record_ring ring;
+    dgraft_index durable;     /* last index that storage reported as durable */
+    dgraft_index forget;      /* the log may lose entries up to here; 0: done */
+    dgraft_index evict_after; /* a leader checks its window again when the log is longer */
+    uint64_t log_time_ns;     /* no entry here has a later time */
+    struct driver_pending pending;
+    struct driver_writing writing;
+    struct driver_mend mend;
+    struct driver_polling polling;
+};
+
+/* Records as they arrived in a frame. */
+struct log_records {
+    const uint8_t *bytes; /* one after the other */
+    const struct dgraft_entry *entries;
+    struct dgraft_buffer *buffer; /* holds the bytes */
+};
+
+/* log.c */
+
+/* Takes over options.opened, if there is one. */
+void dgraft_log_open(struct log *log, struct base *base);
+enum dgraft_status dgraft_log_open_storage(struct log *log, struct dgraft_why *why);
+enum dgraft_status dgraft_log_reopen_storage(struct log *log, const struct dgraft_storage_options *options,
+                                             struct dgraft_why *why);
+enum dgraft_status dgraft_log_close_storage(struct log *log, struct dgraft_why *why);
+/* Notes where the log of a storage that was just opened ends. */
+void dgraft_log_load(struct log *log, const struct dgraft_found *found);
+/* Begins an empty window after that end. Returns false if there is no memory. */
+bool dgraft_log_start(struct log *log);
+/* Forgets all that was to be written, before the storage is opened again. */
+void dgraft_log_reset(struct log *log);
+void dgraft_log_close(struct log *log);
+/* Make room for entries that the core makes itself: one, or the two that a turn may need. Return false if there is no
+ * memory; then nothing may be stepped. */
+bool dgraft_log_reserve_entry(struct log *log);
+bool dgraft_log_reserve_turn(struct log *log);
+/* Frees records that are written and applied. No append may refer to them any more. */
+void dgraft_log_evict(struct log *log, dgraft_index applied);
+/* Notes that the entries up to `last` are no longer needed. */
+void dgraft_log_compact(struct log *log, dgraft_index last);
+/* Removes such entries from the storage's memory, unless a write uses them. No work on files may be under way. Returns
+ * whether it did: then there are files to remove. */
+bool dgraft_log_forget_compacted(struct log *log);
+
+/* log_append.c */
+
+/* Returns the log time for an entry that is framed now. */
+uint64_t dgraft_log_stamp(struct log *log);
+/* Notes the log time of an entry from another node. */
+void dgraft_log_see_time(struct log *log, uint64_t log_time_ns);
+/* Adds a frame's entries, from write->skip on, to the window, without copying them. */
+void dgraft_log_append_received(struct log *log, const struct dgraft_action_write *write,
+                                const struct log_records *records);
+/* Encodes an entry that was not proposed here, and adds it to the window. */
+void dgraft_log_append_record(struct log *log, const struct dgraft_record *record);
+void dgraft_log_append_noop(struct log *log, const struct dgraft_action_write *write);
+
+/* log_read.c */
+
+/* The records that a read has found. */
+struct log_read {
+    uint32_t count;
+    size_t bytes;
+};
+
+/* Reads the records from `first` on, up to `last`, as far as they fit into `room` bytes, and the first one in any case.
+ * Enlarges the buffer as needed. Returns what dgraft_storage_read does, or NO_MEMORY. */
+enum dgraft_status dgraft_log_read(const struct log *log, dgraft_index first, dgraft_index last, size_t room,
+                                   struct bytes *buffer, struct log_read *read, struct dgraft_why *why);
+/* Reads the header of a record: `record` gets no payload. */
+enum dgraft_status dgraft_log_read_header(const struct log *log, dgraft_index index, struct dgraft_record *record,
+                                          struct dgraft_why *why);
+/* Reads a MEMBERSHIP entry. Returns TOO_NEW if a newer version wrote it, and DAMAGED if it is another kind of entry. */
+enum dgraft_status dgraft_log_read_members(const struct log *log, dgraft_index index, struct dgraft_members *members,
+                                           struct dgraft_why *why);
+/* Reads the time of the log's last entry. */
+enum dgraft_status dgraft_log_load_time(struct log *log, dgraft_index last, struct dgraft_why *why);
+/* Returns the term of an entry; 0: the log does not have it. */
+dgraft_term dgraft_log_term_at(const struct log *log, dgraft_index index);
+
+/* log_write.c */
+
+/* Adds a WRITE to the pending write. Returns whether it changes entries: then the caller must remove those after
+ * write->keep from the window, and add the new ones. */
+bool dgraft_log_take_write(struct log *log, const struct dgraft_action_write *write);
+/* Restarts the log after a snapshot. The window must be empty. */
+void dgraft_log_take_install(struct log *log, const struct dgraft_action_install *install);
+/* Makes sure that the storage is written to soon, even if nothing is appended. */
+void dgraft_log_write_soon(struct log *log);
+/* Prepares the next write, if there is one and none is under way. `membership` is the index of the members in force.
+ * Returns false if that fails: then this node must stop. */
+bool dgraft_log_plan_write(struct log *log, dgraft_index membership, struct dgraft_why *why);
+void dgraft_log_perform(struct log *log);
+/* Ends a write that is WRITE_DONE. Returns false if it has failed: then this node must stop. */
+bool dgraft_log_complete_write(struct log *log, struct dgraft_why *why);
+/* Returns the event that tells the core about the write that was just completed, if it needs one. */
+bool dgraft_log_durable_event(struct log *log, struct dgraft_event *event);
+dgraft_time_ns dgraft_log_wake_at(const struct log *log);
+
+static inline enum write_state dgraft_log_write_state(const struct log *log)
+{
+    return (enum write_state)atomic_load_explicit(&log->writing.state, memory_order_acquire);
+}
+
+/* log_repair.c */
+
+/* Copies the records of a frame that a MEND should write. */
+void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *mend, const struct log_records *records);
+/* Adds them to a write, if there are any. */
+void dgraft_log_plan_repair(struct log *log, struct dgraft_storage_write *write);
+void dgraft_log_end_repair(struct log *log);
+void dgraft_log_drop_repair(struct log *log);
+
+/* log_poll.c */
+
+/* Notes that a write of this many entries has ended. */
+void dgraft_log_stay_busy(struct log *log, uint32_t entries);
+/* Notes whether more datagrams probably follow this append. */
+void dgraft_log_note_append(struct log *log, const struct dgraft_frame *frame);
+/* Waits briefly if the rest of a batch is probably under way. Returns whether a datagram has arrived. */
+bool dgraft_log_await_rest(struct log *log);
+
+/* log_spare.c: as the functions of driver.h with the same names. */
+void dgraft_log_spare(struct log *log);
+bool dgraft_log_lacks_room(const struct log *log);
+bool dgraft_log_fill(struct log *log);
+bool dgraft_log_wants_spare(const struct log *log);
+bool dgraft_log_wants_fill(const struct log *log);
+
+#endif

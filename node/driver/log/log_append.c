@@ -1,0 +1,45 @@
+/* Adds entries to the window, and keeps the log's time, which never falls from one entry to the next. */
+#include "log.h"
+
+void dgraft_log_see_time(struct log *log, uint64_t log_time_ns)
+{
+    log->log_time_ns = log_time_ns > log->log_time_ns ? log_time_ns : log->log_time_ns;
+}
+
+uint64_t dgraft_log_stamp(struct log *log)
+{
+    /* A clock beyond the largest time that a record can hold is wrong: the log's time then stays the same. */
+    if (log->base->wall_ns <= DGRAFT_RECORD_NUMBER_MAX) {
+        dgraft_log_see_time(log, log->base->wall_ns);
+    }
+    return log->log_time_ns;
+}
+
+void dgraft_log_append_received(struct log *log, const struct dgraft_action_write *write,
+                                const struct log_records *records)
+{
+    const uint8_t *record = records->bytes;
+    for (uint32_t i = 0; i < write->skip; i++) {
+        record += dgraft_record_bytes(records->entries[i].payload_bytes);
+    }
+    dgraft_log_see_time(log, dgraft_window_push_records(&log->window, records->entries + write->skip, write->count,
+                                                        record, records->buffer));
+}
+
+void dgraft_log_append_record(struct log *log, const struct dgraft_record *record)
+{
+    struct window_slot slot = {.entry = record->entry};
+    uint8_t *at = dgraft_record_ring_take(&log->ring, dgraft_record_bytes(record->entry.payload_bytes), &slot.buffer);
+    slot.entry.checksum = dgraft_record_encode(record, at);
+    slot.record = at;
+    dgraft_window_push(&log->window, &slot);
+}
+
+void dgraft_log_append_noop(struct log *log, const struct dgraft_action_write *write)
+{
+    const struct dgraft_record record = {
+        .entry = {.index = write->first, .term = write->entry_term, .kind = DGRAFT_ENTRY_NOOP},
+        .payload = (const uint8_t *)"",
+        .log_time_ns = dgraft_log_stamp(log)};
+    dgraft_log_append_record(log, &record);
+}

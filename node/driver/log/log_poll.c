@@ -1,0 +1,50 @@
+/* Decides when a node under heavy load polls for a moment, instead of sleeping or beginning a write. */
+#include "log.h"
+
+/* After a write, the loop polls for work this long for each entry, and this long at most. Waking a thread takes tens of
+ * microseconds, and all commands of the next batch would wait for it. */
+#define BUSY_PER_ENTRY_NS UINT64_C(1000)
+#define BUSY_MAX_NS       UINT64_C(400000)
+
+/* How long a follower waits for the next datagram of a batch. */
+#define NEXT_DATAGRAM_NS UINT64_C(50000)
+
+/* Datagrams with fewer entries often look full even at the end of a batch. */
+#define FULL_ENTRIES_MIN 8u
+
+void dgraft_log_stay_busy(struct log *log, uint32_t entries)
+{
+    const struct base *base = log->base;
+    struct driver_polling *polling = &log->polling;
+    const dgraft_time_ns left_ns = polling->until_ns > base->now_ns ? polling->until_ns - base->now_ns : 0;
+    const dgraft_time_ns busy_ns = left_ns + entries * BUSY_PER_ENTRY_NS;
+    polling->until_ns = base->now_ns + (busy_ns < BUSY_MAX_NS ? busy_ns : BUSY_MAX_NS);
+}
+
+/* Frames do not say that more follow. But a leader fills each datagram of a batch except the last. */
+void dgraft_log_note_append(struct log *log, const struct dgraft_frame *frame)
+{
+    const uint32_t count = frame->message.u.append.count;
+    const size_t room = dgraft_transport_peer_bytes(log->base->options.transport) - DGRAFT_FRAME_HEAD_MAX;
+    log->polling.more_follows = count >= FULL_ENTRIES_MIN && frame->records_bytes + frame->records_bytes / count > room;
+}
+
+/* If the follower wrote the first datagrams at once, the others would wait for that sync and then need one of their
+ * own. So it waits for them, for a total of at most half as long as its last write took. */
+bool dgraft_log_await_rest(struct log *log)
+{
+    const struct driver_threads *threads = &log->base->calls.threads;
+    const bool more_follows = log->polling.more_follows;
+    log->polling.more_follows = false;
+    if (!more_follows || threads->await_peers == NULL || !log->pending.log || log->writing.quick ||
+        dgraft_log_write_state(log) != WRITE_IDLE) {
+        return false;
+    }
+    const dgraft_time_ns now_ns = dgraft_base_clock_ns(log->base);
+    const dgraft_time_ns end_ns = log->base->now_ns + log->writing.took_ns / 2;
+    if (now_ns >= end_ns) {
+        return false;
+    }
+    return threads->await_peers(threads->context,
+                                end_ns - now_ns < NEXT_DATAGRAM_NS ? end_ns : now_ns + NEXT_DATAGRAM_NS);
+}

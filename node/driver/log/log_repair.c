@@ -1,0 +1,66 @@
+/* Replaces damaged entries by those that peers supply. The core decides what to request and what to accept; this file
+ * adds the entries to a write. It copies them, because all of this is rare. */
+#include "log.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *mend, const struct log_records *records)
+{
+    struct driver_mend *taken = &log->mend;
+    assert(taken->count == 0 && mend->count > 0);
+    size_t size = 0;
+    for (uint32_t i = 0; i < mend->count; i++) {
+        size += dgraft_record_bytes(records->entries[i].payload_bytes);
+    }
+    uint8_t *bytes = malloc(size);
+    struct dgraft_entry *entries = malloc(mend->count * sizeof *entries);
+    if (bytes == NULL || entries == NULL) {
+        const struct dgraft_why why = {.text = "out of memory while entries are mended"};
+        free(bytes);
+        free(entries);
+        dgraft_health_notice_fatal(log->base, &why);
+        return;
+    }
+    memcpy(bytes, records->bytes, size);
+    memcpy(entries, records->entries, mend->count * sizeof *entries);
+    *taken = (struct driver_mend){.seq = mend->seq,
+                                  .first = mend->first,
+                                  .count = mend->count,
+                                  .bytes = bytes,
+                                  .size = size,
+                                  .entries = entries,
+                                  .piece = {bytes, size}};
+}
+
+void dgraft_log_plan_repair(struct log *log, struct dgraft_storage_write *write)
+{
+    struct driver_mend *mend = &log->mend;
+    if (mend->count == 0 || mend->writing || write->count > 0) {
+        return;
+    }
+    mend->writing = true;
+    write->log = true;
+    write->mends = true;
+    write->keep = write->last.index;
+    write->first = mend->first;
+    write->count = mend->count;
+    write->records = &mend->piece;
+    write->record_pieces = 1;
+    write->entries = mend->entries;
+}
+
+void dgraft_log_drop_repair(struct log *log)
+{
+    free(log->mend.bytes);
+    free(log->mend.entries);
+    log->mend = (struct driver_mend){.count = 0};
+}
+
+void dgraft_log_end_repair(struct log *log)
+{
+    if (log->mend.writing) {
+        dgraft_log_drop_repair(log);
+    }
+}

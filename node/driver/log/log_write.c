@@ -1,0 +1,248 @@
+/* Turns WRITE actions into group commits: while one write is under way, the next ones are gathered, and become one
+ * batch with one sync. Entries that the core overwrites before their write begins are never written. */
+#include "log.h"
+
+#include <stdlib.h>
+
+/* If a write and its sync take less than this, a follower gains more by beginning early than the additional write
+ * costs. */
+#define QUICK_WRITE_NS UINT64_C(50000)
+
+bool dgraft_log_take_write(struct log *log, const struct dgraft_action_write *write)
+{
+    struct driver_pending *pending = &log->pending;
+    pending->seq = write->seq;
+    pending->term = write->term;
+    pending->vote = write->vote;
+    pending->state = pending->state || write->state;
+    if (write->count == 0 && write->keep + 1 >= log->window.end) {
+        return false;
+    }
+    if (log->durable > write->keep) {
+        log->durable = write->keep;
+    }
+    if (!pending->log || write->keep < pending->keep) {
+        pending->keep = write->keep;
+    }
+    pending->log = true;
+    return true;
+}
+
+void dgraft_log_take_install(struct log *log, const struct dgraft_action_install *install)
+{
+    struct driver_pending *pending = &log->pending;
+    const struct dgraft_position position = install->position;
+    dgraft_window_restart(&log->window, position.index + 1);
+    pending->seq = install->seq;
+    pending->log = true;
+    pending->keep = position.index;
+    pending->restart = position.term;
+    log->durable = position.index;
+    log->forget = position.index;
+}
+
+void dgraft_log_write_soon(struct log *log)
+{
+    if (log->writing.mark_floor_at_ns == 0) {
+        log->writing.mark_floor_at_ns = log->base->now_ns + log->base->options.core.heartbeat_interval_ns;
+    }
+}
+
+static bool grow_lists(struct log *log, size_t count)
+{
+    struct driver_writing *writing = &log->writing;
+    if (count > writing->entries_capacity) {
+        struct dgraft_entry *entries = realloc(writing->entries, 2 * count * sizeof *entries);
+        if (entries == NULL) {
+            return false;
+        }
+        writing->entries = entries;
+        writing->entries_capacity = 2 * count;
+    }
+    if (count > writing->buffers_capacity) {
+        /* Not struct dgraft_buffer: pointers to it. */
+        size_t bytes = 2 * count * sizeof(struct dgraft_buffer *);
+        struct dgraft_buffer **buffers = realloc(writing->buffers, bytes);
+        if (buffers == NULL) {
+            return false;
+        }
+        writing->buffers = buffers;
+        writing->buffers_capacity = 2 * count;
+    }
+    return true;
+}
+
+/* Collects the pieces and descriptors of the entries to write, and one reference per buffer. */
+static bool collect(struct log *log, dgraft_index first, dgraft_index last)
+{
+    struct driver_writing *writing = &log->writing;
+    size_t count = (size_t)(last + 1 - first);
+    writing->pieces.count = 0;
+    writing->buffers_count = 0;
+    if (!grow_lists(log, count)) {
+        return false;
+    }
+    const struct window window = log->window;
+    struct dgraft_entry *entries = writing->entries;
+    for (dgraft_index index = first; index <= last;) {
+        const struct window_slot *slot = dgraft_window_at(&window, index);
+        const struct window_run most = {.count = (uint32_t)(last + 1 - index), .bytes = UINT64_MAX};
+        const dgraft_index end = index + dgraft_pieces_add_run(&writing->pieces, &log->window, index, most).count;
+        if (slot == NULL || end == index) {
+            return false;
+        }
+        for (; index < end; index++) {
+            *entries++ = window.slots[index & (window.capacity - 1)].entry;
+        }
+        size_t held = writing->buffers_count;
+        if (held == 0 || writing->buffers[held - 1] != slot->buffer) {
+            writing->buffers[writing->buffers_count++] = dgraft_buffer_keep(slot->buffer);
+        }
+    }
+    return true;
+}
+
+static void release_write(struct log *log)
+{
+    struct driver_writing *writing = &log->writing;
+    for (size_t i = 0; i < writing->buffers_count; i++) {
+        dgraft_buffer_release(writing->buffers[i]);
+    }
+    writing->buffers_count = 0;
+}
+
+/* Returns the log's last position after the pending write. */
+static struct dgraft_position last_position(const struct log *log)
+{
+    dgraft_index last = log->window.end - 1;
+    const struct window_slot *slot = dgraft_window_at(&log->window, last);
+    struct dgraft_position position = {.index = last};
+    if (slot != NULL) {
+        position.term = slot->entry.term;
+    } else {
+        position.term = dgraft_core_term_at(log->base->core, last);
+    }
+    return position;
+}
+
+static bool wants_mark(const struct log *log)
+{
+    return log->pending.seq == 0 && log->mend.count == 0 && log->writing.mark_floor_at_ns != 0 &&
+           log->base->now_ns >= log->writing.mark_floor_at_ns;
+}
+
+bool dgraft_log_plan_write(struct log *log, dgraft_index membership, struct dgraft_why *why)
+{
+    struct driver_pending *pending = &log->pending;
+    struct driver_writing *writing = &log->writing;
+    const struct base *base = log->base;
+    bool mark = wants_mark(log);
+    if (dgraft_log_write_state(log) != WRITE_IDLE || base->health.poisoned ||
+        (pending->seq == 0 && log->mend.count == 0 && !mark)) {
+        return true;
+    }
+    struct dgraft_position last = last_position(log);
+    bool entries = pending->log || mark;
+    dgraft_index keep = pending->log ? pending->keep : last.index;
+    const uint32_t count = entries ? (uint32_t)(last.index - keep) : 0;
+    enum dgraft_status status = DGRAFT_STATUS_NO_MEMORY;
+    if (!entries || collect(log, keep + 1, last.index)) {
+        struct dgraft_storage_write write = {.state = pending->state,
+                                             .term = pending->term,
+                                             .vote = pending->vote,
+                                             .log = entries,
+                                             .keep = keep,
+                                             .restart = entries ? pending->restart : 0,
+                                             .first = keep + 1,
+                                             .count = count,
+                                             .last = last,
+                                             .records = writing->pieces.items,
+                                             .record_pieces = entries ? writing->pieces.count : 0,
+                                             .commit = base->commit < last.index ? base->commit : last.index,
+                                             .membership = membership,
+                                             .wall_clock_ns = base->wall_ns,
+                                             .entries = writing->entries};
+        dgraft_log_plan_repair(log, &write);
+        status = dgraft_storage_prepare(log->storage, &write);
+    }
+    if (status != DGRAFT_OK) {
+        if (status == DGRAFT_STATUS_NO_MEMORY) {
+            (void)dgraft_why_set(why, status, "out of memory while planning a write");
+            dgraft_why_remedy(why, "; ", "give this process more memory, and start it again");
+        } else {
+            (void)dgraft_why_set(why, status, "the store refused a write");
+        }
+        release_write(log);
+        return false;
+    }
+    writing->seq = log->mend.writing && log->mend.seq > pending->seq ? log->mend.seq : pending->seq;
+    writing->log = entries;
+    writing->count = count;
+    writing->last = entries ? last.index : log->durable;
+    /* An empty batch marks the floor. After any other batch, the floor must be marked once there are no more writes. */
+    writing->mark_floor_at_ns = 0;
+    pending->seq = 0;
+    pending->state = false;
+    pending->log = false;
+    pending->restart = 0;
+    atomic_store_explicit(&writing->state, WRITE_READY, memory_order_release);
+    return true;
+}
+
+void dgraft_log_perform(struct log *log)
+{
+    struct driver_writing *writing = &log->writing;
+    int ready = WRITE_READY;
+    if (!atomic_compare_exchange_strong(&writing->state, &ready, WRITE_PERFORMING)) {
+        return;
+    }
+    const dgraft_time_ns begun_ns = dgraft_base_clock_ns(log->base);
+    dgraft_storage_perform(log->storage);
+    writing->took_ns = dgraft_base_clock_ns(log->base) - begun_ns;
+    /* Sequentially consistent: a thread that finds the loop awake can rely on the loop to notice this before it
+     * sleeps. */
+    atomic_store(&writing->state, WRITE_DONE);
+}
+
+bool dgraft_log_complete_write(struct log *log, struct dgraft_why *why)
+{
+    struct driver_pending *pending = &log->pending;
+    struct driver_writing *writing = &log->writing;
+    writing->quick = log->base->options.clock != NULL && writing->took_ns < QUICK_WRITE_NS;
+    dgraft_log_stay_busy(log, writing->count);
+    const enum dgraft_status status = dgraft_storage_complete(log->storage, why);
+    atomic_store_explicit(&writing->state, WRITE_IDLE, memory_order_release);
+    release_write(log);
+    dgraft_log_end_repair(log);
+    if (status != DGRAFT_OK) {
+        return false;
+    }
+    /* Entries that were overwritten while they were being written do not count as durable. */
+    const dgraft_index kept = pending->log ? pending->keep : writing->last;
+    if (pending->restart == 0) { /* otherwise the snapshot is durable, and the earlier log does not count */
+        log->durable = writing->last < kept ? writing->last : kept;
+    }
+    return true;
+}
+
+bool dgraft_log_durable_event(struct log *log, struct dgraft_event *event)
+{
+    struct driver_writing *writing = &log->writing;
+    if (writing->seq == 0) {
+        return false;
+    }
+    if (writing->log) {
+        writing->mark_floor_at_ns = log->base->now_ns + log->base->options.core.heartbeat_interval_ns;
+    }
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_DURABLE, .u.durable.seq = writing->seq};
+    return true;
+}
+
+dgraft_time_ns dgraft_log_wake_at(const struct log *log)
+{
+    const struct driver_writing *writing = &log->writing;
+    if (atomic_load(&writing->state) == WRITE_DONE) {
+        return 0;
+    }
+    return writing->mark_floor_at_ns != 0 && !log->base->health.poisoned ? writing->mark_floor_at_ns : UINT64_MAX;
+}

@@ -1,0 +1,203 @@
+/* The members, and one record for each other node: its disk, whether it belongs to this cluster, and where it is sent
+ * to. */
+#ifndef DGRAFT_NODE_PEERS_H
+#define DGRAFT_NODE_PEERS_H
+
+#include "log.h"
+
+#include <dgraft/frame.h>
+#include <dgraft/transport.h>
+
+/* How many MEMBERSHIP entries are accepted from one frame; later entries are sent again. */
+#define DRIVER_MEMBERSHIPS_MAX 8u
+
+#define WAY_SOURCES_MAX 4u
+
+/* What the handshake has shown about a node. */
+struct acquaintance {
+    uint64_t store;               /* the store that uses this id; the following fields are about it */
+    struct dgraft_address source; /* of its newest datagram: the address in the members' list may be older */
+    bool heard;
+    bool admitted; /* it belongs to this cluster, which never changes */
+    bool told;     /* its ABOUT was received */
+    bool complained;
+    uint32_t asked; /* requests since its last answer */
+    struct dgraft_about about;
+    dgraft_time_ns asked_at_ns;
+    bool asked_once;        /* so that it is known which request is answered */
+    dgraft_time_ns trip_ns; /* time from a request to its answer; 0: unknown */
+    dgraft_time_ns told_at_ns;
+    dgraft_time_ns heard_at_ns;   /* until it is admitted */
+    dgraft_time_ns refused_at_ns; /* its newest message that was refused; 0: none */
+};
+
+/* An address from which a member sends, other than the listed one. */
+struct way_source {
+    struct dgraft_address address;
+    dgraft_time_ns heard_at_ns;
+    bool identified; /* an ABOUT came from it, with `instance` */
+    uint32_t instance;
+    uint64_t answers; /* the member's `answers` when this source was first heard, last asked or identified */
+};
+
+/* The addresses of a member. */
+struct way {
+    struct dgraft_address listed;  /* as in the list of members */
+    struct dgraft_address source;  /* another one, from which it sent while the listed one was silent */
+    dgraft_time_ns listed_at_ns;   /* when it was last known to be at the listed address */
+    dgraft_time_ns heard_at_ns;    /* time of the last message from any address that counted */
+    dgraft_time_ns tried_since_ns; /* since when the listed address is asked, because the member is heard elsewhere */
+    bool aside;                    /* the transport sends to `source` */
+    bool copy_told;                /* that another node runs with a copy of the disk */
+
+    struct way_source sources[WAY_SOURCES_MAX];
+    uint32_t instance;             /* of the process at the listed address */
+    uint64_t answers;              /* how many ABOUTs came from that address or answered a question to it */
+    dgraft_time_ns answered_at_ns; /* time of the last one */
+    dgraft_time_ns asked_listed_at_ns;
+    dgraft_time_ns asked_elsewhere_at_ns;
+};
+
+/* An address that the program gives for a member. */
+struct correction {
+    char given[DGRAFT_ADDRESS_TEXT_BYTES];
+    char in_log[DGRAFT_ADDRESS_TEXT_BYTES]; /* empty: the log has not named the member yet */
+};
+
+/* All that is known of another node. */
+struct peer_record {
+    char address[DGRAFT_ADDRESS_TEXT_BYTES]; /* the listed one */
+    struct acquaintance acquaintance;
+    struct way way;
+    struct correction correction;
+    uint64_t lag_bytes; /* as last reported */
+};
+
+struct driver_members {
+    struct dgraft_members now; /* in force: the core's membership, with addresses */
+    struct dgraft_members before;
+    dgraft_index index; /* of the entries that name them; 0: none */
+    dgraft_index before_index;
+    dgraft_index moved_index; /* of the entry whose addresses `now` corrects (moved_members.h); 0: none */
+    struct dgraft_members applied;
+    dgraft_index applied_index;
+    dgraft_node_set reached;   /* nodes whose address the transport has */
+    dgraft_node_set guests;    /* those of them that are not members, known only from their requests */
+    dgraft_node_set corrected; /* members whose address in the log is not, or not yet known to be, the given one */
+};
+
+struct driver_acquaint {
+    uint64_t birth;               /* 0: unknown */
+    dgraft_index kept_for;        /* the members' list for which the store keeps `birth`, or need not */
+    uint64_t kept;                /* what the store keeps as `birth` */
+    uint64_t origin;              /* fingerprint of the state that this founder was restored with; 0: none */
+    bool joined;                  /* the disk was made to join, or to replace a lost one */
+    bool settled;                 /* this node knows of committed entries after the founders' */
+    dgraft_node_id remembered_by; /* a member that remembers another disk under this node's id; 0: none */
+    dgraft_time_ns introduce_at_ns;
+};
+
+struct driver_ways {
+    dgraft_node_set strays; /* members with a `source` */
+    dgraft_time_ns look_at_ns;
+    dgraft_time_ns trip_at_ns; /* when to check next how long answers take */
+    uint32_t far_looks;        /* consecutive checks at which they took too long */
+    dgraft_term trip_term;     /* at the last of these checks */
+};
+
+struct peers {
+    struct base *base;
+    struct log *log;
+    struct driver_members members;
+    struct driver_acquaint acquaint;
+    struct driver_ways ways;
+    uint64_t frames_sent;
+    struct peer_record of[DGRAFT_NODE_ID_MAX + 1]; /* by id */
+};
+
+/* The memberships in a frame, or those that one event of the core makes: at most DRIVER_MEMBERSHIPS_MAX. */
+struct driver_named {
+    uint32_t count;
+    struct dgraft_members members[DRIVER_MEMBERSHIPS_MAX];
+    struct dgraft_membership told[DRIVER_MEMBERSHIPS_MAX]; /* the same for the core, without addresses */
+};
+
+/* What to do with a message. */
+enum admission {
+    ADMISSION_GRANTED = 1,
+    ADMISSION_WAITS = 2,   /* its sender has not said yet whether it belongs to this cluster: treat it as lost */
+    ADMISSION_REFUSED = 3, /* its sender belongs to another cluster */
+    ADMISSION_IGNORED = 4  /* it may come from a second process with a copy of the disk */
+};
+
+/* peers_table.c */
+
+/* `given` is `addresses` of the options. */
+void dgraft_peers_open(struct peers *peers, struct log *log, const struct dgraft_members *given);
+/* Forgets what depended on the log, before the storage is opened again. */
+void dgraft_peers_reset(struct peers *peers);
+/* Decides whether a message counts, and notes its sender. */
+enum admission dgraft_peers_admit(struct peers *peers, const struct dgraft_message *message,
+                                  const struct dgraft_address *source);
+/* Adds to a PEER_LAG notice how many bytes the peer lacks, which the core does not know, and logs it. */
+void dgraft_peers_report_lag(struct peers *peers, struct dgraft_action_notice *notice);
+/* Logs that a peer has another disk than the members' list names. */
+void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_t store);
+
+/* peers_members.c */
+
+/* Puts the members of a storage that was just opened in force, and adds them to the START event. */
+enum dgraft_status dgraft_peers_load_members(struct peers *peers, const struct dgraft_found *found,
+                                             struct dgraft_event_start *start, struct dgraft_why *why);
+/* Decodes the memberships in an APPEND into `named`, and adds them to its message. */
+enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *frame, struct driver_named *named,
+                                                  struct dgraft_message *message);
+/* Uses the members that the log names after this write, whose entries are in the window. */
+void dgraft_peers_follow_members(struct peers *peers, const struct dgraft_action_write *write,
+                                 const struct driver_named *named);
+/* Uses the members of an installed snapshot. */
+void dgraft_peers_install_members(struct peers *peers, dgraft_index index, const struct dgraft_members *members);
+/* Returns whether the core has the same members. */
+bool dgraft_peers_members_agree(const struct peers *peers);
+/* Notes an applied MEMBERSHIP entry, for the next snapshot. */
+void dgraft_peers_apply_members(struct peers *peers, dgraft_index index, const uint8_t *payload, size_t size);
+/* The same for the members of a snapshot that the state machine has taken. */
+void dgraft_peers_set_applied(struct peers *peers, dgraft_index index, const struct dgraft_members *members);
+
+/* peers_admission.c */
+
+/* Reads the fingerprint of the state that this node was restored with, if it was. */
+enum dgraft_status dgraft_peers_load_origin(struct peers *peers, struct dgraft_why *why);
+/* Takes what a storage that was just opened says about its cluster. */
+void dgraft_peers_load_cluster(struct peers *peers, const struct dgraft_found *found);
+/* Handles an ABOUT, and answers it. */
+void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *frame,
+                             const struct dgraft_address *source);
+/* Once a turn: requests an ABOUT from members that have not sent one, a few times, and tells those that are silent or
+ * do not belong to this cluster to which one this node belongs. */
+void dgraft_peers_handshake(struct peers *peers);
+/* Returns the members heard lately whose disks belong to another cluster. */
+dgraft_node_set dgraft_peers_foreign(const struct peers *peers);
+/* Returns the features that every member is known to understand: bits of enum dgraft_understands. */
+uint64_t dgraft_peers_understood(const struct peers *peers);
+/* Returns the first member that is not known to understand a feature; 0: all do. */
+dgraft_node_id dgraft_peers_member_without(const struct peers *peers, enum dgraft_understands what);
+/* Finds the first member of a version that sends no ABOUT; *old 0: none is. Returns false if it is not known yet: the
+ * members are being asked. Members that were never heard do not count. */
+bool dgraft_peers_find_old(struct peers *peers, dgraft_node_id *old);
+
+/* peers_routes.c */
+
+/* Once a turn: tries the other address of silent members. */
+void dgraft_peers_probe_routes(struct peers *peers);
+
+/* peers_configured.c */
+
+/* Returns whether the log has another address than this node uses for some member. */
+bool dgraft_peers_has_configured(const struct peers *peers);
+/* Returns whether a leader should write a correction into the log: the member has answered at the given address. */
+bool dgraft_peers_configured_due(const struct peers *peers);
+/* Returns the address to write into the log for a member in force. */
+const char *dgraft_peers_address_to_log(const struct peers *peers, const struct dgraft_member *member);
+
+#endif

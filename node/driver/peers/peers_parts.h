@@ -1,0 +1,54 @@
+/* The functions that the files of this module share. */
+#ifndef DGRAFT_NODE_PEERS_PARTS_H
+#define DGRAFT_NODE_PEERS_PARTS_H
+
+#include "peers.h"
+
+/* peers_members.c */
+
+/* Makes the transport reach a sender that is not a member. */
+void dgraft_peers_note_sender(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source);
+
+/* peers_admission.c */
+
+enum about_kind { ABOUT_ANSWER = 1, ABOUT_QUESTION };
+
+/* Decides whether the sender of a message belongs to this cluster. */
+enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgraft_message *message,
+                                          const struct dgraft_address *source);
+/* Sends this node's ABOUT to an address; NULL: where the transport sends all messages for that node. */
+void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address,
+                             enum about_kind kind);
+/* Returns the time within which enough members answered for a majority; 0: unknown. Asks them again, for the next call,
+ * which should be a second later. */
+dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers);
+
+/* peers_routes.c */
+
+enum route { ROUTE_LISTED = 1, ROUTE_OTHER };
+
+enum dgraft_status dgraft_peers_route(struct peers *peers, dgraft_node_id id, enum route route);
+/* The transport got a member's address from the list of members. */
+void dgraft_peers_reset_route(struct peers *peers, dgraft_node_id id);
+/* The same, if the same disk is moving to that address, or has moved there. */
+void dgraft_peers_move_route(struct peers *peers, dgraft_node_id id);
+/* A message from a member of this cluster arrived from this address. Returns whether it counts: not while the listed
+ * address may have another process than this source. */
+bool dgraft_peers_check_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source);
+/* Notes which process an ABOUT from a member of this cluster came from. */
+void dgraft_peers_hear_about(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address,
+                             const struct dgraft_about *about);
+/* Notes a request for an ABOUT that may not go to the listed address: its answer says nothing about that address. */
+void dgraft_peers_asked_elsewhere(struct peers *peers, dgraft_node_id id);
+
+/* peers_configured.c */
+
+/* Compares the newest members in the log, as the log has them, with the given addresses. A correction ends when the log
+ * has the given address, or another one than it had at first: that is newer. */
+void dgraft_peers_follow_configured(struct peers *peers, const struct dgraft_members *in_log);
+/* Replaces the addresses to which a correction applies. */
+void dgraft_peers_use_configured(const struct peers *peers, struct dgraft_members *members);
+/* Returns the address that the log has instead of the given one; NULL: there is no correction. */
+const char *dgraft_peers_address_in_log(const struct peers *peers, dgraft_node_id id);
+
+#endif

@@ -1,0 +1,372 @@
+/* Decides where each member is sent to, and from which source addresses its messages count.
+ *
+ * A member may have moved while this node was away. The list of members here then has an address at which nobody
+ * answers, and the entry that would correct it can never be acknowledged. So the driver sends to the address from which
+ * the member sends, under two conditions:
+ *   - The listed address is used as long as the member answers there: a recorded datagram that is sent again from
+ *     elsewhere diverts nothing.
+ *   - If the member falls silent, both addresses are tried in turn. It may have moved back, and a learner sends nothing
+ *     until it is asked.
+ * If the list gives a member a new address before the member is there, the old one is used meanwhile. If the program
+ * gives another address than the log has (peers_configured.c), that is the listed one, and the log's is the other one
+ * from the beginning.
+ *
+ * While a process answers at the listed address, only the messages of that process count. Another one runs with a copy
+ * of the directory, as when a node was moved to another machine and the old one is started again. Its acknowledgements
+ * are for a disk that the next leader may not hear. Source addresses cannot tell the two apart: behind address
+ * translation, or on a host with several addresses, one process has several. So each process draws a number, its
+ * instance, and reports it in every ABOUT. A source counts if it has reported the same instance as the listed
+ * address. */
+#include "peers_parts.h"
+
+#include <dgraft/advice.h>
+#include <string.h>
+
+/* After this many silent election timeouts, an address may no longer be in use. */
+#define SILENT_TIMEOUTS 2u
+
+/* A source that sends while the listed address answers this often is asked for its instance. If that is another one,
+ * and the listed address answers this often again, both processes run: one has not merely followed the other. */
+#define ANSWERS_OF_DOUBT 3u
+
+#define NS_PER_MS     UINT64_C(1000000)
+#define TRIP_EVERY_NS (1000 * NS_PER_MS)
+#define FAR_LOOKS     3u
+#define TIMEOUT_TRIPS 5u
+
+static dgraft_time_ns timeout_ns(const struct peers *peers)
+{
+    return peers->base->options.core.election_timeout_ns;
+}
+
+static bool silent_since(const struct peers *peers, dgraft_time_ns at_ns)
+{
+    return peers->base->now_ns - at_ns > SILENT_TIMEOUTS * timeout_ns(peers);
+}
+
+/* Tells the transport where a node is sent to. No other function does. The first address that applies is used:
+ *   1. for ROUTE_OTHER, the address from which the member sends;
+ *   2. for ROUTE_OTHER, the address in the log, if the program gives another one;
+ *   3. the address that the program gives, or the file `moved`;
+ *   4. the address in the members' list, or in the previous one;
+ *   5. for a node that is in neither list, the address from which it sends.
+ * The last three are the peer's listed address, which peers_members.c keeps. */
+enum dgraft_status dgraft_peers_route(struct peers *peers, dgraft_node_id id, enum route route)
+{
+    struct dgraft_transport *transport = peers->base->options.transport;
+    const struct peer_record *peer = &peers->of[id];
+    char text[DGRAFT_ADDRESS_TEXT_BYTES];
+    const char *address = peer->address;
+    if (route == ROUTE_OTHER && peer->way.source.size != 0) {
+        dgraft_address_text(&peer->way.source, text, sizeof text);
+        address = text;
+    } else if (route == ROUTE_OTHER) {
+        address = dgraft_peers_address_in_log(peers, id);
+    }
+    return address != NULL ? transport->ops->peer_add(transport, id, address) : DGRAFT_STATUS_NOT_FOUND;
+}
+
+static void send_to(struct peers *peers, dgraft_node_id id, enum route route)
+{
+    if (dgraft_peers_route(peers, id, route) == DGRAFT_OK) {
+        peers->of[id].way.aside = route == ROUTE_OTHER;
+    }
+}
+
+/* The listed address may be a name, whose meaning can change. */
+static void look_at_list(struct peers *peers, dgraft_node_id id)
+{
+    const struct dgraft_transport *transport = peers->base->options.transport;
+    struct way *way = &peers->of[id].way;
+    if (!way->aside) {
+        (void)transport->ops->peer_address(transport, id, &way->listed);
+    }
+}
+
+void dgraft_peers_reset_route(struct peers *peers, dgraft_node_id id)
+{
+    struct way *way = &peers->of[id].way;
+    peers->ways.strays &= ~dgraft_node_set_of(id);
+    *way = (struct way){.heard_at_ns = way->heard_at_ns};
+    look_at_list(peers, id);
+    if (dgraft_peers_address_in_log(peers, id) != NULL && !peers->base->options.transport->one_send_for_all) {
+        way->heard_at_ns = peers->base->now_ns; /* the given address is tried first */
+        peers->ways.strays |= dgraft_node_set_of(id);
+    }
+}
+
+void dgraft_peers_move_route(struct peers *peers, dgraft_node_id id)
+{
+    struct way *way = &peers->of[id].way;
+    const struct way before = *way;
+    const struct dgraft_address *there = before.aside ? &before.source : &before.listed;
+    dgraft_peers_reset_route(peers, id);
+    if (there->size != 0 && !silent_since(peers, before.heard_at_ns) && !dgraft_address_equal(there, &way->listed) &&
+        !peers->base->options.transport->one_send_for_all) {
+        way->source = *there;
+        peers->ways.strays |= dgraft_node_set_of(id);
+        send_to(peers, id, ROUTE_OTHER);
+    }
+}
+
+/* Returns whether a datagram comes from the address that the log has, while the program gives another one. */
+static bool comes_as_logged(const struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
+{
+    char text[DGRAFT_ADDRESS_TEXT_BYTES];
+    const char *in_log = dgraft_peers_address_in_log(peers, id);
+    if (in_log == NULL) {
+        return false;
+    }
+    dgraft_address_text(source, text, sizeof text);
+    return strcmp(text, in_log) == 0;
+}
+
+/* Returns whether a node is a member that is sent to at an address of its own. */
+static bool has_routes(const struct peers *peers, dgraft_node_id id)
+{
+    return dgraft_node_set_has(peers->members.reached & ~peers->members.guests, id) &&
+           !peers->base->options.transport->one_send_for_all;
+}
+
+static bool is_listed(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
+{
+    const struct way *way = &peers->of[id].way;
+    if (!dgraft_address_equal(source, &way->listed)) {
+        look_at_list(peers, id);
+    }
+    return dgraft_address_equal(source, &way->listed);
+}
+
+/* Notes that the member can be reached at the listed address. */
+static void use_listed(struct peers *peers, dgraft_node_id id)
+{
+    struct way *way = &peers->of[id].way;
+    way->listed_at_ns = peers->base->now_ns;
+    way->heard_at_ns = peers->base->now_ns;
+    way->tried_since_ns = 0;
+    peers->ways.strays &= ~dgraft_node_set_of(id);
+    if (way->aside) {
+        send_to(peers, id, ROUTE_LISTED);
+    }
+}
+
+/* Returns the record of a source address. A new one replaces the one that has been silent longest. */
+static struct way_source *find_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address)
+{
+    struct way *way = &peers->of[id].way;
+    struct way_source *found = &way->sources[0];
+    for (uint32_t i = 1; i < WAY_SOURCES_MAX && !dgraft_address_equal(&found->address, address); i++) {
+        struct way_source *next = &way->sources[i];
+        found = dgraft_address_equal(&next->address, address) || next->heard_at_ns < found->heard_at_ns ? next : found;
+    }
+    if (!dgraft_address_equal(&found->address, address)) {
+        *found = (struct way_source){.address = *address, .answers = way->answers};
+    }
+    found->heard_at_ns = peers->base->now_ns;
+    return found;
+}
+
+static bool is_listed_process(const struct way *way, const struct way_source *source)
+{
+    return way->answers > 0 && source->identified && source->instance == way->instance;
+}
+
+/* Asks which process is at the listed address, unless that was asked a moment ago. */
+static void ask_listed(struct peers *peers, dgraft_node_id id)
+{
+    struct way *way = &peers->of[id].way;
+    if (way->asked_listed_at_ns != 0 && peers->base->now_ns - way->asked_listed_at_ns < timeout_ns(peers) / 4) {
+        return;
+    }
+    if (way->aside) {
+        send_to(peers, id, ROUTE_LISTED);
+    }
+    way->asked_listed_at_ns = peers->base->now_ns;
+    dgraft_peers_send_about(peers, id, NULL, ABOUT_QUESTION);
+}
+
+void dgraft_peers_asked_elsewhere(struct peers *peers, dgraft_node_id id)
+{
+    peers->of[id].way.asked_elsewhere_at_ns = peers->base->now_ns;
+}
+
+/* Returns whether an answer that arrives now can only be for a question to the listed address. */
+static bool only_listed_is_asked(const struct peers *peers, const struct way *way)
+{
+    return way->asked_listed_at_ns != 0 && !silent_since(peers, way->asked_listed_at_ns) &&
+           (way->asked_elsewhere_at_ns == 0 || peers->base->now_ns - way->asked_elsewhere_at_ns > timeout_ns(peers));
+}
+
+/* Notes the instance of the process at the listed address. If the member was restarted, its sources may be stale. */
+static void identify_listed(struct peers *peers, dgraft_node_id id, uint32_t instance)
+{
+    struct way *way = &peers->of[id].way;
+    for (uint32_t i = 0; i < WAY_SOURCES_MAX && instance != way->instance; i++) {
+        struct way_source *source = &way->sources[i];
+        source->identified = source->identified && source->instance == instance;
+        source->answers = way->answers;
+    }
+    way->instance = instance;
+    way->answers++;
+    way->answered_at_ns = peers->base->now_ns;
+    use_listed(peers, id);
+}
+
+void dgraft_peers_hear_about(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address,
+                             const struct dgraft_about *about)
+{
+    struct way *way = &peers->of[id].way;
+    const bool listed = is_listed(peers, id, address);
+    if (listed || (!about->asks && only_listed_is_asked(peers, way))) {
+        identify_listed(peers, id, about->instance);
+    }
+    if (listed || !has_routes(peers, id)) {
+        return;
+    }
+    struct way_source *source = find_source(peers, id, address);
+    if (!source->identified || source->instance != about->instance) {
+        source->identified = true;
+        source->instance = about->instance;
+        source->answers = way->answers;
+    }
+    if (about->asks && !way->aside && !is_listed_process(way, source)) {
+        ask_listed(peers, id); /* other messages will follow, and should count at once */
+    }
+}
+
+/* Finds out whether a source that does not count is a second process, and logs that once. */
+static void investigate_source(struct peers *peers, dgraft_node_id id, struct way_source *source)
+{
+    struct way *way = &peers->of[id].way;
+    char text[DGRAFT_ADDRESS_TEXT_BYTES];
+    if (way->answers - source->answers < ANSWERS_OF_DOUBT) {
+        return;
+    }
+    if (!source->identified) {
+        source->answers = way->answers;
+        dgraft_peers_asked_elsewhere(peers, id);
+        dgraft_peers_send_about(peers, id, &source->address, ABOUT_QUESTION);
+    } else if (!way->copy_told) {
+        way->copy_told = true;
+        dgraft_address_text(&source->address, text, sizeof text);
+        dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
+                        "node %u runs twice: one process answers at its address %s, and another one sends from %s "
+                        "and is ignored. One directory may be a copy of the other: stop the second process, and keep "
+                        "its directory until all members are up to date",
+                        id, peers->of[id].address, text);
+    }
+}
+
+/* Returns whether a source belongs to the process at the listed address, and keeps that knowledge fresh. */
+static bool from_listed_process(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address)
+{
+    const struct way *way = &peers->of[id].way;
+    struct way_source *source = find_source(peers, id, address);
+    const bool same = is_listed_process(way, source);
+    if (!same || silent_since(peers, way->answered_at_ns)) {
+        ask_listed(peers, id);
+    }
+    if (!same) {
+        investigate_source(peers, id, source);
+    }
+    return same;
+}
+
+/* Returns whether nobody answers at the listed address, and so the member may have moved to this source. A follower is
+ * silent for long without being asked, so it first gets time to answer. */
+static bool list_is_silent(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
+{
+    struct way *way = &peers->of[id].way;
+    if (way->listed.size == 0 || (way->aside && dgraft_address_equal(source, &way->source))) {
+        return true;
+    }
+    if (!silent_since(peers, way->listed_at_ns)) {
+        return false;
+    }
+    if (comes_as_logged(peers, id, source)) {
+        return true;
+    }
+    if (way->tried_since_ns == 0) {
+        way->tried_since_ns = peers->base->now_ns;
+    }
+    return silent_since(peers, way->tried_since_ns);
+}
+
+bool dgraft_peers_check_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
+{
+    struct way *way = &peers->of[id].way;
+    if (is_listed(peers, id, source)) {
+        use_listed(peers, id);
+        return true;
+    }
+    if (has_routes(peers, id)) {
+        if (!list_is_silent(peers, id, source)) {
+            if (!from_listed_process(peers, id, source)) {
+                return false;
+            }
+        } else if (!way->aside || !dgraft_address_equal(source, &way->source)) {
+            way->source = *source;
+            peers->ways.strays |= dgraft_node_set_of(id);
+            send_to(peers, id, ROUTE_OTHER);
+        }
+    }
+    way->heard_at_ns = peers->base->now_ns;
+    return true;
+}
+
+/* Returns how long it takes until a majority has answered; 0: unknown. If the transport does not measure it, members
+ * are asked as long as no leader lasts. */
+static dgraft_time_ns majority_trip(struct peers *peers)
+{
+    const struct dgraft_driver_options *options = &peers->base->options;
+    struct dgraft_transport_stats stats;
+    struct dgraft_core_status core;
+    options->transport->ops->stats(options->transport, &stats);
+    if (!options->transport->one_send_for_all) {
+        return stats.majority_trip_ns;
+    }
+    dgraft_core_status(peers->base->core, &core);
+    const bool lasts = core.leader != 0 && core.term == peers->ways.trip_term;
+    peers->ways.trip_term = core.term;
+    return lasts ? 0 : dgraft_peers_ask_trip(peers);
+}
+
+/* Logs once that no leader lasts here, and what to do. An election timeout must be several round trips long, because
+ * candidates ask twice, and others begin meanwhile. */
+static void look_at_trips(struct peers *peers)
+{
+    struct driver_ways *ways = &peers->ways;
+    if (ways->far_looks == FAR_LOOKS || peers->base->now_ns < ways->trip_at_ns) {
+        return;
+    }
+    ways->trip_at_ns = peers->base->now_ns + TRIP_EVERY_NS;
+    const dgraft_time_ns trip_ns = majority_trip(peers);
+    ways->far_looks = 2 * trip_ns > timeout_ns(peers) ? ways->far_looks + 1 : 0;
+    if (ways->far_looks == FAR_LOOKS) {
+        const unsigned long long trip_ms = trip_ns / NS_PER_MS;
+        dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
+                        "it takes %llu ms until a majority of the members answers, which is too long for an election "
+                        "timeout of %llu ms: there may be no leader, or none that lasts. Start all nodes with "
+                        "%s %llu",
+                        trip_ms, (unsigned long long)(timeout_ns(peers) / NS_PER_MS),
+                        dgraft_advice("an `election_timeout_ns` in milliseconds of", "--election-timeout"),
+                        (TIMEOUT_TRIPS * trip_ms + 99) / 100 * 100);
+    }
+}
+
+void dgraft_peers_probe_routes(struct peers *peers)
+{
+    struct driver_ways *ways = &peers->ways;
+    look_at_trips(peers);
+    if (ways->strays == 0 || peers->base->now_ns < ways->look_at_ns) {
+        return;
+    }
+    ways->look_at_ns = peers->base->now_ns + timeout_ns(peers);
+    ways->strays &= peers->members.reached & ~peers->members.guests;
+    for (dgraft_node_set left = ways->strays; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        if (silent_since(peers, peers->of[id].way.heard_at_ns)) {
+            send_to(peers, id, peers->of[id].way.aside ? ROUTE_LISTED : ROUTE_OTHER);
+        }
+    }
+}

@@ -1,0 +1,82 @@
+/* The records of the peers: opens them, decides whether a message counts, and logs what the core reports about a peer. */
+#include "peers_parts.h"
+
+#include <dgraft/advice.h>
+#include <string.h>
+
+void dgraft_peers_open(struct peers *peers, struct log *log, const struct dgraft_members *given)
+{
+    peers->base = log->base;
+    peers->log = log;
+    for (uint32_t i = 0; given != NULL && i < given->count; i++) {
+        const struct dgraft_member *member = &given->items[i];
+        peers->members.corrected |= dgraft_node_set_of(member->id);
+        memcpy(peers->of[member->id].correction.given, member->address, sizeof member->address);
+    }
+}
+
+void dgraft_peers_reset(struct peers *peers)
+{
+    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
+        peers->of[id].lag_bytes = 0;
+    }
+}
+
+enum admission dgraft_peers_admit(struct peers *peers, const struct dgraft_message *message,
+                                  const struct dgraft_address *source)
+{
+    dgraft_peers_note_sender(peers, message->from, source);
+    const enum admission admission = dgraft_peers_check_cluster(peers, message, source);
+    if (admission != ADMISSION_GRANTED) {
+        return admission;
+    }
+    return dgraft_peers_check_source(peers, message->from, source) ? ADMISSION_GRANTED : ADMISSION_IGNORED;
+}
+
+void dgraft_peers_report_lag(struct peers *peers, struct dgraft_action_notice *notice)
+{
+    struct dgraft_core_status status;
+    dgraft_core_status(peers->base->core, &status);
+    notice->before_bytes = notice->before == 0 ? 0 : peers->of[notice->peer].lag_bytes;
+    notice->after_bytes = dgraft_storage_bytes_after(peers->log->storage, status.last.index - notice->after);
+    peers->of[notice->peer].lag_bytes = notice->after_bytes;
+    dgraft_base_log(peers->base, DGRAFT_LOG_INFO, "node %u lacks %llu entries, %llu bytes (lacked %llu, %llu)",
+                    notice->peer, (unsigned long long)notice->after, (unsigned long long)notice->after_bytes,
+                    (unsigned long long)notice->before, (unsigned long long)notice->before_bytes);
+}
+
+static bool recovers(struct peers *peers, dgraft_node_id id)
+{
+    struct dgraft_core_status status;
+    dgraft_core_status(peers->base->core, &status);
+    for (uint32_t i = 0; i < status.peer_count; i++) {
+        if (status.peers[i].id == id) {
+            return status.peers[i].recovering;
+        }
+    }
+    return false;
+}
+
+static const char *where_it_is(void)
+{
+    return dgraft_advice("", ": `raftctl status` says where it is");
+}
+
+void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_t store)
+{
+    if (recovers(peers, id)) {
+        dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
+                        "node %u has a new disk, store %016llx, or its disk forgot what it had promised. The leader "
+                        "brings it up to date by itself, as a learner first. If another node %u runs, stop the one "
+                        "with the wrong disk%s",
+                        id, (unsigned long long)store, id, where_it_is());
+        return;
+    }
+    dgraft_base_log(
+        peers->base, DGRAFT_LOG_ERROR,
+        "node %u speaks for store %016llx, which is not the one known of it, and counts for nothing. If another node "
+        "%u runs, one of them has the wrong disk: stop that one%s. Otherwise its disk was wiped or exchanged: remove "
+        "node "
+        "%u and add it again",
+        id, (unsigned long long)store, id, where_it_is(), id);
+}

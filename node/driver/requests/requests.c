@@ -1,0 +1,64 @@
+/* Opens and closes the requests, and handles what concerns all kinds of them (requests.h). */
+#include "requests_parts.h"
+
+#include <stdlib.h>
+
+bool dgraft_requests_open(struct requests *requests, struct sender *sender, struct peers *peers)
+{
+    requests->base = sender->base;
+    requests->log = sender->log;
+    requests->peers = peers;
+    requests->sender = sender;
+    (void)pthread_mutex_init(&requests->door.lock, NULL); /* on Linux it cannot fail without attributes */
+    requests->reads.groups_max = requests->base->options.core.reads_max;
+    requests->reads.groups = calloc(requests->reads.groups_max, sizeof *requests->reads.groups);
+    return requests->reads.groups != NULL;
+}
+
+void dgraft_requests_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome)
+{
+    switch (outcome->of) {
+    case DGRAFT_OUTCOME_OF_PROPOSALS:
+        dgraft_proposals_take_outcome(requests, outcome);
+        break;
+    case DGRAFT_OUTCOME_OF_READ:
+        dgraft_reads_take_outcome(requests, outcome);
+        break;
+    case DGRAFT_OUTCOME_OF_TRANSFER:
+        dgraft_transfer_take_outcome(requests, outcome);
+        break;
+    case DGRAFT_OUTCOME_OF_CHANGE:
+        dgraft_changes_take_outcome(requests, outcome);
+        break;
+    }
+}
+
+void dgraft_requests_reset(struct requests *requests)
+{
+    dgraft_proposals_drop(requests);
+    dgraft_reads_drop(requests);
+    dgraft_transfer_end(requests);
+}
+
+void dgraft_requests_end(struct requests *requests)
+{
+    dgraft_proposals_close(requests);
+    dgraft_reads_close(requests);
+    dgraft_transfer_end(requests);
+    dgraft_changes_close(requests);
+}
+
+void dgraft_requests_close(struct requests *requests)
+{
+    (void)pthread_mutex_destroy(&requests->door.lock);
+    free(requests->reads.groups);
+}
+
+dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests)
+{
+    const struct driver_reads *reads = &requests->reads;
+    if (dgraft_inbox_waits(requests) || (reads->queue.first != NULL && reads->groups_count < reads->groups_max)) {
+        return 0;
+    }
+    return reads->groups_count > 0 ? reads->give_up_at_ns : UINT64_MAX;
+}

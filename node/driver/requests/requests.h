@@ -1,0 +1,238 @@
+/* The inbox, through which any thread passes requests to the driver, and all that waits for an answer: proposals, reads,
+ * changes of the members, and transfers. Each is answered exactly once. */
+#ifndef DGRAFT_NODE_REQUESTS_H
+#define DGRAFT_NODE_REQUESTS_H
+
+#include "sender.h"
+#include "sessions.h"
+
+/* How many proposals may be stepped as one event. */
+#define DRIVER_GROUP_MAX 1024u
+
+/* A queue of proposals or reads, linked by their `next`. */
+struct proposal_queue {
+    struct dgraft_proposal *first;
+    struct dgraft_proposal *last;
+    uint32_t count;
+};
+
+struct read_queue {
+    struct dgraft_read *first;
+    struct dgraft_read *last;
+    uint32_t count;
+};
+
+/* Reads that were passed to the core under one id. `index` is set when they only wait for the state machine. */
+struct read_group {
+    struct read_queue reads;
+    uint64_t id;
+    dgraft_index index;            /* 0: the core has not answered yet */
+    dgraft_time_ns lease_until_ns; /* 0: confirmed by a round of heartbeats */
+    dgraft_time_ns give_up_at_ns;  /* set together with `index` */
+};
+
+/* The queues for requests from any thread. They accept requests at any time, even while a callback delays the turn. The
+ * lock is held for a few instructions only, and never during a callback. Each turn takes the waiting requests, and does
+ * not lock if there are none. */
+enum driver_waiting {
+    WAITING_PROPOSALS = 1,
+    WAITING_READS = 2,
+    WAITING_CHANGES = 4,
+    WAITING_TRANSFER = 8,
+    WAITING_SNAPSHOT = 16,
+};
+
+struct driver_door {
+    pthread_mutex_t lock;
+    atomic_uint waiting; /* bits of enum driver_waiting for the other fields; written with the lock, read without it */
+    bool closed;
+    bool transferring;                  /* a transfer was requested, and has not ended */
+    bool snapshot;                      /* a snapshot is requested */
+    enum dgraft_status snapshot_status; /* the answer to a further request */
+    struct proposal_queue proposals;
+    struct read_queue reads;
+    struct dgraft_change *changes; /* oldest first */
+    uint32_t changes_unanswered;   /* these, and those that a turn has taken */
+    struct dgraft_transfer *transfer;
+};
+
+struct driver_proposals {
+    struct proposal_queue queue;                     /* not stepped yet */
+    _Atomic uint32_t unanswered;                     /* queued or in the window; written in turns, read by any thread */
+    struct dgraft_proposal *group[DRIVER_GROUP_MAX]; /* the proposals of the PROPOSE being stepped */
+    struct dgraft_buffer *copies[DRIVER_GROUP_MAX];  /* copies of their payloads, except small ones */
+    struct dgraft_entry entries[DRIVER_GROUP_MAX];
+    uint32_t group_count;
+    uint32_t plain_count; /* plain proposals at the front of the group, which get their checksums when framed */
+    uint64_t total;
+    struct proposal_queue zombies; /* answered and overwritten, but their bytes are still being written */
+};
+
+struct driver_reads {
+    struct read_queue queue; /* not stepped yet */
+    struct read_group *groups;
+    uint32_t groups_count;
+    uint32_t groups_max;
+    dgraft_time_ns give_up_at_ns; /* the earliest of all groups; UINT64_MAX: none waits */
+};
+
+struct driver_changes {
+    struct dgraft_change *held;    /* waits until enough voters answer, or it is refused */
+    struct dgraft_change *asked;   /* being made by the core */
+    struct dgraft_change *stepped; /* being stepped: its address is that of a new member */
+};
+
+struct driver_transfer {
+    struct dgraft_transfer *asked; /* under way */
+    uint64_t id;
+};
+
+struct requests {
+    struct base *base;
+    struct log *log;
+    struct peers *peers;
+    struct sender *sender;
+    struct driver_door door;
+    struct driver_proposals proposals;
+    struct driver_reads reads;
+    struct driver_changes changes;
+    struct driver_transfer transfer;
+};
+
+/* How many of the waiting proposals to take, and what is needed to answer retries at once. */
+struct proposal_round {
+    uint32_t left;
+    size_t room;   /* in bytes; the other proposals wait for the next turn */
+    bool recorded; /* the events go into a flight record, which needs their checksums */
+    dgraft_index applied;
+    const struct sessions *sessions; /* after entry `applied` */
+};
+
+/* requests.c */
+
+/* Returns false if there is no memory. It must be closed in any case. */
+bool dgraft_requests_open(struct requests *requests, struct sender *sender, struct peers *peers);
+/* Passes an OUTCOME to the request that it is for. */
+void dgraft_requests_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome);
+/* Answers everything that depended on the log, before the storage is opened again. */
+void dgraft_requests_reset(struct requests *requests);
+/* Answers everything, because the node closes. */
+void dgraft_requests_end(struct requests *requests);
+void dgraft_requests_close(struct requests *requests);
+dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests);
+
+/* requests_inbox.c */
+
+/* Returns how many proposals are in the inbox. */
+uint32_t dgraft_inbox_proposals(const struct requests *requests);
+/* Refuses all further requests. */
+void dgraft_inbox_close(struct requests *requests);
+/* Returns whether a request waits that the next turn can handle. */
+bool dgraft_inbox_waits(const struct requests *requests);
+/* As dgraft_driver_snapshot. */
+enum dgraft_status dgraft_inbox_ask_snapshot(struct requests *requests);
+/* Returns whether a snapshot was requested, and sets the answer to the next request: BUSY if one was, otherwise
+ * `status`. */
+bool dgraft_inbox_take_snapshot(struct requests *requests, enum dgraft_status status);
+
+/* requests_proposals.c */
+
+/* As dgraft_driver_propose. */
+enum dgraft_status dgraft_proposals_submit(struct requests *requests, struct dgraft_proposal *proposal);
+/* Takes the proposals from the inbox. Returns how many wait. */
+uint32_t dgraft_proposals_take_in(struct requests *requests);
+/* Returns how many of them should be sent before the others are encoded. */
+uint32_t dgraft_proposals_ahead(const struct requests *requests);
+/* Returns the next PROPOSE, as far as the round allows, and subtracts from it. */
+bool dgraft_proposals_next_event(struct requests *requests, struct proposal_round *round, struct dgraft_event *event);
+/* Removes the entries after `keep` from the window, and answers their proposals. */
+void dgraft_proposals_overwrite_after(struct requests *requests, dgraft_index keep);
+/* The same for all entries. */
+void dgraft_proposals_drop(struct requests *requests);
+/* Answers UNKNOWN for the entries after `durable`: others may commit them, but this node will not apply them. */
+void dgraft_proposals_give_up_after(struct requests *requests, dgraft_index durable);
+/* Returns the payloads of overwritten proposals to the program, after the write that read them has ended. */
+void dgraft_proposals_release_written(struct requests *requests);
+/* Lets threads propose again after the turn has answered them. `unanswered` is how many proposals had no answer
+ * before. */
+void dgraft_proposals_let_propose(const struct requests *requests, uint32_t unanswered);
+/* As dgraft_proposals_answers_many. */
+bool dgraft_proposals_answers_many(const struct requests *requests);
+
+/* Only one thread at a time changes the number. */
+static inline void dgraft_proposals_count(struct requests *requests, uint32_t more)
+{
+    const uint32_t before = atomic_load_explicit(&requests->proposals.unanswered, memory_order_relaxed);
+    atomic_store_explicit(&requests->proposals.unanswered, before + more, memory_order_relaxed);
+}
+
+static inline void dgraft_proposals_answer(struct requests *requests, struct dgraft_proposal *proposal,
+                                           const struct dgraft_proposal_answer *said)
+{
+    assert(requests->proposals.unanswered > 0);
+    dgraft_proposals_count(requests, UINT32_MAX); /* one less */
+    proposal->under_way = 0;
+    dgraft_base_call_answered(requests->base, proposal, said);
+}
+
+/* Answers the proposal of a slot, if it has one. It is in the header because every command passes through it. */
+static inline void dgraft_proposals_answer_slot(struct requests *requests, struct window_slot *slot,
+                                                const struct dgraft_proposal_answer *said)
+{
+    struct dgraft_proposal *proposal = slot->proposal;
+    if (proposal != NULL) {
+        slot->proposal = NULL;
+        dgraft_proposals_answer(requests, proposal, said);
+    }
+}
+
+/* requests_encode.c */
+
+/* Encodes the proposals of the PROPOSE being stepped, and adds them to the window. */
+void dgraft_proposals_encode(struct requests *requests, const struct dgraft_action_write *write);
+/* Returns a payload to the program. */
+void dgraft_proposals_release(struct requests *requests, const struct dgraft_proposal *proposal);
+
+/* requests_sessions.c */
+
+/* As dgraft_driver_session_open and dgraft_driver_session_close. */
+enum dgraft_status dgraft_proposals_open_session(struct requests *requests, struct dgraft_proposal *proposal,
+                                                 uint64_t timeout_ns);
+enum dgraft_status dgraft_proposals_close_session(struct requests *requests, struct dgraft_proposal *proposal,
+                                                  dgraft_index session);
+/* Fills in the answer for a command that is not applied. Returns false for FRESH. */
+bool dgraft_proposals_set_verdict(enum session_verdict verdict, const struct session_done *done,
+                                  struct dgraft_proposal_answer *said);
+
+/* requests_reads.c */
+
+/* As dgraft_driver_read. */
+enum dgraft_status dgraft_reads_submit(struct requests *requests, struct dgraft_read *read);
+/* Returns a READ for all reads that wait. */
+bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *event);
+void dgraft_reads_take_index(struct requests *requests, const struct dgraft_action_read_ready *ready);
+/* Answers the reads whose index is applied. */
+void dgraft_reads_answer(struct requests *requests, dgraft_index applied);
+
+/* requests_changes.c */
+
+/* As dgraft_driver_change. */
+enum dgraft_status dgraft_changes_submit(struct requests *requests, struct dgraft_change *change);
+/* Return lists of changes: those that waited for voters, and those in the inbox. */
+struct dgraft_change *dgraft_changes_take_held(struct requests *requests);
+struct dgraft_change *dgraft_changes_take_in(struct requests *requests);
+/* Takes changes from such a list until one can be stepped, and returns its CHANGE. Call it until it returns false. */
+bool dgraft_changes_next_event(struct requests *requests, struct dgraft_change **list, struct dgraft_event *event);
+/* Returns a CHANGE that only writes addresses into the log, if one is due. */
+bool dgraft_changes_address_event(struct requests *requests, struct dgraft_event *event);
+/* Encodes the membership that the core made, adds it to the window, and writes it to `named`. */
+void dgraft_changes_encode(struct requests *requests, const struct dgraft_action_write *write,
+                           struct driver_named *named);
+
+/* requests_transfer.c */
+
+/* As dgraft_driver_transfer. */
+enum dgraft_status dgraft_transfer_submit(struct requests *requests, struct dgraft_transfer *transfer);
+bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *event);
+
+#endif

@@ -1,0 +1,326 @@
+/* Changes of the members: decides when one may be stepped, encodes the memberships that the core appends, with their
+ * addresses, and answers each change once. */
+#include "change_check.h"
+#include "requests_parts.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+/* How many changes may wait for their answers. */
+#define CHANGES_MAX 1024u
+
+static void answer(struct requests *requests, const struct dgraft_change *change,
+                   const struct dgraft_change_answer *said)
+{
+    dgraft_inbox_lock(requests)->changes_unanswered--;
+    dgraft_inbox_unlock(requests);
+    dgraft_base_call_changed(requests->base, change, said);
+}
+
+static void refuse(struct requests *requests, struct dgraft_change *change, enum dgraft_outcome reason, const char *why)
+{
+    struct dgraft_change_answer said = {.fate = DGRAFT_PROPOSAL_REFUSED,
+                                        .reason = reason,
+                                        .leader = requests->base->leads ? requests->base->identity.node : 0,
+                                        .why = why};
+    answer(requests, change, &said);
+}
+
+enum dgraft_status dgraft_changes_submit(struct requests *requests, struct dgraft_change *change)
+{
+    if (change->answered == NULL || change->kind < DGRAFT_CHANGE_ADD_LEARNER || change->kind > DGRAFT_CHANGE_MOVE) {
+        return DGRAFT_STATUS_MISUSE;
+    }
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    const enum dgraft_status status = door->closed                              ? DGRAFT_STATUS_CLOSED
+                                      : door->changes_unanswered >= CHANGES_MAX ? DGRAFT_STATUS_BUSY
+                                                                                : DGRAFT_OK;
+    if (status == DGRAFT_OK) {
+        change->next = NULL;
+        change->stepped_at_ns = 0;
+        door->changes_unanswered++;
+        struct dgraft_change **last = &door->changes;
+        while (*last != NULL) {
+            last = &(*last)->next;
+        }
+        *last = change;
+    }
+    dgraft_inbox_unlock(requests);
+    return status;
+}
+
+struct dgraft_change *dgraft_changes_take_in(struct requests *requests)
+{
+    if (!dgraft_inbox_has(requests, WAITING_CHANGES)) {
+        return NULL;
+    }
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    struct dgraft_change *came = door->changes;
+    door->changes = NULL;
+    dgraft_inbox_unlock(requests);
+    return came;
+}
+
+static const char *why_of(enum dgraft_outcome outcome)
+{
+    switch (outcome) {
+    case DGRAFT_OUTCOME_NOT_LEADER:
+        return "this node does not lead";
+    case DGRAFT_OUTCOME_DISK:
+        return "this node's disk failed";
+    case DGRAFT_OUTCOME_TRANSFERRING:
+        return "leadership is being transferred: try again";
+    case DGRAFT_OUTCOME_CHANGING:
+        return "another change is under way, or this leader has only just begun: try again shortly";
+    case DGRAFT_OUTCOME_INVALID:
+        return "the members that this would leave cannot be";
+    case DGRAFT_OUTCOME_BEHIND:
+        return "only a learner that has caught up can become a voter";
+    case DGRAFT_OUTCOME_UNKNOWN:
+    case DGRAFT_OUTCOME_LOST:
+        return "leadership was lost before it was committed: ask the new leader whether it happened";
+    case DGRAFT_OUTCOME_BUSY:
+    case DGRAFT_OUTCOME_TOO_LARGE:
+    case DGRAFT_OUTCOME_DONE:
+    case DGRAFT_OUTCOME_EXPIRED:
+        break;
+    }
+    return "";
+}
+
+/* Answers a change that is meant for another membership, or whose address the member already has. Returns false for any
+ * other change. */
+static bool answer_outdated(struct requests *requests, struct dgraft_change *change)
+{
+    const struct base *base = requests->base;
+    const struct dgraft_membership *now = dgraft_core_membership(base->core);
+    const bool meant = change->membership == 0 ||
+                       (change->membership == now->index &&
+                        change->membership_checksum == dgraft_members_checksum(&requests->peers->members.now));
+    if (meant && (change->kind != DGRAFT_CHANGE_MOVE || !dgraft_change_made(&requests->peers->members.now, change))) {
+        return false;
+    }
+    if (now->outgoing != 0 || now->index > base->commit) {
+        refuse(requests, change, DGRAFT_OUTCOME_CHANGING, why_of(DGRAFT_OUTCOME_CHANGING));
+        return true;
+    }
+    struct dgraft_change_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = base->identity.node};
+    if (!dgraft_change_made(&requests->peers->members.now, change)) {
+        said.fate = DGRAFT_PROPOSAL_REFUSED;
+        said.reason = DGRAFT_OUTCOME_INVALID;
+        said.why = "the members have changed since this was asked: look at them, and ask again";
+        said.outdated = true;
+    }
+    answer(requests, change, &said);
+    return true;
+}
+
+/* Checks whether the voters that answer and keep up would still be a majority. Answers from before the request prove
+ * nothing, because a node may have died since. So the change waits until enough voters have answered again and have the
+ * entries that were committed at the time of the request. This takes a heartbeat, also in a busy cluster. After two
+ * election timeouts the change is refused, unless the member itself does not keep up: then nothing waits for it, and
+ * the others need only answer. Returns whether the change may continue now. */
+static bool voters_suffice(struct requests *requests, struct dgraft_change *change, dgraft_node_set voters)
+{
+    const struct base *base = requests->base;
+    struct dgraft_core_status core;
+    char why[DGRAFT_WHY_BYTES];
+    dgraft_core_status(base->core, &core);
+    if (change->force || (core.membership.voters & ~voters) == 0) {
+        return true;
+    }
+    if (change->stepped_at_ns == 0) {
+        change->stepped_at_ns = base->now_ns;
+        change->stepped_round = core.round;
+        change->stepped_commit = core.commit;
+    }
+    dgraft_node_set lacks = dgraft_change_lacks(&core, voters, change->stepped_round, change->stepped_commit);
+    if (lacks == 0) {
+        return true;
+    }
+    if (base->now_ns - change->stepped_at_ns < 2 * base->options.core.election_timeout_ns) {
+        change->next = requests->changes.held;
+        requests->changes.held = change;
+        return false;
+    }
+    if (dgraft_node_set_has(lacks, change->member)) {
+        lacks = dgraft_change_lacks(&core, voters, change->stepped_round, 0);
+        if (lacks == 0) {
+            return true;
+        }
+    }
+    dgraft_change_explain(&requests->peers->members.now, change->member, lacks, why, sizeof why);
+    refuse(requests, change, DGRAFT_OUTCOME_INVALID, why);
+    return false;
+}
+
+/* Returns whether the others can still reach this leader if it gets another address. Old versions send only to the new
+ * one. If it is not known yet whether a member is of such a version, the change waits. */
+static bool stays_in_reach(struct requests *requests, struct dgraft_change *change)
+{
+    char why[DGRAFT_WHY_BYTES];
+    dgraft_node_id old = 0;
+    if (change->kind != DGRAFT_CHANGE_MOVE || change->member != requests->base->identity.node || change->force) {
+        return true;
+    }
+    if (!dgraft_peers_find_old(requests->peers, &old)) {
+        change->next = requests->changes.held;
+        requests->changes.held = change;
+        return false;
+    }
+    if (old != 0) {
+        (void)snprintf(
+            why, sizeof why,
+            "node %u leads, and node %u is of a version that would send only to the new address: upgrade node "
+            "%u first",
+            change->member, old, old);
+        refuse(requests, change, DGRAFT_OUTCOME_INVALID, why);
+    }
+    return old == 0;
+}
+
+/* Returns whether a change can be stepped now. If not, it is answered or held. */
+static bool may_step(struct requests *requests, struct dgraft_change *change, struct dgraft_membership *target)
+{
+    char why[DGRAFT_WHY_BYTES] = "";
+    if (!requests->base->leads) {
+        return true; /* the core refuses it, and names the leader */
+    }
+    if (answer_outdated(requests, change)) {
+        return false;
+    }
+    if (!dgraft_changes_make_target(requests, change, target, why, sizeof why)) {
+        refuse(requests, change, DGRAFT_OUTCOME_INVALID, why);
+        return false;
+    }
+    return stays_in_reach(requests, change) && voters_suffice(requests, change, target->voters);
+}
+
+bool dgraft_changes_next_event(struct requests *requests, struct dgraft_change **list, struct dgraft_event *event)
+{
+    struct driver_changes *changes = &requests->changes;
+    if (changes->stepped != NULL) {     /* the core has not refused the last one */
+        assert(changes->asked == NULL); /* it accepts one at a time */
+        changes->asked = changes->stepped;
+        changes->stepped = NULL;
+    }
+    while (*list != NULL) {
+        struct dgraft_change *change = *list;
+        *list = change->next;
+        *event = (struct dgraft_event){.kind = DGRAFT_EVENT_CHANGE};
+        if (may_step(requests, change, &event->u.change.target)) {
+            change->id = dgraft_base_next_id(requests->base);
+            event->u.change.id = change->id;
+            changes->stepped = change;
+            return true;
+        }
+    }
+    return false;
+}
+
+struct dgraft_change *dgraft_changes_take_held(struct requests *requests)
+{
+    struct dgraft_change *held = requests->changes.held;
+    requests->changes.held = NULL;
+    return held;
+}
+
+/* Writes addresses into the log that members were given while their nodes were stopped (moved_members.h), or that the
+ * program gives (peers_configured.c). The core refuses this until this leader has committed an entry: then the next
+ * turn tries again. Long addresses wait until every member can read them. */
+bool dgraft_changes_address_event(struct requests *requests, struct dgraft_event *event)
+{
+    const struct driver_members *members = &requests->peers->members;
+    const bool moved = members->moved_index != 0 && members->moved_index == members->index;
+    if (!requests->base->leads || requests->changes.asked != NULL ||
+        (!moved && !dgraft_peers_configured_due(requests->peers)) ||
+        (dgraft_changes_has_long_address(&members->now) &&
+         dgraft_peers_member_without(requests->peers, DGRAFT_UNDERSTANDS_LONG_NAMES) != 0)) {
+        return false;
+    }
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_CHANGE};
+    event->u.change.target = *dgraft_core_membership(requests->base->core);
+    event->u.change.target.outgoing = 0;
+    event->u.change.id = dgraft_base_next_id(requests->base);
+    return true;
+}
+
+void dgraft_changes_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome)
+{
+    struct dgraft_change **asked =
+        requests->changes.stepped != NULL ? &requests->changes.stepped : &requests->changes.asked;
+    struct dgraft_change *change = *asked;
+    const bool done = outcome->outcome == DGRAFT_OUTCOME_DONE;
+    const bool unknown = outcome->outcome == DGRAFT_OUTCOME_UNKNOWN;
+    if (change == NULL || change->id != outcome->id) {
+        return;
+    }
+    struct dgraft_change_answer said = {.reason = done ? 0 : outcome->outcome, .leader = outcome->leader};
+    said.fate = done ? DGRAFT_PROPOSAL_COMMITTED : unknown ? DGRAFT_PROPOSAL_UNKNOWN : DGRAFT_PROPOSAL_REFUSED;
+    said.why = why_of(outcome->outcome);
+    *asked = NULL;
+    answer(requests, change, &said);
+}
+
+/* Fills in the address of a member in a new membership. */
+static void address_fill(const struct requests *requests, struct dgraft_member *member)
+{
+    const struct dgraft_change *change = requests->changes.stepped;
+    const struct dgraft_member *known = dgraft_members_find(&requests->peers->members.now, member->id);
+    const bool moves = change != NULL && change->kind == DGRAFT_CHANGE_MOVE && change->member == member->id;
+    if (known != NULL && !moves) {
+        (void)snprintf(member->address, sizeof member->address, "%s",
+                       dgraft_peers_address_to_log(requests->peers, known));
+        return;
+    }
+    assert(change != NULL && change->member == member->id && change->address != NULL);
+    (void)snprintf(member->address, sizeof member->address, "%s", change->address);
+}
+
+void dgraft_changes_encode(struct requests *requests, const struct dgraft_action_write *write,
+                           struct driver_named *named)
+{
+    uint8_t payload[DGRAFT_MEMBERSHIP_BYTES_MAX];
+    const struct dgraft_membership *membership = dgraft_core_membership(requests->base->core);
+    struct dgraft_members *made = &named->members[0];
+    struct dgraft_record record = {
+        .entry = {.index = write->first, .term = write->entry_term, .kind = DGRAFT_ENTRY_MEMBERSHIP},
+        .log_time_ns = dgraft_log_stamp(requests->log)};
+    assert(membership->index == write->first);
+    named->count = 1;
+    named->told[0] = *membership;
+    *made = (struct dgraft_members){.count = 0};
+    for (dgraft_node_set left = dgraft_membership_all(membership); left != 0; left &= left - 1) {
+        struct dgraft_member *member = &made->items[made->count++];
+        member->id = dgraft_node_set_first(left);
+        member->roles = dgraft_membership_roles(membership, member->id);
+        member->store = dgraft_membership_store(membership, member->id);
+        address_fill(requests, member);
+    }
+    record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(made, payload);
+    record.payload = payload;
+    dgraft_log_append_record(requests->log, &record);
+}
+
+static void refuse_all(struct requests *requests, struct dgraft_change *left)
+{
+    while (left != NULL) {
+        struct dgraft_change *change = left;
+        left = change->next;
+        refuse(requests, change, DGRAFT_OUTCOME_NOT_LEADER, "this node is closing");
+    }
+}
+
+void dgraft_changes_close(struct requests *requests)
+{
+    refuse_all(requests, requests->changes.held);
+    refuse_all(requests, dgraft_changes_take_in(requests));
+    requests->changes.held = NULL;
+    if (requests->changes.asked != NULL) {
+        struct dgraft_change_answer said = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
+                                            .reason = DGRAFT_OUTCOME_UNKNOWN,
+                                            .why = "this node was closed before it was committed"};
+        answer(requests, requests->changes.asked, &said);
+        requests->changes.asked = NULL;
+    }
+}

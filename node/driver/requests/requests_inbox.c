@@ -1,0 +1,80 @@
+/* The queues through which any thread passes its requests to the driver (struct driver_door). */
+#include "machine_stream.h"
+#include "requests_parts.h"
+
+/* Taking the lock does not change anything that the driver's constness promises. */
+static pthread_mutex_t *lock_of(const struct requests *requests)
+{
+    return (pthread_mutex_t *)(uintptr_t)&requests->door.lock;
+}
+
+struct driver_door *dgraft_inbox_lock(struct requests *requests)
+{
+    (void)pthread_mutex_lock(lock_of(requests));
+    return &requests->door;
+}
+
+/* The caller stores its request before it checks whether the loop sleeps. The loop notes that it sleeps before it
+ * checks here. So at least one of them notices the other. */
+void dgraft_inbox_unlock(struct requests *requests)
+{
+    struct driver_door *door = &requests->door;
+    const unsigned waiting = (door->proposals.first != NULL ? WAITING_PROPOSALS : 0) |
+                             (door->reads.first != NULL ? WAITING_READS : 0) |
+                             (door->changes != NULL ? WAITING_CHANGES : 0) |
+                             (door->transfer != NULL ? WAITING_TRANSFER : 0) | (door->snapshot ? WAITING_SNAPSHOT : 0);
+    if (waiting != atomic_load_explicit(&door->waiting, memory_order_relaxed)) {
+        atomic_store(&door->waiting, waiting);
+    }
+    (void)pthread_mutex_unlock(lock_of(requests));
+}
+
+uint32_t dgraft_inbox_proposals(const struct requests *requests)
+{
+    (void)pthread_mutex_lock(lock_of(requests));
+    const uint32_t count = requests->door.proposals.count;
+    (void)pthread_mutex_unlock(lock_of(requests));
+    return count;
+}
+
+void dgraft_inbox_close(struct requests *requests)
+{
+    dgraft_inbox_lock(requests)->closed = true;
+    dgraft_inbox_unlock(requests);
+}
+
+bool dgraft_inbox_waits(const struct requests *requests)
+{
+    const unsigned waiting = atomic_load(&requests->door.waiting);
+    return requests->proposals.queue.first != NULL ||
+           (waiting & (WAITING_PROPOSALS | WAITING_CHANGES | WAITING_TRANSFER)) != 0 ||
+           ((waiting & WAITING_SNAPSHOT) != 0 && !requests->base->health.poisoned) ||
+           ((waiting & WAITING_READS) != 0 && requests->reads.groups_count < requests->reads.groups_max);
+}
+
+enum dgraft_status dgraft_inbox_ask_snapshot(struct requests *requests)
+{
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    const bool saves = dgraft_machine_saves(&requests->base->options.machine);
+    enum dgraft_status status = door->closed ? DGRAFT_STATUS_CLOSED : door->snapshot_status;
+    status = status == DGRAFT_OK && !saves ? DGRAFT_STATUS_UNSUPPORTED : status;
+    if (status == DGRAFT_OK && door->snapshot) {
+        status = DGRAFT_STATUS_BUSY;
+    }
+    door->snapshot = door->snapshot || status == DGRAFT_OK;
+    dgraft_inbox_unlock(requests);
+    return status;
+}
+
+bool dgraft_inbox_take_snapshot(struct requests *requests, enum dgraft_status status)
+{
+    if (!dgraft_inbox_has(requests, WAITING_SNAPSHOT) && requests->door.snapshot_status == status) {
+        return false; /* only this function writes the status */
+    }
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    const bool requested = door->snapshot;
+    door->snapshot = false;
+    door->snapshot_status = requested && status == DGRAFT_OK ? DGRAFT_STATUS_BUSY : status;
+    dgraft_inbox_unlock(requests);
+    return requested;
+}

@@ -1,0 +1,413 @@
+/* Proposals: queued by the user, stepped together in the next turn, framed when the core has given them their
+ * positions (requests_encode.c), and answered exactly once. */
+#include "requests_encode.h"
+
+#include <assert.h>
+#include <string.h>
+
+/* With more unanswered proposals than this, it is better for threads that propose to let the turn end first. */
+#define MANY_PROPOSALS 128u
+
+/* After how many answers in one turn it is worth waiting a little for the next proposals. */
+#define MANY_ANSWERS 16u
+
+/* Returns the value that marks a proposal as under way. A program does not set it by accident, even in uninitialized
+ * fields. */
+static uint64_t mark_of(const struct dgraft_proposal *proposal)
+{
+    return (uintptr_t)proposal ^ UINT64_C(0x9d3f6e1b5c27a84e);
+}
+
+static void push_proposal(struct proposal_queue *queue, struct dgraft_proposal *proposal)
+{
+    proposal->next = NULL;
+    proposal->under_way = mark_of(proposal);
+    if (queue->last != NULL) {
+        queue->last->next = proposal;
+    } else {
+        queue->first = proposal;
+    }
+    queue->last = proposal;
+    queue->count++;
+}
+
+static struct dgraft_proposal *pop_proposal(struct proposal_queue *queue)
+{
+    struct dgraft_proposal *proposal = queue->first;
+    if (proposal != NULL) {
+        queue->first = proposal->next;
+        queue->last = queue->first == NULL ? NULL : queue->last;
+        queue->count--;
+    }
+    return proposal;
+}
+
+/* Answers a proposal that is no longer in use. Without `released`, the program may free it once it is answered. */
+static void end(struct requests *requests, struct dgraft_proposal *proposal, const struct dgraft_proposal_answer *said)
+{
+    void (*released)(void *) = proposal->released;
+    void *context = proposal->context;
+    dgraft_proposals_answer(requests, proposal, said);
+    dgraft_base_call_released(requests->base, released, context);
+}
+
+/* Refuses a proposal that was not appended. */
+static void refuse(struct requests *requests, struct dgraft_proposal *proposal, enum dgraft_outcome reason,
+                   dgraft_node_id leader)
+{
+    struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_REFUSED, .reason = reason, .leader = leader};
+    end(requests, proposal, &said);
+}
+
+static size_t payload_bytes(const struct dgraft_proposal *proposal)
+{
+    size_t bytes = proposal->made_bytes;
+    for (size_t i = 0; i < piece_count(proposal); i++) {
+        if (proposal->pieces[i].iov_len > SIZE_MAX - bytes) {
+            return SIZE_MAX;
+        }
+        bytes += proposal->pieces[i].iov_len;
+    }
+    return bytes;
+}
+
+static uint32_t payload_checksum(const struct dgraft_proposal *proposal)
+{
+    uint32_t crc = proposal->made_bytes > 0 ? dgraft_crc32c(0, proposal->made, proposal->made_bytes) : 0;
+    for (size_t i = 0; i < piece_count(proposal); i++) {
+        crc = dgraft_crc32c(crc, proposal->pieces[i].iov_base, proposal->pieces[i].iov_len);
+    }
+    return crc;
+}
+
+static enum dgraft_status admit(const struct requests *requests, const struct dgraft_proposal *proposal,
+                                uint32_t waiting)
+{
+    if (payload_bytes(proposal) > requests->base->options.core.entry_bytes_max) {
+        return DGRAFT_STATUS_TOO_LARGE;
+    }
+    const uint32_t unanswered = atomic_load(&requests->proposals.unanswered);
+    return unanswered + waiting >= requests->base->options.proposals_max ? DGRAFT_STATUS_BUSY : DGRAFT_OK;
+}
+
+__attribute__((noinline)) static enum dgraft_status queue_at_door(struct requests *requests,
+                                                                  struct dgraft_proposal *proposal)
+{
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    const enum dgraft_status status =
+        door->closed ? DGRAFT_STATUS_CLOSED : admit(requests, proposal, door->proposals.count);
+    if (status == DGRAFT_OK) {
+        push_proposal(&door->proposals, proposal);
+    }
+    dgraft_inbox_unlock(requests);
+    return status;
+}
+
+static inline enum dgraft_status queue_proposal(struct requests *requests, struct dgraft_proposal *proposal,
+                                                enum dgraft_entry_kind kind, const uint8_t *made)
+{
+    if (proposal->answered == NULL || proposal->under_way == mark_of(proposal)) {
+        return DGRAFT_STATUS_MISUSE;
+    }
+    proposal->kind = kind;
+    proposal->made_bytes = made != NULL ? DGRAFT_SESSION_BYTES : 0;
+    if (made != NULL) {
+        memcpy(proposal->made, made, DGRAFT_SESSION_BYTES);
+    }
+    /* Proposals from a callback need no lock, unless earlier ones are still in the queue for other threads. */
+    if (!dgraft_base_in_callback(requests->base) || dgraft_inbox_has(requests, WAITING_PROPOSALS)) {
+        return queue_at_door(requests, proposal);
+    }
+    const enum dgraft_status status = admit(requests, proposal, 0);
+    if (status == DGRAFT_OK) {
+        push_proposal(&requests->proposals.queue, proposal);
+        dgraft_proposals_count(requests, 1);
+        requests->proposals.total++;
+    }
+    return status;
+}
+
+enum dgraft_status dgraft_proposals_queue(struct requests *requests, struct dgraft_proposal *proposal,
+                                          enum dgraft_entry_kind kind, const uint8_t *made)
+{
+    return queue_proposal(requests, proposal, kind, made);
+}
+
+uint32_t dgraft_proposals_take_in(struct requests *requests)
+{
+    struct proposal_queue *queue = &requests->proposals.queue;
+    if (!dgraft_inbox_has(requests, WAITING_PROPOSALS)) {
+        return queue->count;
+    }
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    const struct proposal_queue came = door->proposals;
+    door->proposals = (struct proposal_queue){0};
+    dgraft_proposals_count(requests, came.count);
+    dgraft_inbox_unlock(requests);
+    *(queue->last != NULL ? &queue->last->next : &queue->first) = came.first;
+    queue->last = came.last;
+    queue->count += came.count;
+    requests->proposals.total += came.count;
+    return queue->count;
+}
+
+__attribute__((noinline)) static enum dgraft_status propose_in_session(struct requests *requests,
+                                                                       struct dgraft_proposal *proposal)
+{
+    const struct dgraft_session_head head = {.session = proposal->session, .sequence = proposal->sequence};
+    uint8_t made[DGRAFT_SESSION_BYTES];
+    if (head.session > DGRAFT_RECORD_NUMBER_MAX || head.sequence == 0 || head.sequence > DGRAFT_RECORD_NUMBER_MAX) {
+        return DGRAFT_STATUS_MISUSE;
+    }
+    dgraft_session_head_encode(&head, made);
+    return dgraft_proposals_queue(requests, proposal, DGRAFT_ENTRY_COMMAND, made);
+}
+
+enum dgraft_status dgraft_proposals_submit(struct requests *requests, struct dgraft_proposal *proposal)
+{
+    return proposal->session == 0 ? queue_proposal(requests, proposal, DGRAFT_ENTRY_COMMAND, NULL)
+                                  : propose_in_session(requests, proposal);
+}
+
+/* Answers a leader's proposal if the result is already known. Returns false if it is not. Only a leader does this:
+ * another node's disk may be from an earlier cluster, whose sessions had the same numbers. */
+static bool settle(struct requests *requests, const struct proposal_round *round, struct dgraft_proposal *proposal)
+{
+    if (proposal->made_bytes == 0 || !requests->base->leads) {
+        return false;
+    }
+    struct dgraft_proposal_answer said = {.leader = requests->base->identity.node};
+    if (!dgraft_proposals_answer_from_session(requests, round, proposal, &said)) {
+        return false;
+    }
+    (void)pop_proposal(&requests->proposals.queue);
+    end(requests, proposal, &said);
+    return true;
+}
+
+/* Returns whether a proposal is a small command in one piece and in no session. Runs of those are framed together. */
+static bool is_plain(const struct dgraft_proposal *proposal, size_t small_bytes)
+{
+    return proposal->kind == DGRAFT_ENTRY_COMMAND && proposal->made_bytes == 0 && proposal->piece_count == 1 &&
+           proposal->pieces[0].iov_len <= small_bytes;
+}
+
+/* Begins a group with the plain proposals at the front of the queue: at most `most`, until their records take
+ * bytes_max. Their checksums are computed when they are framed. Returns the size of their records. */
+static size_t take_plain(struct requests *requests, uint32_t most, size_t bytes_max)
+{
+    struct driver_proposals *proposals = &requests->proposals;
+    struct dgraft_proposal *proposal = proposals->queue.first;
+    const size_t small_bytes = requests->base->options.small_bytes;
+    size_t bytes = 0;
+    uint32_t count = 0;
+    for (; count < most && bytes < bytes_max && is_plain(proposal, small_bytes); count++) {
+        const uint32_t size = (uint32_t)proposal->pieces[0].iov_len;
+        proposals->entries[count] = (struct dgraft_entry){.payload_bytes = size, .kind = DGRAFT_ENTRY_COMMAND};
+        proposals->copies[count] = NULL;
+        proposals->group[count] = proposal;
+        bytes += dgraft_record_bytes(size);
+        proposal = proposal->next;
+    }
+    proposals->queue.first = proposal;
+    proposals->queue.last = proposal == NULL ? NULL : proposals->queue.last;
+    proposals->queue.count -= count;
+    proposals->group_count = count;
+    proposals->plain_count = count;
+    return bytes;
+}
+
+/* Takes the next group, all of one kind, from the queue, and subtracts its size from the round. Returns how many
+ * bytes its records need in the ring. */
+static size_t take_group(struct requests *requests, struct proposal_round *round)
+{
+    struct driver_proposals *proposals = &requests->proposals;
+    const size_t fitting = requests->log->ring.chunk_bytes - DRIVER_MADE_ROOM -
+                           dgraft_record_bytes((uint32_t)requests->base->options.small_bytes);
+    const uint32_t most = round->left < DRIVER_GROUP_MAX ? round->left : DRIVER_GROUP_MAX;
+    size_t ring_bytes = take_plain(requests, round->recorded ? 0 : most, round->room < fitting ? round->room : fitting);
+    round->left -= proposals->group_count;
+    round->room -= ring_bytes < round->room ? ring_bytes : round->room;
+    while (round->left > 0 && round->room > 0 && proposals->group_count < DRIVER_GROUP_MAX) {
+        struct dgraft_proposal *proposal = proposals->queue.first;
+        size_t bytes = payload_bytes(proposal);
+        size_t record = ring_bytes_of(requests, proposal, bytes);
+        if (ring_bytes + record + DRIVER_MADE_ROOM > requests->log->ring.chunk_bytes ||
+            (proposals->group_count > 0 && proposals->entries[0].kind != proposal->kind)) {
+            break;
+        }
+        round->left--;
+        if (settle(requests, round, proposal)) {
+            continue;
+        }
+        struct dgraft_buffer *copy = NULL;
+        if (is_copied(requests, proposal, bytes)) {
+            copy = dgraft_buffer_new(dgraft_record_bytes((uint32_t)bytes));
+            if (copy == NULL) {
+                refuse(requests, pop_proposal(&proposals->queue), DGRAFT_OUTCOME_BUSY, 0);
+                continue;
+            }
+        }
+        proposals->copies[proposals->group_count] = copy;
+        ring_bytes += record;
+        const size_t cost = dgraft_record_bytes((uint32_t)bytes);
+        round->room -= cost < round->room ? cost : round->room;
+        struct dgraft_entry *entry = &proposals->entries[proposals->group_count];
+        *entry = (struct dgraft_entry){.payload_bytes = (uint32_t)bytes, .kind = proposal->kind};
+        entry->checksum = payload_checksum(proposal);
+        proposals->group[proposals->group_count++] = pop_proposal(&proposals->queue);
+    }
+    return ring_bytes;
+}
+
+static void refuse_group(struct requests *requests, uint32_t skip, uint32_t count, enum dgraft_outcome reason,
+                         dgraft_node_id leader)
+{
+    for (uint32_t i = skip; i < skip + count; i++) {
+        struct dgraft_proposal *proposal = requests->proposals.group[i];
+        dgraft_buffer_release(requests->proposals.copies[i]);
+        refuse(requests, proposal, reason, leader);
+    }
+}
+
+bool dgraft_proposals_next_event(struct requests *requests, struct proposal_round *round, struct dgraft_event *event)
+{
+    struct driver_proposals *proposals = &requests->proposals;
+    while (round->left > 0 && round->room > 0) {
+        const size_t bytes = take_group(requests, round);
+        if (proposals->group_count == 0) {
+            continue;
+        }
+        if (!dgraft_record_ring_reserve(&requests->log->ring, bytes + DRIVER_MADE_ROOM) ||
+            !dgraft_window_reserve(&requests->log->window, (size_t)proposals->group_count + 2)) {
+            refuse_group(requests, 0, proposals->group_count, DGRAFT_OUTCOME_BUSY, 0);
+            continue;
+        }
+        *event = (struct dgraft_event){.kind = DGRAFT_EVENT_PROPOSE};
+        event->u.propose = (struct dgraft_event_propose){.entries = proposals->entries,
+                                                         .count = proposals->group_count,
+                                                         .kind = proposals->entries[0].kind,
+                                                         .id = dgraft_base_next_id(requests->base)};
+        return true;
+    }
+    return false;
+}
+
+/* If no follower is busy, it is
+ * half of them, so that all nodes work at the same time. If a sync takes long, one for all proposals is better for the
+ * followers. */
+uint32_t dgraft_proposals_ahead(const struct requests *requests)
+{
+    const uint32_t waiting = requests->proposals.queue.count;
+    const bool idle = requests->proposals.unanswered == waiting;
+    return requests->log->writing.quick && idle ? waiting / 2 : 0;
+}
+
+/* Memory that a write under way may still read is kept until the write
+ * ends. */
+void dgraft_proposals_overwrite_after(struct requests *requests, dgraft_index keep)
+{
+    struct window *window = &requests->log->window;
+    bool writing = dgraft_log_write_state(requests->log) != WRITE_IDLE;
+    if (window->first != window->end && window->end - 1 > keep) {
+        dgraft_sender_flush_appends(requests->sender);
+    }
+    while (window->first != window->end && window->end - 1 > keep) {
+        struct window_slot slot = dgraft_window_pop(window);
+        struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
+                                              .reason = DGRAFT_OUTCOME_LOST,
+                                              .position = {slot.entry.index, slot.entry.term}};
+        dgraft_proposals_answer_slot(requests, &slot, &said);
+        if (slot.gathered != NULL && writing) {
+            push_proposal(&requests->proposals.zombies, slot.gathered);
+        } else if (slot.gathered != NULL) {
+            dgraft_proposals_release(requests, slot.gathered);
+        }
+        dgraft_buffer_release(slot.buffer);
+    }
+    if (window->first == window->end) {
+        dgraft_window_restart(window, keep + 1);
+    }
+}
+
+void dgraft_proposals_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome)
+{
+    if (outcome->outcome != DGRAFT_OUTCOME_UNKNOWN && outcome->outcome != DGRAFT_OUTCOME_LOST) {
+        refuse_group(requests, outcome->skip, outcome->count, outcome->outcome, outcome->leader);
+        return;
+    }
+    for (dgraft_index index = outcome->first; index <= outcome->last; index++) {
+        struct window_slot *slot = dgraft_window_at(&requests->log->window, index);
+        if (slot != NULL) {
+            struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
+                                                  .reason = outcome->outcome,
+                                                  .position = {slot->entry.index, slot->entry.term},
+                                                  .leader = outcome->leader};
+            dgraft_proposals_answer_slot(requests, slot, &said);
+        }
+    }
+}
+
+void dgraft_proposals_give_up_after(struct requests *requests, dgraft_index durable)
+{
+    const struct window *window = &requests->log->window;
+    dgraft_index index = durable + 1 > window->first ? durable + 1 : window->first;
+    for (; index < window->end; index++) {
+        struct window_slot *slot = dgraft_window_at(window, index);
+        assert(slot != NULL);
+        struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
+                                              .reason = DGRAFT_OUTCOME_UNKNOWN,
+                                              .position = {slot->entry.index, slot->entry.term}};
+        dgraft_proposals_answer_slot(requests, slot, &said);
+    }
+}
+
+void dgraft_proposals_close(struct requests *requests)
+{
+    struct window *window = &requests->log->window;
+    (void)dgraft_proposals_take_in(requests);
+    for (struct dgraft_proposal *proposal = pop_proposal(&requests->proposals.queue); proposal != NULL;
+         proposal = pop_proposal(&requests->proposals.queue)) {
+        refuse(requests, proposal, DGRAFT_OUTCOME_NOT_LEADER, 0);
+    }
+    dgraft_proposals_give_up_after(requests, 0);
+    dgraft_sender_flush_appends(requests->sender);
+    for (dgraft_index index = window->first; index != window->end; index++) {
+        struct window_slot *slot = dgraft_window_at(window, index);
+        assert(slot != NULL);
+        if (slot->gathered != NULL) {
+            dgraft_proposals_release(requests, dgraft_window_forget_payload(window, slot));
+        }
+    }
+}
+
+void dgraft_proposals_drop(struct requests *requests)
+{
+    dgraft_proposals_give_up_after(requests, 0);
+    dgraft_proposals_overwrite_after(requests, requests->log->window.first - 1);
+}
+
+void dgraft_proposals_release_written(struct requests *requests)
+{
+    struct proposal_queue *zombies = &requests->proposals.zombies;
+    for (struct dgraft_proposal *proposal = pop_proposal(zombies); proposal != NULL; proposal = pop_proposal(zombies)) {
+        proposal->under_way = 0; /* after this call it is the program's again */
+        dgraft_proposals_release(requests, proposal);
+    }
+}
+
+/* Callbacks that propose again themselves keep the number of unanswered proposals up, and nothing needs to wait. */
+void dgraft_proposals_let_propose(const struct requests *requests, uint32_t unanswered)
+{
+    const struct driver_threads *threads = &requests->base->calls.threads;
+    if (threads->make_way != NULL && requests->proposals.unanswered + MANY_ANSWERS <= unanswered) {
+        threads->make_way(threads->context);
+    }
+}
+
+bool dgraft_proposals_answers_many(const struct requests *requests)
+{
+    const uintptr_t thread = atomic_load_explicit(&requests->base->calls.thread, memory_order_relaxed);
+    return thread != 0 && thread != (uintptr_t)pthread_self() &&
+           atomic_load_explicit(&requests->proposals.unanswered, memory_order_relaxed) > MANY_PROPOSALS;
+}

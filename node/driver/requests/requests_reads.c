@@ -1,0 +1,195 @@
+/* Reads: all that wait are passed to the core under one id, and are answered when the state machine has applied the
+ * index that it returns. */
+#include "requests_parts.h"
+
+/* How long reads wait for this node's state machine, in election timeouts. The node may have been isolated or removed
+ * after its leader told it the index, and never reach it. The client can then ask another node. */
+#define GIVE_UP_TIMEOUTS 10u
+
+static struct dgraft_read *pop_read(struct read_queue *queue)
+{
+    struct dgraft_read *read = queue->first;
+    if (read != NULL) {
+        queue->first = read->next;
+        queue->last = queue->first == NULL ? NULL : queue->last;
+        queue->count--;
+    }
+    return read;
+}
+
+static void end_reads(struct requests *requests, struct read_queue *queue, enum dgraft_status status,
+                      dgraft_node_id leader)
+{
+    struct read_queue taken = *queue;
+    *queue = (struct read_queue){0};
+    for (struct dgraft_read *read = pop_read(&taken); read != NULL; read = pop_read(&taken)) {
+        dgraft_base_call_ready(requests->base, read, status, leader);
+    }
+}
+
+static struct read_group *find_group(struct requests *requests, uint64_t id)
+{
+    for (uint32_t i = 0; i < requests->reads.groups_count; i++) {
+        if (requests->reads.groups[i].id == id) {
+            return &requests->reads.groups[i];
+        }
+    }
+    return NULL;
+}
+
+static struct read_queue remove_group(struct requests *requests, struct read_group *group)
+{
+    struct read_queue reads = group->reads;
+    *group = requests->reads.groups[--requests->reads.groups_count];
+    return reads;
+}
+
+void dgraft_reads_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome)
+{
+    struct read_group *group = find_group(requests, outcome->id);
+    if (group != NULL) {
+        struct read_queue reads = remove_group(requests, group);
+        end_reads(requests, &reads,
+                  outcome->outcome == DGRAFT_OUTCOME_BUSY ? DGRAFT_STATUS_BUSY : DGRAFT_STATUS_NOT_LEADER,
+                  outcome->leader);
+    }
+}
+
+enum dgraft_status dgraft_reads_submit(struct requests *requests, struct dgraft_read *read)
+{
+    if (read->ready == NULL) {
+        return DGRAFT_STATUS_MISUSE;
+    }
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    enum dgraft_status status = DGRAFT_OK;
+    if (door->closed) {
+        status = DGRAFT_STATUS_CLOSED;
+    } else if (door->reads.count >= requests->base->options.proposals_max) {
+        status = DGRAFT_STATUS_BUSY;
+    } else {
+        read->next = NULL;
+        *(door->reads.last != NULL ? &door->reads.last->next : &door->reads.first) = read;
+        door->reads.last = read;
+        door->reads.count++;
+    }
+    dgraft_inbox_unlock(requests);
+    return status;
+}
+
+/* Takes the reads requested since the last turn. */
+static void take_in(struct requests *requests)
+{
+    struct read_queue *queue = &requests->reads.queue;
+    if (!dgraft_inbox_has(requests, WAITING_READS)) {
+        return;
+    }
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    const struct read_queue came = door->reads;
+    door->reads = (struct read_queue){0};
+    dgraft_inbox_unlock(requests);
+    *(queue->last != NULL ? &queue->last->next : &queue->first) = came.first;
+    queue->last = came.last;
+    queue->count += came.count;
+}
+
+bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *event)
+{
+    /* If all groups are in use, the reads wait for the next turn: an answer frees one. */
+    if (requests->reads.groups_count == requests->reads.groups_max) {
+        return false;
+    }
+    take_in(requests);
+    if (requests->reads.queue.first == NULL) {
+        return false;
+    }
+    struct read_group *group = &requests->reads.groups[requests->reads.groups_count++];
+    *group = (struct read_group){.reads = requests->reads.queue, .id = dgraft_base_next_id(requests->base)};
+    requests->reads.queue = (struct read_queue){0};
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_READ, .u.read.id = group->id};
+    return true;
+}
+
+void dgraft_reads_take_index(struct requests *requests, const struct dgraft_action_read_ready *ready)
+{
+    struct read_group *group = find_group(requests, ready->id);
+    if (group != NULL) {
+        /* Index 0 means "not answered" in a group. A read of an empty log waits for nothing. */
+        group->index = ready->index > 0 ? ready->index : 1;
+        group->lease_until_ns = ready->lease_until_ns;
+        group->give_up_at_ns =
+            requests->base->now_ns + GIVE_UP_TIMEOUTS * requests->base->options.core.election_timeout_ns;
+    }
+}
+
+/* Returns whether a lease has expired: this thread may have been suspended since the core checked it. */
+static bool lease_over(const struct requests *requests, const struct read_group *group)
+{
+    return group->lease_until_ns != 0 &&
+           requests->base->options.clock(requests->base->options.clock_context) >= group->lease_until_ns;
+}
+
+/* Puts the reads of a group back at the front of the queue. */
+static void ask_again(struct requests *requests, struct read_queue reads)
+{
+    reads.last->next = requests->reads.queue.first;
+    reads.last = requests->reads.queue.last != NULL ? requests->reads.queue.last : reads.last;
+    reads.count += requests->reads.queue.count;
+    requests->reads.queue = reads;
+}
+
+static dgraft_node_id leader_of(const struct requests *requests)
+{
+    struct dgraft_core_status core;
+    dgraft_core_status(requests->base->core, &core);
+    return core.leader;
+}
+
+void dgraft_reads_answer(struct requests *requests, dgraft_index applied)
+{
+    const struct base *base = requests->base;
+    uint32_t i = 0;
+    requests->reads.give_up_at_ns = UINT64_MAX;
+    while (i < requests->reads.groups_count) {
+        struct read_group *group = &requests->reads.groups[i];
+        if (group->index == 0) {
+            i++;
+            continue;
+        }
+        if (group->index > applied && base->now_ns >= group->give_up_at_ns) {
+            struct read_queue late = remove_group(requests, group);
+            end_reads(requests, &late, DGRAFT_STATUS_NOT_LEADER, 0);
+            continue;
+        }
+        if (group->index > applied) {
+            const dgraft_time_ns at = group->give_up_at_ns;
+            requests->reads.give_up_at_ns = at < requests->reads.give_up_at_ns ? at : requests->reads.give_up_at_ns;
+            i++;
+            continue;
+        }
+        const bool again = lease_over(requests, group);
+        struct read_queue reads = remove_group(requests, group);
+        if (again) {
+            ask_again(requests, reads);
+        } else {
+            end_reads(requests, &reads, DGRAFT_OK, base->leads ? base->identity.node : leader_of(requests));
+        }
+    }
+}
+
+void dgraft_reads_drop(struct requests *requests)
+{
+    while (requests->reads.groups_count > 0) {
+        struct read_queue reads = remove_group(requests, &requests->reads.groups[0]);
+        end_reads(requests, &reads, DGRAFT_STATUS_NOT_LEADER, 0);
+    }
+}
+
+void dgraft_reads_close(struct requests *requests)
+{
+    take_in(requests);
+    end_reads(requests, &requests->reads.queue, DGRAFT_STATUS_CLOSED, 0);
+    while (requests->reads.groups_count > 0) {
+        struct read_queue reads = remove_group(requests, &requests->reads.groups[0]);
+        end_reads(requests, &reads, DGRAFT_STATUS_CLOSED, 0);
+    }
+}

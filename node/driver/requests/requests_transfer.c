@@ -1,0 +1,72 @@
+/* Transfers of leadership: one at a time is requested, and its result is reported once. */
+#include "requests_parts.h"
+
+enum dgraft_status dgraft_transfer_submit(struct requests *requests, struct dgraft_transfer *transfer)
+{
+    if (transfer->ended == NULL) {
+        return DGRAFT_STATUS_MISUSE;
+    }
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    enum dgraft_status status = door->closed         ? DGRAFT_STATUS_CLOSED
+                                : door->transferring ? DGRAFT_STATUS_BUSY
+                                                     : DGRAFT_OK;
+    if (status == DGRAFT_OK) {
+        door->transfer = transfer;
+        door->transferring = true;
+    }
+    dgraft_inbox_unlock(requests);
+    return status;
+}
+
+/* Returns a transfer requested since the last turn; NULL: none. */
+static struct dgraft_transfer *take_in(struct requests *requests)
+{
+    if (!dgraft_inbox_has(requests, WAITING_TRANSFER)) {
+        return NULL;
+    }
+    struct driver_door *door = dgraft_inbox_lock(requests);
+    struct dgraft_transfer *came = door->transfer;
+    door->transfer = NULL;
+    dgraft_inbox_unlock(requests);
+    return came;
+}
+
+bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *event)
+{
+    struct dgraft_transfer *came = take_in(requests);
+    if (came == NULL) {
+        return false;
+    }
+    requests->transfer.asked = came;
+    requests->transfer.id = dgraft_base_next_id(requests->base);
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER};
+    event->u.transfer = (struct dgraft_event_transfer){.id = requests->transfer.id, .target = came->target};
+    return true;
+}
+
+static void end_transfer(struct requests *requests, enum dgraft_outcome how, dgraft_node_id leader)
+{
+    struct dgraft_transfer *transfer = requests->transfer.asked;
+    requests->transfer.asked = NULL;
+    dgraft_inbox_lock(requests)->transferring = false; /* `ended` may request the next one */
+    dgraft_inbox_unlock(requests);
+    dgraft_base_call_ended(requests->base, transfer, how, leader);
+}
+
+void dgraft_transfer_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome)
+{
+    if (requests->transfer.asked != NULL && requests->transfer.id == outcome->id) {
+        end_transfer(requests, outcome->outcome, outcome->leader);
+    }
+}
+
+/* Ends a transfer because the node closes: it is unknown whether the target will lead. */
+void dgraft_transfer_end(struct requests *requests)
+{
+    if (requests->base->closing && requests->transfer.asked == NULL) {
+        requests->transfer.asked = take_in(requests);
+    }
+    if (requests->transfer.asked != NULL) {
+        end_transfer(requests, DGRAFT_OUTCOME_UNKNOWN, 0);
+    }
+}

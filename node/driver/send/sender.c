@@ -1,0 +1,123 @@
+/* Opens and closes the sender, flushes the transports, and runs the fragments (sender.h). */
+#include "sender_parts.h"
+
+#include <stdlib.h>
+
+/* Returns the size of the largest frame that a peer with the same configuration sends: one entry and small ones with
+ * it, or a part of a snapshot. */
+static size_t message_bytes_max(const struct dgraft_config *config)
+{
+    const size_t append = dgraft_record_bytes(config->entry_bytes_max) + 65536;
+    const size_t chunk = (size_t)config->snapshot_chunk_bytes + 8;
+    return DGRAFT_FRAME_HEAD_MAX + (append > chunk ? append : chunk);
+}
+
+/* Messages of the largest size for which there is always room. Clients get half of it, and each sends four at once. If
+ * a client's later messages took the room of its oldest, it would keep repeating that one, and finish none. */
+enum { INCOMING_MESSAGES_MIN = 32, OUTGOING_MESSAGES_MIN = 6 };
+
+static size_t fragmented_bytes_max(const struct dgraft_driver_options *options, size_t messages_min)
+{
+    const size_t least = messages_min * message_bytes_max(&options->core);
+    if (options->fragmented_bytes_max == 0) {
+        return (size_t)64 * 1024 * 1024;
+    }
+    return options->fragmented_bytes_max > least ? options->fragmented_bytes_max : least;
+}
+
+static enum dgraft_status open_fragments(struct sender *sender)
+{
+    const struct dgraft_driver_options *options = &sender->base->options;
+    struct dgraft_fragments_options fragments = {
+        .seed = options->fragment_seed,
+        .message_bytes_max = message_bytes_max(&options->core),
+        .incoming_bytes_max = fragmented_bytes_max(options, INCOMING_MESSAGES_MIN),
+        .outgoing_bytes_max = fragmented_bytes_max(options, OUTGOING_MESSAGES_MIN),
+        .give_up_ns = 20 * options->core.election_timeout_ns,
+        .queue_delay_ns = dgraft_sender_queue_delay_ns(sender)};
+    const enum dgraft_status status = dgraft_fragments_open(&fragments, options->transport, &sender->fragments);
+    return status == DGRAFT_OK && options->client_transport != NULL
+               ? dgraft_fragments_open(&fragments, options->client_transport, &sender->client_fragments)
+               : status;
+}
+
+enum dgraft_status dgraft_sender_open(struct sender *sender, const struct peers *peers, struct dgraft_why *why)
+{
+    sender->base = peers->base;
+    sender->log = peers->log;
+    sender->peers = peers;
+    (void)pthread_mutex_init(&sender->answers_lock, NULL); /* on Linux it cannot fail without attributes */
+    sender->heads = calloc(DRIVER_HEADS_MAX, sizeof *sender->heads);
+    if (sender->heads == NULL ||
+        !dgraft_bytes_reserve(&sender->scratch,
+                              sender->base->options.transport->datagram_bytes_max + DRIVER_FRAGMENTED_BYTES) ||
+        !dgraft_pieces_add(&sender->pieces, sender->heads, 1)) {
+        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "%s", dgraft_status_text(DGRAFT_STATUS_NO_MEMORY));
+    }
+    const enum dgraft_status status = open_fragments(sender);
+    return status == DGRAFT_OK ? status : dgraft_why_set(why, status, "fragments: %s", dgraft_status_text(status));
+}
+
+void dgraft_sender_close(struct sender *sender)
+{
+    dgraft_fragments_close(sender->fragments);
+    dgraft_fragments_close(sender->client_fragments);
+    (void)pthread_mutex_destroy(&sender->answers_lock);
+    free(sender->fetched.bytes);
+    free(sender->scratch.bytes);
+    free(sender->heads);
+    free(sender->pieces.items);
+}
+
+void dgraft_sender_flush(struct sender *sender)
+{
+    sender->base->options.transport->ops->flush(sender->base->options.transport);
+    sender->heads_count = 0;
+}
+
+void dgraft_sender_flush_appends(struct sender *sender)
+{
+    if (sender->heads_count > 0) {
+        dgraft_sender_flush(sender);
+    }
+}
+
+void dgraft_sender_flush_all(struct sender *sender)
+{
+    struct dgraft_transport *clients = sender->base->options.client_transport;
+    dgraft_sender_flush(sender);
+    if (clients != NULL) {
+        clients->ops->flush(clients);
+    }
+}
+
+void dgraft_sender_wake(struct sender *sender)
+{
+    const struct base *base = sender->base;
+    if (base->now_ns < sender->fragments_at_ns) {
+        return;
+    }
+    sender->fragments_at_ns = dgraft_fragments_wake(sender->fragments, base->now_ns);
+    if (sender->client_fragments != NULL) {
+        dgraft_time_ns at = dgraft_fragments_wake(sender->client_fragments, base->now_ns);
+        sender->fragments_at_ns = at < sender->fragments_at_ns ? at : sender->fragments_at_ns;
+    }
+}
+
+bool dgraft_sender_reassemble(struct sender *sender, struct dgraft_fragments *fragments,
+                              const struct dgraft_datagram *datagram, struct dgraft_datagram *message,
+                              enum dgraft_refusal *refusal)
+{
+    sender->fragments_at_ns = 0;
+    return dgraft_fragments_receive(fragments, sender->base->now_ns, datagram, message, refusal);
+}
+
+void dgraft_sender_note_message(struct sender *sender, const struct dgraft_message *message, uint64_t token)
+{
+    if (message->type == DGRAFT_MESSAGE_APPEND_ACK) {
+        dgraft_sender_flow_acknowledged(sender, message);
+    }
+    if (token != 0) {
+        sender->asked[message->from] = token;
+    }
+}

@@ -1,0 +1,88 @@
+/* Sends the core's messages to peers, and answers to clients. It has the fragments of both transports. */
+#ifndef DGRAFT_NODE_SENDER_H
+#define DGRAFT_NODE_SENDER_H
+
+#include "peers.h"
+#include "sender_flow.h"
+
+/* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any path. */
+#define DRIVER_FRAGMENTED_BYTES (64u * 1024)
+
+/* How many appends may wait for a flush, because their heads are kept until then. */
+#define DRIVER_HEADS_MAX 128u
+
+/* A SEND of entries has receivers in datagrams, receivers in fragments, and some that must wait. */
+#define SENDER_REPORTS_MAX 3u
+
+struct deferred_answer;
+
+struct sender {
+    struct base *base;
+    struct log *log;
+    const struct peers *peers;
+    struct dgraft_fragments *fragments;
+    struct dgraft_fragments *client_fragments; /* NULL: clients use the peers' transport */
+    dgraft_time_ns fragments_at_ns;
+    struct pieces pieces;                    /* of the frame being made; the first one is its head */
+    uint8_t (*heads)[DGRAFT_FRAME_HEAD_MAX]; /* of appends sent since the last flush */
+    uint32_t heads_count;
+    struct bytes scratch;                                 /* for appends of records that are read from segments */
+    struct bytes fetched;                                 /* the same for answers to a FETCH */
+    struct dgraft_event_sent reports[SENDER_REPORTS_MAX]; /* how far the newest SEND got */
+    uint32_t reports_count;
+    uint64_t frames_sent;
+    uint64_t asked[DGRAFT_NODE_ID_MAX + 1]; /* token of each peer's newest question; 0: none, or answered */
+    pthread_mutex_t answers_lock;
+    struct deferred_answer *answers; /* to clients, given by the state machine while it applies */
+    struct driver_flow flow;
+};
+
+/* sender.c */
+
+/* Returns OK, NO_MEMORY or CONFIG. It must be closed in any case. */
+enum dgraft_status dgraft_sender_open(struct sender *sender, const struct peers *peers, struct dgraft_why *why);
+void dgraft_sender_close(struct sender *sender);
+/* Flushes the peers' transport. Appends are sent without copying heads and records; after this the transport no longer
+ * needs them. */
+void dgraft_sender_flush(struct sender *sender);
+/* The same, and flushes the clients' transport. */
+void dgraft_sender_flush_all(struct sender *sender);
+/* The same, if an append was sent since the last flush. Call it before records are released or overwritten. */
+void dgraft_sender_flush_appends(struct sender *sender);
+/* Sends and repeats fragments, if that is due. */
+void dgraft_sender_wake(struct sender *sender);
+/* Passes a fragment to one of the two sets of fragments, as dgraft_fragments_receive does. */
+bool dgraft_sender_reassemble(struct sender *sender, struct dgraft_fragments *fragments,
+                              const struct dgraft_datagram *datagram, struct dgraft_datagram *message,
+                              enum dgraft_refusal *refusal);
+/* Notes what a peer's message means for later sends, before the core gets it. `token` is that of its datagram. */
+void dgraft_sender_note_message(struct sender *sender, const struct dgraft_message *message, uint64_t token);
+
+/* sender_frames.c */
+
+/* Sends a message that has no payload. The core asks again, or gives up, at wake_at_ns. */
+void dgraft_sender_send_message(struct sender *sender, const struct dgraft_message *message, dgraft_node_set receivers,
+                                dgraft_time_ns wake_at_ns);
+/* Sends a message followed by a payload: as a datagram, or in fragments with this key. */
+void dgraft_sender_send_payload(struct sender *sender, const struct dgraft_action_send *send,
+                                const struct iovec *payload, uint64_t key);
+
+/* sender_appends.c */
+
+/* Sends an APPEND. Afterwards `reports` has what the core must be told. */
+void dgraft_sender_send_append(struct sender *sender, const struct dgraft_action_send *send);
+
+/* sender_fetched.c */
+
+/* Answers a FETCH. */
+void dgraft_sender_send_fetched(struct sender *sender, const struct dgraft_action_send *send);
+
+/* sender_answers.c */
+
+/* As dgraft_driver_answer. */
+void dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,
+                          const struct dgraft_client_answer *answer);
+/* Sends the answers that the state machine gave while it applied. */
+void dgraft_sender_send_deferred(struct sender *sender);
+
+#endif

@@ -1,0 +1,86 @@
+/* Sends answers to clients. An answer that the state machine gives while it applies is kept until it has returned,
+ * because another thread may be using the transport. */
+#include "sender_parts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct deferred_answer {
+    struct deferred_answer *next;
+    struct dgraft_address to;
+    struct dgraft_client_answer answer;
+    uint8_t payload[];
+};
+
+/* Returns a key for an answer's fragments. A client repeats its request while a large answer is under way, and must not
+ * be sent another copy each time. */
+static uint64_t answer_key(const struct dgraft_client_answer *answer)
+{
+    return ((answer->client * UINT64_C(0x9e3779b97f4a7c15) + answer->sequence) * UINT64_C(0xbf58476d1ce4e5b9)) | 1;
+}
+
+static void defer_answer(struct sender *sender, const struct dgraft_address *to,
+                         const struct dgraft_client_answer *answer)
+{
+    struct deferred_answer *deferred = malloc(sizeof *deferred + answer->payload_bytes);
+    if (deferred == NULL) {
+        return; /* as if it were lost: the client repeats its request */
+    }
+    *deferred = (struct deferred_answer){.to = *to, .answer = *answer};
+    deferred->answer.payload = deferred->payload;
+    if (answer->payload_bytes > 0) {
+        memcpy(deferred->payload, answer->payload, answer->payload_bytes);
+    }
+    (void)pthread_mutex_lock(&sender->answers_lock);
+    deferred->next = sender->answers;
+    sender->answers = deferred;
+    (void)pthread_mutex_unlock(&sender->answers_lock);
+}
+
+void dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,
+                          const struct dgraft_client_answer *answer)
+{
+    static const uint8_t zeros[8];
+    const struct base *base = sender->base;
+    if (base->calls.machine_runs) {
+        defer_answer(sender, to, answer);
+        return;
+    }
+    const struct dgraft_frame_header header = {.cluster = base->identity.cluster,
+                                               .group = base->identity.group,
+                                               .from = base->identity.node,
+                                               .store = base->identity.store,
+                                               .generation = base->generation};
+    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
+    size_t padding = 0;
+    const size_t head_bytes = dgraft_frame_encode_answer(&header, answer, head, &padding);
+    const struct iovec pieces[3] = {{.iov_base = head, .iov_len = head_bytes},
+                                    {.iov_base = (void *)(uintptr_t)answer->payload, .iov_len = answer->payload_bytes},
+                                    {.iov_base = (void *)(uintptr_t)zeros, .iov_len = padding}};
+    const struct dgraft_outgoing frame = {.address = *to,
+                                          .class_ = DGRAFT_SEND_ONE_WAY,
+                                          .pieces = pieces,
+                                          .piece_count = answer->payload_bytes == 0 ? 1
+                                                         : padding == 0             ? 2
+                                                                                    : 3};
+    const bool apart = sender->client_fragments != NULL;
+    sender->frames_sent++;
+    const struct frame_sent sent = dgraft_frame_send(apart ? base->options.client_transport : base->options.transport,
+                                                     apart ? sender->client_fragments : sender->fragments, base->now_ns,
+                                                     &frame, answer_key(answer));
+    sender->fragments_at_ns = sent.fragmented ? 0 : sender->fragments_at_ns;
+}
+
+void dgraft_sender_send_deferred(struct sender *sender)
+{
+    (void)pthread_mutex_lock(&sender->answers_lock);
+    struct deferred_answer *deferred = sender->answers;
+    sender->answers = NULL;
+    (void)pthread_mutex_unlock(&sender->answers_lock);
+    while (deferred != NULL) {
+        struct deferred_answer *next = deferred->next;
+        dgraft_sender_answer(sender, &deferred->to, &deferred->answer);
+        free(deferred);
+        deferred = next;
+    }
+}

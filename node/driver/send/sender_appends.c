@@ -1,0 +1,267 @@
+/* Turns an APPEND into frames, each encoded once for all its receivers. Records are sent from the window without copying;
+ * for a follower that lags further behind, they are read from the segments. A SEND consists of as many frames as the
+ * kernel accepts in one message, each in a datagram that can be used alone, so the core learns only once how far the
+ * SEND got. Frames larger than a datagram are sent as fragments; so is a backlog, as sender_flow.c decides. */
+#include "sender_parts.h"
+
+/* A follower must find room for all entries of a frame at once, so a frame in fragments takes only this share of the
+ * window's slots. */
+#define SLOTS_SHARE 64u
+
+static void say_sent(struct sender *sender, const struct dgraft_action_send *send, dgraft_node_set receivers,
+                     dgraft_index last, uint64_t bytes)
+{
+    if (receivers != 0) {
+        sender->reports[sender->reports_count++] = (struct dgraft_event_sent){.receivers = receivers,
+                                                                              .term = send->message.term,
+                                                                              .prev = send->message.u.append.prev.index,
+                                                                              .last = last,
+                                                                              .bytes = bytes};
+    }
+}
+
+/* Returns a key for an append's fragments, so that the same entries are not sent twice to one receiver. */
+static uint64_t append_key(const struct dgraft_message *message, dgraft_index last)
+{
+    uint64_t key = message->term * UINT64_C(0x9e3779b97f4a7c15) + message->u.append.prev.index;
+    return (key * UINT64_C(0xbf58476d1ce4e5b9) + last) | 1;
+}
+
+/* A SEND of entries that is being divided into frames. */
+struct packing {
+    const struct dgraft_action_send *send;
+    struct dgraft_message message; /* of the next frame */
+    uint64_t bytes;                /* bytes of records sent so far; 0: the next frame is the first */
+    size_t frame_room;             /* room for records in a frame */
+    size_t send_room;              /* room in all frames; if too little for two datagrams, there is one frame */
+    uint32_t entries_max;          /* in a frame */
+    const uint8_t *stored;         /* records read from the segments and not sent yet */
+    size_t stored_bytes;
+};
+
+/* The records gathered for one frame. */
+struct gathered {
+    size_t room;
+    uint32_t count;
+    uint64_t bytes;
+    dgraft_term last_term;
+};
+
+/* Prepares to send records of up to `bytes` in one frame, whatever the size of a datagram. */
+static struct packing pack_as_one(const struct sender *sender, const struct dgraft_action_send *send, size_t bytes)
+{
+    const size_t room = bytes < send->max_bytes ? bytes : (size_t)send->max_bytes;
+    return (struct packing){.send = send,
+                            .message = send->message,
+                            .frame_room = room,
+                            .send_room = room,
+                            .entries_max = (uint32_t)(sender->log->window.capacity_max / SLOTS_SHARE) + 1};
+}
+
+/* Prepares to send records of up to `bytes` in frames that each fit into a datagram. */
+static struct packing pack_in_datagrams(const struct sender *sender, const struct dgraft_action_send *send,
+                                        size_t bytes)
+{
+    const struct dgraft_transport *transport = sender->base->options.transport;
+    const size_t datagram = dgraft_transport_peer_bytes(transport) - DGRAFT_FRAME_HEAD_MAX;
+    /* A transport that can hold only a few messages needs each place. */
+    const size_t most =
+        transport->on_way_max == 0 && datagram < DRIVER_FRAGMENTED_BYTES ? DRIVER_FRAGMENTED_BYTES : datagram;
+    struct packing packing = pack_as_one(sender, send, bytes < most ? bytes : most);
+    packing.frame_room = datagram < packing.send_room ? datagram : packing.send_room;
+    packing.entries_max = DGRAFT_FRAME_ENTRIES_MAX;
+    return packing;
+}
+
+/* Returns whether a record fits into the frame. The first record of a SEND always does, as a datagram or in
+ * fragments. */
+static bool fits(const struct packing *packing, const struct gathered *gathered, uint64_t bytes)
+{
+    return (packing->bytes == 0 && gathered->count == 0) || gathered->bytes + bytes <= gathered->room;
+}
+
+static void gather_from_window(struct sender *sender, const struct packing *packing, struct gathered *gathered)
+{
+    const dgraft_index last = packing->send->last.index;
+    dgraft_index index = packing->message.u.append.prev.index + 1;
+    while (index <= last && gathered->count < packing->entries_max) {
+        const struct window_slot *slot = dgraft_window_at(&sender->log->window, index);
+        if (slot == NULL || slot->record == NULL ||
+            !fits(packing, gathered, dgraft_record_bytes(slot->entry.payload_bytes))) {
+            return;
+        }
+        const uint32_t places = packing->entries_max - gathered->count;
+        const struct window_run most = {.count = last - index < places ? (uint32_t)(last - index) + 1 : places,
+                                        .bytes = gathered->room - gathered->bytes};
+        const struct window_run run = dgraft_pieces_add_run(&sender->pieces, &sender->log->window, index, most);
+        slot = dgraft_window_at(&sender->log->window, index + run.count - 1);
+        if (run.count == 0 || slot == NULL) {
+            return;
+        }
+        index += run.count;
+        gathered->count += run.count;
+        gathered->bytes += run.bytes;
+        gathered->last_term = slot->entry.term;
+    }
+}
+
+/* Reads records that are no longer in the window, for all frames of the SEND at once. */
+static void read_back(struct sender *sender, struct packing *packing)
+{
+    dgraft_index first = packing->message.u.append.prev.index + 1;
+    dgraft_index last =
+        packing->send->last.index < sender->log->durable ? packing->send->last.index : sender->log->durable;
+    struct log_read read;
+    struct dgraft_why why;
+    if (first > last) {
+        return;
+    }
+    dgraft_sender_flush_appends(sender); /* an earlier append may refer to the same buffer */
+    size_t room = packing->send_room;
+    if (!dgraft_bytes_reserve(&sender->scratch, room)) {
+        room = sender->scratch.capacity;
+    }
+    const enum dgraft_status status = dgraft_log_read(sender->log, first, last, room, &sender->scratch, &read, &why);
+    if (status == DGRAFT_STATUS_DAMAGED) {
+        dgraft_health_notice_damage(sender->base, &why);
+    } else if (status != DGRAFT_OK) {
+        dgraft_health_notice_unreadable(sender->base, first, status, &why);
+    } else {
+        packing->stored = sender->scratch.bytes;
+        packing->stored_bytes = read.bytes;
+    }
+}
+
+static void gather_from_storage(struct sender *sender, struct packing *packing, struct gathered *gathered)
+{
+    if (packing->bytes == 0) {
+        read_back(sender, packing);
+    }
+    struct dgraft_record record;
+    while (gathered->bytes < packing->stored_bytes && gathered->count < packing->entries_max &&
+           dgraft_record_decode_header(packing->stored + gathered->bytes, packing->stored_bytes - gathered->bytes,
+                                       &record) == DGRAFT_ACCEPT) {
+        const uint64_t bytes = dgraft_record_bytes(record.entry.payload_bytes);
+        if (!fits(packing, gathered, bytes)) {
+            break;
+        }
+        gathered->count++;
+        gathered->bytes += bytes;
+        gathered->last_term = record.entry.term;
+    }
+    if (gathered->count == 0 || !dgraft_pieces_add(&sender->pieces, packing->stored, gathered->bytes)) {
+        gathered->count = 0;
+        return;
+    }
+    packing->stored += gathered->bytes;
+    packing->stored_bytes -= gathered->bytes;
+}
+
+/* Returns whether the first and the last entry still have the terms that the core named: the log may have been
+ * overwritten since. */
+static bool ends_hold(const struct sender *sender, const struct packing *packing, const struct gathered *gathered)
+{
+    struct dgraft_position prev = packing->message.u.append.prev;
+    const struct dgraft_position last = packing->send->last;
+    const struct window_slot *slot = dgraft_window_at(&sender->log->window, prev.index);
+    if (slot != NULL && slot->entry.term != prev.term) {
+        return false;
+    }
+    if (slot == NULL && prev.index > 0 && packing->bytes == 0 &&
+        dgraft_storage_term_at(sender->log->storage, prev.index) != prev.term) {
+        return false;
+    }
+    if (prev.index + gathered->count == last.index) {
+        return gathered->last_term == last.term;
+    }
+    return gathered->last_term <= last.term;
+}
+
+/* Gathers the records of the next frame after the place for its head. Returns false if there is nothing to send. */
+static bool gather(struct sender *sender, struct packing *packing, struct gathered *gathered)
+{
+    struct pieces *pieces = &sender->pieces;
+    pieces->items[0] = (struct iovec){.iov_base = sender->heads, .iov_len = 0};
+    pieces->count = 1;
+    *gathered = (struct gathered){.room = packing->frame_room};
+    if (packing->stored_bytes == 0) {
+        gather_from_window(sender, packing, gathered);
+    }
+    if (gathered->count == 0) {
+        pieces->count = 1;
+        gather_from_storage(sender, packing, gathered);
+    }
+    /* Not earlier, because reading records may have flushed. */
+    if (sender->heads_count == DRIVER_HEADS_MAX) {
+        dgraft_sender_flush(sender);
+    }
+    pieces->items[0].iov_base = sender->heads[sender->heads_count];
+    return gathered->count > 0 && ends_hold(sender, packing, gathered);
+}
+
+/* Sends entries to some receivers of a SEND, and tells the core. Returns those that were sent any. */
+static dgraft_node_set send_entries(struct sender *sender, dgraft_node_set receivers, struct packing packing)
+{
+    const struct dgraft_action_send *send = packing.send;
+    struct dgraft_append *append = &packing.message.u.append;
+    struct gathered gathered;
+    struct flow_sent newest = {.prev = append->prev};
+    const struct dgraft_outgoing frame = {
+        .to = receivers, .class_ = DGRAFT_SEND_ONE_WAY, .life = DGRAFT_PIECES_UNTIL_FLUSH};
+    dgraft_node_set taken = 0;
+    bool more = receivers != 0;
+    while (more && gather(sender, &packing, &gathered)) {
+        append->count = gathered.count;
+        const dgraft_index last = append->prev.index + gathered.count;
+        const struct frame_sent sent =
+            dgraft_sender_send_pieces(sender, &packing.message, frame, append_key(&packing.message, last));
+        taken = sent.taken;
+        sender->heads_count += sent.fragmented ? 0 : 1;
+        packing.bytes += gathered.bytes;
+        newest.fragmented = sent.fragmented;
+        append->prev = (struct dgraft_position){.index = last, .term = gathered.last_term};
+        more = !sent.fragmented && last < send->last.index && packing.bytes + packing.frame_room <= packing.send_room;
+    }
+    newest.last = append->prev.index;
+    newest.bytes = packing.bytes;
+    dgraft_sender_flow_sent(sender, taken, &newest);
+    say_sent(sender, send, taken, newest.last, newest.bytes);
+    return taken;
+}
+
+static void send_backlog(struct sender *sender, const struct dgraft_action_send *send)
+{
+    const dgraft_index prev = send->message.u.append.prev.index;
+    const struct flow_choice choice = dgraft_sender_flow_choose(sender, send);
+    dgraft_node_set sent =
+        send_entries(sender, choice.in_datagrams, pack_in_datagrams(sender, send, choice.datagrams_bytes));
+    sent |= send_entries(sender, choice.in_fragments, pack_as_one(sender, send, choice.fragments_bytes));
+    say_sent(sender, send, send->receivers & ~sent, prev, 0);
+}
+
+static void send_heartbeat(struct sender *sender, const struct dgraft_action_send *send)
+{
+    dgraft_node_set others = send->receivers;
+    for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        struct dgraft_message message = send->message;
+        if (dgraft_sender_flow_overtakes(sender, id, &message.u.append.prev)) {
+            dgraft_sender_send_message(sender, &message, dgraft_node_set_of(id), 0);
+            others &= ~dgraft_node_set_of(id);
+        }
+    }
+    if (others != 0) {
+        dgraft_sender_send_message(sender, &send->message, others, 0);
+    }
+}
+
+void dgraft_sender_send_append(struct sender *sender, const struct dgraft_action_send *send)
+{
+    sender->reports_count = 0;
+    dgraft_sender_flow_begin(sender, send);
+    if (send->last.index > send->message.u.append.prev.index) {
+        send_backlog(sender, send);
+    } else {
+        send_heartbeat(sender, send);
+    }
+}

@@ -1,0 +1,227 @@
+/* Flow control for appends (sender_flow.h). The delivery rate comes from acknowledged entries. The base round trip time
+ * comes from heartbeats, because they are small and do not wait for a disk. */
+#include "sender_parts.h"
+
+/* The largest frame of a backlog. One is under way at a time, so a path with a larger window is faster with
+ * datagrams. */
+#define BACKLOG_BYTES_MAX ((size_t)1024 * 1024)
+
+/* The loss of a datagram wastes all that follow it. To limit the share of wasted bytes, this many times the bytes in
+ * flight must have been delivered before, and as many are sent in fragments after a loss. */
+#define CAUTION_FACTOR 16u
+
+static struct dgraft_fragments_stats fragments_stats(const struct sender *sender)
+{
+    struct dgraft_fragments_stats stats;
+    dgraft_fragments_stats(sender->fragments, &stats);
+    return stats;
+}
+
+static bool fragments_under_way(const struct sender *sender, dgraft_node_id id)
+{
+    const struct dgraft_transport *transport = sender->base->options.transport;
+    struct dgraft_address address;
+    return transport->ops->peer_address(transport, id, &address) &&
+           dgraft_fragments_under_way(sender->fragments, &address);
+}
+
+static void forget_flights(struct driver_flow *flow, dgraft_node_id id)
+{
+    flow->peers[id].count = 0;
+    flow->peers[id].in_flight_bytes = 0;
+    flow->busy &= ~dgraft_node_set_of(id);
+}
+
+void dgraft_sender_flow_cancel(struct sender *sender, dgraft_node_id id)
+{
+    const struct dgraft_transport *transport = sender->base->options.transport;
+    const struct peer_flow *peer = &sender->flow.peers[id];
+    struct dgraft_address address;
+    if (peer->count > 0 && peer->newest.fragmented && transport->ops->peer_address(transport, id, &address)) {
+        dgraft_fragments_cancel(sender->fragments, &address);
+    }
+    forget_flights(&sender->flow, id);
+}
+
+static void be_cautious(struct peer_flow *peer, uint64_t bytes)
+{
+    bytes = CAUTION_FACTOR * (bytes < BACKLOG_BYTES_MAX ? bytes : BACKLOG_BYTES_MAX);
+    peer->caution_bytes = bytes > peer->caution_bytes ? bytes : peer->caution_bytes;
+}
+
+void dgraft_sender_flow_begin(struct sender *sender, const struct dgraft_action_send *send)
+{
+    struct driver_flow *flow = &sender->flow;
+    const uint64_t round = send->message.u.append.round;
+    for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        struct peer_flow *peer = &flow->peers[id];
+        if (peer->term != send->message.term) {
+            *peer = (struct peer_flow){.term = send->message.term};
+            forget_flights(flow, id);
+        }
+        if (round > peer->round && peer->timed_round == 0 && send->last.index <= send->message.u.append.prev.index) {
+            peer->timed_round = round;
+            peer->timed_ns = sender->base->now_ns;
+            peer->timed_alone = flow->busy == 0 && fragments_stats(sender).outgoing_bytes == 0;
+        }
+        peer->round = round;
+    }
+}
+
+/* Returns whether all records of a SEND are in memory and fit into `room` bytes. */
+static bool backlog_fits(const struct sender *sender, const struct dgraft_action_send *send, uint64_t room)
+{
+    uint64_t bytes = 0;
+    for (dgraft_index index = send->message.u.append.prev.index + 1; index <= send->last.index; index++) {
+        const struct window_slot *slot = dgraft_window_at(&sender->log->window, index);
+        if (slot == NULL) {
+            return false;
+        }
+        bytes += dgraft_record_bytes(slot->entry.payload_bytes);
+        if (bytes > room) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns how many bytes of a SEND may go to a peer in datagrams; 0: none. */
+static size_t room_for_datagrams(const struct sender *sender, const struct peer_flow *peer,
+                                 const struct dgraft_action_send *send)
+{
+    const size_t datagram = dgraft_transport_peer_bytes(sender->base->options.transport);
+    const struct dgraft_delivery_bounds bounds = dgraft_delivery_bounds_for(
+        dgraft_sender_queue_delay_ns(sender), dgraft_node_set_count(sender->peers->members.reached));
+    size_t window = dgraft_delivery_window(&peer->delivery, &bounds, DGRAFT_DELIVERY_STEADY);
+    const uint64_t earned = bounds.first_bytes + peer->delivered_bytes / CAUTION_FACTOR;
+    window = earned < window ? (size_t)earned : window;
+    const bool fast = window >= BACKLOG_BYTES_MAX && peer->caution_bytes == 0;
+    window = peer->caution_bytes > 0 || window < datagram ? datagram : window;
+    const size_t room = window > peer->in_flight_bytes ? window - (size_t)peer->in_flight_bytes : 0;
+    return fast || backlog_fits(sender, send, room) ? room : 0;
+}
+
+/* Returns the size of a backlog's frame: what the path delivers in a second, if the peer accepts that much. */
+static size_t backlog_frame_bytes(const struct sender *sender, const struct peer_flow *peer)
+{
+    const uint64_t rate = dgraft_delivery_rate(&peer->delivery);
+    const size_t accepted = sender->base->options.core.entry_bytes_max;
+    const size_t most = accepted < BACKLOG_BYTES_MAX ? accepted : BACKLOG_BYTES_MAX;
+    const size_t bytes = rate < most ? (size_t)rate : most;
+    return bytes > DRIVER_FRAGMENTED_BYTES ? bytes : DRIVER_FRAGMENTED_BYTES;
+}
+
+/* Returns whether the first record of a SEND needs fragments in any case. */
+static bool begins_large(const struct sender *sender, const struct dgraft_action_send *send)
+{
+    const struct window_slot *slot = dgraft_window_at(&sender->log->window, send->message.u.append.prev.index + 1);
+    return slot != NULL && dgraft_record_bytes(slot->entry.payload_bytes) >
+                               dgraft_transport_peer_bytes(sender->base->options.transport) - DGRAFT_FRAME_HEAD_MAX;
+}
+
+/* While fragments are under way to a peer, its appends wait. A small append would overtake the large one before it and
+ * be refused because of the gap, and each refusal would make the leader send everything again. */
+struct flow_choice dgraft_sender_flow_choose(struct sender *sender, const struct dgraft_action_send *send)
+{
+    struct flow_choice choice = {.datagrams_bytes = SIZE_MAX, .fragments_bytes = SIZE_MAX};
+    const bool large = begins_large(sender, send);
+    const bool connected = sender->base->options.transport->on_way_max != 0; /* connections control their own flow */
+    for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        struct peer_flow *peer = &sender->flow.peers[id];
+        if (peer->count > 0 && peer->newest.last != send->message.u.append.prev.index) { /* the core went back */
+            be_cautious(peer, peer->in_flight_bytes);
+            dgraft_sender_flow_cancel(sender, id);
+        }
+        if (fragments_under_way(sender, id)) {
+            continue;
+        }
+        if (peer->count == 0) {
+            dgraft_delivery_resume(&peer->delivery, sender->base->now_ns);
+            peer->delivered_bytes = peer->delivery.recent_bytes != 0 ? peer->delivered_bytes : 0;
+        }
+        const size_t room = large ? 0 : connected ? SIZE_MAX : room_for_datagrams(sender, peer, send);
+        if (room > 0) {
+            choice.in_datagrams |= dgraft_node_set_of(id);
+            choice.datagrams_bytes = room < choice.datagrams_bytes ? room : choice.datagrams_bytes;
+        } else if (peer->count == 0 || (large && !peer->newest.fragmented)) {
+            const size_t bytes = backlog_frame_bytes(sender, peer);
+            choice.in_fragments |= dgraft_node_set_of(id);
+            choice.fragments_bytes = bytes < choice.fragments_bytes ? bytes : choice.fragments_bytes;
+        }
+    }
+    return choice;
+}
+
+void dgraft_sender_flow_sent(struct sender *sender, dgraft_node_set receivers, const struct flow_sent *sent)
+{
+    const uint64_t overtaken = sent->fragmented ? fragments_stats(sender).pieces_overtaken : 0;
+    sender->flow.busy |= receivers;
+    for (dgraft_node_set left = receivers; left != 0; left &= left - 1) {
+        struct peer_flow *peer = &sender->flow.peers[dgraft_node_set_first(left)];
+        if (peer->count < FLIGHTS_MAX) {
+            peer->flights[(peer->first + peer->count++) % FLIGHTS_MAX].bytes = 0;
+        }
+        struct flight *flight = &peer->flights[(peer->first + peer->count - 1) % FLIGHTS_MAX];
+        flight->last = sent->last;
+        flight->bytes += sent->bytes;
+        peer->in_flight_bytes += sent->bytes;
+        peer->newest = *sent;
+        peer->overtaken = overtaken;
+    }
+}
+
+static void end_round_trip(struct peer_flow *peer, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns trip_ns = now_ns - peer->timed_ns + 1;
+    const dgraft_time_ns base_ns = peer->delivery.base_ns;
+    if (base_ns == 0 || trip_ns < base_ns) {
+        peer->delivery.base_ns = trip_ns;
+    } else if (peer->timed_alone) { /* the path may have become longer, or the peer was busy for a moment */
+        peer->delivery.base_ns += (trip_ns - base_ns < base_ns ? trip_ns - base_ns : base_ns) / 4;
+    }
+    peer->timed_round = 0;
+}
+
+void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_message *message)
+{
+    struct peer_flow *peer = &sender->flow.peers[message->from];
+    const struct dgraft_append_ack *ack = &message->u.append_ack;
+    uint64_t bytes = 0;
+    if (message->term != peer->term) {
+        return;
+    }
+    if (peer->timed_round != 0 && ack->round >= peer->timed_round) {
+        end_round_trip(peer, sender->base->now_ns);
+    }
+    for (; peer->count > 0 && peer->flights[peer->first].last <= ack->match; peer->count--) {
+        bytes += peer->flights[peer->first].bytes;
+        peer->first = (peer->first + 1) % FLIGHTS_MAX;
+    }
+    if (bytes == 0) {
+        return;
+    }
+    peer->in_flight_bytes -= bytes;
+    peer->delivered_bytes += bytes;
+    peer->caution_bytes -= bytes < peer->caution_bytes ? bytes : peer->caution_bytes;
+    dgraft_delivery_add(&peer->delivery, sender->base->now_ns, bytes);
+    if (peer->count == 0) {
+        forget_flights(&sender->flow, message->from);
+        /* A link that lost fragments would lose a burst of datagrams, too. */
+        if (peer->newest.fragmented && fragments_stats(sender).pieces_overtaken != peer->overtaken) {
+            be_cautious(peer, bytes);
+        }
+    }
+}
+
+bool dgraft_sender_flow_overtakes(struct sender *sender, dgraft_node_id id, struct dgraft_position *prev)
+{
+    const struct peer_flow *peer = &sender->flow.peers[id];
+    if (peer->count == 0 || !peer->newest.fragmented || prev->index != peer->newest.last ||
+        !fragments_under_way(sender, id)) {
+        return false;
+    }
+    *prev = peer->newest.prev;
+    return true;
+}

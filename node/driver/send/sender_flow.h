@@ -1,0 +1,80 @@
+/* Flow control for appends: decides for each follower whether entries are sent at once in datagrams, in fragments, or
+ * later.
+ *
+ * Datagrams are the quickest way, but nothing slows them down, and the loss of one wastes all that follow it. So they
+ * are used only within a window that follows the follower's acknowledgements (delivery.h). A larger backlog is sent in
+ * fragments, which adapt to the link and repeat only what was lost, unless the path has proved to be fast. */
+#ifndef DGRAFT_NODE_SENDER_FLOW_H
+#define DGRAFT_NODE_SENDER_FLOW_H
+
+#include "delivery.h"
+
+#include <dgraft/driver.h>
+
+#define FLIGHTS_MAX 32u
+
+struct sender;
+
+/* How a SEND of entries is carried out. Receivers that are in neither set must wait. */
+struct flow_choice {
+    dgraft_node_set in_datagrams;
+    size_t datagrams_bytes; /* limit for the records in all datagrams */
+    dgraft_node_set in_fragments;
+    size_t fragments_bytes; /* limit for the records in one frame */
+};
+
+/* Entries that were passed to the transport. */
+struct flow_sent {
+    struct dgraft_position prev;
+    dgraft_index last;
+    uint64_t bytes;
+    bool fragmented;
+};
+
+/* Entries in flight, up to `last`. */
+struct flight {
+    dgraft_index last;
+    uint64_t bytes;
+};
+
+struct peer_flow {
+    struct dgraft_delivery delivery;
+    dgraft_term term;                   /* of the leadership that the other fields are about */
+    struct flight flights[FLIGHTS_MAX]; /* a ring; if it is full, the newest one grows */
+    uint32_t first;
+    uint32_t count;
+    uint64_t in_flight_bytes;
+    struct flow_sent newest;
+    uint64_t overtaken;       /* how many fragments this node had lost when `newest` was sent */
+    uint64_t caution_bytes;   /* until so many more are acknowledged, only single datagrams are sent */
+    uint64_t delivered_bytes; /* since the last long pause */
+    uint64_t round;           /* the newest that was sent */
+    uint64_t timed_round;     /* the round whose acknowledgement ends a round trip; 0: none */
+    dgraft_time_ns timed_ns;
+    bool timed_alone; /* nothing else was in flight to any peer */
+};
+
+struct driver_flow {
+    dgraft_node_set busy; /* peers with entries in flight */
+    struct peer_flow peers[DGRAFT_NODE_ID_MAX + 1];
+};
+
+/* Call it for every APPEND before it is sent, with or without entries. */
+void dgraft_sender_flow_begin(struct sender *sender, const struct dgraft_action_send *send);
+
+struct flow_choice dgraft_sender_flow_choose(struct sender *sender, const struct dgraft_action_send *send);
+
+void dgraft_sender_flow_sent(struct sender *sender, dgraft_node_set receivers, const struct flow_sent *sent);
+
+/* Forgets the entries in flight to a peer, and stops sending their fragments: it needs others first, or a snapshot. */
+void dgraft_sender_flow_cancel(struct sender *sender, dgraft_node_id id);
+
+/* Handles a peer's APPEND_ACK, before the core does. */
+void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_message *message);
+
+/* Returns whether a heartbeat with the position *prev would overtake an append that is under way to this peer in
+ * fragments. The peer would refuse it, and the leader would send again what is only queued. If so, replaces *prev by
+ * the position before that append. */
+bool dgraft_sender_flow_overtakes(struct sender *sender, dgraft_node_id id, struct dgraft_position *prev);
+
+#endif

@@ -1,0 +1,66 @@
+/* Turns a message into a frame, which is encoded once for all its receivers, and sends it. */
+#include "sender_parts.h"
+
+struct frame_sent dgraft_sender_send_pieces(struct sender *sender, const struct dgraft_message *message,
+                                            struct dgraft_outgoing frame, uint64_t key)
+{
+    const struct base *base = sender->base;
+    const struct dgraft_frame_header header = {
+        .cluster = base->identity.cluster, .group = base->identity.group, .to = frame.to};
+    struct iovec *pieces = sender->pieces.items;
+    pieces[0].iov_len = dgraft_frame_encode(&header, message, pieces + 1, sender->pieces.count - 1, pieces[0].iov_base);
+    frame.pieces = pieces;
+    frame.piece_count = sender->pieces.count;
+    sender->frames_sent++;
+    const struct frame_sent sent =
+        dgraft_frame_send(base->options.transport, sender->fragments, base->now_ns, &frame, key);
+    sender->fragments_at_ns = sent.fragmented ? 0 : sender->fragments_at_ns;
+    return sent;
+}
+
+/* Vote requests are sent as questions. A reply uses the token of the candidate's newest question. If that is another
+ * one by now, it does no harm, because a reply itself says which request it answers. */
+static void classify(struct sender *sender, enum dgraft_message_type type, dgraft_time_ns wake_ns,
+                     struct dgraft_outgoing *outgoing)
+{
+    static const enum dgraft_send_class classes[] = {
+        [DGRAFT_MESSAGE_PRE_VOTE_REQUEST] = DGRAFT_SEND_QUESTION, [DGRAFT_MESSAGE_PRE_VOTE_GRANT] = DGRAFT_SEND_ANSWER,
+        [DGRAFT_MESSAGE_PRE_VOTE_REFUSE] = DGRAFT_SEND_ANSWER,    [DGRAFT_MESSAGE_VOTE_REQUEST] = DGRAFT_SEND_QUESTION,
+        [DGRAFT_MESSAGE_VOTE_GRANT] = DGRAFT_SEND_ANSWER,         [DGRAFT_MESSAGE_VOTE_REFUSE] = DGRAFT_SEND_ANSWER};
+    if (type >= sizeof classes / sizeof classes[0]) {
+        return;
+    }
+    outgoing->class_ = classes[type];
+    if (outgoing->class_ == DGRAFT_SEND_QUESTION) {
+        outgoing->answers_within_ns = wake_ns > sender->base->now_ns ? wake_ns - sender->base->now_ns : 0;
+    } else {
+        uint64_t *token = &sender->asked[dgraft_node_set_first(outgoing->to)];
+        outgoing->token = *token;
+        *token = 0;
+    }
+}
+
+void dgraft_sender_send_message(struct sender *sender, const struct dgraft_message *message, dgraft_node_set receivers,
+                                dgraft_time_ns wake_at_ns)
+{
+    uint8_t head[DGRAFT_FRAME_HEAD_MAX]; /* it is small, and the transport copies it */
+    struct dgraft_outgoing frame = {.to = receivers, .class_ = DGRAFT_SEND_ONE_WAY};
+    sender->pieces.items[0] = (struct iovec){.iov_base = head, .iov_len = 0};
+    sender->pieces.count = 1;
+    classify(sender, message->type, wake_at_ns, &frame);
+    (void)dgraft_sender_send_pieces(sender, message, frame, 0);
+}
+
+void dgraft_sender_send_payload(struct sender *sender, const struct dgraft_action_send *send,
+                                const struct iovec *payload, uint64_t key)
+{
+    static const uint8_t zeros[8];
+    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
+    const struct dgraft_outgoing frame = {.to = send->receivers, .class_ = DGRAFT_SEND_ONE_WAY};
+    sender->pieces.items[0] = (struct iovec){.iov_base = head, .iov_len = 0};
+    sender->pieces.count = 1;
+    if (dgraft_pieces_add(&sender->pieces, payload->iov_base, payload->iov_len) &&
+        dgraft_pieces_add(&sender->pieces, zeros, dgraft_record_padding((uint32_t)payload->iov_len))) {
+        (void)dgraft_sender_send_pieces(sender, &send->message, frame, key);
+    }
+}

@@ -1,0 +1,18 @@
+/* The functions that the files of this module share. */
+#ifndef DGRAFT_NODE_SENDER_PARTS_H
+#define DGRAFT_NODE_SENDER_PARTS_H
+
+#include "frame_send.h"
+#include "sender.h"
+
+/* Returns how long a burst of entries or fragments may delay heartbeats on a slow link. */
+static inline dgraft_time_ns dgraft_sender_queue_delay_ns(const struct sender *sender)
+{
+    return sender->base->options.core.election_timeout_ns / 5 * 2;
+}
+
+/* Encodes a message's head into the first of `pieces`, and sends the frame to frame.to. */
+struct frame_sent dgraft_sender_send_pieces(struct sender *sender, const struct dgraft_message *message,
+                                            struct dgraft_outgoing frame, uint64_t key);
+
+#endif

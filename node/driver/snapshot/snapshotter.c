@@ -1,0 +1,155 @@
+/* Opens and closes the snapshotter, takes the results of jobs, and decides which job may use the files next. */
+#include "snapshotter_parts.h"
+
+#include <stdlib.h>
+
+void dgraft_snapshotter_open(struct snapshotter *snapshotter, struct applier *applier)
+{
+    snapshotter->base = applier->base;
+    snapshotter->log = applier->log;
+    snapshotter->peers = applier->peers;
+    snapshotter->sender = applier->sender;
+    snapshotter->requests = applier->requests;
+    snapshotter->applier = applier;
+}
+
+void dgraft_snapshotter_release(struct snapshotter *snapshotter)
+{
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    dgraft_snapshotter_drop_made(snapshotter);
+    dgraft_snapshotter_trust(snapshotter);
+    dgraft_snapshotter_drop_received(snapshotter);
+    for (; receiving->stores_count > 0; receiving->stores_count--) {
+        dgraft_buffer_release(receiving->stores[receiving->stores_first].buffer);
+        receiving->stores_first = (receiving->stores_first + 1) % DRIVER_STORES_MAX;
+    }
+}
+
+void dgraft_snapshotter_reset(struct snapshotter *snapshotter)
+{
+    dgraft_snapshotter_release(snapshotter);
+    snapshotter->drop = false;
+}
+
+void dgraft_snapshotter_close(struct snapshotter *snapshotter)
+{
+    dgraft_snapshotter_release(snapshotter);
+    free(snapshotter->chunk.bytes);
+}
+
+static void proved(struct snapshotter *snapshotter)
+{
+    struct snapshot_job *job = &snapshotter->job;
+    if (job->status == DGRAFT_STATUS_DAMAGED || job->status == DGRAFT_STATUS_IO) {
+        dgraft_snapshotter_replace(snapshotter, &job->why);
+    } else if (job->status != DGRAFT_OK || job->done) {
+        snapshotter->doubted = false;
+    }
+}
+
+bool dgraft_snapshotter_take_result(struct snapshotter *snapshotter, struct dgraft_event *event)
+{
+    snapshotter->receiving.restored = LOADER_DONE;
+    switch (snapshotter->job.kind) {
+    case FILE_NONE:
+    case FILE_AWAIT:
+        break;
+    case FILE_BEGIN:
+    case FILE_WRITE:
+    case FILE_SEAL:
+    case FILE_CHECK:
+    case FILE_PUBLISH:
+        return dgraft_snapshotter_made_further(snapshotter, event);
+    case FILE_STORE:
+        dgraft_snapshotter_chunk_stored(snapshotter, event);
+        return true;
+    case FILE_RECHECK:
+    case FILE_LOAD:
+    case FILE_TAKE:
+        return dgraft_snapshotter_received_further(snapshotter, event);
+    case FILE_DROP:
+        snapshotter->drop = !snapshotter->job.done;
+        break;
+    case FILE_PROVE:
+        proved(snapshotter);
+        break;
+    case FILE_SCRUB:
+        dgraft_snapshotter_scrubbed(snapshotter);
+        break;
+    }
+    return false;
+}
+
+bool dgraft_snapshotter_end_job(struct snapshotter *snapshotter, struct dgraft_why *why)
+{
+    const bool accepted = dgraft_snapshotter_end_received(snapshotter, why);
+    snapshotter->job.kind = FILE_NONE;
+    atomic_store_explicit(&snapshotter->job.state, FILE_IDLE, memory_order_relaxed);
+    return accepted;
+}
+
+void dgraft_snapshotter_compact(struct snapshotter *snapshotter)
+{
+    if (!snapshotter->drop && dgraft_snapshotter_job_state(snapshotter) == FILE_IDLE) {
+        snapshotter->drop = dgraft_log_forget_compacted(snapshotter->log);
+    }
+}
+
+/* Returns the next job. A leader's snapshot comes first, because only a node that is behind receives one. */
+static enum file_job next_job(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    const enum file_job received = dgraft_snapshotter_next_received(snapshotter);
+    if (received != FILE_NONE) {
+        return received;
+    }
+    if (snapshotter->drop) {
+        return FILE_DROP;
+    }
+    if (making->next != FILE_NONE && making->next != FILE_AWAIT) {
+        return making->next;
+    }
+    if (snapshotter->doubted) {
+        return FILE_PROVE;
+    }
+    return dgraft_snapshotter_scrub_due(snapshotter) ? FILE_SCRUB : FILE_NONE;
+}
+
+bool dgraft_snapshotter_plan(struct snapshotter *snapshotter, struct dgraft_why *why)
+{
+    struct snapshot_job *job = &snapshotter->job;
+    const bool poisoned = snapshotter->base->health.poisoned;
+    dgraft_snapshotter_make(snapshotter);
+    if (snapshotter->base->closing || dgraft_snapshotter_job_state(snapshotter) != FILE_IDLE) {
+        return true;
+    }
+    if (!poisoned && !dgraft_snapshotter_can_receive(snapshotter, why)) {
+        return false;
+    }
+    /* A poisoned node only finishes removing files, because it may be waiting for that space. */
+    job->kind = !poisoned ? next_job(snapshotter) : snapshotter->drop ? FILE_DROP : FILE_NONE;
+    if (job->kind != FILE_NONE) {
+        atomic_store_explicit(&job->state, FILE_READY, memory_order_release);
+    }
+    return true;
+}
+
+dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter)
+{
+    const struct base *base = snapshotter->base;
+    const struct snapshot_making *making = &snapshotter->making;
+    const struct snapshot_receiving *receiving = &snapshotter->receiving;
+    const dgraft_time_ns look_at_ns = snapshotter->postponing.look_at_ns;
+    dgraft_time_ns at = dgraft_snapshotter_scrub_wake_at(snapshotter);
+    if (atomic_load(&snapshotter->job.state) == FILE_DONE) {
+        return 0;
+    }
+    if (making->next == FILE_AWAIT && making->ask_at_ns < at && !base->health.poisoned) {
+        at = making->ask_at_ns;
+    }
+    if (receiving->next == FILE_AWAIT && receiving->load_at_ns > base->now_ns && receiving->load_at_ns < at &&
+        !base->health.poisoned) {
+        at = receiving->load_at_ns;
+    }
+    return look_at_ns > base->now_ns && look_at_ns < at ? look_at_ns : at;
+}

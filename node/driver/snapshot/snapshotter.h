@@ -1,0 +1,189 @@
+/* The driver's snapshots. Their files are written in parallel to the log, in jobs. A turn plans a job, another thread
+ * does it (or whichever calls dgraft_driver_file_work), and a later turn takes the result.
+ *
+ *   made here      begin -> write ... -> seal -> check ... -> publish -> the core hears SNAPSHOT
+ *   a leader's     store ... -> recheck ... -> load ... -> take -> the core hears SNAPSHOT_RECEIVED
+ *
+ * Between two writes the state machine fills the buffer again; after each load it receives the bytes that were read.
+ *
+ *   compaction     forget (memory) -> drop ... (files)
+ *   prove          the newest snapshot is read again, because a peer refused it or a read failed; if it is damaged,
+ *                  another one replaces it
+ *   scrub          now and then, if there is nothing else to do */
+#ifndef DGRAFT_NODE_SNAPSHOTTER_H
+#define DGRAFT_NODE_SNAPSHOTTER_H
+
+#include "applier.h"
+
+/* How many parts of a leader's snapshot may wait to be stored: the core requests four. */
+#define DRIVER_STORES_MAX 8u
+
+/* How much of this node's snapshot one job writes and syncs. */
+#define DRIVER_SLICE_BYTES (1024u * 1024)
+
+/* How long the state machine should write or read pieces of a snapshot in one go. Commands wait meanwhile. */
+#define DRIVER_PIECES_NS UINT64_C(4000000)
+
+enum file_state {
+    FILE_IDLE,
+    FILE_READY, /* planned: dgraft_driver_file_work must be called */
+    FILE_WORKING,
+    FILE_DONE /* the next turn takes the result */
+};
+
+enum file_job {
+    FILE_NONE,
+    FILE_BEGIN,
+    FILE_AWAIT, /* no job: the state machine paused, and is asked again at ask_at_ns */
+    FILE_WRITE,
+    FILE_SEAL,
+    FILE_CHECK,
+    FILE_PUBLISH,
+    FILE_STORE,
+    FILE_RECHECK,
+    FILE_LOAD,
+    FILE_TAKE,
+    FILE_DROP,
+    FILE_PROVE,
+    FILE_SCRUB
+};
+
+/* A part of a leader's snapshot, in the datagram that brought it. */
+struct file_store {
+    struct dgraft_snapshot snapshot;
+    uint64_t offset;
+    const uint8_t *bytes;
+    uint32_t size;
+    struct dgraft_buffer *buffer; /* one reference */
+};
+
+/* The job that is planned, under way or done. */
+struct snapshot_job {
+    _Atomic int state; /* enum file_state */
+    enum file_job kind;
+    enum dgraft_status status;
+    bool done;
+    struct dgraft_why why;
+};
+
+/* This node's next snapshot. */
+struct snapshot_making {
+    enum file_job next;                 /* FILE_NONE: none is being made */
+    struct dgraft_snapshot_writer made; /* bytes to write next */
+    void *saving;                       /* the state machine's, while it has more to write; otherwise NULL */
+    struct dgraft_snapshot snapshot;    /* its size and digest are set when it is sealed */
+    dgraft_time_ns begun_ns;
+    uint64_t written;
+    size_t made_written; /* of `made` */
+    dgraft_time_ns ask_at_ns;
+    dgraft_time_ns ask_after_ns; /* the last wait; 0: the state machine had something to write */
+    dgraft_index tried;          /* position of the newest snapshot that was begun */
+    bool renew; /* the newest snapshot is damaged: another one must replace it, even at the same position */
+    dgraft_time_ns renew_at_ns; /* not before this time */
+
+    /* A requested snapshot waits for followers that are being sent the newest one. */
+    bool wanted;
+    dgraft_time_ns wanted_at_ns;
+    uint64_t progress;             /* the most that they had stored of it */
+    dgraft_time_ns progress_at_ns; /* since when */
+};
+
+/* A snapshot from another member. */
+struct snapshot_receiving {
+    struct file_store stores[DRIVER_STORES_MAX]; /* ring: first, count */
+    uint32_t stores_first;
+    uint32_t stores_count;
+    uint64_t complained;     /* digest of the last one for which a problem was logged */
+    dgraft_index no_room_at; /* the next index to apply when it did not fit on the disk; 0: it did */
+    enum file_job next;      /* for one that is completely stored; FILE_NONE: none is */
+    struct dgraft_snapshot snapshot;
+    struct snapshot_loader loader;
+    dgraft_time_ns load_at_ns; /* with `next` FILE_AWAIT: when to try again to load it */
+    enum loader_step restored; /* how the state machine took it */
+};
+
+struct driver_postponing {
+    dgraft_time_ns until_ns;   /* the next snapshot is not postponed beyond this time */
+    dgraft_time_ns look_at_ns; /* when to check the free space again; 0: no snapshot was postponed */
+};
+
+struct driver_scrub {
+    dgraft_time_ns at_ns; /* earliest time for the next step */
+    uint64_t found;
+};
+
+struct snapshotter {
+    struct base *base;
+    struct log *log;
+    struct peers *peers;
+    struct sender *sender;
+    struct requests *requests;
+    struct applier *applier;
+    struct snapshot_job job;
+    struct snapshot_making making;
+    struct snapshot_receiving receiving;
+    struct driver_postponing postponing;
+    struct driver_scrub scrub;
+    struct bytes chunk;   /* for a part of the newest snapshot that is being sent */
+    dgraft_node_set sent; /* peers to which all of the newest snapshot was sent */
+    bool doubted;         /* the newest snapshot must be checked */
+    bool drop;            /* there are files to remove */
+    bool failed;          /* the newest attempt to make a snapshot */
+    struct dgraft_snapshots_stats stats;
+};
+
+/* snapshotter.c */
+
+void dgraft_snapshotter_open(struct snapshotter *snapshotter, struct applier *applier);
+/* Gives up the snapshots being made and received. No job may be under way. */
+void dgraft_snapshotter_release(struct snapshotter *snapshotter);
+/* The same, before the storage is opened again. */
+void dgraft_snapshotter_reset(struct snapshotter *snapshotter);
+void dgraft_snapshotter_close(struct snapshotter *snapshotter);
+/* Takes the result of a job that is done. Returns an event if the core must be told. In any case
+ * dgraft_snapshotter_end_job must follow, after that event is stepped. */
+bool dgraft_snapshotter_take_result(struct snapshotter *snapshotter, struct dgraft_event *event);
+/* Returns false if the state machine has refused a snapshot: then this node must stop. */
+bool dgraft_snapshotter_end_job(struct snapshotter *snapshotter, struct dgraft_why *why);
+/* Lets the log forget compacted entries, if no job uses them. */
+void dgraft_snapshotter_compact(struct snapshotter *snapshotter);
+/* Begins or continues a snapshot if that is due, and plans the next job. Returns false if a snapshot arrives that the
+ * program cannot load: then this node must stop. */
+bool dgraft_snapshotter_plan(struct snapshotter *snapshotter, struct dgraft_why *why);
+dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter);
+
+static inline enum file_state dgraft_snapshotter_job_state(const struct snapshotter *snapshotter)
+{
+    return (enum file_state)atomic_load_explicit(&snapshotter->job.state, memory_order_acquire);
+}
+
+/* snapshotter_jobs.c */
+
+/* As dgraft_driver_file_work. */
+bool dgraft_snapshotter_do_job(struct snapshotter *snapshotter);
+
+/* snapshotter_make.c */
+
+/* Handles a newest snapshot that cannot be read or is damaged. */
+void dgraft_snapshotter_replace(struct snapshotter *snapshotter, const struct dgraft_why *why);
+
+/* snapshotter_send.c */
+
+/* Sends a part of the newest snapshot. If the core meant an earlier one, or the snapshot cannot be read, the part counts
+ * as lost. */
+void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct dgraft_action_send *send);
+
+/* snapshotter_receive.c */
+
+/* Queues a part of a snapshot to be stored. It keeps a reference to the buffer. */
+void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
+                                   const struct log_records *chunk);
+void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install);
+
+/* snapshotter_load.c */
+
+/* Restores the state machine from the store's snapshot, if there is one. */
+enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
+                                                  struct dgraft_why *why);
+
+#endif

@@ -1,0 +1,89 @@
+/* Does the work on snapshot files, one bounded job at a time, on the thread that calls it. */
+#include "snapshotter.h"
+
+static enum dgraft_status store(struct snapshotter *snapshotter)
+{
+    const struct file_store *store = &snapshotter->receiving.stores[snapshotter->receiving.stores_first];
+    enum dgraft_status status = DGRAFT_OK;
+    if (store->offset == 0) {
+        status = dgraft_storage_snapshot_begin(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED, &store->snapshot,
+                                               store->size, &snapshotter->job.why);
+    }
+    if (status == DGRAFT_OK) {
+        status = dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED, store->offset,
+                                               store->bytes, store->size, &snapshotter->job.why);
+    }
+    return status;
+}
+
+static enum dgraft_status write_made(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    const size_t left = making->made.size - making->made_written;
+    const size_t size = left < DRIVER_SLICE_BYTES ? left : DRIVER_SLICE_BYTES;
+    enum dgraft_status status =
+        dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN, making->written,
+                                      making->made.bytes + making->made_written, size, &snapshotter->job.why);
+    making->written += status == DGRAFT_OK ? size : 0;
+    making->made_written += status == DGRAFT_OK ? size : 0;
+    return status;
+}
+
+static enum dgraft_status load(struct snapshotter *snapshotter)
+{
+    struct snapshot_loader *loader = &snapshotter->receiving.loader;
+    return dgraft_storage_snapshot_reread(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED, loader->at,
+                                          loader->bytes, loader->size, &snapshotter->job.why);
+}
+
+static enum dgraft_status do_job(struct snapshotter *snapshotter)
+{
+    struct snapshot_job *job = &snapshotter->job;
+    struct dgraft_storage *storage = snapshotter->log->storage;
+    job->done = false;
+    switch (job->kind) {
+    case FILE_NONE:
+    case FILE_AWAIT:
+        break;
+    case FILE_BEGIN:
+        return dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &snapshotter->making.snapshot,
+                                             DRIVER_SLICE_BYTES, &job->why);
+    case FILE_WRITE:
+        return write_made(snapshotter);
+    case FILE_SEAL:
+        return dgraft_storage_snapshot_seal(storage, DGRAFT_SNAPSHOT_OWN, &snapshotter->making.snapshot, &job->why);
+    case FILE_CHECK:
+        return dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &job->done, &job->why);
+    case FILE_PUBLISH:
+        return dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_OWN, &job->why);
+    case FILE_STORE:
+        return store(snapshotter);
+    case FILE_RECHECK:
+        return dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_RECEIVED, &job->done, &job->why);
+    case FILE_LOAD:
+        return load(snapshotter);
+    case FILE_TAKE:
+        return dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_RECEIVED, &job->why);
+    case FILE_PROVE:
+        return dgraft_storage_snapshot_prove(storage, &job->done, &job->why);
+    case FILE_SCRUB:
+        return dgraft_storage_scrub(storage, &job->why);
+    case FILE_DROP:
+        job->done = !dgraft_storage_drop(storage);
+        break;
+    }
+    return DGRAFT_OK;
+}
+
+bool dgraft_snapshotter_do_job(struct snapshotter *snapshotter)
+{
+    struct snapshot_job *job = &snapshotter->job;
+    int ready = FILE_READY;
+    if (!atomic_compare_exchange_strong(&job->state, &ready, FILE_WORKING)) {
+        return false;
+    }
+    job->status = do_job(snapshotter);
+    /* Sequentially consistent, like the end of a write. */
+    atomic_store(&job->state, FILE_DONE);
+    return true;
+}

@@ -1,0 +1,367 @@
+/* Makes this node's snapshots: decides when one is due, and has the state machine write it piece by piece. */
+#include "snapshotter_parts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* When to try again after replacing a damaged snapshot has failed. */
+#define RENEW_AGAIN_NS UINT64_C(5000000000)
+
+/* While a follower is being sent a snapshot, the log may grow to this many times the size at which the next one is
+ * made. */
+#define SENT_LOGS 4u
+
+/* A requested snapshot no longer waits for a follower that is silent for this long, or stores nothing. */
+#define SENT_PAUSE_NS UINT64_C(5000000000)
+
+/* How long a requested snapshot waits at most until a follower has received the last one. */
+#define WANTED_WAITS_NS UINT64_C(600000000000)
+
+/* A state machine that has nothing to write yet is asked again after the first time, then after twice as long, up to
+ * the second. */
+#define ASK_FIRST_NS UINT64_C(1000000)
+#define ASK_EVERY_NS UINT64_C(50000000)
+
+/* Returns whether it is too early for a snapshot. It would replace the cluster's first entries, by which the nodes
+ * recognize each other until the members' list names their disks. The first leader makes it do so. It is also too early
+ * while the state machine is ahead of the sessions that the snapshot would contain, or has lost its state. */
+static bool too_early(const struct snapshotter *snapshotter)
+{
+    const struct dgraft_members *members = &snapshotter->peers->members.applied;
+    uint64_t any = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        any |= members->items[i].store;
+    }
+    return (snapshotter->peers->members.applied_index != 0 && any == 0) ||
+           dgraft_applier_machine_ahead(snapshotter->applier) || snapshotter->applier->state_lost;
+}
+
+/* Returns the answer to a request for a snapshot. */
+static enum dgraft_status may_begin(const struct snapshotter *snapshotter)
+{
+    if (snapshotter->base->closing || snapshotter->base->health.poisoned) {
+        return DGRAFT_STATUS_CLOSED;
+    }
+    if (snapshotter->making.wanted || snapshotter->making.next != FILE_NONE || too_early(snapshotter)) {
+        return DGRAFT_STATUS_BUSY;
+    }
+    return DGRAFT_OK;
+}
+
+static void end_saving(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    if (making->saving != NULL) {
+        dgraft_machine_save_end(&snapshotter->base->options.machine, making->saving);
+        making->saving = NULL;
+        if (snapshotter->applier->applied < snapshotter->applier->to) { /* see save_is_urgent */
+            dgraft_base_request_turn(snapshotter->base);
+        }
+    }
+}
+
+void dgraft_snapshotter_trust(struct snapshotter *snapshotter)
+{
+    snapshotter->making.renew = false;
+    snapshotter->doubted = false;
+    snapshotter->sent = 0;
+}
+
+void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    end_saving(snapshotter);
+    free(making->made.bytes);
+    making->made = (struct dgraft_snapshot_writer){.bytes = NULL};
+    making->next = FILE_NONE;
+}
+
+/* Returns how many bytes of the log justify a snapshot. */
+static uint64_t log_bytes_wanted(const struct snapshotter *snapshotter)
+{
+    const uint64_t snapshot = dgraft_storage_snapshot(snapshotter->log->storage).size;
+    return snapshotter->base->options.snapshot_log_bytes > snapshot ? snapshotter->base->options.snapshot_log_bytes
+                                                                    : snapshot;
+}
+
+/* Returns whether a follower is being sent a snapshot. A newer one would replace it, and the transfer would begin
+ * again. So the next snapshot waits until the follower has this one, unless the log grows too long. A follower that has
+ * stored a part counts until it was silent for silent_ns. *stored is how much such followers have. */
+static bool is_sent(const struct snapshotter *snapshotter, dgraft_time_ns silent_ns, uint64_t *stored)
+{
+    const struct base *base = snapshotter->base;
+    bool sent = false;
+    struct dgraft_core_status status;
+    const bool long_log =
+        snapshotter->applier->applied - snapshotter->making.tried > base->options.core.compact_slow_max ||
+        (base->options.snapshot_log_bytes != 0 &&
+         dgraft_storage_bytes_after(snapshotter->log->storage, snapshotter->making.tried) >
+             SENT_LOGS * log_bytes_wanted(snapshotter));
+    *stored = 0;
+    if (!base->leads || base->health.told_full || long_log) {
+        return false;
+    }
+    dgraft_core_status(base->core, &status);
+    for (uint32_t i = 0; i < status.peer_count; i++) {
+        const struct dgraft_peer_status *peer = &status.peers[i];
+        const bool begun = peer->snapshot_offset != 0 && base->now_ns - peer->heard_at_ns < silent_ns;
+        if (peer->snapshot && (peer->recent || begun)) {
+            *stored += peer->snapshot_offset;
+            sent = true;
+        }
+    }
+    return sent;
+}
+
+/* Returns whether a requested snapshot waits, too. Otherwise a follower would never be complete if requests came more
+ * often than a transfer takes. But it does not wait for long, because a backup may wait for it. */
+static bool wanted_waits(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    const struct base *base = snapshotter->base;
+    uint64_t stored;
+    if (!is_sent(snapshotter, SENT_PAUSE_NS, &stored) || base->now_ns - making->wanted_at_ns >= WANTED_WAITS_NS) {
+        return false;
+    }
+    if (stored > making->progress) {
+        making->progress = stored;
+        making->progress_at_ns = base->now_ns;
+    }
+    return base->now_ns - making->progress_at_ns < SENT_PAUSE_NS;
+}
+
+/* Returns whether the entries applied since the last snapshot take as many bytes of the log as configured, and as many
+ * as that snapshot. All snapshots together then write no more to the disk than the log does. Under heavy load the
+ * log may grow further first (snapshotter_postpone.c). */
+static bool log_is_long(struct snapshotter *snapshotter)
+{
+    const uint64_t wanted = snapshotter->base->options.snapshot_log_bytes;
+    const uint64_t least = log_bytes_wanted(snapshotter);
+    const uint64_t behind =
+        wanted != 0 ? dgraft_storage_bytes_after(snapshotter->log->storage, snapshotter->making.tried) : 0;
+    return wanted != 0 && behind >= least &&
+           behind - dgraft_storage_bytes_after(snapshotter->log->storage, snapshotter->applier->applied) >= least &&
+           !dgraft_snapshotter_postpones(snapshotter, behind);
+}
+
+static bool due(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    const uint64_t every = snapshotter->base->options.snapshot_every;
+    uint64_t stored;
+    if (too_early(snapshotter) || making->next != FILE_NONE) {
+        return false;
+    }
+    if (making->renew && snapshotter->base->now_ns >= making->renew_at_ns) {
+        return true;
+    }
+    if (making->wanted) {
+        return !wanted_waits(snapshotter);
+    }
+    if (snapshotter->applier->applied <= making->tried) {
+        return false;
+    }
+    const bool many = every != 0 && snapshotter->applier->applied - making->tried >= every;
+    return (many || log_is_long(snapshotter)) && !is_sent(snapshotter, 0, &stored);
+}
+
+static void not_made(struct snapshotter *snapshotter)
+{
+    dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "no snapshot was made at index %llu: %s",
+                    (unsigned long long)snapshotter->making.snapshot.position.index,
+                    snapshotter->making.made.failed ? "out of memory" : "the state machine could not");
+    snapshotter->stats.failed++;
+    snapshotter->failed = true;
+    dgraft_snapshotter_drop_made(snapshotter);
+}
+
+/* Makes the state machine begin to write its state after the newest applied entry. */
+static void make(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    const struct base *base = snapshotter->base;
+    const struct applier *applier = snapshotter->applier;
+    const struct dgraft_state_machine *machine = &base->options.machine;
+    const struct dgraft_position position = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
+    const dgraft_index newest = dgraft_storage_snapshot(snapshotter->log->storage).position.index;
+    making->wanted = false;
+    making->tried = applier->applied;
+    making->renew_at_ns = base->now_ns + RENEW_AGAIN_NS;
+    if (!dgraft_machine_saves(machine) || position.term == 0 || snapshotter->peers->members.applied_index == 0 ||
+        position.index < newest || (position.index == newest && !making->renew)) {
+        return;
+    }
+    dgraft_applier_store_bookmark(snapshotter->applier, position); /* or the next start would find the snapshot newer */
+    making->snapshot = (struct dgraft_snapshot){.position = position};
+    making->begun_ns = base->now_ns;
+    making->written = 0;
+    making->made_written = 0;
+    if (!dgraft_snapshot_state_begin(&making->made, snapshotter->peers->members.applied_index,
+                                     &snapshotter->peers->members.applied, &applier->sessions)) {
+        not_made(snapshotter);
+        return;
+    }
+    making->saving = dgraft_machine_save_begin(machine);
+    if (making->saving == NULL) {
+        not_made(snapshotter);
+        return;
+    }
+    making->next = FILE_BEGIN;
+}
+
+/* Waits because the state machine has no more to write yet, or has used up its time. It is asked again in the next turn
+ * if it has just written some bytes; otherwise soon at first, later every 50 ms. */
+static void await_piece(struct snapshotter *snapshotter, size_t written)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    making->ask_after_ns = making->ask_after_ns == 0 ? ASK_FIRST_NS : 2 * making->ask_after_ns;
+    making->ask_after_ns = making->ask_after_ns < ASK_EVERY_NS ? making->ask_after_ns : ASK_EVERY_NS;
+    making->ask_after_ns = written > 0 ? 0 : making->ask_after_ns;
+    making->ask_at_ns = snapshotter->base->now_ns + (written > 0 ? 1 : making->ask_after_ns);
+    making->next = FILE_AWAIT;
+}
+
+/* Makes the state machine fill the buffer again, after it was written to the disk, until there is enough for a write.
+ * After the last piece the buffer may stay empty. */
+static void make_further(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    const size_t rest = making->made.size - making->made_written;
+    if (rest >= DRIVER_SLICE_BYTES || (rest > 0 && making->saving == NULL)) {
+        making->next = FILE_WRITE;
+        return;
+    }
+    /* All writes but the last have the same size, so that storage can bypass the page cache. */
+    if (making->made_written > 0) {
+        memmove(making->made.bytes, making->made.bytes + making->made_written, rest);
+    }
+    making->made.size = rest;
+    making->made_written = 0;
+    const dgraft_time_ns until_ns = dgraft_base_clock_ns(snapshotter->base) + DRIVER_PIECES_NS;
+    bool pauses = false;
+    while (making->saving != NULL && !pauses && making->made.size < DRIVER_SLICE_BYTES) {
+        const size_t before = making->made.size;
+        const enum dgraft_save_step step =
+            dgraft_machine_save_piece(&snapshotter->base->options.machine, making->saving, &making->made);
+        /* An empty piece that is not the last would be followed by others for ever. */
+        if (step == DGRAFT_SAVE_FAILED || making->made.failed ||
+            (step == DGRAFT_SAVE_MORE && making->made.size == before)) {
+            not_made(snapshotter);
+            return;
+        }
+        if (step == DGRAFT_SAVE_DONE) {
+            end_saving(snapshotter);
+        }
+        pauses = step == DGRAFT_SAVE_WAIT ||
+                 (step == DGRAFT_SAVE_MORE && dgraft_base_clock_ns(snapshotter->base) > until_ns);
+    }
+    if (making->made.size < DRIVER_SLICE_BYTES && pauses) {
+        await_piece(snapshotter, making->made.size - rest);
+        return;
+    }
+    making->ask_after_ns = 0;
+    making->next = making->made.size > 0 ? FILE_WRITE : FILE_SEAL;
+}
+
+void dgraft_snapshotter_replace(struct snapshotter *snapshotter, const struct dgraft_why *why)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    snapshotter->doubted = false;
+    if (!dgraft_machine_saves(&snapshotter->base->options.machine)) {
+        dgraft_health_notice_damage(snapshotter->base, why); /* other members must supply what it holds */
+        dgraft_base_request_turn(snapshotter->base);
+        return;
+    }
+    if (!making->renew) {
+        making->renew = true;
+        making->renew_at_ns = 0;
+        dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "%s; a new snapshot takes its place", why->text);
+    }
+}
+
+/* Returns the index up to which the log before an entry takes more room than it may; 0: it does not. */
+static dgraft_index tail_begins(const struct snapshotter *snapshotter, dgraft_index last)
+{
+    const uint64_t behind = dgraft_storage_bytes_after(snapshotter->log->storage, last);
+    dgraft_index from = 0;
+    dgraft_index to = snapshotter->base->options.snapshot_tail_bytes != 0 ? last : 0;
+    while (from < to) { /* finds the first entry after which little enough follows */
+        const dgraft_index middle = from + (to - from) / 2;
+        if (dgraft_storage_bytes_after(snapshotter->log->storage, middle) - behind >
+            snapshotter->base->options.snapshot_tail_bytes) {
+            from = middle + 1;
+        } else {
+            to = middle;
+        }
+    }
+    return from;
+}
+
+/* Makes the event that reports a durable snapshot of this node. */
+static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_SNAPSHOT};
+    event->u.snapshot.snapshot = making->snapshot;
+    event->u.snapshot.tail_begins = tail_begins(snapshotter, making->snapshot.position.index);
+    dgraft_snapshotter_drop_made(snapshotter);
+    dgraft_storage_snapshot_adopt(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN);
+    dgraft_snapshotter_trust(snapshotter);
+    dgraft_health_snapshot_made(snapshotter->base);
+    snapshotter->drop = true;
+    dgraft_snapshotter_rest(snapshotter, making->begun_ns);
+    snapshotter->stats.made++;
+    snapshotter->failed = false;
+    dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO, "a snapshot of all up to entry %llu is stored: %llu bytes",
+                    (unsigned long long)event->u.snapshot.snapshot.position.index,
+                    (unsigned long long)event->u.snapshot.snapshot.size);
+}
+
+bool dgraft_snapshotter_made_further(struct snapshotter *snapshotter, struct dgraft_event *event)
+{
+    struct snapshot_job *job = &snapshotter->job;
+    if (job->status != DGRAFT_OK) {
+        dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "a snapshot was not stored: %s", job->why.text);
+        snapshotter->stats.failed++;
+        snapshotter->failed = true;
+        dgraft_snapshotter_drop_made(snapshotter);
+    } else if (job->kind == FILE_BEGIN || job->kind == FILE_WRITE) {
+        make_further(snapshotter);
+    } else if (job->kind == FILE_SEAL) {
+        snapshotter->making.next = FILE_CHECK;
+    } else if (job->kind == FILE_CHECK) {
+        snapshotter->making.next = job->done ? FILE_PUBLISH : FILE_CHECK;
+    } else {
+        made(snapshotter, event);
+        return true;
+    }
+    return false;
+}
+
+/* Takes a request from the inbox, and sets the answer to the next one. */
+static void take_request(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    if (dgraft_inbox_take_snapshot(snapshotter->requests, may_begin(snapshotter)) && !making->wanted) {
+        making->wanted = true;
+        making->wanted_at_ns = snapshotter->base->now_ns;
+        making->progress = 0;
+        making->progress_at_ns = snapshotter->base->now_ns;
+    }
+}
+
+void dgraft_snapshotter_make(struct snapshotter *snapshotter)
+{
+    const struct base *base = snapshotter->base;
+    take_request(snapshotter);
+    if (base->closing || base->health.poisoned) {
+        return;
+    }
+    if (due(snapshotter)) {
+        make(snapshotter);
+        take_request(snapshotter);
+    }
+    if (snapshotter->making.next == FILE_AWAIT && base->now_ns >= snapshotter->making.ask_at_ns) {
+        make_further(snapshotter);
+    }
+}

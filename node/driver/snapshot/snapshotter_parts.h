@@ -1,0 +1,51 @@
+/* The functions that the files of this module share. */
+#ifndef DGRAFT_NODE_SNAPSHOTTER_PARTS_H
+#define DGRAFT_NODE_SNAPSHOTTER_PARTS_H
+
+#include "snapshotter.h"
+
+/* snapshotter_make.c */
+
+/* Begins a snapshot if one is requested or due, or continues one that has paused. */
+void dgraft_snapshotter_make(struct snapshotter *snapshotter);
+/* Takes the result of a job for this node's snapshot. Returns an event if it is complete. */
+bool dgraft_snapshotter_made_further(struct snapshotter *snapshotter, struct dgraft_event *event);
+void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter);
+/* Resets the doubts about the newest snapshot, because it is a new one, or the storage is opened again. */
+void dgraft_snapshotter_trust(struct snapshotter *snapshotter);
+
+/* snapshotter_receive.c */
+
+/* Take the results of STORE; and of RECHECK, LOAD and TAKE. The first always has an event, the second may have one. */
+void dgraft_snapshotter_chunk_stored(struct snapshotter *snapshotter, struct dgraft_event *event);
+bool dgraft_snapshotter_received_further(struct snapshotter *snapshotter, struct dgraft_event *event);
+/* Follows the second. Returns false if the state machine has refused the snapshot. */
+bool dgraft_snapshotter_end_received(struct snapshotter *snapshotter, struct dgraft_why *why);
+/* Returns false if a snapshot arrives that this program cannot load. */
+bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struct dgraft_why *why);
+/* Returns the next job for a leader's snapshot. */
+enum file_job dgraft_snapshotter_next_received(struct snapshotter *snapshotter);
+void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter);
+
+/* snapshotter_load.c */
+
+/* As dgraft_applier_restore. A snapshot being made is older, and is given up. */
+enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, struct snapshot_loader *loader);
+
+/* snapshotter_postpone.c */
+
+/* Notes that the snapshot begun at `begun_ns` is complete. */
+void dgraft_snapshotter_rest(struct snapshotter *snapshotter, dgraft_time_ns begun_ns);
+/* Returns whether a snapshot should wait, although the `log_bytes` since the last one justify it. */
+bool dgraft_snapshotter_postpones(struct snapshotter *snapshotter, uint64_t log_bytes);
+
+/* snapshotter_scrub.c */
+
+/* Plans a step of the scrub if it is time for one. */
+bool dgraft_snapshotter_scrub_due(struct snapshotter *snapshotter);
+/* Takes the result of a step. */
+void dgraft_snapshotter_scrubbed(struct snapshotter *snapshotter);
+/* Returns when the next step is due; UINT64_MAX: there is none, or other work on files is under way. */
+dgraft_time_ns dgraft_snapshotter_scrub_wake_at(const struct snapshotter *snapshotter);
+
+#endif

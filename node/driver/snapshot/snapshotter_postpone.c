@@ -1,0 +1,41 @@
+/* Postpones snapshots while the log grows quickly.
+ *
+ * A snapshot is due when the log has grown by the size of the last one. A node that is written to at full speed would
+ * then always be making one, and have less than half of its disk's bandwidth for the log. So the next snapshot may wait,
+ * which costs disk space and makes a restart slower. It waits only for a limited time, while the log is not too long,
+ * and while the disk has plenty of room. */
+#include "snapshotter_parts.h"
+
+/* After a snapshot, the next one waits at most this many times as long as that one took. */
+#define REST_TIMES 7u
+
+/* The most log that may follow a snapshot, and the least free space, as multiples of the snapshot's size. */
+#define LOG_TIMES  4u
+#define FREE_TIMES 8u
+
+/* How often the free space is checked. */
+#define LOOK_EVERY_NS UINT64_C(100000000)
+
+void dgraft_snapshotter_rest(struct snapshotter *snapshotter, dgraft_time_ns begun_ns)
+{
+    snapshotter->postponing = (struct driver_postponing){
+        .until_ns = snapshotter->base->now_ns + REST_TIMES * (snapshotter->base->now_ns - begun_ns)};
+}
+
+bool dgraft_snapshotter_postpones(struct snapshotter *snapshotter, uint64_t log_bytes)
+{
+    const struct base *base = snapshotter->base;
+    struct driver_postponing *postponing = &snapshotter->postponing;
+    const uint64_t size = dgraft_storage_snapshot(snapshotter->log->storage).size;
+    if (base->now_ns >= postponing->until_ns || log_bytes / LOG_TIMES >= size || base->health.told_full) {
+        return false;
+    }
+    if (base->now_ns >= postponing->look_at_ns) {
+        if (dgraft_storage_free_bytes(snapshotter->log->storage) / FREE_TIMES < size) {
+            *postponing = (struct driver_postponing){0};
+            return false;
+        }
+        postponing->look_at_ns = base->now_ns + LOOK_EVERY_NS;
+    }
+    return true;
+}

@@ -1,0 +1,262 @@
+/* Receives a snapshot, from the leader or another member. Its parts are stored as they arrive. Then the whole is
+ * checked and read, and gets its final name only if it can be used. After that the core decides whether it replaces the
+ * log. */
+#include "snapshotter_parts.h"
+
+#include <assert.h>
+
+/* How long to wait when the state machine cannot begin to load a snapshot, or there is no memory for it. */
+#define LOAD_AGAIN_NS UINT64_C(250000000)
+
+void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
+                                   const struct log_records *chunk)
+{
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    assert(receiving->stores_count < DRIVER_STORES_MAX);
+    const uint32_t at = (receiving->stores_first + receiving->stores_count) % DRIVER_STORES_MAX;
+    receiving->stores[at] = (struct file_store){.snapshot = store->snapshot,
+                                                .offset = store->offset,
+                                                .bytes = chunk->bytes,
+                                                .size = store->bytes,
+                                                .buffer = dgraft_buffer_keep(chunk->buffer)};
+    receiving->stores_count++;
+}
+
+void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter)
+{
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    const bool loaded = receiving->loader.machine != NULL;
+    dgraft_loader_end(&receiving->loader);
+    receiving->next = FILE_NONE;
+    if (loaded && dgraft_machine_state_is_lost(&snapshotter->base->options.machine)) {
+        dgraft_applier_lose_state(snapshotter->applier);
+    }
+}
+
+static struct dgraft_event stored_event(const struct dgraft_snapshot *snapshot, uint64_t offset)
+{
+    return (struct dgraft_event){.kind = DGRAFT_EVENT_SNAPSHOT_STORED,
+                                 .u.snapshot_stored = {.snapshot = *snapshot, .offset = offset}};
+}
+
+/* Logs a problem with a leader's snapshot once. */
+static void complain(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot, const char *what,
+                     const char *why)
+{
+    if (snapshotter->receiving.complained != snapshot->digest) {
+        snapshotter->receiving.complained = snapshot->digest;
+        dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "the snapshot at index %llu that arrived %s: %s",
+                        (unsigned long long)snapshot->position.index, what, why);
+    }
+}
+
+/* Receives a snapshot again that could not be stored or used, as often as necessary. */
+static struct dgraft_event begin_anew(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot,
+                                      const char *why)
+{
+    complain(snapshotter, snapshot, "is to be sent again", why);
+    snapshotter->stats.failed++;
+    return stored_event(snapshot, 0);
+}
+
+void dgraft_snapshotter_chunk_stored(struct snapshotter *snapshotter, struct dgraft_event *event)
+{
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    struct snapshot_job *job = &snapshotter->job;
+    const struct file_store store = receiving->stores[receiving->stores_first];
+    receiving->stores_first = (receiving->stores_first + 1) % DRIVER_STORES_MAX;
+    receiving->stores_count--;
+    dgraft_buffer_release(store.buffer);
+    if (job->status != DGRAFT_OK) {
+        receiving->no_room_at = job->status == DGRAFT_STATUS_FULL ? snapshotter->applier->applied + 1 : 0;
+        *event = begin_anew(snapshotter, &store.snapshot, job->why.text);
+        return;
+    }
+    snapshotter->stats.chunks_stored++;
+    if (store.offset + store.size == store.snapshot.size) {
+        receiving->snapshot = store.snapshot;
+        receiving->next = FILE_RECHECK;
+    }
+    *event = stored_event(&store.snapshot, store.offset + store.size);
+}
+
+/* Loads a snapshot later that cannot be loaded now. Its file is intact, and stays. */
+static void load_later(struct snapshotter *snapshotter, const char *why)
+{
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    complain(snapshotter, &receiving->snapshot, "is to be loaded later", why);
+    snapshotter->stats.failed++;
+    dgraft_loader_end(&receiving->loader);
+    receiving->next = FILE_AWAIT;
+    receiving->load_at_ns = snapshotter->base->now_ns + LOAD_AGAIN_NS;
+}
+
+/* Begins to read a snapshot that is complete and intact. */
+static void begin_load(struct snapshotter *snapshotter)
+{
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    receiving->next = FILE_LOAD;
+    if (!dgraft_loader_begin(&receiving->loader, &snapshotter->base->options.machine, &receiving->snapshot)) {
+        load_later(snapshotter, "out of memory");
+    } else if (snapshotter->base->options.clock != NULL) {
+        dgraft_loader_limit(&receiving->loader, LOADER_PIECE_MIN);
+    }
+}
+
+/* Adapts the size of pieces to the state machine's speed. With millions of small keys, 1 MiB takes tens of
+ * milliseconds. */
+static void weigh_piece(struct snapshot_loader *loader, dgraft_time_ns took_ns)
+{
+    if (took_ns > DRIVER_PIECES_NS) {
+        dgraft_loader_limit(loader, (size_t)(loader->piece_max * DRIVER_PIECES_NS / took_ns));
+    } else if (took_ns < DRIVER_PIECES_NS / 2) {
+        dgraft_loader_limit(loader, 2 * loader->piece_max);
+    }
+}
+
+/* Returns an event if the snapshot must be sent again. */
+static bool load_further(struct snapshotter *snapshotter, struct dgraft_event *event)
+{
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    const dgraft_time_ns begun_ns = dgraft_base_clock_ns(snapshotter->base);
+    const enum loader_step step = dgraft_loader_take(&receiving->loader);
+    const enum dgraft_refusal refusal = receiving->loader.refusal;
+    switch (step) {
+    case LOADER_MORE:
+        weigh_piece(&receiving->loader, dgraft_base_clock_ns(snapshotter->base) - begun_ns);
+        break;
+    case LOADER_DONE:
+        receiving->next = FILE_TAKE;
+        break;
+    case LOADER_REFUSED:
+        dgraft_snapshotter_drop_received(snapshotter);
+        *event = begin_anew(snapshotter, &receiving->snapshot, dgraft_refusal_text(refusal));
+        return true;
+    case LOADER_NO_MEMORY:
+        load_later(snapshotter, "out of memory");
+        break;
+    case LOADER_NOT_NOW:
+        load_later(snapshotter, "the state machine cannot begin now");
+        break;
+    case LOADER_MACHINE:
+    case LOADER_MACHINE_MEMORY:
+        dgraft_snapshotter_drop_received(snapshotter);
+        receiving->restored = step;
+        break;
+    }
+    return false;
+}
+
+/* Makes the event that reports the snapshot after it got its name. */
+static void received(struct snapshotter *snapshotter, struct dgraft_event *event)
+{
+    const struct snapshot_state *state = &snapshotter->receiving.loader.state;
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_SNAPSHOT_RECEIVED};
+    event->u.snapshot_received.snapshot = snapshotter->receiving.snapshot;
+    dgraft_membership_of(&state->members, state->members_index, &event->u.snapshot_received.membership);
+    dgraft_storage_snapshot_adopt(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED);
+    snapshotter->drop = true;
+    snapshotter->stats.received++;
+}
+
+bool dgraft_snapshotter_received_further(struct snapshotter *snapshotter, struct dgraft_event *event)
+{
+    const struct snapshot_job *job = &snapshotter->job;
+    if (snapshotter->receiving.next == FILE_NONE) {
+        return false; /* another one has begun meanwhile */
+    }
+    if (job->status != DGRAFT_OK) {
+        dgraft_snapshotter_drop_received(snapshotter);
+        *event = begin_anew(snapshotter, &snapshotter->receiving.snapshot, job->why.text);
+        return true;
+    }
+    if (job->kind == FILE_TAKE) {
+        received(snapshotter, event);
+        return true;
+    }
+    if (job->kind == FILE_RECHECK && job->done) {
+        begin_load(snapshotter);
+    }
+    return job->kind == FILE_LOAD && load_further(snapshotter, event);
+}
+
+/* Explains that the disk is fine, but this program cannot use the snapshot. Returns false. */
+static bool cannot_use(struct dgraft_why *why, const char *text, const char *remedy)
+{
+    (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "%s", text);
+    dgraft_why_remedy(why, "; ", remedy);
+    return false;
+}
+
+bool dgraft_snapshotter_end_received(struct snapshotter *snapshotter, struct dgraft_why *why)
+{
+    const enum loader_step restored = snapshotter->receiving.restored;
+    if (snapshotter->job.kind == FILE_TAKE) { /* it is installed, or the log has gone on without it */
+        dgraft_snapshotter_drop_received(snapshotter);
+    }
+    if (restored == LOADER_MACHINE_MEMORY) {
+        return cannot_use(why, "the state machine has no memory for the snapshot that arrived",
+                          "give this process more memory, and start it again");
+    }
+    return restored == LOADER_DONE ||
+           cannot_use(why, "the state machine cannot take up the snapshot that arrived",
+                      "if the others run another program, such as a newer one, start this node with it");
+}
+
+bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struct dgraft_why *why)
+{
+    return snapshotter->receiving.stores_count == 0 || dgraft_machine_loads(&snapshotter->base->options.machine) ||
+           cannot_use(why, "a leader sends a snapshot, and this program's state machine cannot take one up",
+                      "start this node with a program that sets `restore` or `stream`");
+}
+
+/* Returns whether a snapshot may get its name. The sender's term must be durable as this node's own first. Otherwise a
+ * crash could leave a log that begins in a term unknown to the state file, or an older leader could contradict it. Only
+ * one snapshot at a time replaces the log. */
+static bool may_take(const struct snapshotter *snapshotter)
+{
+    struct dgraft_core_status status;
+    if (snapshotter->log->pending.restart != 0) {
+        return false;
+    }
+    dgraft_core_status(snapshotter->base->core, &status);
+    return status.durable_term == status.term && status.term >= snapshotter->receiving.snapshot.position.term;
+}
+
+enum file_job dgraft_snapshotter_next_received(struct snapshotter *snapshotter)
+{
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    if (receiving->stores_count > 0) {
+        if (receiving->stores[receiving->stores_first].offset == 0) {
+            dgraft_snapshotter_drop_received(snapshotter);
+        }
+        return FILE_STORE;
+    }
+    if (receiving->next == FILE_AWAIT && snapshotter->base->now_ns >= receiving->load_at_ns) {
+        begin_load(snapshotter);
+    }
+    if (receiving->next == FILE_AWAIT || (receiving->next == FILE_TAKE && !may_take(snapshotter))) {
+        return FILE_NONE;
+    }
+    return receiving->next;
+}
+
+void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install)
+{
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    const struct dgraft_position position = install->position;
+    assert(dgraft_position_equal(position, receiving->snapshot.position) && snapshotter->job.kind == FILE_TAKE);
+    /* The snapshot may or may not include the proposals made here. */
+    dgraft_proposals_drop(snapshotter->requests);
+    dgraft_log_take_install(snapshotter->log, install);
+    dgraft_base_set_commit(snapshotter->base,
+                           position.index > snapshotter->base->commit ? position.index : snapshotter->base->commit);
+    receiving->restored = dgraft_snapshotter_restore(snapshotter, &receiving->loader);
+    dgraft_peers_install_members(snapshotter->peers, receiving->loader.state.members_index,
+                                 &receiving->loader.state.members);
+    snapshotter->stats.installed++;
+    snapshotter->failed = false;
+    dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO,
+                    "installed the snapshot that arrived, of all entries up to %llu",
+                    (unsigned long long)position.index);
+}

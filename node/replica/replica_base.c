@@ -1,0 +1,71 @@
+/* What all files of the replica use: the clock, waiting, logging, and which of the program's functions is running. */
+#include "replica_state.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <time.h>
+
+/* The replica whose function is running on this thread. */
+static _Thread_local const struct dgraft_replica *entered;
+
+dgraft_time_ns dgraft_replica_now_ns(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (dgraft_time_ns)now.tv_sec * 1000 * REPLICA_MS + (dgraft_time_ns)now.tv_nsec;
+}
+
+void dgraft_replica_condition(pthread_cond_t *condition)
+{
+    pthread_condattr_t monotonic;
+    (void)pthread_condattr_init(&monotonic);
+    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    (void)pthread_cond_init(condition, &monotonic);
+    (void)pthread_condattr_destroy(&monotonic);
+}
+
+void dgraft_replica_wait(struct dgraft_replica *replica, pthread_cond_t *condition, dgraft_time_ns until_ns)
+{
+    const struct timespec until = {.tv_sec = (time_t)(until_ns / (1000 * REPLICA_MS)),
+                                   .tv_nsec = (long)(until_ns % (1000 * REPLICA_MS))};
+    (void)pthread_cond_timedwait(condition, &replica->lock, &until);
+}
+
+void dgraft_replica_enter(struct dgraft_replica *replica, const char *function)
+{
+    entered = replica;
+    atomic_store(&replica->function, function);
+    atomic_store(&replica->entered_at_ns, dgraft_replica_now_ns());
+}
+
+void dgraft_replica_return(struct dgraft_replica *replica)
+{
+    atomic_store(&replica->entered_at_ns, 0);
+    entered = NULL;
+}
+
+bool dgraft_replica_entered(const struct dgraft_replica *replica)
+{
+    return entered != NULL && entered == replica;
+}
+
+bool dgraft_replica_entered_any(void)
+{
+    return entered != NULL;
+}
+
+void dgraft_replica_log(const struct dgraft_replica *replica, const char *format, ...)
+{
+    char line[2 * DGRAFT_WHY_BYTES];
+    va_list arguments;
+    const struct dgraft_replica *outer = entered;
+    if (replica->program.log == NULL) {
+        return;
+    }
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    entered = replica;
+    replica->program.log(replica->program.state, line);
+    entered = outer;
+}
