@@ -37,53 +37,53 @@ dgraft_unit_test(driver_flight SOURCES test_driver_flight.c ../storage/memory_fs
                  INCLUDES ${FLIGHT_INCLUDES})
 dgraft_unit_test(flight_damage CASES SOURCES test_flight_damage.c ${FLIGHT_RIG} LINKS dgraft::node INCLUDES ${FLIGHT_INCLUDES})
 # Tests of the store come later than these: storage_rig is known when all is.
-dgraft_unit_test(driver_snapshots SOURCES test_driver_snapshots.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_snapshots SOURCES test_driver_snapshots.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_postpone SOURCES test_driver_postpone.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_postpone SOURCES test_driver_postpone.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_bookmark SOURCES test_driver_bookmark.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_bookmark SOURCES test_driver_bookmark.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(placements CASES SOURCES test_placements.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(placements CASES SOURCES test_placements.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_replays SOURCES test_driver_replays.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_replays SOURCES test_driver_replays.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_memory SOURCES test_driver_memory.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_memory SOURCES test_driver_memory.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_slots SOURCES test_driver_slots.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_slots SOURCES test_driver_slots.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_overwritten SOURCES test_driver_overwritten.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_overwritten SOURCES test_driver_overwritten.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_beside SOURCES test_driver_beside.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_beside SOURCES test_driver_beside.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_apart SOURCES test_driver_apart.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_apart SOURCES test_driver_apart.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_changes SOURCES test_driver_changes.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_changes SOURCES test_driver_changes.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_corrections SOURCES test_driver_corrections.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_corrections SOURCES test_driver_corrections.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_ahead SOURCES test_driver_ahead.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_ahead SOURCES test_driver_ahead.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_poll SOURCES test_driver_poll.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_poll SOURCES test_driver_poll.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_turns SOURCES test_driver_turns.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_turns SOURCES test_driver_turns.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(snapshot_pieces SOURCES test_snapshot_pieces.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(snapshot_pieces SOURCES test_snapshot_pieces.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(snapshot_loader SOURCES test_snapshot_loader.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_room SOURCES test_driver_room.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_room SOURCES test_driver_room.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_acquaint SOURCES test_driver_acquaint.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_acquaint SOURCES test_driver_acquaint.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_origin SOURCES test_driver_origin.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_origin SOURCES test_driver_origin.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_given SOURCES test_driver_given.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_given SOURCES test_driver_given.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_misreads SOURCES test_driver_misreads.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_misreads SOURCES test_driver_misreads.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_repair SOURCES test_driver_repair.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_repair SOURCES test_driver_repair.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_scrub SOURCES test_driver_scrub.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_scrub SOURCES test_driver_scrub.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_sources SOURCES test_driver_sources.c snapshot_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_sources SOURCES test_driver_sources.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(ipv4_forms SOURCES test_ipv4_forms.c LINKS dgraft::dgraft)

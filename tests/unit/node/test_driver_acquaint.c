@@ -1,6 +1,6 @@
 /* Two clusters of the same name and members never mix, and new disks do not outvote one that has the data. */
+#include "driver_rig.h"
 #include "driver_top.h"
-#include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

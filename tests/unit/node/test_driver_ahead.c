@@ -1,6 +1,6 @@
 /* When a leader's followers have nothing to do, the first half of what is proposed leaves before the second is framed;
  * but not where writes take long. */
-#include "snapshot_rig.h"
+#include "driver_rig.h"
 
 #include <criterion/criterion.h>
 

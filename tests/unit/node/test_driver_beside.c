@@ -1,7 +1,7 @@
 /* Turns of a node while its state machine applies commands. The machine of this test lets the whole cluster go on
  * before it returns, as another thread would (dgraft_driver_let_in). */
+#include "driver_rig.h"
 #include "driver_top.h"
-#include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Members whose programs give other addresses than the log: right ones are used and get into the log, wrong ones do
  * no harm. */
-#include "snapshot_rig.h"
+#include "driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Founders that were restored from different data exchange nothing. */
+#include "driver_rig.h"
 #include "driver_top.h"
-#include "snapshot_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* Snapshots that wait while the log grows quickly, and the limits of that wait. */
-#include "snapshot_rig.h"
+#include "driver_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* Somebody records all that the nodes of a sealed cluster say to each other, and sends it again, in any order. */
-#include "snapshot_rig.h"
+#include "driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* One turn of the driver takes only so much in that heartbeats are not late, and leaves the rest to the next one. */
-#include "snapshot_rig.h"
+#include "driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Snapshots in pieces: what is written is the state as it was when it began, whatever is applied meanwhile; whatever is
  * begun is ended once, however it ends. */
+#include "driver_rig.h"
 #include "driver_top.h"
-#include "snapshot_rig.h"
 #include "snapshotter_parts.h"
 
 #include <criterion/criterion.h>

@@ -1,7 +1,7 @@
 /* A cluster for tests of snapshots: drivers over disks in memory and a hub that can lose and cut, and a state machine
  * whose state is a chain over all that it applied. */
-#ifndef SNAPSHOT_RIG_H
-#define SNAPSHOT_RIG_H
+#ifndef DRIVER_RIG_H
+#define DRIVER_RIG_H
 
 #include "driver_top.h"
 #include "memory_fs.h"

@@ -1,4 +1,4 @@
-#include "snapshot_rig.h"
+#include "driver_rig.h"
 
 #include <dgraft/sealing.h>
 
