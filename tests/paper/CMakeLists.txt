@@ -1,7 +1,7 @@
 # Tests named after the sections of Ongaro's dissertation.
 function(dgraft_paper_test name)
     dgraft_unit_test(paper_${name} SOURCES test_paper_${name}.c ../unit/core/core_rig.c ../unit/core/core_cluster.c
-                     ../unit/core/core_driver_rig.c
+                     ../unit/core/core_snapshot_rig.c
                      LINKS dgraft::core INCLUDES ${PROJECT_SOURCE_DIR}/tests/unit/core)
     set_tests_properties(unit/paper_${name} PROPERTIES LABELS "unit;paper")
 endfunction()

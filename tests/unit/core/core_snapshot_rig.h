@@ -1,6 +1,6 @@
 /* What tests of snapshots say to a core, beside core_rig.h. */
-#ifndef DGRAFT_TEST_CORE_DRIVER_RIG_H
-#define DGRAFT_TEST_CORE_DRIVER_RIG_H
+#ifndef DGRAFT_TEST_CORE_SNAPSHOT_RIG_H
+#define DGRAFT_TEST_CORE_SNAPSHOT_RIG_H
 
 #include "core_rig.h"
 

@@ -1,5 +1,5 @@
 /* What a node asks others for if entries are damaged, and what it answers. */
-#include "core_driver_rig.h"
+#include "core_snapshot_rig.h"
 
 #include <criterion/criterion.h>
 

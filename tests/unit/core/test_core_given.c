@@ -1,5 +1,5 @@
 /* Snapshots that a node gives which does not lead, to one whose entries are damaged. */
-#include "core_driver_rig.h"
+#include "core_snapshot_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* A follower and its leader's snapshot: how it is stored, when it is installed, and what never falls because of it. */
-#include "core_driver_rig.h"
+#include "core_snapshot_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,6 +1,6 @@
 /* A log with more uncommitted terms than the core remembers: what it compares, what it asks the host for, and that
  * nothing is truncated on the word of a term that it does not know. */
-#include "core_driver_rig.h"
+#include "core_snapshot_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* A node whose entries are damaged: what it asks for, gives, takes, acknowledges, and never throws away. */
-#include "core_driver_rig.h"
+#include "core_snapshot_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* A leader's snapshots: when the log may go, who is sent one, and how a transfer goes on after losses. */
-#include "core_driver_rig.h"
+#include "core_snapshot_rig.h"
 
 #include <criterion/criterion.h>
 
