@@ -1,7 +1,7 @@
 dgraft_room(node INCLUDE include SHARED common state flight SOURCES
     common/frame_send.c common/only_voter.c common/options_check.c
-    state/machine_stream.c state/marks.c state/moved_members.c state/sessions.c state/sessions_encode.c
-    state/snapshot_loader.c state/snapshot_members.c state/snapshot_state.c state/stored_state.c
+    state/file_read.c state/machine_stream.c state/marks.c state/moved_members.c state/sessions.c
+    state/sessions_encode.c state/snapshot_loader.c state/snapshot_members.c state/snapshot_state.c state/stored_state.c
     flight/flight_codec.c flight/flight_fields.c flight/flight_fingerprint.c flight/flight_format.c
     flight/flight_image.c flight/flight_open.c flight/flight_reader.c flight/flight_recorder.c flight/flight_replay.c
     flight/flight_tell.c flight/flight_values.c flight/flight_write.c

@@ -1,4 +1,5 @@
 /* Opens a flight record's file and finds where to continue, or makes a new file. */
+#include "file_read.h"
 #include "flight_codec.h"
 #include "flight_recorder.h"
 
@@ -117,7 +118,7 @@ static enum dgraft_status go_on(struct dgraft_flight *flight, struct dgraft_why 
     int64_t got = 0;
     for (uint32_t i = 0; i < file->block_count && got >= 0; i++) {
         struct flight_block_header header;
-        got = dgraft_flight_file_read(fs, flight->file, block, FLIGHT_BLOCK_HEADER_BYTES, flight_block_offset(file, i));
+        got = dgraft_file_read_at(fs, flight->file, block, FLIGHT_BLOCK_HEADER_BYTES, flight_block_offset(file, i));
         if (got == FLIGHT_BLOCK_HEADER_BYTES && dgraft_flight_block_decode(block, file->block_bytes, &header) &&
             header.number % file->block_count == i && header.number > newest.number) {
             newest = header;
@@ -125,8 +126,7 @@ static enum dgraft_status go_on(struct dgraft_flight *flight, struct dgraft_why 
     }
     if (got >= 0 && newest.number != 0) {
         memset(block, 0, file->block_bytes);
-        got = dgraft_flight_file_read(fs, flight->file, block, file->block_bytes,
-                                      flight_block_offset(file, newest.number));
+        got = dgraft_file_read_at(fs, flight->file, block, file->block_bytes, flight_block_offset(file, newest.number));
         flight->number = newest.first - 1 + count_events(block, file->block_bytes, &newest);
     }
     flight->block_number = newest.number;
@@ -139,7 +139,7 @@ static enum dgraft_status take_over(struct dgraft_flight *flight, struct dgraft_
     struct dgraft_fs *fs = flight->options.fs;
     struct flight_header found;
     uint8_t *bytes = flight->buffers[0].bytes;
-    const int64_t got = dgraft_flight_file_read(fs, flight->file, bytes, FLIGHT_HEADER_BYTES, 0);
+    const int64_t got = dgraft_file_read_at(fs, flight->file, bytes, FLIGHT_HEADER_BYTES, 0);
     if (got < 0) {
         return refused(flight, why, "read", (int)-got);
     }

@@ -1,6 +1,7 @@
 /* Reads the blocks of a flight record's file (flight_reader.h). */
 #include "flight_reader.h"
 
+#include "file_read.h"
 #include "flight_recorder.h"
 
 #include <errno.h>
@@ -54,7 +55,7 @@ static enum dgraft_status look(struct flight_reader *reader, struct dgraft_why *
         uint8_t bytes[FLIGHT_BLOCK_HEADER_BYTES];
         struct flight_block_header found;
         const int64_t got =
-            dgraft_flight_file_read(reader->fs, reader->file, bytes, sizeof bytes, flight_block_offset(header, i));
+            dgraft_file_read_at(reader->fs, reader->file, bytes, sizeof bytes, flight_block_offset(header, i));
         if (got < 0) {
             return say_errno(reader, (int)-got, why);
         }
@@ -89,7 +90,7 @@ enum dgraft_status dgraft_flight_reader_open(struct flight_reader *reader, struc
     if (reader->file < 0) {
         return say_errno(reader, -reader->file, why);
     }
-    const int64_t got = dgraft_flight_file_read(fs, reader->file, bytes, sizeof bytes, 0);
+    const int64_t got = dgraft_file_read_at(fs, reader->file, bytes, sizeof bytes, 0);
     if (got < 0) {
         return say_errno(reader, (int)-got, why);
     }
@@ -108,8 +109,8 @@ enum dgraft_status dgraft_flight_reader_load(struct flight_reader *reader, uint3
 {
     const struct flight_header *header = &reader->header;
     const uint64_t number = reader->numbers[nth];
-    const int64_t got = dgraft_flight_file_read(reader->fs, reader->file, reader->block, header->block_bytes,
-                                                flight_block_offset(header, number));
+    const int64_t got = dgraft_file_read_at(reader->fs, reader->file, reader->block, header->block_bytes,
+                                            flight_block_offset(header, number));
     if (got < 0) {
         return say_errno(reader, (int)-got, why);
     }

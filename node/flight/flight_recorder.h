@@ -61,10 +61,8 @@ struct dgraft_flight {
 /* flight_open.c: opens the file, and finds where to continue. */
 enum dgraft_status dgraft_flight_file_open(struct dgraft_flight *flight, struct dgraft_why *why);
 
-/* flight_write.c: complete writes and reads. They return 0 or a negative errno; a read returns how many bytes it
- * got. */
+/* flight_write.c: writes all of the bytes. Returns 0 or a negative errno. */
 int dgraft_flight_file_write(struct dgraft_flight *flight, const uint8_t *bytes, size_t size, uint64_t offset);
-int64_t dgraft_flight_file_read(struct dgraft_fs *fs, int file, uint8_t *bytes, size_t size, uint64_t offset);
 
 /* Returns a block's offset in the file. */
 static inline uint64_t flight_block_offset(const struct flight_header *header, uint64_t number)

@@ -36,26 +36,6 @@ int dgraft_flight_file_write(struct dgraft_flight *flight, const uint8_t *bytes,
     return result;
 }
 
-int64_t dgraft_flight_file_read(struct dgraft_fs *fs, int file, uint8_t *bytes, size_t size, uint64_t offset)
-{
-    size_t done = 0;
-    int interruptions = 0;
-    while (done < size) {
-        const ssize_t result = fs->ops->pread(fs, file, bytes + done, size - done, offset + done);
-        if (result == -EINTR && ++interruptions < INTERRUPTIONS_MAX) {
-            continue;
-        }
-        if (result < 0) {
-            return result;
-        }
-        if (result == 0) {
-            break;
-        }
-        done += (size_t)result;
-    }
-    return (int64_t)done;
-}
-
 static int write_header(struct dgraft_flight *flight, const struct flight_buffer *buffer, bool full, uint32_t used)
 {
     uint8_t header[FLIGHT_BLOCK_HEADER_BYTES];

@@ -2,7 +2,7 @@
  * is written in place: one that a crash has torn counts as missing, and is written again at the next start. */
 #include "marks.h"
 
-#include "snapshot_state.h"
+#include "file_read.h"
 
 #include <dgraft/advice.h>
 #include <dgraft/record.h>
@@ -92,7 +92,7 @@ static enum dgraft_status read_mark(struct dgraft_fs *fs, const char *directory,
 {
     char path[PATH_BYTES];
     (void)snprintf(path, sizeof path, "%s/%s", directory, file);
-    const int64_t got = dgraft_file_read(fs, path, 0, bytes, DGRAFT_MARK_BYTES_MAX);
+    const int64_t got = dgraft_file_read(fs, path, bytes, DGRAFT_MARK_BYTES_MAX, 0);
     *size = got > 0 ? (size_t)got : 0;
     const bool missing = got == -ENOENT || got == -ENOTDIR || got == -ENAMETOOLONG;
     return got >= 0 || missing ? DGRAFT_OK : say_failed("read", path, (int)-got, why);

@@ -1,6 +1,7 @@
 /* Reads and writes the file with changed addresses of members (moved_members.h). */
 #include "moved_members.h"
 
+#include "file_read.h"
 #include "only_voter.h"
 #include "snapshot_state.h"
 
@@ -54,7 +55,7 @@ enum dgraft_status dgraft_moved_members(struct dgraft_fs *fs, const char *direct
     struct dgraft_members moved;
     *in_force = false;
     (void)snprintf(path, sizeof path, "%s/moved", directory);
-    const int64_t got = members->count > 0 ? dgraft_file_read(fs, path, 0, bytes, sizeof bytes) : 0;
+    const int64_t got = members->count > 0 ? dgraft_file_read(fs, path, bytes, sizeof bytes, 0) : 0;
     if (got < 0 && got != -ENOENT) {
         return unread(path, (int)-got, why);
     }

@@ -7,6 +7,9 @@
 
 #include <dgraft/driver.h>
 
+/* In a snapshot's file, the contents follow a header of this size (docs/log-format.md). */
+#define SNAPSHOT_FILE_HEADER_BYTES 4096u
+
 #define SNAPSHOT_STATE_HEAD_BYTES 32u
 
 /* The most bytes that header and members can take at the beginning of a snapshot. */
@@ -49,9 +52,6 @@ enum dgraft_refusal dgraft_snapshot_state_decode(const uint8_t *bytes, size_t si
 /* Reads only the members, from the first bytes of a snapshot. */
 enum dgraft_refusal dgraft_snapshot_members_decode(const uint8_t *bytes, size_t size, dgraft_index index,
                                                    struct dgraft_members *members, dgraft_index *members_index);
-
-/* Reads at most `size` bytes of a file. Returns how many there are from `offset` on, or a negative errno. */
-int64_t dgraft_file_read(struct dgraft_fs *fs, const char *path, uint64_t offset, uint8_t *bytes, size_t size);
 
 /* As dgraft_snapshot_members_in. Returns 1; 0: the file names no members; or a negative errno. */
 int dgraft_snapshot_members_find(struct dgraft_fs *fs, const char *path, dgraft_index last,

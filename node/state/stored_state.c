@@ -5,6 +5,7 @@
  * called, and stay open until they have been read. */
 #include <dgraft/stored_state.h>
 
+#include "file_read.h"
 #include "last_load.h"
 #include "marks.h"
 #include "sessions.h"
@@ -12,14 +13,10 @@
 
 #include <dgraft/log_walk.h>
 #include <dgraft/restore.h>
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-enum {
-    HEADER_BYTES = 4096, /* of a snapshot's file: docs/log-format.md */
-    TRIES_MAX = 5        /* to read the directory of a running node */
-};
+enum { TRIES_MAX = 5 }; /* to read the directory of a running node */
 
 static const char outrun_text[] =
     "%.300s: the node removes files faster than they can be read; try again, or stop the node first";
@@ -60,16 +57,8 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
 /* Reads the bytes that the loader requests next. */
 static bool read_part(struct stored *stored, int file, struct snapshot_loader *loader)
 {
-    size_t have = 0;
-    while (have < loader->size) {
-        const ssize_t got = stored->fs->ops->pread(stored->fs, file, loader->bytes + have, loader->size - have,
-                                                   HEADER_BYTES + loader->at + have);
-        if (got <= 0 && got != -EINTR) {
-            return false;
-        }
-        have += got > 0 ? (size_t)got : 0;
-    }
-    return true;
+    const uint64_t offset = SNAPSHOT_FILE_HEADER_BYTES + loader->at;
+    return dgraft_file_read_at(stored->fs, file, loader->bytes, loader->size, offset) == (int64_t)loader->size;
 }
 
 static void close_snapshot(struct stored *stored)

@@ -10,16 +10,14 @@
 #include <dgraft/inspect.h>
 #include <dgraft/program.h>
 #include <errno.h>
+#include <file_read.h>
 #include <inttypes.h>
 #include <snapshot_state.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    PATH_BYTES = 4096,
-    HEADER_BYTES = 4096 /* of a snapshot's file: docs/log-format.md */
-};
+enum { PATH_BYTES = 4096 };
 
 struct evidence {
     struct dgraft_fs *fs;
@@ -36,11 +34,11 @@ static bool begins_as_store(struct dgraft_fs *fs, const char *path)
 {
     uint8_t head[SNAPSHOT_STATE_HEAD_BYTES];
     uint8_t magic[8];
-    if (dgraft_file_read(fs, path, HEADER_BYTES, head, sizeof head) != (int64_t)sizeof head) {
+    if (dgraft_file_read(fs, path, head, sizeof head, SNAPSHOT_FILE_HEADER_BYTES) != (int64_t)sizeof head) {
         return false;
     }
-    const uint64_t store = HEADER_BYTES + dgraft_snapshot_front_bytes(head);
-    return dgraft_file_read(fs, path, store, magic, sizeof magic) == (int64_t)sizeof magic &&
+    const uint64_t store = SNAPSHOT_FILE_HEADER_BYTES + dgraft_snapshot_front_bytes(head);
+    return dgraft_file_read(fs, path, magic, sizeof magic, store) == (int64_t)sizeof magic &&
            dgraft_get_u64(magic) == KV_SNAPSHOT_MAGIC;
 }
 

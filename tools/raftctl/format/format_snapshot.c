@@ -8,16 +8,13 @@
 
 #include <dgraft/inspect.h>
 #include <dgraft/record.h>
-#include <errno.h>
+#include <file_read.h>
 #include <kv_protocol.h>
 #include <kv_snapshot.h>
 #include <snapshot_state.h>
 #include <stdlib.h>
 
-enum {
-    HEADER_BYTES = 4096, /* of a snapshot's file: docs/log-format.md */
-    PART_BYTES_MAX = KV_PART_BYTES_MIN + 8 + KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX
-};
+enum { PART_BYTES_MAX = KV_PART_BYTES_MIN + 8 + KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX };
 
 struct file {
     struct dgraft_fs *fs;
@@ -35,15 +32,7 @@ struct parts {
 
 static bool read_at(const struct file *file, uint64_t offset, uint8_t *bytes, size_t size)
 {
-    size_t have = 0;
-    while (have < size) {
-        const ssize_t got = file->fs->ops->pread(file->fs, file->number, bytes + have, size - have, offset + have);
-        if (got <= 0 && got != -EINTR) {
-            return false;
-        }
-        have += got > 0 ? (size_t)got : 0;
-    }
-    return true;
+    return dgraft_file_read_at(file->fs, file->number, bytes, size, offset) == (int64_t)size;
 }
 
 static bool read_record(const struct file *file, uint64_t offset, uint8_t record[KV_SNAPSHOT_CLIENT_BYTES])
@@ -74,7 +63,7 @@ static bool find_parts(const struct file *file, struct parts *parts, struct form
             parts->store = parts->first_record - parts->store_bytes;
             out->keys = dgraft_get_u64(record + 32);
             out->position.index = out->position.index != 0 ? out->position.index : dgraft_get_u64(record + 40);
-            return parts->store_bytes <= parts->first_record && parts->store >= HEADER_BYTES;
+            return parts->store_bytes <= parts->first_record && parts->store >= SNAPSHOT_FILE_HEADER_BYTES;
         }
     }
     return false;
@@ -147,10 +136,10 @@ static bool read_items(const struct file *file, struct format_snapshot *out)
 static void read_sessions(const struct file *file, struct format_snapshot *out)
 {
     uint8_t head[SNAPSHOT_STATE_HEAD_BYTES];
-    if (!read_at(file, HEADER_BYTES, head, sizeof head)) {
+    if (!read_at(file, SNAPSHOT_FILE_HEADER_BYTES, head, sizeof head)) {
         return;
     }
-    const uint64_t end = HEADER_BYTES + dgraft_snapshot_front_bytes(head);
+    const uint64_t end = SNAPSHOT_FILE_HEADER_BYTES + dgraft_snapshot_front_bytes(head);
     const uint32_t size = dgraft_snapshot_sessions_bytes(head);
     if (size == 0 || size > SESSIONS_ENCODED_MAX || end > file->end) {
         return;
@@ -188,7 +177,7 @@ static bool open_file(struct dgraft_fs *fs, const char *path, struct file *file,
     }
     file->end = (uint64_t)size;
     if (header.refusal == DGRAFT_ACCEPT) {
-        file->end = HEADER_BYTES + header.snapshot.size;
+        file->end = SNAPSHOT_FILE_HEADER_BYTES + header.snapshot.size;
         out->position = header.snapshot.position;
         out->cluster = header.identity.cluster;
     }
