@@ -145,7 +145,7 @@ static bool take_write(const struct line *lines, uint64_t count)
 }
 
 /* Reads the journal. A crash may have cut its newest write short: nothing depended on that yet. (If the disk spoils the
- * newest write later, that looks the same here; dgraft's own store tells the two apart.) */
+ * newest write later, that looks the same here; dgraft's own storage tells the two apart.) */
 static void read_journal(const char *path)
 {
     const int file = open(path, O_RDONLY | O_CLOEXEC);
@@ -169,7 +169,7 @@ static void read_journal(const char *path)
 
 /* Writes all into a new file and lets it take the old one's place. After a crash the system may show bytes that are not on
  * the disk: the core must not build on them. */
-static void renew_journal(const char *path)
+static void replace_journal(const char *path)
 {
     char draft[64];
     (void)snprintf(draft, sizeof draft, "%s.new", path);
@@ -359,7 +359,7 @@ int main(int argc, char **argv)
 {
     const int id = argc > 1 ? atoi(argv[1]) : 0;
     const struct slot one = {.entry = {.kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = sizeof one.amount}, .amount = 1};
-    const struct slot founding = {.entry = {.term = 1, .kind = DGRAFT_ENTRY_MEMBERSHIP}}; /* the same for all members */
+    const struct slot members = {.entry = {.term = 1, .kind = DGRAFT_ENTRY_MEMBERSHIP}}; /* the same for all members */
     struct sockaddr_in self = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     char path[32];
     if (id < 1 || id > MEMBERS || argc > 3 || (argc == 3 && strcmp(argv[2], "new") != 0)) {
@@ -373,12 +373,12 @@ int main(int argc, char **argv)
     check(bind(udp, (const struct sockaddr *)&self, sizeof self) == 0, addresses[id - 1]); /* keeps a second one out */
     if (argc == 3) {
         demand(access(path, F_OK) != 0, "there is a journal already: start without \"new\"");
-        put(1, &founding);
+        put(1, &members);
         state.term = 1;
     } else {
         read_journal(path);
     }
-    renew_journal(path);
+    replace_journal(path);
     start((dgraft_node_id)id);
 
     for (uint64_t propose_at = now_ns();;) {

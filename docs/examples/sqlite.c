@@ -138,8 +138,8 @@ static const char *address_of(unsigned id)
     return self != NULL ? self->address : NULL;
 }
 
-/* Makes the node's directory: at the first start, or in place of a lost one if the cluster's number is given. A
- * founder's directory must not replace a lost one: it would know nothing of what the member had promised. */
+/* Makes the node's directory: at the first start, or in place of a lost one if the cluster's number is given. An
+ * initial member's directory must not replace a lost one: it would know nothing of what the member had promised. */
 static enum dgraft_status make_directory(const char *directory, unsigned id, uint64_t number,
                                          const struct dgraft_bookmark *bookmark, struct dgraft_why *why)
 {
