@@ -179,13 +179,13 @@ Test(disk, a_failed_sync_drops_what_the_next_one_does_not_write)
 
 Test(disk, is_full_at_any_byte)
 {
-    for (uint64_t room = 0; room < 10; room++) {
+    for (uint64_t free_bytes = 0; free_bytes < 10; free_bytes++) {
         struct sim_disk *disk = open_disk(1);
         const int file = disk->fs.ops->open(&disk->fs, "d/f", DGRAFT_FS_CREATE);
-        disk->room = room;
+        disk->free_bytes = free_bytes;
         const ssize_t written = write_at(disk, file, "0123456789", 10, 0);
-        cr_assert_eq(written, room == 0 ? -ENOSPC : (ssize_t)room);
-        cr_assert_eq(write_at(disk, file, "x", 1, room), -ENOSPC);
+        cr_assert_eq(written, free_bytes == 0 ? -ENOSPC : (ssize_t)free_bytes);
+        cr_assert_eq(write_at(disk, file, "x", 1, free_bytes), -ENOSPC);
         sim_disk_close(disk);
     }
 }

@@ -23,7 +23,7 @@
 #define ZEROS_BYTES      (1u << 20)
 #define WARM_SHARE       4u /* a quarter of the time is for warming up */
 #define SPARE_LOOKS_NS   100000
-#define STORE_NUMBER     UINT64_C(0x73746f7265)
+#define DISK_ID          UINT64_C(0x73746f7265)
 #define MEASURED_NODE    1u
 
 /* The state of a measurement, the same for both sides. */
@@ -79,7 +79,7 @@ static void *make_spares(void *context)
     return NULL;
 }
 
-static bool store_batch(struct append *append, struct dgraft_storage *storage, uint64_t *took_ns,
+static bool write_batch(struct append *append, struct dgraft_storage *storage, uint64_t *took_ns,
                         struct dgraft_why *why)
 {
     struct dgraft_storage_write write;
@@ -95,8 +95,8 @@ static bool store_batch(struct append *append, struct dgraft_storage *storage, u
     return done;
 }
 
-static bool store_window(struct append *append, struct dgraft_storage *storage, struct bench_append_sample *sample,
-                         struct dgraft_why *why)
+static bool storage_window(struct append *append, struct dgraft_storage *storage, struct bench_append_sample *sample,
+                           struct dgraft_why *why)
 {
     struct dgraft_storage_stats before;
     struct dgraft_storage_stats after;
@@ -105,7 +105,7 @@ static bool store_window(struct append *append, struct dgraft_storage *storage, 
     uint64_t done = 0;
     uint64_t took_ns = 0;
     for (; append->spent_ns < append->measure_ns / WARM_SHARE && done < batches / WARM_SHARE; done++) {
-        if (!store_batch(append, storage, &took_ns, why)) {
+        if (!write_batch(append, storage, &took_ns, why)) {
             return false;
         }
         append->spent_ns += took_ns;
@@ -113,7 +113,7 @@ static bool store_window(struct append *append, struct dgraft_storage *storage, 
     begin_window(append);
     dgraft_storage_stats(storage, &before);
     for (bool over = false; !over && done < batches; done++) {
-        if (!store_batch(append, storage, &took_ns, why)) {
+        if (!write_batch(append, storage, &took_ns, why)) {
             return false;
         }
         over = count(append, took_ns);
@@ -125,11 +125,11 @@ static bool store_window(struct append *append, struct dgraft_storage *storage, 
     return true;
 }
 
-static bool append_store(struct append *append, const char *path, struct bench_append_sample *sample,
-                         struct dgraft_why *why)
+static bool append_storage(struct append *append, const char *path, struct bench_append_sample *sample,
+                           struct dgraft_why *why)
 {
     const struct dgraft_identity identity = {
-        .cluster = STORE_NUMBER, .store = STORE_NUMBER, .node = MEASURED_NODE, .cluster_name = "bench"};
+        .cluster = DISK_ID, .store = DISK_ID, .node = MEASURED_NODE, .cluster_name = "bench"};
     const struct dgraft_storage_options options = {.segment_bytes = SEGMENT_BYTES,
                                                    .spares = (uint32_t)(append->prepared_bytes / SEGMENT_BYTES) + 2};
     struct spare_maker maker = {.storage = NULL};
@@ -141,7 +141,7 @@ static bool append_store(struct append *append, const char *path, struct bench_a
     while (dgraft_storage_fill(maker.storage)) {
     }
     const int error = pthread_create(&maker.thread, NULL, make_spares, &maker);
-    bool done = error == 0 ? store_window(append, maker.storage, sample, why) : failed(why, "a thread", error);
+    bool done = error == 0 ? storage_window(append, maker.storage, sample, why) : failed(why, "a thread", error);
     if (error == 0) {
         atomic_store(&maker.ends, true);
         (void)pthread_join(maker.thread, NULL);
@@ -214,10 +214,10 @@ bool bench_append_measure(enum bench_append_side side, const char *directory, co
                           (double)(BATCH_HEAD_BYTES + append.records.record_bytes * point->batch);
     const uint64_t most = wanted < (double)PREPARED_MOST ? (uint64_t)wanted : PREPARED_MOST;
     append.prepared_bytes = (most / SEGMENT_BYTES + 1) * SEGMENT_BYTES;
-    (void)snprintf(path, sizeof path, "%s/%s", directory, side == BENCH_APPEND_STORE ? "store" : "raw");
-    const bool done =
-        side == BENCH_APPEND_STORE ? append_store(&append, path, sample, why) : append_raw(&append, path, sample, why);
-    if (side == BENCH_APPEND_STORE) {
+    (void)snprintf(path, sizeof path, "%s/%s", directory, side == BENCH_APPEND_STORAGE ? "store" : "raw");
+    const bool done = side == BENCH_APPEND_STORAGE ? append_storage(&append, path, sample, why)
+                                                   : append_raw(&append, path, sample, why);
+    if (side == BENCH_APPEND_STORAGE) {
         bench_directory_remove(path);
     } else {
         (void)unlink(path);

@@ -147,7 +147,7 @@ static void complete(struct bench_arguments *arguments, const struct argp_state 
         arguments->outstanding = arguments->sustained ? many : quick ? few : all;
     }
     if (arguments->bytes.count == 0) {
-        arguments->bytes = quick ? size : arguments->carriers ? datagrams : sizes;
+        arguments->bytes = quick ? size : arguments->transports ? datagrams : sizes;
     }
     if (!arguments->storage && (arguments->batches.count != 0 || arguments->entries != UINT64_MAX)) {
         (void)fputs("raftctl bench: note: --batch and --entries mean nothing without --storage\n", stderr);
@@ -164,7 +164,7 @@ static void complete(struct bench_arguments *arguments, const struct argp_state 
     if (arguments->core && (arguments->floor || arguments->no_sync)) {
         argp_error(state, "--core needs neither files nor a floor: leave out --floor and --no-sync");
     }
-    if (arguments->sustained && (arguments->core || arguments->storage || arguments->carriers || arguments->record ||
+    if (arguments->sustained && (arguments->core || arguments->storage || arguments->transports || arguments->record ||
                                  arguments->sealed || arguments->scrub)) {
         argp_error(state, "--sustained is for plain nodes: leave out --core, --storage, --carriers, --record, --sealed "
                           "and --scrub");
@@ -175,10 +175,10 @@ static void complete(struct bench_arguments *arguments, const struct argp_state 
     if (arguments->storage && (arguments->core || arguments->floor || arguments->record)) {
         argp_error(state, "--storage measures the log alone: leave out --core, --floor and --record");
     }
-    if (arguments->carriers && (arguments->core || arguments->floor || arguments->record || arguments->storage)) {
+    if (arguments->transports && (arguments->core || arguments->floor || arguments->record || arguments->storage)) {
         argp_error(state, "--carriers measures messages alone: leave out --core, --floor, --record and --storage");
     }
-    for (uint32_t i = 0; arguments->carriers && i < arguments->bytes.count; i++) {
+    for (uint32_t i = 0; arguments->transports && i < arguments->bytes.count; i++) {
         if (arguments->bytes.items[i] > DATAGRAM_CARRIED) {
             argp_error(state, "--carriers sends messages of up to %u bytes", DATAGRAM_CARRIED);
         }
@@ -208,7 +208,7 @@ static bool flag_set(struct bench_arguments *arguments, int key)
         arguments->storage = true;
         return true;
     case OPTION_CARRIERS:
-        arguments->carriers = true;
+        arguments->transports = true;
         return true;
     case OPTION_SUSTAINED:
         arguments->sustained = true;

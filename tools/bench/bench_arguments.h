@@ -26,7 +26,7 @@ struct bench_arguments {
     bool node;
     bool core;
     bool storage;
-    bool carriers;
+    bool transports;
     bool sustained;
     uint64_t state_mib;
     const char *plot; /* NULL: none */

@@ -35,32 +35,32 @@ bool bench_child_order(int timeout_ms, struct bench_order *order)
     return true;
 }
 
-void bench_child_tell(const struct bench_news *news)
+void bench_child_send(const struct bench_message *message)
 {
-    ssize_t sent = send(BENCH_CONTROL_FD, news, sizeof *news, MSG_NOSIGNAL);
+    ssize_t sent = send(BENCH_CONTROL_FD, message, sizeof *message, MSG_NOSIGNAL);
     (void)sent;
 }
 
-void bench_child_say(enum bench_news_kind kind)
+void bench_child_notify(enum bench_message_kind kind)
 {
-    const struct bench_news news = {.kind = kind};
-    bench_child_tell(&news);
+    const struct bench_message message = {.kind = kind};
+    bench_child_send(&message);
 }
 
-void bench_child_say_failed(const char *format, ...)
+void bench_child_notify_failed(const char *format, ...)
 {
-    struct bench_news news = {.kind = BENCH_NEWS_FAILED};
+    struct bench_message message = {.kind = BENCH_MESSAGE_FAILED};
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(news.why.text, sizeof news.why.text, format, arguments);
+    (void)vsnprintf(message.why.text, sizeof message.why.text, format, arguments);
     va_end(arguments);
-    bench_child_tell(&news);
+    bench_child_send(&message);
 }
 
-void bench_child_say_result(const struct bench_sample *sample)
+void bench_child_notify_result(const struct bench_sample *sample)
 {
-    const struct bench_news news = {.kind = BENCH_NEWS_RESULT, .sample = *sample};
-    bench_child_tell(&news);
+    const struct bench_message message = {.kind = BENCH_MESSAGE_RESULT, .sample = *sample};
+    bench_child_send(&message);
 }
 
 void bench_child_sum_up(const struct bench_histogram *histogram, uint64_t window_ns, const struct bench_counts *counts,

@@ -14,11 +14,11 @@ int bench_floor_run(const struct bench_child_setup *setup);
 bool bench_child_order(int timeout_ms, struct bench_order *order);
 
 /* A parent that no longer listens is noticed by the next bench_child_order. */
-void bench_child_tell(const struct bench_news *news);
+void bench_child_send(const struct bench_message *message);
 
-void bench_child_say(enum bench_news_kind kind);
-void bench_child_say_failed(const char *format, ...) __attribute__((format(printf, 1, 2)));
-void bench_child_say_result(const struct bench_sample *sample);
+void bench_child_notify(enum bench_message_kind kind);
+void bench_child_notify_failed(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void bench_child_notify_result(const struct bench_sample *sample);
 
 /* Summarizes a measurement: throughput and percentiles from the histogram, everything else from `counts`. */
 void bench_child_sum_up(const struct bench_histogram *histogram, uint64_t window_ns, const struct bench_counts *counts,

@@ -105,17 +105,17 @@ static int await_leader(const struct bench_process *processes, uint32_t nodes, u
     unsigned ready = 0;
     int leader = -1;
     while (!*stop && bench_now_ns() < until) {
-        struct bench_news news;
-        int from = bench_process_wait(processes, LOOK_MS, &news);
-        if (from == -2 || (from >= 0 && news.kind == BENCH_NEWS_FAILED)) {
-            *why = news.why;
+        struct bench_message message;
+        int from = bench_process_wait(processes, LOOK_MS, &message);
+        if (from == -2 || (from >= 0 && message.kind == BENCH_MESSAGE_FAILED)) {
+            *why = message.why;
             return -1;
         }
         if (from < 0) {
             continue;
         }
-        ready += news.kind == BENCH_NEWS_READY ? 1 : 0;
-        leader = news.kind == BENCH_NEWS_LEADING ? from : leader;
+        ready += message.kind == BENCH_MESSAGE_READY ? 1 : 0;
+        leader = message.kind == BENCH_MESSAGE_LEADING ? from : leader;
         if (ready == nodes && leader >= 0) {
             return leader;
         }
@@ -130,18 +130,18 @@ static bool await_result(const struct bench_cluster *cluster, uint64_t load_ns, 
     const struct bench_settings *settings = cluster->settings;
     uint64_t until = bench_now_ns() + load_ns + LOAD_PATIENCE_S * BENCH_NS_PER_S;
     while (!*cluster->stop && bench_now_ns() < until) {
-        struct bench_news news;
-        int from = bench_process_wait(cluster->processes, LOOK_MS, &news);
-        if (from == -2 || (from >= 0 && news.kind == BENCH_NEWS_FAILED)) {
-            *why = news.why;
+        struct bench_message message;
+        int from = bench_process_wait(cluster->processes, LOOK_MS, &message);
+        if (from == -2 || (from >= 0 && message.kind == BENCH_MESSAGE_FAILED)) {
+            *why = message.why;
             return false;
         }
-        if (from >= 0 && news.kind == BENCH_NEWS_RESULT) {
-            *sample = news.sample;
+        if (from >= 0 && message.kind == BENCH_MESSAGE_RESULT) {
+            *sample = message.sample;
             return true;
         }
-        if (from >= 0 && news.kind == BENCH_NEWS_SECOND && settings->second != NULL) {
-            settings->second(settings->second_context, cluster->side, &news.sample);
+        if (from >= 0 && message.kind == BENCH_MESSAGE_SECOND && settings->second != NULL) {
+            settings->second(settings->second_context, cluster->side, &message.sample);
         }
     }
     (void)snprintf(why->text, sizeof why->text, "no result came within %d s of the load's end", LOAD_PATIENCE_S);

@@ -3,11 +3,11 @@
 #include "bench_command.h"
 
 #include "bench_arguments.h"
-#include "bench_carriers.h"
 #include "bench_cluster.h"
 #include "bench_report.h"
 #include "bench_storage_report.h"
 #include "bench_sustained.h"
+#include "bench_transports.h"
 
 #include <cli_escape.h>
 #include <errno.h>
@@ -219,8 +219,8 @@ static bool measure_appends(const struct bench_arguments *arguments, struct benc
             if (stop != 0) {
                 return refused("stopped", "");
             }
-            if (!bench_append_measure(store ? BENCH_APPEND_STORE : BENCH_APPEND_RAW, directory, &row->point, measure_ns,
-                                      store ? &row->store[round] : &row->raw[round], &why)) {
+            if (!bench_append_measure(store ? BENCH_APPEND_STORAGE : BENCH_APPEND_RAW, directory, &row->point,
+                                      measure_ns, store ? &row->store[round] : &row->raw[round], &why)) {
                 return refused("", why.text);
             }
         }
@@ -292,11 +292,12 @@ static bool bench_storages(const struct bench_arguments *arguments)
 }
 
 /* Measures all sides of every row in each round, in changing order. */
-static bool measure_carriers(const struct bench_arguments *arguments, struct bench_carrier_row *rows, uint32_t count)
+static bool measure_transports(const struct bench_arguments *arguments, struct bench_transport_row *rows,
+                               uint32_t count)
 {
     struct dgraft_why why = {.text = ""};
     for (uint32_t i = 0; i < arguments->rounds * count; i++) {
-        struct bench_carrier_row *row = &rows[i % count];
+        struct bench_transport_row *row = &rows[i % count];
         const uint32_t round = i / count;
         progress(i, (uint32_t)arguments->rounds * count, "messages");
         for (uint32_t turn = 0; turn < BENCH_DRESS_COUNT; turn++) {
@@ -304,8 +305,8 @@ static bool measure_carriers(const struct bench_arguments *arguments, struct ben
             if (stop != 0) {
                 return refused("stopped", "");
             }
-            if (!bench_carrier_measure(row, dress, (uint64_t)(arguments->seconds * 1e9), &row->per_s[dress][round],
-                                       &why)) {
+            if (!bench_transport_measure(row, dress, (uint64_t)(arguments->seconds * 1e9), &row->per_s[dress][round],
+                                         &why)) {
                 return refused("", why.text);
             }
         }
@@ -314,18 +315,18 @@ static bool measure_carriers(const struct bench_arguments *arguments, struct ben
     return true;
 }
 
-static bool bench_carriers(const struct bench_arguments *arguments)
+static bool bench_transports(const struct bench_arguments *arguments)
 {
-    struct bench_carrier_row *rows = calloc(BENCH_CARRIER_ROWS, sizeof *rows);
+    struct bench_transport_row *rows = calloc(BENCH_TRANSPORT_ROWS, sizeof *rows);
     if (rows == NULL) {
         return refused("out of memory", "");
     }
-    const uint32_t count = bench_carrier_rows(arguments->bytes.items, arguments->bytes.count, rows);
-    bool done = measure_carriers(arguments, rows, count);
+    const uint32_t count = bench_transport_rows(arguments->bytes.items, arguments->bytes.count, rows);
+    bool done = measure_transports(arguments, rows, count);
     if (done && !arguments->json) {
-        bench_carrier_report_text(rows, count, (uint32_t)arguments->rounds);
+        bench_transport_report_text(rows, count, (uint32_t)arguments->rounds);
     } else if (done) {
-        done = bench_carrier_report_json(rows, count, (uint32_t)arguments->rounds) || refused("out of memory", "");
+        done = bench_transport_report_json(rows, count, (uint32_t)arguments->rounds) || refused("out of memory", "");
     }
     free(rows);
     return done;
@@ -393,7 +394,7 @@ int command_bench(int argc, char **argv)
     struct sigaction action = {.sa_handler = on_signal};
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
-    bool done = arguments.carriers    ? bench_carriers(&arguments)
+    bool done = arguments.transports  ? bench_transports(&arguments)
                 : arguments.storage   ? bench_storages(&arguments)
                 : arguments.sustained ? bench_sustained(&arguments, &settings)
                 : arguments.core      ? bench_cores(&arguments, &report)

@@ -9,13 +9,13 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define WAIT_MS       100
-#define BATCH         32u
-#define DATAGRAM_MAX  65000u
-#define ACK_ROOM      8u /* an acknowledgement may be larger than the message */
-#define SOCKET_BUFFER (4 * 1024 * 1024)
+#define WAIT_MS         100
+#define BATCH           32u
+#define DATAGRAM_MAX    65000u
+#define ACK_EXTRA_BYTES 8u /* an acknowledgement may be larger than the message */
+#define SOCKET_BUFFER   (4 * 1024 * 1024)
 
-static void carrier_send(struct bench_end *end, size_t bytes)
+static void transport_send(struct bench_end *end, size_t bytes)
 {
     static const enum dgraft_send_class classes[] = {0, DGRAFT_SEND_QUESTION, DGRAFT_SEND_ANSWER};
     const struct iovec piece = {end->memory, bytes};
@@ -28,12 +28,12 @@ static void carrier_send(struct bench_end *end, size_t bytes)
     (void)end->transport->ops->send(end->transport, &outgoing);
 }
 
-static void carrier_flush(struct bench_end *end)
+static void transport_flush(struct bench_end *end)
 {
     end->transport->ops->flush(end->transport);
 }
 
-static unsigned carrier_receive(struct bench_end *end)
+static unsigned transport_receive(struct bench_end *end)
 {
     struct dgraft_datagram batch[BATCH];
     struct dgraft_transport *transport = end->transport;
@@ -53,7 +53,7 @@ static unsigned carrier_receive(struct bench_end *end)
     return (unsigned)count;
 }
 
-static enum dgraft_status carrier_open(struct bench_end *end, struct dgraft_why *why)
+static enum dgraft_status transport_open(struct bench_end *end, struct dgraft_why *why)
 {
     static const struct dgraft_key key = {.kind = DGRAFT_KEY_CLUSTER, .bytes = "for nobody's secrets"};
     const struct bench_end_setup *setup = &end->setup;
@@ -62,17 +62,17 @@ static enum dgraft_status carrier_open(struct bench_end *end, struct dgraft_why 
     const struct dgraft_bus_options bus = {.listen = listen, .self = setup->self};
     const struct dgraft_seal_options seal = {.side = DGRAFT_SIDE_PEER, .key = &key, .cluster = 1};
     enum dgraft_status status = DGRAFT_STATUS_CONFIG;
-    switch (setup->carrier) {
-    case BENCH_CARRIER_UDP:
+    switch (setup->kind) {
+    case BENCH_TRANSPORT_UDP:
         status = dgraft_udp_open(&udp, &end->transport, why->text, sizeof why->text);
         break;
-    case BENCH_CARRIER_BUS:
+    case BENCH_TRANSPORT_BUS:
         status = dgraft_bus_open(&bus, &end->transport, why->text, sizeof why->text);
         break;
-    case BENCH_CARRIER_SURVEY:
+    case BENCH_TRANSPORT_SURVEY:
         status = dgraft_survey_open(&bus, &end->transport, why->text, sizeof why->text);
         break;
-    case BENCH_CARRIER_COUNT:
+    case BENCH_TRANSPORT_COUNT:
         break;
     }
     if (status == DGRAFT_OK && setup->dress == BENCH_SEALED) {
@@ -131,16 +131,16 @@ bool bench_end_open_udp(struct bench_end *end, struct dgraft_why *why)
 
 bool bench_end_open(const struct bench_end_setup *setup, struct bench_end *end, struct dgraft_why *why)
 {
-    static const struct bench_end_ops ops = {carrier_send, carrier_flush, carrier_receive};
-    *end = (struct bench_end){.ops = &ops, .setup = *setup, .memory = calloc(1, setup->bytes + ACK_ROOM)};
+    static const struct bench_end_ops ops = {transport_send, transport_flush, transport_receive};
+    *end = (struct bench_end){.ops = &ops, .setup = *setup, .memory = calloc(1, setup->bytes + ACK_EXTRA_BYTES)};
     if (end->memory == NULL) {
         (void)snprintf(why->text, sizeof why->text, "out of memory");
         return false;
     }
     if (setup->dress == BENCH_BARE) {
-        return setup->carrier == BENCH_CARRIER_UDP ? bench_end_open_udp(end, why) : bench_end_open_nng(end, why);
+        return setup->kind == BENCH_TRANSPORT_UDP ? bench_end_open_udp(end, why) : bench_end_open_nng(end, why);
     }
-    const enum dgraft_status status = carrier_open(end, why);
+    const enum dgraft_status status = transport_open(end, why);
     if (status != DGRAFT_OK && why->text[0] == 0) {
         (void)snprintf(why->text, sizeof why->text, "%s", dgraft_status_text(status));
     }

@@ -10,13 +10,18 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum bench_carrier { BENCH_CARRIER_UDP = 0, BENCH_CARRIER_BUS = 1, BENCH_CARRIER_SURVEY = 2, BENCH_CARRIER_COUNT = 3 };
+enum bench_transport {
+    BENCH_TRANSPORT_UDP = 0,
+    BENCH_TRANSPORT_BUS = 1,
+    BENCH_TRANSPORT_SURVEY = 2,
+    BENCH_TRANSPORT_COUNT = 3
+};
 
 /* What is measured: plain sockets of the same kind, the transport, or the transport with a key. */
 enum bench_dress { BENCH_BARE = 0, BENCH_PLAIN = 1, BENCH_SEALED = 2, BENCH_DRESS_COUNT = 3 };
 
 struct bench_end_setup {
-    enum bench_carrier carrier;
+    enum bench_transport kind;
     enum bench_dress dress;
     unsigned self; /* 1: asks or sends; 2: answers or receives */
     char addresses[2][32];

@@ -49,9 +49,9 @@ bool bench_end_open_nng(struct bench_end *end, struct dgraft_why *why)
     const bool first = end->setup.self == 1;
     char url[40];
     nng_socket socket = {0};
-    int error = end->setup.carrier == BENCH_CARRIER_BUS ? nng_bus0_open(&socket)
-                : first                                 ? nng_surveyor0_open(&socket)
-                                                        : nng_respondent0_open_raw(&socket);
+    int error = end->setup.kind == BENCH_TRANSPORT_BUS ? nng_bus0_open(&socket)
+                : first                                ? nng_surveyor0_open(&socket)
+                                                       : nng_respondent0_open_raw(&socket);
     error = error != 0 ? error : nng_socket_set_ms(socket, NNG_OPT_RECVTIMEO, WAIT_MS);
     error = error != 0 ? error : nng_socket_set_ms(socket, NNG_OPT_RECONNMINT, 10);
     (void)snprintf(url, sizeof url, "tcp://%s", end->setup.addresses[1]);
@@ -59,7 +59,7 @@ bool bench_end_open_nng(struct bench_end *end, struct dgraft_why *why)
         error = first ? nng_dial(socket, url, NULL, NNG_FLAG_NONBLOCK) : nng_listen(socket, url, NULL, 0);
     }
     end->ops = &ops;
-    end->answers_surveys = end->setup.carrier == BENCH_CARRIER_SURVEY && !first;
+    end->answers_surveys = end->setup.kind == BENCH_TRANSPORT_SURVEY && !first;
     end->socket = socket.id;
     (void)snprintf(why->text, sizeof why->text, "a bare socket at %s: %s", url, nng_strerror(error));
     return error == 0;

@@ -70,7 +70,7 @@ static void follow_until_quit(const struct bench_child_setup *setup, struct floo
     while (order.kind != BENCH_ORDER_QUIT) {
         const char *wrong = follow(follower);
         if (wrong != NULL) {
-            bench_child_say_failed("floor %u: %s", setup->id, wrong);
+            bench_child_notify_failed("floor %u: %s", setup->id, wrong);
             while (!bench_child_order(-1, &order) || order.kind != BENCH_ORDER_QUIT) {
             }
             return;
@@ -90,10 +90,10 @@ int bench_floor_follow(const struct bench_child_setup *setup)
     follower.socket = bench_floor_socket(setup->ports[setup->id - 1], (struct timeval){.tv_usec = FLOOR_LOOK_US});
     if (follower.socket < 0 || !bench_floor_file_open(&follower.file, setup->directory) ||
         !bench_floor_inbox_open(&follower.inbox)) {
-        bench_child_say_failed("floor %u: %s", setup->id, strerror(errno));
+        bench_child_notify_failed("floor %u: %s", setup->id, strerror(errno));
         return EXIT_FAILURE;
     }
-    bench_child_say(BENCH_NEWS_READY);
+    bench_child_notify(BENCH_MESSAGE_READY);
     follow_until_quit(setup, &follower);
     return EXIT_SUCCESS;
 }

@@ -234,20 +234,20 @@ static void lead_order(struct floor_leader *leader)
     leader->record_bytes = (uint32_t)dgraft_record_bytes(bytes);
     leader->per_datagram = (leader->datagram_bytes - FLOOR_HEAD_BYTES) / leader->record_bytes;
     if (leader->datagram_bytes < FLOOR_HEAD_BYTES || leader->per_datagram == 0) {
-        bench_child_say_failed("a command of %u bytes does not fit a datagram of %u", bytes, leader->datagram_bytes);
+        bench_child_notify_failed("a command of %u bytes does not fit a datagram of %u", bytes, leader->datagram_bytes);
         return;
     }
     leader->payloads = malloc((size_t)outstanding * bytes);
     leader->begun_ns = calloc(outstanding, sizeof *leader->begun_ns);
     leader->batch = calloc(outstanding, FLOOR_HEAD_BYTES + leader->record_bytes);
     if (leader->payloads == NULL || leader->begun_ns == NULL || leader->batch == NULL) {
-        bench_child_say_failed("out of memory");
+        bench_child_notify_failed("out of memory");
         return;
     }
     memset(leader->payloads, 'x', (size_t)outstanding * bytes);
     const char *wrong = lead(leader);
     if (wrong != NULL) {
-        bench_child_say_failed("floor 1: %s", wrong);
+        bench_child_notify_failed("floor 1: %s", wrong);
         return;
     }
     bench_child_usage(&leader->counts);
@@ -255,7 +255,7 @@ static void lead_order(struct floor_leader *leader)
     leader->counts.syncs = leader->file.syncs;
     bench_meter_close(&leader->meter);
     bench_child_sum_up(&leader->meter.all, leader->order.measure_ns, &leader->counts, &sample);
-    bench_child_say_result(&sample);
+    bench_child_notify_result(&sample);
 }
 
 int bench_floor_lead(const struct bench_child_setup *setup)
@@ -270,11 +270,11 @@ int bench_floor_lead(const struct bench_child_setup *setup)
     }
     if (leader.socket < 0 || !bench_floor_file_open(&leader.file, setup->directory) ||
         !bench_floor_inbox_open(&leader.inbox)) {
-        bench_child_say_failed("floor 1: %s", strerror(errno));
+        bench_child_notify_failed("floor 1: %s", strerror(errno));
         return EXIT_FAILURE;
     }
-    bench_child_say(BENCH_NEWS_READY);
-    bench_child_say(BENCH_NEWS_LEADING);
+    bench_child_notify(BENCH_MESSAGE_READY);
+    bench_child_notify(BENCH_MESSAGE_LEADING);
     if (!bench_child_order(-1, &leader.order) || leader.order.kind == BENCH_ORDER_QUIT) {
         return EXIT_SUCCESS;
     }

@@ -15,9 +15,9 @@ static void report_until(struct bench_meter *meter, uint64_t now_ns)
 {
     while (meter->second_end_ns != 0 && now_ns >= meter->second_end_ns) {
         static const struct bench_counts none;
-        struct bench_news news = {.kind = BENCH_NEWS_SECOND};
-        bench_child_sum_up(&meter->second, BENCH_NS_PER_S, &none, &news.sample);
-        bench_child_tell(&news);
+        struct bench_message message = {.kind = BENCH_MESSAGE_SECOND};
+        bench_child_sum_up(&meter->second, BENCH_NS_PER_S, &none, &message.sample);
+        bench_child_send(&message);
         bench_histogram_clear(&meter->second);
         meter->second_end_ns += BENCH_NS_PER_S;
     }

@@ -179,8 +179,8 @@ static bool run_load(struct dgraft_node *node, const struct bench_order *order)
     struct bench_counts before;
     struct bench_counts after;
     if (!load_open(&load, node, order)) {
-        bench_child_say_failed("out of memory for %u commands of %u bytes", order->point.outstanding,
-                               order->point.bytes);
+        bench_child_notify_failed("out of memory for %u commands of %u bytes", order->point.outstanding,
+                                  order->point.bytes);
         return false;
     }
     const uint64_t begin_ns = bench_now_ns() + order->warm_ns;
@@ -194,11 +194,12 @@ static bool run_load(struct dgraft_node *node, const struct bench_order *order)
     sleep_until(begin_ns + order->measure_ns);
     count_node(node, &after);
     if (!wait_for_rest(&load)) {
-        bench_child_say_failed("commands went unanswered for %u s", PATIENCE_S);
+        bench_child_notify_failed("commands went unanswered for %u s", PATIENCE_S);
         return false;
     }
     if (load.failed > 0) {
-        bench_child_say_failed("%llu commands were not committed: the leader changed", (unsigned long long)load.failed);
+        bench_child_notify_failed("%llu commands were not committed: the leader changed",
+                                  (unsigned long long)load.failed);
     } else {
         struct bench_sample sample;
         struct bench_counts counts = difference(&before, &after);
@@ -206,7 +207,7 @@ static bool run_load(struct dgraft_node *node, const struct bench_order *order)
         bench_histogram_merge(&all_loads, &load.meter.all);
         all_loads_ns += order->measure_ns;
         bench_child_sum_up(&all_loads, all_loads_ns, &counts, &sample);
-        bench_child_say_result(&sample);
+        bench_child_notify_result(&sample);
     }
     (void)sem_destroy(&load.rested);
     free(load.slots);
@@ -249,18 +250,18 @@ static void serve(struct dgraft_node *node, uint32_t spares)
         dgraft_node_status(node, &status);
         if (!said_ready && status.storage.spares >= spares) {
             said_ready = true;
-            bench_child_say(BENCH_NEWS_READY);
+            bench_child_notify(BENCH_MESSAGE_READY);
         }
         /* A commit after the first entry shows that a majority follows. */
         if (!said_leading && status.core.role == DGRAFT_ROLE_LEADER && status.core.commit > 1) {
             said_leading = true;
-            bench_child_say(BENCH_NEWS_LEADING);
+            bench_child_notify(BENCH_MESSAGE_LEADING);
         }
     }
 }
 
 /* A flight record with gaps costs less than a complete one, so such a measurement is worthless. */
-static void say_lost(struct dgraft_node *node, uint32_t id)
+static void report_lost(struct dgraft_node *node, uint32_t id)
 {
     struct dgraft_driver_status status;
     dgraft_node_status(node, &status);
@@ -294,11 +295,11 @@ int bench_node_run(const struct bench_child_setup *setup)
     options.flight_path = setup->record ? flight : NULL;
     enum dgraft_status status = dgraft_node_open(&options, &node, &why);
     if (status != DGRAFT_OK) {
-        bench_child_say_failed("node %u: %.400s", id, why.text[0] != '\0' ? why.text : dgraft_status_text(status));
+        bench_child_notify_failed("node %u: %.400s", id, why.text[0] != '\0' ? why.text : dgraft_status_text(status));
         return EXIT_FAILURE;
     }
     serve(node, setup->spares);
-    say_lost(node, id);
+    report_lost(node, id);
     dgraft_node_close(node);
     return EXIT_SUCCESS;
 }

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #define CAT_BYTES     (128u * 1024)
-#define STORE_NUMBER  UINT64_C(0x73746f7265)
+#define DISK_ID       UINT64_C(0x73746f7265)
 #define MEASURED_NODE 1u
 #define KIB           1024u
 
@@ -56,7 +56,7 @@ bool bench_open_prepare(const char *path, const struct bench_open_point *point, 
     struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
     struct dgraft_fs fs = {.ops = &ops};
     const struct dgraft_identity identity = {
-        .cluster = STORE_NUMBER, .store = STORE_NUMBER, .node = MEASURED_NODE, .cluster_name = "bench"};
+        .cluster = DISK_ID, .store = DISK_ID, .node = MEASURED_NODE, .cluster_name = "bench"};
     const struct dgraft_storage_options options = {.segment_bytes = 0};
     struct dgraft_storage *storage = NULL;
     struct dgraft_why unheard;

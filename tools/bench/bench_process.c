@@ -86,7 +86,7 @@ bool bench_process_order(const struct bench_process *process, const struct bench
     return send(process->control, order, sizeof *order, MSG_NOSIGNAL) == (ssize_t)sizeof *order;
 }
 
-int bench_process_wait(const struct bench_process *processes, int timeout_ms, struct bench_news *news)
+int bench_process_wait(const struct bench_process *processes, int timeout_ms, struct bench_message *message)
 {
     struct pollfd files[BENCH_NODES_MAX];
     for (unsigned i = 0; i < BENCH_NODES_MAX; i++) {
@@ -99,12 +99,12 @@ int bench_process_wait(const struct bench_process *processes, int timeout_ms, st
         if (files[i].revents == 0) {
             continue;
         }
-        ssize_t got = recv(processes[i].control, news, sizeof *news, MSG_DONTWAIT);
-        if (got == (ssize_t)sizeof *news) {
+        ssize_t got = recv(processes[i].control, message, sizeof *message, MSG_DONTWAIT);
+        if (got == (ssize_t)sizeof *message) {
             return (int)i;
         }
         if (got >= 0 || errno != EAGAIN) {
-            (void)snprintf(news->why.text, sizeof news->why.text, "process %u of the bench has ended", i + 1);
+            (void)snprintf(message->why.text, sizeof message->why.text, "process %u of the bench has ended", i + 1);
             return -2;
         }
     }

@@ -28,16 +28,16 @@ struct bench_order {
 };
 
 /* A message from a child. */
-enum bench_news_kind {
-    BENCH_NEWS_READY = 1,   /* it hears its peers */
-    BENCH_NEWS_LEADING = 2, /* it can make the load */
-    BENCH_NEWS_RESULT = 3,  /* its latencies and rate are those of all loads so far */
-    BENCH_NEWS_FAILED = 4,  /* `why` has the reason; the measurement must be repeated */
-    BENCH_NEWS_SECOND = 5   /* the sample of one second */
+enum bench_message_kind {
+    BENCH_MESSAGE_READY = 1,   /* it hears its peers */
+    BENCH_MESSAGE_LEADING = 2, /* it can make the load */
+    BENCH_MESSAGE_RESULT = 3,  /* its latencies and rate are those of all loads so far */
+    BENCH_MESSAGE_FAILED = 4,  /* `why` has the reason; the measurement must be repeated */
+    BENCH_MESSAGE_SECOND = 5   /* the sample of one second */
 };
 
-struct bench_news {
-    enum bench_news_kind kind;
+struct bench_message {
+    enum bench_message_kind kind;
     struct bench_sample sample;
     struct dgraft_why why;
 };
@@ -72,7 +72,7 @@ bool bench_process_order(const struct bench_process *process, const struct bench
 
 /* Waits for a message from one of the BENCH_NODES_MAX processes. Returns its number; -1 after timeout_ms or a signal; -2
  * if one has ended (*news says which). */
-int bench_process_wait(const struct bench_process *processes, int timeout_ms, struct bench_news *news);
+int bench_process_wait(const struct bench_process *processes, int timeout_ms, struct bench_message *message);
 
 /* Tells a process to end, waits some seconds, and then kills it. */
 void bench_process_stop(struct bench_process *process);

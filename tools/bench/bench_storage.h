@@ -13,7 +13,7 @@ struct bench_append_point {
 
 /* What is measured: dgraft's storage, or a loop of pwritev and fdatasync that writes the same pieces to a file of
  * zeros. */
-enum bench_append_side { BENCH_APPEND_STORE = 1, BENCH_APPEND_RAW = 2 };
+enum bench_append_side { BENCH_APPEND_STORAGE = 1, BENCH_APPEND_RAW = 2 };
 
 struct bench_append_sample {
     double commands_per_s;

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 enum value {
-    VALUE_STORE_RATE,
-    VALUE_STORE_P50,
-    VALUE_STORE_P99,
+    VALUE_STORAGE_RATE,
+    VALUE_STORAGE_P50,
+    VALUE_STORAGE_P99,
     VALUE_RAW_RATE,
     VALUE_RAW_P50,
     VALUE_RAW_P99,
@@ -33,11 +33,11 @@ static double append_value(const struct bench_append_row *row, uint32_t round, e
     const struct bench_append_sample *store = &row->store[round];
     const struct bench_append_sample *raw = &row->raw[round];
     switch ((int)value) {
-    case VALUE_STORE_RATE:
+    case VALUE_STORAGE_RATE:
         return store->commands_per_s;
-    case VALUE_STORE_P50:
+    case VALUE_STORAGE_P50:
         return (double)store->p50_ns / 1e3;
-    case VALUE_STORE_P99:
+    case VALUE_STORAGE_P99:
         return (double)store->p99_ns / 1e3;
     case VALUE_RAW_RATE:
         return raw->commands_per_s;
@@ -108,8 +108,8 @@ void bench_storage_report_text(const struct bench_storage_report *report)
         const struct bench_append_row *row = &report->appends[i];
         const uint32_t rounds = report->rounds;
         (void)printf("%7u %5u | %10.0f %9.1f %9.1f | %10.0f %9.1f %9.1f | %9.2f | %13.4f %12.2f\n", row->point.bytes,
-                     row->point.batch, median_append(row, rounds, VALUE_STORE_RATE),
-                     median_append(row, rounds, VALUE_STORE_P50), median_append(row, rounds, VALUE_STORE_P99),
+                     row->point.batch, median_append(row, rounds, VALUE_STORAGE_RATE),
+                     median_append(row, rounds, VALUE_STORAGE_P50), median_append(row, rounds, VALUE_STORAGE_P99),
                      median_append(row, rounds, VALUE_RAW_RATE), median_append(row, rounds, VALUE_RAW_P50),
                      median_append(row, rounds, VALUE_RAW_P99), median_append(row, rounds, VALUE_RATIO),
                      median_append(row, rounds, VALUE_SYNCS), median_append(row, rounds, VALUE_BYTES));
@@ -135,9 +135,9 @@ struct field {
 
 static json_t *json_append(const struct bench_append_row *row, uint32_t rounds)
 {
-    static const struct field fields[] = {{VALUE_STORE_RATE, "store_commands_per_s"},
-                                          {VALUE_STORE_P50, "store_p50_us"},
-                                          {VALUE_STORE_P99, "store_p99_us"},
+    static const struct field fields[] = {{VALUE_STORAGE_RATE, "store_commands_per_s"},
+                                          {VALUE_STORAGE_P50, "store_p50_us"},
+                                          {VALUE_STORAGE_P99, "store_p99_us"},
                                           {VALUE_RAW_RATE, "raw_commands_per_s"},
                                           {VALUE_RAW_P50, "raw_p50_us"},
                                           {VALUE_RAW_P99, "raw_p99_us"},

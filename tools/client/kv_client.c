@@ -392,7 +392,7 @@ void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns
 }
 
 /* Returns whether another PUT or DELETE may begin in the session, or may open one. */
-static bool session_has_room(const struct kv_client *client)
+static bool session_has_free_slot(const struct kv_client *client)
 {
     for (unsigned i = 0; i < client->ask_count; i++) {
         const struct kv_ask *ask = client->asks[i];
@@ -407,7 +407,7 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
 {
     const dgraft_time_ns now = kv_clock();
     const bool changes = ask->kind == KV_PUT || ask->kind == KV_DELETE;
-    if (client->ask_count == KV_ASKS_MAX || (changes && !session_has_room(client))) {
+    if (client->ask_count == KV_ASKS_MAX || (changes && !session_has_free_slot(client))) {
         return false;
     }
     if (now - client->used_at_ns > KV_SESSION_TIMEOUT_NS / 2) {

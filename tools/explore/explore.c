@@ -10,7 +10,7 @@
 bool explore_members_change(const struct explore_options *options)
 {
     return options->budgets[EXPLORE_BUDGET_CHANGES] > 0 || options->budgets[EXPLORE_BUDGET_FORMATS] > 0 ||
-           (options->founders != 0 && options->founders != options->nodes);
+           (options->initial_members != 0 && options->initial_members != options->nodes);
 }
 
 void explore_options_defaults(struct explore_options *options)
@@ -29,7 +29,7 @@ const char *explore_options_check(const struct explore_options *options)
     if (options->nodes < 1 || options->nodes > EXPLORE_NODES_MAX) {
         return "there are 1 to 5 nodes";
     }
-    if (options->founders > options->nodes) {
+    if (options->initial_members > options->nodes) {
         return "founders are nodes";
     }
     if (explore_members_change(options) && options->budgets[EXPLORE_BUDGET_DAMAGES] > 0) {
@@ -92,8 +92,8 @@ void explore_open(struct explore *explore, const struct explore_options *options
     explore->options = *options;
     const struct explore_cluster cluster = {
         .nodes = options->nodes,
-        .founders = options->founders == 0 ? options->nodes : options->founders,
-        .stores_named = !explore_members_change(options),
+        .initial_members = options->initial_members == 0 ? options->nodes : options->initial_members,
+        .disk_ids_named = !explore_members_change(options),
     };
     explore_nodes_open(&explore->nodes, &explore->memory, &cluster);
     explore->nodes.bare = options->bare;

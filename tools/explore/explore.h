@@ -32,8 +32,8 @@ enum explore_budget {
 };
 
 struct explore_options {
-    uint32_t nodes;    /* 1 to EXPLORE_NODES_MAX */
-    uint32_t founders; /* the first ones; the others join later. 0: all */
+    uint32_t nodes;           /* 1 to EXPLORE_NODES_MAX */
+    uint32_t initial_members; /* the first ones; the others join later. 0: all */
     uint8_t budgets[EXPLORE_BUDGET_TOTAL];
     bool in_order;        /* messages and writes arrive in the order in which they began, except late ones */
     bool pre_votes_apart; /* pre-votes are ordinary messages; otherwise they are answered at once */

@@ -7,7 +7,7 @@
 
 #define ELECTION_NS    UINT64_C(6400)
 #define HEARTBEAT_NS   UINT64_C(640)
-#define NEWS_NS        (HEARTBEAT_NS / 32)
+#define NOTIFY_NS      (HEARTBEAT_NS / 32)
 #define FETCH_NS       (HEARTBEAT_NS / 2)
 #define RESEND_NS      (ELECTION_NS / 4)
 #define DRAWN_NS       (ELECTION_NS + ELECTION_NS / 2)
@@ -36,8 +36,8 @@ dgraft_time_ns explore_canon_clock_ns(enum explore_clock clock)
         return EXPLORE_NOW_NS + RESEND_NS;
     case EXPLORE_CLOCK_HEARTBEAT:
         return EXPLORE_NOW_NS + HEARTBEAT_LEFT_NS;
-    case EXPLORE_CLOCK_NEWS:
-        return EXPLORE_NOW_NS + NEWS_NS;
+    case EXPLORE_CLOCK_NOTIFY:
+        return EXPLORE_NOW_NS + NOTIFY_NS;
     case EXPLORE_CLOCK_QUORUM:
     case EXPLORE_CLOCK_TRANSFER:
         return EXPLORE_NOW_NS + ELECTION_NS;
@@ -77,7 +77,7 @@ static void times(struct dgraft_core *core)
     clock_set(&core->election_deadline_ns, EXPLORE_CLOCK_ELECTION);
     clock_set(&core->resend_at_ns, EXPLORE_CLOCK_RESEND);
     clock_set(&core->heartbeat_due_ns, EXPLORE_CLOCK_HEARTBEAT);
-    clock_set(&core->news_due_ns, EXPLORE_CLOCK_NEWS);
+    clock_set(&core->news_due_ns, EXPLORE_CLOCK_NOTIFY);
     clock_set(&core->quorum_check_ns, EXPLORE_CLOCK_QUORUM);
     core->started_ns = 0; /* the next two fields are for leases, which are off */
     memset(core->round_sent_ns, 0, sizeof core->round_sent_ns);
@@ -314,7 +314,7 @@ void explore_canon_view(const struct explore_host *host, const struct dgraft_cor
     view->clocks = (uint16_t)((core->election_deadline_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_ELECTION |
                               (core->resend_at_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_RESEND |
                               (core->heartbeat_due_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_HEARTBEAT |
-                              (core->news_due_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_NEWS |
+                              (core->news_due_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_NOTIFY |
                               (core->quorum_check_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_QUORUM |
                               (core->transfer.target != 0) << EXPLORE_CLOCK_TRANSFER |
                               (leads && core->transfer.repeat_ns > EXPLORE_NOW_NS) << EXPLORE_CLOCK_HANDOVER |

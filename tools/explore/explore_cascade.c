@@ -34,24 +34,24 @@ static bool depart(struct cascade *cascade, uint32_t node, uint32_t new_writes, 
 {
     struct explore *explore = cascade->explore;
     struct explore_state *state = cascade->state;
-    bool room = true;
+    bool fits = true;
     for (uint32_t i = 0; explore->options.in_order && !explore->options.disks_prompt && i < new_writes; i++) {
-        room = explore_queue_push(state, explore_queue_write(node)) && room;
+        fits = explore_queue_push(state, explore_queue_write(node)) && fits;
     }
     for (uint32_t i = 0; i < effects->sent_count; i++) {
         struct explore_message message;
         explore_nodes_message(&explore->nodes, effects->sent[i], &message);
         if (!explore->options.pre_votes_apart && is_pre_vote(&message)) {
-            room = cascade->count < CASCADE_MAX && room;
+            fits = cascade->count < CASCADE_MAX && fits;
             cascade->letters[cascade->count] = effects->sent[i];
-            cascade->count += room;
+            cascade->count += fits;
         } else if (explore->options.in_order) {
-            room = explore_queue_push(state, explore_queue_message(effects->sent[i])) && room;
+            fits = explore_queue_push(state, explore_queue_message(effects->sent[i])) && fits;
         } else {
-            room = explore_state_send(state, effects->sent[i]) && room;
+            fits = explore_state_send(state, effects->sent[i]) && fits;
         }
     }
-    return room || explore_nodes_fail(&explore->nodes, "out of the model's bounds: %u messages in flight",
+    return fits || explore_nodes_fail(&explore->nodes, "out of the model's bounds: %u messages in flight",
                                       EXPLORE_MESSAGES_MAX);
 }
 

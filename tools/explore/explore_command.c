@@ -17,7 +17,7 @@
 enum option_key {
     KEY_BUDGET = 256,
     KEY_NODES = KEY_BUDGET + EXPLORE_BUDGET_TOTAL,
-    KEY_FOUNDERS,
+    KEY_INITIAL_MEMBERS,
     KEY_STATES,
     KEY_DEPTH,
     KEY_MEMORY,
@@ -47,7 +47,7 @@ static const char doc[] =
 
 static const struct argp_option options[] = {
     {"nodes", KEY_NODES, "N", 0, "Nodes, 1 to 5 (3)", 0},
-    {"founders", KEY_FOUNDERS, "N", 0, "How many nodes found the cluster; the others have empty disks (all)", 0},
+    {"founders", KEY_INITIAL_MEMBERS, "N", 0, "How many nodes found the cluster; the others have empty disks (all)", 0},
     {"commands", KEY_BUDGET + EXPLORE_BUDGET_COMMANDS, "N", 0, "Commands that clients propose (2)", 1},
     {"reads", KEY_BUDGET + EXPLORE_BUDGET_READS, "N", 0, "Reads that clients make (0)", 1},
     {"timeouts", KEY_BUDGET + EXPLORE_BUDGET_TIMEOUTS, "N", 0,
@@ -96,8 +96,8 @@ static error_t parse_number(int key, const char *argument, struct argp_state *st
     case KEY_NODES:
         into->nodes = (uint32_t)number(argument, 1, EXPLORE_NODES_MAX, state);
         return 0;
-    case KEY_FOUNDERS:
-        into->founders = (uint32_t)number(argument, 1, EXPLORE_NODES_MAX, state);
+    case KEY_INITIAL_MEMBERS:
+        into->initial_members = (uint32_t)number(argument, 1, EXPLORE_NODES_MAX, state);
         return 0;
     case KEY_STATES:
         into->states_max = number(argument, 1, UINT64_MAX, state);
@@ -212,8 +212,8 @@ static void print_table(const struct explore_options *asked, const struct explor
 static void print_again(const struct explore_options *asked)
 {
     (void)printf("again: raftctl explore --nodes %u", asked->nodes);
-    if (asked->founders != 0) {
-        (void)printf(" --founders %u", asked->founders);
+    if (asked->initial_members != 0) {
+        (void)printf(" --founders %u", asked->initial_members);
     }
     for (uint32_t i = 0; i < EXPLORE_BUDGET_TOTAL; i++) {
         if (applies(asked, i)) {

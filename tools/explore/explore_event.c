@@ -138,7 +138,7 @@ static bool write_reaches_disk(struct explore_nodes *nodes, struct explore_disk 
         explore_log_write(&disk->log, write);
         disk->damaged &= (uint16_t)(explore_entry_bit(write->keep + 1u) - 1u);
     }
-    for (uint32_t i = 0; write->mends != 0 && i < write->count; i++) {
+    for (uint32_t i = 0; write->repairs != 0 && i < write->count; i++) {
         disk->damaged &= (uint16_t)~explore_entry_bit(write->keep + 1u + i);
     }
     return true;

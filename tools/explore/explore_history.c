@@ -38,7 +38,7 @@ uint32_t explore_history_first(struct explore *explore)
     struct explore_history history;
     memset(&history, 0, sizeof history);
     history.committed.last = 1;
-    history.committed.entries[0] = explore_entry(1, EXPLORE_CONTENT_FOUNDERS);
+    history.committed.entries[0] = explore_entry(1, EXPLORE_CONTENT_INITIAL);
     return put(explore, &history);
 }
 
@@ -129,7 +129,7 @@ static bool log_has(const struct explore_log *log, uint32_t index, uint16_t entr
 }
 
 /* Returns whether a disk with this store (0: any) has the entry: the node's present disk, or a replaced one. */
-static bool store_has(const struct scene *scene, uint32_t node, uint8_t store, uint32_t index, uint16_t entry)
+static bool disk_has(const struct scene *scene, uint32_t node, uint8_t store, uint32_t index, uint16_t entry)
 {
     const struct explore_disk *disk = &scene->views[node]->disk;
     uint32_t here = disk->store;
@@ -150,7 +150,7 @@ static uint32_t holders_of(const struct scene *scene, const struct explore_membe
 {
     uint32_t set = 0;
     for (uint32_t i = 0; i < scene->count; i++) {
-        set |= (uint32_t)store_has(scene, i, members->stores[i + 1], index, entry) << i;
+        set |= (uint32_t)disk_has(scene, i, members->stores[i + 1], index, entry) << i;
     }
     return set;
 }
@@ -351,21 +351,22 @@ void explore_history_format(struct explore *explore, struct explore_state *state
     history.lost[node + 1] = put_lost(explore, &lost);
     history.voted_term[node + 1] = 0;
     history.voted_for[node + 1] = 0;
-    history.refounded |= origin == EXPLORE_ORIGIN_FOUNDS;
+    history.reformatted |= origin == EXPLORE_ORIGIN_INITIAL;
     state->history = put(explore, &history);
 }
 
 bool explore_history_may_found(const struct explore *explore, const struct explore_state *state, uint32_t node)
 {
     const uint8_t store = explore_nodes_view(&explore->nodes, state->nodes[node])->disk.store;
-    bool known = explore->nodes.cluster.founders >= 3 && explore->nodes.cluster.founders == explore->options.nodes;
+    bool known =
+        explore->nodes.cluster.initial_members >= 3 && explore->nodes.cluster.initial_members == explore->options.nodes;
     for (uint32_t i = 0; i < explore->options.nodes; i++) {
         const struct explore_log *log = &explore_nodes_view(&explore->nodes, state->nodes[i])->disk.log;
         const uint32_t newest = explore_members_newest(log, log->last);
         known = known && (newest == 0 || i == node ||
                           explore_members_get(&explore->nodes, log->entries[newest - 1]).stores[node + 1] == store);
     }
-    return known && get(explore, state->history).refounded == 0;
+    return known && get(explore, state->history).reformatted == 0;
 }
 
 void explore_history_read(struct explore *explore, struct explore_state *state, uint32_t read)

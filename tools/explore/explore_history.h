@@ -37,7 +37,7 @@ struct explore_history {
     uint8_t voted_term[EXPLORE_NODES_MAX + 1];
     uint8_t voted_for[EXPLORE_NODES_MAX + 1]; /* by id: the newest vote that the node has sent */
     uint8_t committed_in[EXPLORE_LOG_MAX];    /* by index - 1: the term of the leader that committed it */
-    uint8_t refounded;                        /* 1: a founder has begun again */
+    uint8_t reformatted;                      /* 1: a founder has begun again */
     uint8_t read_floor[EXPLORE_READS_MAX];    /* 1 + what was committed when the read began; 0: no read waits */
     struct explore_log committed;
 };

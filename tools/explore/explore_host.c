@@ -95,7 +95,7 @@ static bool take_write(struct turn *turn, const struct dgraft_action_write *writ
     return true;
 }
 
-static bool take_mend(struct turn *turn, const struct dgraft_action_mend *mend)
+static bool take_repair(struct turn *turn, const struct dgraft_action_mend *mend)
 {
     struct explore_host *host = turn->host;
     if (host->write_count == EXPLORE_WRITES_MAX || mend->first + mend->count - 1 > host->disk.log.last) {
@@ -103,7 +103,7 @@ static bool take_mend(struct turn *turn, const struct dgraft_action_mend *mend)
                                   mend->count, (unsigned long long)mend->first, host->disk.log.last);
     }
     struct explore_write *noted = &host->writes[host->write_count++];
-    *noted = (struct explore_write){.mends = 1, .keep = (uint8_t)(mend->first - 1), .count = (uint8_t)mend->count};
+    *noted = (struct explore_write){.repairs = 1, .keep = (uint8_t)(mend->first - 1), .count = (uint8_t)mend->count};
     memcpy(noted->entries, turn->entries, noted->count * sizeof noted->entries[0]);
     for (uint32_t i = noted->keep; i < noted->keep + mend->count; i++) {
         if (host->disk.log.entries[i] != turn->entries[i - noted->keep] ||
@@ -123,7 +123,7 @@ static bool take_reopen(struct turn *turn)
     struct explore_host *host = turn->host;
     host->reopen = 1;
     for (uint32_t i = 0; i < host->write_count; i++) {
-        if (host->writes[i].mends != 0) {
+        if (host->writes[i].repairs != 0) {
             return explore_nodes_fail(turn->nodes, "I-MEND: a store is to be opened again while a MEND is under way");
         }
     }
@@ -340,7 +340,7 @@ static bool carry_out(struct turn *turn, const struct dgraft_action *action)
         turn->effects->ready[action->u.read_ready.id - 1] = (uint8_t)(1 + action->u.read_ready.index);
         return true;
     case DGRAFT_ACTION_MEND:
-        return take_mend(turn, &action->u.mend);
+        return take_repair(turn, &action->u.mend);
     case DGRAFT_ACTION_REOPEN:
         return take_reopen(turn);
     case DGRAFT_ACTION_ACCEPTED:

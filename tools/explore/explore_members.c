@@ -7,11 +7,11 @@
 
 void explore_members_found(struct explore_nodes *nodes)
 {
-    struct explore_members founders = {.voters = (uint8_t)((1u << nodes->cluster.founders) - 1)};
-    for (uint32_t id = 1; nodes->cluster.stores_named && id <= nodes->cluster.founders; id++) {
-        founders.stores[id] = 1;
+    struct explore_members initial_members = {.voters = (uint8_t)((1u << nodes->cluster.initial_members) - 1)};
+    for (uint32_t id = 1; nodes->cluster.disk_ids_named && id <= nodes->cluster.initial_members; id++) {
+        initial_members.stores[id] = 1;
     }
-    const uint32_t number = explore_pool_put(&nodes->members, &founders, sizeof founders);
+    const uint32_t number = explore_pool_put(&nodes->members, &initial_members, sizeof initial_members);
     assert(number == 0);
     (void)number;
 }
@@ -23,7 +23,7 @@ static uint32_t content_of(struct explore_nodes *nodes, const struct explore_mem
         (void)fputs("raftctl explore: there are more memberships than entries can name\n", stderr);
         exit(EXIT_FAILURE);
     }
-    return number == 0 ? EXPLORE_CONTENT_FOUNDERS : EXPLORE_CONTENT_MEMBERS + number;
+    return number == 0 ? EXPLORE_CONTENT_INITIAL : EXPLORE_CONTENT_MEMBERS + number;
 }
 
 uint32_t explore_members_put(struct explore_nodes *nodes, const struct dgraft_membership *membership)
@@ -50,7 +50,7 @@ static uint8_t rename_set(uint8_t set, const uint8_t *names)
 
 void explore_members_rename(struct explore_nodes *nodes, uint16_t *entries, uint32_t count, const uint8_t *names)
 {
-    for (uint32_t i = 0; !nodes->cluster.stores_named && i < count; i++) {
+    for (uint32_t i = 0; !nodes->cluster.disk_ids_named && i < count; i++) {
         if (!explore_entry_is_members(entries[i])) {
             continue;
         }
@@ -114,7 +114,7 @@ bool explore_members_ask(const struct explore_members *now, uint32_t change, str
     case EXPLORE_ASK_VOTER:
         target->learners |= set;
         target->promote |= explore_change_ask(change) == EXPLORE_ASK_VOTER ? set : 0;
-        target->stores[id] = (uint8_t)explore_change_store(change);
+        target->stores[id] = (uint8_t)explore_change_disk_id(change);
         return !voter && !learner;
     case EXPLORE_ASK_PROMOTE:
         target->promote |= set;

@@ -39,14 +39,14 @@ static inline uint32_t explore_change_id(uint32_t change)
     return change >> 8 & 255;
 }
 
-static inline uint32_t explore_change_store(uint32_t change)
+static inline uint32_t explore_change_disk_id(uint32_t change)
 {
     return change & 255;
 }
 
 static inline bool explore_entry_is_members(uint16_t entry)
 {
-    return explore_entry_content(entry) == EXPLORE_CONTENT_FOUNDERS ||
+    return explore_entry_content(entry) == EXPLORE_CONTENT_INITIAL ||
            explore_entry_content(entry) >= EXPLORE_CONTENT_MEMBERS;
 }
 

@@ -19,7 +19,7 @@
 
 /* An entry in 16 bits: its term, and its contents. */
 enum explore_content {
-    EXPLORE_CONTENT_FOUNDERS = 0, /* at index 1 */
+    EXPLORE_CONTENT_INITIAL = 0, /* at index 1 */
     EXPLORE_CONTENT_NOOP = 1,
     EXPLORE_CONTENT_COMMAND = 2, /* and above: the first command, the second... */
     EXPLORE_CONTENT_MEMBERS = 16 /* and above: memberships that leaders made (explore_members.h) */
@@ -69,7 +69,7 @@ struct explore_write {
     uint8_t term;
     uint8_t vote;
     uint8_t appends; /* 1: changes the log; it then ends at keep + count */
-    uint8_t mends;   /* 1: a MEND of the `count` entries after keep */
+    uint8_t repairs; /* 1: a MEND of the `count` entries after keep */
     uint8_t keep;
     uint8_t count;
     uint8_t reserved; /* 0, so that equal writes are equal bytes */
@@ -78,7 +78,7 @@ struct explore_write {
 
 /* How a disk was formatted. */
 enum explore_origin {
-    EXPLORE_ORIGIN_FOUNDS = 0,  /* with the founders' entry */
+    EXPLORE_ORIGIN_INITIAL = 0, /* with the founders' entry */
     EXPLORE_ORIGIN_JOINS = 1,   /* empty */
     EXPLORE_ORIGIN_REPLACES = 2 /* empty, with the note that it replaces a disk whose promises are lost */
 };
@@ -185,7 +185,7 @@ enum explore_clock {
     EXPLORE_CLOCK_ELECTION = 0, /* no leader was heard: begin a pre-vote */
     EXPLORE_CLOCK_RESEND = 1,   /* repeat vote requests */
     EXPLORE_CLOCK_HEARTBEAT = 2,
-    EXPLORE_CLOCK_NEWS = 3,     /* tell idle followers the commit index */
+    EXPLORE_CLOCK_NOTIFY = 3,   /* tell idle followers the commit index */
     EXPLORE_CLOCK_QUORUM = 4,   /* a leader has heard no quorum */
     EXPLORE_CLOCK_TRANSFER = 5, /* the target did not take over */
     EXPLORE_CLOCK_HANDOVER = 6, /* repeat TIMEOUT_NOW */

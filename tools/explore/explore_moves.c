@@ -196,14 +196,14 @@ static uint32_t list_heartbeats(const struct explore *explore, const struct expl
     return list_clock(explore, state, node, EXPLORE_CLOCK_HEARTBEAT);
 }
 
-static uint32_t list_news(const struct explore *explore, const struct explore_state *state, uint32_t node,
-                          uint32_t *arguments)
+static uint32_t list_notifications(const struct explore *explore, const struct explore_state *state, uint32_t node,
+                                   uint32_t *arguments)
 {
-    arguments[0] = EXPLORE_CLOCK_NEWS;
+    arguments[0] = EXPLORE_CLOCK_NOTIFY;
     if (state->queue_count > 0) {
         return 0; /* in order, timers expire only if nothing is under way */
     }
-    return list_clock(explore, state, node, EXPLORE_CLOCK_NEWS);
+    return list_clock(explore, state, node, EXPLORE_CLOCK_NOTIFY);
 }
 
 static uint32_t list_quorums(const struct explore *explore, const struct explore_state *state, uint32_t node,
@@ -531,7 +531,7 @@ static const struct explore_row rows[] = {
     {"receives", EXPLORE_BUDGET_FREE, list_next, make_next, print_next},
     {"receives", EXPLORE_BUDGET_FREE, list_arrivals, make_arrival, print_arrival},
     {"has written", EXPLORE_BUDGET_FREE, list_durables, make_durable, print_durable},
-    {"tells news of the commit index", EXPLORE_BUDGET_FREE, list_news, make_clock, print_nothing},
+    {"tells news of the commit index", EXPLORE_BUDGET_FREE, list_notifications, make_clock, print_nothing},
     {"asks for what is damaged", EXPLORE_BUDGET_FREE, list_fetches, make_clock, print_nothing},
     {"opens its store again", EXPLORE_BUDGET_FREE, list_reopens, make_reopen, print_reopen},
     {"takes a command", EXPLORE_BUDGET_COMMANDS, list_leaders, make_proposal, print_nothing},

@@ -71,7 +71,7 @@ uint32_t explore_format_list(const struct explore *explore, const struct explore
     arguments[count++] = EXPLORE_ORIGIN_JOINS;
     arguments[count++] = EXPLORE_ORIGIN_REPLACES;
     if (explore_history_may_found(explore, state, node)) {
-        arguments[count++] = EXPLORE_ORIGIN_FOUNDS;
+        arguments[count++] = EXPLORE_ORIGIN_INITIAL;
     }
     return count;
 }
@@ -86,7 +86,7 @@ bool explore_format_make(struct explore *explore, struct explore_state *state, u
 void explore_format_print(const struct explore *explore, const struct explore_state *state,
                           const struct explore_move *move, const struct explore_print *print)
 {
-    static const char *const names[] = {[EXPLORE_ORIGIN_FOUNDS] = "of a founder",
+    static const char *const names[] = {[EXPLORE_ORIGIN_INITIAL] = "of a founder",
                                         [EXPLORE_ORIGIN_JOINS] = "that is to join",
                                         [EXPLORE_ORIGIN_REPLACES] = "that replaces the old one"};
     (void)explore;

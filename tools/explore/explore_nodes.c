@@ -37,7 +37,8 @@ static void form(struct explore_nodes *nodes, dgraft_node_id id)
 {
     struct explore_host *host = explore_node_host(nodes->node);
     memset(nodes->node, 0, nodes->node_bytes);
-    explore_disk_format(&host->disk, id <= nodes->cluster.founders ? EXPLORE_ORIGIN_FOUNDS : EXPLORE_ORIGIN_JOINS, 1);
+    explore_disk_format(&host->disk,
+                        id <= nodes->cluster.initial_members ? EXPLORE_ORIGIN_INITIAL : EXPLORE_ORIGIN_JOINS, 1);
     struct explore_effects effects = {.sent_count = 0};
     if (!explore_host_start(nodes, &(struct explore_start){.self = id}, &effects) || effects.sent_count > 0) {
         (void)fprintf(stderr, "raftctl explore: no node starts: %s\n", nodes->finding);

@@ -67,8 +67,8 @@ struct explore_memo; /* one remembered step */
 /* The cluster at its beginning. */
 struct explore_cluster {
     uint32_t nodes;
-    uint32_t founders; /* the first ones; the others have empty disks, and will join */
-    bool stores_named; /* the founders' entry names their stores; otherwise leaders record them, as in reality */
+    uint32_t initial_members; /* the first ones; the others have empty disks, and will join */
+    bool disk_ids_named;      /* the founders' entry names their stores; otherwise leaders record them, as in reality */
 };
 
 struct explore_nodes {

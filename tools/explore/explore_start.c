@@ -44,10 +44,10 @@ void explore_disk_format(struct explore_disk *disk, enum explore_origin origin, 
     memset(disk, 0, sizeof *disk);
     disk->store = store;
     disk->origin = (uint8_t)origin;
-    if (origin == EXPLORE_ORIGIN_FOUNDS) {
+    if (origin == EXPLORE_ORIGIN_INITIAL) {
         disk->term = 1;
         disk->log.last = 1;
-        disk->log.entries[0] = explore_entry(1, EXPLORE_CONTENT_FOUNDERS);
+        disk->log.entries[0] = explore_entry(1, EXPLORE_CONTENT_INITIAL);
     }
 }
 
@@ -81,7 +81,7 @@ bool explore_host_start(struct explore_nodes *nodes, const struct explore_start 
     memset(host->writes, 0, sizeof host->writes);
     event.u.start = (struct dgraft_event_start){.store = disk->store,
                                                 .generation = disk->origin == EXPLORE_ORIGIN_REPLACES,
-                                                .joined = disk->origin != EXPLORE_ORIGIN_FOUNDS,
+                                                .joined = disk->origin != EXPLORE_ORIGIN_INITIAL,
                                                 .term = disk->term,
                                                 .vote = disk->vote,
                                                 .last = last,

@@ -179,9 +179,9 @@ static uint32_t pack_renamed(struct explore *explore, const struct explore_state
     renamed.history = rename_history(explore, order, state->history);
     renamed.message_count = 0;
     for (uint32_t i = 0; i < state->message_count; i++) {
-        const bool room = explore_state_send(&renamed, rename_message(explore, order, state->messages[i]));
-        assert(room);
-        (void)room;
+        const bool fits = explore_state_send(&renamed, rename_message(explore, order, state->messages[i]));
+        assert(fits);
+        (void)fits;
     }
     for (uint32_t i = 0; i < explore->options.nodes; i++) {
         renamed.late_writes[order->names[i + 1] - 1] = state->late_writes[i];

@@ -42,7 +42,7 @@ static void *free_store(void *store)
     return NULL;
 }
 
-void kv_free_aside(struct kv *kv, struct kv *store)
+void kv_free_in_background(struct kv *kv, struct kv *store)
 {
     assert(!kv->freeing);
     kv->freeing = kv_items_total_memory(store->items) > FREED_AT_ONCE_BYTES &&

@@ -209,6 +209,6 @@ bool kv_load_take(void *context, void *begun)
 void kv_load_drop(void *context, void *begun)
 {
     struct loading *loading = begun;
-    kv_free_aside(context, loading->kv);
+    kv_free_in_background(context, loading->kv);
     free(loading);
 }

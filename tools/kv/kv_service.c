@@ -113,7 +113,7 @@ static struct context *context_take(struct kv_service *service, struct dgraft_dr
     bool fits = service->stats.bytes == 0 ||
                 (bytes <= service->options.bytes_max && service->stats.bytes <= service->options.bytes_max - bytes);
     const uint32_t lists = kv_kind_lists(request->request.kind) ? 1 : 0;
-    /* lacks_room cannot see PUTs that are not applied yet, so they are limited until they are answered. */
+    /* store_is_full cannot see PUTs that are not applied yet, so they are limited until they are answered. */
     const uint64_t put_bytes = request->request.kind == KV_PUT ? kv_items_memory(1, request->request.payload_bytes) : 0;
     fits = fits &&
            (put_bytes == 0 || service->options.store_bytes_max == 0 || service->put_bytes < service->options.bytes_max);
@@ -473,7 +473,7 @@ static const char *wrong_with(const struct dgraft_client_request *asked, struct 
 
 /* Returns whether the store has no room for a PUT. Only a leader may refuse it, because the other nodes' stores are
  * older. */
-static bool lacks_room(const struct kv_service *service, struct dgraft_driver *driver, const struct kv_command *put)
+static bool store_is_full(const struct kv_service *service, struct dgraft_driver *driver, const struct kv_command *put)
 {
     struct dgraft_driver_status status;
     struct kv_stats stats;
@@ -546,7 +546,7 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
         return;
     }
     struct dgraft_client_answer answer = {.client = asked->client, .sequence = asked->sequence, .kind = asked->kind};
-    if (asked->kind == KV_PUT && lacks_room(service, driver, &command)) { /* not for a copy of one under way */
+    if (asked->kind == KV_PUT && store_is_full(service, driver, &command)) { /* not for a copy of one under way */
         service->stats.full++;
         answer.result = DGRAFT_CLIENT_REFUSED;
         answer_text(

@@ -55,9 +55,9 @@ struct kv {
 
 /* Frees the keys of a store that is no longer used. If they are many, another thread does it, so that `kv` can go on
  * at once. */
-void kv_free_aside(struct kv *kv, struct kv *store);
+void kv_free_in_background(struct kv *kv, struct kv *store);
 
-/* Waits until the thread that kv_free_aside started has finished. */
+/* Waits until the thread that kv_free_in_background started has finished. */
 void kv_await_freed(struct kv *kv);
 
 /* kv_save.c and kv_load.c: the functions of struct dgraft_state_stream, with a struct kv as context. */

@@ -264,7 +264,7 @@ static void add_disk(json_t *root, const struct kv_status *status)
 }
 
 /* Adds whether this node, or another one, belongs to another cluster with the same name. */
-static void add_acquaintances(json_t *root, const struct dgraft_driver_status *driver)
+static void add_admission(json_t *root, const struct dgraft_driver_status *driver)
 {
     json_object_set_new(root, "strangers", nodes(driver->strangers));
     json_object_set_new(root, "remembered_by",
@@ -378,7 +378,7 @@ char *kv_status_json(const struct kv_status *status)
     add_refused(root, status->driver);
     add_counters(root, status->driver);
     add_snapshots(root, status->driver);
-    add_acquaintances(root, status->driver);
+    add_admission(root, status->driver);
     add_disk(root, status);
     add_repair(root, status->driver);
     add_sessions(root, status->driver);

@@ -163,7 +163,7 @@ static const char *address_or_misuse(const char *name, const char *text, const s
     return text;
 }
 
-static enum dgraft_carrier carrier_or_misuse(const char *text, const struct argp_state *state)
+static enum dgraft_carrier transport_or_misuse(const char *text, const struct argp_state *state)
 {
     static const char *const names[] = {
         [DGRAFT_CARRIER_UDP] = "udp", [DGRAFT_CARRIER_BUS] = "bus", [DGRAFT_CARRIER_SURVEY] = "survey"};
@@ -236,7 +236,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->listen = address_or_misuse("--listen", argument, state);
         return 0;
     case OPTION_CARRIER:
-        arguments->carrier = carrier_or_misuse(argument, state);
+        arguments->carrier = transport_or_misuse(argument, state);
         return 0;
     case OPTION_CLIENTS:
         arguments->listen_clients = address_or_misuse("--listen-clients", argument, state);
@@ -311,7 +311,7 @@ static uint32_t node_number(struct dgraft_node *node)
 }
 
 /* Prints one line to standard output that says that clients can connect. */
-static bool say_ready(struct dgraft_node *node)
+static bool print_ready(struct dgraft_node *node)
 {
     struct dgraft_driver_status status;
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
@@ -465,7 +465,7 @@ static int serve(const struct arguments *arguments, struct kv *kv, struct kv_ser
                        "one (`raftctl "
                        "key new FILE`, `raftd --key FILE`), or keep them on a network that you trust");
     }
-    if (!say_ready(node)) {
+    if (!print_ready(node)) {
         raftd_log_line(log, DGRAFT_LOG_WARNING, "standard output is closed: nobody learns that this is ready");
     }
     raftd_signals_wait(&(struct raftd_life){

@@ -105,12 +105,12 @@ bool sim_does(const struct sim_run *run, enum sim_act act)
 }
 
 /* Founders are started one after the other; the last one may start when the others have been running for long. */
-dgraft_node_id sim_late_founder(struct sim_run *run)
+dgraft_node_id sim_late_initial_member(struct sim_run *run)
 {
-    if (!sim_does(run, SIM_ACT_LATE) || run->plan.founders < 3) {
+    if (!sim_does(run, SIM_ACT_LATE) || run->plan.initial_members < 3) {
         return 0;
     }
-    const dgraft_node_id late = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.founders);
+    const dgraft_node_id late = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.initial_members);
     const uint64_t delay = sim_random_between(&run->acts_random, 300 * SIM_MS, run->plan.faulty_ns);
     sim_trace_line(&run->trace, late, "is to be started for the first time later");
     sim_later(run, delay, SIM_PLAN_RESTART, late, run->nodes[late].incarnation, NULL);
@@ -120,8 +120,8 @@ dgraft_node_id sim_late_founder(struct sim_run *run)
 
 void sim_send_away(struct sim_run *run)
 {
-    if (sim_does(run, SIM_ACT_AWAY) && run->plan.founders >= 3 && sim_random_chance(&run->acts_random, 500000)) {
-        const dgraft_node_id id = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.founders);
+    if (sim_does(run, SIM_ACT_AWAY) && run->plan.initial_members >= 3 && sim_random_chance(&run->acts_random, 500000)) {
+        const dgraft_node_id id = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.initial_members);
         sim_later(run, sim_random_between(&run->acts_random, 250, 1500) * SIM_MS, SIM_PLAN_AWAY, id, 0, NULL);
     }
 }

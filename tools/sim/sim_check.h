@@ -61,9 +61,9 @@ struct sim_ghost {
     dgraft_index unsynced_keep; /* the least that a batch under way then would have kept */
     uint32_t unsynced_count;
     bool running;
-    uint64_t founding_store; /* of the disk with which it founded the cluster; 0: it did not, or unknown */
-    uint64_t store;          /* of its present disk; 0: unknown */
-    uint64_t lost_store;     /* of its previous disk, whose entries follow: it may have acknowledged them */
+    uint64_t initial_disk_id; /* of the disk with which it founded the cluster; 0: it did not, or unknown */
+    uint64_t store;           /* of its present disk; 0: unknown */
+    uint64_t lost_disk_id;    /* of its previous disk, whose entries follow: it may have acknowledged them */
     dgraft_term *lost_terms;
     dgraft_index lost_last;
     dgraft_index may_keep;          /* where the log ended before its end was lost, until a batch is written again */

@@ -123,7 +123,7 @@ static bool begins_anew(struct sim_check *check, dgraft_node_id node, const stru
         return false;
     }
     check->counts->of[SIM_COUNT_SNAPSHOT_CONFLICT] += conflicts;
-    check->counts->of[SIM_COUNT_SNAPSHOT_SETTLED] += !ghost->running;
+    check->counts->of[SIM_COUNT_SNAPSHOT_RECOVERED] += !ghost->running;
     if (!sim_ghost_reserve(ghost, batch->keep)) {
         return sim_check_fail(check, "out of memory");
     }
@@ -185,8 +185,8 @@ static bool read_records(struct sim_check *check, dgraft_node_id node, const str
 /* Handles entries that replace damaged ones. They must be equal to the old ones; except if a snapshot holds others, and
  * will replace the log; or if a leader contradicts the old ones: then the new ones are committed
  * (docs/decisions/0011-repair.md). */
-static bool mended(struct sim_check *check, dgraft_node_id node, const struct dgraft_batch *batch,
-                   const uint8_t *records)
+static bool repaired(struct sim_check *check, dgraft_node_id node, const struct dgraft_batch *batch,
+                     const uint8_t *records)
 {
     struct sim_ghost *ghost = &check->ghosts[node];
     dgraft_term *terms = calloc((size_t)batch->count + 1, sizeof *terms);
@@ -221,7 +221,7 @@ static bool batch_synced(struct sim_check *check, dgraft_node_id node, const str
         return false;
     }
     if (batch->mends) {
-        return mended(check, node, batch, records);
+        return repaired(check, node, batch, records);
     }
     /* The end was lost, and a start that failed has begun the next segment: its header may show the next start more. */
     if (batch->keep > ghost->last && batch->keep <= ghost->may_keep) {
@@ -383,7 +383,7 @@ void sim_check_forgot(struct sim_check *check, dgraft_node_id node, uint64_t sto
     free(ghost->lost_terms);
     ghost->lost_terms = terms_of(check, ghost);
     ghost->lost_last = ghost->lost_terms == NULL ? 0 : sim_ghost_last(ghost);
-    ghost->lost_store = ghost->store;
+    ghost->lost_disk_id = ghost->store;
     ghost->state_term = 0;
     ghost->state_vote = 0;
     ghost->store = store;
@@ -466,7 +466,7 @@ void sim_check_set_back(struct sim_check *check, dgraft_node_id node, struct sim
     struct sim_ghost *ghost = &check->ghosts[node];
     older->lost_terms = terms_of(check, ghost);
     older->lost_last = older->lost_terms == NULL ? 0 : sim_ghost_last(ghost);
-    older->lost_store = ghost->store;
+    older->lost_disk_id = ghost->store;
     older->seen = (struct dgraft_core_status){.self = node};
     sim_ghost_free(ghost);
     *ghost = *older;

@@ -77,7 +77,7 @@ bool sim_check_vote(struct sim_check *check, dgraft_node_id node, dgraft_term te
     ghost->votes_sent[term] = candidate;
     struct sim_term *known = sim_check_term(check, term);
     const struct sim_membership *members = sim_members_committed(check);
-    const uint64_t store = members == NULL ? 0 : sim_members_store(check, &members->membership, node);
+    const uint64_t store = members == NULL ? 0 : sim_members_disk_id(check, &members->membership, node);
     if (known != NULL && (store == 0 || ghost->store == 0 || store == ghost->store)) {
         known->granted[candidate] |= dgraft_node_set_of(node);
     }

@@ -29,7 +29,7 @@ static dgraft_node_id wiped_member(const struct sim_run *run)
 {
     const struct sim_membership *now = sim_members_committed(&run->check);
     for (dgraft_node_id id = 1; now != NULL && id <= run->plan.nodes; id++) {
-        const uint64_t store = sim_members_store(&run->check, &now->membership, id);
+        const uint64_t store = sim_members_disk_id(&run->check, &now->membership, id);
         const bool old = run->nodes[id].check != &run->check;
         if ((store != 0 && store != run->check.ghosts[id].store) ||
             (old && dgraft_node_set_has(dgraft_membership_all(&now->membership), id))) {
@@ -113,7 +113,7 @@ void sim_change(struct sim_run *run, struct sim_node *node)
 {
     const struct dgraft_membership *now = &seen(run, node->id)->membership;
     const dgraft_node_set everybody = (UINT64_C(1) << run->plan.nodes) - 1;
-    const dgraft_node_set strangers = everybody & ~dgraft_membership_all(now);
+    const dgraft_node_set non_members = everybody & ~dgraft_membership_all(now);
     const dgraft_node_id wiped = wiped_member(run);
     const uint64_t drawn = sim_random_below(&run->random, 100);
     enum dgraft_change_kind kind = DGRAFT_CHANGE_REMOVE;
@@ -125,9 +125,9 @@ void sim_change(struct sim_run *run, struct sim_node *node)
     }
     if (wiped != 0 && !careless) {
         member = wiped;
-    } else if (drawn < 45 && strangers != 0) {
+    } else if (drawn < 45 && non_members != 0) {
         kind = drawn < 12 ? DGRAFT_CHANGE_ADD_LEARNER : DGRAFT_CHANGE_ADD_VOTER;
-        member = pick(run, strangers);
+        member = pick(run, non_members);
     } else if (drawn < 60 && now->learners != 0) {
         kind = DGRAFT_CHANGE_PROMOTE;
         member = pick(run, now->learners);
@@ -149,7 +149,7 @@ void sim_change(struct sim_run *run, struct sim_node *node)
 
 /* Returns whether all nodes but one (0: all) know the newest membership, which must not be joint, and no newer one is
  * under way. */
-static bool all_settled(const struct sim_run *run, const struct sim_membership *now, dgraft_node_id but)
+static bool members_stable(const struct sim_run *run, const struct sim_membership *now, dgraft_node_id but)
 {
     if (now == NULL || now->membership.outgoing != 0 || now->membership.promote != 0) {
         return false;
@@ -174,10 +174,10 @@ static bool all_settled(const struct sim_run *run, const struct sim_membership *
     return true;
 }
 
-bool sim_settled_without(const struct sim_run *run, dgraft_node_id node)
+bool sim_members_stable_without(const struct sim_run *run, dgraft_node_id node)
 {
     const struct sim_membership *now = sim_members_committed(&run->check);
-    return all_settled(run, now, node) && dgraft_node_set_count(now->membership.voters) >= 3 &&
+    return members_stable(run, now, node) && dgraft_node_set_count(now->membership.voters) >= 3 &&
            dgraft_node_set_has(now->membership.voters, node);
 }
 
@@ -186,17 +186,18 @@ bool sim_settled_without(const struct sim_run *run, dgraft_node_id node)
  * sim_recreate.c tries that. */
 static enum sim_disk_use draw_use(struct sim_run *run, const struct sim_node *node, const struct sim_membership *now)
 {
-    const bool founder = node->id <= run->plan.founders && run->plan.founders >= 3 && !run->refounded &&
-                         sim_random_chance(&run->random, 500000) && !sim_founders_could_begin(run, &now->membership);
-    run->refounded = run->refounded || founder;
-    return founder ? SIM_DISK_FOUNDS : SIM_DISK_JOINS;
+    const bool initial = node->id <= run->plan.initial_members && run->plan.initial_members >= 3 && !run->reformatted &&
+                         sim_random_chance(&run->random, 500000) &&
+                         !sim_initial_members_could_begin(run, &now->membership);
+    run->reformatted = run->reformatted || initial;
+    return initial ? SIM_DISK_INITIAL : SIM_DISK_JOINS;
 }
 
 void sim_wipe(struct sim_run *run, struct sim_node *node)
 {
     const struct sim_membership *now = sim_members_committed(&run->check);
 
-    if (run->plan.rot != 0 || node->driver == NULL || !all_settled(run, now, 0) ||
+    if (run->plan.rot != 0 || node->driver == NULL || !members_stable(run, now, 0) ||
         dgraft_node_set_count(now->membership.voters) < 3 || !dgraft_node_set_has(now->membership.voters, node->id)) {
         return;
     }

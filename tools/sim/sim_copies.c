@@ -91,7 +91,7 @@ static bool costs_nothing(const struct sim_run *run)
 {
     const struct sim_ghost *ghost = &run->check.ghosts[run->copy->node];
     const dgraft_term term = ghost->seen.term;
-    if (!sim_settled_without(run, run->copy->node) || term >= run->check.term_capacity ||
+    if (!sim_members_stable_without(run, run->copy->node) || term >= run->check.term_capacity ||
         run->check.terms[term].leader == 0 || ghost->state_term != term) {
         return false;
     }

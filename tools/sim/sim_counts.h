@@ -79,7 +79,7 @@
     X(TRANSFER_REFUSED, "transfers refused")                                                                           \
     X(TRANSFERRING, "proposals refused during a transfer")                                                             \
     X(DISK_ALARM, "disks that were too slow or too full to lead")                                                      \
-    X(LACKS_ROOM, "disks without room for another segment")                                                            \
+    X(LOW_SPACE, "disks without room for another segment")                                                             \
     X(PEER_LAG, "followers told to lag")                                                                               \
     X(JOINT_ENTERED, "joint memberships entered")                                                                      \
     X(JOINT_LEFT, "joint memberships left")                                                                            \
@@ -90,9 +90,9 @@
     X(LEADER_REMOVED, "leaders that removed themselves and went")                                                      \
     X(MEMBERSHIP_BACK, "memberships taken back by a truncation")                                                       \
     X(REMOVAL_HEARD, "removed nodes that heard of it")                                                                 \
-    X(STORES_WRITTEN, "memberships that only write stores down")                                                       \
+    X(DISK_IDS_WRITTEN, "memberships that only write stores down")                                                     \
     X(WIPED, "disks wiped under an old id")                                                                            \
-    X(FOREIGN_STORE, "foreign stores refused and named")                                                               \
+    X(FOREIGN_DISK, "foreign stores refused and named")                                                                \
     X(CHANGE_DONE, "changes answered COMMITTED")                                                                       \
     X(CHANGE_REFUSED, "changes answered REFUSED")                                                                      \
     X(CHANGE_UNKNOWN, "changes answered UNKNOWN")                                                                      \
@@ -107,10 +107,10 @@
     X(LOG_ROTTED, "logs that rotted")                                                                                  \
     X(FORGOT, "nodes that lost term and vote")                                                                         \
     X(END_LOST, "nodes that lost the end of their log")                                                                \
-    X(TAKEN_UP, "of those, that were taken up again, and vote")                                                        \
+    X(READMITTED, "of those, that were taken up again, and vote")                                                      \
     X(REOPENED, "stores opened again because of damage")                                                               \
     X(RAN_FULL, "nodes that take no part for want of room")                                                            \
-    X(CAME_BACK, "of those, that came back by themselves when there was room")                                         \
+    X(RESUMED, "of those, that came back by themselves when there was room")                                           \
     X(SCRUB_FOUND, "damage found in the background")                                                                   \
     X(REPAIRED, "nodes whose damaged entries were had from others")                                                    \
     X(FETCH, "damaged entries asked for")                                                                              \
@@ -130,7 +130,7 @@
     X(SNAPSHOT_RECEIVED, "snapshots received whole")                                                                   \
     X(SNAPSHOT_INSTALLED, "snapshots that a log gave way to")                                                          \
     X(SNAPSHOT_CONFLICT, "logs that gave way because of a conflict")                                                   \
-    X(SNAPSHOT_SETTLED, "logs that gave way at a start, after a crash between name and log")                           \
+    X(SNAPSHOT_RECOVERED, "logs that gave way at a start, after a crash between name and log")                         \
     X(SNAPSHOT_MEMBERS, "memberships taken from a snapshot")                                                           \
     X(SNAPSHOT_JOINER, "nodes with an empty log brought up by a snapshot")                                             \
     X(SNAPSHOT_CAUGHT_UP, "followers that needed a snapshot and caught up")                                            \

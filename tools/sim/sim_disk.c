@@ -213,7 +213,7 @@ static int fs_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open m
         if (!parent_exists(disk, path)) {
             return -ENOENT;
         }
-        if (disk->room == 0) {
+        if (disk->free_bytes == 0) {
             disk->full_seen++;
             disk->counts->of[SIM_COUNT_DISK_FULL]++;
             return -ENOSPC;
@@ -324,15 +324,15 @@ static void mark_dirty(struct sim_inode *inode, uint64_t begin, uint64_t end)
 }
 
 /* Returns how much of a write of `size` at `offset` the disk has room for. */
-static size_t within_room(struct sim_disk *disk, const struct sim_inode *inode, uint64_t offset, size_t size)
+static size_t bytes_that_fit(struct sim_disk *disk, const struct sim_inode *inode, uint64_t offset, size_t size)
 {
     const uint64_t end = offset + size;
-    if (end <= inode->now_size || disk->room == UINT64_MAX || end - inode->now_size <= disk->room) {
+    if (end <= inode->now_size || disk->free_bytes == UINT64_MAX || end - inode->now_size <= disk->free_bytes) {
         return size;
     }
     disk->full_seen++;
     disk->counts->of[SIM_COUNT_DISK_FULL]++;
-    const uint64_t cut = end - inode->now_size - disk->room;
+    const uint64_t cut = end - inode->now_size - disk->free_bytes;
     return cut >= size ? 0 : size - (size_t)cut;
 }
 
@@ -380,7 +380,7 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
         size += pieces[i].iov_len;
     }
     struct sim_inode *inode = &disk->inodes[handle->inode];
-    const size_t fits = within_room(disk, inode, offset, size);
+    const size_t fits = bytes_that_fit(disk, inode, offset, size);
     if (fits == 0 && size > 0) {
         return -ENOSPC;
     }
@@ -403,8 +403,8 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
     disk->counts->of[SIM_COUNT_DISK_DIRECT] += handle->direct;
     mark_dirty(inode, offset + same, offset + size);
     if (offset + size > inode->now_size) {
-        if (disk->room != UINT64_MAX) {
-            disk->room -= offset + size - inode->now_size;
+        if (disk->free_bytes != UINT64_MAX) {
+            disk->free_bytes -= offset + size - inode->now_size;
         }
         inode->now_size = offset + size;
     }
@@ -707,7 +707,7 @@ struct sim_disk *sim_disk_open(uint64_t seed, struct sim_counts *counts)
         disk->random.state = seed;
         disk->rates.block_bytes = SIM_SECTOR_BYTES;
         disk->counts = counts;
-        disk->room = UINT64_MAX;
+        disk->free_bytes = UINT64_MAX;
     }
     return disk;
 }

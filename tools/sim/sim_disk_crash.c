@@ -55,7 +55,7 @@ static void change_on_disk(struct sim_disk *disk, const struct sim_name_change *
 }
 
 /* Decides which changes of names survive: the first ones, or any. */
-static void settle_names(struct sim_disk *disk)
+static void choose_surviving_names(struct sim_disk *disk)
 {
     const bool in_order = sim_random_chance(&disk->random, disk->rates.names_in_order);
     const uint64_t front = sim_random_between(&disk->random, 0, disk->change_count);
@@ -94,7 +94,7 @@ void sim_disk_power_off(struct sim_disk *disk)
 void sim_disk_power_on(struct sim_disk *disk)
 {
     close_all(disk);
-    settle_names(disk);
+    choose_surviving_names(disk);
     for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
         struct sim_inode *inode = &disk->inodes[i];
         if (!inode->used || inode->capacity == 0) {

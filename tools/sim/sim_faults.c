@@ -101,7 +101,7 @@ static void strike(struct sim_run *run, struct sim_node *node, enum fault fault)
         sim_trace_line(&run->trace, node->id, "next sync fails");
         break;
     case FAULT_FULL:
-        node->disk->room = sim_random_below(&run->random, 3 * run->plan.segment_bytes);
+        node->disk->free_bytes = sim_random_below(&run->random, 3 * run->plan.segment_bytes);
         sim_trace_line(&run->trace, node->id, "disk fills up");
         break;
     case FAULT_CLOSE:
@@ -160,7 +160,7 @@ void sim_heal(struct sim_run *run)
     run->damage_found_healed = sim_damage_found(run);
     sim_network_heal(&run->network);
     run->parted_ns = run->now_ns;
-    sim_addresses_mend(run);
+    sim_addresses_restore(run);
     *rates = (struct sim_network_rates){.delay_min_ns = 20000, .delay_max_ns = 2 * SIM_MS};
     run->plan.sync_max_ns = run->plan.sync_min_ns + SIM_MS;
     run->plan.turn_slack_ns = 0;
@@ -170,7 +170,7 @@ void sim_heal(struct sim_run *run)
         node->disk->rates.short_write = 0;
         node->disk->rates.eintr = 0;
         node->disk->failing_syncs = 0;
-        node->disk->room = UINT64_MAX;
+        node->disk->free_bytes = UINT64_MAX;
         node->slow_until_ns = 0;
         if (node->driver == NULL) {
             sim_node_open(node);

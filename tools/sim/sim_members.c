@@ -87,11 +87,12 @@ bool sim_members_before(const struct sim_check *check, struct dgraft_position la
     return before != NULL && dgraft_node_set_has(before->membership.voters | before->membership.outgoing, node);
 }
 
-uint64_t sim_members_store(const struct sim_check *check, const struct dgraft_membership *membership, dgraft_node_id id)
+uint64_t sim_members_disk_id(const struct sim_check *check, const struct dgraft_membership *membership,
+                             dgraft_node_id id)
 {
     const uint64_t store = dgraft_membership_store(membership, id);
     const bool member = dgraft_node_set_has(dgraft_membership_all(membership), id);
-    return store == 0 && member ? check->ghosts[id].founding_store : store;
+    return store == 0 && member ? check->ghosts[id].initial_disk_id : store;
 }
 
 static bool majority(dgraft_node_set set, dgraft_node_set all)
@@ -118,9 +119,9 @@ static bool decides(const struct sim_check *check, const struct dgraft_membershi
 {
     for (dgraft_node_id id = 1; id <= check->node_count; id++) {
         const struct sim_ghost *ghost = &check->ghosts[id];
-        const uint64_t store = sim_members_store(check, membership, id);
+        const uint64_t store = sim_members_disk_id(check, membership, id);
         const bool known = store == 0 || ghost->store == 0 || store == ghost->store ||
-                           (store == ghost->lost_store && sim_ghost_held(ghost, position));
+                           (store == ghost->lost_disk_id && sim_ghost_held(ghost, position));
         set &= known ? ~UINT64_C(0) : ~dgraft_node_set_of(id);
     }
     return sim_members_majority(membership, set);
@@ -171,7 +172,7 @@ static void count_change(struct sim_check *check, const struct dgraft_membership
     counts[SIM_COUNT_PROMOTED] += (after->voters & before->promote) != 0;
     counts[SIM_COUNT_DEMOTED] += (after->learners & before->voters) != 0;
     counts[SIM_COUNT_REMOVED] += (old & ~new) != 0;
-    counts[SIM_COUNT_STORES_WRITTEN] +=
+    counts[SIM_COUNT_DISK_IDS_WRITTEN] +=
         old == new && before->outgoing == 0 && after->outgoing == 0 &&
         before->promote == after->promote &&memcmp(before->stores, after->stores, sizeof before->stores) != 0;
 }

@@ -30,8 +30,8 @@ const struct sim_membership *sim_members_at(const struct sim_check *check, struc
 
 /* Returns the store of a member: the one that the membership names or, if it names none for a founder, the disk that
  * founded the cluster. 0: unknown. */
-uint64_t sim_members_store(const struct sim_check *check, const struct dgraft_membership *membership,
-                           dgraft_node_id id);
+uint64_t sim_members_disk_id(const struct sim_check *check, const struct dgraft_membership *membership,
+                             dgraft_node_id id);
 
 /* Returns whether `set` holds a majority of each set of voters. */
 bool sim_members_majority(const struct dgraft_membership *membership, dgraft_node_set set);

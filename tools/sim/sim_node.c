@@ -147,7 +147,7 @@ static bool format_disk(struct sim_node *node, enum sim_disk_use use)
     const enum dgraft_status status =
         use == SIM_DISK_REPLACES
             ? dgraft_storage_format_replacement(&node->disk->fs, DIRECTORY, &identity, &why)
-            : dgraft_storage_format(&node->disk->fs, DIRECTORY, &identity, &first, use == SIM_DISK_FOUNDS, &why);
+            : dgraft_storage_format(&node->disk->fs, DIRECTORY, &identity, &first, use == SIM_DISK_INITIAL, &why);
     if (status != DGRAFT_OK) {
         return sim_check_fail(node->check, "node %u cannot be formatted: %s", node->id, why.text);
     }
@@ -158,12 +158,12 @@ static bool format_disk(struct sim_node *node, enum sim_disk_use use)
 /* Formats it as on the first day of the cluster. */
 static bool format_first(struct sim_node *node)
 {
-    const bool founder = node->id <= node->run->plan.founders;
+    const bool initial = node->id <= node->run->plan.initial_members;
     struct sim_ghost *ghost = &node->check->ghosts[node->id];
-    if (!format_disk(node, founder ? SIM_DISK_FOUNDS : SIM_DISK_JOINS)) {
+    if (!format_disk(node, initial ? SIM_DISK_INITIAL : SIM_DISK_JOINS)) {
         return false;
     }
-    ghost->founding_store = founder ? ghost->store : 0;
+    ghost->initial_disk_id = initial ? ghost->store : 0;
     return true;
 }
 
@@ -210,7 +210,7 @@ static void take_notice(void *context, const struct dgraft_action_notice *notice
     uint64_t *counts = node->run->counts.of;
     node->led = node->led || (notice->kind == DGRAFT_NOTICE_ROLE && notice->after == DGRAFT_ROLE_LEADER);
     node->noticed_commit = notice->kind == DGRAFT_NOTICE_COMMIT ? notice->after : node->noticed_commit;
-    counts[SIM_COUNT_FOREIGN_STORE] += notice->kind == DGRAFT_NOTICE_FOREIGN_STORE;
+    counts[SIM_COUNT_FOREIGN_DISK] += notice->kind == DGRAFT_NOTICE_FOREIGN_STORE;
     counts[SIM_COUNT_DISK_ALARM] += notice->kind == DGRAFT_NOTICE_DISK && notice->after != 0;
     counts[SIM_COUNT_PEER_LAG] += notice->kind == DGRAFT_NOTICE_PEER_LAG && notice->after > notice->before;
 }
@@ -286,7 +286,8 @@ static void check_heard(struct sim_node *node)
 static void open_failed(struct sim_node *node, enum dgraft_status status, const struct dgraft_why *why)
 {
     struct sim_run *run = node->run;
-    const bool excused = node->disk->crashed || ((status == DGRAFT_STATUS_FULL) && node->disk->room != UINT64_MAX) ||
+    const bool excused = node->disk->crashed ||
+                         ((status == DGRAFT_STATUS_FULL) && node->disk->free_bytes != UINT64_MAX) ||
                          node->disk->sync_failures_seen > 0 || sim_durable_refused(node, status);
 
     sim_trace_line(&run->trace, node->id, "does not open: %s", why->text);
@@ -299,7 +300,7 @@ static void open_failed(struct sim_node *node, enum dgraft_status status, const 
     } else {
         sim_disk_kill(node->disk);
     }
-    node->disk->room = UINT64_MAX;
+    node->disk->free_bytes = UINT64_MAX;
     node->dying = false;
     node->transport->ops->close(node->transport);
     node->transport = NULL;
@@ -370,7 +371,7 @@ void sim_node_open(struct sim_node *node)
     node->reopened_seen = 0;
     node->came_back_seen = 0;
     node->scrub_found_seen = 0;
-    node->room_at_ns = 0;
+    node->space_at_ns = 0;
     node->paused_until_ns = 0;
     node->awake_ns = run->now_ns;
     node->slept_at_ns = 0;
@@ -482,29 +483,29 @@ static void prepare(struct sim_node *node)
 {
     const bool lacked = dgraft_driver_lacks_room(node->driver);
     dgraft_driver_spare(node->driver);
-    node->run->counts.of[SIM_COUNT_LACKS_ROOM] += !lacked && dgraft_driver_lacks_room(node->driver);
-    node->room_asked_at_ns = node->run->now_ns;
+    node->run->counts.of[SIM_COUNT_LOW_SPACE] += !lacked && dgraft_driver_lacks_room(node->driver);
+    node->space_checked_at_ns = node->run->now_ns;
 }
 
 /* Returns whether a disk that ran full will get room again, so that its node continues. An operator may end the node
  * before that. */
-static bool waits_for_room(struct sim_node *node, const struct dgraft_driver_status *status)
+static bool waits_for_space(struct sim_node *node, const struct dgraft_driver_status *status)
 {
     struct sim_run *run = node->run;
     if (!status->waits_for_room || node->disk->full_seen == 0) {
-        node->room_at_ns = 0;
+        node->space_at_ns = 0;
         return false;
     }
-    if (node->room_at_ns == 0) {
+    if (node->space_at_ns == 0) {
         run->counts.of[SIM_COUNT_RAN_FULL]++;
         sim_trace_line(&run->trace, node->id, "waits for room: %s", status->poisoned_why.text);
-        node->room_at_ns = run->now_ns + sim_random_between(&run->random, 1, 3000) * SIM_MS;
-        node->room_awaited = sim_random_chance(&run->random, 700000);
+        node->space_at_ns = run->now_ns + sim_random_between(&run->random, 1, 3000) * SIM_MS;
+        node->space_awaited = sim_random_chance(&run->random, 700000);
     }
-    if (run->now_ns >= node->room_at_ns) {
-        node->disk->room = UINT64_MAX;
+    if (run->now_ns >= node->space_at_ns) {
+        node->disk->free_bytes = UINT64_MAX;
     }
-    return node->room_awaited;
+    return node->space_awaited;
 }
 
 void sim_node_turn(struct sim_node *node)
@@ -541,18 +542,18 @@ void sim_node_turn(struct sim_node *node)
     }
     if (status.came_back != node->came_back_seen) {
         node->came_back_seen = status.came_back;
-        run->counts.of[SIM_COUNT_CAME_BACK]++;
+        run->counts.of[SIM_COUNT_RESUMED]++;
         sim_trace_line(&run->trace, node->id, "comes back: there is room");
         sim_check_came_back(node->check, node->id, status.core.commit);
     }
     sim_check_turned(node->check, node->id, &status.core);
     sim_remember(node, &status.core);
     if (status.core.role == DGRAFT_ROLE_LEADER) {
-        sim_founded(run, node);
+        sim_check_creation(run, node);
     }
     check_heard(node);
     check_sessions(node, &status);
-    if (status.poisoned && !waits_for_room(node, &status) && !sim_check_broken(node->check)) {
+    if (status.poisoned && !waits_for_space(node, &status) && !sim_check_broken(node->check)) {
         run->counts.of[SIM_COUNT_POISONED]++;
         sim_trace_line(&run->trace, node->id, "poisoned: %s", status.poisoned_why.text);
         if (node->disk->sync_failures_seen == 0 && node->disk->full_seen == 0) {
@@ -563,7 +564,7 @@ void sim_node_turn(struct sim_node *node)
         sim_node_crash(node, sim_random_chance(&run->random, 500000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         return;
     }
-    if (dgraft_driver_lacks_room(node->driver) && run->now_ns - node->room_asked_at_ns >= run->election_timeout_ns) {
+    if (dgraft_driver_lacks_room(node->driver) && run->now_ns - node->space_checked_at_ns >= run->election_timeout_ns) {
         prepare(node); /* now and then, as a node's preparer thread does */
         sim_node_plan_turn(node, run->now_ns + 1000);
     }
@@ -629,7 +630,7 @@ void sim_node_crash(struct sim_node *node, enum sim_crash how)
     } else {
         sim_disk_kill(node->disk);
     }
-    node->disk->room = UINT64_MAX;
+    node->disk->free_bytes = UINT64_MAX;
     node->slow_until_ns = 0;
     node->busy_until_ns = 0;
     node->dying = false;

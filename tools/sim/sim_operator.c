@@ -9,7 +9,7 @@
  * acknowledged entries. */
 static bool disk_gone(const struct sim_run *run, const struct dgraft_membership *members, dgraft_node_id id)
 {
-    const uint64_t store = sim_members_store(&run->check, members, id);
+    const uint64_t store = sim_members_disk_id(&run->check, members, id);
     return (store != 0 && store != run->check.ghosts[id].store) || run->nodes[id].check != &run->check ||
            (run->set_back == id && sim_ghost_last(&run->check.ghosts[id]) < run->held);
 }
@@ -26,7 +26,7 @@ static bool any_disk_gone(const struct sim_run *run, const struct dgraft_members
 
 /* Returns a node that is not a member: the newest committed membership does not include it, and no change adds it. 0:
  * none. */
-static dgraft_node_id pick_stranger(struct sim_run *run)
+static dgraft_node_id pick_non_member(struct sim_run *run)
 {
     const struct sim_membership *now = sim_members_committed(&run->check);
     const dgraft_node_id from = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.nodes);
@@ -91,7 +91,7 @@ static dgraft_node_id pick_leaver(struct sim_run *run)
  * succeeded. */
 static void rejoin(struct sim_run *run)
 {
-    const dgraft_node_id id = pick_stranger(run);
+    const dgraft_node_id id = pick_non_member(run);
     struct sim_node *node = &run->nodes[id];
     if (id == 0) {
         const dgraft_node_id leaver = pick_leaver(run);
@@ -139,7 +139,7 @@ static void replace(struct sim_run *run)
 /* Starts a node that is not a member at another address, at which it will be added. */
 static void move(struct sim_run *run)
 {
-    const dgraft_node_id id = pick_stranger(run);
+    const dgraft_node_id id = pick_non_member(run);
     struct sim_node *node = &run->nodes[id];
     if (id == 0 || run->address_next >= SIM_ADDRESSES) {
         return;
@@ -171,7 +171,7 @@ static void swap(struct sim_run *run)
     sim_trace_line(&run->trace, a->id, "and node %u come back at each other's address", b->id);
 }
 
-void sim_addresses_mend(struct sim_run *run)
+void sim_addresses_restore(struct sim_run *run)
 {
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         struct sim_node *node = &run->nodes[id];

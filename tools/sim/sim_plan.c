@@ -37,10 +37,11 @@ void sim_plan_draw(struct sim_plan *plan, struct sim_random *random, uint32_t no
     static const uint32_t sizes[10] = {3, 3, 3, 3, 5, 5, 2, 1, 4, 7};
     static const uint64_t segments[3] = {16384, 32768, 131072};
 
-    *plan = (struct sim_plan){.founders = sizes[sim_random_below(random, 10)]};
-    plan->founders = nodes != 0 ? nodes : plan->founders;
+    *plan = (struct sim_plan){.initial_members = sizes[sim_random_below(random, 10)]};
+    plan->initial_members = nodes != 0 ? nodes : plan->initial_members;
     plan->churn = sim_random_chance(random, 400000) ? 0 : (uint32_t)sim_random_between(random, 50000, 500000);
-    plan->nodes = plan->churn == 0 ? plan->founders : plan->founders + (uint32_t)sim_random_between(random, 1, 3);
+    plan->nodes =
+        plan->churn == 0 ? plan->initial_members : plan->initial_members + (uint32_t)sim_random_between(random, 1, 3);
     plan->nodes = plan->nodes < SIM_NODES_MAX ? plan->nodes : SIM_NODES_MAX - 1;
     plan->faulty_ns = sim_random_between(random, 2000, 12000) * SIM_MS;
     draw_network(&plan->network, random);

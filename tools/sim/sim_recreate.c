@@ -45,24 +45,25 @@ static bool remembers(const struct sim_node *node)
     return dgraft_inspect(&node->disk->fs, "data", &silent, &summary, &why) == DGRAFT_OK && summary.commit >= 2;
 }
 
-bool sim_founders_could_begin(const struct sim_run *run, const struct dgraft_membership *members)
+bool sim_initial_members_could_begin(const struct sim_run *run, const struct dgraft_membership *members)
 {
     uint32_t count = 1;
-    for (dgraft_node_id id = 1; id <= run->plan.founders; id++) {
+    for (dgraft_node_id id = 1; id <= run->plan.initial_members; id++) {
         count += !dgraft_node_set_has(dgraft_membership_all(members), id) && !remembers(&run->nodes[id]);
     }
-    return 2 * count > run->plan.founders;
+    return 2 * count > run->plan.initial_members;
 }
 
 /* Returns the nodes whose old disks stay in use; 0: none can. */
 static dgraft_node_set pick_left(struct sim_run *run)
 {
     const struct sim_membership *now = sim_members_committed(&run->check);
-    const dgraft_node_set founders = (UINT64_C(1) << run->plan.founders) - 1;
+    const dgraft_node_set initial_members = (UINT64_C(1) << run->plan.initial_members) - 1;
     const dgraft_node_id first = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.nodes);
     const dgraft_node_id second = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.nodes);
     const dgraft_node_set left = dgraft_node_set_of(first) | dgraft_node_set_of(second);
-    if (now == NULL || decides(&now->membership, left) || !dgraft_node_set_majority(founders & ~left, founders)) {
+    if (now == NULL || decides(&now->membership, left) ||
+        !dgraft_node_set_majority(initial_members & ~left, initial_members)) {
         return 0;
     }
     for (dgraft_node_set rest = left; rest != 0; rest &= rest - 1) {
@@ -101,7 +102,7 @@ static bool begin_anew(struct sim_run *run)
 
 void sim_recreate(struct sim_run *run)
 {
-    if (run->before != NULL || run->refounded || run->plan.rot != 0 || run->plan.founders < 3) {
+    if (run->before != NULL || run->reformatted || run->plan.rot != 0 || run->plan.initial_members < 3) {
         return;
     }
     const dgraft_node_set left = pick_left(run);
@@ -140,9 +141,9 @@ void sim_give_up_old(struct sim_run *run, bool led, uint64_t since_ns)
             continue;
         }
         sim_node_crash(node, SIM_CRASH_PROCESS);
-        const bool founder = id <= run->plan.founders;
+        const bool initial = id <= run->plan.initial_members;
         sim_trace_line(&run->trace, id, led ? "gets a new disk in the place of the old cluster's" : "starts over");
-        if (!sim_node_replace_disk(node, led && founder ? SIM_DISK_REPLACES : SIM_DISK_FIRST)) {
+        if (!sim_node_replace_disk(node, led && initial ? SIM_DISK_REPLACES : SIM_DISK_FIRST)) {
             return;
         }
     }
@@ -168,13 +169,13 @@ static bool others_elect(const struct sim_run *run, dgraft_node_id old)
 {
     const struct dgraft_membership *known = &run->before->ghosts[old].seen.membership;
     uint32_t count = 0;
-    for (dgraft_node_id id = 1; id <= run->plan.founders; id++) {
+    for (dgraft_node_id id = 1; id <= run->plan.initial_members; id++) {
         count += run->nodes[id].check == &run->check && dgraft_membership_store(known, id) == 0;
     }
-    return 2 * count > run->plan.founders;
+    return 2 * count > run->plan.initial_members;
 }
 
-void sim_founded(struct sim_run *run, const struct sim_node *leader)
+void sim_check_creation(struct sim_run *run, const struct sim_node *leader)
 {
     const uint64_t long_ns = REMEMBERED_TIMEOUTS * run->election_timeout_ns;
     if (run->before == NULL || leader->check != &run->check || run->check.committed_last > 1 || run->storming ||
@@ -186,7 +187,8 @@ void sim_founded(struct sim_run *run, const struct sim_node *leader)
             return; /* they may have asked another one */
         }
     }
-    for (dgraft_node_id id = 1; id <= run->plan.founders; id++) { /* new disks do not know of other nodes to ask */
+    for (dgraft_node_id id = 1; id <= run->plan.initial_members;
+         id++) { /* new disks do not know of other nodes to ask */
         const struct sim_node *node = &run->nodes[id];
         if (node->check == run->before && node->driver != NULL && run->now_ns > node->awake_ns + long_ns &&
             !others_elect(run, id)) {

@@ -30,7 +30,7 @@ static void print_last_lines(FILE *from)
     }
 }
 
-static void say_records(const char *path)
+static void print_records(const char *path)
 {
     printf("flight records: %s/n*.flight; of node 1: raftctl replay %s/n1.flight\n", path, path);
 }
@@ -94,7 +94,7 @@ void sim_report(const struct sim_replay *replay)
         fclose(file);
     }
     if (records) {
-        say_records(path);
+        print_records(path);
     }
     printf("replay: raftctl sim --seed %llu", (unsigned long long)replay->seed);
     if (replay->steps != 0) {
@@ -137,7 +137,7 @@ static int run_one(const struct sim_replay *replay, volatile uint64_t *steps)
     }
     printf("no finding%s\n", replay->steps != 0 && result.steps >= replay->steps ? " up to there" : "");
     if (replay->record) {
-        say_records(path);
+        print_records(path);
     }
     return 0;
 }

@@ -17,11 +17,11 @@
 void sim_rot_plan(struct sim_plan *plan, struct sim_random *random)
 {
     plan->rot = sim_random_chance(random, 300000) ? 0 : (uint32_t)sim_random_below(random, 700000);
-    plan->rot = plan->founders >= 2 ? plan->rot : 0;
-    plan->rotting = (dgraft_node_id)sim_random_between(random, 1, plan->founders);
+    plan->rot = plan->initial_members >= 2 ? plan->rot : 0;
+    plan->rotting = (dgraft_node_id)sim_random_between(random, 1, plan->initial_members);
     plan->rots_by_block = sim_random_chance(random, 400000);
     plan->rot = plan->churn != 0 && sim_random_chance(random, 300000) ? 0 : plan->rot; /* a disk is wiped instead */
-    plan->forgets = (plan->churn != 0 || plan->founders >= 3) && plan->rot % 3 == 1;
+    plan->forgets = (plan->churn != 0 || plan->initial_members >= 3) && plan->rot % 3 == 1;
     plan->scrub_bytes_per_s = plan->rot % 2 == 0 ? 0 : 4u * 1024 * 1024; /* no draw: older seeds stay as they were */
 }
 
@@ -101,7 +101,8 @@ void sim_forget(struct sim_node *node)
     const struct sim_membership *members = sim_members_committed(&run->check);
     if (run->phase != SIM_PHASE_FAULTS || !run->plan.forgets || node->id != run->plan.rotting || members == NULL ||
         store == 0 || dgraft_membership_store(&members->membership, node->id) != store ||
-        (run->plan.churn != 0 && !sim_settled_without(run, node->id)) || !sim_random_chance(&run->rot_random, 600000)) {
+        (run->plan.churn != 0 && !sim_members_stable_without(run, node->id)) ||
+        !sim_random_chance(&run->rot_random, 600000)) {
         return;
     }
     const bool ends = sim_random_chance(&run->rot_random, 800000) && lose_end(node, &last);
@@ -109,7 +110,7 @@ void sim_forget(struct sim_node *node)
         lose_state(node);
     }
     node->successor = dgraft_store_successor(run->check.ghosts[node->id].store, sim_random_next(&run->rot_random));
-    node->taken_up = false;
+    node->readmitted = false;
     node->rotted = true;
     node->end_lost = ends;
     node->stored_elsewhere = node->stored_elsewhere || ends;
@@ -124,13 +125,13 @@ void sim_forget(struct sim_node *node)
 
 void sim_remember(struct sim_node *node, const struct dgraft_core_status *status)
 {
-    if (node->successor == 0 || node->taken_up || status->membership.index > status->commit ||
+    if (node->successor == 0 || node->readmitted || status->membership.index > status->commit ||
         !dgraft_node_set_has(status->membership.voters, node->id) ||
         dgraft_membership_store(&status->membership, node->id) != node->successor) {
         return;
     }
-    node->taken_up = true;
-    node->run->counts.of[SIM_COUNT_TAKEN_UP]++;
+    node->readmitted = true;
+    node->run->counts.of[SIM_COUNT_READMITTED]++;
 }
 
 /* Chooses a segment that two newer ones with batches follow. Returns its sequence; 0 if there is none. */

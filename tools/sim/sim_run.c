@@ -207,8 +207,8 @@ static bool make_world(struct sim_run *run)
                                         .context = run,
                                         .election_timeout_ns = run->election_timeout_ns};
     run->hub = dgraft_memory_hub_open(deliver, run);
-    run->members.count = run->plan.founders;
-    for (uint32_t id = 1; id <= run->plan.founders; id++) {
+    run->members.count = run->plan.initial_members;
+    for (uint32_t id = 1; id <= run->plan.initial_members; id++) {
         struct dgraft_member *member = &run->members.items[id - 1];
         member->id = id;
         member->roles = DGRAFT_MEMBER_VOTER;
@@ -231,7 +231,7 @@ static bool make_world(struct sim_run *run)
 static void fail_faults(struct sim_run *run)
 {
     run->phase = SIM_PHASE_FAULTS;
-    const dgraft_node_id late = sim_late_founder(run);
+    const dgraft_node_id late = sim_late_initial_member(run);
     for (uint32_t id = 1; id <= run->plan.nodes; id++) {
         if (id != late) {
             sim_node_open(&run->nodes[id]);
@@ -427,7 +427,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     if (make_world(run)) {
         fail_faults(run);
         if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_transfers(run) &&
-            sim_short_of_room(run)) {
+            sim_low_on_space(run)) {
             sim_history_check(run);
         }
     }

@@ -65,7 +65,7 @@ struct sim_snapshot_plan {
 
 /* What the seed chose. Rates are per million. */
 struct sim_plan {
-    uint32_t founders;
+    uint32_t initial_members;
     uint32_t nodes;     /* including those that may join */
     uint32_t churn;     /* changes of members, of all faults */
     uint64_t faulty_ns; /* duration of the phase with faults */
@@ -187,10 +187,10 @@ struct sim_node {
     uint64_t turn_number; /* a turn with another number is outdated */
     bool performing;      /* a perform is planned */
     uint64_t paused_until_ns;
-    bool deaf;                 /* datagrams that arrive during the pause are lost */
-    uint64_t room_asked_at_ns; /* when a spare segment was made, or was not for want of room */
-    uint64_t slept_at_ns;      /* the clock as a turn read it just before the pause; 0: no turn was under way */
-    uint64_t lease_until_ns;   /* on the node's clock */
+    bool deaf;                    /* datagrams that arrive during the pause are lost */
+    uint64_t space_checked_at_ns; /* when a spare segment was made, or was not for want of room */
+    uint64_t slept_at_ns;         /* the clock as a turn read it just before the pause; 0: no turn was under way */
+    uint64_t lease_until_ns;      /* on the node's clock */
     struct dgraft_transfer transfer;
     uint64_t slow_until_ns; /* until then the disk finishes no operation */
     bool working;           /* work on files is planned */
@@ -200,13 +200,13 @@ struct sim_node {
     uint64_t reopened_seen;
     uint64_t came_back_seen;
     uint64_t scrub_found_seen;
-    uint64_t room_at_ns; /* its disk ran full, and has room again then; 0: it did not */
-    bool room_awaited;   /* it is left to come back by itself */
-    bool rotted;         /* its log */
-    uint64_t successor;  /* the new identity of its store, after it lost term and vote; 0: never */
-    bool taken_up;       /* accepted as a voter with that identity */
-    bool replaced;       /* its disk replaces a lost one, and the leader should accept it by itself */
-    bool end_lost;       /* since it was last opened */
+    uint64_t space_at_ns; /* its disk ran full, and has room again then; 0: it did not */
+    bool space_awaited;   /* it is left to come back by itself */
+    bool rotted;          /* its log */
+    uint64_t successor;   /* the new identity of its store, after it lost term and vote; 0: never */
+    bool readmitted;      /* accepted as a voter with that identity */
+    bool replaced;        /* its disk replaces a lost one, and the leader should accept it by itself */
+    bool end_lost;        /* since it was last opened */
     uint64_t segments_dropped_seen;
     uint64_t segments_reused_seen;
     uint32_t installs_healed; /* snapshots installed since everything healed */
@@ -276,7 +276,7 @@ struct sim_run {
     uint64_t moments; /* the history's clock */
     struct sim_actor actors[SIM_ACTORS];
     struct sim_try *tries;
-    bool refounded; /* a founder was formatted as a founder again */
+    bool reformatted; /* a founder was formatted as a founder again */
     /* Parts of snapshots that were sent to an address where a node is. Fragments that wait for an address which a member
      * has left are still sent there, for as long as the quiet phase lasts. */
     uint64_t chunks_to_nodes;
@@ -342,7 +342,7 @@ bool sim_node_format(struct sim_run *run, dgraft_node_id id);
  * joins, or to replace a member's lost disk. */
 enum sim_disk_use {
     SIM_DISK_FIRST = 1, /* as on the cluster's first day */
-    SIM_DISK_FOUNDS,
+    SIM_DISK_INITIAL,
     SIM_DISK_JOINS,
     SIM_DISK_REPLACES
 };
@@ -384,13 +384,13 @@ void sim_wipe(struct sim_run *run, struct sim_node *node);
 /* Requests a change from the leader. Returns false if there is no leader, or if it is busy. */
 bool sim_ask(struct sim_run *run, enum dgraft_change_kind kind, dgraft_node_id member);
 /* Whether a voter may forget: there are two others at least, and all others know that it is one, and of no change. */
-bool sim_settled_without(const struct sim_run *run, dgraft_node_id node);
+bool sim_members_stable_without(const struct sim_run *run, dgraft_node_id node);
 
 /* sim_acts.c */
 void sim_acts_draw(struct sim_plan *plan, const struct sim_manner *manner, struct sim_random *random);
 bool sim_does(const struct sim_run *run, enum sim_act act);
 /* Returns a founder that is planned to be started later than the others; 0: none. */
-dgraft_node_id sim_late_founder(struct sim_run *run);
+dgraft_node_id sim_late_initial_member(struct sim_run *run);
 /* Begins or ends a time in which most datagrams are lost. */
 void sim_storm(struct sim_run *run);
 /* Makes one node stay away for most of the phase with faults. */
@@ -405,7 +405,7 @@ void sim_operator_act(struct sim_run *run);
 /* Separates a node that is catching up from most others for a while. */
 void sim_part_joiner(struct sim_run *run, struct sim_node *joiner);
 /* Returns all nodes to the addresses at which the members expect them. */
-void sim_addresses_mend(struct sim_run *run);
+void sim_addresses_restore(struct sim_run *run);
 
 /* sim_nat.c */
 void sim_nat_draw(struct sim_run *run);
@@ -427,7 +427,7 @@ void sim_program_takes_time(struct sim_node *node);
 
 /* sim_short.c */
 /* L-ROOM: while all disks are short of room, there is a leader, and commands that fit are committed. */
-bool sim_short_of_room(struct sim_run *run);
+bool sim_low_on_space(struct sim_run *run);
 
 /* sim_transfers.c */
 /* L-LINK: a transfer over a slow link costs no election, and sends little more than its bytes. */
@@ -443,12 +443,12 @@ void sim_copy_free(struct sim_run *run);
 void sim_recreate(struct sim_run *run);
 /* Returns whether a founder that is formatted again could begin a cluster of its own, with founders that are no longer
  * members and remember nothing of this one. */
-bool sim_founders_could_begin(const struct sim_run *run, const struct dgraft_membership *members);
+bool sim_initial_members_could_begin(const struct sim_run *run, const struct dgraft_membership *members);
 /* Does what an operator does about such a disk. `since_ns`: when everything healed. */
 void sim_give_up_old(struct sim_run *run, bool led, uint64_t since_ns);
 /* Checks I-FOUND when a node leads: new disks do not begin a cluster while a node answers that remembers the old
  * ones. */
-void sim_founded(struct sim_run *run, const struct sim_node *leader);
+void sim_check_creation(struct sim_run *run, const struct sim_node *leader);
 /* Returns whether an operation was requested from the earlier cluster. */
 bool sim_of_before(const struct sim_run *run, const struct sim_operation *operation);
 /* Checks I-ONE when an operation is done: no node serves the old cluster once there is a new one. */

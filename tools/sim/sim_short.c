@@ -22,7 +22,7 @@ static bool any_full(const struct sim_run *run)
 {
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         const struct sim_node *node = &run->nodes[id];
-        if (node->driver == NULL || (node->disk->full_seen > 0 && node->room_at_ns != 0)) {
+        if (node->driver == NULL || (node->disk->full_seen > 0 && node->space_at_ns != 0)) {
             return true;
         }
     }
@@ -64,13 +64,13 @@ static bool commits(struct sim_run *run)
                                            operation == NULL ? "leads" : "commits what would fit");
 }
 
-bool sim_short_of_room(struct sim_run *run)
+bool sim_low_on_space(struct sim_run *run)
 {
     if (!sim_does(run, SIM_ACT_SHORT)) {
         return true;
     }
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
-        run->nodes[id].disk->room = 0;
+        run->nodes[id].disk->free_bytes = 0;
         run->nodes[id].disk->full_seen = 0;
     }
     if (!run_short(run)) {

@@ -74,9 +74,9 @@ add_test(NAME unit/manual_check COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_chec
 set_tests_properties(unit/manual_check PROPERTIES LABELS unit TIMEOUT 120)
 if(DGRAFT_BUS)
     foreach(carrier bus survey)
-        add_test(NAME unit/carrier_session_${carrier} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/carrier_session.sh"
+        add_test(NAME unit/transport_session_${carrier} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/transport_session.sh"
                  $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> ${carrier})
-        set_tests_properties(unit/carrier_session_${carrier} PROPERTIES LABELS unit TIMEOUT 120
+        set_tests_properties(unit/transport_session_${carrier} PROPERTIES LABELS unit TIMEOUT 120
                              FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
     endforeach()
 endif()

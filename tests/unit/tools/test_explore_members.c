@@ -7,13 +7,13 @@
 static struct explore explore;
 static struct explore_result result;
 
-static void run(uint32_t nodes, uint32_t founders, uint8_t changes, uint8_t formats, uint8_t ticks)
+static void run(uint32_t nodes, uint32_t initial_members, uint8_t changes, uint8_t formats, uint8_t ticks)
 {
     struct explore_options options;
     explore_options_defaults(&options);
     memset(options.budgets, 0, sizeof options.budgets);
     options.nodes = nodes;
-    options.founders = founders;
+    options.initial_members = initial_members;
     options.budgets[EXPLORE_BUDGET_TIMEOUTS] = 1;
     options.budgets[EXPLORE_BUDGET_TICKS] = ticks;
     options.budgets[EXPLORE_BUDGET_CHANGES] = changes;

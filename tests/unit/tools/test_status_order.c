@@ -65,7 +65,7 @@ static void judge(struct cluster cluster, const char *order)
         }
         status_judge(&views[0], view, &judged);
         looks++;
-    } while (!status_is_settled(looks > 1 ? &before : NULL, &judged) && looks < LOOKS_MAX);
+    } while (!status_is_stable(looks > 1 ? &before : NULL, &judged) && looks < LOOKS_MAX);
     for (unsigned i = 0; i < looks * SERVERS; i++) {
         json_decref(views[i / SERVERS].rows[i % SERVERS].json);
     }

@@ -74,7 +74,7 @@ static void take(void *context, const struct decode_packet *packet)
 }
 
 /* Prints what was skipped, so that nobody takes missing output for good news. */
-static void say_left_out(const struct decode *decode, const struct decode_packets *packets)
+static void print_left_out(const struct decode *decode, const struct decode_packets *packets)
 {
     const struct {
         uint64_t count;
@@ -84,7 +84,7 @@ static void say_left_out(const struct decode *decode, const struct decode_packet
         {packets->ip_fragments, "packets are parts of datagrams that IP had cut: they are not put together"},
         {decode->counts.sealed, "packets are sealed: --key opens them, and --cluster-id those between nodes"},
         {decode->counts.probes, "datagrams ask how large one may be, or answer that"},
-        {decode->counts.strangers, "datagrams are not dgraft's"},
+        {decode->counts.foreign, "datagrams are not dgraft's"},
         {decode->counts.cut, "datagrams are not whole in this capture: tcpdump -s 0 keeps all of them"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -113,7 +113,7 @@ static int decode_file(struct arguments *arguments)
         return EXIT_FAILURE;
     }
     const bool whole = decode_capture_read(file, take, decode, &packets, why, sizeof(why));
-    say_left_out(decode, &packets);
+    print_left_out(decode, &packets);
     if (!whole) {
         (void)fprintf(stderr, "raftctl decode: %s: %s\n", name, why);
         return EXIT_FAILURE;

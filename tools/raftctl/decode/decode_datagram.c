@@ -284,7 +284,7 @@ void decode_packet_show(struct decode *decode, const struct decode_packet *packe
     if (dgraft_udp_probe_claims(packet->bytes, packet->size)) {
         decode->counts.probes++;
     } else if (!sealed && !plain) {
-        decode->counts.strangers++;
+        decode->counts.foreign++;
     } else if (packet->missing > 0) {
         decode->counts.cut++;
     } else if (sealed) {

@@ -14,7 +14,7 @@ struct decode_counts {
     uint64_t refused;   /* datagrams with a part that is damaged or not dgraft's */
     uint64_t sealed;    /* datagrams for which there is no key */
     uint64_t probes;    /* probes for the size of datagrams, and their answers */
-    uint64_t strangers; /* datagrams that do not begin like dgraft's */
+    uint64_t foreign;   /* datagrams that do not begin like dgraft's */
     uint64_t cut;       /* datagrams that were captured incompletely */
 };
 

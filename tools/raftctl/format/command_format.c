@@ -163,7 +163,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 }
 
 /* Reads the new directory, and prints what was made. */
-static int say_made(const struct arguments *arguments, const struct format_join *join)
+static int print_made(const struct arguments *arguments, const struct format_join *join)
 {
     static const struct dgraft_inspect_visitor nothing = {.context = NULL};
     struct dgraft_inspect_summary summary;
@@ -224,7 +224,7 @@ static int say_made(const struct arguments *arguments, const struct format_join 
 }
 
 /* Makes the directory for a new cluster, with the keys from other files if requested. */
-static enum dgraft_status format_founder(const struct arguments *arguments, struct dgraft_why *why)
+static enum dgraft_status format_initial_member(const struct arguments *arguments, struct dgraft_why *why)
 {
     const dgraft_node_id node = (dgraft_node_id)arguments->node;
     if (arguments->from == NULL) {
@@ -267,12 +267,13 @@ int command_format(int argc, char **argv)
                                .key_file = arguments.key_file,
                                .node = arguments.node,
                                .replace = arguments.replace};
-    enum dgraft_status status = arguments.join != NULL ? format_join(&join, &why) : format_founder(&arguments, &why);
+    enum dgraft_status status =
+        arguments.join != NULL ? format_join(&join, &why) : format_initial_member(&arguments, &why);
     if (status != DGRAFT_OK) {
         (void)fprintf(
             stderr, "raftctl format: %s\n",
             cli_escape_text(why.text[0] != '\0' ? why.text : dgraft_status_text(status), escaped, sizeof(escaped)));
         return status == DGRAFT_STATUS_CONFIG ? EXIT_MISUSE : EXIT_FAILURE;
     }
-    return say_made(&arguments, &join);
+    return print_made(&arguments, &join);
 }

@@ -161,7 +161,7 @@ bool format_damaged_helps(const char *source)
     return helps;
 }
 
-static void say_entries(const struct format_range *range, const char *what)
+static void print_entries(const struct format_range *range, const char *what)
 {
     if (range->count > 0) {
         (void)printf("  %" PRIu64 " entr%s %s, from entry %" PRIu64 " to %" PRIu64
@@ -170,7 +170,7 @@ static void say_entries(const struct format_range *range, const char *what)
     }
 }
 
-void format_damaged_say(const struct format_damaged *damaged)
+void format_damaged_print(const struct format_damaged *damaged)
 {
     char escaped[2 * sizeof damaged->snapshot];
     const bool one = damaged->missing.doubtful == 1;
@@ -182,8 +182,8 @@ void format_damaged_say(const struct format_damaged *damaged)
     } else if (damaged->snapshot[0] != '\0') {
         (void)printf("  %s is damaged, and no intact checksum covers any of its keys: they may be missing\n", path);
     }
-    say_entries(&damaged->missing.in_snapshot, "of the damaged snapshot cannot be read from the log either");
-    say_entries(&damaged->missing.entries, "cannot be read");
+    print_entries(&damaged->missing.in_snapshot, "of the damaged snapshot cannot be read from the log either");
+    print_entries(&damaged->missing.entries, "cannot be read");
     if (damaged->missing.doubtful > 0) {
         (void)printf("  %" PRIu64 " command%s in the log may have been applied before, and %s left out: keys may be "
                      "missing or have older values, and deleted keys may be back\n",

@@ -26,6 +26,6 @@ DGRAFT_MUST_USE enum dgraft_status format_damaged_load(const char *source, const
 bool format_damaged_helps(const char *source);
 
 /* Prints how much of a damaged snapshot was loaded, and which entries and commands were left out. */
-void format_damaged_say(const struct format_damaged *damaged);
+void format_damaged_print(const struct format_damaged *damaged);
 
 #endif

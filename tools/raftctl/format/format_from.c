@@ -46,7 +46,7 @@ static uint64_t mix_missing(uint64_t origin, const struct format_damaged *damage
 }
 
 /* Replaces the store by a new one. Returns false if there is no memory. */
-static bool renew(struct kv **kv)
+static bool replace_store(struct kv **kv)
 {
     kv_free(*kv);
     *kv = kv_new();
@@ -54,7 +54,7 @@ static bool renew(struct kv **kv)
 }
 
 /* Adds to a refusal whether --accept-loss helps. `damage`: the source is a node's, and damaged. */
-static void say_remedy(const struct format_from *what, bool helps, bool damage, struct dgraft_why *why)
+static void print_remedy(const struct format_from *what, bool helps, bool damage, struct dgraft_why *why)
 {
     const struct dgraft_why found = *why;
     if (helps) {
@@ -76,7 +76,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
     const struct dgraft_inspect_visitor visitor = {.context = &old, .snapshot = on_snapshot};
     struct dgraft_inspect_summary summary = {.running = false};
     struct dgraft_position applied = {0, 0};
-    if (!renew(kv)) {
+    if (!replace_store(kv)) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
     const struct dgraft_state_machine machine = kv_machine(*kv);
@@ -94,7 +94,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
                           format_damaged_helps(what->source));
     *again = status != DGRAFT_OK && summary.running && !last_try;
     if (damaged && !*again && what->accept_loss) {
-        if (!renew(kv)) {
+        if (!replace_store(kv)) {
             return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         }
         status = format_damaged_load(what->source, summary.snapshot.index != 0 ? old.snapshot : NULL,
@@ -103,7 +103,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
         summary.last = applied; /* `missing` names what was passed over */
         *why = result->damaged.why;
     } else if (status == DGRAFT_STATUS_DAMAGED) {
-        say_remedy(what, damaged && !what->accept_loss, summary.damages != 0, why);
+        print_remedy(what, damaged && !what->accept_loss, summary.damages != 0, why);
     }
     *origin = mix_missing(dgraft_restore_origin(&summary, &applied), &result->damaged);
     result->applied = applied.index;
@@ -161,12 +161,12 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
     return dgraft_restore(&restore, why);
 }
 
-static void say_saved(const struct format_from_result *result)
+static void print_saved(const struct format_from_result *result)
 {
     char escaped[2 * DGRAFT_WHY_BYTES];
     (void)printf("%" PRIu64 " keys, %" PRIu64 " bytes, as of entry %" PRIu64 " of the old cluster\n", result->keys,
                  result->bytes, result->applied);
-    format_damaged_say(&result->damaged);
+    format_damaged_print(&result->damaged);
     if (!result->complete) {
         (void)printf("  %s\n", cli_escape_text(result->doubts.text, escaped, sizeof escaped));
     }
@@ -192,7 +192,7 @@ enum dgraft_status format_from(const struct format_from *what, struct dgraft_why
         status = make(what, kv, origin, &result, why);
     }
     if (status == DGRAFT_OK) {
-        say_saved(&result);
+        print_saved(&result);
     }
     kv_free(kv);
     return status;

@@ -136,7 +136,7 @@ enum dgraft_status inspect_follow_begin(struct inspect_follow *follow, struct dg
     return DGRAFT_OK;
 }
 
-static bool say_end(struct inspect_follow *follow, enum dgraft_status status, const struct dgraft_why *why)
+static bool print_end(struct inspect_follow *follow, enum dgraft_status status, const struct dgraft_why *why)
 {
     char escaped[1024];
     char reason[2 * DGRAFT_WHY_BYTES];
@@ -181,5 +181,5 @@ bool inspect_follow_run(struct inspect_follow *follow, uint64_t seconds)
         (void)nanosleep(&pause, NULL);
         status = inspect_follow_poll(follow, &why);
     }
-    return say_end(follow, status, &why);
+    return print_end(follow, status, &why);
 }

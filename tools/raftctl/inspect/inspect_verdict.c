@@ -63,7 +63,7 @@ static void verdict_healthy(const struct dgraft_inspect_summary *summary, char *
     char entries[192];
     (void)snprintf(entries, sizeof(entries), "%s", summary->segments == 0 ? name_file(summary) : "no entries");
     char torn[128] = "";
-    char mended[160] = "";
+    char repaired[160] = "";
     if (summary->last.index != 0 && summary->first.index != 0) {
         (void)snprintf(entries, sizeof(entries),
                        "entries %" PRIu64 " to %" PRIu64 " in force, last of term %" PRIu64
@@ -80,12 +80,12 @@ static void verdict_healthy(const struct dgraft_inspect_summary *summary, char *
                        summary->running ? " (or is under way just now)" : ": the next start cuts them");
     }
     if (summary->mended != 0) {
-        (void)snprintf(mended, sizeof(mended),
+        (void)snprintf(repaired, sizeof(repaired),
                        "; %u batch%s damaged, but what was needed of %s was written again or was replaced since",
                        summary->mended, summary->mended == 1 ? " is" : "es are", summary->mended == 1 ? "it" : "them");
     }
     (void)snprintf(text, text_bytes, "healthy: %s%s%s%s; nothing to do", entries,
-                   summary->running ? " (a node is running here)" : "", torn, mended);
+                   summary->running ? " (a node is running here)" : "", torn, repaired);
 }
 
 /* Writes "entry 5", "entries 5 to 9 and 12", or "entries 5 to 9, 12, 20 to 30 and more". */

@@ -18,7 +18,7 @@ static bool is_ipc(const char *address)
 }
 
 /* Prints how to start a new member at whose address nothing answers. */
-static void complain_silent(const char *program, const char *key_file, const struct member_change *change)
+static void warn_silent(const char *program, const char *key_file, const struct member_change *change)
 {
     char shown[DGRAFT_ADDRESS_TEXT_BYTES];
     char key[1024 + 8];
@@ -53,7 +53,7 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
         return false;
     }
     if (!change->answers && !change->apart) {
-        complain_silent(program, key_file, change);
+        warn_silent(program, key_file, change);
         return false;
     }
     if (change->answers) { /* the leader itself may have moved there, where the other members do not know it */

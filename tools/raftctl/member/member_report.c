@@ -13,7 +13,7 @@
 #include <string.h>
 #include <time.h>
 
-#define SAY_EVERY_NS UINT64_C(1000000000)
+#define PRINT_EVERY_NS UINT64_C(1000000000)
 
 /* Writes a number with commas between groups of three digits. */
 static const char *grouped(uint64_t value, char *text, size_t text_bytes)
@@ -87,7 +87,7 @@ struct wait {
 };
 
 /* Prints the node's progress, at most once a second, and only if there is any. Returns how long there has been none. */
-static dgraft_time_ns say_progress(struct wait *wait, uint64_t node, const struct wait *seen, uint64_t last)
+static dgraft_time_ns print_progress(struct wait *wait, uint64_t node, const struct wait *seen, uint64_t last)
 {
     char text[sizeof(wait->said)];
     const dgraft_time_ns now = kv_clock();
@@ -104,7 +104,7 @@ static dgraft_time_ns say_progress(struct wait *wait, uint64_t node, const struc
         (void)snprintf(text, sizeof(text), "%s of %s", grouped(seen->match, have, sizeof(have)),
                        grouped(last, all, sizeof(all)));
     }
-    if ((wait->said_ns == 0 || now - wait->said_ns >= SAY_EVERY_NS) && strcmp(text, wait->said) != 0) {
+    if ((wait->said_ns == 0 || now - wait->said_ns >= PRINT_EVERY_NS) && strcmp(text, wait->said) != 0) {
         wait->said_ns = now;
         memcpy(wait->said, text, sizeof(text));
         (void)fprintf(stderr, "node %" PRIu64 " is catching up: %s\n", node, text);
@@ -138,7 +138,7 @@ int member_report_wait(const char *program, struct kv_client *client, uint64_t n
             (void)fprintf(stderr, "%s: somebody removed node %" PRIu64 " again\n", program, node);
             return EXIT_FAILURE;
         }
-        if (say_progress(&wait, node, &seen, last) >= patience_ns) {
+        if (print_progress(&wait, node, &seen, last) >= patience_ns) {
             (void)fprintf(stderr,
                           "%s: node %" PRIu64
                           " has not come further for %g seconds; it becomes a voter by itself when it "

@@ -81,13 +81,13 @@ bool member_view_ask(struct kv_client *client, int place, struct member_view *vi
 bool member_view_ask_at(const char *address, const char *key_file, struct member_view *view, char *why,
                         size_t why_bytes)
 {
-    struct kv_client *door = NULL; /* a client of its own, with a shorter timeout */
+    struct kv_client *probe = NULL; /* a client of its own, with a shorter timeout */
     why[0] = '\0';
-    if (kv_client_open(address, key_file, MOMENT_NS, &door, why, why_bytes) != DGRAFT_OK) {
+    if (kv_client_open(address, key_file, MOMENT_NS, &probe, why, why_bytes) != DGRAFT_OK) {
         return false;
     }
-    const bool answers = member_view_ask(door, 0, view);
-    kv_client_close(door);
+    const bool answers = member_view_ask(probe, 0, view);
+    kv_client_close(probe);
     return answers;
 }
 

@@ -184,7 +184,7 @@ static int replay(struct run *run, const char *path)
 }
 
 /* Reports that the process died, for example because of an assertion of the core. */
-static int say_died(struct run *run, int signal_number)
+static int print_died(struct run *run, int signal_number)
 {
     char text[256];
     (void)snprintf(
@@ -233,7 +233,7 @@ int command_replay(int argc, char **argv)
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPIPE) {
         (void)raise(SIGPIPE); /* nobody reads the output any more */
     }
-    const int code = WIFEXITED(status) ? WEXITSTATUS(status) : say_died(&run, WTERMSIG(status));
+    const int code = WIFEXITED(status) ? WEXITSTATUS(status) : print_died(&run, WTERMSIG(status));
     (void)munmap(run.progress, sizeof(*run.progress));
     return code;
 }

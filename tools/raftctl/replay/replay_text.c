@@ -43,7 +43,7 @@ void replay_text_stretch(struct replay_view *view, const struct dgraft_flight_st
 }
 
 /* Identities are written in the same form as elsewhere. */
-static bool is_store(const char *name)
+static bool is_disk_id(const char *name)
 {
     return strcmp(name, "store") == 0 || strcmp(name, "message.store") == 0;
 }
@@ -58,7 +58,7 @@ static void print_field(void *context, const char *name, uint64_t value)
     } else if (strcmp(name, "receivers") == 0) {
         (void)fputs(" to=", stream);
         print_set(stream, value);
-    } else if (is_store(name)) {
+    } else if (is_disk_id(name)) {
         (void)fprintf(stream, " %s=%016" PRIx64, name, value);
     } else if (value != 0) {
         (void)fprintf(stream, " %s=%" PRIu64, name, value);

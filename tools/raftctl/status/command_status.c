@@ -136,7 +136,7 @@ static const struct status_view *look_and_judge(struct kv_client *client, struct
     const dgraft_time_ns end_ns = kv_clock() + PATIENCE_NS;
     look(client, given, &looks->first);
     status_judge(&looks->first, &looks->first, judged);
-    if (status_is_settled(NULL, judged)) {
+    if (status_is_stable(NULL, judged)) {
         return &looks->first;
     }
     do {
@@ -145,7 +145,7 @@ static const struct status_view *look_and_judge(struct kv_client *client, struct
         (void)nanosleep(&pause, NULL);
         look(client, given, &looks->last);
         status_judge(&looks->first, &looks->last, judged);
-    } while (!status_is_settled(&before, judged) && kv_clock() < end_ns);
+    } while (!status_is_stable(&before, judged) && kv_clock() < end_ns);
     return &looks->last;
 }
 

@@ -116,7 +116,7 @@ static void judge_lost_files(struct look *look)
 
 /* Checks whether clients find the leader: the other members send them to its own address. If no member answers at its
  * own, this client has other addresses of them all, among which it finds the leader. */
-static void judge_way_to_leader(const struct look *look)
+static void judge_path_to_leader(const struct look *look)
 {
     for (unsigned i = 0; i < look->out->count; i++) {
         struct status_cause *cause = &look->out->causes[i];
@@ -202,7 +202,7 @@ static bool has_cause(const struct status_judgement *judged, const struct status
     return false;
 }
 
-bool status_is_settled(const struct status_judgement *before, const struct status_judgement *now)
+bool status_is_stable(const struct status_judgement *before, const struct status_judgement *now)
 {
     for (unsigned i = 0; i < now->count; i++) {
         const enum status_severity severity = status_cause_severity(now->causes[i].kind);
@@ -241,7 +241,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
         status_judge_member(&look, member);
     }
     if (out->led) {
-        judge_way_to_leader(&look);
+        judge_path_to_leader(&look);
         judge_leader(&look);
     } else {
         status_judge_leaderless(&look);

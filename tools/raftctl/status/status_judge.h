@@ -9,7 +9,7 @@
  * follower may therefore have committed more than the leader's log has. Two rules prevent a false alarm:
  * - Logs are compared across two looks: what one server said in the first with what the other says now.
  * - Other contradictions between servers (STATUS_CONFLICT) must appear in two consecutive looks.
- * The judgement of a single look is thus preliminary, unless status_is_settled. */
+ * The judgement of a single look is thus preliminary, unless status_is_stable. */
 #ifndef RAFTCTL_STATUS_JUDGE_H
 #define RAFTCTL_STATUS_JUDGE_H
 
@@ -48,12 +48,12 @@ enum status_severity {
     X(OTHER_KEY, "other_key", STATUS_CONFLICT)          /* it cannot open what `other` seals with the key `detail` */   \
     X(RECOVERING, "recovering", STATUS_FAULT)                                                                           \
     X(DAMAGED, "damaged", STATUS_FAULT) /* amount: entries */                                                           \
-    X(FOREIGN_STORE, "foreign_store", STATUS_CONFLICT)                                                                  \
-    X(STRANGER, "stranger", STATUS_CONFLICT)    /* its disk is another cluster's, says node `other` */                  \
-    X(REMEMBERED, "new_disk", STATUS_FAULT)     /* node `other` remembers another disk of it: it does not vote */       \
-    X(SET_BACK, "set_back", STATUS_PASSING)     /* its log ends at `amount`, it had acknowledged `other` */             \
-    X(AHEAD, "committed_more", STATUS_CONFLICT) /* it has committed `amount`, the leader's log ends at `other` */       \
-    X(DIFFERS, "other_data", STATUS_FAULT)      /* than `other`, at entry `amount` */                                   \
+    X(FOREIGN_DISK, "foreign_store", STATUS_CONFLICT)                                                                   \
+    X(OTHER_CLUSTER, "stranger", STATUS_CONFLICT) /* its disk is another cluster's, says node `other` */                \
+    X(REMEMBERED, "new_disk", STATUS_FAULT)       /* node `other` remembers another disk of it: it does not vote */     \
+    X(SET_BACK, "set_back", STATUS_PASSING)       /* its log ends at `amount`, it had acknowledged `other` */           \
+    X(AHEAD, "committed_more", STATUS_CONFLICT)   /* it has committed `amount`, the leader's log ends at `other` */     \
+    X(DIFFERS, "other_data", STATUS_FAULT)        /* than `other`, at entry `amount` */                                 \
     X(UNHEARD, "leader_cannot_hear", STATUS_PASSING)                                                                    \
     X(STILL_LEADS, "still_leads", STATUS_PASSING) /* amount: its term */                                                \
     X(FOLLOWS_NOBODY, "follows_nobody", STATUS_PASSING)                                                                 \
@@ -117,7 +117,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
 
 /* Returns whether a judgement may be reported; otherwise another look is needed. `before` is the judgement of the
  * previous look; NULL: there was none. */
-bool status_is_settled(const struct status_judgement *before, const struct status_judgement *now);
+bool status_is_stable(const struct status_judgement *before, const struct status_judgement *now);
 
 /* Return the name and the severity of a kind. */
 const char *status_cause_name(enum status_cause_kind kind);

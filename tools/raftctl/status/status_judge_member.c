@@ -26,7 +26,7 @@ static bool judge_cluster(struct look *look, uint64_t node)
         const bool mutual = row != NULL && status_set_has(json_object_get(row->json, "strangers"), other->node);
         const bool believed = look->out->led ? other->leader == look->out->best->node : !mutual || other->node < node;
         if (other->json != NULL && believed && status_set_has(json_object_get(other->json, "strangers"), node)) {
-            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_STRANGER,
+            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_OTHER_CLUSTER,
                                                         .node = node,
                                                         .other = other->node,
                                                         .since_ms = STATUS_UNKNOWN_MS});
@@ -240,7 +240,7 @@ static enum place judge_address(struct look *look, const json_t *member, const s
 
 /* Checks what the leader reports about a member's disk; without a leader, the best-informed node. `claims` tells how many
  * other nodes answer with its id. Returns whether the leader hears the recorded disk. */
-static bool judge_store(struct look *look, const json_t *member, const struct status_row *row, unsigned claims)
+static bool judge_disk_id(struct look *look, const json_t *member, const struct status_row *row, unsigned claims)
 {
     struct status_cause cause = {.node = status_number(member, "id"), .since_ms = STATUS_UNKNOWN_MS};
     if (row != NULL && row->recovering) {
@@ -264,7 +264,7 @@ static bool judge_store(struct look *look, const json_t *member, const struct st
         cause.other = 1;
         cause.other_detail = json_string_value(json_object_get(member, "address"));
     } else if (foreign || exchanged) {
-        cause.kind = STATUS_CAUSE_FOREIGN_STORE;
+        cause.kind = STATUS_CAUSE_FOREIGN_DISK;
     } else {
         return true;
     }
@@ -326,7 +326,7 @@ void status_judge_member(struct look *look, const json_t *member)
     look->voters[VOTERS_OUTGOING].all += votes >> VOTERS_OUTGOING & 1;
     unsigned claims = 0;
     const bool own = judge_claims(look, member, row, &claims);
-    bool good = judge_store(look, member, row, claims);
+    bool good = judge_disk_id(look, member, row, claims);
     if (row == NULL) {
         status_look_add(look, silent(look->now, member, votes));
         return;

@@ -10,12 +10,12 @@ void line_add(struct line *line, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    int wrote = vsnprintf(line->text, line->room, format, arguments);
+    int wrote = vsnprintf(line->text, line->capacity, format, arguments);
     va_end(arguments);
     size_t used = wrote < 0 ? 0 : (size_t)wrote;
-    used = used < line->room ? used : line->room - 1;
+    used = used < line->capacity ? used : line->capacity - 1;
     line->text += used;
-    line->room -= used;
+    line->capacity -= used;
 }
 
 void line_add_since(struct line *line, uint64_t since_ms)

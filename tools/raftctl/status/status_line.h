@@ -7,7 +7,7 @@
 
 struct line {
     char *text;
-    size_t room;
+    size_t capacity;
 };
 
 /* Appends as much of the text as fits. */

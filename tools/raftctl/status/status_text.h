@@ -25,6 +25,6 @@ void status_text_disk(struct line *line, const struct status_cause *cause);
 void status_text_log(struct line *line, const struct status_cause *cause);
 
 /* Adds that a disk is not the recorded one, or lacks data that it had. */
-void status_text_store(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
+void status_text_data(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 
 #endif

@@ -64,7 +64,7 @@ void status_text_log(struct line *line, const struct status_cause *cause)
                  node, cause->other, cli_escape_text(cause->detail, key, sizeof(key)));
         return;
     }
-    if (cause->kind == STATUS_CAUSE_STRANGER) {
+    if (cause->kind == STATUS_CAUSE_OTHER_CLUSTER) {
         line_add(line,
                  "; the disk of node %" PRIu64
                  " belongs to another cluster of the same name and members: it and node %" PRIu64 " exchange nothing",
@@ -132,7 +132,7 @@ static void add_new_disk(struct line *line, const struct status_judgement *judge
     }
 }
 
-void status_text_store(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+void status_text_data(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     if (cause->kind == STATUS_CAUSE_LAST_COPY || cause->kind == STATUS_CAUSE_REPLACEABLE) {
         add_lost_files(line, cause);
@@ -150,7 +150,7 @@ void status_text_store(struct line *line, const struct status_judgement *judged,
                  " damaged entr%s and asks for them: until it has them it acknowledges "
                  "nothing behind them, and cannot lead",
                  cause->node, cause->amount, cause->amount == 1 ? "y" : "ies");
-    } else if (cause->kind == STATUS_CAUSE_FOREIGN_STORE) {
+    } else if (cause->kind == STATUS_CAUSE_FOREIGN_DISK) {
         line_add(line,
                  "; the disk of node %" PRIu64
                  " was wiped or exchanged, and what it says counts for nothing: `raftctl member "

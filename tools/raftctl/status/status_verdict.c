@@ -141,7 +141,7 @@ static void add_silent_member(struct line *line, const struct status_judgement *
     }
 }
 
-static void add_room(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+static void add_memory_use(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     if (cause->kind == STATUS_CAUSE_CROWDED) {
         line_add(line,
@@ -208,13 +208,13 @@ static void add_cause(struct line *line, const struct status_judgement *judged, 
     case STATUS_CAUSE_REPLACEABLE:
     case STATUS_CAUSE_RECOVERING:
     case STATUS_CAUSE_DAMAGED:
-    case STATUS_CAUSE_FOREIGN_STORE:
+    case STATUS_CAUSE_FOREIGN_DISK:
     case STATUS_CAUSE_REMEMBERED:
     case STATUS_CAUSE_EMPTY:
-        status_text_store(line, judged, cause);
+        status_text_data(line, judged, cause);
         break;
     case STATUS_CAUSE_OTHER_KEY:
-    case STATUS_CAUSE_STRANGER:
+    case STATUS_CAUSE_OTHER_CLUSTER:
     case STATUS_CAUSE_SET_BACK:
     case STATUS_CAUSE_AHEAD:
     case STATUS_CAUSE_DIFFERS:
@@ -241,7 +241,7 @@ static void add_cause(struct line *line, const struct status_judgement *judged, 
     case STATUS_CAUSE_STORE_FULL:
     case STATUS_CAUSE_STORE_FILLS:
     case STATUS_CAUSE_CROWDED:
-        add_room(line, judged, cause);
+        add_memory_use(line, judged, cause);
         break;
     case STATUS_CAUSE_FRAGILE:
     case STATUS_CAUSE_PROMOTING:
@@ -280,7 +280,7 @@ static bool add_only(struct line *line, const struct status_judgement *judged, c
 
 void status_verdict(const struct status_judgement *judged, const char *silence, char *text, size_t text_bytes)
 {
-    struct line line = {.text = text, .room = text_bytes};
+    struct line line = {.text = text, .capacity = text_bytes};
     text[0] = '\0';
     if (add_only(&line, judged, silence)) {
         /* only warnings about a last copy follow */
@@ -303,7 +303,7 @@ void status_verdict(const struct status_judgement *judged, const char *silence, 
 void status_cause_text(const struct status_judgement *judged, const struct status_cause *cause, char *text,
                        size_t text_bytes)
 {
-    struct line line = {.text = text, .room = text_bytes};
+    struct line line = {.text = text, .capacity = text_bytes};
     text[0] = '\0';
     add_cause(&line, judged, cause);
     if (text[0] == ';') {

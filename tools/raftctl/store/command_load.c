@@ -107,13 +107,13 @@ static void say(struct load *load, const char *path, const char *what)
     }
 }
 
-static void say_failed(struct load *load, const char *path, const char *what)
+static void print_failed(struct load *load, const char *path, const char *what)
 {
     load->failed++;
     say(load, path, what);
 }
 
-static void say_skipped(struct load *load, const char *path, const char *what)
+static void print_skipped(struct load *load, const char *path, const char *what)
 {
     load->skipped++;
     say(load, path, what);
@@ -124,7 +124,7 @@ static bool payload_read(struct load *load, const struct load_entry *entry, uint
 {
     int descriptor = open(entry->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (descriptor < 0) {
-        say_failed(load, entry->path, strerror(errno));
+        print_failed(load, entry->path, strerror(errno));
         return false;
     }
     size_t expected = entry->bytes < KV_VALUE_BYTES_MAX ? (size_t)entry->bytes : KV_VALUE_BYTES_MAX;
@@ -132,9 +132,9 @@ static bool payload_read(struct load *load, const struct load_entry *entry, uint
     int error = errno;
     (void)close(descriptor);
     if (result == VALUE_FILE_TOO_LARGE) {
-        say_skipped(load, entry->path, "skipped: larger than a value may be (1 MiB)");
+        print_skipped(load, entry->path, "skipped: larger than a value may be (1 MiB)");
     } else if (result == VALUE_FILE_ERROR) {
-        say_failed(load, entry->path, strerror(error));
+        print_failed(load, entry->path, strerror(error));
     }
     return result == VALUE_FILE_OK;
 }
@@ -145,7 +145,7 @@ static bool payload_key(struct load *load, const struct load_entry *entry, uint8
     size_t key_bytes = strlen(entry->path);
     *payload = malloc(8 + key_bytes);
     if (*payload == NULL) {
-        say_failed(load, entry->path, strerror(ENOMEM));
+        print_failed(load, entry->path, strerror(ENOMEM));
         return false;
     }
     *bytes = kv_payload_begin(*payload, entry->path, (uint32_t)key_bytes);
@@ -158,11 +158,11 @@ static bool lane_prepare(struct load *load, struct lane *lane, const struct load
     uint8_t *payload = NULL;
     size_t bytes = 0;
     if (strlen(entry->path) > KV_KEY_BYTES_MAX) {
-        say_skipped(load, entry->path, "skipped: its path is longer than a key may be (4096 bytes)");
+        print_skipped(load, entry->path, "skipped: its path is longer than a key may be (4096 bytes)");
         return false;
     }
     if (entry->bytes > KV_VALUE_BYTES_MAX) {
-        say_skipped(load, entry->path, "skipped: larger than a value may be (1 MiB)");
+        print_skipped(load, entry->path, "skipped: larger than a value may be (1 MiB)");
         return false;
     }
     if (load->check ? !payload_key(load, entry, &payload, &bytes) : !payload_read(load, entry, &payload, &bytes)) {
@@ -170,7 +170,7 @@ static bool lane_prepare(struct load *load, struct lane *lane, const struct load
     }
     *lane = (struct lane){.busy = true, .payload = payload, .path = strdup(entry->path), .file_bytes = entry->bytes};
     if (lane->path == NULL) {
-        say_failed(load, entry->path, strerror(ENOMEM));
+        print_failed(load, entry->path, strerror(ENOMEM));
         free(payload);
         lane->busy = false;
         return false;
@@ -201,7 +201,7 @@ static bool compare(struct load *load, struct lane *lane)
     const struct kv_ask *ask = &lane->ask;
     char text[128];
     if (ask->answer_bytes < FOUND_BYTES || ask->answer[0] > 1) {
-        say_failed(load, lane->path, "a server's answer makes no sense: is it of another version?");
+        print_failed(load, lane->path, "a server's answer makes no sense: is it of another version?");
         return false;
     }
     if (ask->answer[0] == 0) {
@@ -211,14 +211,14 @@ static bool compare(struct load *load, struct lane *lane)
     }
     int descriptor = open(lane->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (descriptor < 0) {
-        say_failed(load, lane->path, strerror(errno));
+        print_failed(load, lane->path, strerror(errno));
         return false;
     }
     int64_t place = value_file_compare(descriptor, ask->answer + FOUND_BYTES, ask->answer_bytes - FOUND_BYTES);
     int error = errno;
     (void)close(descriptor);
     if (place == -2) {
-        say_failed(load, lane->path, strerror(error));
+        print_failed(load, lane->path, strerror(error));
     } else if (place != -1) {
         load->differ++;
         (void)snprintf(text, sizeof(text), "differs from byte %" PRId64 " on: %" PRIu64 " bytes here, %zu stored",
@@ -235,10 +235,10 @@ static void lane_end(struct load *load, struct lane *lane)
     if (lane->ask.fate != KV_DONE) {
         bool known = load->stopped && kv_ask_timed_out(&lane->ask); /* the whole sentence was printed before */
         (void)cli_escape_text(lane->ask.why, escaped, sizeof(escaped));
-        say_failed(load, lane->path,
-                   !known                         ? escaped
-                   : lane->ask.fate == KV_REFUSED ? "not done"
-                                                  : "not known to be done");
+        print_failed(load, lane->path,
+                     !known                         ? escaped
+                     : lane->ask.fate == KV_REFUSED ? "not done"
+                                                    : "not known to be done");
         /* If no server answers, or there is no leader, the other files would fail in the same way, after as long a
          * wait. */
         load->stopped = load->stopped || lane->ask.fate != KV_REFUSED || kv_ask_timed_out(&lane->ask);
@@ -269,11 +269,11 @@ static bool lane_fill(struct load *load, struct lane *lane)
             load->others++;
             break;
         case LOAD_WALK_ERROR:
-            say_failed(load, entry.path, strerror(entry.error));
+            print_failed(load, entry.path, strerror(entry.error));
             break;
         case LOAD_WALK_END:
             if (entry.error != 0) {
-                say_failed(load, "the remaining files", strerror(entry.error));
+                print_failed(load, "the remaining files", strerror(entry.error));
             }
             load->ended = true;
             break;
@@ -288,8 +288,8 @@ static unsigned lanes_begin(struct load *load)
     unsigned busy = 0;
     for (unsigned i = 0; i < LANES; i++) {
         struct lane *lane = &load->lanes[i];
-        bool room = load->lane_bytes < LANES_BYTES_MAX;
-        if (!lane->busy && (!room || !lane_fill(load, lane))) {
+        bool fits = load->lane_bytes < LANES_BYTES_MAX;
+        if (!lane->busy && (!fits || !lane_fill(load, lane))) {
             continue;
         }
         if (!lane->begun && load->stopped) {

@@ -28,31 +28,32 @@ enum value_file_result value_file_read(int descriptor, const char *key, size_t e
                                        size_t *payload_bytes)
 {
     size_t head = 8 + strlen(key);
-    size_t room = (expected < KV_VALUE_BYTES_MAX ? expected : KV_VALUE_BYTES_MAX) + 1; /* one more byte shows the end */
+    size_t capacity =
+        (expected < KV_VALUE_BYTES_MAX ? expected : KV_VALUE_BYTES_MAX) + 1; /* one more byte shows the end */
     size_t got = 0;
     uint8_t *bytes = NULL;
     for (;;) {
-        uint8_t *larger = realloc(bytes, head + room);
+        uint8_t *larger = realloc(bytes, head + capacity);
         if (larger == NULL) {
             free(bytes);
             errno = ENOMEM;
             return VALUE_FILE_ERROR;
         }
         bytes = larger;
-        ssize_t part = read_full(descriptor, bytes + head + got, room - got);
+        ssize_t part = read_full(descriptor, bytes + head + got, capacity - got);
         if (part < 0) {
             free(bytes);
             return VALUE_FILE_ERROR;
         }
         got += (size_t)part;
-        if (got < room) {
+        if (got < capacity) {
             break;
         }
         if (got > KV_VALUE_BYTES_MAX) {
             free(bytes);
             return VALUE_FILE_TOO_LARGE;
         }
-        room = room < KV_VALUE_BYTES_MAX / 2 ? room * 2 : (size_t)KV_VALUE_BYTES_MAX + 1;
+        capacity = capacity < KV_VALUE_BYTES_MAX / 2 ? capacity * 2 : (size_t)KV_VALUE_BYTES_MAX + 1;
     }
     (void)kv_payload_begin(bytes, key, (uint32_t)strlen(key));
     *payload = bytes;

@@ -18,9 +18,9 @@ static const char *kind_name(enum verify_kind kind)
         return "damage";
     case VERIFY_NAMELESS:
         return "nameless";
-    case VERIFY_STORE:
+    case VERIFY_DISK_ID:
         return "store";
-    case VERIFY_STRANGER:
+    case VERIFY_NON_MEMBER:
         return "stranger";
     case VERIFY_MEMBERS:
         return "members";

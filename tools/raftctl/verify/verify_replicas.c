@@ -130,7 +130,7 @@ static dgraft_index highest_commit(const struct verify_report *report)
     return commit;
 }
 
-static uint64_t store_of(const struct dgraft_membership *members, dgraft_node_id node)
+static uint64_t disk_id_of(const struct dgraft_membership *members, dgraft_node_id node)
 {
     const dgraft_node_set all = members->voters | members->outgoing | members->learners;
     unsigned place = 0;
@@ -155,7 +155,7 @@ static void judge_one(struct verify_report *report, unsigned number)
     struct verify_replica *replica = &report->replicas[number];
     const dgraft_node_id node = replica->summary.identity.node;
     struct verify_finding finding = {.severity = DGRAFT_SEVERITY_DAMAGE, .of = UINT64_C(1) << number};
-    const uint64_t store = store_of(&report->members, node);
+    const uint64_t store = disk_id_of(&report->members, node);
     replica->counts = replica->summary.has_identity;
     if (replica->damages != 0) {
         finding.kind = VERIFY_DAMAGE;
@@ -171,7 +171,7 @@ static void judge_one(struct verify_report *report, unsigned number)
     } else if (report->members_known && store != 0 && store != replica->summary.identity.store &&
                store != replica->summary.successor) {
         replica->counts = false;
-        finding.kind = VERIFY_STORE;
+        finding.kind = VERIFY_DISK_ID;
         if (replica->summary.joined && replica->summary.last.index == 0) {
             finding.severity = DGRAFT_SEVERITY_NOTE;
             verify_tell(report, finding, "start the node: the leader then fills the directory",
@@ -188,7 +188,7 @@ static void judge_one(struct verify_report *report, unsigned number)
                     replica->path, node, store, replica->summary.identity.store);
     } else if (report->members_known && !is_member(&report->members, node) && !is_member(&report->members_next, node)) {
         replica->counts = false;
-        finding.kind = VERIFY_STRANGER;
+        finding.kind = VERIFY_NON_MEMBER;
         finding.severity = DGRAFT_SEVERITY_NOTE;
         verify_tell(report, finding, "nothing, when it was removed, or is yet to be added",
                     "%.200s: node %u is no member at index %" PRIu64, replica->path, node, report->commit);

@@ -26,8 +26,8 @@ struct verify_replica {
 enum verify_kind {
     VERIFY_DAMAGE = 1,     /* inspection found damage in one directory */
     VERIFY_NAMELESS = 2,   /* its identity cannot be read */
-    VERIFY_STORE = 3,      /* the members have another disk for this node */
-    VERIFY_STRANGER = 4,   /* its node is not a member */
+    VERIFY_DISK_ID = 3,    /* the members have another disk for this node */
+    VERIFY_NON_MEMBER = 4, /* its node is not a member */
     VERIFY_MEMBERS = 5,    /* the members are unknown */
     VERIFY_REPAIR = 6,     /* entries that one directory has lost, and which ones have them */
     VERIFY_DIFFER = 7,     /* the same (index, term) with different bytes */

@@ -1,5 +1,5 @@
 /* Prints the results of `raftctl bench --carriers`. */
-#include "bench_carriers.h"
+#include "bench_transports.h"
 
 #include "bench_report.h"
 
@@ -8,12 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const carriers[] = {"udp", "bus", "survey"};
+static const char *const transports[] = {"udp", "bus", "survey"};
 static const char *const dresses[] = {"bare", "plain", "sealed"};
 
 /* Returns the median of the rounds: of the rates, or of their ratios to those of `against` in the same round, unless
  * that is BENCH_DRESS_COUNT. */
-static double median(const struct bench_carrier_row *row, enum bench_dress dress, enum bench_dress against,
+static double median(const struct bench_transport_row *row, enum bench_dress dress, enum bench_dress against,
                      uint32_t rounds)
 {
     double values[BENCH_ROUNDS_MAX] = {0};
@@ -24,13 +24,13 @@ static double median(const struct bench_carrier_row *row, enum bench_dress dress
     return bench_median(values, rounds);
 }
 
-void bench_carrier_report_text(const struct bench_carrier_row *rows, uint32_t count, uint32_t rounds)
+void bench_transport_report_text(const struct bench_transport_row *rows, uint32_t count, uint32_t rounds)
 {
     (void)printf("%-8s %-10s %9s %7s %11s %11s %11s %11s %12s %14s\n", "carrier", "messages", "under way", "bytes",
                  "bare/s", "carrier/s", "sealed/s", "carrier/bare", "sealed/bare", "sealed/carrier");
     for (uint32_t i = 0; i < count; i++) {
-        const struct bench_carrier_row *row = &rows[i];
-        (void)printf("%-8s %-10s %9u %7zu %11.0f %11.0f %11.0f %12.2f %11.2f %14.2f\n", carriers[row->carrier],
+        const struct bench_transport_row *row = &rows[i];
+        (void)printf("%-8s %-10s %9u %7zu %11.0f %11.0f %11.0f %12.2f %11.2f %14.2f\n", transports[row->kind],
                      row->outstanding == 1 ? "there+back" : "one way", row->outstanding, row->bytes,
                      median(row, BENCH_BARE, BENCH_DRESS_COUNT, rounds),
                      median(row, BENCH_PLAIN, BENCH_DRESS_COUNT, rounds),
@@ -39,11 +39,11 @@ void bench_carrier_report_text(const struct bench_carrier_row *rows, uint32_t co
     }
 }
 
-bool bench_carrier_report_json(const struct bench_carrier_row *rows, uint32_t count, uint32_t rounds)
+bool bench_transport_report_json(const struct bench_transport_row *rows, uint32_t count, uint32_t rounds)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < count; i++) {
-        json_t *row = json_pack("{s:s, s:i, s:i}", "carrier", carriers[rows[i].carrier], "outstanding",
+        json_t *row = json_pack("{s:s, s:i, s:i}", "carrier", transports[rows[i].kind], "outstanding",
                                 (int)rows[i].outstanding, "bytes", (int)rows[i].bytes);
         for (unsigned dress = 0; dress < BENCH_DRESS_COUNT; dress++) {
             json_t *values = json_array();

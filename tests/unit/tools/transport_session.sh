@@ -2,7 +2,7 @@
 # Nodes that know nobody, over a carrier whose connections somebody has to open: one with the smallest id joins, and one
 # with the largest; disks are lost, and replaced.
 #
-#   carrier_session.sh RAFTCTL RAFTD CARRIER
+#   transport_session.sh RAFTCTL RAFTD CARRIER
 set -u
 # shellcheck source=tests/unit/tools/session.sh
 . "$(dirname "$0")/session.sh"

@@ -1,7 +1,7 @@
 /* Measures transports, with two processes: one sends and counts, the other answers. For round trips, each message is
  * answered by one of the same size. One way, a number of messages is under way at once, and each quarter of them is
  * answered by 8 bytes. */
-#include "bench_carriers.h"
+#include "bench_transports.h"
 
 #include <cli_heap.h>
 #include <errno.h>
@@ -95,13 +95,13 @@ struct result {
 };
 
 /* Measures in a process of its own, in which no library has started threads yet, so that it can be forked again. */
-static void measure(const struct bench_carrier_row *row, enum bench_dress dress, uint64_t measure_ns,
+static void measure(const struct bench_transport_row *row, enum bench_dress dress, uint64_t measure_ns,
                     struct result *result)
 {
-    struct bench_end_setup setup = {.carrier = row->carrier, .dress = dress, .self = 1, .bytes = row->bytes};
+    struct bench_end_setup setup = {.kind = row->kind, .dress = dress, .self = 1, .bytes = row->bytes};
     struct bench_end end;
     const int number = (int)getpid();
-    if (row->carrier != BENCH_CARRIER_UDP) {
+    if (row->kind != BENCH_TRANSPORT_UDP) {
         cli_heap_keep(); /* as raftd does, and also for plain sockets */
     }
     for (int i = 0; i < 2; i++) { /* no other process listens there */
@@ -131,8 +131,8 @@ static void measure(const struct bench_carrier_row *row, enum bench_dress dress,
     result->done = true;
 }
 
-bool bench_carrier_measure(const struct bench_carrier_row *row, enum bench_dress dress, uint64_t measure_ns,
-                           double *per_s, struct dgraft_why *why)
+bool bench_transport_measure(const struct bench_transport_row *row, enum bench_dress dress, uint64_t measure_ns,
+                             double *per_s, struct dgraft_why *why)
 {
     struct result result = {.done = false};
     int ends[2];
@@ -164,23 +164,23 @@ bool bench_carrier_measure(const struct bench_carrier_row *row, enum bench_dress
     return heard && result.done;
 }
 
-static unsigned window_of(enum bench_carrier carrier, uint32_t bytes)
+static unsigned window_of(enum bench_transport kind, uint32_t bytes)
 {
-    if (carrier != BENCH_CARRIER_UDP) {
+    if (kind != BENCH_TRANSPORT_UDP) {
         return WINDOW_ON_A_BUS;
     }
     return bytes > WINDOW_BYTES / WINDOW ? WINDOW_BYTES / bytes : WINDOW;
 }
 
-uint32_t bench_carrier_rows(const uint32_t *sizes, uint32_t size_count, struct bench_carrier_row *rows)
+uint32_t bench_transport_rows(const uint32_t *sizes, uint32_t size_count, struct bench_transport_row *rows)
 {
     uint32_t count = 0;
-    for (enum bench_carrier carrier = BENCH_CARRIER_UDP; carrier < BENCH_CARRIER_COUNT; carrier++) {
-        const unsigned ways = carrier == BENCH_CARRIER_SURVEY ? 1 : 2; /* a survey uses its bus */
-        for (unsigned way = 0; way < ways; way++) {
-            for (uint32_t i = 0; i < size_count && count < BENCH_CARRIER_ROWS; i++) {
-                rows[count++] = (struct bench_carrier_row){
-                    .carrier = carrier, .bytes = sizes[i], .outstanding = way == 0 ? 1 : window_of(carrier, sizes[i])};
+    for (enum bench_transport kind = BENCH_TRANSPORT_UDP; kind < BENCH_TRANSPORT_COUNT; kind++) {
+        const unsigned patterns = kind == BENCH_TRANSPORT_SURVEY ? 1 : 2; /* a survey uses its bus */
+        for (unsigned pattern = 0; pattern < patterns; pattern++) {
+            for (uint32_t i = 0; i < size_count && count < BENCH_TRANSPORT_ROWS; i++) {
+                rows[count++] = (struct bench_transport_row){
+                    .kind = kind, .bytes = sizes[i], .outstanding = pattern == 0 ? 1 : window_of(kind, sizes[i])};
             }
         }
     }
