@@ -17,7 +17,7 @@ struct bench_transport_row {
 bool bench_transport_measure(const struct bench_transport_row *row, enum bench_dress dress, uint64_t measure_ns,
                              double *per_s, struct dgraft_why *why);
 
-/* Fills in the default rows, at most BENCH_CARRIER_ROWS. Returns how many. */
+/* Fills in the default rows, at most BENCH_TRANSPORT_ROWS. Returns how many. */
 #define BENCH_TRANSPORT_ROWS 64u
 uint32_t bench_transport_rows(const uint32_t *sizes, uint32_t size_count, struct bench_transport_row *rows);
 
