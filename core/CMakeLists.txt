@@ -6,8 +6,8 @@ dgraft_room(core INCLUDE include SOURCES
     replication/inflight.c replication/on_sent.c replication/peer_lag.c replication/propose.c
     replication/recv_append.c replication/recv_append_reply.c replication/replicate.c
     membership/change.c membership/members.c membership/peers.c membership/removed.c membership/standing.c
-    membership/went_back.c
-    snapshots/compact.c snapshots/install.c snapshots/recv_snapshot_chunk.c snapshots/snapshot_give.c
+    membership/rolled_back.c
+    snapshots/compact.c snapshots/install.c snapshots/recv_snapshot_chunk.c snapshots/snapshot_donor.c
     snapshots/snapshot_send.c
     reads/follower_reads.c reads/lease.c reads/reads.c
     repair/disk_alarm.c repair/recv_fetch.c repair/recv_fetch_answer.c repair/repair.c

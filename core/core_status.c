@@ -8,7 +8,7 @@ static void peer_fill(const struct dgraft_core *core, const struct peer *peer, s
     out->id = peer->id;
     out->voter = dgraft_node_set_has(dgraft_core_voters(core), peer->id);
     out->departing = dgraft_node_set_has(core->departing, peer->id);
-    out->store = peer->store;
+    out->store = peer->disk_id;
     out->foreign_store = peer->foreign;
     out->recovering = peer->foreign != 0 && peer->forgot;
     out->heard_at_ns = peer->heard_at_ns;

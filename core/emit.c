@@ -16,7 +16,7 @@ struct dgraft_action_send *dgraft_core_emit_send(struct step *step, dgraft_node_
     send->message.type = type;
     send->message.from = core->config.self;
     send->message.term = core->durable_term;
-    send->message.store = core->store;
+    send->message.store = core->disk_id;
     send->message.generation = core->generation;
     return send;
 }

@@ -18,7 +18,7 @@ void dgraft_core_peers_build(struct dgraft_core *core, dgraft_node_set reset);
 void dgraft_core_members_set(struct dgraft_core *core, const struct dgraft_membership *membership);
 void dgraft_core_members_roll_back(struct dgraft_core *core, dgraft_index keep);
 bool dgraft_core_members_can_roll_back(const struct dgraft_core *core, dgraft_index keep);
-bool dgraft_core_store_foreign(struct step *step, struct peer *peer, const struct dgraft_message *message);
+bool dgraft_core_disk_foreign(struct step *step, struct peer *peer, const struct dgraft_message *message);
 
 /* change.c */
 void dgraft_core_change(struct step *step);
@@ -50,9 +50,9 @@ void dgraft_core_runs_drop(struct dgraft_core *core, dgraft_index index);
 /* Returns the place of the nth oldest run in the ring. */
 static inline uint32_t dgraft_core_run_place(const struct dgraft_core *core, uint32_t nth)
 {
-    const uint32_t room = dgraft_config_runs(&core->config);
+    const uint32_t runs_most = dgraft_config_runs(&core->config);
     const uint32_t at = core->runs_head + nth;
-    return at >= room ? at - room : at;
+    return at >= runs_most ? at - runs_most : at;
 }
 static inline const struct dgraft_term_run *dgraft_core_run(const struct dgraft_core *core, uint32_t nth)
 {
@@ -68,7 +68,7 @@ enum agreement {
 /* Returns whether an entry is uncommitted and before the oldest known run. */
 bool dgraft_core_forgotten(const struct dgraft_core *core, dgraft_index index);
 /* Returns the last index up to which this log is known to equal that of the current term's leader. */
-dgraft_index dgraft_core_settled(const struct dgraft_core *core);
+dgraft_index dgraft_core_matched_prefix(const struct dgraft_core *core);
 enum agreement dgraft_core_agreement(const struct dgraft_core *core, struct dgraft_position leaders);
 /* Returns the last index up to which the log equals an append: at least `from`, where it is known to, and at most
  * `limit`, which is in the log. Sets *parts if the next entry is known to differ; if that is unknown, asks the host. */
@@ -83,10 +83,10 @@ void dgraft_core_writes_clip(struct dgraft_core *core, dgraft_index keep);
 void dgraft_core_writes_done(struct dgraft_core *core, uint64_t seq);
 dgraft_time_ns dgraft_core_writes_begun(const struct dgraft_core *core);
 /* Returns whether the disk is short of space, or a write takes too long. */
-bool dgraft_core_disk_ails(const struct dgraft_core *core);
+bool dgraft_core_disk_alarmed(const struct dgraft_core *core);
 
 /* inflight.c: the appends in flight to a peer. */
-bool dgraft_core_inflight_room(const struct dgraft_core *core, const struct peer *peer);
+bool dgraft_core_inflight_has_space(const struct dgraft_core *core, const struct peer *peer);
 void dgraft_core_inflight_push(struct dgraft_core *core, struct peer *peer, dgraft_index last, uint64_t bytes);
 void dgraft_core_inflight_free(struct dgraft_core *core, struct peer *peer, dgraft_index match);
 void dgraft_core_inflight_reset(struct peer *peer);
@@ -125,7 +125,7 @@ static inline dgraft_time_ns dgraft_core_wake_at(const struct dgraft_core *core)
 {
     const bool leads = core->role == DGRAFT_ROLE_LEADER;
     const dgraft_time_ns at =
-        leads ? dgraft_core_min(dgraft_core_min(core->heartbeat_due_ns, core->news_due_ns), core->quorum_check_ns)
+        leads ? dgraft_core_min(dgraft_core_min(core->heartbeat_due_ns, core->notify_due_ns), core->quorum_check_ns)
               : dgraft_core_min(core->election_deadline_ns, core->resend_at_ns);
     const bool rare = core->transfer.target != 0 || (leads ? core->departing != 0 || core->config.write_stall_ns != 0
                                                            : core->reads_count > 0 || core->repairing);
@@ -183,8 +183,8 @@ bool dgraft_core_answer_counts(struct step *step, struct peer *peer, const struc
 void dgraft_core_recv_ack(struct step *step, struct peer *peer, const struct dgraft_message *message);
 void dgraft_core_recv_refuse(struct step *step, struct peer *peer, const struct dgraft_message *message);
 
-/* went_back.c: checks whether a refusal proves that the peer's disk is an older copy, and acts on it. */
-void dgraft_core_refusal_weigh(struct step *step, struct peer *peer, const struct dgraft_append_refuse *refuse);
+/* rolled_back.c: checks whether a refusal proves that the peer's disk is an older copy, and acts on it. */
+void dgraft_core_check_rollback(struct step *step, struct peer *peer, const struct dgraft_append_refuse *refuse);
 
 /* transfer.c, recv_timeout_now.c */
 enum dgraft_status dgraft_core_transfer(struct step *step);
@@ -241,20 +241,20 @@ bool dgraft_core_chunk_valid(const struct dgraft_message *message);
 /* Begins to receive this snapshot, and discards what was received of another one. */
 void dgraft_core_receiving_begin(struct dgraft_core *core, const struct dgraft_snapshot *snapshot);
 /* Stores the next part of the snapshot being received. For any other part, replies how much is stored. */
-void dgraft_core_chunk_store(struct step *step, const struct dgraft_snapshot_chunk *chunk);
+void dgraft_core_chunk_write(struct step *step, const struct dgraft_snapshot_chunk *chunk);
 void dgraft_core_recv_snapshot_chunk(struct step *step, const struct dgraft_message *message);
 enum dgraft_status dgraft_core_snapshot_stored(struct step *step);
 void dgraft_core_snapshot_reply(struct step *step);
 
-/* snapshot_give.c: a snapshot from a node that does not lead, for one with damaged entries. */
+/* snapshot_donor.c: a snapshot from a node that does not lead, for one with damaged entries. */
 /* Offers the snapshot in reply to a FETCH that entries cannot answer. */
 void dgraft_core_snapshot_offer(struct step *step, const struct dgraft_message *message);
 /* SNAPSHOT_ACK, at a node that does not lead. */
 void dgraft_core_snapshot_go_on(struct step *step, const struct dgraft_message *message);
-void dgraft_core_recv_given_chunk(struct step *step, const struct dgraft_message *message);
+void dgraft_core_recv_donor_chunk(struct step *step, const struct dgraft_message *message);
 /* Continues with the node that gives its snapshot, until it is silent or there is a leader. */
-void dgraft_core_giver_watch(struct dgraft_core *core);
-void dgraft_core_given_reply(struct step *step);
+void dgraft_core_donor_watch(struct dgraft_core *core);
+void dgraft_core_donor_reply(struct step *step);
 
 /* install.c */
 enum dgraft_status dgraft_core_snapshot_received(struct step *step);
@@ -289,7 +289,7 @@ void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct d
 void dgraft_core_recv_fetch_answer(struct step *step, const struct dgraft_message *message);
 /* Handles a leader's entries that replace contradicted ones, but do not fit into one message: the committed ones among
  * them repair the first damaged entries. Returns whether the answer was about these. */
-bool dgraft_core_mend_committed(struct step *step, const struct dgraft_fetch_answer *answer);
+bool dgraft_core_repair_committed(struct step *step, const struct dgraft_fetch_answer *answer);
 
 /* core_check_snapshot.c */
 const char *dgraft_core_check_snapshot(const struct dgraft_core *core);
@@ -302,7 +302,7 @@ const char *dgraft_core_check_chunk(const struct dgraft_core *after, const struc
 
 /* commit.c */
 /* Lets idle followers learn the commit index soon. */
-void dgraft_core_news(struct dgraft_core *core);
+void dgraft_core_notify_commit(struct dgraft_core *core);
 void dgraft_core_commit_advance(struct step *step);
 
 #endif

@@ -49,7 +49,7 @@ static bool receive_chunk(struct step *step, bool from_member, const struct dgra
     if ((!from_member && step->core->membership.voters != 0) || !dgraft_core_chunk_valid(message)) {
         return false;
     }
-    dgraft_core_recv_given_chunk(step, message);
+    dgraft_core_recv_donor_chunk(step, message);
     return true;
 }
 
@@ -76,7 +76,7 @@ void dgraft_core_receive(struct step *step)
         core->ignored++;
         return;
     }
-    const bool counts = peer != NULL && !dgraft_core_store_foreign(step, peer, message);
+    const bool counts = peer != NULL && !dgraft_core_disk_foreign(step, peer, message);
     if (counts) {
         peer->heard_at_ns = core->now_ns;
         peer->forgot = false;

@@ -69,11 +69,11 @@ enum dgraft_status dgraft_core_start(struct step *step)
     if (start->recovering) {
         return DGRAFT_STATUS_UNSUPPORTED;
     }
-    const uint32_t room = core->config.runs_max + 2 * start->damage_count;
-    const uint32_t kept = start->run_count < room ? start->run_count : room;
+    const uint32_t capacity = core->config.runs_max + 2 * start->damage_count;
+    const uint32_t kept = start->run_count < capacity ? start->run_count : capacity;
     const struct dgraft_term_run *runs = kept == 0 ? NULL : start->runs + (start->run_count - kept);
     core->started = true;
-    core->store = start->store;
+    core->disk_id = start->store;
     core->generation = start->generation;
     core->joined = start->joined;
     core->term = core->written_term = core->durable_term = start->term;

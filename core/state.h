@@ -60,7 +60,7 @@ struct transfer {
 };
 
 /* The search of a leader with a slow or nearly full disk for another leader (disk_alarm.c). */
-struct stepping_aside {
+struct step_down {
     dgraft_term term;        /* of the leadership that the other fields belong to */
     dgraft_node_set tried;   /* voters that were asked and did not take over */
     dgraft_time_ns again_ns; /* no voter is asked before this time */
@@ -120,12 +120,12 @@ struct peer {
     uint64_t first_round;         /* replies to older rounds come from an earlier node with this id */
     dgraft_index catch_up_target;
     dgraft_time_ns catch_up_began_ns;
-    uint64_t store;               /* recorded in the membership, or else first heard in this leadership; 0: unknown */
+    uint64_t disk_id;             /* recorded in the membership, or else first heard in this leadership; 0: unknown */
     uint64_t foreign;             /* another store that used this id; 0 again after it was silent for long */
     dgraft_time_ns foreign_at_ns; /* when that store was heard last */
     bool forgot;                  /* that store reports that it forgot its promises, and the known one was not heard
                                      since */
-    bool went_back;               /* the known store is an older copy of its disk (went_back.c) */
+    bool rolled_back;             /* the known store is an older copy of its disk (rolled_back.c) */
     uint64_t match_round;         /* the newest round when match grew */
     dgraft_time_ns lacks_ns;      /* since when its log ends below match; 0: it does not */
     dgraft_index snapshot_index;  /* of the snapshot that the next six fields are about; 0: none was sent */
@@ -154,7 +154,7 @@ struct dgraft_core {
     bool poisoned;
     dgraft_time_ns now_ns;
     uint64_t random;
-    uint64_t store;
+    uint64_t disk_id;
     uint32_t generation;
     bool joined; /* as reported by START */
 
@@ -245,17 +245,17 @@ struct dgraft_core {
     uint64_t receiving_round;         /* and its round */
     uint64_t received;                /* bytes stored */
     uint64_t received_next;           /* bytes stored or being stored */
-    uint32_t stores;                  /* SNAPSHOT_STOREs that the host has not answered */
+    uint32_t chunk_writes;            /* SNAPSHOT_STOREs that the host has not answered */
     bool snapshot_ack_due;
     struct dgraft_snapshot_ack snapshot_ack; /* complete except for its round */
-    dgraft_node_id giver;                    /* the node that sends the snapshot without leading; 0: none */
-    dgraft_time_ns giver_heard_ns;
+    dgraft_node_id donor;                    /* the node that sends the snapshot without leading; 0: none */
+    dgraft_time_ns donor_heard_ns;
 
     /* A leader's work. */
     dgraft_index term_start; /* index of its NOOP */
     uint64_t round;          /* the newest round sent */
     dgraft_time_ns heartbeat_due_ns;
-    dgraft_time_ns news_due_ns; /* when to tell idle followers the commit index; NEVER: they know it */
+    dgraft_time_ns notify_due_ns; /* when to tell idle followers the commit index; NEVER: they know it */
     dgraft_time_ns quorum_check_ns;
     uint64_t bytes_proposed;
     uint64_t bytes_committed;
@@ -270,18 +270,18 @@ struct dgraft_core {
     uint32_t remote_reads; /* number of peers with a waiting READ_REQUEST */
 
     /* Entries that are damaged (repair.c). */
-    bool repairing;            /* entries are damaged, or were: this ends with REOPEN */
-    bool reopen_due;           /* emit REOPEN when reopen_seq is durable */
-    bool reopen_asked;         /* REOPEN was emitted */
-    struct dgraft_fetch proof; /* the leader's entries that should replace contradicted ones, up to the anchor, which
+    bool repairing;               /* entries are damaged, or were: this ends with REOPEN */
+    bool reopen_due;              /* emit REOPEN when reopen_seq is durable */
+    bool reopen_asked;            /* REOPEN was emitted */
+    struct dgraft_fetch conflict; /* the leader's entries that should replace contradicted ones, up to the anchor, which
                                   contradicts this log; first 0: none */
-    dgraft_term proof_term;    /* the term of that leader */
-    bool mending;              /* a MEND is under way: mend_seq, up to mend_last */
-    dgraft_index intact;       /* entries after this one are neither acknowledged nor applied while repairing */
+    dgraft_term conflict_term;    /* the term of that leader */
+    bool repair_writing;          /* a MEND is under way: repair_seq, up to repair_last */
+    dgraft_index intact;          /* entries after this one are neither acknowledged nor applied while repairing */
     uint64_t reopen_seq;
-    uint64_t mend_seq;
-    struct dgraft_position mend_first;
-    dgraft_index mend_last;
+    uint64_t repair_seq;
+    struct dgraft_position repair_first;
+    dgraft_index repair_last;
     uint32_t damage_count;
     uint32_t fetch_nth;         /* the element of `damage` being fetched */
     uint32_t fetch_slot;        /* the element of `peers` to ask next */
@@ -292,7 +292,7 @@ struct dgraft_core {
 
     bool disk_full;
     bool disk_alarm; /* as last reported by a notice */
-    struct stepping_aside aside;
+    struct step_down step_down;
     uint64_t ignored;
 };
 
@@ -313,7 +313,7 @@ struct step {
     bool consider_compact;
     bool broadcast;     /* begin a new round of heartbeats */
     bool probes;        /* send probes to the peers with probe_due */
-    bool news;          /* tell the commit index to followers that have all entries */
+    bool notify;        /* tell the commit index to followers that have all entries */
     bool write_entries; /* the WRITE appends entries: made, count, skip, keep and entry_term describe them */
     enum dgraft_entry_kind made;
     bool drop_reads;     /* leadership was lost */

@@ -36,9 +36,9 @@ void dgraft_core_timers(struct step *step)
         if (core->role == DGRAFT_ROLE_LEADER && core->now_ns >= core->heartbeat_due_ns) {
             step->broadcast = true;
         }
-        if (core->now_ns >= core->news_due_ns) {
-            core->news_due_ns = DGRAFT_CORE_NEVER;
-            step->news = true;
+        if (core->now_ns >= core->notify_due_ns) {
+            core->notify_due_ns = DGRAFT_CORE_NEVER;
+            step->notify = true;
             step->consider_sends = true;
         }
         return;

@@ -163,7 +163,7 @@ static int sync_parent(const struct dgraft_disk *disk)
     return dgraft_disk_sync_directory(&above);
 }
 
-int dgraft_format_prove(struct dgraft_disk *disk)
+int dgraft_format_sync_names(struct dgraft_disk *disk)
 {
     const int result = dgraft_disk_sync_directory(disk);
     const int parent = result < 0 ? result : sync_parent(disk);
@@ -294,7 +294,7 @@ static enum dgraft_status format(struct dgraft_fs *fs, const char *directory, co
     }
     if (result == 0) {
         what = "";
-        result = made ? dgraft_format_prove(&disk) : dgraft_disk_sync_directory(&disk);
+        result = made ? dgraft_format_sync_names(&disk) : dgraft_disk_sync_directory(&disk);
     }
     free(records);
     if (result == 0) {

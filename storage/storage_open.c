@@ -98,7 +98,7 @@ static enum dgraft_status open_files(struct dgraft_storage *storage, const struc
     writer->number = recovery->log.newest.number;
     writer->chain = recovery->log.newest.checksum;
     writer->next_number = recovery->next_number;
-    writer->fresh = recovery->torn || recovery->unproven || newest != tail;
+    writer->fresh = recovery->torn || recovery->maybe_unsynced || newest != tail;
     if (!writer->fresh) {
         dgraft_segment_name(tail->sequence, name);
         writer->file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_WRITE);
@@ -134,7 +134,7 @@ static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dg
     dgraft_disk_close(&storage->disk, file);
     if (got < 0 || (uint64_t)got != size || dgraft_crc32c(0, bytes, (size_t)size) != checksum) {
         status = dgraft_why_errno(why, &storage->disk, "read", name, got < 0 ? got : -EIO);
-    } else if (!dgraft_log_reserve(&storage->log, plan)) {
+    } else if (!dgraft_log_index_reserve(&storage->log, plan)) {
         status = dgraft_why_errno(why, &storage->disk, "read", name, -ENOMEM);
     } else {
         struct iovec pieces[3] = {{NULL, 0}, {bytes, (size_t)size}, {NULL, 0}};
@@ -142,7 +142,7 @@ static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dg
         plan->batch.term = storage->term;
         if (dgraft_writer_append(&storage->writer, &plan->batch, pieces, 3)) {
             plan->sequence = storage->writer.sequence;
-            dgraft_log_apply(&storage->log, plan);
+            dgraft_log_index_apply(&storage->log, plan);
             storage->rewritten = plan->batch.count;
         } else {
             status = dgraft_storage_failed(storage, why);
@@ -188,15 +188,15 @@ static enum dgraft_status mark_floor(struct dgraft_storage *storage, struct dgra
     if (!dgraft_writer_append(&storage->writer, &mark.batch, pieces, 2)) {
         return dgraft_storage_failed(storage, why);
     }
-    dgraft_log_apply(&storage->log, &mark);
+    dgraft_log_index_apply(&storage->log, &mark);
     storage->marked = true;
     return DGRAFT_OK;
 }
 
 /* Makes everything that recovery found durable, and marks it as such. Only if everything was marked already, nothing is
  * written. */
-static enum dgraft_status settle(struct dgraft_storage *storage, struct dgraft_recovery *recovery,
-                                 struct dgraft_why *why)
+static enum dgraft_status make_durable(struct dgraft_storage *storage, struct dgraft_recovery *recovery,
+                                       struct dgraft_why *why)
 {
     const bool saved = !recovery->forgot && recovery->state_whole && !recovery->choice.lost &&
                        recovery->saves == recovery->slot.version;
@@ -211,7 +211,7 @@ static enum dgraft_status settle(struct dgraft_storage *storage, struct dgraft_r
         storage->marked = true;
         return DGRAFT_OK;
     }
-    if (status == DGRAFT_OK && recovery->unproven) {
+    if (status == DGRAFT_OK && recovery->maybe_unsynced) {
         status = rewrite_last(storage, recovery, why);
     }
     if (status == DGRAFT_OK) {
@@ -231,7 +231,7 @@ static enum dgraft_status settle(struct dgraft_storage *storage, struct dgraft_r
 static enum dgraft_status goes_on_behind(struct dgraft_storage *storage, struct dgraft_position position, bool *goes_on,
                                          struct dgraft_why *why)
 {
-    const struct dgraft_log *log = &storage->log;
+    const struct dgraft_log_index *log = &storage->log;
     *goes_on = false;
     if (position.index > log->last.index || (log->last.term != 0 && log->last.term < position.term)) {
         return DGRAFT_OK;
@@ -250,10 +250,10 @@ static enum dgraft_status goes_on_behind(struct dgraft_storage *storage, struct 
 static enum dgraft_status raise_base(struct dgraft_storage *storage, struct dgraft_position position,
                                      struct dgraft_why *why)
 {
-    struct dgraft_log *log = &storage->log;
+    struct dgraft_log_index *log = &storage->log;
     const bool damaged = storage->damage_found.text[0] != '\0' && log->base.index != 0;
     if (damaged || (log->holes.count > 0 && log->holes.items[0].first <= position.index)) {
-        dgraft_log_drop(log, 0, position); /* the damaged entries there are not needed */
+        dgraft_log_index_drop(log, 0, position); /* the damaged entries there are not needed */
     } else if (log->base.index != 0 && log->base.term == 0) {
         /* The previous entry was removed, and its term, too: the log then begins after the first entry that exists. */
         struct dgraft_position first = {.index = log->base.index + 1};
@@ -261,7 +261,7 @@ static enum dgraft_status raise_base(struct dgraft_storage *storage, struct dgra
         if (status != DGRAFT_OK) {
             return status;
         }
-        dgraft_log_drop(log, 0, first);
+        dgraft_log_index_drop(log, 0, first);
     }
     return DGRAFT_OK;
 }
@@ -269,10 +269,10 @@ static enum dgraft_status raise_base(struct dgraft_storage *storage, struct dgra
 /* Handles a crash between the publication of a received snapshot and its installation: installs it now. The core had
  * decided by whether the log holds the snapshot's last entry, and none of the log's entries may be missing
  * elsewhere. */
-static enum dgraft_status settle_snapshot(struct dgraft_storage *storage, struct dgraft_why *why)
+static enum dgraft_status finish_install(struct dgraft_storage *storage, struct dgraft_why *why)
 {
     const struct dgraft_position position = storage->snapshot.position;
-    struct dgraft_log *log = &storage->log;
+    struct dgraft_log_index *log = &storage->log;
     if (position.index == 0) {
         return DGRAFT_OK;
     }
@@ -308,7 +308,7 @@ static enum dgraft_status settle_snapshot(struct dgraft_storage *storage, struct
         return dgraft_storage_failed(storage, why);
     }
     restart.sequence = storage->writer.sequence;
-    dgraft_log_apply(log, &restart);
+    dgraft_log_index_apply(log, &restart);
     dgraft_reader_restart(&storage->reader);
     return mark_floor(storage, why);
 }
@@ -321,7 +321,7 @@ static void cut(struct dgraft_storage *storage, const struct dgraft_recovery *re
         const struct dgraft_segment *segment = &recovery->segments[i];
         uint64_t end = segment->end;
         char name[DGRAFT_SEGMENT_NAME_BYTES];
-        if (recovery->unproven && i == recovery->tail) {
+        if (recovery->maybe_unsynced && i == recovery->tail) {
             end = recovery->last.batch.offset;
         }
         if (segment->use == DGRAFT_USE_SPARE || segment->use == DGRAFT_USE_LOST ||
@@ -344,8 +344,8 @@ static void cut(struct dgraft_storage *storage, const struct dgraft_recovery *re
 
 /* The header of a segment without a complete batch may only be in the page cache: its sync failed, or never happened.
  * After a later segment exists, a header that a crash removes would count as damage, so it is written again. */
-static enum dgraft_status prove_headers(struct dgraft_storage *storage, const struct dgraft_recovery *recovery,
-                                        struct dgraft_why *why)
+static enum dgraft_status rewrite_headers(struct dgraft_storage *storage, const struct dgraft_recovery *recovery,
+                                          struct dgraft_why *why)
 {
     for (size_t i = 0; i < recovery->segment_count; i++) {
         if (recovery->segments[i].use == DGRAFT_USE_VOID &&
@@ -358,14 +358,14 @@ static enum dgraft_status prove_headers(struct dgraft_storage *storage, const st
 
 /* The same applies to a mark that is the newest batch. Nothing depends on it yet, but the next batch will follow it,
  * and seem to prove that it was synced. */
-static enum dgraft_status prove_mark(struct dgraft_storage *storage, const struct dgraft_recovery *recovery,
-                                     struct dgraft_why *why)
+static enum dgraft_status rewrite_mark(struct dgraft_storage *storage, const struct dgraft_recovery *recovery,
+                                       struct dgraft_why *why)
 {
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES];
     struct iovec piece = {bytes, sizeof bytes};
     const uint64_t offset = storage->log.newest.offset;
-    if (recovery->unproven || recovery->end_damaged) {
+    if (recovery->maybe_unsynced || recovery->end_damaged) {
         return DGRAFT_OK;
     }
     dgraft_segment_name(recovery->segments[recovery->tail].sequence, name);
@@ -381,7 +381,7 @@ static enum dgraft_status prove_mark(struct dgraft_storage *storage, const struc
     return result < 0 ? dgraft_why_errno(why, &storage->disk, "sync", name, result) : DGRAFT_OK;
 }
 
-static void say_missing(const struct dgraft_storage *storage, dgraft_index first, struct dgraft_why *why)
+static void describe_missing(const struct dgraft_storage *storage, dgraft_index first, struct dgraft_why *why)
 {
     (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                          "%.160s, index %" PRIu64 ": missing: neither the log nor a snapshot holds it",
@@ -394,7 +394,7 @@ static enum dgraft_status tell_damage(struct dgraft_storage *storage, struct dgr
     struct dgraft_why *found = &storage->damage_found;
     const enum dgraft_status status = dgraft_storage_note_damage(storage, why);
     if (storage->damage_count > 0 && found->text[0] == '\0') {
-        say_missing(storage, storage->damage[0].first, found);
+        describe_missing(storage, storage->damage[0].first, found);
     }
     if (status == DGRAFT_STATUS_DAMAGED) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.300s, and the entry after it cannot be read either",
@@ -423,7 +423,7 @@ static enum dgraft_status take_over(struct dgraft_storage *storage, struct dgraf
     storage->successor = recovery->slot.successor;
     storage->joined = made_empty(recovery);
     storage->birth = recovery->slot.birth;
-    storage->saved_birth = storage->birth;
+    storage->saved_fingerprint = storage->birth;
     storage->forgot = recovery->forgot;
     storage->term = recovery->choice.term;
     storage->vote = recovery->choice.vote;
@@ -431,7 +431,7 @@ static enum dgraft_status take_over(struct dgraft_storage *storage, struct dgraf
     storage->saved_batch = recovery->slot.batch;
     /* The second segment's name was synced together with those that formatting made. */
     const uint64_t newest = recovery->segments[recovery->segment_count - 1].sequence;
-    const int named = newest == 1 ? dgraft_format_prove(&storage->disk) : 0;
+    const int named = newest == 1 ? dgraft_format_sync_names(&storage->disk) : 0;
     if (named < 0) {
         return dgraft_why_errno(why, &storage->disk, "sync the directory", "", named);
     }
@@ -443,18 +443,18 @@ static enum dgraft_status take_over(struct dgraft_storage *storage, struct dgraf
     const bool fresh = storage->writer.fresh;
     storage->log = recovery->log;
     memset(&recovery->log, 0, sizeof recovery->log);
-    status = prove_headers(storage, recovery, why);
+    status = rewrite_headers(storage, recovery, why);
     if (status == DGRAFT_OK) {
-        status = prove_mark(storage, recovery, why);
+        status = rewrite_mark(storage, recovery, why);
     }
     if (status == DGRAFT_OK) {
-        status = settle(storage, recovery, why);
+        status = make_durable(storage, recovery, why);
     }
     if (status == DGRAFT_OK) {
         status = dgraft_snapshots_open(storage, &recovery->snapshot, why);
     }
     if (status == DGRAFT_OK) {
-        status = settle_snapshot(storage, why);
+        status = finish_install(storage, why);
     }
     if (status != DGRAFT_OK) {
         return status;
@@ -493,7 +493,7 @@ static enum dgraft_status check_complete(struct dgraft_storage *storage, const s
     }
     struct dgraft_why found = recovery->damage;
     if (found.text[0] == '\0') {
-        say_missing(storage, first, &found);
+        describe_missing(storage, first, &found);
     }
     dgraft_why_remedy(&found, DGRAFT_WHY_UNCHANGED, DGRAFT_REMEDY_DAMAGE);
     if (why != NULL) {
@@ -526,7 +526,7 @@ static enum dgraft_status open_directory(struct dgraft_fs *fs, const char *direc
     dgraft_scrub_init(&storage->scrub, &storage->disk);
     storage->lock_file = -1;
     storage->snapshot_file = -1;
-    storage->proof.file = -1;
+    storage->verification.file = -1;
     storage->drafts[DGRAFT_SNAPSHOT_OWN] = (struct dgraft_draft){.name = "snapshot.new", .file = -1};
     storage->drafts[DGRAFT_SNAPSHOT_RECEIVED] = (struct dgraft_draft){.name = "snapshot.part", .file = -1};
     storage->writer = (struct dgraft_writer){.disk = &storage->disk,
@@ -573,7 +573,7 @@ enum dgraft_status dgraft_storage_open(struct dgraft_fs *fs, const char *directo
 
 /* Returns the newest readable MEMBERSHIP entry before an index; 0: none. A hole may include intact entries, because the
  * number of holes is limited. */
-static dgraft_index membership_before(const struct dgraft_log *log, dgraft_index index)
+static dgraft_index membership_before(const struct dgraft_log_index *log, dgraft_index index)
 {
     for (size_t i = log->membership_count; i > 0; i--) {
         if (log->memberships[i - 1] < index && !dgraft_holes_have(&log->holes, log->memberships[i - 1])) {
@@ -585,7 +585,7 @@ static dgraft_index membership_before(const struct dgraft_log *log, dgraft_index
 
 void dgraft_storage_found(const struct dgraft_storage *storage, struct dgraft_found *found)
 {
-    const struct dgraft_log *log = &storage->log;
+    const struct dgraft_log_index *log = &storage->log;
     const dgraft_index membership = membership_before(log, UINT64_MAX);
     *found = (struct dgraft_found){
         .identity = storage->identity,
@@ -621,7 +621,7 @@ void dgraft_storage_found(const struct dgraft_storage *storage, struct dgraft_fo
 /* Marks the log's end as durable. */
 static enum dgraft_status mark_end(struct dgraft_storage *storage, bool state, struct dgraft_why *why)
 {
-    const struct dgraft_log *log = &storage->log;
+    const struct dgraft_log_index *log = &storage->log;
     const struct dgraft_storage_write mark = {
         .state = state,
         .term = storage->term,
@@ -644,7 +644,7 @@ static enum dgraft_status mark_end(struct dgraft_storage *storage, bool state, s
 
 /* Writes again what the next start needs, from memory: term and vote, the header of the newest segment, and the log's
  * end. Otherwise a start could conclude that the store has forgotten its promises. */
-static enum dgraft_status prove_end(struct dgraft_storage *storage, struct dgraft_why *why)
+static enum dgraft_status rewrite_end(struct dgraft_storage *storage, struct dgraft_why *why)
 {
     struct dgraft_writer *writer = &storage->writer;
     if (storage->poisoned) {
@@ -659,7 +659,7 @@ static enum dgraft_status prove_end(struct dgraft_storage *storage, struct dgraf
         writer->state_file = state;
         hold_state(storage);
     }
-    dgraft_writer_prove(writer);
+    dgraft_writer_verify_segment(writer);
     return mark_end(storage, true, why);
 }
 
@@ -702,7 +702,7 @@ enum dgraft_status dgraft_storage_reopen(const struct dgraft_storage_options *op
     }
     /* The damage may be in the newest batch. Without a mark, a start would take it for an unfinished write, and
      * truncate it. */
-    const enum dgraft_status marked = prove_end(old, why);
+    const enum dgraft_status marked = rewrite_end(old, why);
     if (marked == DGRAFT_OK) {
         dgraft_writer_return(&old->writer); /* damage in an unused segment does not matter */
     }
@@ -740,7 +740,7 @@ void dgraft_storage_abandon(struct dgraft_storage *storage)
         return;
     }
     close_files(storage);
-    dgraft_log_free(&storage->log);
+    dgraft_log_index_free(&storage->log);
     dgraft_plan_free(&storage->plan);
     free(storage->job.pieces);
     dgraft_disk_release(&storage->disk);

@@ -16,7 +16,7 @@ enum { REUSED_MAX = 64 };
 
 dgraft_index dgraft_storage_membership_at(const struct dgraft_storage *storage, dgraft_index index)
 {
-    const struct dgraft_log *log = &storage->log;
+    const struct dgraft_log_index *log = &storage->log;
     for (size_t i = log->membership_count; i-- > 0;) {
         if (log->memberships[i] <= index) {
             return log->memberships[i];
@@ -29,7 +29,7 @@ dgraft_index dgraft_storage_membership_at(const struct dgraft_storage *storage, 
  * newer segments, so sequences need not ascend with the entries. */
 static uint64_t first_kept(const struct dgraft_storage *storage, dgraft_index index)
 {
-    const struct dgraft_log *log = &storage->log;
+    const struct dgraft_log_index *log = &storage->log;
     uint64_t kept = storage->segments;
     for (size_t i = 0; i < log->extent_count; i++) {
         if (log->extents[i].last > index && log->extents[i].sequence < kept) {
@@ -40,7 +40,7 @@ static uint64_t first_kept(const struct dgraft_storage *storage, dgraft_index in
 }
 
 /* Returns the last entry that no segment from `kept` on holds. */
-static dgraft_index last_gone(const struct dgraft_log *log, uint64_t kept)
+static dgraft_index last_gone(const struct dgraft_log_index *log, uint64_t kept)
 {
     dgraft_index gone = log->base.index;
     for (size_t i = 0; i < log->extent_count; i++) {
@@ -53,7 +53,7 @@ static dgraft_index last_gone(const struct dgraft_log *log, uint64_t kept)
 
 void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
 {
-    struct dgraft_log *log = &storage->log;
+    struct dgraft_log_index *log = &storage->log;
     struct dgraft_dropping *dropping = &storage->dropping;
     const dgraft_index held = storage->snapshot.position.index;
     const uint64_t kept = first_kept(storage, index < held ? index : held);
@@ -66,7 +66,7 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
         return;
     }
     if (base.index > log->base.index) {
-        dgraft_log_drop(log, kept, base);
+        dgraft_log_index_drop(log, kept, base);
         dgraft_reader_restart(&storage->reader);
     }
     dropping->end = kept;

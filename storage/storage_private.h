@@ -72,7 +72,7 @@ struct dgraft_dropping {
 enum scrub_part { SCRUB_LOG = 0, SCRUB_SNAPSHOT = 1 };
 
 /* The check whether the newest snapshot is still intact. It opens the file by its name, as a start would. */
-struct dgraft_proof {
+struct dgraft_verification {
     struct dgraft_snapshot snapshot;
     int file; /* -1: the next step begins */
     void *hash;
@@ -91,7 +91,7 @@ struct dgraft_scrub {
     dgraft_index last;           /* planned: the last entry in force in that extent */
     struct dgraft_snapshot snapshot;
     bool snapshot_done;
-    struct dgraft_proof proof;
+    struct dgraft_verification verification;
     uint64_t passes;
     _Atomic uint64_t bytes;
 };
@@ -107,13 +107,13 @@ struct dgraft_storage {
     uint64_t successor; /* see struct dgraft_state_slot */
     bool joined;        /* see struct dgraft_state_slot */
     uint64_t birth;     /* see struct dgraft_state_slot */
-    uint64_t saved_birth;
+    uint64_t saved_fingerprint;
     bool forgot; /* when it was opened this time */
     dgraft_term term;
     dgraft_node_id vote;
     uint64_t saves;       /* version of the newest durable save */
     uint64_t saved_batch; /* the newest batch that this save records as durable; 0: not recorded */
-    struct dgraft_log log;
+    struct dgraft_log_index log;
     struct dgraft_reader reader;
     struct dgraft_plan plan; /* of the write under way; perform completes its batch */
     bool planned;
@@ -135,7 +135,7 @@ struct dgraft_storage {
     struct dgraft_draft drafts[2];
     struct dgraft_dropping dropping;
     struct dgraft_scrub scrub;
-    struct dgraft_proof proof; /* for dgraft_storage_snapshot_prove */
+    struct dgraft_verification verification; /* for dgraft_storage_snapshot_prove */
 
     struct dgraft_job job;
     struct dgraft_writer writer; /* only for the thread that performs writes */
@@ -152,14 +152,14 @@ enum dgraft_status dgraft_storage_poison(struct dgraft_storage *storage, struct 
 /* Syncs the directory's own name, and the names that formatting made. If formatting ended between renaming `state` and
  * syncing the names, the directory can be opened, but a power failure could remove it, with everything acknowledged
  * since. Returns 0 or a negative errno. */
-int dgraft_format_prove(struct dgraft_disk *disk);
+int dgraft_format_sync_names(struct dgraft_disk *disk);
 
-/* storage_mend.c: writes the readable records of damaged batches again. Returns OK, IO, FULL, NO_MEMORY. */
+/* storage_repair.c: writes the readable records of damaged batches again. Returns OK, IO, FULL, NO_MEMORY. */
 DGRAFT_MUST_USE enum dgraft_status
 dgraft_storage_salvage(struct dgraft_storage *storage, const struct dgraft_recovery *recovery, struct dgraft_why *why);
 
 /* Returns whether there are such records. */
-bool dgraft_storage_salvages(const struct dgraft_log *log, const struct dgraft_recovery *recovery);
+bool dgraft_storage_salvages(const struct dgraft_log_index *log, const struct dgraft_recovery *recovery);
 
 /* Finds an entry's term while the store is being opened. *term 0: the entry is known to be damaged, or not in the log.
  * Returns OK; or IO or NO_MEMORY if the entry, which recovery has read, cannot be read again: then nothing is known of
@@ -184,9 +184,10 @@ void dgraft_snapshots_close(struct dgraft_storage *storage);
 void dgraft_dropping_close(struct dgraft_storage *storage);
 
 /* Reads the next part of the newest snapshot, at most `most` bytes. Returns as dgraft_storage_snapshot_prove. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_proof_step(struct dgraft_proof *proof, struct dgraft_storage *storage,
-                                                     size_t most, bool *done, struct dgraft_why *why);
-void dgraft_proof_end(struct dgraft_proof *proof, struct dgraft_disk *disk);
+DGRAFT_MUST_USE enum dgraft_status dgraft_verification_step(struct dgraft_verification *verification,
+                                                            struct dgraft_storage *storage, size_t most, bool *done,
+                                                            struct dgraft_why *why);
+void dgraft_verification_end(struct dgraft_verification *verification, struct dgraft_disk *disk);
 
 void dgraft_scrub_init(struct dgraft_scrub *scrub, struct dgraft_disk *disk);
 void dgraft_scrub_close(struct dgraft_scrub *scrub);

@@ -108,7 +108,7 @@ static enum dgraft_status find_batch(struct dgraft_storage *storage, dgraft_inde
                                      struct dgraft_why *why)
 {
     struct dgraft_reader *reader = &storage->reader;
-    const struct dgraft_extent *extent = dgraft_log_extent(&storage->log, index);
+    const struct dgraft_extent *extent = dgraft_log_index_extent(&storage->log, index);
     if (extent == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND, "no entry of index %" PRIu64 " is in the log", index);
     }
@@ -266,7 +266,7 @@ enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_in
         uint32_t copied = 0;
         size_t taken = 0;
         if (status == DGRAFT_OK) {
-            const struct dgraft_extent *extent = dgraft_log_extent(&storage->log, first);
+            const struct dgraft_extent *extent = dgraft_log_index_extent(&storage->log, first);
             const dgraft_index end = extent->last < last ? extent->last : last;
             status = copy_batch(storage, &at, end, bytes + *used, size - *used, &copied, &taken, why);
         }
@@ -288,7 +288,7 @@ enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_in
 
 uint64_t dgraft_storage_bytes_after(const struct dgraft_storage *storage, dgraft_index index)
 {
-    return dgraft_log_bytes_after(&storage->log, index);
+    return dgraft_log_index_bytes_after(&storage->log, index);
 }
 
 /* Finds an entry's term. *term 0: the entry is damaged, or not in the log. Returns as find_record if the disk must be
@@ -296,8 +296,8 @@ uint64_t dgraft_storage_bytes_after(const struct dgraft_storage *storage, dgraft
 static enum dgraft_status find_term(struct dgraft_storage *storage, dgraft_index index, dgraft_term *term,
                                     struct dgraft_why *why)
 {
-    const struct dgraft_log *log = &storage->log;
-    *term = dgraft_log_term(log, index);
+    const struct dgraft_log_index *log = &storage->log;
+    *term = dgraft_log_index_term(log, index);
     if (*term != 0 || index <= log->base.index || index > log->last.index || dgraft_holes_have(&log->holes, index)) {
         return DGRAFT_OK;
     }
@@ -323,6 +323,6 @@ enum dgraft_status dgraft_storage_start_term(struct dgraft_storage *storage, dgr
         return status;
     }
     char name[DGRAFT_SEGMENT_NAME_BYTES];
-    dgraft_segment_name(dgraft_log_extent(&storage->log, index)->sequence, name);
+    dgraft_segment_name(dgraft_log_index_extent(&storage->log, index)->sequence, name);
     return dgraft_why_errno(why, &storage->disk, "read", name, -EIO);
 }

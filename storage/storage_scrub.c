@@ -10,7 +10,7 @@
 
 void dgraft_scrub_init(struct dgraft_scrub *scrub, struct dgraft_disk *disk)
 {
-    *scrub = (struct dgraft_scrub){.next = 1, .proof = {.file = -1}};
+    *scrub = (struct dgraft_scrub){.next = 1, .verification = {.file = -1}};
     dgraft_window_init(&scrub->window, disk, DGRAFT_SCRUB_BYTES);
 }
 
@@ -18,7 +18,7 @@ void dgraft_scrub_close(struct dgraft_scrub *scrub)
 {
     dgraft_disk_close(scrub->window.disk, scrub->window.file);
     dgraft_window_free(&scrub->window);
-    dgraft_proof_end(&scrub->proof, scrub->window.disk);
+    dgraft_verification_end(&scrub->verification, scrub->window.disk);
     scrub->window.file = -1;
     scrub->sequence = 0;
     scrub->cursor.valid = false;
@@ -28,13 +28,14 @@ void dgraft_scrub_close(struct dgraft_scrub *scrub)
 static bool plan_log(struct dgraft_storage *storage)
 {
     struct dgraft_scrub *scrub = &storage->scrub;
-    const struct dgraft_log *log = &storage->log;
+    const struct dgraft_log_index *log = &storage->log;
     scrub->next = scrub->next > log->base.index ? scrub->next : log->base.index + 1;
     const struct dgraft_hole *hole = dgraft_holes_from(&log->holes, scrub->next);
     for (; hole != NULL && hole->first <= scrub->next; hole = dgraft_holes_from(&log->holes, scrub->next)) {
         scrub->next = hole->last + 1; /* skip entries that are known to be damaged */
     }
-    const struct dgraft_extent *extent = scrub->next <= log->last.index ? dgraft_log_extent(log, scrub->next) : NULL;
+    const struct dgraft_extent *extent =
+        scrub->next <= log->last.index ? dgraft_log_index_extent(log, scrub->next) : NULL;
     if (extent == NULL) {
         return false;
     }
@@ -233,10 +234,10 @@ static enum dgraft_status check_log(struct dgraft_storage *storage, struct dgraf
 static enum dgraft_status check_snapshot(struct dgraft_storage *storage, struct dgraft_why *why)
 {
     struct dgraft_scrub *scrub = &storage->scrub;
-    const uint64_t before = scrub->proof.at;
+    const uint64_t before = scrub->verification.at;
     const enum dgraft_status status =
-        dgraft_proof_step(&scrub->proof, storage, DGRAFT_SCRUB_BYTES, &scrub->snapshot_done, why);
-    const uint64_t read = scrub->snapshot_done ? scrub->snapshot.size - before : scrub->proof.at - before;
+        dgraft_verification_step(&scrub->verification, storage, DGRAFT_SCRUB_BYTES, &scrub->snapshot_done, why);
+    const uint64_t read = scrub->snapshot_done ? scrub->snapshot.size - before : scrub->verification.at - before;
     if (status == DGRAFT_OK) {
         atomic_fetch_add_explicit(&scrub->bytes, read, memory_order_relaxed);
     }

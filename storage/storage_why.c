@@ -142,8 +142,8 @@ static const char *text_of(int error)
     return text != NULL ? text : "unknown error";
 }
 
-static enum dgraft_status say(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
-                              const char *name, int64_t error, const char *remedy)
+static enum dgraft_status describe_error(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
+                                         const char *name, int64_t error, const char *remedy)
 {
     char path[DGRAFT_DISK_PATH_BYTES];
     const int number = (int)-error;
@@ -159,15 +159,15 @@ static enum dgraft_status say(struct dgraft_why *why, const struct dgraft_disk *
 enum dgraft_status dgraft_why_errno(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
                                     const char *name, int64_t error)
 {
-    return say(why, disk, verb, name, error, remedy_of(status_of((int)-error)));
+    return describe_error(why, disk, verb, name, error, remedy_of(status_of((int)-error)));
 }
 
 enum dgraft_status dgraft_why_running(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
                                       const char *name, int64_t error)
 {
     const enum dgraft_status status = status_of((int)-error);
-    return say(why, disk, verb, name, error,
-               status == DGRAFT_STATUS_FULL ? "make room on this file system" : remedy_of(status));
+    return describe_error(why, disk, verb, name, error,
+                          status == DGRAFT_STATUS_FULL ? "make room on this file system" : remedy_of(status));
 }
 
 enum dgraft_status dgraft_storage_failed(struct dgraft_storage *storage, struct dgraft_why *why)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 /* Checks the position of entries that replace damaged ones. */
-static bool mends_well(const struct dgraft_storage *storage, const struct dgraft_storage_write *write)
+static bool valid_repair(const struct dgraft_storage *storage, const struct dgraft_storage_write *write)
 {
     const struct dgraft_hole *hole = dgraft_holes_from(&storage->log.holes, write->first);
     return write->restart == 0 && write->keep == storage->log.last.index && write->count > 0 && hole != NULL &&
@@ -16,9 +16,9 @@ static bool mends_well(const struct dgraft_storage *storage, const struct dgraft
 }
 
 /* Checks their terms against the entry after them, if its term is in memory. */
-static bool mends_fit(const struct dgraft_storage *storage, const struct dgraft_plan *plan)
+static bool repair_fits(const struct dgraft_storage *storage, const struct dgraft_plan *plan)
 {
-    const dgraft_term behind = dgraft_log_term(&storage->log, plan->last.index + 1);
+    const dgraft_term behind = dgraft_log_index_term(&storage->log, plan->last.index + 1);
     const struct dgraft_position last = storage->log.last;
     return plan->last.index == last.index ? plan->last.term == last.term : behind == 0 || plan->last.term <= behind;
 }
@@ -26,19 +26,19 @@ static bool mends_fit(const struct dgraft_storage *storage, const struct dgraft_
 /* Checks the last entry that a write keeps. */
 static bool keeps_well(const struct dgraft_storage *storage, const struct dgraft_storage_write *write)
 {
-    const struct dgraft_log *log = &storage->log;
+    const struct dgraft_log_index *log = &storage->log;
     if (write->restart != 0) { /* nothing but this snapshot holds the log's entries then */
         return dgraft_position_equal(storage->snapshot.position, (struct dgraft_position){write->keep, write->restart});
     }
     return write->keep >= log->base.index && write->keep <= log->last.index &&
-           (dgraft_log_term(log, write->keep) != 0 || !dgraft_holes_have(&log->holes, write->keep));
+           (dgraft_log_index_term(log, write->keep) != 0 || !dgraft_holes_have(&log->holes, write->keep));
 }
 
 /* Returns that entry's term; 0: unknown, because the log remembers only the newest terms, and planning reads no file.
  * If the entry becomes the last one, the caller has said its term. */
 static dgraft_term kept_term(const struct dgraft_storage *storage, const struct dgraft_storage_write *write)
 {
-    const dgraft_term known = write->restart != 0 ? write->restart : dgraft_log_term(&storage->log, write->keep);
+    const dgraft_term known = write->restart != 0 ? write->restart : dgraft_log_index_term(&storage->log, write->keep);
     return known == 0 && write->count == 0 ? write->last.term : known;
 }
 
@@ -75,7 +75,8 @@ static enum dgraft_status plan_entries(struct dgraft_plan *plan, const struct dg
 static enum dgraft_status plan_log(struct dgraft_storage *storage, const struct dgraft_storage_write *write)
 {
     struct dgraft_plan *plan = &storage->plan;
-    if (!keeps_well(storage, write) || (write->mends ? !mends_well(storage, write) : write->first != write->keep + 1) ||
+    if (!keeps_well(storage, write) ||
+        (write->mends ? !valid_repair(storage, write) : write->first != write->keep + 1) ||
         (write->count > 0 && (write->entries == NULL || write->records == NULL))) {
         return DGRAFT_STATUS_MISUSE;
     }
@@ -83,7 +84,7 @@ static enum dgraft_status plan_log(struct dgraft_storage *storage, const struct 
     uint64_t given = 0;
     dgraft_plan_begin(plan, write->keep, kept_term(storage, write));
     if (write->mends) {
-        plan->last = (struct dgraft_position){write->first - 1, dgraft_log_term(&storage->log, write->first - 1)};
+        plan->last = (struct dgraft_position){write->first - 1, dgraft_log_index_term(&storage->log, write->first - 1)};
         plan->batch.mends = true; /* this determines how much memory is reserved */
     }
     const enum dgraft_status status = plan_entries(plan, write, &wanted);
@@ -95,10 +96,10 @@ static enum dgraft_status plan_log(struct dgraft_storage *storage, const struct 
     }
     const struct dgraft_position last = write->mends ? storage->log.last : plan->last;
     if (wanted != given || write->commit > last.index || write->membership > last.index ||
-        !dgraft_position_equal(write->last, last) || (write->mends && !mends_fit(storage, plan))) {
+        !dgraft_position_equal(write->last, last) || (write->mends && !repair_fits(storage, plan))) {
         return DGRAFT_STATUS_MISUSE;
     }
-    return dgraft_log_reserve(&storage->log, plan) ? DGRAFT_OK : DGRAFT_STATUS_NO_MEMORY;
+    return dgraft_log_index_reserve(&storage->log, plan) ? DGRAFT_OK : DGRAFT_STATUS_NO_MEMORY;
 }
 
 static enum dgraft_status plan_pieces(struct dgraft_job *job, const struct iovec *records, size_t count)
@@ -160,7 +161,7 @@ enum dgraft_status dgraft_storage_prepare(struct dgraft_storage *storage, const 
     /* A mark says that everything before it was durable, but could be damaged together with it, so `state` records
      * this, too. */
     const bool marks = write->log && write->count == 0 && write->restart == 0 && write->keep == storage->log.last.index;
-    job->state = write->state || (write->log && storage->saved_birth != storage->birth) ||
+    job->state = write->state || (write->log && storage->saved_fingerprint != storage->birth) ||
                  (marks && storage->saved_batch != storage->log.newest.number);
     job->log = write->log;
     job->done = false;
@@ -232,7 +233,7 @@ enum dgraft_status dgraft_storage_complete(struct dgraft_storage *storage, struc
     if (job->state) {
         storage->saves = job->slot.version;
         storage->saved_batch = job->slot.batch;
-        storage->saved_birth = job->slot.birth;
+        storage->saved_fingerprint = job->slot.birth;
         storage->term = job->slot.term;
         storage->vote = job->slot.vote;
         storage->marked = false;
@@ -243,7 +244,7 @@ enum dgraft_status dgraft_storage_complete(struct dgraft_storage *storage, struc
         if (batch->keep < storage->log.last.index || batch->restart || batch->mends) {
             dgraft_reader_restart(&storage->reader);
         }
-        dgraft_log_apply(&storage->log, &storage->plan);
+        dgraft_log_index_apply(&storage->log, &storage->plan);
         dgraft_reader_forget(&storage->reader);
         storage->wall_clock_ns = batch->wall_clock_ns;
         storage->segments = storage->plan.sequence;
@@ -306,7 +307,7 @@ bool dgraft_storage_ran_full(const struct dgraft_storage *storage)
 
 bool dgraft_storage_room_again(const struct dgraft_storage *storage)
 {
-    return dgraft_storage_ran_full(storage) && atomic_load(&storage->writer.room_again);
+    return dgraft_storage_ran_full(storage) && atomic_load(&storage->writer.space_freed);
 }
 
 bool dgraft_storage_fill(struct dgraft_storage *storage)

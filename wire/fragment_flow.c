@@ -3,26 +3,26 @@
 
 #include <assert.h>
 
-#define UNITS_LEAST        4u /* so that later datagrams reveal a loss, even if some of them are lost, too */
-#define UNITS_UNHEARD      2u /* after a timeout, until something is acknowledged */
-#define DOUBLINGS_DOUBTFUL 2u
-#define DOUBLINGS_MAX      7u
-#define WAIT_FACTOR_MAX    32u /* times the first wait */
-#define WINDOWS_PER_MS     4u
-#define WINDOWS_MAX        128u
-#define PACE_LEAST         (16u * 1024)
-#define QUEUE_LEAST_NS     UINT64_C(250000) /* shorter delays are those of processes, not of a link */
-#define QUEUED_TRIPS_MAX   8u
-#define SINGLY_UNITS       16u
-#define OVERFLOW_LOSSES    4u   /* so many in one round trip show an overflow on a long path */
-#define OVERFLOW_UNITS     512u /* so many must arrive before an overflow is forgotten */
-#define GROWTH_UNITS       48u  /* until then, the window grows by one only after at least this many */
-#define ARRIVE_FOR_LOSS    50u  /* datagrams: radio links and busy switches lose up to 2 % however little is sent */
-#define LOSSES_FIRST       2u
-#define LOSSES_MAX         8u  /* and the share of a whole window */
-#define REORDER_SHARE      16u /* each loss takes this share of the time for reordering */
-#define LATE_LEAST_NS      UINT64_C(1000000)
-#define LATE_UNMEASURED    UINT64_C(1000000000)
+#define UNITS_LEAST       4u /* so that later datagrams reveal a loss, even if some of them are lost, too */
+#define UNITS_UNHEARD     2u /* after a timeout, until something is acknowledged */
+#define DOUBLINGS_SUSPECT 2u
+#define DOUBLINGS_MAX     7u
+#define WAIT_FACTOR_MAX   32u /* times the first wait */
+#define WINDOWS_PER_MS    4u
+#define WINDOWS_MAX       128u
+#define PACE_LEAST        (16u * 1024)
+#define QUEUE_LEAST_NS    UINT64_C(250000) /* shorter delays are those of processes, not of a link */
+#define QUEUED_TRIPS_MAX  8u
+#define SINGLY_UNITS      16u
+#define OVERFLOW_LOSSES   4u   /* so many in one round trip show an overflow on a long path */
+#define OVERFLOW_UNITS    512u /* so many must arrive before an overflow is forgotten */
+#define GROWTH_UNITS      48u  /* until then, the window grows by one only after at least this many */
+#define ARRIVE_FOR_LOSS   50u  /* datagrams: radio links and busy switches lose up to 2 % however little is sent */
+#define LOSSES_FIRST      2u
+#define LOSSES_MAX        8u  /* and the share of a whole window */
+#define REORDER_SHARE     16u /* each loss takes this share of the time for reordering */
+#define LATE_LEAST_NS     UINT64_C(1000000)
+#define LATE_UNMEASURED   UINT64_C(1000000000)
 
 static size_t larger(size_t a, size_t b)
 {
@@ -46,10 +46,10 @@ static size_t window_now(const struct dgraft_flow *flow, const struct dgraft_flo
     return smaller(flow->window_bytes, larger(flow->limit_bytes, bounds->unit_bytes));
 }
 
-size_t dgraft_flow_room(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
+size_t dgraft_flow_available(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
     const size_t window = window_now(flow, bounds);
-    return window > flow->on_the_way_bytes ? window - flow->on_the_way_bytes : 0;
+    return window > flow->in_flight_bytes ? window - flow->in_flight_bytes : 0;
 }
 
 /* The mean round trip would not tell: a lost acknowledgement raises it, too. */
@@ -84,7 +84,7 @@ void dgraft_flow_init(struct dgraft_flow *flow, const struct dgraft_flow_bounds 
 
 void dgraft_flow_idle(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
-    assert(flow->on_the_way_bytes == 0);
+    assert(flow->in_flight_bytes == 0);
     flow->window_bytes = smaller(flow->window_bytes, window_first(bounds));
     flow->silences = 0;
     flow->reorder_ns = 0;
@@ -98,13 +98,13 @@ void dgraft_flow_anew(struct dgraft_flow *flow)
 
 void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, size_t bytes)
 {
-    assert(bytes <= flow->on_the_way_bytes);
+    assert(bytes <= flow->in_flight_bytes);
     /* A window that was not used says nothing about the path [RFC 7661]. */
     const bool used =
-        flow->on_the_way_bytes * (flow->window_bytes < flow->threshold_bytes ? 4 : 2) >= flow->window_bytes;
+        flow->in_flight_bytes * (flow->window_bytes < flow->threshold_bytes ? 4 : 2) >= flow->window_bytes;
     flow->overflow_bytes -= smaller(bytes, flow->overflow_bytes);
     flow->lossy_bytes -= smaller(bytes, flow->lossy_bytes);
-    flow->on_the_way_bytes -= bytes;
+    flow->in_flight_bytes -= bytes;
     flow->arrived_bytes =
         smaller(flow->arrived_bytes + bytes, LOSSES_MAX * ARRIVE_FOR_LOSS * bounds->unit_bytes + flow->window_bytes);
     if (!used) {
@@ -196,7 +196,7 @@ void dgraft_flow_timed_out(struct dgraft_flow *flow, const struct dgraft_flow_bo
     }
     shrink(flow, bounds);
     flow->window_bytes = smaller(flow->window_bytes, UNITS_UNHEARD * bounds->unit_bytes);
-    flow->on_the_way_bytes = 0;
+    flow->in_flight_bytes = 0;
     dgraft_flow_probed(flow);
 }
 
@@ -243,8 +243,8 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
     } else {
         flow->queued_trips -= flow->queued_trips > 0 ? 1 : 0;
     }
-    const dgraft_time_ns sure_ns = flow->doubtful ? flow->sure_ns : flow->smoothed_ns != 0 ? flow->wait_ns : 0;
-    if (flow->smoothed_ns == 0 || (flow->doubtful && prompt)) {
+    const dgraft_time_ns sure_ns = flow->suspect ? flow->sure_ns : flow->smoothed_ns != 0 ? flow->wait_ns : 0;
+    if (flow->smoothed_ns == 0 || (flow->suspect && prompt)) {
         flow->smoothed_ns = trip_ns > 0 ? trip_ns : 1;
         flow->variation_ns = trip_ns / 2;
     } else {
@@ -257,9 +257,9 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
     const dgraft_time_ns least = bounds->retry_ns / 4;
     const dgraft_time_ns wait = flow->smoothed_ns + 4 * flow->variation_ns;
     flow->wait_ns = wait < least ? least : wait;
-    flow->doubtful = !prompt && (flow->doubtful || flow->doublings >= DOUBLINGS_DOUBTFUL);
+    flow->suspect = !prompt && (flow->suspect || flow->doublings >= DOUBLINGS_SUSPECT);
     flow->doublings = 0;
-    flow->sure_ns = flow->doubtful ? sure_ns : 0;
+    flow->sure_ns = flow->suspect ? sure_ns : 0;
 }
 
 dgraft_time_ns dgraft_flow_late(const struct dgraft_flow *flow)

@@ -18,8 +18,8 @@ struct dgraft_flow {
     size_t threshold_bytes; /* below this the window triples in each round trip, above it grows by one unit */
     size_t overflow_bytes;  /* not 0: a short queue has overflowed; the window grows slowly until so many more arrive */
     size_t lossy_bytes;     /* not 0: the link loses datagrams by itself; this holds until so many more arrive */
-    size_t on_the_way_bytes; /* in flight: sent, and neither acknowledged nor regarded as lost */
-    uint64_t next_order;     /* number of the next datagram; each one sent gets a new number */
+    size_t in_flight_bytes; /* in flight: sent, and neither acknowledged nor regarded as lost */
+    uint64_t next_order;    /* number of the next datagram; each one sent gets a new number */
     uint64_t recovery_order; /* losses of earlier datagrams belong to a loss for which the window has already shrunk */
     size_t arrived_bytes;    /* acknowledged lately; each tolerated loss takes its share */
     uint64_t reduced_order;  /* datagrams before this one were regarded as lost when the window last shrank */
@@ -35,7 +35,7 @@ struct dgraft_flow {
     dgraft_time_ns wait_ns; /* how long to wait for an acknowledgement, before doubling */
     uint32_t doublings;     /* how often the wait was doubled since a round trip was last measured */
     uint64_t probe_order;   /* datagrams from this one on were sent after the last timeout */
-    bool doubtful;          /* the round trip was measured while the receiver was silent for long */
+    bool suspect;           /* the round trip was measured while the receiver was silent for long */
     dgraft_time_ns sure_ns; /* then the wait from before, which holds until the next timeout; 0: use wait_ns */
     uint32_t silences;      /* timeouts in a row */
 };
@@ -47,7 +47,7 @@ size_t dgraft_flow_most(const struct dgraft_flow *flow, const struct dgraft_flow
 bool dgraft_flow_queued(const struct dgraft_flow *flow);
 
 /* Returns how many more bytes may be sent. */
-size_t dgraft_flow_room(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
+size_t dgraft_flow_available(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
 
 void dgraft_flow_init(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds);
 

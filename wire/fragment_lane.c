@@ -63,13 +63,13 @@ static void remove_message(struct dgraft_fragments *fragments, struct dgraft_lan
         if (message->pieces[i].state != ACKNOWLEDGED) {
             lane->unacknowledged_bytes -= bytes;
         }
-        if (message->pieces[i].state == ON_THE_WAY) {
-            lane->flow.on_the_way_bytes -= bytes;
+        if (message->pieces[i].state == IN_FLIGHT) {
+            lane->flow.in_flight_bytes -= bytes;
         }
     }
     lane->memory_bytes -= message->memory_bytes;
     fragments->stats.outgoing_bytes -= message->memory_bytes;
-    fragments->stranger_outgoing_bytes -= lane->peer ? 0 : message->memory_bytes;
+    fragments->non_peer_outgoing_bytes -= lane->peer ? 0 : message->memory_bytes;
     free(message->image);
     free(message);
 }
@@ -103,7 +103,7 @@ static bool seems_gone(const struct dgraft_lane *lane)
     return !lane->peer && lane->first != NULL && lane->flow.silences >= SILENCES_GONE;
 }
 
-bool dgraft_lane_gone_gives_way(struct dgraft_fragments *fragments)
+bool dgraft_lane_evict_gone(struct dgraft_fragments *fragments)
 {
     struct dgraft_lane *lane = fragments->lanes;
     while (lane != NULL && !seems_gone(lane)) {
@@ -121,15 +121,15 @@ bool dgraft_lane_gone_gives_way(struct dgraft_fragments *fragments)
 static bool forget_lane(struct dgraft_fragments *fragments, bool for_peer)
 {
     struct dgraft_lane **idle = NULL;
-    struct dgraft_lane **stranger = NULL;
+    struct dgraft_lane **non_peer = NULL;
     for (struct dgraft_lane **at = &fragments->lanes; *at != NULL; at = &(*at)->next) {
         if ((*at)->first == NULL || (idle == NULL && seems_gone(*at))) {
             idle = at;
         } else if (!(*at)->peer) {
-            stranger = at;
+            non_peer = at;
         }
     }
-    struct dgraft_lane **victim = idle != NULL ? idle : for_peer ? stranger : NULL;
+    struct dgraft_lane **victim = idle != NULL ? idle : for_peer ? non_peer : NULL;
     if (victim == NULL) {
         return false;
     }

@@ -9,7 +9,7 @@
 /* How many delivered messages are remembered: as many as a leader has chunks of a snapshot in flight. */
 #define DELIVERED_MAX 4u
 
-enum piece_state { UNSENT = 0, ON_THE_WAY = 1, LOST = 2, ACKNOWLEDGED = 3 };
+enum piece_state { UNSENT = 0, IN_FLIGHT = 1, LOST = 2, ACKNOWLEDGED = 3 };
 
 struct piece {
     dgraft_time_ns sent_at_ns;
@@ -45,7 +45,7 @@ struct outgoing {
 /* A message that was completely acknowledged. */
 struct delivered {
     uint64_t key;
-    dgraft_time_ns settled_ns; /* if the peer asks for it again after this time, it did not get it */
+    dgraft_time_ns ack_due_ns; /* if the peer asks for it again after this time, it did not get it */
 };
 
 /* The messages to one address, and the state of the path to it. */
@@ -91,7 +91,7 @@ void dgraft_lane_end_message(struct dgraft_fragments *fragments, struct dgraft_l
 void dgraft_lane_give_up(struct dgraft_fragments *fragments, struct dgraft_lane *lane);
 
 /* Drops the messages to a stranger that seems gone. Returns false if no stranger does. */
-bool dgraft_lane_gone_gives_way(struct dgraft_fragments *fragments);
+bool dgraft_lane_evict_gone(struct dgraft_fragments *fragments);
 
 /* Adds a lane for an address. Returns OK, BUSY or NO_MEMORY. */
 enum dgraft_status dgraft_lane_add(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,

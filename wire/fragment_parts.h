@@ -27,13 +27,13 @@ struct dgraft_fragments {
     dgraft_time_ns crowded_until_ns; /* a lane has overflowed a queue a moment before this time */
     dgraft_time_ns queued_until_ns;  /* a lane has met a queue a moment before this time */
     dgraft_time_ns quiet_ns;         /* the last time that a message began while no other was under way */
-    size_t stranger_outgoing_bytes;  /* memory for messages being sent to addresses that are not peers' */
+    size_t non_peer_outgoing_bytes;  /* memory for messages being sent to addresses that are not peers' */
 
     /* Receiving. */
     struct dgraft_source *sources; /* the one heard last is first */
     uint32_t source_count;
     struct dgraft_incoming *incoming; /* the newest is first */
-    size_t stranger_bytes;            /* memory for messages being received from addresses that are not peers' */
+    size_t non_peer_bytes;            /* memory for messages being received from addresses that are not peers' */
     uint32_t acks_due;
 };
 

@@ -6,22 +6,22 @@
 #define PERIOD_NS   UINT64_C(8000000000)
 #define RECENTLY_NS UINT64_C(1000000000)
 
-void dgraft_path_renew(struct dgraft_path *path, dgraft_time_ns now_ns)
+void dgraft_path_remeasure(struct dgraft_path *path, dgraft_time_ns now_ns)
 {
-    path->renew_ns = now_ns;
+    path->remeasure_ns = now_ns;
     path->draining = false;
 }
 
 void dgraft_path_measured(struct dgraft_path *path, dgraft_time_ns now_ns, dgraft_time_ns trip_ns)
 {
-    const bool renews = path->renew_ns != 0 && now_ns - trip_ns >= path->renew_ns;
+    const bool remeasures = path->remeasure_ns != 0 && now_ns - trip_ns >= path->remeasure_ns;
     const bool new_period = now_ns / PERIOD_NS != path->measured_ns / PERIOD_NS;
-    if (renews || path->delivery.base_ns == 0 || trip_ns < path->delivery.base_ns) {
+    if (remeasures || path->delivery.base_ns == 0 || trip_ns < path->delivery.base_ns) {
         path->delivery.base_ns = trip_ns > 0 ? trip_ns : 1;
-        path->renew_ns = 0;
+        path->remeasure_ns = 0;
         path->draining = false;
     } else if (new_period && path->queued_ns != 0 && now_ns - path->queued_ns < RECENTLY_NS) {
-        path->renew_ns = now_ns + 1;
+        path->remeasure_ns = now_ns + 1;
         path->draining = true;
     }
     path->measured_ns = now_ns;
@@ -36,7 +36,7 @@ size_t dgraft_path_window(const struct dgraft_path *path)
         return 0;
     }
     /* A slow path may share that queue without noticing, if its base was measured behind the others' first window. */
-    const bool slow = path->delivery.recent_bytes < path->bounds.doubtful_bytes;
+    const bool slow = path->delivery.recent_bytes < path->bounds.burst_bytes;
     const bool queued = (path->queued_ns != 0 && path->queued_ns == path->measured_ns) || (slow && path->beside_queue);
     return dgraft_delivery_window(&path->delivery, &path->bounds,
                                   queued ? DGRAFT_DELIVERY_STEADY : DGRAFT_DELIVERY_GROWING);

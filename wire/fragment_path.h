@@ -12,15 +12,15 @@
 struct dgraft_path {
     struct dgraft_delivery delivery;
     struct dgraft_delivery_bounds bounds;
-    dgraft_time_ns renew_ns;    /* a datagram sent at this time or later measures the base anew; 0: none does */
-    dgraft_time_ns measured_ns; /* when the last round trip was measured */
-    dgraft_time_ns queued_ns;   /* when the last one was measured that had waited in a queue; 0: never */
-    bool beside_queue;          /* some path of this node has recently met a queue: set by the owner */
-    bool draining;              /* one datagram is sent at a time, until the base is measured anew */
+    dgraft_time_ns remeasure_ns; /* a datagram sent at this time or later measures the base anew; 0: none does */
+    dgraft_time_ns measured_ns;  /* when the last round trip was measured */
+    dgraft_time_ns queued_ns;    /* when the last one was measured that had waited in a queue; 0: never */
+    bool beside_queue;           /* some path of this node has recently met a queue: set by the owner */
+    bool draining;               /* one datagram is sent at a time, until the base is measured anew */
 };
 
 /* Lets the next datagram measure the base anew. Call it if nothing is in flight to any address. */
-void dgraft_path_renew(struct dgraft_path *path, dgraft_time_ns now_ns);
+void dgraft_path_remeasure(struct dgraft_path *path, dgraft_time_ns now_ns);
 
 /* Handles a round trip that has just ended. */
 void dgraft_path_measured(struct dgraft_path *path, dgraft_time_ns now_ns, dgraft_time_ns trip_ns);

@@ -114,7 +114,7 @@ static void remove_incoming(struct dgraft_fragments *fragments, struct dgraft_in
     incoming->source->incoming_count--;
     fragments->stats.incoming_bytes -= incoming->memory_bytes;
     if (!incoming->source->peer) {
-        fragments->stranger_bytes -= incoming->memory_bytes;
+        fragments->non_peer_bytes -= incoming->memory_bytes;
     }
     if (incoming->ack_due) {
         fragments->acks_due--;
@@ -124,18 +124,18 @@ static void remove_incoming(struct dgraft_fragments *fragments, struct dgraft_in
 }
 
 /* Whose message may be dropped to make room for a new one. */
-enum give_way { SAME_ADDRESS, ANY_STRANGER, SILENT_STRANGER, SILENT };
+enum eviction { SAME_ADDRESS, ANY_NON_PEER, SILENT_NON_PEER, SILENT };
 
-static bool may_give_way(const struct dgraft_fragments *fragments, const struct dgraft_incoming *incoming,
-                         enum give_way rule, const struct dgraft_address *address, dgraft_time_ns now_ns)
+static bool may_evict(const struct dgraft_fragments *fragments, const struct dgraft_incoming *incoming,
+                      enum eviction rule, const struct dgraft_address *address, dgraft_time_ns now_ns)
 {
     const bool silent = now_ns - incoming->heard_ns >= SILENT_RETRIES * fragments->options.retry_ns;
     switch (rule) {
     case SAME_ADDRESS:
         return dgraft_address_equal(&incoming->source->address, address);
-    case ANY_STRANGER:
+    case ANY_NON_PEER:
         return !incoming->source->peer;
-    case SILENT_STRANGER:
+    case SILENT_NON_PEER:
         return !incoming->source->peer && silent;
     case SILENT:
         return silent;
@@ -144,13 +144,12 @@ static bool may_give_way(const struct dgraft_fragments *fragments, const struct 
 }
 
 /* Drops the message that was heard least recently among those that the rule allows. Returns false if there is none. */
-static bool give_way(struct dgraft_fragments *fragments, enum give_way rule, const struct dgraft_address *address,
-                     dgraft_time_ns now_ns)
+static bool evict(struct dgraft_fragments *fragments, enum eviction rule, const struct dgraft_address *address,
+                  dgraft_time_ns now_ns)
 {
     struct dgraft_incoming *victim = NULL;
     for (struct dgraft_incoming *at = fragments->incoming; at != NULL; at = at->next) {
-        if (may_give_way(fragments, at, rule, address, now_ns) &&
-            (victim == NULL || at->heard_ns <= victim->heard_ns)) {
+        if (may_evict(fragments, at, rule, address, now_ns) && (victim == NULL || at->heard_ns <= victim->heard_ns)) {
             victim = at;
         }
     }
@@ -161,11 +160,11 @@ static bool give_way(struct dgraft_fragments *fragments, enum give_way rule, con
 }
 
 /* Drops a message to make room for one from another address: any stranger's for a peer's, otherwise a silent one. */
-static bool another_gives_way(struct dgraft_fragments *fragments, const struct dgraft_address *address, bool peer,
-                              dgraft_time_ns now_ns)
+static bool evict_another(struct dgraft_fragments *fragments, const struct dgraft_address *address, bool peer,
+                          dgraft_time_ns now_ns)
 {
-    return (peer && give_way(fragments, ANY_STRANGER, address, now_ns)) ||
-           give_way(fragments, peer ? SILENT : SILENT_STRANGER, address, now_ns);
+    return (peer && evict(fragments, ANY_NON_PEER, address, now_ns)) ||
+           evict(fragments, peer ? SILENT : SILENT_NON_PEER, address, now_ns);
 }
 
 static uint32_t count_of(const struct dgraft_fragments *fragments, const struct dgraft_address *address)
@@ -178,8 +177,8 @@ static uint32_t count_of(const struct dgraft_fragments *fragments, const struct 
 }
 
 /* Makes room for a message of this size. Returns false if no other message may be dropped. */
-static bool make_room(struct dgraft_fragments *fragments, const struct dgraft_address *address, bool peer,
-                      size_t need_bytes, dgraft_time_ns now_ns)
+static bool make_space(struct dgraft_fragments *fragments, const struct dgraft_address *address, bool peer,
+                       size_t need_bytes, dgraft_time_ns now_ns)
 {
     const size_t all = fragments->options.incoming_bytes_max;
     const size_t share = all / 2 > need_bytes ? all / 2 : need_bytes; /* one message of a stranger always fits */
@@ -187,17 +186,17 @@ static bool make_room(struct dgraft_fragments *fragments, const struct dgraft_ad
         return false;
     }
     while (count_of(fragments, address) >= fragments->options.incoming_per_source) {
-        if (!give_way(fragments, SAME_ADDRESS, address, now_ns)) {
+        if (!evict(fragments, SAME_ADDRESS, address, now_ns)) {
             return false;
         }
     }
-    while (!peer && fragments->stranger_bytes > share - need_bytes) {
-        if (!give_way(fragments, SILENT_STRANGER, address, now_ns)) {
+    while (!peer && fragments->non_peer_bytes > share - need_bytes) {
+        if (!evict(fragments, SILENT_NON_PEER, address, now_ns)) {
             return false;
         }
     }
     while (fragments->stats.incoming_bytes > all - need_bytes) {
-        if (!another_gives_way(fragments, address, peer, now_ns)) {
+        if (!evict_another(fragments, address, peer, now_ns)) {
             return false;
         }
     }
@@ -210,7 +209,7 @@ static struct dgraft_source *add_source(struct dgraft_fragments *fragments, cons
                                         uint64_t stream, bool peer, dgraft_time_ns now_ns)
 {
     while (fragments->source_count >= SOURCES_MAX && !forget_source(fragments)) {
-        if (!another_gives_way(fragments, address, peer, now_ns)) {
+        if (!evict_another(fragments, address, peer, now_ns)) {
             return NULL;
         }
     }
@@ -246,7 +245,7 @@ static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_
     const size_t words = (piece->count + 63u) / 64u;
     const size_t struct_bytes = sizeof(struct dgraft_incoming) + words * sizeof(uint64_t);
     const size_t memory_bytes = struct_bytes + sizeof(struct dgraft_buffer) + piece->message_bytes;
-    if (!make_room(fragments, address, peer, memory_bytes, now_ns)) {
+    if (!make_space(fragments, address, peer, memory_bytes, now_ns)) {
         return NULL;
     }
     struct dgraft_source *source = find_source(fragments, address, piece->stream);
@@ -280,7 +279,7 @@ static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_
     source->incoming_count++;
     fragments->stats.incoming_bytes += memory_bytes;
     if (!source->peer) {
-        fragments->stranger_bytes += memory_bytes;
+        fragments->non_peer_bytes += memory_bytes;
     }
     dgraft_fragments_wake_by(fragments, now_ns + fragments->options.give_up_ns);
     return incoming;

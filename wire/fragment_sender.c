@@ -20,12 +20,12 @@
 #define PROBES            2u
 #define SILENCES_NARROW   3u
 #define SILENCES_LAST     16u /* timeouts in a row after which a client's messages are dropped: 6 to 10 seconds */
-#define STRANGER_GIVE_UPS 12u /* a message to a client may take this many times give_up_ns */
+#define NON_PEER_GIVE_UPS 12u /* a message to a client may take this many times give_up_ns */
 #define IDLE_NS           (UINT64_C(1000) * 1000 * 1000)
 #define CROWDED_NS        (UINT64_C(1000) * 1000 * 1000)
 #define CATCH_UP_NS       (UINT64_C(4) * 1000 * 1000)
 #define PACE_NS           (UINT64_C(1000) * 1000)
-#define SETTLE_SHARE      10u /* of give_up_ns: the longest wait for the answer to a message that was slow to send */
+#define ACK_WAIT_SHARE    10u /* of give_up_ns: the longest wait for the answer to a message that was slow to send */
 #define WRITE_NS_PER_BYTE 16u /* the speed of a slow disk: while a receiver writes a message, it does not answer */
 
 /* A range of consecutive pieces. */
@@ -87,9 +87,9 @@ static uint32_t next_turn(const struct dgraft_lane *lane, uint32_t active)
     return 1 + (uint32_t)(lane->round_bytes / ROUND_BYTES % (active - 1));
 }
 
-/* Finds the next pieces of a message to send within `room` bytes: lost ones first, then unsent ones. */
+/* Finds the next pieces of a message to send within `space` bytes: lost ones first, then unsent ones. */
 static struct run next_run(const struct dgraft_fragments *fragments, const struct dgraft_lane *lane,
-                           const struct outgoing *message, size_t room)
+                           const struct outgoing *message, size_t space)
 {
     const bool again = message->lost_count > 0;
     struct run run = {.first = again ? message->base : message->unsent};
@@ -101,12 +101,12 @@ static struct run next_run(const struct dgraft_fragments *fragments, const struc
     } else {
         const size_t window = dgraft_flow_most(&lane->flow, &lane->bounds);
         const size_t left = window > lane->unacknowledged_bytes ? window - lane->unacknowledged_bytes : 0;
-        room = room < left ? room : left;
+        space = space < left ? space : left;
         end = end - message->base > fragments->span ? message->base + fragments->span : end;
     }
     for (uint32_t i = run.first; i < end && run.count < BURST_COUNT_MAX; i++) {
         const uint32_t bytes = datagram_bytes(message, i);
-        if (bytes > room - run.bytes || (run.count > 0 && run.bytes + bytes > BURST_BYTES_MAX) ||
+        if (bytes > space - run.bytes || (run.count > 0 && run.bytes + bytes > BURST_BYTES_MAX) ||
             (again && message->pieces[i].state != LOST)) {
             break;
         }
@@ -133,12 +133,12 @@ static void send_run(struct dgraft_fragments *fragments, struct dgraft_lane *lan
             piece->first_at_ns = now_ns;
             piece->first_order = lane->flow.next_order;
         }
-        piece->state = ON_THE_WAY;
+        piece->state = IN_FLIGHT;
         piece->sent_at_ns = now_ns;
         piece->order = lane->flow.next_order++;
     }
     fragments->stats.pieces_sent += run->count;
-    lane->flow.on_the_way_bytes += run->bytes;
+    lane->flow.in_flight_bytes += run->bytes;
     const struct iovec span = {.iov_base = message->image + run->first * unit, .iov_len = run->bytes};
     const struct dgraft_outgoing outgoing = {.address = lane->address,
                                              .class_ = DGRAFT_SEND_ONE_WAY,
@@ -163,21 +163,21 @@ static dgraft_time_ns ack_wait(const struct dgraft_lane *lane)
     if (flow->smoothed_ns == 0 || flow->overflow_bytes != 0 || flow->lossy_bytes != 0) {
         return wait_ns;
     }
-    const dgraft_time_ns queued_ns = dgraft_delivery_wait(&lane->path.delivery, flow->on_the_way_bytes);
+    const dgraft_time_ns queued_ns = dgraft_delivery_wait(&lane->path.delivery, flow->in_flight_bytes);
     return wait_ns > queued_ns ? wait_ns : queued_ns;
 }
 
 /* Returns how many bytes the window and the pace allow now. */
-static size_t room_now(struct dgraft_fragments *fragments, const struct dgraft_lane *lane, dgraft_time_ns now_ns)
+static size_t sendable_now(struct dgraft_fragments *fragments, const struct dgraft_lane *lane, dgraft_time_ns now_ns)
 {
     if (lane->pace_ns > now_ns + PACE_NS) {
         dgraft_fragments_wake_by(fragments, lane->pace_ns - PACE_NS);
         return 0;
     }
-    const size_t room = dgraft_flow_room(&lane->flow, &lane->bounds);
+    const size_t space = dgraft_flow_available(&lane->flow, &lane->bounds);
     const size_t pace = dgraft_flow_singly(&lane->flow, &lane->bounds) ? 0 : dgraft_flow_pace(&lane->flow);
     const size_t burst = pace > lane->bounds.unit_bytes ? pace : lane->bounds.unit_bytes;
-    return room < burst ? room : burst;
+    return space < burst ? space : burst;
 }
 
 /* Counts bytes that were sent against the pace. A sender whose turns come late on a busy host may catch up a little. */
@@ -191,10 +191,10 @@ static void count_paced(struct dgraft_lane *lane, dgraft_time_ns now_ns, size_t 
 }
 
 /* Sends as much as the window allows. */
-static void pump(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns)
+static void send_window(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns)
 {
     struct dgraft_flow *flow = &lane->flow;
-    if (flow->on_the_way_bytes == 0 && now_ns - lane->used_ns > IDLE_NS) {
+    if (flow->in_flight_bytes == 0 && now_ns - lane->used_ns > IDLE_NS) {
         dgraft_flow_idle(flow, &lane->bounds);
     }
     lane->path.beside_queue = now_ns < fragments->queued_until_ns;
@@ -207,11 +207,11 @@ static void pump(struct dgraft_fragments *fragments, struct dgraft_lane *lane, d
         struct outgoing *message = active_message(lane, first);
         more = false;
         for (uint32_t i = 0; i < active && !more; i++) {
-            size_t room = room_now(fragments, lane, now_ns);
-            if (active > 1 && room > turn) {
-                room = turn;
+            size_t space = sendable_now(fragments, lane, now_ns);
+            if (active > 1 && space > turn) {
+                space = turn;
             }
-            const struct run run = next_run(fragments, lane, message, room);
+            const struct run run = next_run(fragments, lane, message, space);
             if (run.count > 0) {
                 send_run(fragments, lane, message, &run, now_ns);
                 lane->used_ns = now_ns;
@@ -222,7 +222,7 @@ static void pump(struct dgraft_fragments *fragments, struct dgraft_lane *lane, d
             message = first + i + 1 == active ? lane->first : message->next;
         }
     }
-    if (flow->on_the_way_bytes > 0 && lane->timer_ns == DGRAFT_FRAGMENT_NEVER) {
+    if (flow->in_flight_bytes > 0 && lane->timer_ns == DGRAFT_FRAGMENT_NEVER) {
         lane->timer_ns = now_ns + ack_wait(lane);
     }
     dgraft_fragments_wake_by(fragments, lane->timer_ns < lane->late_ns ? lane->timer_ns : lane->late_ns);
@@ -239,8 +239,8 @@ static void fill_image(const struct dgraft_lane *lane, struct outgoing *message,
         size_t left = pieces[i].iov_len;
         while (left > 0) {
             const size_t within = at % message->fragment_bytes;
-            const size_t room = message->fragment_bytes - within;
-            const size_t step = left < room ? left : room;
+            const size_t space = message->fragment_bytes - within;
+            const size_t step = left < space ? left : space;
             memcpy(message->image + at / message->fragment_bytes * unit + DGRAFT_FRAGMENT_HEADER_BYTES + within, from,
                    step);
             from += step;
@@ -262,12 +262,12 @@ static void fill_image(const struct dgraft_lane *lane, struct outgoing *message,
 }
 
 /* Returns whether there is memory for a message of this size. All strangers together get half. */
-static bool has_room(const struct dgraft_fragments *fragments, bool peer, size_t memory_bytes)
+static bool has_space(const struct dgraft_fragments *fragments, bool peer, size_t memory_bytes)
 {
     const size_t most = fragments->options.outgoing_bytes_max;
     return memory_bytes <= most && fragments->stats.outgoing_bytes <= most - memory_bytes &&
-           (peer || fragments->stranger_outgoing_bytes == 0 ||
-            fragments->stranger_outgoing_bytes + memory_bytes <= most / 2);
+           (peer || fragments->non_peer_outgoing_bytes == 0 ||
+            fragments->non_peer_outgoing_bytes + memory_bytes <= most / 2);
 }
 
 /* Allocates a message of this size within the limits. An address that does not answer must not use the memory that
@@ -288,8 +288,8 @@ static enum dgraft_status new_message(struct dgraft_fragments *fragments, const 
         lane->memory_bytes + memory_bytes > fragments->options.outgoing_bytes_max / 4) {
         return DGRAFT_STATUS_BUSY;
     }
-    while (!has_room(fragments, peer, memory_bytes)) {
-        if (!dgraft_lane_gone_gives_way(fragments)) {
+    while (!has_space(fragments, peer, memory_bytes)) {
+        if (!dgraft_lane_evict_gone(fragments)) {
             return DGRAFT_STATUS_BUSY;
         }
     }
@@ -310,10 +310,10 @@ static enum dgraft_status new_message(struct dgraft_fragments *fragments, const 
 }
 
 /* Returns whether a message with this key is under way, or has just arrived at the peer. */
-static bool key_under_way(const struct dgraft_lane *lane, uint64_t key, dgraft_time_ns now_ns)
+static bool key_in_flight(const struct dgraft_lane *lane, uint64_t key, dgraft_time_ns now_ns)
 {
     for (uint32_t i = 0; lane->peer && i < DELIVERED_MAX; i++) {
-        if (lane->delivered[i].key == key && now_ns < lane->delivered[i].settled_ns) {
+        if (lane->delivered[i].key == key && now_ns < lane->delivered[i].ack_due_ns) {
             return true;
         }
     }
@@ -344,7 +344,7 @@ static void resume_lane(struct dgraft_fragments *fragments, struct dgraft_lane *
                                                    dgraft_fragments_peer_count(fragments->transport));
     fragments->quiet_ns = fragments->stats.outgoing_bytes == 0 ? now_ns : fragments->quiet_ns;
     if (fragments->quiet_ns == now_ns) {
-        dgraft_path_renew(&lane->path, now_ns);
+        dgraft_path_remeasure(&lane->path, now_ns);
     }
 }
 
@@ -363,7 +363,7 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
         return DGRAFT_STATUS_MISUSE;
     }
     struct dgraft_lane *lane = dgraft_lane_to(fragments, address);
-    if (lane != NULL && key != 0 && key_under_way(lane, key, now_ns)) {
+    if (lane != NULL && key != 0 && key_in_flight(lane, key, now_ns)) {
         return DGRAFT_OK;
     }
     const bool peer =
@@ -385,7 +385,7 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
     message->begun_ns = now_ns;
     message->number = fragments->next_message++;
     message->deadline_ns = now_ns + fragments->options.give_up_ns;
-    message->latest_ns = peer ? UINT64_MAX : now_ns + STRANGER_GIVE_UPS * fragments->options.give_up_ns;
+    message->latest_ns = peer ? UINT64_MAX : now_ns + NON_PEER_GIVE_UPS * fragments->options.give_up_ns;
     resize_lane(fragments, lane, message->fragment_bytes);
     lane->address = *address; /* its key may have changed */
     lane->peer = peer;
@@ -393,17 +393,17 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
         resume_lane(fragments, lane, now_ns);
     }
     lane->memory_bytes += message->memory_bytes;
-    fragments->stranger_outgoing_bytes += peer ? 0 : message->memory_bytes;
+    fragments->non_peer_outgoing_bytes += peer ? 0 : message->memory_bytes;
     fragments->stats.outgoing_bytes += message->memory_bytes;
     fill_image(lane, message, pieces, piece_count);
     append(lane, message);
     dgraft_fragments_wake_by(fragments, message->deadline_ns);
-    pump(fragments, lane, now_ns);
+    send_window(fragments, lane, now_ns);
     return DGRAFT_OK;
 }
 
 /* What an acknowledgement reports. */
-struct news {
+struct newly_acked {
     size_t bytes;           /* that were in flight */
     uint32_t pieces;        /* that were not acknowledged before */
     uint64_t newest;        /* number of the newest of these */
@@ -419,7 +419,7 @@ static bool of_last_sending(const struct dgraft_lane *lane, const struct piece *
 }
 
 static void acknowledge(struct dgraft_lane *lane, struct outgoing *message, uint32_t number, dgraft_time_ns now_ns,
-                        struct news *news)
+                        struct newly_acked *newly_acked)
 {
     struct piece *piece = &message->pieces[number];
     if (piece->state == ACKNOWLEDGED) {
@@ -439,18 +439,18 @@ static void acknowledge(struct dgraft_lane *lane, struct outgoing *message, uint
             dgraft_flow_found(&lane->flow, piece->order);
         }
     } else {
-        news->bytes += bytes;
+        newly_acked->bytes += bytes;
     }
     piece->state = ACKNOWLEDGED;
     message->acknowledged_count++;
     lane->unacknowledged_bytes -= bytes;
-    news->pieces++;
-    if (piece->order > news->newest && of_last_sending(lane, piece, now_ns)) {
-        news->newest = piece->order;
+    newly_acked->pieces++;
+    if (piece->order > newly_acked->newest && of_last_sending(lane, piece, now_ns)) {
+        newly_acked->newest = piece->order;
     }
-    if (!piece->again && piece->order > news->measured) {
-        news->measured = piece->order;
-        news->trip_ns = now_ns - piece->sent_at_ns;
+    if (!piece->again && piece->order > newly_acked->measured) {
+        newly_acked->measured = piece->order;
+        newly_acked->trip_ns = now_ns - piece->sent_at_ns;
     }
 }
 
@@ -459,7 +459,7 @@ static void lose(struct dgraft_lane *lane, struct outgoing *message, uint32_t nu
     message->pieces[number].state = LOST;
     message->pieces[number].overtaken = false;
     message->lost_count++;
-    lane->flow.on_the_way_bytes -= datagram_bytes(message, number);
+    lane->flow.in_flight_bytes -= datagram_bytes(message, number);
 }
 
 /* Marks the pieces that later ones have overtaken as lost, in all messages: the end of one is overtaken by the next. */
@@ -471,7 +471,7 @@ static void find_lost(struct dgraft_fragments *fragments, struct dgraft_lane *la
     for (struct outgoing *message = lane->first; message != NULL; message = message->next) {
         for (uint32_t i = message->base; i < message->unsent; i++) {
             struct piece *piece = &message->pieces[i];
-            if (piece->state != ON_THE_WAY || piece->order >= lane->newest) {
+            if (piece->state != IN_FLIGHT || piece->order >= lane->newest) {
                 continue;
             }
             if ((in_order && piece->order + REORDER_TOLERANCE <= message->newest) ||
@@ -530,11 +530,11 @@ static void go_on(const struct dgraft_fragments *fragments, struct dgraft_lane *
 static void complete(struct dgraft_fragments *fragments, struct dgraft_lane *lane, struct outgoing *message,
                      dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns most_ns = fragments->options.give_up_ns / SETTLE_SHARE;
+    const dgraft_time_ns most_ns = fragments->options.give_up_ns / ACK_WAIT_SHARE;
     const dgraft_time_ns took_ns = now_ns - message->begun_ns < most_ns ? now_ns - message->begun_ns : most_ns;
     const dgraft_time_ns write_ns = (dgraft_time_ns)message->message_bytes * WRITE_NS_PER_BYTE;
     lane->delivered[lane->delivered_count++ % DELIVERED_MAX] = (struct delivered){
-        .key = message->key, .settled_ns = now_ns + dgraft_flow_wait(&lane->flow, &lane->bounds) + write_ns + took_ns};
+        .key = message->key, .ack_due_ns = now_ns + dgraft_flow_wait(&lane->flow, &lane->bounds) + write_ns + took_ns};
     fragments->stats.messages_sent++;
     dgraft_lane_end_message(fragments, lane, message);
 }
@@ -555,34 +555,34 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
         fragments->crowded_until_ns = now_ns + CROWDED_NS;
     }
     lane->flow.crowded = now_ns < fragments->crowded_until_ns;
-    struct news news = {.bytes = 0};
+    struct newly_acked newly_acked = {.bytes = 0};
     for (uint32_t i = message->base; i < message->unsent; i++) {
         if (i < ack->number || dgraft_fragment_bit(ack, i - ack->number)) {
-            acknowledge(lane, message, i, now_ns, &news);
+            acknowledge(lane, message, i, now_ns, &newly_acked);
         }
     }
-    if (news.pieces == 0) {
+    if (newly_acked.pieces == 0) {
         return DGRAFT_ACCEPT;
     }
     while (message->base < message->count && message->pieces[message->base].state == ACKNOWLEDGED) {
         message->base++;
     }
-    dgraft_flow_acknowledged(&lane->flow, &lane->bounds, news.bytes);
-    dgraft_delivery_add(&lane->path.delivery, now_ns, news.bytes);
-    if (news.measured != 0) {
-        dgraft_path_measured(&lane->path, now_ns, news.trip_ns);
+    dgraft_flow_acknowledged(&lane->flow, &lane->bounds, newly_acked.bytes);
+    dgraft_delivery_add(&lane->path.delivery, now_ns, newly_acked.bytes);
+    if (newly_acked.measured != 0) {
+        dgraft_path_measured(&lane->path, now_ns, newly_acked.trip_ns);
         fragments->queued_until_ns = lane->path.queued_ns == now_ns ? now_ns + CROWDED_NS : fragments->queued_until_ns;
         /* A short queue never drains while several lanes share it, so a longer base is not believed then. */
         if (!lane->flow.crowded || lane->flow.base_ns == 0 || lane->path.delivery.base_ns < lane->flow.base_ns) {
             lane->flow.base_ns = lane->path.delivery.base_ns;
         }
-        dgraft_flow_measured(&lane->flow, &lane->bounds, news.measured, news.trip_ns);
+        dgraft_flow_measured(&lane->flow, &lane->bounds, newly_acked.measured, newly_acked.trip_ns);
     }
-    if (news.newest != 0) { /* otherwise it may have come for datagrams from before the timeout */
+    if (newly_acked.newest != 0) { /* otherwise it may have come for datagrams from before the timeout */
         lane->flow.silences = 0;
     }
-    message->newest = news.newest > message->newest ? news.newest : message->newest;
-    lane->newest = news.newest > lane->newest ? news.newest : lane->newest;
+    message->newest = newly_acked.newest > message->newest ? newly_acked.newest : message->newest;
+    lane->newest = newly_acked.newest > lane->newest ? newly_acked.newest : lane->newest;
     find_lost(fragments, lane, now_ns);
     go_on(fragments, lane, message, now_ns);
     if (message->acknowledged_count == message->count) {
@@ -590,7 +590,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     }
     lane->timer_ns = DGRAFT_FRAGMENT_NEVER; /* pump starts it again */
     lane->used_ns = now_ns;
-    pump(fragments, lane, now_ns);
+    send_window(fragments, lane, now_ns);
     return DGRAFT_ACCEPT;
 }
 
@@ -601,7 +601,7 @@ static void time_out(struct dgraft_lane *lane)
     uint32_t left = first ? PROBES : UINT32_MAX;
     for (struct outgoing *message = lane->first; message != NULL; message = message->next) {
         for (uint32_t i = message->base; i < message->unsent && left > 0; i++) {
-            if (message->pieces[i].state == ON_THE_WAY) {
+            if (message->pieces[i].state == IN_FLIGHT) {
                 lose(lane, message, i);
                 message->pieces[i].probed = first;
                 left--;
@@ -634,7 +634,7 @@ void dgraft_fragments_wake_lanes(struct dgraft_fragments *fragments, dgraft_time
 {
     for (struct dgraft_lane *lane = fragments->lanes; lane != NULL; lane = lane->next) {
         give_up(fragments, lane, now_ns);
-        if (lane->flow.on_the_way_bytes == 0) {
+        if (lane->flow.in_flight_bytes == 0) {
             lane->timer_ns = DGRAFT_FRAGMENT_NEVER;
         } else if (now_ns >= lane->timer_ns) {
             /* Where the path now carries only smaller datagrams, it may never deliver these. Their sender will send the
@@ -651,7 +651,7 @@ void dgraft_fragments_wake_lanes(struct dgraft_fragments *fragments, dgraft_time
             find_lost(fragments, lane, now_ns);
         }
         if (lane->first != NULL) {
-            pump(fragments, lane, now_ns);
+            send_window(fragments, lane, now_ns);
         }
     }
 }

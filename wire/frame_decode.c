@@ -12,7 +12,7 @@ static void get_header(const uint8_t *bytes, struct dgraft_frame_header *out)
     out->group = dgraft_get_u32(bytes + DGRAFT_AT_GROUP);
     out->generation = dgraft_get_u32(bytes + DGRAFT_AT_GENERATION);
     out->to = dgraft_get_u64(bytes + DGRAFT_AT_TO);
-    out->store = dgraft_get_u64(bytes + DGRAFT_AT_STORE);
+    out->store = dgraft_get_u64(bytes + DGRAFT_AT_DISK_ID);
     out->term = dgraft_get_u64(bytes + DGRAFT_AT_TERM);
 }
 

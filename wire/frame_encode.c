@@ -18,7 +18,7 @@ static size_t put_head(const struct dgraft_frame_header *header, const struct dg
     dgraft_put_u32(head + DGRAFT_AT_GROUP, header->group);
     dgraft_put_u32(head + DGRAFT_AT_GENERATION, header->generation);
     dgraft_put_u64(head + DGRAFT_AT_TO, header->to);
-    dgraft_put_u64(head + DGRAFT_AT_STORE, header->store);
+    dgraft_put_u64(head + DGRAFT_AT_DISK_ID, header->store);
     dgraft_put_u64(head + DGRAFT_AT_TERM, header->term);
     uint8_t *at = head + DGRAFT_FRAME_HEADER_BYTES;
     for (uint32_t i = 0; i < layout->field_count; i++) {

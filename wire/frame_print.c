@@ -8,16 +8,16 @@
 /* A text that keeps counting when its buffer is full, as snprintf does. */
 struct line {
     char *text;
-    size_t room;
+    size_t capacity;
     int length;
 };
 
 __attribute__((format(printf, 2, 3))) static void add(struct line *line, const char *format, ...)
 {
     va_list arguments;
-    const size_t used = (size_t)line->length < line->room ? (size_t)line->length : line->room;
+    const size_t used = (size_t)line->length < line->capacity ? (size_t)line->length : line->capacity;
     va_start(arguments, format);
-    const int more = vsnprintf(line->room > 0 ? line->text + used : NULL, line->room - used, format, arguments);
+    const int more = vsnprintf(line->capacity > 0 ? line->text + used : NULL, line->capacity - used, format, arguments);
     va_end(arguments);
     line->length += more > 0 ? more : 0;
 }
@@ -38,7 +38,7 @@ int dgraft_frame_print(const struct dgraft_frame *frame, char *text, size_t text
 {
     const struct dgraft_frame_header *header = &frame->header;
     const struct dgraft_frame_layout *layout = dgraft_frame_layout(header->type);
-    struct line line = {.text = text, .room = text_bytes};
+    struct line line = {.text = text, .capacity = text_bytes};
     if (layout == NULL) {
         add(&line, "unknown type %u", (unsigned)header->type);
         return line.length;

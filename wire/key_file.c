@@ -159,12 +159,12 @@ static void explain(const char *path, const char *line, size_t size, char *why, 
 
 /* Reads until the end, also from a pipe, as in `--key <(COMMAND)`. Gives up if a pipe stays silent: raftd could not be
  * ended while it waits. Returns how many bytes there are, or -1 and errno. */
-static ssize_t read_all(int file, char *bytes, size_t room)
+static ssize_t read_all(int file, char *bytes, size_t capacity)
 {
     struct pollfd ready = {.fd = file, .events = POLLIN};
     size_t size = 0;
-    while (size < room && poll(&ready, 1, DELIVERY_MS) > 0) {
-        const ssize_t got = read(file, bytes + size, room - size);
+    while (size < capacity && poll(&ready, 1, DELIVERY_MS) > 0) {
+        const ssize_t got = read(file, bytes + size, capacity - size);
         if (got < 0) {
             return -1;
         }

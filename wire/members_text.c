@@ -98,9 +98,9 @@ static enum dgraft_status check_address(const struct part *part, const char *beg
             return wrong(part, "has a character in its address that cannot stand there");
         }
     }
-    const unsigned room = path ? DGRAFT_ADDRESS_SHORT_BYTES : DGRAFT_ADDRESS_TEXT_BYTES;
-    if ((size_t)(end - begin) >= room) {
-        return wrong(part, "has an address of more than %u characters", room - 1);
+    const unsigned space = path ? DGRAFT_ADDRESS_SHORT_BYTES : DGRAFT_ADDRESS_TEXT_BYTES;
+    if ((size_t)(end - begin) >= space) {
+        return wrong(part, "has an address of more than %u characters", space - 1);
     }
     if (path) {
         return begin[sizeof ipc_scheme - 1] == '/' ? DGRAFT_OK

@@ -9,7 +9,7 @@
 #define LONG        2u
 #define HEAD_BYTES  8u
 #define AT_ROLES    4u
-#define AT_STORE    8u
+#define AT_DISK_ID  8u
 #define AT_RESERVED 16u
 #define AT_ADDRESS  24u
 #define ROLES_ALL                                                                                                      \
@@ -46,7 +46,7 @@ size_t dgraft_membership_encode(const struct dgraft_members *members, uint8_t *o
         const size_t length = strnlen(member->address, DGRAFT_ADDRESS_TEXT_BYTES - 1);
         dgraft_put_u32(at, member->id);
         at[AT_ROLES] = (uint8_t)member->roles;
-        dgraft_put_u64(at + AT_STORE, member->store);
+        dgraft_put_u64(at + AT_DISK_ID, member->store);
         memcpy(at + AT_ADDRESS, member->address, length);
     }
     return whole;
@@ -80,37 +80,37 @@ static bool roles_valid(uint32_t roles)
 }
 
 /* Checks that an address is printable, has no spaces, and is filled up with zeros, at least one. */
-static enum dgraft_refusal check_address(const uint8_t *text, size_t room)
+static enum dgraft_refusal check_address(const uint8_t *text, size_t space)
 {
     size_t length = 0;
-    while (length < room && text[length] != 0) {
+    while (length < space && text[length] != 0) {
         if (text[length] <= ' ' || text[length] > '~') {
             return DGRAFT_REFUSAL_FIELD;
         }
         length++;
     }
-    if (length == 0 || length == room) {
+    if (length == 0 || length == space) {
         return DGRAFT_REFUSAL_FIELD;
     }
-    return all_zero(text + length, room - length) ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_PADDING;
+    return all_zero(text + length, space - length) ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_PADDING;
 }
 
-static enum dgraft_refusal get_member(const uint8_t *at, size_t room, dgraft_node_id before, struct dgraft_member *out)
+static enum dgraft_refusal get_member(const uint8_t *at, size_t space, dgraft_node_id before, struct dgraft_member *out)
 {
-    *out =
-        (struct dgraft_member){.id = dgraft_get_u32(at), .roles = at[AT_ROLES], .store = dgraft_get_u64(at + AT_STORE)};
+    *out = (struct dgraft_member){
+        .id = dgraft_get_u32(at), .roles = at[AT_ROLES], .store = dgraft_get_u64(at + AT_DISK_ID)};
     if (!dgraft_node_id_valid(out->id) || !roles_valid(out->roles)) {
         return DGRAFT_REFUSAL_FIELD;
     }
     if (out->id <= before) {
         return DGRAFT_REFUSAL_ORDER;
     }
-    if (!all_zero(at + AT_ROLES + 1, AT_STORE - AT_ROLES - 1) ||
+    if (!all_zero(at + AT_ROLES + 1, AT_DISK_ID - AT_ROLES - 1) ||
         !all_zero(at + AT_RESERVED, AT_ADDRESS - AT_RESERVED)) {
         return DGRAFT_REFUSAL_PADDING;
     }
-    memcpy(out->address, at + AT_ADDRESS, room);
-    return check_address(at + AT_ADDRESS, room);
+    memcpy(out->address, at + AT_ADDRESS, space);
+    return check_address(at + AT_ADDRESS, space);
 }
 
 enum dgraft_refusal dgraft_membership_decode(const uint8_t *bytes, size_t size, struct dgraft_members *out)
@@ -126,8 +126,8 @@ enum dgraft_refusal dgraft_membership_decode(const uint8_t *bytes, size_t size, 
     if (count == 0 || count > DGRAFT_MEMBERS_MAX) {
         return DGRAFT_REFUSAL_COUNT;
     }
-    const size_t room = address_bytes(version);
-    const size_t whole = HEAD_BYTES + count * (AT_ADDRESS + room);
+    const size_t space = address_bytes(version);
+    const size_t whole = HEAD_BYTES + count * (AT_ADDRESS + space);
     if (size != whole) {
         return size < whole ? DGRAFT_REFUSAL_SHORT : DGRAFT_REFUSAL_LENGTH;
     }
@@ -141,7 +141,7 @@ enum dgraft_refusal dgraft_membership_decode(const uint8_t *bytes, size_t size, 
     for (uint32_t i = 0; i < count; i++) {
         struct dgraft_member *member = &out->items[i];
         const enum dgraft_refusal refusal =
-            get_member(bytes + HEAD_BYTES + i * (AT_ADDRESS + room), room, before, member);
+            get_member(bytes + HEAD_BYTES + i * (AT_ADDRESS + space), space, before, member);
         if (refusal != DGRAFT_ACCEPT) {
             return refusal;
         }

@@ -72,16 +72,16 @@ static struct seal_sender *known_sender(struct seal_senders *senders, const uint
 }
 
 /* Makes the last stranger known, in place of the sender in its set that was silent longest. */
-static void introduce_stranger(struct seal_senders *senders)
+static void remember_sender(struct seal_senders *senders)
 {
-    struct seal_sender *set = senders->known[senders->stranger.start[0] % SEAL_SETS];
+    struct seal_sender *set = senders->known[senders->unknown.start[0] % SEAL_SETS];
     struct seal_sender *oldest = &set[0];
     for (unsigned i = 1; i < SEAL_WAYS; i++) {
         oldest = set[i].heard < oldest->heard ? &set[i] : oldest;
     }
     const struct seal_cipher displaced = oldest->cipher;
-    *oldest = (struct seal_sender){.cipher = senders->stranger, .heard = ++senders->heard};
-    senders->stranger = displaced;
+    *oldest = (struct seal_sender){.cipher = senders->unknown, .heard = ++senders->heard};
+    senders->unknown = displaced;
 }
 
 static enum dgraft_refusal open_aes(struct seal_senders *senders, const struct dgraft_sealer *sealer, uint8_t *bytes,
@@ -89,7 +89,7 @@ static enum dgraft_refusal open_aes(struct seal_senders *senders, const struct d
 {
     const struct aes_text text = text_of(bytes, size - DGRAFT_SEAL_BYTES);
     struct seal_sender *known = known_sender(senders, bytes + START_AT);
-    struct seal_cipher *cipher = known != NULL ? &known->cipher : &senders->stranger;
+    struct seal_cipher *cipher = known != NULL ? &known->cipher : &senders->unknown;
     if (!turn_to(cipher, sealer, bytes + START_AT)) {
         return DGRAFT_REFUSAL_VERSION;
     }
@@ -97,7 +97,7 @@ static enum dgraft_refusal open_aes(struct seal_senders *senders, const struct d
         return DGRAFT_REFUSAL_SEAL;
     }
     if (known == NULL) {
-        introduce_stranger(senders);
+        remember_sender(senders);
     }
     return DGRAFT_ACCEPT;
 }
@@ -118,5 +118,5 @@ void dgraft_seal_senders_end(struct seal_senders *senders)
     for (unsigned i = 0; i < SEAL_SETS * SEAL_WAYS; i++) {
         dgraft_seal_cipher_end(&senders->known[i / SEAL_WAYS][i % SEAL_WAYS].cipher);
     }
-    dgraft_seal_cipher_end(&senders->stranger);
+    dgraft_seal_cipher_end(&senders->unknown);
 }

@@ -26,7 +26,7 @@ struct seal_sender {
 /* Must be all zero at the beginning. */
 struct seal_senders {
     struct seal_sender known[SEAL_SETS][SEAL_WAYS];
-    struct seal_cipher stranger; /* of the last datagram whose sender is not known */
+    struct seal_cipher unknown; /* of the last datagram whose sender is not known */
     uint64_t heard;
 };
 

@@ -18,7 +18,7 @@ static bool flags_valid(const struct dgraft_core *core)
            flag(&core->change_pending) && flag(&core->campaign_by_transfer) && flag(&core->read_asked) &&
            flag(&core->snapshot_ack_due) && flag(&core->transfer.asked) && flag(&core->lease_void) &&
            flag(&core->disk_full) && flag(&core->disk_alarm) && flag(&core->repairing) && flag(&core->reopen_due) &&
-           flag(&core->reopen_asked) && flag(&core->mending);
+           flag(&core->reopen_asked) && flag(&core->repair_writing);
 }
 
 static bool rings_valid(const struct dgraft_core *core)
@@ -34,7 +34,7 @@ static bool rings_valid(const struct dgraft_core *core)
 static bool peer_valid(const struct dgraft_core *core, const struct peer *peer)
 {
     return flag(&peer->probing) && flag(&peer->probe_due) && flag(&peer->send_pending) && flag(&peer->blocked) &&
-           flag(&peer->lookup_pending) && flag(&peer->forgot) && flag(&peer->went_back) && flag(&peer->added) &&
+           flag(&peer->lookup_pending) && flag(&peer->forgot) && flag(&peer->rolled_back) && flag(&peer->added) &&
            flag(&peer->caught_up) && flag(&peer->snapshot_slow) && flag(&peer->snapshot_wanted) &&
            peer->inflight_head < core->config.inflight_max && peer->inflight_count <= core->config.inflight_max;
 }
@@ -66,7 +66,7 @@ static bool roles_valid(const struct dgraft_core *core)
     return core->role >= DGRAFT_ROLE_FOLLOWER && core->role <= DGRAFT_ROLE_LEADER &&
            core->leader <= DGRAFT_NODE_ID_MAX && core->vote <= DGRAFT_NODE_ID_MAX &&
            core->written_vote <= DGRAFT_NODE_ID_MAX && core->durable_vote <= DGRAFT_NODE_ID_MAX &&
-           core->read_leader <= DGRAFT_NODE_ID_MAX && core->giver <= DGRAFT_NODE_ID_MAX &&
+           core->read_leader <= DGRAFT_NODE_ID_MAX && core->donor <= DGRAFT_NODE_ID_MAX &&
            core->candidate <= DGRAFT_NODE_ID_MAX && core->transfer.target <= DGRAFT_NODE_ID_MAX &&
            (!core->grant_due || core->vote != 0);
 }

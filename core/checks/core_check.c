@@ -69,7 +69,7 @@ static const char *check_repair(const struct dgraft_core *core)
 {
     dgraft_index behind = core->compacted.index;
     if (!core->repairing) {
-        return core->damage_count != 0 || core->mending ? "damage is known to a node that repairs" : NULL;
+        return core->damage_count != 0 || core->repair_writing ? "damage is known to a node that repairs" : NULL;
     }
     if (core->role != DGRAFT_ROLE_FOLLOWER) {
         return "a node whose entries are damaged neither campaigns nor leads";
@@ -187,11 +187,11 @@ static const char *check_peer(const struct dgraft_core *core, const struct peer 
 }
 
 /* Returns whether a peer's disk is an older copy: it no longer has what it acknowledged. */
-static bool went_back(const struct dgraft_core *core)
+static bool rolled_back(const struct dgraft_core *core)
 {
     bool any = false;
     for (uint32_t i = 0; i < core->peer_count; i++) {
-        any = any || core->peers[i].went_back;
+        any = any || core->peers[i].rolled_back;
     }
     return any;
 }
@@ -205,7 +205,7 @@ static const char *check_leader(const struct dgraft_core *core)
         (core->term_start > core->compacted.index && dgraft_core_term_at(core, core->term_start) != core->term)) {
         return "a leader's log ends with its own term";
     }
-    if (core->commit >= core->term_start && core->commit >= core->membership.index && !went_back(core) &&
+    if (core->commit >= core->term_start && core->commit >= core->membership.index && !rolled_back(core) &&
         dgraft_core_quorum(core, QUORUM_OF_MATCH) < core->commit) {
         return "what a leader committed, a majority holds durably";
     }

@@ -5,11 +5,11 @@ static const char *check_receiving(const struct dgraft_core *core)
 {
     if (core->received > core->received_next || core->received_next > core->receiving.size) {
         /* After a part was lost, the parts behind it may still be written. */
-        return core->stores > 0 && core->received_next <= core->receiving.size
+        return core->chunk_writes > 0 && core->received_next <= core->receiving.size
                    ? NULL
                    : "a snapshot's stored bytes are part of it";
     }
-    return core->stores > DGRAFT_CORE_CHUNKS ? "a few parts of a snapshot are stored at once" : NULL;
+    return core->chunk_writes > DGRAFT_CORE_CHUNKS ? "a few parts of a snapshot are stored at once" : NULL;
 }
 
 static const char *check_transfers(const struct dgraft_core *core)

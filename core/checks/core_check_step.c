@@ -263,7 +263,7 @@ static const char *check_action(const struct dgraft_core *before, const struct d
                    ? NULL
                    : "parts of a snapshot are stored in order";
     case DGRAFT_ACTION_MEND:
-        return action->u.mend.seq == before->write_seq + 1 && after->mending && !before->mending &&
+        return action->u.mend.seq == before->write_seq + 1 && after->repair_writing && !before->repair_writing &&
                        dgraft_position_equal(before->last, after->last)
                    ? NULL
                    : "one MEND is under way at a time, and the log's last position stays";

@@ -11,7 +11,7 @@ void dgraft_core_recv_timeout_now(struct step *step, const struct dgraft_message
     const struct dgraft_position last = message->u.timeout_now.last;
     if (message->term != core->term || core->role != DGRAFT_ROLE_FOLLOWER || core->leader != message->from ||
         !dgraft_position_equal(last, core->last) || core->durable != core->last.index ||
-        !dgraft_core_may_campaign(core) || dgraft_core_disk_ails(core)) {
+        !dgraft_core_may_campaign(core) || dgraft_core_disk_alarmed(core)) {
         core->ignored++;
         return;
     }

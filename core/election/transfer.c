@@ -26,7 +26,7 @@ static bool eligible(const struct dgraft_core *core, const struct peer *peer)
 /* Prefers voters that were not tried yet in this term, then the one with the most complete log. */
 static bool better(const struct dgraft_core *core, const struct peer *peer, const struct peer *than)
 {
-    const dgraft_node_set tried = core->aside.term == core->term ? core->aside.tried : 0;
+    const dgraft_node_set tried = core->step_down.term == core->term ? core->step_down.tried : 0;
     const bool peer_tried = dgraft_node_set_has(tried, peer->id);
     if (than == NULL || peer_tried != dgraft_node_set_has(tried, than->id)) {
         return than == NULL || !peer_tried;

@@ -4,12 +4,12 @@
 /* Followers learn the new commit index from the next append. Without one, the leader sends the index after this
  * fraction of the heartbeat interval. A client that continues at once then causes no extra message and no extra
  * replies. */
-#define NEWS_PART 32u
+#define NOTIFY_PART 32u
 
-void dgraft_core_news(struct dgraft_core *core)
+void dgraft_core_notify_commit(struct dgraft_core *core)
 {
-    if (core->peer_count > 0 && core->news_due_ns == DGRAFT_CORE_NEVER) {
-        core->news_due_ns = dgraft_core_after(core, core->config.heartbeat_interval_ns / NEWS_PART);
+    if (core->peer_count > 0 && core->notify_due_ns == DGRAFT_CORE_NEVER) {
+        core->notify_due_ns = dgraft_core_after(core, core->config.heartbeat_interval_ns / NOTIFY_PART);
     }
 }
 
@@ -26,7 +26,7 @@ void dgraft_core_commit_advance(struct step *step)
     DGRAFT_CORE_ASSERT(match <= core->last.index);
     core->commit = match;
     dgraft_core_bytes_release(core);
-    dgraft_core_news(core);
+    dgraft_core_notify_commit(core);
     step->consider_reads = true;
     step->consider_sends = true;
 }

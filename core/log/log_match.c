@@ -18,7 +18,7 @@ bool dgraft_core_forgotten(const struct dgraft_core *core, dgraft_index index)
 /* The previous membership is committed, even if this node does not know that yet, because a leader appends a new
  * membership only after the last one is committed. If entries are damaged, its entry may be one of them, and
  * unknown. */
-dgraft_index dgraft_core_settled(const struct dgraft_core *core)
+dgraft_index dgraft_core_matched_prefix(const struct dgraft_core *core)
 {
     const dgraft_index known = dgraft_core_max(core->commit, core->verified);
     const dgraft_index members = core->before.voters != 0 ? core->before.index : core->membership.index;
@@ -31,7 +31,7 @@ enum agreement dgraft_core_agreement(const struct dgraft_core *core, struct dgra
     if (known != 0 || leaders.index > core->last.index) {
         return known == leaders.term ? AGREEMENT_SAME : AGREEMENT_OTHER;
     }
-    if (leaders.index <= dgraft_core_settled(core)) {
+    if (leaders.index <= dgraft_core_matched_prefix(core)) {
         return AGREEMENT_SAME;
     }
     if (core->asked.index == leaders.index && core->asked.here != 0) {

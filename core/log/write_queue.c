@@ -57,7 +57,7 @@ static bool stalls(const struct dgraft_core *core)
            core->now_ns - begun_ns >= core->config.write_stall_ns;
 }
 
-bool dgraft_core_disk_ails(const struct dgraft_core *core)
+bool dgraft_core_disk_alarmed(const struct dgraft_core *core)
 {
     return core->disk_full || stalls(core);
 }

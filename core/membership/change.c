@@ -11,7 +11,7 @@
 #include "parts.h"
 
 /* Returns whether the newest membership is committed, and an entry of this leader's own term, too. */
-static bool settled(const struct dgraft_core *core)
+static bool may_change(const struct dgraft_core *core)
 {
     return core->commit >= core->term_start && core->commit >= core->membership.index;
 }
@@ -36,7 +36,7 @@ static bool dispensable(const struct dgraft_core *core, dgraft_node_id id)
     dgraft_node_set left = dgraft_node_set_of(core->config.self);
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
-        left |= peer->id != id && recent(core, peer) && !peer->went_back ? dgraft_node_set_of(peer->id) : 0;
+        left |= peer->id != id && recent(core, peer) && !peer->rolled_back ? dgraft_node_set_of(peer->id) : 0;
     }
     return dgraft_core_decides(core, left);
 }
@@ -46,7 +46,7 @@ static dgraft_node_set forgetful(const struct dgraft_core *core)
     dgraft_node_set set = 0;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
-        const bool back = peer->went_back && dispensable(core, peer->id);
+        const bool back = peer->rolled_back && dispensable(core, peer->id);
         set |= to_be_replaced(core, peer) || back ? dgraft_node_set_of(peer->id) : 0;
     }
     return set;
@@ -111,7 +111,7 @@ static dgraft_node_set ready(struct dgraft_core *core, dgraft_node_set learners)
 /* Returns the store of an existing member: the recorded one, or else the one that answered in this leadership. If it
  * has forgotten its promises, the new store replaces it only while the member is a learner. Within a membership a voter
  * has only one store, so that acknowledgements of the old and the new one are never counted together. */
-static uint64_t store_known(struct dgraft_core *core, const struct dgraft_membership *next, dgraft_node_id id)
+static uint64_t disk_id_known(struct dgraft_core *core, const struct dgraft_membership *next, dgraft_node_id id)
 {
     const struct peer *peer = dgraft_core_peer(core, id);
     if (peer != NULL && to_be_replaced(core, peer) && !dgraft_node_set_has(next->voters | next->outgoing, id)) {
@@ -122,14 +122,14 @@ static uint64_t store_known(struct dgraft_core *core, const struct dgraft_member
         return written;
     }
     if (id == core->config.self) {
-        return core->store;
+        return core->disk_id;
     }
-    return peer != NULL ? peer->store : 0;
+    return peer != NULL ? peer->disk_id : 0;
 }
 
 /* Fills in the stores of the next membership: for existing members what is known, for new ones what `target` says. */
-static void stores_fill(struct dgraft_core *core, const struct dgraft_membership *target,
-                        struct dgraft_membership *next)
+static void disk_ids_fill(struct dgraft_core *core, const struct dgraft_membership *target,
+                          struct dgraft_membership *next)
 {
     const dgraft_node_set members = dgraft_membership_all(&core->membership);
     uint32_t slot = 0;
@@ -140,11 +140,11 @@ static void stores_fill(struct dgraft_core *core, const struct dgraft_membership
     for (dgraft_node_set left = dgraft_membership_all(next); left != 0 && slot < DGRAFT_MEMBERS_MAX; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         next->stores[slot++] =
-            dgraft_node_set_has(members, id) ? store_known(core, next, id) : dgraft_membership_store(target, id);
+            dgraft_node_set_has(members, id) ? disk_id_known(core, next, id) : dgraft_membership_store(target, id);
     }
 }
 
-static bool stores_differ(const struct dgraft_membership *a, const struct dgraft_membership *b)
+static bool disk_ids_differ(const struct dgraft_membership *a, const struct dgraft_membership *b)
 {
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
         if (a->stores[i] != b->stores[i]) {
@@ -158,7 +158,7 @@ static bool stores_differ(const struct dgraft_membership *a, const struct dgraft
 static void append(struct step *step, struct dgraft_membership *next)
 {
     struct dgraft_core *core = step->core;
-    DGRAFT_CORE_ASSERT(settled(core) && !step->write_entries && core->last.term == core->term);
+    DGRAFT_CORE_ASSERT(may_change(core) && !step->write_entries && core->last.term == core->term);
     DGRAFT_CORE_ASSERT(dgraft_core_membership_valid(core, next));
     step->write_entries = true;
     step->made = DGRAFT_ENTRY_MEMBERSHIP;
@@ -179,7 +179,7 @@ static void next_make(struct dgraft_core *core, const struct dgraft_membership *
 {
     *next = *target;
     next->outgoing = target->voters == core->membership.voters ? 0 : core->membership.voters;
-    stores_fill(core, target, next);
+    disk_ids_fill(core, target, next);
 }
 
 static enum dgraft_outcome judge(struct dgraft_core *core, const struct dgraft_membership *target)
@@ -193,7 +193,7 @@ static enum dgraft_outcome judge(struct dgraft_core *core, const struct dgraft_m
     if (core->transfer.target != 0) {
         return DGRAFT_OUTCOME_TRANSFERRING;
     }
-    if (!settled(core) || core->membership.outgoing != 0 || core->leaving_round != 0) {
+    if (!may_change(core) || core->membership.outgoing != 0 || core->leaving_round != 0) {
         return DGRAFT_OUTCOME_CHANGING;
     }
     struct dgraft_membership next;
@@ -265,7 +265,7 @@ static bool next_wanted(struct dgraft_core *core, struct dgraft_membership *next
     if (core->membership.outgoing != 0) {
         target.outgoing = 0;
         *next = target;
-        stores_fill(core, &target, next);
+        disk_ids_fill(core, &target, next);
         return true;
     }
     const dgraft_node_set promoted = ready(core, core->membership.promote);
@@ -274,7 +274,7 @@ static bool next_wanted(struct dgraft_core *core, struct dgraft_membership *next
     target.learners = (target.learners & ~promoted) | demoted;
     target.promote = (target.promote & ~promoted) | demoted;
     next_make(core, &target, next);
-    return (promoted | demoted) != 0 || stores_differ(next, &core->membership);
+    return (promoted | demoted) != 0 || disk_ids_differ(next, &core->membership);
 }
 
 /* Continues with the membership, one entry at a time. Called while core->members_due is set. */
@@ -285,7 +285,7 @@ void dgraft_core_members_progress(struct step *step)
     if (core->departing != 0) {
         dgraft_core_departing_progress(step);
     }
-    if (!settled(core)) {
+    if (!may_change(core)) {
         return;
     }
     if (core->change_pending && core->membership.outgoing == 0) {

@@ -25,7 +25,7 @@ static dgraft_node_set replaced(const struct dgraft_core *core, const struct dgr
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
         const uint64_t store = dgraft_membership_store(membership, peer->id);
-        set |= store != 0 && peer->store != 0 && store != peer->store ? dgraft_node_set_of(peer->id) : 0;
+        set |= store != 0 && peer->disk_id != 0 && store != peer->disk_id ? dgraft_node_set_of(peer->id) : 0;
     }
     return set;
 }
@@ -84,13 +84,13 @@ static void forget_foreign(const struct dgraft_core *core, struct peer *peer)
  * requests are still answered: this node's membership may be outdated, and the log decides who may lead [§4.1]. A store
  * that reports a loss of data (its generation is not 0) counts only after the leader has recorded it in the membership
  * (change.c). */
-bool dgraft_core_store_foreign(struct step *step, struct peer *peer, const struct dgraft_message *message)
+bool dgraft_core_disk_foreign(struct step *step, struct peer *peer, const struct dgraft_message *message)
 {
-    const bool unknown = peer->store == 0 && message->generation == 0;
+    const bool unknown = peer->disk_id == 0 && message->generation == 0;
     if (message->store == 0 || unknown) {
         return false;
     }
-    if (message->store == peer->store) {
+    if (message->store == peer->disk_id) {
         forget_foreign(step->core, peer);
         return false;
     }
@@ -100,7 +100,7 @@ bool dgraft_core_store_foreign(struct step *step, struct peer *peer, const struc
     if (peer->foreign != message->store) {
         peer->foreign = message->store;
         dgraft_core_emit(step, DGRAFT_ACTION_NOTICE)->u.notice = (struct dgraft_action_notice){
-            .kind = DGRAFT_NOTICE_FOREIGN_STORE, .peer = peer->id, .before = peer->store, .after = message->store};
+            .kind = DGRAFT_NOTICE_FOREIGN_STORE, .peer = peer->id, .before = peer->disk_id, .after = message->store};
     }
     return true;
 }

@@ -28,8 +28,8 @@ void dgraft_core_peer_begin(const struct dgraft_core *core, struct peer *peer)
     peer->first_round = 0;
     peer->catch_up_target = core->last.index;
     peer->catch_up_began_ns = core->now_ns;
-    peer->store = dgraft_membership_store(&core->membership, peer->id);
-    peer->went_back = false;
+    peer->disk_id = dgraft_membership_store(&core->membership, peer->id);
+    peer->rolled_back = false;
     peer->match_round = 0;
     peer->lacks_ns = 0;
     peer->snapshot_wanted = false;
@@ -102,11 +102,11 @@ void dgraft_core_peers_build(struct dgraft_core *core, dgraft_node_set reset)
         struct peer *peer = &core->peers[i];
         const uint64_t store = dgraft_membership_store(&core->membership, peer->id);
         core->slot_of[peer->id] = (uint8_t)(i + 1);
-        peer->store = store != 0 ? store : peer->store;
-        if (peer->foreign == peer->store) { /* the membership has accepted it */
+        peer->disk_id = store != 0 ? store : peer->disk_id;
+        if (peer->foreign == peer->disk_id) { /* the membership has accepted it */
             peer->foreign = 0;
             peer->forgot = false;
         }
-        peer->went_back = peer->went_back && dgraft_node_set_has(core->membership.voters, peer->id);
+        peer->rolled_back = peer->rolled_back && dgraft_node_set_has(core->membership.voters, peer->id);
     }
 }

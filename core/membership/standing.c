@@ -17,11 +17,11 @@ bool dgraft_core_membership_valid(const struct dgraft_core *core, const struct d
  *      would have a majority of 1, 2 and 3, although the voters have changed since. */
 static bool self_foreign(const struct dgraft_core *core, const struct dgraft_membership *membership)
 {
-    if (core->store == 0) {
+    if (core->disk_id == 0) {
         return false;
     }
     const uint64_t store = dgraft_membership_store(membership, core->config.self);
-    return store != core->store && (store != 0 || core->generation != 0 || core->joined);
+    return store != core->disk_id && (store != 0 || core->generation != 0 || core->joined);
 }
 
 /* Returns whether this store is not the one that the members know. A membership that removes this node does not name

@@ -25,29 +25,30 @@ void dgraft_core_disk(struct step *step)
 /* Returns the voter that should take over; 0: none for now. */
 static dgraft_node_id successor(struct dgraft_core *core)
 {
-    struct stepping_aside *aside = &core->aside;
-    if (aside->term != core->term) {
-        *aside = (struct stepping_aside){.term = core->term,
-                                         .wait_ns = WAIT_TIMEOUTS_LEAST * core->config.election_timeout_ns};
+    struct step_down *step_down = &core->step_down;
+    if (step_down->term != core->term) {
+        *step_down =
+            (struct step_down){.term = core->term, .wait_ns = WAIT_TIMEOUTS_LEAST * core->config.election_timeout_ns};
     }
-    if (core->now_ns < aside->again_ns) {
+    if (core->now_ns < step_down->again_ns) {
         return 0;
     }
     const dgraft_node_id best = dgraft_core_transfer_best(core);
-    if (dgraft_node_set_has(aside->tried, best)) { /* all others were tried, too */
-        aside->tried = 0;
-        aside->again_ns = dgraft_core_after(core, aside->wait_ns);
-        aside->wait_ns = dgraft_core_min(2 * aside->wait_ns, WAIT_TIMEOUTS_MOST * core->config.election_timeout_ns);
+    if (dgraft_node_set_has(step_down->tried, best)) { /* all others were tried, too */
+        step_down->tried = 0;
+        step_down->again_ns = dgraft_core_after(core, step_down->wait_ns);
+        step_down->wait_ns =
+            dgraft_core_min(2 * step_down->wait_ns, WAIT_TIMEOUTS_MOST * core->config.election_timeout_ns);
         return 0;
     }
-    aside->tried |= dgraft_node_set_of(best);
+    step_down->tried |= dgraft_node_set_of(best);
     return best;
 }
 
 void dgraft_core_disk_watch(struct step *step)
 {
     struct dgraft_core *core = step->core;
-    core->disk_alarm = dgraft_core_disk_ails(core);
+    core->disk_alarm = dgraft_core_disk_alarmed(core);
     if (!core->disk_alarm || core->role != DGRAFT_ROLE_LEADER || core->transfer.target != 0) {
         return;
     }

@@ -25,16 +25,16 @@ static bool entries_valid(const struct dgraft_core *core, const struct dgraft_fe
 static void mend(struct step *step, const struct dgraft_fetch_answer *answer, uint32_t count)
 {
     struct dgraft_core *core = step->core;
-    core->mending = true;
-    core->mend_seq = ++core->write_seq;
-    core->mend_first = (struct dgraft_position){answer->first, answer->entries[0].term};
-    core->mend_last = answer->first + count - 1;
+    core->repair_writing = true;
+    core->repair_seq = ++core->write_seq;
+    core->repair_first = (struct dgraft_position){answer->first, answer->entries[0].term};
+    core->repair_last = answer->first + count - 1;
     dgraft_core_emit(step, DGRAFT_ACTION_MEND)->u.mend =
-        (struct dgraft_action_mend){.seq = core->mend_seq, .first = answer->first, .count = count};
-    dgraft_core_writes_push(core, core->mend_seq);
+        (struct dgraft_action_mend){.seq = core->repair_seq, .first = answer->first, .count = count};
+    dgraft_core_writes_push(core, core->repair_seq);
 }
 
-bool dgraft_core_mend_committed(struct step *step, const struct dgraft_fetch_answer *answer)
+bool dgraft_core_repair_committed(struct step *step, const struct dgraft_fetch_answer *answer)
 {
     struct dgraft_core *core = step->core;
     if (core->damage_count == 0 || answer->first != core->damage[0].damage.first) {
@@ -50,8 +50,8 @@ bool dgraft_core_mend_committed(struct step *step, const struct dgraft_fetch_ans
         const struct dgraft_entry *entry = &answer->entries[count];
         const bool ends = entry->index == damage.anchor.index;
         if (entry->term > damage.anchor.term || (ends && entry->term != damage.anchor.term)) {
-            core->proof.last = entry->index; /* this entry already contradicts the log */
-            core->proof.anchor = (struct dgraft_position){entry->index, entry->term};
+            core->conflict.last = entry->index; /* this entry already contradicts the log */
+            core->conflict.anchor = (struct dgraft_position){entry->index, entry->term};
             core->fetch_at_ns = core->now_ns;
             break;
         }
@@ -60,7 +60,7 @@ bool dgraft_core_mend_committed(struct step *step, const struct dgraft_fetch_ans
     if (count > 0) {
         core->fetch_nth = 0;
         mend(step, answer, count);
-        core->proof.first += count;
+        core->conflict.first += count;
     }
     return true;
 }
@@ -74,7 +74,7 @@ void dgraft_core_recv_fetch_answer(struct step *step, const struct dgraft_messag
         return;
     }
     struct dgraft_damage_status *asked = core->damage_count == 0 ? NULL : &core->damage[core->fetch_nth];
-    if (asked == NULL || core->mending || core->reopen_due || answer->first < asked->damage.first ||
+    if (asked == NULL || core->repair_writing || core->reopen_due || answer->first < asked->damage.first ||
         answer->first > asked->damage.last || !dgraft_core_damage_anchored(core, &asked->damage, answer->anchor)) {
         core->ignored++;
         return;

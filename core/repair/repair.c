@@ -164,17 +164,17 @@ static bool contradicts(const struct dgraft_core *core, const struct dgraft_entr
 static dgraft_index fetch_from(const struct dgraft_core *core, dgraft_index parted, dgraft_index intact)
 {
     const dgraft_index first = dgraft_core_min(parted, intact + 1);
-    const dgraft_index unsure = dgraft_core_settled(core) + 1;
+    const dgraft_index unsure = dgraft_core_matched_prefix(core) + 1;
     return unsure < first && dgraft_core_forgotten(core, unsure) ? unsure : first;
 }
 
 /* Checks whether an append proves that the leader's log differs from this one. If so, damaged entries before that point
  * may still equal the leader's, and may have been acknowledged here. All entries up to that point must therefore be
  * replaced in one write. They may not fit into an append, so the node fetches them. */
-static void look_for_proof(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index intact)
+static void look_for_conflict(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index intact)
 {
     const bool joins = append->prev.index <= intact || core->verified >= intact || intact <= core->commit;
-    if (core->mending || !joins || core->proof_term == core->term) {
+    if (core->repair_writing || !joins || core->conflict_term == core->term) {
         return;
     }
     bool known = true;
@@ -188,9 +188,9 @@ static void look_for_proof(struct dgraft_core *core, const struct dgraft_append 
                 reopen(core, core->write_seq);
                 return;
             }
-            core->proof =
+            core->conflict =
                 (struct dgraft_fetch){.first = first, .last = entry->index, .anchor = {entry->index, entry->term}};
-            core->proof_term = core->term;
+            core->conflict_term = core->term;
             core->fetch_at_ns = core->now_ns;
             return;
         }
@@ -219,7 +219,7 @@ void dgraft_core_repair_not_held(struct dgraft_core *core, const struct dgraft_f
     }
     const dgraft_index intact = core->damage[0].damage.first - 1;
     const dgraft_index first = dgraft_core_min(answer->here.index, intact + 1);
-    if (core->mending || core->proof_term == core->term || answer->here.index <= core->commit ||
+    if (core->repair_writing || core->conflict_term == core->term || answer->here.index <= core->commit ||
         answer->anchor.term >= core->term) {
         return;
     }
@@ -232,8 +232,8 @@ void dgraft_core_repair_not_held(struct dgraft_core *core, const struct dgraft_f
         }
         return;
     }
-    core->proof = (struct dgraft_fetch){.first = first, .last = answer->here.index, .anchor = answer->here};
-    core->proof_term = core->term;
+    core->conflict = (struct dgraft_fetch){.first = first, .last = answer->here.index, .anchor = answer->here};
+    core->conflict_term = core->term;
     core->fetch_at_ns = core->now_ns;
 }
 
@@ -241,9 +241,9 @@ bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_messag
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_fetch_answer *answer = &message->u.fetch_answer;
-    if (core->proof_term != core->term || message->from != core->leader || message->term != core->term ||
-        answer->verdict != DGRAFT_FETCH_HAVE || answer->first != core->proof.first ||
-        !dgraft_position_equal(answer->anchor, core->proof.anchor)) {
+    if (core->conflict_term != core->term || message->from != core->leader || message->term != core->term ||
+        answer->verdict != DGRAFT_FETCH_HAVE || answer->first != core->conflict.first ||
+        !dgraft_position_equal(answer->anchor, core->conflict.anchor)) {
         return false;
     }
     const struct dgraft_append append = {
@@ -255,25 +255,25 @@ bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_messag
             return false;
         }
     }
-    if (core->mending || core->reopen_due || append.prev.index >= core->last.index) {
+    if (core->repair_writing || core->reopen_due || append.prev.index >= core->last.index) {
         return false;
     }
-    if (append.prev.index < core->commit || append.prev.index + append.count < core->proof.last) {
-        if (!dgraft_core_mend_committed(step, answer)) {
+    if (append.prev.index < core->commit || append.prev.index + append.count < core->conflict.last) {
+        if (!dgraft_core_repair_committed(step, answer)) {
             return false;
         }
-        if (core->mending && core->mend_last == core->damage[0].damage.last) {
+        if (core->repair_writing && core->repair_last == core->damage[0].damage.last) {
             reopen(core, 0); /* the next START reports their terms, which show where the logs differ */
         }
         return true;
     }
     if (!dgraft_core_entries_overwrite(step, &append)) {
         /* The previous membership was damaged. If it was repaired since, the next START reports it. */
-        const bool mended_since = core->damage_count > 0 && core->durable < core->damage[0].damage.first - 1;
-        if (mended_since) {
+        const bool repaired_since = core->damage_count > 0 && core->durable < core->damage[0].damage.first - 1;
+        if (repaired_since) {
             reopen(core, core->write_seq);
         }
-        return mended_since;
+        return repaired_since;
     }
     reopen(core, 0); /* after the WRITE of this step */
     return true;
@@ -299,7 +299,7 @@ bool dgraft_core_repair_admits(struct step *step, const struct dgraft_append *ap
     if (prev <= intact && !known) {
         return true; /* an ordinary mismatch */
     }
-    look_for_proof(core, append, intact);
+    look_for_conflict(core, append, intact);
     if (prev > intact) {
         refuse(core, append, intact, DGRAFT_REFUSE_MISMATCH); /* shows whether the logs differ there */
         return false;
@@ -331,29 +331,30 @@ static void shrink(struct dgraft_core *core)
 {
     const uint32_t at = core->fetch_nth;
     const struct dgraft_damage whole = core->damage[at].damage;
-    DGRAFT_CORE_ASSERT(core->mend_first.index >= whole.first && core->mend_last <= whole.last);
-    if (core->mend_first.index > whole.first && core->mend_last < whole.last) {
+    DGRAFT_CORE_ASSERT(core->repair_first.index >= whole.first && core->repair_last <= whole.last);
+    if (core->repair_first.index > whole.first && core->repair_last < whole.last) {
         DGRAFT_CORE_ASSERT(core->damage_count < DGRAFT_DAMAGE_MAX);
         for (uint32_t i = core->damage_count++; i > at; i--) {
             core->damage[i] = core->damage[i - 1];
         }
-        core->damage[at + 1] = (struct dgraft_damage_status){.damage = {core->mend_last + 1, whole.last, whole.anchor}};
+        core->damage[at + 1] =
+            (struct dgraft_damage_status){.damage = {core->repair_last + 1, whole.last, whole.anchor}};
     }
     struct dgraft_damage *front = &core->damage[at].damage;
-    if (core->mend_first.index > whole.first) {
-        front->last = core->mend_first.index - 1;
-        front->anchor = core->mend_first;
-    } else if (core->mend_last < whole.last) {
-        front->first = core->mend_last + 1;
+    if (core->repair_first.index > whole.first) {
+        front->last = core->repair_first.index - 1;
+        front->anchor = core->repair_first;
+    } else if (core->repair_last < whole.last) {
+        front->first = core->repair_last + 1;
     } else {
         remove_damage(core, at);
     }
 }
 
 /* Handles a durable MEND: its entries are no longer damaged. */
-static void mended(struct dgraft_core *core)
+static void repaired(struct dgraft_core *core)
 {
-    core->mending = false;
+    core->repair_writing = false;
     if (core->reopen_due) {
         return; /* the store is being opened again for another reason, which will report the remaining damage */
     }
@@ -362,8 +363,8 @@ static void mended(struct dgraft_core *core)
     core->fetch_at_ns = core->now_ns; /* continue with the same peer */
     core->fetch_slot -= core->fetch_slot > 0 ? 1 : 0;
     /* The entries that a peer supplied may be among those that the leader's log contradicts. */
-    const bool parts = core->proof_term == core->term && core->proof.first == core->mend_first.index;
-    if (core->damage_count == 0 || (parts && core->proof.first < core->damage[0].damage.first)) {
+    const bool parts = core->conflict_term == core->term && core->conflict.first == core->repair_first.index;
+    if (core->damage_count == 0 || (parts && core->conflict.first < core->damage[0].damage.first)) {
         reopen(core, core->write_seq);
     }
 }
@@ -385,20 +386,20 @@ static void fetch(struct step *step)
     if (!dgraft_core_state_durable(core)) {
         return;
     }
-    dgraft_core_giver_watch(core);
+    dgraft_core_donor_watch(core);
     if (core->fetch_slot >= core->peer_count + (last != 0 ? 1 : 0)) {
         core->fetch_slot = 0;
         core->fetch_nth = core->fetch_nth + 1 < core->damage_count ? core->fetch_nth + 1 : 0;
     }
     const dgraft_node_id asked = core->fetch_slot < core->peer_count ? core->peers[core->fetch_slot].id : last;
     core->fetch_slot++;
-    const bool proves = core->proof_term == core->term && core->leader != 0;
+    const bool proves = core->conflict_term == core->term && core->leader != 0;
     if (proves || asked == core->leader) {
         core->leader_asked_ns = core->now_ns;
     }
     if (proves) {
         dgraft_core_emit_send(step, dgraft_node_set_of(core->leader), DGRAFT_MESSAGE_FETCH)->message.u.fetch =
-            core->proof;
+            core->conflict;
     }
     if (asked != 0) {
         const struct dgraft_damage *damage = &core->damage[core->fetch_nth].damage;
@@ -417,7 +418,7 @@ static dgraft_time_ns remind_at(const struct dgraft_core *core)
 }
 
 /* Sends a FETCH to a leader that has received none for an election timeout, because another peer supplies the entries,
- * or because they are still being written. Otherwise the leader would take this disk for an older copy (went_back.c).
+ * or because they are still being written. Otherwise the leader would take this disk for an older copy (rolled_back.c).
  * It is asked for a single entry, which costs little. */
 static void remind_leader(struct step *step)
 {
@@ -440,20 +441,20 @@ void dgraft_core_repair_progress(struct step *step)
     if (core->poisoned) {
         return;
     }
-    if (core->mending && core->durable_seq >= core->mend_seq) {
-        mended(core);
+    if (core->repair_writing && core->durable_seq >= core->repair_seq) {
+        repaired(core);
     }
-    if (core->damage_count > 0 && !core->mending && core->now_ns >= core->fetch_at_ns) {
+    if (core->damage_count > 0 && !core->repair_writing && core->now_ns >= core->fetch_at_ns) {
         fetch(step);
     }
     if (core->damage_count > 0) {
         remind_leader(step);
     }
-    dgraft_core_given_reply(step);
+    dgraft_core_donor_reply(step);
     if (core->reopen_due && core->reopen_seq == 0) {
         core->reopen_seq = core->write_seq;
     }
-    if (core->reopen_due && !core->reopen_asked && !core->mending && core->durable_seq >= core->reopen_seq) {
+    if (core->reopen_due && !core->reopen_asked && !core->repair_writing && core->durable_seq >= core->reopen_seq) {
         core->reopen_asked = true;
         (void)dgraft_core_emit(step, DGRAFT_ACTION_REOPEN);
     }
@@ -464,5 +465,5 @@ dgraft_time_ns dgraft_core_repair_wake_at(const struct dgraft_core *core)
     if (core->damage_count == 0 || core->poisoned) {
         return DGRAFT_CORE_NEVER;
     }
-    return core->mending ? remind_at(core) : dgraft_core_min(core->fetch_at_ns, remind_at(core));
+    return core->repair_writing ? remind_at(core) : dgraft_core_min(core->fetch_at_ns, remind_at(core));
 }

@@ -2,7 +2,7 @@
  * may be larger. */
 #include "parts.h"
 
-bool dgraft_core_inflight_room(const struct dgraft_core *core, const struct peer *peer)
+bool dgraft_core_inflight_has_space(const struct dgraft_core *core, const struct peer *peer)
 {
     return peer->inflight_count < core->config.inflight_max && peer->inflight_bytes < core->config.inflight_bytes_max;
 }

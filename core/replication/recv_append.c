@@ -80,7 +80,7 @@ static struct dgraft_position hint_for(const struct dgraft_core *core, struct dg
     struct dgraft_position hint;
     hint.index = dgraft_core_runs_floor(core, dgraft_core_min(prev.index, core->last.index), prev.term);
     if (dgraft_core_forgotten(core, hint.index)) {
-        hint.index = dgraft_core_min(hint.index, dgraft_core_settled(core));
+        hint.index = dgraft_core_min(hint.index, dgraft_core_matched_prefix(core));
     }
     hint.index = dgraft_core_max(hint.index, core->commit);
     hint.term = dgraft_core_term_at(core, hint.index);

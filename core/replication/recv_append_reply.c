@@ -17,8 +17,8 @@ bool dgraft_core_answer_counts(struct step *step, struct peer *peer, const struc
         return false;
     }
     peer->answered_at_ns = core->now_ns;
-    if (peer->store == 0 && message->store != 0) {
-        peer->store = message->store; /* the next membership will record it */
+    if (peer->disk_id == 0 && message->store != 0) {
+        peer->disk_id = message->store; /* the next membership will record it */
         core->members_due = true;
     }
     if (round > peer->acked_round) {
@@ -50,7 +50,7 @@ void dgraft_core_recv_ack(struct step *step, struct peer *peer, const struct dgr
         peer->progress_at_ns = core->now_ns;
         step->consider_commit = match > core->commit; /* an acknowledgement of committed entries commits nothing new */
     }
-    peer->went_back = peer->went_back && peer->match < core->commit;
+    peer->rolled_back = peer->rolled_back && peer->match < core->commit;
     if (peer->probing && peer->match >= peer->next - 1) {
         peer->probing = false;
     }
@@ -61,7 +61,7 @@ void dgraft_core_recv_ack(struct step *step, struct peer *peer, const struct dgr
         dgraft_core_catch_up(core, peer);
     }
     if (peer->match >= core->commit && peer->commit_told < core->commit) {
-        dgraft_core_news(core); /* this peer now has entries that were committed without it */
+        dgraft_core_notify_commit(core); /* this peer now has entries that were committed without it */
     }
     step->consider_sends = true;
 }
@@ -71,9 +71,9 @@ void dgraft_core_recv_ack(struct step *step, struct peer *peer, const struct dgr
  * term. */
 static dgraft_index further_back(const struct dgraft_core *core, dgraft_index at)
 {
-    const dgraft_index way = core->last.index - at;
+    const dgraft_index distance = core->last.index - at;
     const dgraft_index least = dgraft_core_min(at, core->compacted.index); /* from here on the peer needs no snapshot */
-    return at > way && at - way > least ? at - way : least;
+    return at > distance && at - distance > least ? at - distance : least;
 }
 
 /* Finds where to continue after a mismatch, with at most one refusal for each term in which the logs differ [§3.5]. */
@@ -117,7 +117,7 @@ void dgraft_core_recv_refuse(struct step *step, struct peer *peer, const struct 
     if (!dgraft_core_answer_counts(step, peer, message, refuse->round)) {
         return;
     }
-    dgraft_core_refusal_weigh(step, peer, refuse);
+    dgraft_core_check_rollback(step, peer, refuse);
     const bool stale = refuse->prev <= peer->match || refuse->prev >= core->last.index + 1 ||
                        refuse->round < peer->recover_round || (peer->probing && refuse->prev != peer->next - 1);
     if (refuse->reason != DGRAFT_REFUSE_MISMATCH && refuse->reason != DGRAFT_REFUSE_FULL) {

@@ -114,12 +114,12 @@ static void heartbeats_send(struct step *step)
 
 /* Sends empty appends without waiting for the next heartbeat: a probe after a refusal, and the commit index to peers
  * that have all entries if no other message is about to carry it. */
-static void news_send(struct step *step)
+static void notifications_send(struct step *step)
 {
     struct dgraft_core *core = step->core;
     struct dgraft_position prev[DGRAFT_MEMBERS_MAX];
     dgraft_node_set wanted = 0;
-    const bool idle = step->news && core->commit == core->last.index;
+    const bool idle = step->notify && core->commit == core->last.index;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         struct peer *peer = &core->peers[i];
         if (peer->probe_due) {
@@ -146,7 +146,7 @@ static void news_send(struct step *step)
 static bool wants_entries(const struct dgraft_core *core, const struct peer *peer)
 {
     return peer->next <= core->last.index && !peer->probing && !peer->send_pending && !peer->blocked &&
-           !dgraft_core_needs_snapshot(core, peer) && dgraft_core_inflight_room(core, peer);
+           !dgraft_core_needs_snapshot(core, peer) && dgraft_core_inflight_has_space(core, peer);
 }
 
 static void entries_send(struct step *step)
@@ -185,8 +185,8 @@ void dgraft_core_replicate(struct step *step)
 {
     if (step->broadcast) {
         heartbeats_send(step);
-    } else if (step->probes || step->news) {
-        news_send(step);
+    } else if (step->probes || step->notify) {
+        notifications_send(step);
     }
     if (step->broadcast || step->consider_sends) {
         entries_send(step);

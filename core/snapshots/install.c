@@ -62,7 +62,7 @@ enum dgraft_status dgraft_core_snapshot_received(struct step *step)
         core->receiving = (struct dgraft_snapshot){.size = 0};
         core->received = 0;
         core->received_next = 0;
-        core->stores = 0;
+        core->chunk_writes = 0;
     }
     if (core->poisoned || position.index <= core->snapshot.position.index ||
         position.index <= core->snapshot_ahead.position.index || !membership_usable(core, received)) {

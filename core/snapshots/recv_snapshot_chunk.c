@@ -39,7 +39,7 @@ void dgraft_core_snapshot_reply(struct step *step)
 static bool replaces(const struct dgraft_core *core, const struct dgraft_message *message)
 {
     const struct dgraft_snapshot_chunk *chunk = &message->u.snapshot_chunk;
-    return core->stores == 0 &&
+    return core->chunk_writes == 0 &&
            (core->received_next == 0 || message->term > core->receiving_term ||
             chunk->snapshot.position.index > core->receiving.position.index || chunk->round > core->receiving_round);
 }
@@ -54,17 +54,17 @@ void dgraft_core_receiving_begin(struct dgraft_core *core, const struct dgraft_s
     core->received_next = 0;
 }
 
-void dgraft_core_chunk_store(struct step *step, const struct dgraft_snapshot_chunk *chunk)
+void dgraft_core_chunk_write(struct step *step, const struct dgraft_snapshot_chunk *chunk)
 {
     struct dgraft_core *core = step->core;
-    if (chunk->offset != core->received_next || core->stores == DGRAFT_CORE_CHUNKS) {
+    if (chunk->offset != core->received_next || core->chunk_writes == DGRAFT_CORE_CHUNKS) {
         ack(core, &core->receiving, core->received); /* the chunk is a copy, or one before it was lost */
         return;
     }
     dgraft_core_emit(step, DGRAFT_ACTION_SNAPSHOT_STORE)->u.snapshot_store = (struct dgraft_action_snapshot_store){
         .snapshot = core->receiving, .offset = chunk->offset, .bytes = chunk->bytes};
     core->received_next += chunk->bytes;
-    core->stores++;
+    core->chunk_writes++;
 }
 
 static void chunk_take(struct step *step, const struct dgraft_message *message)
@@ -86,7 +86,7 @@ static void chunk_take(struct step *step, const struct dgraft_message *message)
     const uint64_t before = core->receiving_term == message->term ? core->receiving_round : 0;
     core->receiving_term = message->term;
     core->receiving_round = dgraft_core_max(before, chunk->round);
-    dgraft_core_chunk_store(step, chunk);
+    dgraft_core_chunk_write(step, chunk);
 }
 
 static void refuse_old_leader(struct step *step, const struct dgraft_message *message)
@@ -114,7 +114,7 @@ void dgraft_core_recv_snapshot_chunk(struct step *step, const struct dgraft_mess
         return;
     }
     dgraft_core_hear_leader(step, message, message->u.snapshot_chunk.round);
-    core->giver = 0;
+    core->donor = 0;
     const bool mends = core->damage_count > 0 && position.index >= core->damage[0].damage.first;
     if (position.index > core->commit || mends) {
         chunk_take(step, message);
@@ -145,11 +145,11 @@ enum dgraft_status dgraft_core_snapshot_stored(struct step *step)
     } else if (!dgraft_snapshot_equal(&stored->snapshot, &core->receiving)) {
         return DGRAFT_OK; /* the snapshot was discarded meanwhile */
     } else {
-        core->stores -= core->stores > 0 ? 1 : 0;
+        core->chunk_writes -= core->chunk_writes > 0 ? 1 : 0;
         ack(core, &core->receiving, stored->offset);
     }
     core->received = stored->offset;
-    if (core->stores == 0) {
+    if (core->chunk_writes == 0) {
         core->received_next = stored->offset; /* less than expected if the host could not store a part */
     }
     return DGRAFT_OK;

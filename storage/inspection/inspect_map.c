@@ -44,7 +44,7 @@ static struct dgraft_map_extent in_hole(struct dgraft_hole hole, const struct dg
                                       next->batch};
 }
 
-static bool copy_memberships(struct dgraft_map *map, const struct dgraft_log *log, dgraft_index last)
+static bool copy_memberships(struct dgraft_map *map, const struct dgraft_log_index *log, dgraft_index last)
 {
     map->memberships = malloc((log->membership_count + 1) * sizeof *map->memberships);
     while (map->memberships != NULL && map->membership_count < log->membership_count &&
@@ -55,8 +55,8 @@ static bool copy_memberships(struct dgraft_map *map, const struct dgraft_log *lo
     return map->memberships != NULL;
 }
 
-bool dgraft_map_fill(struct dgraft_map *map, const struct dgraft_log *log, dgraft_index last, dgraft_index snapshot,
-                     const struct dgraft_salvage *salvage, size_t salvage_count)
+bool dgraft_map_fill(struct dgraft_map *map, const struct dgraft_log_index *log, dgraft_index last,
+                     dgraft_index snapshot, const struct dgraft_salvage *salvage, size_t salvage_count)
 {
     dgraft_index next = log->base.index + 1;
     size_t extent = 0;

@@ -21,7 +21,7 @@ struct dgraft_map {
     size_t extent_capacity;
     dgraft_index *memberships; /* the readable MEMBERSHIP entries, ascending */
     size_t membership_count;
-    bool doubt; /* the log's end was lost: there may have been more entries */
+    bool end_unknown; /* the log's end was lost: there may have been more entries */
 };
 
 void dgraft_map_free(struct dgraft_map *map);
@@ -29,7 +29,7 @@ void dgraft_map_free(struct dgraft_map *map);
 /* Fills an empty map from a log's index up to `last`. Entries in holes that can still be read are in broken batches, as
  * listed in `salvage`. Entries up to `snapshot` need not be in the log; if later ones are missing, they are lost.
  * Returns false if there is no memory. */
-DGRAFT_MUST_USE bool dgraft_map_fill(struct dgraft_map *map, const struct dgraft_log *log, dgraft_index last,
+DGRAFT_MUST_USE bool dgraft_map_fill(struct dgraft_map *map, const struct dgraft_log_index *log, dgraft_index last,
                                      dgraft_index snapshot, const struct dgraft_salvage *salvage, size_t salvage_count);
 
 #endif

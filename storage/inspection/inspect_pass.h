@@ -38,7 +38,7 @@ struct dgraft_inspect_pass {
     bool broken;   /* something earlier is damaged, so that the next batch cannot be compared with its predecessor */
     bool outdated; /* a segment was gone, and no later batch was read: the log continues in segments that were not
                       listed */
-    struct dgraft_log log;
+    struct dgraft_log_index log;
     uint64_t saves;
     dgraft_term saved_term;
     struct dgraft_map *map; /* NULL: the caller does not need a map */
@@ -48,10 +48,10 @@ struct dgraft_inspect_pass {
 };
 
 /* Remedies for findings, besides DGRAFT_REMEDY_DAMAGE. */
-#define DGRAFT_REMEDY_NOTHING "nothing"
-#define DGRAFT_REMEDY_MENDED  "nothing: the next start mends it"
-#define DGRAFT_REMEDY_KEPT    "check the disk and start the node: it writes again what can still be read"
-#define DGRAFT_REMEDY_WATCH   "nothing for the log; check the disk when there are more of these"
+#define DGRAFT_REMEDY_NOTHING  "nothing"
+#define DGRAFT_REMEDY_REPAIRED "nothing: the next start mends it"
+#define DGRAFT_REMEDY_KEPT     "check the disk and start the node: it writes again what can still be read"
+#define DGRAFT_REMEDY_WATCH    "nothing for the log; check the disk when there are more of these"
 
 /* Counts and reports a finding. */
 __attribute__((format(printf, 6, 7))) void dgraft_inspect_tell(struct dgraft_inspect_pass *pass, const char *path,

@@ -69,7 +69,7 @@ static bool was_dropped(const struct dgraft_inspect_pass *pass, enum dgraft_stat
  * counts. */
 static void begin_behind(struct dgraft_inspect_pass *pass)
 {
-    dgraft_log_begin(&pass->log, (struct dgraft_position){0, 0});
+    dgraft_log_index_begin(&pass->log, (struct dgraft_position){0, 0});
     pass->log.open = true;
     pass->outdated = true;
     pass->summary->first = (struct dgraft_position){0, 0};
@@ -183,7 +183,7 @@ static void take(struct dgraft_inspect_pass *pass, const struct dgraft_batch *ba
         plan->keep_term = batch->floor.term;
     } else if (!pass->log.open && !batch->mends) {
         plan->keep_term =
-            batch->keep == pass->log.last.index ? pass->log.last.term : dgraft_log_term(&pass->log, batch->keep);
+            batch->keep == pass->log.last.index ? pass->log.last.term : dgraft_log_index_term(&pass->log, batch->keep);
     }
     pass->mends = pass->mends || batch->mends;
     if (batch->restart || batch->keep < summary->first.index) {
@@ -198,8 +198,8 @@ static void take(struct dgraft_inspect_pass *pass, const struct dgraft_batch *ba
         summary->first = (struct dgraft_position){batch->first, plan->runs[0].term};
     }
     const bool anew = batch->restart || pass->log.open;
-    if (!pass->broken && (anew || batch->keep <= pass->log.last.index) && dgraft_log_reserve(&pass->log, plan)) {
-        dgraft_log_apply(&pass->log, plan);
+    if (!pass->broken && (anew || batch->keep <= pass->log.last.index) && dgraft_log_index_reserve(&pass->log, plan)) {
+        dgraft_log_index_apply(&pass->log, plan);
     }
     summary->last = batch->mends ? batch->floor : plan->last;
     summary->floor = batch->floor.index < summary->last.index ? batch->floor : summary->last;
@@ -297,7 +297,7 @@ static void tell_damaged(struct dgraft_inspect_pass *pass, const char *path, con
         case DGRAFT_FATE_KEPT:
             remedy = DGRAFT_REMEDY_KEPT;
             break;
-        case DGRAFT_FATE_MENDED:
+        case DGRAFT_FATE_REPAIRED:
             severity = DGRAFT_SEVERITY_NOTE;
             (void)snprintf(became, sizeof became,
                            mended[0] == mended[1] ? "; mended since by batch %" PRIu64

@@ -20,13 +20,13 @@ void dgraft_start_free(struct dgraft_inspect_start *start)
 /* Adds the last batch to the index, as a start does by writing it again. */
 static bool take_last(struct dgraft_recovery *recovery)
 {
-    if (!recovery->unproven) {
+    if (!recovery->maybe_unsynced) {
         return true;
     }
-    if (!dgraft_log_reserve(&recovery->log, &recovery->last)) {
+    if (!dgraft_log_index_reserve(&recovery->log, &recovery->last)) {
         return false;
     }
-    dgraft_log_apply(&recovery->log, &recovery->last);
+    dgraft_log_index_apply(&recovery->log, &recovery->last);
     return true;
 }
 
@@ -34,7 +34,7 @@ static bool take_last(struct dgraft_recovery *recovery)
 static enum dgraft_status lean_on_snapshot(struct dgraft_inspect_start *start, struct dgraft_disk *disk)
 {
     struct dgraft_recovery *recovery = &start->recovery;
-    struct dgraft_log *log = &recovery->log;
+    struct dgraft_log_index *log = &recovery->log;
     const struct dgraft_position held = recovery->snapshot.snapshot.position;
     if (recovery->snapshot.refusal != DGRAFT_ACCEPT || held.index == 0) {
         return DGRAFT_OK;
@@ -56,7 +56,7 @@ static enum dgraft_status lean_on_snapshot(struct dgraft_inspect_start *start, s
     if (goes_on) {
         dgraft_holes_raise(&log->holes, held.index);
     } else {
-        dgraft_log_begin(log, held);
+        dgraft_log_index_begin(log, held);
     }
     return DGRAFT_OK;
 }
@@ -103,8 +103,8 @@ static bool touches(const struct dgraft_holes *holes, dgraft_index first, dgraft
 }
 
 /* Notes the number of the first batch in an extent, if it repairs older entries. */
-static void note_mend(const struct dgraft_inspect_start *start, struct dgraft_disk *disk,
-                      const struct dgraft_extent *extent, uint64_t mended[2])
+static void note_repair(const struct dgraft_inspect_start *start, struct dgraft_disk *disk,
+                        const struct dgraft_extent *extent, uint64_t mended[2])
 {
     const struct dgraft_place place = {start->recovery.identity.store, extent->sequence, extent->offset};
     uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES];
@@ -123,7 +123,7 @@ static void note_mend(const struct dgraft_inspect_start *start, struct dgraft_di
 enum dgraft_inspect_fate dgraft_start_fate(const struct dgraft_inspect_start *start, struct dgraft_disk *disk,
                                            dgraft_index first, dgraft_index last, uint64_t mended[2])
 {
-    const struct dgraft_log *log = &start->recovery.log;
+    const struct dgraft_log_index *log = &start->recovery.log;
     mended[0] = 0;
     mended[1] = 0;
     if (start->status != DGRAFT_OK) {
@@ -140,8 +140,8 @@ enum dgraft_inspect_fate dgraft_start_fate(const struct dgraft_inspect_start *st
     }
     for (size_t i = 0; i < log->extent_count; i++) {
         if (log->extents[i].last >= first && log->extents[i].first <= last) {
-            note_mend(start, disk, &log->extents[i], mended);
+            note_repair(start, disk, &log->extents[i], mended);
         }
     }
-    return mended[0] != 0 ? DGRAFT_FATE_MENDED : DGRAFT_FATE_GONE;
+    return mended[0] != 0 ? DGRAFT_FATE_REPAIRED : DGRAFT_FATE_GONE;
 }

@@ -20,11 +20,11 @@ struct dgraft_inspect_start {
 
 /* What became of the entries of a damaged batch. */
 enum dgraft_inspect_fate {
-    DGRAFT_FATE_REFUSED = 1, /* a start would refuse the directory */
-    DGRAFT_FATE_MISSING = 2, /* a start fetches some of them from other members */
-    DGRAFT_FATE_KEPT = 3,    /* all can still be read: a start writes them again */
-    DGRAFT_FATE_MENDED = 4,  /* newer batches hold them */
-    DGRAFT_FATE_GONE = 5,    /* none is in force any more: overwritten, truncated, or held by the snapshot */
+    DGRAFT_FATE_REFUSED = 1,  /* a start would refuse the directory */
+    DGRAFT_FATE_MISSING = 2,  /* a start fetches some of them from other members */
+    DGRAFT_FATE_KEPT = 3,     /* all can still be read: a start writes them again */
+    DGRAFT_FATE_REPAIRED = 4, /* newer batches hold them */
+    DGRAFT_FATE_GONE = 5,     /* none is in force any more: overwritten, truncated, or held by the snapshot */
     DGRAFT_FATE_FORGOTTEN =
         6 /* unknown, even whether there were any: the log ends before them, and the store has forgotten its promises */
 };

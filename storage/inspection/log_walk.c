@@ -122,7 +122,7 @@ bool dgraft_walk_hold(struct dgraft_walk *walk, dgraft_index first)
         }
         first = extent->last + 1;
     }
-    return !map->doubt;
+    return !map->end_unknown;
 }
 
 void dgraft_walk_seek(struct dgraft_walk *walk, dgraft_index index)
@@ -282,7 +282,7 @@ enum dgraft_status dgraft_walk_next(struct dgraft_walk *walk, struct dgraft_walk
     }
     step->first = walk->next;
     if (walk->extent == walk->map.extent_count) {
-        step->what = walk->map.doubt ? DGRAFT_WALKED_UNKNOWN : DGRAFT_WALKED_END;
+        step->what = walk->map.end_unknown ? DGRAFT_WALKED_UNKNOWN : DGRAFT_WALKED_END;
         step->last = UINT64_MAX;
         return DGRAFT_OK;
     }

@@ -19,7 +19,7 @@ static void show_slots(struct dgraft_inspect_pass *pass, const char *path,
             pass->visitor->state_slot(pass->visitor->context, path, &slots[i]);
         }
         if (slots[i].refusal != DGRAFT_ACCEPT && slots[i].refusal != DGRAFT_REFUSAL_VERSION) {
-            dgraft_inspect_tell(pass, path, slots[i].offset, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_MENDED,
+            dgraft_inspect_tell(pass, path, slots[i].offset, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_REPAIRED,
                                 "slot %" PRIu32 ": %s; another slot stands in", i,
                                 dgraft_refusal_text(slots[i].refusal));
         }
@@ -235,7 +235,7 @@ static bool has_hole(struct dgraft_inspect_pass *pass)
 }
 
 /* Returns whether newer segments hold the entries that are missing at the log's beginning. */
-static bool is_mended(struct dgraft_inspect_pass *pass)
+static bool is_repaired(struct dgraft_inspect_pass *pass)
 {
     dgraft_start_ask(&pass->start, &pass->disk, pass->summary->running);
     return pass->start.status == DGRAFT_OK && pass->start.lost.count == 0;
@@ -263,7 +263,7 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
         tell_void(pass, &segments[i]);
         status = dgraft_inspect_segment(pass, &segments[i]);
     }
-    if (status == DGRAFT_OK && has_hole(pass) && !is_mended(pass)) {
+    if (status == DGRAFT_OK && has_hole(pass) && !is_repaired(pass)) {
         char path[DGRAFT_DISK_PATH_BYTES];
         dgraft_disk_path(&pass->disk, segments[0].name, path);
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE,
@@ -386,9 +386,9 @@ static void tell_rest(struct dgraft_inspect_pass *pass, const char *path)
 static bool may_begin_anew(const struct dgraft_inspect_pass *pass)
 {
     const struct dgraft_position held = pass->summary->snapshot;
-    const struct dgraft_log *log = &pass->log;
+    const struct dgraft_log_index *log = &pass->log;
     return held.index > log->last.index ||
-           (held.index > log->base.index && dgraft_log_term(log, held.index) != held.term);
+           (held.index > log->base.index && dgraft_log_index_term(log, held.index) != held.term);
 }
 
 /* If batches are damaged, or have repaired others, or if the log may not follow the snapshot, the summary says what a
@@ -421,11 +421,11 @@ static enum dgraft_status tell_start(struct dgraft_inspect_pass *pass, const cha
     if (summary->refused) {
         return DGRAFT_OK;
     }
-    const struct dgraft_log *log = &start->recovery.log;
+    const struct dgraft_log_index *log = &start->recovery.log;
     const dgraft_index first = log->base.index + 1;
     summary->first = (struct dgraft_position){0, 0};
     if (first <= log->last.index) {
-        summary->first = (struct dgraft_position){first, dgraft_log_term(log, first)};
+        summary->first = (struct dgraft_position){first, dgraft_log_index_term(log, first)};
     }
     summary->last = log->last;
     summary->floor = first <= log->last.index ? summary->floor : log->last;
@@ -448,13 +448,13 @@ static bool fill_map(struct dgraft_inspect_pass *pass)
     const struct dgraft_recovery *recovery = &pass->start.recovery;
     const dgraft_index snapshot = pass->summary->snapshot.index;
     if (pass->start.asked && pass->start.status == DGRAFT_OK) {
-        pass->map->doubt = recovery->forgot && recovery->end_damaged;
+        pass->map->end_unknown = recovery->forgot && recovery->end_damaged;
         return dgraft_map_fill(pass->map, &recovery->log, recovery->log.last.index, snapshot, recovery->salvage,
                                recovery->salvage_count);
     }
     const dgraft_index sure = pass->log.commit > snapshot ? pass->log.commit : snapshot;
     const dgraft_index last = pass->log.last.index;
-    pass->map->doubt = pass->broken || pass->outdated;
+    pass->map->end_unknown = pass->broken || pass->outdated;
     return dgraft_map_fill(pass->map, &pass->log, pass->broken && sure < last ? sure : last, snapshot, NULL, 0);
 }
 
@@ -675,7 +675,7 @@ enum dgraft_status dgraft_inspect_mapped(struct dgraft_fs *fs, const char *path,
     dgraft_disk_init(&pass.disk, fs, path);
     dgraft_window_init(&pass.scan.window, &pass.disk, WINDOW_BYTES);
     pass.scan.records = visitor->record != NULL ? DGRAFT_RECORDS_SUMMED : DGRAFT_RECORDS_COVERED;
-    if (!dgraft_log_init(&pass.log, 256)) {
+    if (!dgraft_log_index_init(&pass.log, 256)) {
         return dgraft_why_errno(why, &pass.disk, "read", "", -ENOMEM);
     }
     const int listed = fs->ops->list(fs, path, stop, NULL);
@@ -689,7 +689,7 @@ enum dgraft_status dgraft_inspect_mapped(struct dgraft_fs *fs, const char *path,
     }
     dgraft_window_free(&pass.scan.window);
     dgraft_plan_free(&pass.plan);
-    dgraft_log_free(&pass.log);
+    dgraft_log_index_free(&pass.log);
     dgraft_start_free(&pass.start);
     return status;
 }

@@ -132,20 +132,20 @@ static int write_rest(const struct dgraft_direct *direct, struct dgraft_disk *di
 static int write_pieces(const struct dgraft_direct *direct, struct dgraft_disk *disk, const struct iovec *pieces,
                         size_t piece_count, uint64_t offset, uint64_t end)
 {
-    const size_t room = direct->capacity - DGRAFT_BLOCK_BYTES; /* the zeros may need another block */
+    const size_t usable = direct->capacity - DGRAFT_BLOCK_BYTES; /* the zeros may need another block */
     size_t used = (size_t)(offset % DGRAFT_BLOCK_BYTES);
     uint64_t at = offset - used;
     for (size_t i = 0; i < piece_count; i++) {
         for (size_t done = 0; done < pieces[i].iov_len;) {
-            if (used == room) {
-                const int result = write_buffer(direct, disk, room, at);
+            if (used == usable) {
+                const int result = write_buffer(direct, disk, usable, at);
                 if (result < 0) {
                     return result;
                 }
-                at += room;
+                at += usable;
                 used = 0;
             }
-            const size_t part = pieces[i].iov_len - done < room - used ? pieces[i].iov_len - done : room - used;
+            const size_t part = pieces[i].iov_len - done < usable - used ? pieces[i].iov_len - done : usable - used;
             copy_in(direct->bytes + used, (const uint8_t *)pieces[i].iov_base + done, part);
             used += part;
             done += part;

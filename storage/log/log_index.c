@@ -7,7 +7,7 @@
 
 enum { EXTENT_BYTES = 65536 };
 
-bool dgraft_log_init(struct dgraft_log *log, uint32_t runs_max)
+bool dgraft_log_index_init(struct dgraft_log_index *log, uint32_t runs_max)
 {
     memset(log, 0, sizeof *log);
     log->runs_max = runs_max;
@@ -15,7 +15,7 @@ bool dgraft_log_init(struct dgraft_log *log, uint32_t runs_max)
     return log->runs != NULL;
 }
 
-void dgraft_log_free(struct dgraft_log *log)
+void dgraft_log_index_free(struct dgraft_log_index *log)
 {
     free(log->extents);
     free(log->runs);
@@ -24,7 +24,7 @@ void dgraft_log_free(struct dgraft_log *log)
     memset(log, 0, sizeof *log);
 }
 
-dgraft_term dgraft_log_term(const struct dgraft_log *log, dgraft_index index)
+dgraft_term dgraft_log_index_term(const struct dgraft_log_index *log, dgraft_index index)
 {
     if (index == 0 || index > log->last.index) {
         return 0;
@@ -48,7 +48,7 @@ dgraft_term dgraft_log_term(const struct dgraft_log *log, dgraft_index index)
     return begin == 0 ? 0 : log->runs[begin - 1].term;
 }
 
-const struct dgraft_extent *dgraft_log_extent(const struct dgraft_log *log, dgraft_index index)
+const struct dgraft_extent *dgraft_log_index_extent(const struct dgraft_log_index *log, dgraft_index index)
 {
     size_t begin = 0;
     size_t end = log->extent_count;
@@ -66,7 +66,7 @@ const struct dgraft_extent *dgraft_log_extent(const struct dgraft_log *log, dgra
     return &log->extents[begin];
 }
 
-uint64_t dgraft_log_bytes_after(const struct dgraft_log *log, dgraft_index index)
+uint64_t dgraft_log_index_bytes_after(const struct dgraft_log_index *log, dgraft_index index)
 {
     if (index >= log->last.index || log->extent_count == 0) {
         return 0;
@@ -74,7 +74,7 @@ uint64_t dgraft_log_bytes_after(const struct dgraft_log *log, dgraft_index index
     if (index + 1 < log->extents[0].first) {
         return log->bytes - log->extents[0].bytes_before;
     }
-    const struct dgraft_extent *extent = dgraft_log_extent(log, index + 1);
+    const struct dgraft_extent *extent = dgraft_log_index_extent(log, index + 1);
     if (extent == NULL) {
         return 0;
     }
@@ -156,7 +156,7 @@ void dgraft_plan_free(struct dgraft_plan *plan)
     memset(plan, 0, sizeof *plan);
 }
 
-bool dgraft_log_reserve(struct dgraft_log *log, const struct dgraft_plan *plan)
+bool dgraft_log_index_reserve(struct dgraft_log_index *log, const struct dgraft_plan *plan)
 {
     struct dgraft_extent *extents =
         grown(log->extents, &log->extent_capacity, log->extent_count + 2, sizeof *log->extents);
@@ -181,7 +181,7 @@ bool dgraft_log_reserve(struct dgraft_log *log, const struct dgraft_plan *plan)
     return true;
 }
 
-void dgraft_log_begin(struct dgraft_log *log, struct dgraft_position position)
+void dgraft_log_index_begin(struct dgraft_log_index *log, struct dgraft_position position)
 {
     log->open = false;
     log->base = position;
@@ -193,7 +193,7 @@ void dgraft_log_begin(struct dgraft_log *log, struct dgraft_position position)
     log->cut = true;
 }
 
-void dgraft_log_raise_runs(struct dgraft_log *log, dgraft_index base)
+void dgraft_log_index_raise_runs(struct dgraft_log_index *log, dgraft_index base)
 {
     uint32_t gone = 0;
     while (gone + 1 < log->run_count && log->runs[gone + 1].first <= base + 1) {
@@ -206,7 +206,7 @@ void dgraft_log_raise_runs(struct dgraft_log *log, dgraft_index base)
     }
 }
 
-void dgraft_log_drop(struct dgraft_log *log, uint64_t sequence, struct dgraft_position base)
+void dgraft_log_index_drop(struct dgraft_log_index *log, uint64_t sequence, struct dgraft_position base)
 {
     size_t gone = 0;
     size_t kept = 0;
@@ -221,18 +221,18 @@ void dgraft_log_drop(struct dgraft_log *log, uint64_t sequence, struct dgraft_po
     }
     log->membership_count -= gone;
     memmove(log->memberships, log->memberships + gone, log->membership_count * sizeof *log->memberships);
-    dgraft_log_raise_runs(log, base.index);
+    dgraft_log_index_raise_runs(log, base.index);
     if (base.index == log->last.index) {
         log->run_count = 0;
     }
     log->base = base;
 }
 
-void dgraft_log_truncate(struct dgraft_log *log, dgraft_index keep, dgraft_term keep_term)
+void dgraft_log_index_truncate(struct dgraft_log_index *log, dgraft_index keep, dgraft_term keep_term)
 {
-    log->bytes -= dgraft_log_bytes_after(log, keep);
+    log->bytes -= dgraft_log_index_bytes_after(log, keep);
     if (keep < log->base.index) { /* truncates all that was kept: the log is read from the middle */
-        dgraft_log_begin(log, (struct dgraft_position){keep, keep_term});
+        dgraft_log_index_begin(log, (struct dgraft_position){keep, keep_term});
         return;
     }
     while (log->extent_count > 0 && log->extents[log->extent_count - 1].first > keep) {
@@ -256,7 +256,7 @@ void dgraft_log_truncate(struct dgraft_log *log, dgraft_index keep, dgraft_term 
     log->cut = true;
 }
 
-static void push_run(struct dgraft_log *log, const struct dgraft_term_run *run)
+static void push_run(struct dgraft_log_index *log, const struct dgraft_term_run *run)
 {
     if (log->run_count > 0 && log->runs[log->run_count - 1].term == run->term) {
         return;
@@ -268,7 +268,7 @@ static void push_run(struct dgraft_log *log, const struct dgraft_term_run *run)
     log->runs[log->run_count++] = *run;
 }
 
-void dgraft_log_lose(struct dgraft_log *log, struct dgraft_position last)
+void dgraft_log_index_lose(struct dgraft_log_index *log, struct dgraft_position last)
 {
     const dgraft_index first = log->last.index + 1;
     assert(last.index >= first);
@@ -284,7 +284,7 @@ void dgraft_log_lose(struct dgraft_log *log, struct dgraft_position last)
 }
 
 /* Returns whether a batch can be found by reading on from the newest extent. */
-static bool extends(const struct dgraft_log *log, const struct dgraft_plan *plan)
+static bool extends(const struct dgraft_log_index *log, const struct dgraft_plan *plan)
 {
     if (log->cut || log->extent_count == 0) {
         return false;
@@ -294,7 +294,7 @@ static bool extends(const struct dgraft_log *log, const struct dgraft_plan *plan
            plan->batch.offset > newest->offset && plan->batch.offset - newest->offset < EXTENT_BYTES;
 }
 
-static void note_batch(struct dgraft_log *log, const struct dgraft_batch *batch)
+static void note_batch(struct dgraft_log_index *log, const struct dgraft_batch *batch)
 {
     if (batch->commit > log->commit) {
         log->commit = batch->commit;
@@ -305,25 +305,25 @@ static void note_batch(struct dgraft_log *log, const struct dgraft_batch *batch)
     log->newest = *batch;
 }
 
-void dgraft_log_apply(struct dgraft_log *log, const struct dgraft_plan *plan)
+void dgraft_log_index_apply(struct dgraft_log_index *log, const struct dgraft_plan *plan)
 {
     const struct dgraft_batch *batch = &plan->batch;
     assert(batch->keep <= log->last.index || batch->restart || log->open);
     if (batch->mends) {
         if (log->open) { /* only the entries that repaired others are left of a log whose beginning was removed */
-            dgraft_log_begin(log, (struct dgraft_position){batch->first - 1, 0});
-            dgraft_log_lose(log, batch->floor);
+            dgraft_log_index_begin(log, (struct dgraft_position){batch->first - 1, 0});
+            dgraft_log_index_lose(log, batch->floor);
         }
-        dgraft_log_mend(log, plan);
+        dgraft_log_index_repair(log, plan);
         note_batch(log, batch);
         return;
     }
     if (batch->restart) {
-        dgraft_log_begin(log, batch->floor);
+        dgraft_log_index_begin(log, batch->floor);
     } else if (log->open) {
-        dgraft_log_begin(log, (struct dgraft_position){batch->keep, 0});
+        dgraft_log_index_begin(log, (struct dgraft_position){batch->keep, 0});
     } else if (batch->keep < log->last.index) {
-        dgraft_log_truncate(log, batch->keep, plan->keep_term);
+        dgraft_log_index_truncate(log, batch->keep, plan->keep_term);
     }
     if (batch->count > 0) {
         if (extends(log, plan)) {
@@ -347,7 +347,7 @@ void dgraft_log_apply(struct dgraft_log *log, const struct dgraft_plan *plan)
     note_batch(log, batch);
 }
 
-uint64_t dgraft_log_extent_end(const struct dgraft_log *log, const struct dgraft_plan *plan)
+uint64_t dgraft_log_index_extent_end(const struct dgraft_log_index *log, const struct dgraft_plan *plan)
 {
     const struct dgraft_batch *batch = &plan->batch;
     if (log->open || batch->mends || batch->restart || batch->count == 0 || batch->keep != log->last.index) {
@@ -356,7 +356,7 @@ uint64_t dgraft_log_extent_end(const struct dgraft_log *log, const struct dgraft
     return (extends(log, plan) ? log->extents[log->extent_count - 1].offset : batch->offset) + EXTENT_BYTES;
 }
 
-void dgraft_log_extend(struct dgraft_log *log, const struct dgraft_batch_run *run)
+void dgraft_log_index_extend(struct dgraft_log_index *log, const struct dgraft_batch_run *run)
 {
     assert(log->extent_count > 0 && !log->cut && log->extents[log->extent_count - 1].last == log->last.index);
     log->last.index = run->newest.keep + run->newest.count;

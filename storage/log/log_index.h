@@ -19,7 +19,7 @@ struct dgraft_extent {
     uint64_t bytes_before; /* of earlier batches, as counted by the log */
 };
 
-struct dgraft_log {
+struct dgraft_log_index {
     bool open; /* the log's beginning was removed, and no batch has been read yet: the first one says where the log
                   begins */
     struct dgraft_position base; /* the log begins after it; its term may be unknown: 0 */
@@ -63,18 +63,18 @@ struct dgraft_batch_run {
 };
 
 /* Returns false if there is no memory. */
-DGRAFT_MUST_USE bool dgraft_log_init(struct dgraft_log *log, uint32_t runs_max);
-void dgraft_log_free(struct dgraft_log *log);
+DGRAFT_MUST_USE bool dgraft_log_index_init(struct dgraft_log_index *log, uint32_t runs_max);
+void dgraft_log_index_free(struct dgraft_log_index *log);
 
 /* Returns the term of an entry if the runs have it. Returns 0 if the entry is damaged, before the known runs, or not in
  * the log, and for index 0. */
-dgraft_term dgraft_log_term(const struct dgraft_log *log, dgraft_index index);
+dgraft_term dgraft_log_index_term(const struct dgraft_log_index *log, dgraft_index index);
 
 /* Returns the extent that holds an entry in force, or NULL. */
-const struct dgraft_extent *dgraft_log_extent(const struct dgraft_log *log, dgraft_index index);
+const struct dgraft_extent *dgraft_log_index_extent(const struct dgraft_log_index *log, dgraft_index index);
 
 /* Returns the size of the batches after an entry; within an extent this is an estimate. */
-uint64_t dgraft_log_bytes_after(const struct dgraft_log *log, dgraft_index index);
+uint64_t dgraft_log_index_bytes_after(const struct dgraft_log_index *log, dgraft_index index);
 
 /* Clears a plan, but keeps its memory. keep_term is the term of the entry at `keep`. */
 void dgraft_plan_begin(struct dgraft_plan *plan, dgraft_index keep, dgraft_term keep_term);
@@ -98,35 +98,35 @@ void dgraft_plan_free(struct dgraft_plan *plan);
 
 /* Reserves memory for a plan. It must be known whether the batch repairs older entries. Returns false if there is no
  * memory. */
-DGRAFT_MUST_USE bool dgraft_log_reserve(struct dgraft_log *log, const struct dgraft_plan *plan);
+DGRAFT_MUST_USE bool dgraft_log_index_reserve(struct dgraft_log_index *log, const struct dgraft_plan *plan);
 
 /* Clears a log, which then begins after `position`. */
-void dgraft_log_begin(struct dgraft_log *log, struct dgraft_position position);
+void dgraft_log_index_begin(struct dgraft_log_index *log, struct dgraft_position position);
 
 /* Forgets the terms of entries up to `base`. */
-void dgraft_log_raise_runs(struct dgraft_log *log, dgraft_index base);
+void dgraft_log_index_raise_runs(struct dgraft_log_index *log, dgraft_index base);
 
 /* Forgets all entries in segments before this sequence. `base` is the last of these entries. */
-void dgraft_log_drop(struct dgraft_log *log, uint64_t sequence, struct dgraft_position base);
+void dgraft_log_index_drop(struct dgraft_log_index *log, uint64_t sequence, struct dgraft_position base);
 
 /* Truncates the log after `keep` and appends the new entries. If the batch repairs older entries, it replaces the
  * damaged ones instead. Memory must have been reserved. */
-void dgraft_log_apply(struct dgraft_log *log, const struct dgraft_plan *plan);
+void dgraft_log_index_apply(struct dgraft_log_index *log, const struct dgraft_plan *plan);
 
 /* Returns the offset before which later batches will share the extent of a plan that is not applied yet; 0 if the plan
  * does anything but append entries. */
-uint64_t dgraft_log_extent_end(const struct dgraft_log *log, const struct dgraft_plan *plan);
+uint64_t dgraft_log_index_extent_end(const struct dgraft_log_index *log, const struct dgraft_plan *plan);
 
 /* Appends a run that follows the batch applied last, and shares its extent. */
-void dgraft_log_extend(struct dgraft_log *log, const struct dgraft_batch_run *run);
+void dgraft_log_index_extend(struct dgraft_log_index *log, const struct dgraft_batch_run *run);
 
-/* log_mend.c: applies a batch that repairs older entries. Memory must have been reserved. */
-void dgraft_log_mend(struct dgraft_log *log, const struct dgraft_plan *plan);
+/* log_index_repair.c: applies a batch that repairs older entries. Memory must have been reserved. */
+void dgraft_log_index_repair(struct dgraft_log_index *log, const struct dgraft_plan *plan);
 
 /* Truncates the log after `keep`, which must not be after the last index and whose term is keep_term (0: unknown). */
-void dgraft_log_truncate(struct dgraft_log *log, dgraft_index keep, dgraft_term keep_term);
+void dgraft_log_index_truncate(struct dgraft_log_index *log, dgraft_index keep, dgraft_term keep_term);
 
 /* Extends the log by entries that cannot be read, up to `last`, whose term may be unknown: 0. */
-void dgraft_log_lose(struct dgraft_log *log, struct dgraft_position last);
+void dgraft_log_index_lose(struct dgraft_log_index *log, struct dgraft_position last);
 
 #endif

@@ -231,7 +231,7 @@ bool dgraft_pool_fill(struct dgraft_pool *pool)
 }
 
 /* Renames a segment to `spare.new`, which replaces a file that is being filled. Returns false if nothing changed. */
-static bool take_back(struct dgraft_pool *pool, const char *name)
+static bool recycle_segment(struct dgraft_pool *pool, const char *name)
 {
     const int file = dgraft_disk_open(pool->disk, name, DGRAFT_FS_WRITE);
     if (file < 0 || dgraft_disk_size(pool->disk, file) != (int64_t)pool->segment_bytes ||
@@ -261,7 +261,7 @@ int dgraft_pool_reuse(struct dgraft_pool *pool, const char *name, size_t most)
     if (dgraft_pool_count(pool) >= most || pthread_mutex_trylock(&pool->drafting) != 0) {
         return 0;
     }
-    const bool taken = take_back(pool, name);
+    const bool taken = recycle_segment(pool, name);
     const int result = taken ? recycle(pool) : 0;
     (void)pthread_mutex_unlock(&pool->drafting);
     return result < 0 ? result : taken;

@@ -248,9 +248,9 @@ enum dgraft_refusal dgraft_scan_fields(const struct dgraft_batch *batch)
     if (batch->number == 0 || batch->number > INT64_MAX || batch->saves > INT64_MAX || batch->keep > INT64_MAX) {
         return DGRAFT_REFUSAL_FIELD;
     }
-    const bool mends_well = batch->first > 0 && batch->count > 0 && batch->first <= batch->keep &&
-                            batch->count - 1 <= batch->keep - batch->first;
-    if (batch->mends ? !mends_well : batch->first != batch->keep + 1) {
+    const bool valid_repair = batch->first > 0 && batch->count > 0 && batch->first <= batch->keep &&
+                              batch->count - 1 <= batch->keep - batch->first;
+    if (batch->mends ? !valid_repair : batch->first != batch->keep + 1) {
         return DGRAFT_REFUSAL_FIELD;
     }
     if (batch->restart && (batch->floor.index != batch->keep || batch->keep == 0 || batch->floor.term == 0)) {
@@ -459,14 +459,14 @@ int dgraft_scan_batch_twice(struct dgraft_scan *scan, uint64_t offset, struct dg
 
 /* Returns the term of an entry beside a batch, if the log itself has it; otherwise 0. The log's base may come from a
  * newer snapshot, while these entries belong to a history that later batches replaced. */
-static dgraft_term term_beside(const struct dgraft_log *log, dgraft_index index)
+static dgraft_term term_beside(const struct dgraft_log_index *log, dgraft_index index)
 {
-    return index > log->base.index ? dgraft_log_term(log, index) : 0;
+    return index > log->base.index ? dgraft_log_index_term(log, index) : 0;
 }
 
 /* Checks that entries which replace damaged ones fit between their neighbours. */
-static enum dgraft_refusal mends_fit(const struct dgraft_log *log, const struct dgraft_batch *batch,
-                                     const struct dgraft_plan *plan)
+static enum dgraft_refusal repair_fits(const struct dgraft_log_index *log, const struct dgraft_batch *batch,
+                                       const struct dgraft_plan *plan)
 {
     if (batch->keep != log->last.index || batch->floor.index != batch->keep) {
         return DGRAFT_REFUSAL_FIELD;
@@ -479,7 +479,7 @@ static enum dgraft_refusal mends_fit(const struct dgraft_log *log, const struct 
     return DGRAFT_ACCEPT;
 }
 
-enum dgraft_refusal dgraft_scan_follows(const struct dgraft_log *log, const struct dgraft_batch *batch,
+enum dgraft_refusal dgraft_scan_follows(const struct dgraft_log_index *log, const struct dgraft_batch *batch,
                                         const struct dgraft_plan *plan, uint64_t number, uint32_t chain)
 {
     if (batch->number != number || batch->previous != chain) {
@@ -489,7 +489,7 @@ enum dgraft_refusal dgraft_scan_follows(const struct dgraft_log *log, const stru
         return DGRAFT_REFUSAL_FIELD;
     }
     if (batch->mends && !log->open) {
-        return mends_fit(log, batch, plan);
+        return repair_fits(log, batch, plan);
     }
     const bool anew = batch->restart || log->open; /* the earlier log does not matter */
     if (!anew && (batch->keep > log->last.index || batch->floor.index > log->last.index)) {

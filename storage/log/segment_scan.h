@@ -99,7 +99,7 @@ enum dgraft_refusal dgraft_scan_fields(const struct dgraft_batch *batch);
 
 /* Checks whether a good batch follows a log: number, chain, keep, floor, terms. Returns ACCEPT or the reason why
  * not. */
-enum dgraft_refusal dgraft_scan_follows(const struct dgraft_log *log, const struct dgraft_batch *batch,
+enum dgraft_refusal dgraft_scan_follows(const struct dgraft_log_index *log, const struct dgraft_batch *batch,
                                         const struct dgraft_plan *plan, uint64_t number, uint32_t chain);
 
 /* Searches from `offset` on for a valid batch header with a higher number than `number`. *found is its offset; 0: none.

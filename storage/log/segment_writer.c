@@ -53,7 +53,7 @@ static bool fail_sync(struct dgraft_writer *writer, const char *verb, const char
 
 void dgraft_writer_lack(struct dgraft_writer *writer)
 {
-    atomic_store(&writer->room_again, false);
+    atomic_store(&writer->space_freed, false);
     atomic_store(&writer->spare_wanted, true); /* dgraft_writer_spare then checks for space */
     atomic_store(&writer->failed, true);
     atomic_store(&writer->ran_full, true);
@@ -137,7 +137,7 @@ void dgraft_writer_spare(struct dgraft_writer *writer)
     (void)pthread_mutex_lock(&writer->spare_lock);
     atomic_store(&writer->spare_wanted, false);
     if (atomic_load(&writer->ran_full)) {
-        atomic_store(&writer->room_again, dgraft_pool_probe(&writer->pool) == 0);
+        atomic_store(&writer->space_freed, dgraft_pool_probe(&writer->pool) == 0);
     } else if (writer->spare_file < 0 && !atomic_load(&writer->failed)) {
         dgraft_segment_name(writer->sequence + 1, name);
         const int file = next_segment(writer, name, writer->segment_bytes, &syncing);
@@ -282,7 +282,7 @@ bool dgraft_writer_header(struct dgraft_writer *writer, const struct dgraft_segm
     return true;
 }
 
-void dgraft_writer_prove(struct dgraft_writer *writer)
+void dgraft_writer_verify_segment(struct dgraft_writer *writer)
 {
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     uint8_t wanted[DGRAFT_BLOCK_BYTES];

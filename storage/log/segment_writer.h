@@ -43,8 +43,8 @@ struct dgraft_writer {
     _Atomic uint64_t spares_late;
     struct dgraft_failure failure;
     atomic_bool failed;
-    atomic_bool ran_full;   /* failed for lack of space: opening the store again may help once there is some */
-    atomic_bool room_again; /* the last check found enough space */
+    atomic_bool ran_full;    /* failed for lack of space: opening the store again may help once there is some */
+    atomic_bool space_freed; /* the last check found enough space */
 };
 
 /* Writes both copies of a save and syncs them. Returns false and sets failure. */
@@ -61,7 +61,7 @@ DGRAFT_MUST_USE bool dgraft_writer_header(struct dgraft_writer *writer, const st
 /* Makes sure that a start would find the current segment. If its header is damaged, writes it again. If that fails, or
  * if the file is missing or too short, the next batch begins a new segment. Otherwise the log's end would be lost with
  * the newest header, because no later one says where it was. */
-void dgraft_writer_prove(struct dgraft_writer *writer);
+void dgraft_writer_verify_segment(struct dgraft_writer *writer);
 
 /* Notes that there is no space: from now on dgraft_writer_spare checks for it. */
 void dgraft_writer_lack(struct dgraft_writer *writer);

@@ -348,19 +348,19 @@ static enum dgraft_status find_top(struct dgraft_pass *pass, size_t *top)
 }
 
 /* Adds the batch that was read last to the index, because a later one proves it durable. */
-static enum dgraft_status settle_last(struct dgraft_pass *pass)
+static enum dgraft_status index_last_batch(struct dgraft_pass *pass)
 {
     struct dgraft_recovery *out = pass->out;
     if (!pass->has_last) {
         return DGRAFT_OK;
     }
-    if (!dgraft_log_reserve(&out->log, pass->last)) {
+    if (!dgraft_log_index_reserve(&out->log, pass->last)) {
         return dgraft_why_errno(pass->why, pass->disk, "read", "", -ENOMEM);
     }
     if (pass->last->batch.keep < out->log.last.index || pass->last->batch.restart) {
         dgraft_salvage_clip(out, pass->last->batch.restart ? 0 : pass->last->batch.keep);
     }
-    dgraft_log_apply(&out->log, pass->last);
+    dgraft_log_index_apply(&out->log, pass->last);
     pass->has_last = false;
     return DGRAFT_OK;
 }
@@ -397,13 +397,13 @@ static int walk_to(struct dgraft_pass *pass, const struct dgraft_extent *extent,
 
 enum dgraft_status dgraft_pass_term(struct dgraft_pass *pass, dgraft_index index, dgraft_term *term)
 {
-    const struct dgraft_log *log = &pass->out->log;
-    *term = dgraft_log_term(log, index);
+    const struct dgraft_log_index *log = &pass->out->log;
+    *term = dgraft_log_index_term(log, index);
     /* Entries before the log's beginning are in a snapshot, and their terms are not needed. */
     if (*term != 0 || index <= log->base.index || index > log->last.index || dgraft_holes_have(&log->holes, index)) {
         return DGRAFT_OK;
     }
-    const struct dgraft_extent *extent = dgraft_log_extent(log, index);
+    const struct dgraft_extent *extent = dgraft_log_index_extent(log, index);
     const int error = extent == NULL ? 0 : walk_to(pass, extent, index, term);
     if (error != 0) {
         return dgraft_pass_failed(pass, extent->sequence, error);
@@ -434,7 +434,7 @@ static enum dgraft_status accept(struct dgraft_pass *pass, size_t at)
 {
     struct dgraft_recovery *out = pass->out;
     struct dgraft_batch *batch = &pass->scanned.batch;
-    enum dgraft_status status = settle_last(pass);
+    enum dgraft_status status = index_last_batch(pass);
     if (status == DGRAFT_OK) {
         status = resolve_keep(pass, pass->plan);
     }
@@ -459,7 +459,7 @@ static enum dgraft_status accept(struct dgraft_pass *pass, size_t at)
 static enum dgraft_status take_batch(struct dgraft_pass *pass, size_t at, uint64_t *number)
 {
     struct dgraft_batch *batch = &pass->scanned.batch;
-    enum dgraft_status status = settle_last(pass);
+    enum dgraft_status status = index_last_batch(pass);
     if (status == DGRAFT_OK && pass->gap.open) {
         status = dgraft_gap_close(pass, batch, number);
     }
@@ -478,17 +478,17 @@ static enum dgraft_status take_batch(struct dgraft_pass *pass, size_t at, uint64
 /* Moves on from the batch that was added last. Adds the ordinary batches after it at once, except the last of them. */
 static enum dgraft_status take_run(struct dgraft_pass *pass, uint64_t limit, uint64_t *offset, uint64_t *number)
 {
-    struct dgraft_log *log = &pass->out->log;
+    struct dgraft_log_index *log = &pass->out->log;
     struct dgraft_batch_run run;
-    const uint64_t end = dgraft_log_extent_end(log, pass->last);
+    const uint64_t end = dgraft_log_index_extent_end(log, pass->last);
     *offset += pass->scanned.batch.length;
     (*number)++;
     if (end == 0 || pass->gap.open || !dgraft_scan_run(&pass->scan, pass->last, end, limit, &run)) {
         return DGRAFT_OK;
     }
-    const enum dgraft_status status = settle_last(pass);
+    const enum dgraft_status status = index_last_batch(pass);
     if (status == DGRAFT_OK) {
-        dgraft_log_extend(log, &run);
+        dgraft_log_index_extend(log, &run);
         pass->number = run.newest.number;
         pass->chain = run.newest.checksum;
         *offset += run.bytes;
@@ -506,7 +506,7 @@ static enum dgraft_status pass_over(struct dgraft_pass *pass, const struct dgraf
         return refuse(pass, judgement, *offset, index);
     }
     dgraft_pass_note(pass, *offset, index, judged(pass, judgement));
-    const enum dgraft_status status = settle_last(pass);
+    const enum dgraft_status status = index_last_batch(pass);
     return status == DGRAFT_OK ? dgraft_gap_pass(pass, offset, number) : status;
 }
 
@@ -584,7 +584,7 @@ static enum dgraft_status lose_segments(struct dgraft_pass *pass, const struct d
     }
     pass->gap.open = true;
     pass->gap.lost = true;
-    return settle_last(pass);
+    return index_last_batch(pass);
 }
 
 /* Ends a log whose last batches are damaged. */
@@ -595,7 +595,7 @@ static enum dgraft_status end_log(struct dgraft_pass *pass)
     enum dgraft_status status = DGRAFT_OK;
     if (pass->end_lost && !pass->gap.open) {
         pass->gap = (struct dgraft_gap){.open = true, .lost = true};
-        status = settle_last(pass);
+        status = index_last_batch(pass);
     }
     if (status == DGRAFT_OK && pass->gap.open && known && pass->number <= out->slot.batch) {
         status = dgraft_gap_end(pass);
@@ -677,15 +677,16 @@ static enum dgraft_status finish(struct dgraft_pass *pass)
 {
     struct dgraft_recovery *out = pass->out;
     const struct dgraft_batch *batch = &pass->last->batch;
-    out->unproven = batch->count > 0 || batch->restart || batch->keep < out->log.last.index;
-    if (!out->unproven) {
-        const enum dgraft_status status = settle_last(pass);
+    out->maybe_unsynced = batch->count > 0 || batch->restart || batch->keep < out->log.last.index;
+    if (!out->maybe_unsynced) {
+        const enum dgraft_status status = index_last_batch(pass);
         if (status != DGRAFT_OK) {
             return status;
         }
     }
-    const struct dgraft_position last = out->unproven && !batch->mends ? pass->last->last : out->log.last;
-    const bool whole_log = out->unproven && (batch->restart || out->log.open || batch->keep < out->log.base.index);
+    const struct dgraft_position last = out->maybe_unsynced && !batch->mends ? pass->last->last : out->log.last;
+    const bool whole_log =
+        out->maybe_unsynced && (batch->restart || out->log.open || batch->keep < out->log.base.index);
     const dgraft_index base = whole_log ? batch->keep : out->log.base.index;
     const struct dgraft_snapshot *snapshot = &out->snapshot.snapshot;
     if (base > snapshot->position.index) {
@@ -718,7 +719,7 @@ enum dgraft_status dgraft_recover(struct dgraft_disk *disk, uint32_t runs_max, u
     pass.last = &pass.plans[1];
     dgraft_window_init(&pass.scan.window, disk, WINDOW_BYTES);
     enum dgraft_status status = DGRAFT_OK;
-    if (!dgraft_log_init(&out->log, runs_max)) {
+    if (!dgraft_log_index_init(&out->log, runs_max)) {
         status = dgraft_why_errno(why, disk, "read", "", -ENOMEM);
     }
     if (status == DGRAFT_OK) {
@@ -727,10 +728,10 @@ enum dgraft_status dgraft_recover(struct dgraft_disk *disk, uint32_t runs_max, u
     }
     if (status == DGRAFT_OK) {
         struct dgraft_why found = {.text = ""};
-        status = dgraft_recover_snapshot(disk, &out->identity, &out->snapshot, &out->rotten, &found);
+        status = dgraft_recover_snapshot(disk, &out->identity, &out->snapshot, &out->damaged_snapshot, &found);
         if (status != DGRAFT_OK && why != NULL) {
             *why = found;
-        } else if (out->rotten.index != 0) {
+        } else if (out->damaged_snapshot.index != 0) {
             out->damage = found;
         }
     }
@@ -754,7 +755,7 @@ enum dgraft_status dgraft_recover(struct dgraft_disk *disk, uint32_t runs_max, u
 
 void dgraft_recovery_free(struct dgraft_recovery *recovery)
 {
-    dgraft_log_free(&recovery->log);
+    dgraft_log_index_free(&recovery->log);
     dgraft_plan_free(&recovery->last);
     free(recovery->segments);
     free(recovery->salvage);

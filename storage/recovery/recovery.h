@@ -40,15 +40,15 @@ struct dgraft_recovery {
     uint64_t successor; /* as passed to dgraft_recover */
     bool forgot;        /* the store forgot its promises, and `slot` begins anew with the new identity */
 
-    struct dgraft_snapshot_header snapshot; /* the newest intact snapshot; refusal EMPTY if there is none */
-    struct dgraft_position rotten;          /* the newest damaged one, if it is newer than that; {0,0}: none */
+    struct dgraft_snapshot_header snapshot;  /* the newest intact snapshot; refusal EMPTY if there is none */
+    struct dgraft_position damaged_snapshot; /* the newest damaged one, if it is newer than that; {0,0}: none */
 
     struct dgraft_segment *segments; /* ascending */
     size_t segment_count;
 
     /* The log. If its last batch contains anything that is not proven durable, it is not included here. */
-    struct dgraft_log log;
-    bool unproven; /* `last` must be written again */
+    struct dgraft_log_index log;
+    bool maybe_unsynced; /* `last` must be written again */
     struct dgraft_plan last;
     size_t tail;          /* the segment of the last batch in force, even if that is `last` */
     uint64_t tail_end;    /* offset at which that batch ends */

@@ -104,7 +104,7 @@ static enum dgraft_status salvage_batch(struct dgraft_pass *pass, const struct d
  * records. */
 static bool header_follows(const struct dgraft_pass *pass, const struct dgraft_batch *batch, uint64_t number)
 {
-    const struct dgraft_log *log = &pass->out->log;
+    const struct dgraft_log_index *log = &pass->out->log;
     const bool anew = batch->restart || log->open;
     return batch->number == number && batch->previous == pass->chain && batch->saves >= log->newest.saves &&
            batch->term >= log->newest.term && batch->count > 0 && (anew || batch->keep <= log->last.index) &&
@@ -119,21 +119,22 @@ static enum dgraft_status cut_to(struct dgraft_pass *pass, dgraft_index keep)
     const enum dgraft_status status = dgraft_pass_term(pass, keep, &term);
     if (status == DGRAFT_OK && keep < out->log.last.index) {
         dgraft_salvage_clip(out, keep);
-        dgraft_log_truncate(&out->log, keep, term);
+        dgraft_log_index_truncate(&out->log, keep, term);
     }
     return status;
 }
 
 void dgraft_pass_begin(struct dgraft_pass *pass, const struct dgraft_batch *first)
 {
-    struct dgraft_log *log = &pass->out->log;
+    struct dgraft_log_index *log = &pass->out->log;
     const struct dgraft_position held = pass->out->snapshot.snapshot.position;
     if (!log->open || first->restart || first->keep <= held.index) {
         return; /* the batch itself says where the log begins */
     }
-    dgraft_log_begin(log, held);
+    dgraft_log_index_begin(log, held);
     /* The log extended to the batch's floor, and the batch may have truncated it. */
-    dgraft_log_lose(log, first->floor.index >= first->keep ? first->floor : (struct dgraft_position){first->keep, 0});
+    dgraft_log_index_lose(log,
+                          first->floor.index >= first->keep ? first->floor : (struct dgraft_position){first->keep, 0});
 }
 
 /* Applies what the header of the only broken batch says. */
@@ -145,9 +146,9 @@ static enum dgraft_status lose_batch(struct dgraft_pass *pass, struct dgraft_pos
     dgraft_pass_begin(pass, batch);
     if (batch->restart) {
         dgraft_salvage_clip(out, 0);
-        dgraft_log_begin(&out->log, batch->floor);
+        dgraft_log_index_begin(&out->log, batch->floor);
     } else if (out->log.open) {
-        dgraft_log_begin(&out->log, (struct dgraft_position){batch->keep, 0});
+        dgraft_log_index_begin(&out->log, (struct dgraft_position){batch->keep, 0});
     } else {
         status = cut_to(pass, batch->keep);
     }
@@ -157,7 +158,7 @@ static enum dgraft_status lose_batch(struct dgraft_pass *pass, struct dgraft_pos
     if (batch->mends) {
         out->log.last = floor;
     } else {
-        dgraft_log_lose(&out->log, floor);
+        dgraft_log_index_lose(&out->log, floor);
     }
     out->log.newest = *batch;
     out->log.commit = batch->commit > out->log.commit ? batch->commit : out->log.commit;
@@ -166,16 +167,16 @@ static enum dgraft_status lose_batch(struct dgraft_pass *pass, struct dgraft_pos
 
 /* Begins a log whose first segments were removed, and from which no batch was read yet. It may lack what a snapshot
  * holds. */
-static void lose_beginning(struct dgraft_log *log, struct dgraft_position held, struct dgraft_position floor)
+static void lose_beginning(struct dgraft_log_index *log, struct dgraft_position held, struct dgraft_position floor)
 {
-    dgraft_log_begin(log, floor.index <= held.index ? floor : held);
+    dgraft_log_index_begin(log, floor.index <= held.index ? floor : held);
     if (floor.index > held.index) {
-        dgraft_log_lose(log, floor);
+        dgraft_log_index_lose(log, floor);
     }
 }
 
 /* Returns the index up to which the log read so far is known to be committed. */
-static dgraft_index committed(const struct dgraft_log *log)
+static dgraft_index committed(const struct dgraft_log_index *log)
 {
     return log->commit > log->base.index ? log->commit : log->base.index;
 }
@@ -184,7 +185,7 @@ static dgraft_index committed(const struct dgraft_log *log)
 static enum dgraft_status ask(struct dgraft_pass *pass, const struct dgraft_batch *behind, bool lost,
                               enum dgraft_gap_verdict *verdict)
 {
-    const struct dgraft_log *log = &pass->out->log;
+    const struct dgraft_log_index *log = &pass->out->log;
     const struct dgraft_batch *batch = &pass->gap.batch;
     const struct dgraft_position floor = behind->floor;
     const dgraft_index held = pass->out->snapshot.snapshot.position.index;
@@ -211,13 +212,13 @@ static enum dgraft_status ask(struct dgraft_pass *pass, const struct dgraft_batc
 static enum dgraft_status begin_after(struct dgraft_pass *pass, struct dgraft_position floor)
 {
     dgraft_salvage_clip(pass->out, floor.index);
-    dgraft_log_begin(&pass->out->log, floor);
+    dgraft_log_index_begin(&pass->out->log, floor);
     return DGRAFT_OK;
 }
 
 enum dgraft_status dgraft_gap_close(struct dgraft_pass *pass, const struct dgraft_batch *behind, uint64_t *number)
 {
-    struct dgraft_log *log = &pass->out->log;
+    struct dgraft_log_index *log = &pass->out->log;
     const bool lost = pass->gap.lost;
     enum dgraft_gap_verdict verdict = DGRAFT_GAP_REFUSE;
     if (lost && behind->number > *number) {
@@ -249,7 +250,7 @@ enum dgraft_status dgraft_gap_close(struct dgraft_pass *pass, const struct dgraf
     case DGRAFT_GAP_BEGIN:
         return begin_after(pass, behind->floor);
     case DGRAFT_GAP_TAIL:
-        dgraft_log_lose(log, behind->floor);
+        dgraft_log_index_lose(log, behind->floor);
         return DGRAFT_OK;
     case DGRAFT_GAP_COMMITTED:
         if (log->open) {
@@ -258,7 +259,7 @@ enum dgraft_status dgraft_gap_close(struct dgraft_pass *pass, const struct dgraf
         }
         status = cut_to(pass, committed(log));
         if (status == DGRAFT_OK) {
-            dgraft_log_lose(log, behind->floor);
+            dgraft_log_index_lose(log, behind->floor);
         }
         return status;
     case DGRAFT_GAP_REFUSE:
@@ -284,7 +285,7 @@ static void end_damaged(struct dgraft_pass *pass, uint64_t newest)
 bool dgraft_gap_forget(struct dgraft_pass *pass)
 {
     struct dgraft_recovery *out = pass->out;
-    struct dgraft_log *log = &out->log;
+    struct dgraft_log_index *log = &out->log;
     const uint64_t newest = pass->required > pass->number ? pass->required : pass->number;
     if (log->open || log->last.term == 0) {
         return false;
@@ -342,7 +343,7 @@ enum dgraft_status dgraft_gap_pass(struct dgraft_pass *pass, uint64_t *offset, u
         return pass_batch(pass, offset, number);
     }
     if (pass->gap.open && !pass->gap.lost) { /* no later header can confirm what the previous batch did */
-        struct dgraft_log *log = &pass->out->log;
+        struct dgraft_log_index *log = &pass->out->log;
         const struct dgraft_batch *batch = &pass->gap.batch;
         pass->out->salvage_count = pass->gap.salvage_count;
         if (!batch->restart && !log->open) { /* the batch's header still says what was committed */

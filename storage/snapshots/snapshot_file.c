@@ -350,49 +350,53 @@ static int64_t read_block(struct dgraft_disk *disk, int file, struct dgraft_snap
     return size;
 }
 
-void dgraft_proof_end(struct dgraft_proof *proof, struct dgraft_disk *disk)
+void dgraft_verification_end(struct dgraft_verification *verification, struct dgraft_disk *disk)
 {
-    dgraft_disk_close(disk, proof->file);
-    (void)XXH3_freeState(proof->hash);
-    *proof = (struct dgraft_proof){.file = -1};
+    dgraft_disk_close(disk, verification->file);
+    (void)XXH3_freeState(verification->hash);
+    *verification = (struct dgraft_verification){.file = -1};
 }
 
 /* Opens the file and checks its header. Returns 0, or a negative errno; -EBADMSG: it is damaged. */
-static int64_t begin_proof(struct dgraft_proof *proof, struct dgraft_storage *storage, const char *name)
+static int64_t begin_verification(struct dgraft_verification *verification, struct dgraft_storage *storage,
+                                  const char *name)
 {
     struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_SHORT};
-    dgraft_proof_end(proof, &storage->disk);
-    proof->snapshot = storage->snapshot;
-    proof->file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_READ);
-    const int64_t size = proof->file < 0 ? proof->file : read_block(&storage->disk, proof->file, &header);
+    dgraft_verification_end(verification, &storage->disk);
+    verification->snapshot = storage->snapshot;
+    verification->file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_READ);
+    const int64_t size =
+        verification->file < 0 ? verification->file : read_block(&storage->disk, verification->file, &header);
     if (size < 0) {
         return size;
     }
-    const bool right = header.refusal == DGRAFT_ACCEPT && dgraft_snapshot_equal(&header.snapshot, &proof->snapshot);
+    const bool right =
+        header.refusal == DGRAFT_ACCEPT && dgraft_snapshot_equal(&header.snapshot, &verification->snapshot);
     return right ? 0 : -EBADMSG;
 }
 
-enum dgraft_status dgraft_proof_step(struct dgraft_proof *proof, struct dgraft_storage *storage, size_t most,
-                                     bool *done, struct dgraft_why *why)
+enum dgraft_status dgraft_verification_step(struct dgraft_verification *verification, struct dgraft_storage *storage,
+                                            size_t most, bool *done, struct dgraft_why *why)
 {
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
     int64_t got = 0;
     *done = false;
     dgraft_snapshot_name(storage->snapshot.position, name);
-    if (proof->file < 0 || !dgraft_snapshot_equal(&proof->snapshot, &storage->snapshot)) {
-        got = begin_proof(proof, storage, name);
+    if (verification->file < 0 || !dgraft_snapshot_equal(&verification->snapshot, &storage->snapshot)) {
+        got = begin_verification(verification, storage, name);
     }
     if (got >= 0) {
-        got = hash_part(&storage->disk, proof->file, proof->at, proof->snapshot.size, most, &proof->hash);
+        got = hash_part(&storage->disk, verification->file, verification->at, verification->snapshot.size, most,
+                        &verification->hash);
     }
     if (got >= 0) {
-        proof->at += (uint64_t)got;
-        if (proof->at < proof->snapshot.size) {
+        verification->at += (uint64_t)got;
+        if (verification->at < verification->snapshot.size) {
             return DGRAFT_OK;
         }
-        *done = XXH3_64bits_digest(proof->hash) == proof->snapshot.digest;
+        *done = XXH3_64bits_digest(verification->hash) == verification->snapshot.digest;
     }
-    dgraft_proof_end(proof, &storage->disk);
+    dgraft_verification_end(verification, &storage->disk);
     if (*done) {
         return DGRAFT_OK;
     }
@@ -405,7 +409,7 @@ enum dgraft_status dgraft_proof_step(struct dgraft_proof *proof, struct dgraft_s
 
 enum dgraft_status dgraft_storage_snapshot_prove(struct dgraft_storage *storage, bool *done, struct dgraft_why *why)
 {
-    return dgraft_proof_step(&storage->proof, storage, STEP_BYTES, done, why);
+    return dgraft_verification_step(&storage->verification, storage, STEP_BYTES, done, why);
 }
 
 /* The search for the newest name below an index. */
@@ -605,7 +609,7 @@ void dgraft_snapshots_close(struct dgraft_storage *storage)
 {
     dgraft_draft_end(storage, DGRAFT_SNAPSHOT_OWN, false);
     dgraft_draft_end(storage, DGRAFT_SNAPSHOT_RECEIVED, false);
-    dgraft_proof_end(&storage->proof, &storage->disk);
+    dgraft_verification_end(&storage->verification, &storage->disk);
     dgraft_dropping_close(storage);
     dgraft_disk_close(&storage->disk, storage->snapshot_file);
     storage->snapshot_file = -1;

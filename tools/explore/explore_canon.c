@@ -77,7 +77,7 @@ static void times(struct dgraft_core *core)
     clock_set(&core->election_deadline_ns, EXPLORE_CLOCK_ELECTION);
     clock_set(&core->resend_at_ns, EXPLORE_CLOCK_RESEND);
     clock_set(&core->heartbeat_due_ns, EXPLORE_CLOCK_HEARTBEAT);
-    clock_set(&core->news_due_ns, EXPLORE_CLOCK_NOTIFY);
+    clock_set(&core->notify_due_ns, EXPLORE_CLOCK_NOTIFY);
     clock_set(&core->quorum_check_ns, EXPLORE_CLOCK_QUORUM);
     core->started_ns = 0; /* the next two fields are for leases, which are off */
     memset(core->round_sent_ns, 0, sizeof core->round_sent_ns);
@@ -169,19 +169,19 @@ static void repair(struct dgraft_core *core)
     }
     core->fetch_nth = asks ? core->fetch_nth : 0;
     core->fetch_slot = asks ? core->fetch_slot : 0;
-    core->fetch_at_ns = asks && !core->mending ? explore_canon_clock_ns(EXPLORE_CLOCK_FETCH) : 0;
+    core->fetch_at_ns = asks && !core->repair_writing ? explore_canon_clock_ns(EXPLORE_CLOCK_FETCH) : 0;
     core->leader_asked_ns = asks ? happened(core, core->leader_asked_ns, core->config.election_timeout_ns) : 0;
     core->intact = core->repairing ? core->intact : 0;
     core->candidate = core->repairing ? core->candidate : 0;
-    core->mend_seq = core->mending ? core->mend_seq - core->durable_seq : 0;
+    core->repair_seq = core->repair_writing ? core->repair_seq - core->durable_seq : 0;
     core->reopen_seq = core->reopen_due && !core->reopen_asked ? reopen_seq : 0; /* a MEND must finish first */
-    if (!core->mending || core->reopen_due) {
-        memset(&core->mend_first, 0, sizeof core->mend_first);
-        core->mend_last = 0;
+    if (!core->repair_writing || core->reopen_due) {
+        memset(&core->repair_first, 0, sizeof core->repair_first);
+        core->repair_last = 0;
     }
-    if (!asks || core->proof_term != core->term) {
-        memset(&core->proof, 0, sizeof core->proof);
-        core->proof_term = 0;
+    if (!asks || core->conflict_term != core->term) {
+        memset(&core->conflict, 0, sizeof core->conflict);
+        core->conflict_term = 0;
     }
 }
 
@@ -208,7 +208,7 @@ static void peer_set(struct dgraft_core *core, struct peer *peer)
     memset(peer, 0, sizeof *peer);
     peer->id = from.id;
     peer->next = 1;
-    peer->store = from.store;
+    peer->disk_id = from.disk_id;
     if (core->role != DGRAFT_ROLE_LEADER) {
         memset(dgraft_core_ring(core, peer), 0, core->config.inflight_max * sizeof(struct sent_append));
         return;
@@ -314,7 +314,7 @@ void explore_canon_view(const struct explore_host *host, const struct dgraft_cor
     view->clocks = (uint16_t)((core->election_deadline_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_ELECTION |
                               (core->resend_at_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_RESEND |
                               (core->heartbeat_due_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_HEARTBEAT |
-                              (core->news_due_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_NOTIFY |
+                              (core->notify_due_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_NOTIFY |
                               (core->quorum_check_ns != DGRAFT_CORE_NEVER) << EXPLORE_CLOCK_QUORUM |
                               (core->transfer.target != 0) << EXPLORE_CLOCK_TRANSFER |
                               (leads && core->transfer.repeat_ns > EXPLORE_NOW_NS) << EXPLORE_CLOCK_HANDOVER |
@@ -325,7 +325,7 @@ void explore_canon_view(const struct explore_host *host, const struct dgraft_cor
     }
     for (uint32_t i = 0; leads && i < core->peer_count; i++) {
         view->match[core->peers[i].id] = (uint8_t)core->peers[i].match;
-        view->store[core->peers[i].id] = (uint8_t)core->peers[i].store;
+        view->store[core->peers[i].id] = (uint8_t)core->peers[i].disk_id;
     }
 }
 

@@ -36,7 +36,7 @@ struct dgraft_delivery_bounds dgraft_delivery_bounds_for(dgraft_time_ns delay_ns
     const size_t bytes =
         (size_t)least_of((delay_ns != 0 ? delay_ns : HORIZON_NS) / SLOWEST_NS_A_BYTE, WINDOW_BYTES_MAX);
     return (struct dgraft_delivery_bounds){.first_bytes = bytes / (paths > 0 ? paths : 1),
-                                           .doubtful_bytes = delay_ns != 0 && bytes < BUCKET_BYTES ? BUCKET_BYTES : 0};
+                                           .burst_bytes = delay_ns != 0 && bytes < BUCKET_BYTES ? BUCKET_BYTES : 0};
 }
 
 /* The new bytes age, too: they were delivered at some time since the last call. So a megabyte that is acknowledged at
@@ -61,7 +61,7 @@ size_t dgraft_delivery_window(const struct dgraft_delivery *delivery, const stru
                               enum dgraft_delivery_gain gain)
 {
     const dgraft_time_ns trips_ns = gain == DGRAFT_DELIVERY_GROWING ? 6 * base_of(delivery) : base_of(delivery) / 2 * 3;
-    const uint64_t counted = delivery->recent_bytes - least_of(delivery->recent_bytes, bounds->doubtful_bytes) / 4 * 3;
+    const uint64_t counted = delivery->recent_bytes - least_of(delivery->recent_bytes, bounds->burst_bytes) / 4 * 3;
     const uint64_t bytes = counted * ((trips_ns + QUEUE_NS) / US) / horizon_us(delivery);
     return (size_t)least_of(bounds->first_bytes + bytes, WINDOW_BYTES_MAX);
 }

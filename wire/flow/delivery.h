@@ -10,8 +10,8 @@
 #include <dgraft/types.h>
 
 struct dgraft_delivery_bounds {
-    size_t first_bytes;    /* the window while the rate is unknown */
-    size_t doubtful_bytes; /* this much may pass a slow link at once, as the burst of a token bucket */
+    size_t first_bytes; /* the window while the rate is unknown */
+    size_t burst_bytes; /* this much may pass a slow link at once, as the burst of a token bucket */
 };
 
 struct dgraft_delivery {

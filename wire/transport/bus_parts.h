@@ -3,7 +3,7 @@
 #define DGRAFT_BUS_PARTS_H
 
 #include "nng_endpoints.h"
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <stdatomic.h>
 

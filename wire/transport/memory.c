@@ -17,10 +17,10 @@ struct letter {
     struct dgraft_address source;
 };
 
-struct carrier {
+struct endpoint {
     struct dgraft_transport transport;
     struct dgraft_memory_hub *hub; /* NULL after the hub was closed: datagrams are then lost */
-    struct carrier *next;          /* in the hub's list */
+    struct endpoint *next;         /* in the hub's list */
     struct dgraft_address self;
     struct dgraft_address peers[DGRAFT_NODE_ID_MAX]; /* id is at [id - 1]; size 0: none */
     struct dgraft_transport_stats stats;
@@ -36,26 +36,26 @@ struct carrier {
 struct dgraft_memory_hub {
     dgraft_memory_deliver *deliver;
     void *context;
-    struct carrier *carriers;
+    struct endpoint *endpoints;
 };
 
-static struct carrier *carrier_of(struct dgraft_transport *transport)
+static struct endpoint *endpoint_of(struct dgraft_transport *transport)
 {
-    return (struct carrier *)(void *)transport;
+    return (struct endpoint *)(void *)transport;
 }
 
-static const struct carrier *carrier_of_const(const struct dgraft_transport *transport)
+static const struct endpoint *endpoint_of_const(const struct dgraft_transport *transport)
 {
-    return (const struct carrier *)(const void *)transport;
+    return (const struct endpoint *)(const void *)transport;
 }
 
-static struct carrier *hub_find(const struct dgraft_memory_hub *hub, const struct dgraft_address *address)
+static struct endpoint *hub_find(const struct dgraft_memory_hub *hub, const struct dgraft_address *address)
 {
-    struct carrier *carrier = hub->carriers;
-    while (carrier != NULL && !dgraft_address_equal(&carrier->self, address)) {
-        carrier = carrier->next;
+    struct endpoint *endpoint = hub->endpoints;
+    while (endpoint != NULL && !dgraft_address_equal(&endpoint->self, address)) {
+        endpoint = endpoint->next;
     }
-    return carrier;
+    return endpoint;
 }
 
 static bool name_valid(const char *name)
@@ -93,8 +93,8 @@ void dgraft_memory_hub_close(struct dgraft_memory_hub *hub)
     if (hub == NULL) {
         return;
     }
-    for (struct carrier *carrier = hub->carriers; carrier != NULL; carrier = carrier->next) {
-        carrier->hub = NULL;
+    for (struct endpoint *endpoint = hub->endpoints; endpoint != NULL; endpoint = endpoint->next) {
+        endpoint->hub = NULL;
     }
     free(hub);
 }
@@ -102,24 +102,24 @@ void dgraft_memory_hub_close(struct dgraft_memory_hub *hub)
 void dgraft_memory_hub_inject(struct dgraft_memory_hub *hub, const struct dgraft_address *from,
                               const struct dgraft_address *to, const uint8_t *bytes, size_t size)
 {
-    struct carrier *carrier = hub_find(hub, to);
-    if (carrier == NULL) {
+    struct endpoint *endpoint = hub_find(hub, to);
+    if (endpoint == NULL) {
         return;
     }
     struct dgraft_buffer *buffer = NULL;
-    if (carrier->letters_count < carrier->letters_max) {
+    if (endpoint->letters_count < endpoint->letters_max) {
         buffer = dgraft_buffer_new(size);
     }
     if (buffer == NULL) {
-        carrier->stats.dropped_overflow++;
+        endpoint->stats.dropped_overflow++;
         return;
     }
     if (size > 0) {
         memcpy(buffer->bytes, bytes, size);
     }
-    size_t at = (carrier->letters_first + carrier->letters_count) % carrier->letters_max;
-    carrier->letters[at] = (struct letter){.buffer = buffer, .size = size, .source = *from};
-    carrier->letters_count++;
+    size_t at = (endpoint->letters_first + endpoint->letters_count) % endpoint->letters_max;
+    endpoint->letters[at] = (struct letter){.buffer = buffer, .size = size, .source = *from};
+    endpoint->letters_count++;
 }
 
 static enum dgraft_status memory_peer_add(struct dgraft_transport *transport, dgraft_node_id id, const char *text)
@@ -130,67 +130,67 @@ static enum dgraft_status memory_peer_add(struct dgraft_transport *transport, dg
     if (!name_valid(text)) {
         return DGRAFT_STATUS_ADDRESS;
     }
-    dgraft_memory_address(text, &carrier_of(transport)->peers[id - 1]);
+    dgraft_memory_address(text, &endpoint_of(transport)->peers[id - 1]);
     return DGRAFT_OK;
 }
 
 static void memory_peer_remove(struct dgraft_transport *transport, dgraft_node_id id)
 {
     if (dgraft_node_id_valid(id)) {
-        carrier_of(transport)->peers[id - 1].size = 0;
+        endpoint_of(transport)->peers[id - 1].size = 0;
     }
 }
 
 static bool memory_peer_address(const struct dgraft_transport *transport, dgraft_node_id id, struct dgraft_address *out)
 {
-    const struct carrier *carrier = carrier_of_const(transport);
-    if (!dgraft_node_id_valid(id) || carrier->peers[id - 1].size == 0) {
+    const struct endpoint *endpoint = endpoint_of_const(transport);
+    if (!dgraft_node_id_valid(id) || endpoint->peers[id - 1].size == 0) {
         return false;
     }
-    *out = carrier->peers[id - 1];
+    *out = endpoint->peers[id - 1];
     return true;
 }
 
 /* Sends one datagram to one address. */
-static void send_one(struct carrier *carrier, const struct dgraft_address *to, const uint8_t *bytes, size_t size)
+static void send_one(struct endpoint *endpoint, const struct dgraft_address *to, const uint8_t *bytes, size_t size)
 {
-    if (to->size == 0 || carrier->hub == NULL) {
-        carrier->stats.send_failures++;
+    if (to->size == 0 || endpoint->hub == NULL) {
+        endpoint->stats.send_failures++;
         return;
     }
-    carrier->stats.sent_datagrams++;
-    carrier->stats.sent_bytes += size;
-    if (carrier->hub->deliver != NULL) {
-        carrier->hub->deliver(carrier->hub->context, &carrier->self, to, bytes, size);
+    endpoint->stats.sent_datagrams++;
+    endpoint->stats.sent_bytes += size;
+    if (endpoint->hub->deliver != NULL) {
+        endpoint->hub->deliver(endpoint->hub->context, &endpoint->self, to, bytes, size);
     } else {
-        dgraft_memory_hub_inject(carrier->hub, &carrier->self, to, bytes, size);
+        dgraft_memory_hub_inject(endpoint->hub, &endpoint->self, to, bytes, size);
     }
 }
 
-static void send_to_all(struct carrier *carrier, const struct dgraft_outgoing *outgoing, const uint8_t *bytes,
+static void send_to_all(struct endpoint *endpoint, const struct dgraft_outgoing *outgoing, const uint8_t *bytes,
                         size_t size)
 {
     if (outgoing->to == 0) {
-        send_one(carrier, &outgoing->address, bytes, size);
+        send_one(endpoint, &outgoing->address, bytes, size);
     }
     for (dgraft_node_set left = outgoing->to; left != 0; left &= left - 1) {
-        send_one(carrier, &carrier->peers[dgraft_node_set_first(left) - 1], bytes, size);
+        send_one(endpoint, &endpoint->peers[dgraft_node_set_first(left) - 1], bytes, size);
     }
 }
 
-static void send_now(struct carrier *carrier, const struct dgraft_outgoing *outgoing)
+static void send_now(struct endpoint *endpoint, const struct dgraft_outgoing *outgoing)
 {
     size_t left = dgraft_pieces_bytes(outgoing->pieces, outgoing->piece_count);
     const size_t datagram = outgoing->segment_bytes != 0 ? outgoing->segment_bytes : left;
     if (outgoing->segment_bytes == 0 && outgoing->piece_count == 1) {
-        send_to_all(carrier, outgoing, outgoing->pieces[0].iov_base, left);
+        send_to_all(endpoint, outgoing, outgoing->pieces[0].iov_base, left);
         return;
     }
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     do {
         size_t size = left < datagram ? left : datagram;
-        dgraft_pieces_copy(&pieces, carrier->gathered, size);
-        send_to_all(carrier, outgoing, carrier->gathered, size);
+        dgraft_pieces_copy(&pieces, endpoint->gathered, size);
+        send_to_all(endpoint, outgoing, endpoint->gathered, size);
         left -= size;
     } while (left > 0);
 }
@@ -202,23 +202,23 @@ static void retained_free(const struct dgraft_outgoing *outgoing)
 
 static void memory_flush(struct dgraft_transport *transport)
 {
-    struct carrier *carrier = carrier_of(transport);
-    for (size_t i = 0; i < carrier->retained_count; i++) {
-        send_now(carrier, &carrier->retained[i]);
-        retained_free(&carrier->retained[i]);
+    struct endpoint *endpoint = endpoint_of(transport);
+    for (size_t i = 0; i < endpoint->retained_count; i++) {
+        send_now(endpoint, &endpoint->retained[i]);
+        retained_free(&endpoint->retained[i]);
     }
-    carrier->retained_count = 0;
+    endpoint->retained_count = 0;
 }
 
 /* Keeps a datagram until flush. Returns false if there is no memory for its array of pieces. */
-static bool retain(struct carrier *carrier, const struct dgraft_outgoing *outgoing)
+static bool retain(struct endpoint *endpoint, const struct dgraft_outgoing *outgoing)
 {
     struct iovec *pieces = calloc(outgoing->piece_count, sizeof *pieces);
     if (pieces == NULL) {
         return false;
     }
     memcpy(pieces, outgoing->pieces, outgoing->piece_count * sizeof *pieces);
-    struct dgraft_outgoing *kept = &carrier->retained[carrier->retained_count++];
+    struct dgraft_outgoing *kept = &endpoint->retained[endpoint->retained_count++];
     *kept = *outgoing;
     kept->pieces = pieces;
     return true;
@@ -226,34 +226,34 @@ static bool retain(struct carrier *carrier, const struct dgraft_outgoing *outgoi
 
 static enum dgraft_status memory_send(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
 {
-    struct carrier *carrier = carrier_of(transport);
+    struct endpoint *endpoint = endpoint_of(transport);
     const size_t datagram = outgoing->segment_bytes != 0 ? outgoing->segment_bytes
                                                          : dgraft_pieces_bytes(outgoing->pieces, outgoing->piece_count);
     if (datagram > transport->datagram_bytes_max) {
         return DGRAFT_STATUS_TOO_LARGE;
     }
     const bool waits = outgoing->life == DGRAFT_PIECES_UNTIL_FLUSH && outgoing->piece_count > 0;
-    if (!waits || carrier->retained_count == RETAINED_MAX) {
+    if (!waits || endpoint->retained_count == RETAINED_MAX) {
         memory_flush(transport); /* to keep the datagrams in order */
     }
-    if (!waits || !retain(carrier, outgoing)) {
-        send_now(carrier, outgoing);
+    if (!waits || !retain(endpoint, outgoing)) {
+        send_now(endpoint, outgoing);
     }
     return DGRAFT_OK;
 }
 
 static size_t memory_receive(struct dgraft_transport *transport, struct dgraft_datagram *out, size_t count)
 {
-    struct carrier *carrier = carrier_of(transport);
+    struct endpoint *endpoint = endpoint_of(transport);
     size_t taken = 0;
-    for (; taken < count && carrier->letters_count > 0; taken++) {
-        const struct letter *letter = &carrier->letters[carrier->letters_first];
+    for (; taken < count && endpoint->letters_count > 0; taken++) {
+        const struct letter *letter = &endpoint->letters[endpoint->letters_first];
         out[taken] = (struct dgraft_datagram){
             .bytes = letter->buffer->bytes, .size = letter->size, .buffer = letter->buffer, .source = letter->source};
-        carrier->stats.received_datagrams++;
-        carrier->stats.received_bytes += letter->size;
-        carrier->letters_first = (carrier->letters_first + 1) % carrier->letters_max;
-        carrier->letters_count--;
+        endpoint->stats.received_datagrams++;
+        endpoint->stats.received_bytes += letter->size;
+        endpoint->letters_first = (endpoint->letters_first + 1) % endpoint->letters_max;
+        endpoint->letters_count--;
     }
     return taken;
 }
@@ -266,39 +266,39 @@ static int memory_descriptor(const struct dgraft_transport *transport)
 
 static void memory_local_address(const struct dgraft_transport *transport, char *text, size_t text_bytes)
 {
-    dgraft_address_text(&carrier_of_const(transport)->self, text, text_bytes);
+    dgraft_address_text(&endpoint_of_const(transport)->self, text, text_bytes);
 }
 
 static void memory_stats(const struct dgraft_transport *transport, struct dgraft_transport_stats *stats)
 {
-    *stats = carrier_of_const(transport)->stats;
+    *stats = endpoint_of_const(transport)->stats;
 }
 
-static void hub_forget(struct carrier *carrier)
+static void hub_forget(struct endpoint *endpoint)
 {
-    struct carrier **link = &carrier->hub->carriers;
-    while (*link != carrier) {
+    struct endpoint **link = &endpoint->hub->endpoints;
+    while (*link != endpoint) {
         link = &(*link)->next;
     }
-    *link = carrier->next;
+    *link = endpoint->next;
 }
 
 static void memory_close(struct dgraft_transport *transport)
 {
-    struct carrier *carrier = carrier_of(transport);
-    if (carrier->hub != NULL) {
-        hub_forget(carrier);
+    struct endpoint *endpoint = endpoint_of(transport);
+    if (endpoint->hub != NULL) {
+        hub_forget(endpoint);
     }
-    for (; carrier->letters_count > 0; carrier->letters_count--) {
-        dgraft_buffer_release(carrier->letters[carrier->letters_first].buffer);
-        carrier->letters_first = (carrier->letters_first + 1) % carrier->letters_max;
+    for (; endpoint->letters_count > 0; endpoint->letters_count--) {
+        dgraft_buffer_release(endpoint->letters[endpoint->letters_first].buffer);
+        endpoint->letters_first = (endpoint->letters_first + 1) % endpoint->letters_max;
     }
-    while (carrier->retained_count > 0) {
-        retained_free(&carrier->retained[--carrier->retained_count]);
+    while (endpoint->retained_count > 0) {
+        retained_free(&endpoint->retained[--endpoint->retained_count]);
     }
-    free(carrier->letters);
-    free(carrier->gathered);
-    free(carrier);
+    free(endpoint->letters);
+    free(endpoint->gathered);
+    free(endpoint);
 }
 
 static const struct dgraft_transport_ops memory_ops = {.name = "memory",
@@ -327,23 +327,23 @@ enum dgraft_status dgraft_memory_open(struct dgraft_memory_hub *hub, const char 
     if (hub_find(hub, &self) != NULL) {
         return DGRAFT_STATUS_ADDRESS_IN_USE;
     }
-    struct carrier *carrier = malloc(sizeof *carrier);
+    struct endpoint *endpoint = malloc(sizeof *endpoint);
     uint8_t *gathered = malloc(datagram_bytes_max);
     struct letter *letters = calloc(inbox_max, sizeof *letters);
-    if (carrier == NULL || gathered == NULL || letters == NULL) {
-        free(carrier);
+    if (endpoint == NULL || gathered == NULL || letters == NULL) {
+        free(endpoint);
         free(gathered);
         free(letters);
         return DGRAFT_STATUS_NO_MEMORY;
     }
-    *carrier = (struct carrier){.transport = {.ops = &memory_ops, .datagram_bytes_max = datagram_bytes_max},
-                                .hub = hub,
-                                .next = hub->carriers,
-                                .self = self,
-                                .gathered = gathered,
-                                .letters = letters,
-                                .letters_max = inbox_max};
-    hub->carriers = carrier;
-    *out = &carrier->transport;
+    *endpoint = (struct endpoint){.transport = {.ops = &memory_ops, .datagram_bytes_max = datagram_bytes_max},
+                                  .hub = hub,
+                                  .next = hub->endpoints,
+                                  .self = self,
+                                  .gathered = gathered,
+                                  .letters = letters,
+                                  .letters_max = inbox_max};
+    hub->endpoints = endpoint;
+    *out = &endpoint->transport;
     return DGRAFT_OK;
 }

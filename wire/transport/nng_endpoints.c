@@ -94,11 +94,11 @@ static void connection_changed(nng_pipe pipe, nng_pipe_ev event, void *context)
         forget_dialed(connections, nng_pipe_id(pipe));
         return;
     }
-    const bool room = atomic_fetch_add(&connections->count, 1) < CONNECTIONS_MAX;
+    const bool allowed = atomic_fetch_add(&connections->count, 1) < CONNECTIONS_MAX;
     const int dialer = nng_dialer_id(nng_pipe_dialer(pipe));
     if (dialer > 0) {
         note_dialed(connections, dialer, nng_pipe_id(pipe));
-    } else if (!room) {
+    } else if (!allowed) {
         (void)nng_pipe_close(pipe);
     }
 }

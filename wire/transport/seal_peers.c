@@ -25,13 +25,13 @@ void dgraft_seal_peers_hear(struct seal_peers *peers, dgraft_node_id id, bool op
 }
 
 /* Returns the peer at an address, if it opens AES-256-GCM. */
-static dgraft_node_set peer_at(const struct seal_peers *peers, const struct dgraft_transport *carrier,
+static dgraft_node_set peer_at(const struct seal_peers *peers, const struct dgraft_transport *inner,
                                const struct dgraft_address *address)
 {
     for (dgraft_node_set left = peers->open_aes; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         struct dgraft_address there;
-        if (carrier->ops->peer_address(carrier, id, &there) && dgraft_address_equal(&there, address)) {
+        if (inner->ops->peer_address(inner, id, &there) && dgraft_address_equal(&there, address)) {
             return dgraft_node_set_of(id);
         }
     }
@@ -39,19 +39,19 @@ static dgraft_node_set peer_at(const struct seal_peers *peers, const struct dgra
 }
 
 /* Returns all that may hear it. */
-static dgraft_node_set receivers_of(const struct seal_peers *peers, const struct dgraft_transport *carrier,
+static dgraft_node_set receivers_of(const struct seal_peers *peers, const struct dgraft_transport *inner,
                                     const struct dgraft_outgoing *outgoing)
 {
-    if (carrier->one_send_for_all || carrier->overhears) {
+    if (inner->one_send_for_all || inner->overhears) {
         return peers->added | outgoing->to;
     }
-    return outgoing->to != 0 ? outgoing->to : peer_at(peers, carrier, &outgoing->address);
+    return outgoing->to != 0 ? outgoing->to : peer_at(peers, inner, &outgoing->address);
 }
 
-bool dgraft_seal_peers_take_aes(struct seal_peers *peers, const struct dgraft_transport *carrier,
+bool dgraft_seal_peers_take_aes(struct seal_peers *peers, const struct dgraft_transport *inner,
                                 const struct dgraft_outgoing *outgoing)
 {
-    const dgraft_node_set receivers = peers->open_aes != 0 ? receivers_of(peers, carrier, outgoing) : 0;
+    const dgraft_node_set receivers = peers->open_aes != 0 ? receivers_of(peers, inner, outgoing) : 0;
     bool all_hear = true;
     if (receivers == 0 || (receivers & ~peers->open_aes) != 0) {
         return false;

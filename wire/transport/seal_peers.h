@@ -26,8 +26,8 @@ void dgraft_seal_peers_remove(struct seal_peers *peers, dgraft_node_id id);
 /* Notes what an authentic datagram of a peer says. */
 void dgraft_seal_peers_hear(struct seal_peers *peers, dgraft_node_id id, bool opens_aes);
 
-/* Returns whether to seal this with AES-256-GCM, and counts it. `carrier` sends it. */
-bool dgraft_seal_peers_take_aes(struct seal_peers *peers, const struct dgraft_transport *carrier,
+/* Returns whether to seal this with AES-256-GCM, and counts it. `inner` sends it. */
+bool dgraft_seal_peers_take_aes(struct seal_peers *peers, const struct dgraft_transport *inner,
                                 const struct dgraft_outgoing *outgoing);
 
 #endif

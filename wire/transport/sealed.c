@@ -37,7 +37,7 @@ struct end {
 };
 
 struct sealed {
-    struct dgraft_transport *carrier;
+    struct dgraft_transport *inner;
     struct end ends[2];
     struct seal_peers peers;
     bool fast_aes;  /* the processor has instructions for it */
@@ -68,7 +68,7 @@ static bool is_second(const struct end *end)
 /* Updates the sizes of datagrams, because the paths to the peers may have changed. */
 static void follow(struct sealed *sealed)
 {
-    const size_t bytes = sealed->carrier->peer_bytes_max;
+    const size_t bytes = sealed->inner->peer_bytes_max;
     for (int i = 0; i < 2; i++) {
         sealed->ends[i].transport.peer_bytes_max = bytes != 0 ? bytes - DGRAFT_SEAL_BYTES : 0;
     }
@@ -77,7 +77,7 @@ static void follow(struct sealed *sealed)
 static enum dgraft_status sealed_peer_add(struct dgraft_transport *transport, dgraft_node_id id, const char *text)
 {
     struct sealed *sealed = end_of(transport)->sealed;
-    const enum dgraft_status status = sealed->carrier->ops->peer_add(sealed->carrier, id, text);
+    const enum dgraft_status status = sealed->inner->ops->peer_add(sealed->inner, id, text);
     if (status == DGRAFT_OK) {
         dgraft_seal_peers_add(&sealed->peers, id);
     }
@@ -88,21 +88,21 @@ static enum dgraft_status sealed_peer_add(struct dgraft_transport *transport, dg
 static void sealed_peer_remove(struct dgraft_transport *transport, dgraft_node_id id)
 {
     struct sealed *sealed = end_of(transport)->sealed;
-    sealed->carrier->ops->peer_remove(sealed->carrier, id);
+    sealed->inner->ops->peer_remove(sealed->inner, id);
     dgraft_seal_peers_remove(&sealed->peers, id);
     follow(sealed);
 }
 
 static bool sealed_peer_address(const struct dgraft_transport *transport, dgraft_node_id id, struct dgraft_address *out)
 {
-    const struct dgraft_transport *carrier = end_of_const(transport)->sealed->carrier;
-    return carrier->ops->peer_address(carrier, id, out);
+    const struct dgraft_transport *inner = end_of_const(transport)->sealed->inner;
+    return inner->ops->peer_address(inner, id, out);
 }
 
 static void sealed_flush(struct dgraft_transport *transport)
 {
     struct sealed *sealed = end_of(transport)->sealed;
-    sealed->carrier->ops->flush(sealed->carrier);
+    sealed->inner->ops->flush(sealed->inner);
     sealed->arena_used = 0;
     follow(sealed);
 }
@@ -140,7 +140,7 @@ static enum dgraft_status sealed_send(struct dgraft_transport *transport, const 
         return DGRAFT_STATUS_TOO_LARGE;
     }
     const bool aes = sealed->fast_aes && key->cipher.aes != NULL &&
-                     dgraft_seal_peers_take_aes(&sealed->peers, sealed->carrier, outgoing);
+                     dgraft_seal_peers_take_aes(&sealed->peers, sealed->inner, outgoing);
     enum dgraft_status status = DGRAFT_OK;
     do {
         const size_t size = left < unit ? left : unit;
@@ -157,14 +157,14 @@ static enum dgraft_status sealed_send(struct dgraft_transport *transport, const 
         one.piece_count = 1;
         one.life = DGRAFT_PIECES_UNTIL_FLUSH;
         one.segment_bytes = 0;
-        status = sealed->carrier->ops->send(sealed->carrier, &one);
+        status = sealed->inner->ops->send(sealed->inner, &one);
         left -= size;
     } while (left > 0 && status == DGRAFT_OK);
     return status;
 }
 
 /* Keeps a datagram for the second side. */
-static void put_aside(struct sealed *sealed, const struct dgraft_datagram *datagram)
+static void queue_for_second(struct sealed *sealed, const struct dgraft_datagram *datagram)
 {
     if (sealed->waiting_count == WAITING_MAX) {
         sealed->dropped++;
@@ -194,8 +194,8 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
         return;
     }
     struct keyed *key = end->sealed != NULL ? key_of(end, datagram->bytes, datagram->size) : NULL;
-    const bool aside = key != NULL;
-    if (!aside) {
+    const bool for_second = key != NULL;
+    if (!for_second) {
         end = &sealed->ends[0];
         key = key_of(end, datagram->bytes, datagram->size);
     }
@@ -214,8 +214,8 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
     datagram->source.opens_aes = (count & DGRAFT_SEAL_COUNT_OPENS_AES) != 0;
     datagram->bytes += DGRAFT_SEAL_HEADER_BYTES;
     datagram->size -= DGRAFT_SEAL_BYTES;
-    if (aside) {
-        put_aside(sealed, datagram);
+    if (for_second) {
+        queue_for_second(sealed, datagram);
         datagram->buffer = NULL;
         datagram->size = 0;
     }
@@ -227,7 +227,7 @@ static size_t sealed_receive(struct dgraft_transport *transport, struct dgraft_d
     if (is_second(end_of(transport))) {
         return take_waiting(sealed, out, count);
     }
-    const size_t taken = sealed->carrier->ops->receive(sealed->carrier, out, count);
+    const size_t taken = sealed->inner->ops->receive(sealed->inner, out, count);
     follow(sealed);
     for (size_t i = 0; i < taken; i++) {
         take_in(sealed, &out[i]);
@@ -240,21 +240,21 @@ static void sealed_peer_heard(struct dgraft_transport *transport, dgraft_node_id
 {
     struct sealed *sealed = end_of(transport)->sealed;
     dgraft_seal_peers_hear(&sealed->peers, id, source->opens_aes);
-    if (sealed->carrier->ops->peer_heard != NULL) {
-        sealed->carrier->ops->peer_heard(sealed->carrier, id, source);
+    if (sealed->inner->ops->peer_heard != NULL) {
+        sealed->inner->ops->peer_heard(sealed->inner, id, source);
     }
 }
 
 static int sealed_descriptor(const struct dgraft_transport *transport)
 {
     const struct end *end = end_of_const(transport);
-    return is_second(end) ? -1 : end->sealed->carrier->ops->descriptor(end->sealed->carrier);
+    return is_second(end) ? -1 : end->sealed->inner->ops->descriptor(end->sealed->inner);
 }
 
 static void sealed_local_address(const struct dgraft_transport *transport, char *text, size_t text_bytes)
 {
-    const struct dgraft_transport *carrier = end_of_const(transport)->sealed->carrier;
-    carrier->ops->local_address(carrier, text, text_bytes);
+    const struct dgraft_transport *inner = end_of_const(transport)->sealed->inner;
+    inner->ops->local_address(inner, text, text_bytes);
 }
 
 static void sealed_stats(const struct dgraft_transport *transport, struct dgraft_transport_stats *stats)
@@ -262,7 +262,7 @@ static void sealed_stats(const struct dgraft_transport *transport, struct dgraft
     const struct end *end = end_of_const(transport);
     *stats = (struct dgraft_transport_stats){0};
     if (!is_second(end)) {
-        end->sealed->carrier->ops->stats(end->sealed->carrier, stats);
+        end->sealed->inner->ops->stats(end->sealed->inner, stats);
         stats->dropped_overflow += end->sealed->dropped;
     }
 }
@@ -293,7 +293,7 @@ static void sealed_close(struct dgraft_transport *transport)
     }
     end_clear(end);
     if (sealed->ends[0].sealed == NULL && sealed->ends[1].sealed == NULL) {
-        sealed->carrier->ops->close(sealed->carrier);
+        sealed->inner->ops->close(sealed->inner);
         free(sealed->arena);
         free(sealed);
     }
@@ -340,8 +340,8 @@ static void lend_keys(struct sealed *sealed, enum dgraft_seal_side side)
 {
     const struct keyed *keys = sealed->ends[0].keys;
     const bool peers = side == DGRAFT_SIDE_PEER;
-    sealed->carrier->sealer = peers ? &keys[0].out : NULL;
-    sealed->carrier->other_sealer = peers && keys[1].name != 0 ? &keys[1].out : NULL;
+    sealed->inner->sealer = peers ? &keys[0].out : NULL;
+    sealed->inner->other_sealer = peers && keys[1].name != 0 ? &keys[1].out : NULL;
 }
 
 static enum dgraft_status end_open(struct sealed *sealed, struct end *end, const struct dgraft_seal_options *options)
@@ -358,7 +358,7 @@ static enum dgraft_status end_open(struct sealed *sealed, struct end *end, const
                                                     .stats = sealed_stats,
                                                     .close = sealed_close,
                                                     .peer_heard = sealed_peer_heard};
-    end->transport = *sealed->carrier;
+    end->transport = *sealed->inner;
     const enum dgraft_status status = end_take_keys(end, options);
     if (status != DGRAFT_OK) {
         return status;
@@ -371,10 +371,10 @@ static enum dgraft_status end_open(struct sealed *sealed, struct end *end, const
     return DGRAFT_OK;
 }
 
-enum dgraft_status dgraft_sealed_open(struct dgraft_transport *carrier, const struct dgraft_seal_options *options,
+enum dgraft_status dgraft_sealed_open(struct dgraft_transport *inner, const struct dgraft_seal_options *options,
                                       struct dgraft_transport **out)
 {
-    const size_t largest = carrier->datagram_bytes_max;
+    const size_t largest = inner->datagram_bytes_max;
     if (largest < DGRAFT_SEAL_BYTES + INSIDE_BYTES_MIN) {
         return DGRAFT_STATUS_CONFIG;
     }
@@ -382,7 +382,7 @@ enum dgraft_status dgraft_sealed_open(struct dgraft_transport *carrier, const st
     uint8_t *arena = malloc(largest > ARENA_BYTES ? largest : ARENA_BYTES);
     enum dgraft_status status = DGRAFT_STATUS_NO_MEMORY;
     if (sealed != NULL && arena != NULL) {
-        sealed->carrier = carrier;
+        sealed->inner = inner;
         sealed->arena = arena;
         sealed->arena_bytes = largest > ARENA_BYTES ? largest : ARENA_BYTES;
         status = end_open(sealed, &sealed->ends[0], options);

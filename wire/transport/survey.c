@@ -79,7 +79,7 @@ static nng_msg *message_of(struct survey *survey, const struct dgraft_outgoing *
     return message;
 }
 
-static bool say(nng_socket socket, nng_msg *message)
+static bool send_message(nng_socket socket, nng_msg *message)
 {
     if (nng_sendmsg(socket, message, NNG_FLAG_NONBLOCK) != 0) {
         nng_msg_free(message);
@@ -100,7 +100,7 @@ static bool ask(struct survey *survey, const struct dgraft_outgoing *outgoing, s
     }
     nng_msg *message = message_of(survey, outgoing, bytes);
     dgraft_bus_ask(survey->bus, outgoing->to);
-    return message != NULL && say(survey->surveyor, message);
+    return message != NULL && send_message(survey->surveyor, message);
 }
 
 /* Sends an answer to a survey. Returns false if that is impossible. */
@@ -117,7 +117,7 @@ static bool answer(struct survey *survey, const struct dgraft_outgoing *outgoing
         nng_msg_free(message);
         message = NULL;
     }
-    return message != NULL && say(survey->respondent, message);
+    return message != NULL && send_message(survey->respondent, message);
 }
 
 static enum dgraft_status survey_send(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)

@@ -1,5 +1,5 @@
 /* The udp transport: opening, peers, closing. udp_send.c sends and udp_receive.c receives. */
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <dgraft/advice.h>
 #include <errno.h>

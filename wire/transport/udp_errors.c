@@ -1,7 +1,7 @@
 /* Handles ICMP errors about datagrams that were sent: no process listens there, or there is no route. They do not make
  * a send fail. The peer is marked as unreachable until it is heard again, as information for people. Nothing else
  * depends on it, because anybody can forge such a message. */
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <errno.h>
 #include <linux/errqueue.h>

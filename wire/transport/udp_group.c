@@ -4,7 +4,7 @@
  * of udp_path.c test it, and a peer that did not answer the last one is sent datagrams directly. Small datagrams,
  * including heartbeats and votes, are always sent directly. If the group fails, entries are delayed for a moment, but
  * no leader is deposed. */
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <errno.h>
 #include <ifaddrs.h>

@@ -1,5 +1,5 @@
 /* Resolves "HOST:PORT" to a socket address. */
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <netdb.h>
 #include <stdio.h>

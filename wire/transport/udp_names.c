@@ -1,7 +1,7 @@
 /* A thread that looks up the names of peers (udp_names.h). */
 #include "udp_names.h"
 
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

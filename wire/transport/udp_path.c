@@ -21,7 +21,7 @@
  *       16      4  id of the receiver of the probe, as its sender knows it; 0: all that receive the multicast group
  *       20      4  id of the sender of this datagram; 0: unknown
  *       24      8  mark of bytes 0 to 23, which nobody can make without the cluster's key; 0: there is no key */
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>
@@ -82,7 +82,7 @@ static size_t route_bytes(const struct dgraft_udp *udp, const struct dgraft_addr
 }
 
 /* Uses the smallest size over all peers, because a message to several peers is encoded once. */
-static void settle(struct dgraft_udp *udp)
+static void update_datagram_size(struct dgraft_udp *udp)
 {
     size_t least = 0;
     for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX; i++) {
@@ -98,14 +98,14 @@ void dgraft_udp_path_begin(struct dgraft_udp *udp, dgraft_node_id id)
     if (udp->follows_paths) {
         udp->paths[id - 1] = (struct dgraft_udp_path){.bytes = UDP_DATAGRAM_BYTES_DEFAULT};
         udp->path_round_ns = 0;
-        settle(udp);
+        update_datagram_size(udp);
     }
 }
 
 void dgraft_udp_path_end(struct dgraft_udp *udp)
 {
     if (udp->follows_paths) {
-        settle(udp);
+        update_datagram_size(udp);
     }
 }
 
@@ -223,7 +223,7 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
         }
     }
     if (udp->follows_paths) {
-        settle(udp);
+        update_datagram_size(udp);
     }
     dgraft_udp_names_judge(udp->names, answered | udp->named_heard, 0);
     udp->named_heard = 0;
@@ -344,7 +344,7 @@ bool dgraft_udp_path_take(struct dgraft_udp *udp, const struct dgraft_datagram *
         if (bytes == path->asked) { /* 0 if a size is configured */
             path->large_came = true;
             path->bytes = path->asked;
-            settle(udp);
+            update_datagram_size(udp);
         }
     }
     return true;

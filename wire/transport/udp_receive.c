@@ -1,7 +1,7 @@
 /* Receives datagrams. One recvmmsg fills places of a pool, and coalesced messages are split into views that share a
  * buffer. If references to all places are held, datagrams are copied to buffers of their own size, up to a limit.
  * Beyond that they stay in the socket, whose buffer overflows, and the kernel counts the losses. */
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <errno.h>
 #include <netinet/udp.h>
@@ -17,7 +17,7 @@ struct intake {
     _Alignas(struct cmsghdr) uint8_t controls[UDP_RECEIVE_BATCH][UDP_CONTROL_BYTES];
 };
 
-static void pool_settle(struct dgraft_udp_pool *pool)
+static void pool_free_if_unused(struct dgraft_udp_pool *pool)
 {
     if (pool->closed && pool->lent == 0) {
         free(pool->memory);
@@ -31,7 +31,7 @@ static void place_free(struct dgraft_buffer *buffer)
     buffer->next = pool->free;
     pool->free = buffer;
     pool->lent--;
-    pool_settle(pool);
+    pool_free_if_unused(pool);
 }
 
 static void spilled_free(struct dgraft_buffer *buffer)
@@ -40,7 +40,7 @@ static void spilled_free(struct dgraft_buffer *buffer)
     pool->spill_bytes -= buffer->capacity;
     pool->lent--;
     free(buffer);
-    pool_settle(pool);
+    pool_free_if_unused(pool);
 }
 
 bool dgraft_udp_inbox_open(struct dgraft_udp_inbox *inbox)
@@ -73,7 +73,7 @@ void dgraft_udp_inbox_close(struct dgraft_udp_inbox *inbox)
     }
     free(inbox->spill);
     inbox->pool->closed = true;
-    pool_settle(inbox->pool);
+    pool_free_if_unused(inbox->pool);
 }
 
 /* Reads a message's control data: the size of coalesced segments, and how many datagrams were lost so far. */

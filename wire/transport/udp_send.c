@@ -2,7 +2,7 @@
  * are borrowed for the call are copied if they are small, and flushed at once if they are large.
  *
  * No function here fails: datagrams that the operating system refuses are counted, and are lost. */
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <assert.h>
 #include <errno.h>

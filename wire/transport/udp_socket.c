@@ -1,5 +1,5 @@
 /* Sets options of sockets, reads their addresses, and replaces the socket if the host has lost its address. */
-#include "udp_carrier.h"
+#include "udp_parts.h"
 
 #include <dgraft/advice.h>
 #include <errno.h>

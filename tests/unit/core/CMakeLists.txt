@@ -17,7 +17,7 @@ dgraft_unit_test(core_adopting SOURCES test_core_adopt.c ${RIG} LINKS dgraft::co
 dgraft_unit_test(core_snapshot SOURCES test_core_snapshot.c core_snapshot_rig.c ${RIG} LINKS dgraft::core)
 dgraft_unit_test(core_repair SOURCES test_core_repair.c core_snapshot_rig.c ${RIG} LINKS dgraft::core)
 dgraft_unit_test(core_fetch SOURCES test_core_fetch.c core_snapshot_rig.c ${RIG} LINKS dgraft::core)
-dgraft_unit_test(core_given SOURCES test_core_given.c core_snapshot_rig.c ${RIG} LINKS dgraft::core)
+dgraft_unit_test(core_donor SOURCES test_core_donor.c core_snapshot_rig.c ${RIG} LINKS dgraft::core)
 dgraft_unit_test(core_forgetting SOURCES test_core_forgetting.c ${RIG} LINKS dgraft::core)
 dgraft_unit_test(core_log_match SOURCES test_core_log_match.c core_snapshot_rig.c ${RIG} LINKS dgraft::core)
 dgraft_unit_test(core_install SOURCES test_core_install.c core_snapshot_rig.c ${RIG} LINKS dgraft::core)

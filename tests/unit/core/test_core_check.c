@@ -50,7 +50,7 @@ Test(rules_between_steps, each_can_be_broken)
     BREAK_STATE(core->snapshot = ((struct dgraft_snapshot){.position = {5, 9}, .size = 1});
                 core->applied = 5, "no entry conflicts with the snapshot");
     BREAK_STATE(core->received = 1, "a snapshot's stored bytes are part of it");
-    BREAK_STATE(core->stores = 5, "a few parts of a snapshot are stored at once");
+    BREAK_STATE(core->chunk_writes = 5, "a few parts of a snapshot are stored at once");
     BREAK_STATE(core->peers[0].snapshot_acked = 1, "no part of a snapshot is stored before it was sent");
     BREAK_STATE(core->applied = 8, "only what was handed over is applied");
     BREAK_STATE(core->apply_sent = 8, "only what is committed is applied");

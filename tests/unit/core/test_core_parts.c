@@ -154,7 +154,7 @@ Test(window, holds_what_was_pushed_and_not_freed)
     uint32_t first = 0;
     uint32_t end = 0;
     for (dgraft_index turn = 1; turn <= 5000; turn++) {
-        if (dgraft_core_inflight_room(core, peer) && below(3) != 0) {
+        if (dgraft_core_inflight_has_space(core, peer) && below(3) != 0) {
             pushed[end] = turn;
             bytes[end] = below(100);
             dgraft_core_inflight_push(core, peer, turn, bytes[end]);
@@ -172,7 +172,7 @@ Test(window, holds_what_was_pushed_and_not_freed)
         }
         cr_assert_eq(peer->inflight_count, end - first);
         cr_assert_eq(peer->inflight_bytes, sum);
-        cr_assert_eq(dgraft_core_inflight_room(core, peer), end - first < 5);
+        cr_assert_eq(dgraft_core_inflight_has_space(core, peer), end - first < 5);
     }
     cr_assert_eq(core->peers[0].inflight_count, 0u);
     free(core);

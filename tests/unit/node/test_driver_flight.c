@@ -165,7 +165,7 @@ Test(driver_flight, a_full_disk_ends_the_record_and_the_next_start_is_without_on
     static struct recorded recorded;
     struct dgraft_driver_status status;
     prepare(&recorded);
-    memory_fs_room(recorded.memory, 50000);
+    memory_fs_free_space(recorded.memory, 50000);
     start(&recorded);
     run(&recorded, 3000);
     work(&recorded);
@@ -177,7 +177,7 @@ Test(driver_flight, a_full_disk_ends_the_record_and_the_next_start_is_without_on
     memory_fs_free(recorded.memory);
     recorded.memory = memory_fs_new();
     memory_fs_put(recorded.memory, "records", "records/other", NULL, 0);
-    memory_fs_room(recorded.memory, 0);
+    memory_fs_free_space(recorded.memory, 0);
     start(&recorded);
     run(&recorded, 400);
     work(&recorded);

@@ -47,12 +47,12 @@ static void begin(void)
 /* Takes away all room that a disk has left. */
 static void fill(dgraft_node_id id)
 {
-    memory_fs_room(cluster.nodes[id].disk, memory_fs_used(cluster.nodes[id].disk));
+    memory_fs_free_space(cluster.nodes[id].disk, memory_fs_used(cluster.nodes[id].disk));
 }
 
 static void drain(dgraft_node_id id)
 {
-    memory_fs_room(cluster.nodes[id].disk, UINT64_MAX);
+    memory_fs_free_space(cluster.nodes[id].disk, UINT64_MAX);
 }
 
 static void on_ended(void *context, enum dgraft_outcome how, dgraft_node_id leader)

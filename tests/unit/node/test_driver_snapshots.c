@@ -115,7 +115,7 @@ Test(snapshots, that_the_machine_or_the_disk_refuses_leave_the_node_as_it_is)
     cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 2u);
     cr_assert(rig_status(&cluster, 1).snapshot_failed);
     cluster.nodes[1].machine.refuses = false;
-    memory_fs_room(cluster.nodes[1].disk, 2000000);
+    memory_fs_free_space(cluster.nodes[1].disk, 2000000);
     cluster.nodes[1].machine.padding = 2500000;
     rig_commit(&cluster, 60);
     cr_assert_eq(rig_status(&cluster, 1).snapshots.made, 0u);
@@ -248,12 +248,12 @@ Test(snapshots, that_do_not_fit_on_a_disk_are_reported_until_they_do)
     (void)leave_third_behind(50, 1000);
     disk = cluster.nodes[3].disk;
     cr_assert(!rig_status(&cluster, 3).lacks_room);
-    memory_fs_room(disk, memory_fs_used(disk) + 500);
+    memory_fs_free_space(disk, memory_fs_used(disk) + 500);
     cluster.cut = 0;
     rig_run(&cluster, 1000);
     cr_assert(rig_status(&cluster, 3).lacks_room);
     cr_assert_eq(rig_status(&cluster, 3).snapshots.installed, 0u);
-    memory_fs_room(disk, UINT64_MAX);
+    memory_fs_free_space(disk, UINT64_MAX);
     cr_assert(rig_settled(&cluster, 5000));
     cr_assert(!rig_status(&cluster, 3).lacks_room);
     rig_close(&cluster);

@@ -604,7 +604,7 @@ void memory_fs_short(struct memory_fs *memory, uint64_t seed)
     memory->random = seed;
 }
 
-void memory_fs_room(struct memory_fs *memory, uint64_t bytes)
+void memory_fs_free_space(struct memory_fs *memory, uint64_t bytes)
 {
     memory->room = bytes;
     memory->failed_count = 0;

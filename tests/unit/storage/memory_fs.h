@@ -46,7 +46,7 @@ void memory_fs_power_off_at(struct memory_fs *memory, uint64_t call);
 void memory_fs_short(struct memory_fs *memory, uint64_t seed);
 
 /* Bytes that all files together may take; UINT64_MAX: any. */
-void memory_fs_room(struct memory_fs *memory, uint64_t bytes);
+void memory_fs_free_space(struct memory_fs *memory, uint64_t bytes);
 
 /* Bytes that all files together take. */
 uint64_t memory_fs_used(const struct memory_fs *memory);

@@ -93,7 +93,7 @@ static void reopen_with_spare(struct scene *scene)
 
 static void receive(struct scene *scene, size_t until)
 {
-    must(rig_store_snapshot(scene->storage, DGRAFT_SNAPSHOT_RECEIVED, received, until) == DGRAFT_OK, "receive");
+    must(rig_write_snapshot(scene->storage, DGRAFT_SNAPSHOT_RECEIVED, received, until) == DGRAFT_OK, "receive");
     scene->part = until < RIG_SNAPSHOT_BYTES ? received : (struct dgraft_position){0, 0};
     scene->part_bytes = until < RIG_SNAPSHOT_BYTES ? until : 0;
 }
@@ -158,7 +158,7 @@ static void store_and_check(struct scene *scene)
 static void keep_snapshot(struct scene *scene, dgraft_index index)
 {
     const struct dgraft_position position = {index, scene->log.terms[index]};
-    must(rig_store_snapshot(scene->storage, DGRAFT_SNAPSHOT_OWN, position, RIG_SNAPSHOT_BYTES) == DGRAFT_OK,
+    must(rig_write_snapshot(scene->storage, DGRAFT_SNAPSHOT_OWN, position, RIG_SNAPSHOT_BYTES) == DGRAFT_OK,
          "snapshot");
     scene->log.snapshot = index;
 }
@@ -318,7 +318,7 @@ static enum dgraft_status act_read_snapshot(struct scene *scene)
     return dgraft_storage_snapshot_read(scene->storage, 100, bytes, sizeof bytes, &got, &scene->why);
 }
 
-static enum dgraft_status act_prove_snapshot(struct scene *scene)
+static enum dgraft_status act_verify_snapshot(struct scene *scene)
 {
     enum dgraft_status status = DGRAFT_OK;
     for (bool done = false; !done && status == DGRAFT_OK;) {
@@ -406,7 +406,7 @@ static const struct operation table[OPERATION_COUNT] = {
                         WRITE(.operation = RIG_FORGET, .keep = 9)},
     [OPERATION_read] = {.before = two_entries, .act = act_read},
     [OPERATION_read_snapshot] = {.before = two_entries, .ready = keep_one_snapshot, .act = act_read_snapshot},
-    [OPERATION_prove_snapshot] = {.before = two_entries, .ready = keep_one_snapshot, .act = act_prove_snapshot},
+    [OPERATION_verify_snapshot] = {.before = two_entries, .ready = keep_one_snapshot, .act = act_verify_snapshot},
     [OPERATION_reread] = {.before = two_entries, .ready = receive_more, .act = act_reread},
     [OPERATION_close_marked] = {.before = two_entries_and_mark, .act = act_close},
     [OPERATION_close_unmarked] = {.before = two_entries, .act = act_close},

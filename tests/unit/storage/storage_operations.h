@@ -42,7 +42,7 @@
     X(drop, "drop", 10)                                                                                                \
     X(read, "read", 1)                                                                                                 \
     X(read_snapshot, "snapshot read", 1)                                                                               \
-    X(prove_snapshot, "snapshot prove", 1)                                                                             \
+    X(verify_snapshot, "snapshot prove", 1)                                                                            \
     X(reread, "snapshot reread", 1)                                                                                    \
     X(close_marked, "close", 1)                                                                                        \
     X(close_unmarked, "close", 4)

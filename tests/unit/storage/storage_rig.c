@@ -61,7 +61,7 @@ static void apply_snapshot(struct rig_log *log, const struct rig_write *write)
 
 void rig_apply(struct rig_log *log, const struct rig_write *write)
 {
-    if (write->operation == RIG_MEND) {
+    if (write->operation == RIG_REPAIR) {
         return;
     }
     if (write->operation != RIG_WRITE) {
@@ -101,7 +101,7 @@ struct dgraft_snapshot rig_snapshot_of(struct dgraft_position position)
     return (struct dgraft_snapshot){position, RIG_SNAPSHOT_BYTES, dgraft_snapshot_digest(bytes, RIG_SNAPSHOT_BYTES)};
 }
 
-enum dgraft_status rig_store_snapshot(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
+enum dgraft_status rig_write_snapshot(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
                                       struct dgraft_position position, size_t until)
 {
     uint8_t bytes[RIG_SNAPSHOT_BYTES];
@@ -129,7 +129,7 @@ enum dgraft_status rig_store_snapshot(struct dgraft_storage *storage, enum dgraf
 static enum dgraft_status install(struct dgraft_storage *storage, const struct rig_write *write)
 {
     const struct dgraft_position position = {write->keep, write->entry_term};
-    enum dgraft_status status = rig_store_snapshot(storage, DGRAFT_SNAPSHOT_RECEIVED, position, RIG_SNAPSHOT_BYTES);
+    enum dgraft_status status = rig_write_snapshot(storage, DGRAFT_SNAPSHOT_RECEIVED, position, RIG_SNAPSHOT_BYTES);
     const struct dgraft_storage_write anew = {.log = true,
                                               .restart = position.term,
                                               .keep = position.index,
@@ -153,7 +153,7 @@ static enum dgraft_status do_snapshot(struct dgraft_storage *storage, const stru
     enum dgraft_status status = DGRAFT_OK;
     if (write->operation == RIG_SNAPSHOT) {
         status =
-            rig_store_snapshot(storage, DGRAFT_SNAPSHOT_OWN,
+            rig_write_snapshot(storage, DGRAFT_SNAPSHOT_OWN,
                                (struct dgraft_position){write->keep, before->terms[write->keep]}, RIG_SNAPSHOT_BYTES);
     } else if (write->operation == RIG_INSTALL) {
         status = install(storage, write);
@@ -167,10 +167,10 @@ static enum dgraft_status do_snapshot(struct dgraft_storage *storage, const stru
 
 enum dgraft_status rig_do(struct dgraft_storage *storage, const struct rig_log *before, const struct rig_write *write)
 {
-    if (write->operation != RIG_WRITE && write->operation != RIG_MEND) {
+    if (write->operation != RIG_WRITE && write->operation != RIG_REPAIR) {
         return do_snapshot(storage, before, write);
     }
-    const bool mends = write->operation == RIG_MEND;
+    const bool mends = write->operation == RIG_REPAIR;
     struct rig_log *after = malloc(sizeof *after);
     struct dgraft_entry *entries = calloc(write->count + 1, sizeof *entries);
     struct iovec *pieces = calloc(2 * (size_t)write->count + 1, sizeof *pieces);
@@ -256,7 +256,7 @@ static const char *damage_differs(struct dgraft_storage *storage, const struct r
     return NULL;
 }
 
-enum dgraft_status rig_mend(struct dgraft_storage *storage, const struct rig_log *log)
+enum dgraft_status rig_repair(struct dgraft_storage *storage, const struct rig_log *log)
 {
     struct dgraft_found found;
     enum dgraft_status status = DGRAFT_OK;
@@ -267,7 +267,7 @@ enum dgraft_status rig_mend(struct dgraft_storage *storage, const struct rig_log
         status =
             rig_do(storage, log,
                    &(struct rig_write){
-                       .operation = RIG_MEND, .keep = damage->first - 1, .count = left > 2 ? (left + 1) / 2 : left});
+                       .operation = RIG_REPAIR, .keep = damage->first - 1, .count = left > 2 ? (left + 1) / 2 : left});
         dgraft_storage_found(storage, &found);
     }
     return status;

@@ -26,7 +26,7 @@ enum rig_operation {
     RIG_WRITE = 0,
     RIG_SNAPSHOT = 1, /* of this node's own, at `keep` */
     RIG_FORGET = 2,   /* entries up to `keep` */
-    RIG_MEND = 4,     /* the entries after `keep`, `count` of them, as they were: they are damaged */
+    RIG_REPAIR = 4,   /* the entries after `keep`, `count` of them, as they were: they are damaged */
     RIG_INSTALL = 3   /* a snapshot at `keep` of `entry_term` was received; the log gives way to it */
 };
 
@@ -60,7 +60,7 @@ void rig_snapshot_bytes(struct dgraft_position position, uint8_t bytes[RIG_SNAPS
 /* The snapshot of a position, and storing the first `until` bytes of it; all 700 of them: it is checked, published and
  * adopted. */
 struct dgraft_snapshot rig_snapshot_of(struct dgraft_position position);
-enum dgraft_status rig_store_snapshot(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
+enum dgraft_status rig_write_snapshot(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
                                       struct dgraft_position position, size_t until);
 
 /* Returns NULL when the store holds exactly this log and this term and vote, and its opening met no damage; otherwise
@@ -72,7 +72,7 @@ const char *rig_differs(struct dgraft_storage *storage, const struct rig_log *lo
 const char *rig_differs_beside_damage(struct dgraft_storage *storage, const struct rig_log *log);
 
 /* Writes again all that is damaged, as peers would give it. */
-enum dgraft_status rig_mend(struct dgraft_storage *storage, const struct rig_log *log);
+enum dgraft_status rig_repair(struct dgraft_storage *storage, const struct rig_log *log);
 
 /* The same for the log alone, or for term and vote alone. */
 const char *rig_log_differs(struct dgraft_storage *storage, const struct rig_log *log);

@@ -73,18 +73,18 @@ static void write_file(size_t bit)
 }
 
 /* Makes a log of the first batches, one by one; the last one stays in the plan. Returns whether all were accepted. */
-static bool read_slowly(struct dgraft_log *log, struct dgraft_plan *plan, uint64_t count)
+static bool read_slowly(struct dgraft_log_index *log, struct dgraft_plan *plan, uint64_t count)
 {
     struct dgraft_scanned scanned;
-    cr_assert(dgraft_log_init(log, 8));
-    dgraft_log_begin(log, (struct dgraft_position){0, 0});
+    cr_assert(dgraft_log_index_init(log, 8));
+    dgraft_log_index_begin(log, (struct dgraft_position){0, 0});
     for (uint64_t i = 0; i < count; i++) {
         if (i > 0) {
-            dgraft_log_apply(log, plan);
+            dgraft_log_index_apply(log, plan);
         }
         if (dgraft_scan_batch(&scan, i * BATCH_BYTES, &scanned, plan) != 0 || scanned.look != DGRAFT_LOOK_GOOD ||
             dgraft_scan_follows(log, &scanned.batch, plan, i + 1, log->newest.checksum) != DGRAFT_ACCEPT ||
-            !dgraft_log_reserve(log, plan)) {
+            !dgraft_log_index_reserve(log, plan)) {
             return false;
         }
     }
@@ -94,22 +94,22 @@ static bool read_slowly(struct dgraft_log *log, struct dgraft_plan *plan, uint64
 /* Checks the run after the first batch. Returns the number of its newest batch. */
 static uint64_t check_run(uint64_t end, uint64_t limit)
 {
-    struct dgraft_log quick;
-    struct dgraft_log slow;
+    struct dgraft_log_index quick;
+    struct dgraft_log_index slow;
     struct dgraft_plan plan = {0};
     struct dgraft_batch_run run;
     cr_assert(read_slowly(&quick, &plan, 1));
     cr_assert(dgraft_scan_run(&scan, &plan, end, limit, &run));
-    dgraft_log_apply(&quick, &plan);
-    dgraft_log_extend(&quick, &run);
+    dgraft_log_index_apply(&quick, &plan);
+    dgraft_log_index_extend(&quick, &run);
     cr_assert(read_slowly(&slow, &plan, run.newest.number + 1), "the run or the batch after it is refused");
     cr_assert(dgraft_position_equal(quick.last, slow.last) && quick.commit == slow.commit && quick.bytes == slow.bytes);
     cr_assert(quick.run_count == slow.run_count && quick.membership_count == slow.membership_count);
     cr_assert(slow.extent_count == 1 && quick.extents[0].last == slow.extents[0].last);
     cr_assert_eq(quick.newest.checksum, slow.newest.checksum);
     dgraft_plan_free(&plan);
-    dgraft_log_free(&quick);
-    dgraft_log_free(&slow);
+    dgraft_log_index_free(&quick);
+    dgraft_log_index_free(&slow);
     return run.newest.number;
 }
 

@@ -57,7 +57,7 @@ static ssize_t write_file(struct dgraft_fs *fs, int file, const struct iovec *pi
     return written;
 }
 
-static void open_store(void)
+static void open_storage(void)
 {
     const struct dgraft_storage_options options = {.segment_bytes = SEGMENT_BYTES};
     cr_assert_eq(dgraft_storage_open(memory_fs_seam(device.memory), "node", &options, &device.storage, NULL),
@@ -76,7 +76,7 @@ static void make(size_t block_bytes)
     device.ops.close = close_file;
     device.ops.set_access = block_bytes != 0 ? set_access : NULL;
     fs->ops = &device.ops;
-    open_store();
+    open_storage();
 }
 
 static void end(void)
@@ -153,7 +153,7 @@ static uint64_t write_history(void)
     const uint64_t hash = memory_fs_hash(device.memory);
     judge();
     dgraft_storage_abandon(device.storage);
-    open_store();
+    open_storage();
     judge();
     return hash;
 }
@@ -205,7 +205,7 @@ Test(direct_writes, that_fail_poison_the_store_and_lose_nothing_earlier)
     cr_assert_eq(try_append(1, 10), DGRAFT_STATUS_POISONED);
     device.error = 0;
     dgraft_storage_abandon(device.storage);
-    open_store();
+    open_storage();
     judge();
     end();
 }

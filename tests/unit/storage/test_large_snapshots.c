@@ -61,7 +61,7 @@ static int close_file(struct dgraft_fs *self, int file)
     return dgraft_fs_posix()->ops->close(self, file);
 }
 
-static void open_store(void)
+static void open_storage(void)
 {
     struct dgraft_why why = {.text = ""};
     cr_assert_eq(dgraft_storage_open(&fs, "node", NULL, &storage, &why), DGRAFT_OK, "%s", why.text);
@@ -79,7 +79,7 @@ static void setup(void)
     cr_assert_not_null(mkdtemp(room));
     cr_assert_eq(chdir(room), 0);
     cr_assert_eq(rig_format(&fs, &rig, NULL), DGRAFT_OK);
-    open_store();
+    open_storage();
     cr_assert_eq(rig_do(storage, &rig, &write), DGRAFT_OK);
 }
 
@@ -150,7 +150,7 @@ Test(large_snapshots, are_written_and_checked_past_the_cache_and_read_through_it
     cr_assert_eq(dgraft_storage_snapshot_read(storage, 18 * MIB - 1, bytes, 2, &got, NULL), DGRAFT_OK);
     cr_assert(got == 2 && bytes[0] == 18 && bytes[1] == 19);
     dgraft_storage_abandon(storage);
-    open_store();
+    open_storage();
     cr_assert_eq(dgraft_storage_snapshot(storage).size, (uint64_t)WHOLE_MIB * MIB + REST_BYTES);
 }
 

@@ -322,7 +322,7 @@ Test(log_walk, leaves_out_a_log_that_does_not_follow_the_snapshot)
         struct memory_fs *memory = filled();
         struct dgraft_storage *storage = behind(memory);
         if (i < 2) {
-            cr_assert_eq(rig_store_snapshot(storage, DGRAFT_SNAPSHOT_RECEIVED, position, RIG_SNAPSHOT_BYTES),
+            cr_assert_eq(rig_write_snapshot(storage, DGRAFT_SNAPSHOT_RECEIVED, position, RIG_SNAPSHOT_BYTES),
                          DGRAFT_OK);
         } else {
             write_one(storage, (struct rig_write){
@@ -343,7 +343,7 @@ Test(log_walk, leaves_out_a_log_whose_old_entries_contradict_the_snapshot)
     for (dgraft_term term = 3; term < 600; term++) {
         write_one(storage, (struct rig_write){.keep = wanted->last, .count = 1, .entry_term = term});
     }
-    cr_assert_eq(rig_store_snapshot(storage, DGRAFT_SNAPSHOT_RECEIVED, position, RIG_SNAPSHOT_BYTES), DGRAFT_OK);
+    cr_assert_eq(rig_write_snapshot(storage, DGRAFT_SNAPSHOT_RECEIVED, position, RIG_SNAPSHOT_BYTES), DGRAFT_OK);
     dgraft_storage_abandon(storage);
     expect_as_started(memory, position);
     done(memory);
@@ -360,7 +360,7 @@ Test(log_walk, continues_after_the_newest_intact_snapshot)
     cr_assert_eq(dgraft_storage_open(memory_fs_seam(memory), "node", &small, &storage, &why), DGRAFT_OK);
     write_one(storage, (struct rig_write){.operation = RIG_SNAPSHOT, .keep = 11});
     write_one(storage, (struct rig_write){.operation = RIG_FORGET, .keep = 11});
-    cr_assert_eq(rig_store_snapshot(storage, DGRAFT_SNAPSHOT_OWN, (struct dgraft_position){13, 2}, RIG_SNAPSHOT_BYTES),
+    cr_assert_eq(rig_write_snapshot(storage, DGRAFT_SNAPSHOT_OWN, (struct dgraft_position){13, 2}, RIG_SNAPSHOT_BYTES),
                  DGRAFT_OK);
     dgraft_storage_abandon(storage);
     uint8_t *bytes = memory_fs_bytes(memory, "node/snapshot-0000000000000013-0000000000000002", &size);

@@ -64,7 +64,7 @@ static void inspect(const char *path)
                  why.text);
 }
 
-static void open_store(void)
+static void open_storage(void)
 {
     static struct rig_log log;
     struct dgraft_storage *storage;
@@ -85,12 +85,12 @@ static void open_store(void)
     cr_assert(told.summary.damages + told.newer == 0 && batch.offset != 0 && snapshot_path[0] != '\0');
 }
 
-static void close_store(void)
+static void close_storage(void)
 {
     memory_fs_free(memory);
 }
 
-TestSuite(newer_versions, .init = open_store, .fini = close_store);
+TestSuite(newer_versions, .init = open_storage, .fini = close_storage);
 
 static uint8_t *bytes_of(const char *path)
 {

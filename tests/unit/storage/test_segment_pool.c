@@ -15,7 +15,7 @@ static struct rig_log *wanted;
 static struct dgraft_storage *storage;
 static struct dgraft_why why;
 
-static void open_store(uint32_t spares, uint64_t segment_bytes)
+static void open_storage(uint32_t spares, uint64_t segment_bytes)
 {
     const struct dgraft_storage_options options = {.segment_bytes = segment_bytes, .runs_max = 8, .spares = spares};
     const enum dgraft_status status = dgraft_storage_open(memory_fs_seam(memory), "node", &options, &storage, &why);
@@ -85,7 +85,7 @@ static bool all(void *context, size_t which)
 
 Test(pool, fills_slice_by_slice_and_names_what_is_durable)
 {
-    open_store(1, SEGMENT_BYTES);
+    open_storage(1, SEGMENT_BYTES);
     cr_assert(dgraft_storage_wants_fill(storage));
     cr_assert(dgraft_storage_fill(storage));
     cr_assert(there("node/spare.new"));
@@ -103,7 +103,7 @@ Test(pool, fills_slice_by_slice_and_names_what_is_durable)
 
 Test(pool, the_next_segment_is_taken_from_it_and_not_made)
 {
-    open_store(2, 16384);
+    open_storage(2, 16384);
     (void)fill();
     cr_assert(dgraft_storage_wants_spare(storage));
     const uint64_t before = stats_now().bytes_written;
@@ -122,26 +122,26 @@ Test(pool, the_next_segment_is_taken_from_it_and_not_made)
 
 Test(pool, serves_a_write_that_finds_no_next_segment)
 {
-    open_store(1, 16384);
+    open_storage(1, 16384);
     (void)fill();
     begin_segment(100);
     cr_assert_eq(stats_now().spares, 0);
     cr_assert_eq(stats_now().spares_late, 1);
     cr_assert_not(there("node/spare.0000000000000001"));
     dgraft_storage_abandon(storage);
-    open_store(1, 16384);
+    open_storage(1, 16384);
     const char *differs = rig_differs(storage, wanted);
     cr_assert_null(differs, "%s", differs);
 }
 
 Test(pool, a_full_disk_is_known_before_a_write_needs_it_and_asked_again)
 {
-    open_store(0, 16384);
-    memory_fs_room(memory, 0);
+    open_storage(0, 16384);
+    memory_fs_free_space(memory, 0);
     dgraft_storage_spare(storage);
     cr_assert(dgraft_storage_lacks_room(storage));
     cr_assert_not(there("node/log-0000000000000002"));
-    memory_fs_room(memory, UINT64_MAX);
+    memory_fs_free_space(memory, UINT64_MAX);
     cr_assert(dgraft_storage_lacks_room(storage), "nobody has asked again");
     dgraft_storage_spare(storage);
     cr_assert_not(dgraft_storage_lacks_room(storage));
@@ -153,7 +153,7 @@ Test(pool, a_full_disk_is_known_before_a_write_needs_it_and_asked_again)
 
 Test(pool, is_not_used_for_a_batch_larger_than_its_segments)
 {
-    open_store(1, 8192);
+    open_storage(1, 8192);
     (void)fill();
     begin_segment(3000); /* and the header: more than a block */
     begin_segment(4000);
@@ -175,11 +175,11 @@ static bool comes_back(uint32_t spares, uint64_t room)
     const struct rig_write large = {
         .log = true, .keep = wanted->last, .count = 6, .entry_term = 1, .payload_bytes = 3000};
     const struct dgraft_storage_options options = {.segment_bytes = 8192, .runs_max = 8, .spares = spares};
-    open_store(spares, 8192);
+    open_storage(spares, 8192);
     (void)fill();
     dgraft_storage_spare(storage);
     (void)fill();
-    memory_fs_room(memory, memory_fs_used(memory) + room);
+    memory_fs_free_space(memory, memory_fs_used(memory) + room);
     cr_assert_eq(rig_do(storage, wanted, &large), DGRAFT_STATUS_POISONED);
     cr_assert(dgraft_storage_ran_full(storage));
     dgraft_storage_spare(storage);
@@ -213,18 +213,18 @@ Test(pool, gives_its_room_to_a_large_batch)
 
 Test(pool, is_not_read_by_opening)
 {
-    open_store(0, 16384);
+    open_storage(0, 16384);
     dgraft_storage_abandon(storage);
     uint64_t before = memory_fs_calls(memory);
-    open_store(0, 16384);
+    open_storage(0, 16384);
     const uint64_t without = memory_fs_calls(memory) - before;
     dgraft_storage_abandon(storage);
-    open_store(30, 16384);
+    open_storage(30, 16384);
     (void)fill();
     cr_assert_eq(stats_now().spares, 30);
     dgraft_storage_abandon(storage);
     before = memory_fs_calls(memory);
-    open_store(30, 16384);
+    open_storage(30, 16384);
     cr_assert_eq(memory_fs_calls(memory) - before, without);
     cr_assert_eq(stats_now().spares, 30);
     cr_assert_not(dgraft_storage_wants_fill(storage));
@@ -232,14 +232,14 @@ Test(pool, is_not_read_by_opening)
 
 Test(pool, what_a_spare_holds_is_no_part_of_the_log)
 {
-    open_store(1, 16384);
+    open_storage(1, 16384);
     begin_segment(100);
     dgraft_storage_abandon(storage);
     /* A segment of this very log, of the right size, under a spare's name. */
     uint64_t size;
     const uint8_t *bytes = memory_fs_bytes(memory, "node/log-0000000000000002", &size);
     memory_fs_put(memory, "node", "node/spare.0000000000000007", bytes, size);
-    open_store(1, 16384);
+    open_storage(1, 16384);
     const char *differs = rig_differs(storage, wanted);
     cr_assert_null(differs, "%s", differs);
 }
@@ -250,7 +250,7 @@ Test(pool, what_another_process_left_is_used_or_removed)
     memory_fs_put(memory, "node", "node/spare.new", bytes, 700);
     memory_fs_put(memory, "node", "node/spare.0000000000000004", bytes, sizeof bytes);
     memory_fs_put(memory, "node", "node/spare.0000000000000009", bytes, 8192);
-    open_store(2, 16384);
+    open_storage(2, 16384);
     cr_assert_eq(stats_now().spares, 2);
     (void)fill();
     cr_assert_not(there("node/spare.new"));
@@ -267,10 +267,10 @@ Test(pool, what_another_process_left_is_used_or_removed)
 
 Test(pool, gives_back_what_is_more_than_wanted)
 {
-    open_store(5, 16384);
+    open_storage(5, 16384);
     (void)fill();
     dgraft_storage_abandon(storage);
-    open_store(2, 16384);
+    open_storage(2, 16384);
     cr_assert(dgraft_storage_wants_fill(storage));
     cr_assert_eq(fill(), 3);
     cr_assert_eq(stats_now().spares, 2);
@@ -280,14 +280,14 @@ Test(pool, gives_back_what_is_more_than_wanted)
 
 Test(pool, ends_trying_on_a_full_disk_until_the_next_segment_begins)
 {
-    open_store(3, 16384);
+    open_storage(3, 16384);
     dgraft_storage_spare(storage);
-    memory_fs_room(memory, 16384 * 4 + 9000);
+    memory_fs_free_space(memory, 16384 * 4 + 9000);
     (void)fill();
     cr_assert_lt(stats_now().spares, 3);
     cr_assert_not(there("node/spare.new"), "what was begun is taken back");
     cr_assert_not(dgraft_storage_wants_fill(storage));
-    memory_fs_room(memory, UINT64_MAX);
+    memory_fs_free_space(memory, UINT64_MAX);
     begin_segment(100);
     dgraft_storage_spare(storage);
     cr_assert(dgraft_storage_wants_fill(storage));
@@ -297,7 +297,7 @@ Test(pool, ends_trying_on_a_full_disk_until_the_next_segment_begins)
 
 Test(pool, a_name_that_was_not_synced_costs_the_spare_and_nothing_else)
 {
-    open_store(2, 16384);
+    open_storage(2, 16384);
     (void)fill();
     dgraft_storage_spare(storage);
     begin_segment(100);
@@ -305,7 +305,7 @@ Test(pool, a_name_that_was_not_synced_costs_the_spare_and_nothing_else)
     dgraft_storage_abandon(storage);
     memory_fs_free(memory);
     memory = image;
-    open_store(2, 16384);
+    open_storage(2, 16384);
     const char *differs = rig_differs(storage, wanted);
     cr_assert_null(differs, "%s", differs);
 }
@@ -314,7 +314,7 @@ Test(pool, is_counted_by_inspection_and_not_looked_into)
 {
     struct dgraft_inspect_summary summary;
     const struct dgraft_inspect_visitor silent = {.context = NULL};
-    open_store(3, 16384);
+    open_storage(3, 16384);
     (void)fill();
     memory_fs_bytes(memory, "node/spare.0000000000000002", &(uint64_t){0})[5000] = 7;
     cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), "node", &silent, &summary, &why), DGRAFT_OK);
@@ -374,14 +374,14 @@ static void reopen(void)
 {
     dgraft_storage_abandon(storage);
     storage = NULL;
-    open_store(0, 16384);
+    open_storage(0, 16384);
     const char *differs = rig_differs(storage, wanted);
     cr_assert_null(differs, "%s", differs);
 }
 
 Test(pool, keeps_segments_that_the_log_drops_and_the_log_writes_over_them)
 {
-    open_store(0, 16384);
+    open_storage(0, 16384);
     drop_two();
     cr_assert_eq(stats_now().segments_reused, 2);
     cr_assert_eq(stats_now().spares, 2);
@@ -397,7 +397,7 @@ Test(pool, keeps_segments_that_the_log_drops_and_the_log_writes_over_them)
 
 Test(pool, an_idle_node_removes_the_old_segments_that_it_does_not_need)
 {
-    open_store(0, 16384);
+    open_storage(0, 16384);
     drop_two();
     cr_assert(dgraft_storage_wants_fill(storage));
     (void)fill();
@@ -410,7 +410,7 @@ Test(pool, does_not_write_over_a_segment_that_somebody_reads)
     static uint8_t bytes[16384];
     static uint8_t again[16384];
     struct dgraft_fs *fs = memory_fs_seam(memory);
-    open_store(0, 16384);
+    open_storage(0, 16384);
     fill_segment();
     const int file = fs->ops->open(fs, "node/log-0000000000000002", DGRAFT_FS_READ);
     cr_assert_eq(fs->ops->pread(fs, file, bytes, sizeof bytes, 0), (ssize_t)sizeof bytes);
@@ -437,7 +437,7 @@ static enum dgraft_status lose_beginning(const char *path, size_t size)
 
 Test(pool, old_batches_do_not_make_an_unused_segment_look_lost)
 {
-    open_store(0, 16384);
+    open_storage(0, 16384);
     drop_two();
     dgraft_storage_spare(storage);
     cr_assert(there("node/log-0000000000000005"));
@@ -451,7 +451,7 @@ Test(pool, a_used_segment_without_a_header_is_lost_although_old_batches_follow)
     for (size_t size = 4096; size <= 8192; size += 4096) { /* the header; the first batch, too */
         teardown();
         setup();
-        open_store(0, 16384);
+        open_storage(0, 16384);
         drop_two();
         begin_segment(6000);
         begin_segment(100);
@@ -481,7 +481,7 @@ static void assert_inspection_finds_nothing(void)
 /* Version 0.1.0 takes old batches for a lost segment, unless a valid header announces a batch that is not due yet. */
 Test(pool, old_batches_follow_a_placeholder_whatever_a_crash_leaves)
 {
-    open_store(0, 16384);
+    open_storage(0, 16384);
     drop_two();
     cr_assert_not(there("node/spare-0000000000000001"));
     dgraft_storage_spare(storage);
@@ -497,7 +497,7 @@ Test(pool, old_batches_follow_a_placeholder_whatever_a_crash_leaves)
 
 Test(pool, a_segment_with_a_placeholder_is_used_next)
 {
-    open_store(0, 16384);
+    open_storage(0, 16384);
     drop_two();
     dgraft_storage_spare(storage);
     assert_inspection_finds_nothing();
@@ -510,7 +510,7 @@ Test(pool, a_segment_with_a_placeholder_is_used_next)
 Test(pool, a_placeholder_that_an_earlier_version_skipped_is_no_damage)
 {
     static const uint8_t zeros[16384];
-    open_store(0, 16384);
+    open_storage(0, 16384);
     drop_two();
     dgraft_storage_spare(storage);
     memory_fs_put(memory, "node", "node/log-0000000000000006", zeros, sizeof zeros);
@@ -528,7 +528,7 @@ Test(pool, a_placeholder_before_new_batches_is_a_lost_header)
     const struct dgraft_storage_options options = {.segment_bytes = 16384, .runs_max = 8};
     uint8_t placeholder[DGRAFT_BLOCK_BYTES];
     uint64_t size;
-    open_store(0, 16384);
+    open_storage(0, 16384);
     drop_two();
     dgraft_storage_spare(storage);
     memcpy(placeholder, memory_fs_bytes(memory, "node/log-0000000000000005", &size), sizeof placeholder);
@@ -545,7 +545,7 @@ Test(pool, renames_the_spares_of_earlier_versions_and_keeps_its_own)
     memory_fs_put(memory, "node", "node/spare-0000000000000001", bytes, sizeof bytes);
     memory_fs_put(memory, "node", "node/spare-0000000000000002", bytes, sizeof bytes);
     memory_fs_put(memory, "node", "node/spare.0000000000000002", bytes, sizeof bytes);
-    open_store(3, 16384);
+    open_storage(3, 16384);
     cr_assert_not(there("node/spare-0000000000000001"));
     cr_assert_not(there("node/spare-0000000000000002"));
     cr_assert_eq(memory_fs_uncertain(memory), 0);
@@ -562,7 +562,7 @@ Test(pool, an_old_segment_is_inspected_as_a_spare)
 {
     struct dgraft_inspect_summary summary;
     const struct dgraft_inspect_visitor silent = {.context = NULL};
-    open_store(0, 16384);
+    open_storage(0, 16384);
     drop_two();
     cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), "node/spare.0000000000000002", &silent, &summary, &why),
                  DGRAFT_OK);
@@ -606,7 +606,7 @@ static int racing_sync(struct dgraft_fs *fs, int file)
 
 Test(pool, a_spare_is_not_made_behind_a_segment_without_a_header)
 {
-    open_store(0, 8192);
+    open_storage(0, 8192);
     struct dgraft_fs *fs = memory_fs_seam(memory);
     struct dgraft_fs_ops ops = *fs->ops;
     racing.inner = fs->ops;
@@ -639,7 +639,7 @@ static uint64_t drop_many(int64_t free_bytes)
     ops.free_bytes = tell_free_bytes;
     memory_fs_seam(memory)->ops = &ops;
     disk_free_bytes = free_bytes;
-    open_store(0, 16384);
+    open_storage(0, 16384);
     for (int i = 0; i < 65; i++) {
         write_entries(1, 11000);
     }
@@ -660,7 +660,7 @@ Test(pool, keeps_only_some_segments_of_a_long_log_if_the_disk_is_short)
 Test(pool, removes_its_surplus_although_a_program_had_an_old_segment_open)
 {
     struct dgraft_fs *fs = memory_fs_seam(memory);
-    open_store(0, 16384);
+    open_storage(0, 16384);
     fill_segment();
     fill_segment();
     const int reader = fs->ops->open(fs, "node/log-0000000000000002", DGRAFT_FS_READ);
@@ -674,7 +674,7 @@ Test(pool, removes_its_surplus_although_a_program_had_an_old_segment_open)
 
 Test(pool, a_spare_that_a_killed_process_left_gets_a_durable_name_before_it_is_used)
 {
-    open_store(0, 16384);
+    open_storage(0, 16384);
     fill_segment();
     fill_segment();
     memory_fs_power_off_at(memory, memory_fs_calls(memory) + 4); /* create, write, sync; not the directory */

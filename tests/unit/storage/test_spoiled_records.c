@@ -14,7 +14,7 @@ static struct rig_log wanted;
 static struct dgraft_storage *storage;
 static struct dgraft_why why;
 
-static void open_store(void)
+static void open_storage(void)
 {
     cr_assert_eq(dgraft_storage_open(memory_fs_seam(memory), "node", NULL, &storage, &why), DGRAFT_OK, "%s", why.text);
 }
@@ -55,7 +55,7 @@ static void setup(void)
 {
     memory = memory_fs_new();
     cr_assert_eq(rig_format(memory_fs_seam(memory), &wanted, &why), DGRAFT_OK, "%s", why.text);
-    open_store();
+    open_storage();
 }
 
 static void teardown(void)
@@ -84,7 +84,7 @@ Test(spoiled_records, of_which_the_payload_is_are_found_when_read, .init = setup
     append(SPOILED, 1, DGRAFT_RECORD_HEADER_BYTES + 5);
     append(SPOILED + 1, 1, 0);
     cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK, "%s", why.text);
-    open_store();
+    open_storage();
     cr_assert_eq(dgraft_storage_read(storage, SPOILED + 1, SPOILED + 1, bytes, sizeof bytes, &count, &used, &why),
                  DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_storage_read(storage, SPOILED, SPOILED, bytes, sizeof bytes, &count, &used, &why),

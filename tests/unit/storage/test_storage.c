@@ -14,7 +14,7 @@ static struct rig_log *wanted;
 static struct dgraft_storage *storage;
 static struct dgraft_why why;
 
-static void open_store(void)
+static void open_storage(void)
 {
     const enum dgraft_status status = dgraft_storage_open(memory_fs_seam(memory), "node", &small, &storage, &why);
     cr_assert_eq(status, DGRAFT_OK, "%s", why.text);
@@ -25,7 +25,7 @@ static void setup(void)
     memory = memory_fs_new();
     wanted = calloc(1, sizeof *wanted);
     cr_assert_eq(rig_format(memory_fs_seam(memory), wanted, &why), DGRAFT_OK, "%s", why.text);
-    open_store();
+    open_storage();
 }
 
 static void teardown(void)
@@ -85,10 +85,10 @@ Test(storage, a_formatted_directory_holds_the_first_entry_and_is_not_written_by_
     check();
     const uint64_t before = memory_fs_hash(memory);
     dgraft_storage_abandon(storage);
-    open_store();
+    open_storage();
     check();
     cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
-    open_store();
+    open_storage();
     cr_assert_eq(memory_fs_hash(memory), before);
 }
 
@@ -99,11 +99,11 @@ Test(storage, keeps_entries_over_many_segments_and_starts)
         check();
         if (round % 9 == 0) {
             cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
-            open_store();
+            open_storage();
             check();
         } else if (round % 9 == 4) {
             dgraft_storage_abandon(storage);
-            open_store();
+            open_storage();
             check();
         } else if (round % 9 == 6) {
             dgraft_storage_spare(storage);
@@ -128,10 +128,10 @@ Test(storage, supersedes_and_reads_only_what_is_in_force)
     do_write(&(struct rig_write){.log = true, .keep = 11, .count = 30, .entry_term = 3, .payload_bytes = 100});
     check();
     dgraft_storage_abandon(storage);
-    open_store();
+    open_storage();
     check();
     cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
-    open_store();
+    open_storage();
     check();
 }
 
@@ -183,7 +183,7 @@ Test(storage, knows_terms_that_are_older_than_its_runs)
                                  .payload_bytes = 6});
     check();
     dgraft_storage_abandon(storage);
-    open_store();
+    open_storage();
     check();
 }
 
@@ -202,7 +202,7 @@ Test(storage, rolls_memberships_back_with_the_log)
     cr_assert_eq(found.membership_index, 1);
     check();
     dgraft_storage_abandon(storage);
-    open_store();
+    open_storage();
     check();
 }
 
@@ -211,7 +211,7 @@ Test(storage, saves_term_and_vote_alone)
     for (dgraft_term term = 2; term < 9; term++) {
         do_write(&(struct rig_write){.state = true, .term = term, .vote = (dgraft_node_id)(term % 3)});
         dgraft_storage_abandon(storage);
-        open_store();
+        open_storage();
         check();
     }
 }
@@ -223,7 +223,7 @@ Test(storage, gives_a_batch_larger_than_a_segment_one_of_its_own)
     append(1, 1, 5);
     check();
     dgraft_storage_abandon(storage);
-    open_store();
+    open_storage();
     check();
 }
 
@@ -262,7 +262,7 @@ Test(storage, knows_how_many_bytes_lie_behind_an_entry_also_after_a_truncation_a
     behind_is_about(last - 20, 20);
     behind_is_about(last - 39, 39);
     dgraft_storage_abandon(storage);
-    open_store();
+    open_storage();
     behind_is_about(last - 20, 20);
     do_write(&(struct rig_write){
         .log = true, .keep = last - 10, .count = 1, .entry_term = wanted->term, .payload_bytes = 7000});
@@ -325,7 +325,7 @@ Test(storage, works_with_short_counts_and_interruptions_at_every_call)
         const char *differs = rig_differs(storage, wanted);
         cr_assert_null(differs, "%s", differs);
         dgraft_storage_abandon(storage);
-        open_store();
+        open_storage();
         memory_fs_short(memory, 0);
         check();
     }

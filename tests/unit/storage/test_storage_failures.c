@@ -322,7 +322,7 @@ static void judge(struct fault *fault)
     char text[CELL_BYTES * 2];
     words(fault, text);
     memory_fs_fail_at(fault->scene->memory, 0, 0, false);
-    memory_fs_room(fault->scene->memory, UINT64_MAX);
+    memory_fs_free_space(fault->scene->memory, UINT64_MAX);
     fault->outcome = observe(fault);
     cr_assert(row != NULL && (row->outcomes & fault->outcome) != 0, "%s: other than declared: %d", text,
               fault->outcome);
@@ -433,7 +433,7 @@ static bool fill_up(enum operation_number number, uint64_t bytes)
     size_t count;
     fault.scene = scene_begin(&fault.operation);
     struct memory_fs *memory = fault.scene->memory;
-    memory_fs_room(memory, memory_fs_used(memory) + bytes);
+    memory_fs_free_space(memory, memory_fs_used(memory) + bytes);
     fault.status = scene_act(fault.scene, &fault.operation);
     (void)memory_fs_failed(memory, &count);
     if (count > 0) {

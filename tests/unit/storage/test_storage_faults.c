@@ -166,12 +166,12 @@ Test(faults, a_disk_that_fills_up_at_every_byte)
     for (; !succeeded; room += room % 512 < 8 || room % 512 > 500 ? 1 : 31) {
         struct memory_fs *memory = formatted(history);
         struct dgraft_why why = {.text = ""};
-        memory_fs_room(memory, room);
+        memory_fs_free_space(memory, room);
         const enum dgraft_status status = run(memory, history, &why);
         cr_assert(status == DGRAFT_OK || status == DGRAFT_STATUS_FULL || status == DGRAFT_STATUS_POISONED);
         cr_assert(status == DGRAFT_OK || strstr(why.text, "make room") != NULL, "%s", why.text);
         succeeded = status == DGRAFT_OK && history->acknowledged == WRITE_COUNT;
-        memory_fs_room(memory, UINT64_MAX);
+        memory_fs_free_space(memory, UINT64_MAX);
         check_both(memory, history, room);
         memory_fs_free(memory);
     }
@@ -184,13 +184,13 @@ Test(faults, formatting_on_a_disk_that_is_full_leaves_nothing)
         struct memory_fs *memory = memory_fs_new();
         struct rig_log *log = calloc(1, sizeof *log);
         struct dgraft_why why = {.text = ""};
-        memory_fs_room(memory, room);
+        memory_fs_free_space(memory, room);
         cr_assert_eq(rig_format(memory_fs_seam(memory), log, &why), DGRAFT_STATUS_FULL);
         uint64_t size;
         cr_assert_null(memory_fs_bytes(memory, "node/state", &size));
         cr_assert_null(memory_fs_bytes(memory, "node/state.new", &size));
         cr_assert_null(memory_fs_bytes(memory, "node/lock", &size));
-        memory_fs_room(memory, UINT64_MAX);
+        memory_fs_free_space(memory, UINT64_MAX);
         cr_assert_eq(rig_format(memory_fs_seam(memory), log, &why), DGRAFT_OK, "%s", why.text);
         memory_fs_free(memory);
         free(log);

@@ -27,7 +27,7 @@ struct misread {
     uint8_t wrong[SECTOR];
 };
 
-static void open_store(const struct dgraft_storage_options *options)
+static void open_storage(const struct dgraft_storage_options *options)
 {
     cr_assert_eq(dgraft_storage_open(memory_fs_seam(memory), "node", options, &storage, &why), DGRAFT_OK, "%s",
                  why.text);
@@ -39,7 +39,7 @@ static void begin(void)
     memory = memory_fs_new();
     wanted = calloc(1, sizeof *wanted);
     cr_assert_eq(rig_format(memory_fs_seam(memory), wanted, &why), DGRAFT_OK);
-    open_store(&refusing);
+    open_storage(&refusing);
 }
 
 static void end(void)
@@ -61,7 +61,7 @@ static void append(uint32_t count, uint32_t payload_bytes)
         .log = true, .keep = wanted->last, .count = count, .entry_term = wanted->term, .payload_bytes = payload_bytes});
 }
 
-static void close_store(void)
+static void close_storage(void)
 {
     cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK, "%s", why.text);
     storage = NULL;
@@ -127,14 +127,14 @@ Test(misreads, of_an_older_header_leave_the_segment_as_it_is)
     uint8_t *before = malloc(12288);
     memcpy(before, memory_fs_bytes(memory, path, &size), 12288);
     cr_assert_eq(size, 12288u);
-    open_store(&refusing);
+    open_storage(&refusing);
     cr_assert_gt(found.damage_count, 0u);
     as_wanted("with the wrong byte");
     const uint8_t *after = memory_fs_bytes(memory, path, &size);
     cr_assert(size == 12288 && memcmp(before, after, size) == 0, "intact batches were destroyed");
-    close_store();
+    close_storage();
     heal(&misread);
-    open_store(&refusing);
+    open_storage(&refusing);
     cr_assert_eq(found.damage_count, 0u);
     as_wanted("with the right byte");
     free(before);
@@ -147,7 +147,7 @@ static void open_without_end(struct misread misreads[16])
     for (size_t i = 0; i < 16; i++) {
         misreads[i] = spoil("node/log-0000000000000004", 4096 + i * SECTOR, true);
     }
-    open_store(&refusing);
+    open_storage(&refusing);
 }
 
 static void heal_end(const struct misread misreads[16])
@@ -162,15 +162,15 @@ Test(misreads, of_the_logs_end_do_not_contradict_what_follows)
 {
     struct misread misreads[16];
     fill();
-    close_store();
+    close_storage();
     open_without_end(misreads);
     cr_assert_gt(found.damage_count, 0u);
     as_wanted("with zeros");
-    cr_assert_eq(rig_mend(storage, wanted), DGRAFT_OK);
+    cr_assert_eq(rig_repair(storage, wanted), DGRAFT_OK);
     append(1, 10);
-    close_store();
+    close_storage();
     heal_end(misreads);
-    open_store(&refusing);
+    open_storage(&refusing);
     cr_assert_eq(found.damage_count, 0u);
     as_wanted("with the right bytes");
     end();
@@ -182,8 +182,8 @@ Test(misreads, of_the_logs_end_use_no_number_twice)
 {
     struct misread misreads[16];
     fill();
-    close_store();
-    open_store(&refusing);
+    close_storage();
+    open_storage(&refusing);
     struct rig_log *known = calloc(1, sizeof *known);
     *known = *wanted;
     for (int i = 0; i < 4; i++) {
@@ -196,10 +196,10 @@ Test(misreads, of_the_logs_end_use_no_number_twice)
     for (int i = 0; i < 4; i++) {
         append(1, 3000);
     }
-    close_store();
+    close_storage();
     heal_end(misreads);
     (void)spoil("node/log-0000000000000005", 100, false);
-    open_store(&refusing);
+    open_storage(&refusing);
     as_wanted("with the old batches");
     free(known);
     end();
@@ -209,15 +209,15 @@ Test(misreads, of_the_logs_end_use_no_number_twice)
 Test(misreads, of_the_newest_header_stay_forgotten)
 {
     fill();
-    close_store();
+    close_storage();
     const struct misread misread = spoil("node/log-0000000000000004", 100, false);
-    open_store(&forgetting);
+    open_storage(&forgetting);
     cr_assert(found.forgot);
     const struct dgraft_position last = found.last;
     cr_assert_lt(last.index, wanted->last);
-    close_store();
+    close_storage();
     heal(&misread);
-    open_store(&refusing);
+    open_storage(&refusing);
     cr_assert_not(found.forgot);
     cr_assert_eq(found.damage_count, 0u);
     cr_assert_eq(found.last.index, last.index);
@@ -235,7 +235,7 @@ Test(misreads, of_an_unused_segment_do_not_matter)
         (void)spoil("node/log-0000000000000003", places[i / 2], false);
         if (i % 2 == 0) {
             dgraft_storage_abandon(storage);
-            open_store(&refusing);
+            open_storage(&refusing);
         } else {
             (void)spoil("node/log-0000000000000003", 0, false);
             cr_assert_eq(dgraft_storage_reopen(&refusing, &storage, &why), DGRAFT_OK, "%s", why.text);
@@ -286,17 +286,17 @@ Test(misreads, the_log_begins_after_the_entry_that_the_snapshot_holds)
     wanted->commit = 6;
     do_one((struct rig_write){.operation = RIG_SNAPSHOT, .keep = 6});
     do_one((struct rig_write){.operation = RIG_FORGET, .keep = 6});
-    close_store();
+    close_storage();
     spoil_batch(5, 2);
     spoil_batch(5, 4);
     for (int i = 0; i < 3; i++) {
-        open_store(&refusing);
+        open_storage(&refusing);
         as_wanted(i == 0 ? "damaged" : i == 1 ? "mended" : "with a newer snapshot");
-        cr_assert_eq(rig_mend(storage, wanted), DGRAFT_OK);
+        cr_assert_eq(rig_repair(storage, wanted), DGRAFT_OK);
         if (i == 1) {
             do_one((struct rig_write){.operation = RIG_SNAPSHOT, .keep = 8});
         }
-        close_store();
+        close_storage();
     }
     end();
 }
@@ -307,12 +307,12 @@ Test(misreads, the_snapshot_knows_the_term_of_a_damaged_last_entry)
     fill();
     wanted->commit = 7;
     do_one((struct rig_write){.operation = RIG_SNAPSHOT, .keep = 7});
-    close_store();
+    close_storage();
     (void)spoil("node/log-0000000000000003", 100, false);
-    open_store(&refusing);
+    open_storage(&refusing);
     do_one((struct rig_write){.state = true, .term = 2, .log = true, .keep = 7});
     dgraft_storage_abandon(storage);
-    open_store(&refusing);
+    open_storage(&refusing);
     as_wanted("cut back");
     append(1, 10);
     as_wanted("continued");
@@ -330,7 +330,7 @@ Test(misreads, are_refused_before_a_write_if_a_complete_log_is_wanted)
     cr_assert_not_null(strstr(why.text, "nothing was changed"), "%s", why.text);
     cr_assert_eq(memory_fs_hash(memory), before);
     heal(&misread);
-    open_store(&complete);
+    open_storage(&complete);
     as_wanted("complete");
     end();
 }
@@ -341,9 +341,9 @@ Test(misreads, of_entries_that_the_snapshot_holds_leave_the_log_complete)
     fill();
     wanted->commit = 5;
     do_one((struct rig_write){.operation = RIG_SNAPSHOT, .keep = 5});
-    close_store();
+    close_storage();
     (void)spoil("node/log-0000000000000002", 100, false);
-    open_store(&complete);
+    open_storage(&complete);
     cr_assert_eq(found.damage_count, 0u);
     as_wanted("with a snapshot");
     end();
@@ -415,10 +415,10 @@ static bool misread_any(void)
         forgot = found.forgot;
         if (!forgot) {
             as_wanted("with wrong bytes");
-            cr_assert(below(2) == 0 || rig_mend(storage, wanted) == DGRAFT_OK);
+            cr_assert(below(2) == 0 || rig_repair(storage, wanted) == DGRAFT_OK);
         }
         if (below(2) == 0) {
-            close_store();
+            close_storage();
         } else {
             dgraft_storage_abandon(storage);
         }
@@ -426,7 +426,7 @@ static bool misread_any(void)
     for (size_t i = count; i > 0; i--) {
         heal(&misreads[i - 1]);
     }
-    open_store(&refusing);
+    open_storage(&refusing);
     cr_assert_not(found.forgot);
     if (!forgot) {
         as_wanted("with the right bytes");
@@ -444,7 +444,7 @@ Test(misreads, in_any_history_cost_nothing_for_ever)
         for (uint64_t steps = 5 + below(STEPS); steps > 0; steps--) {
             do_any();
         }
-        close_store();
+        close_storage();
         forgotten += misread_any() ? 1 : 0;
         end();
     }

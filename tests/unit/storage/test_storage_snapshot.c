@@ -131,7 +131,7 @@ Test(snapshots, of_one_position_do_not_take_each_others_name)
     bool done = false;
     make(&store);
     append(&store, 3, 1);
-    cr_assert_eq(rig_store_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, position, RIG_SNAPSHOT_BYTES), DGRAFT_OK);
+    cr_assert_eq(rig_write_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, position, RIG_SNAPSHOT_BYTES), DGRAFT_OK);
     cr_assert_eq(dgraft_storage_snapshot_begin(store.storage, DGRAFT_SNAPSHOT_RECEIVED, &other, sizeof bytes, &why),
                  DGRAFT_OK);
     cr_assert_eq(dgraft_storage_snapshot_write(store.storage, DGRAFT_SNAPSHOT_RECEIVED, 0, bytes, sizeof bytes, &why),
@@ -256,7 +256,7 @@ Test(installing, is_finished_by_the_next_start)
     make(&store);
     append(&store, 12, 1);
     const struct dgraft_position position = {8, 2};
-    cr_assert_eq(rig_store_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, position, 700), DGRAFT_OK);
+    cr_assert_eq(rig_write_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, position, 700), DGRAFT_OK);
     rig_apply(store.log, &(struct rig_write){.operation = RIG_INSTALL, .keep = 8, .entry_term = 2});
     store.log->term = 2; /* that of the snapshot's entry: no vote for another in it */
     store.log->vote = rig_identity.node;
@@ -283,7 +283,7 @@ Test(receiving, goes_on_after_a_restart_but_for_the_newest_write)
     struct store store;
     make(&store);
     append(&store, 3, 1);
-    cr_assert_eq(rig_store_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, (struct dgraft_position){50, 2}, 600),
+    cr_assert_eq(rig_write_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, (struct dgraft_position){50, 2}, 600),
                  DGRAFT_OK);
     dgraft_storage_abandon(store.storage);
     start(&store);
@@ -500,7 +500,7 @@ Test(a_log, damaged_where_a_snapshot_ends_goes_on_behind_it_unless_its_term_is_o
         append(&store, 3, 1);
         append(&store, 1, 1);
         append(&store, 6, 2);
-        cr_assert_eq(rig_store_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, positions[i], 700), DGRAFT_OK);
+        cr_assert_eq(rig_write_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, positions[i], 700), DGRAFT_OK);
         dgraft_storage_abandon(store.storage);
         rot_entry(&store, 5);
         start(&store);
@@ -539,7 +539,7 @@ Test(a_log, of_older_terms_gives_way_to_a_snapshot_that_ends_where_it_begins)
     const struct dgraft_position there = {found_in(&store).compacted.index, 3};
     cr_assert_gt(there.index, 1u);
     lose_snapshot(&store);
-    cr_assert_eq(rig_store_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, there, 700), DGRAFT_OK);
+    cr_assert_eq(rig_write_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, there, 700), DGRAFT_OK);
     dgraft_storage_abandon(store.storage);
     start(&store);
     const struct dgraft_position last = found_in(&store).last;

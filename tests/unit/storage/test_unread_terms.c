@@ -15,7 +15,7 @@ static struct dgraft_storage *storage;
 static struct rig_log *wanted;
 static struct dgraft_why why;
 
-static void open_store(void)
+static void open_storage(void)
 {
     cr_assert_eq(dgraft_storage_open(memory_fs_seam(memory), "node", &few_runs, &storage, &why), DGRAFT_OK, "%s",
                  why.text);
@@ -33,7 +33,7 @@ static void setup(void)
     memory = memory_fs_new();
     wanted = calloc(1, sizeof *wanted);
     cr_assert_eq(rig_format(memory_fs_seam(memory), wanted, &why), DGRAFT_OK);
-    open_store();
+    open_storage();
     for (dgraft_term term = 2; term <= TERMS; term++) {
         do_one((struct rig_write){.state = true,
                                   .term = term,
@@ -68,7 +68,7 @@ static void fail_starts(int error, bool for_ever)
         memory_fs_fail_at(memory, 0, 0, false);
         cr_assert(status == DGRAFT_OK || status == DGRAFT_STATUS_IO, "call %d: %s", (int)call, why.text);
         if (status != DGRAFT_OK) {
-            open_store();
+            open_storage();
         }
         const char *differs = rig_differs_beside_damage(storage, wanted);
         cr_assert_null(differs, "call %d: %s", (int)call, differs);
@@ -115,6 +115,6 @@ Test(unread_terms, are_not_needed_to_plan_a_write)
     do_one((struct rig_write){.log = true, .keep = 5, .count = 2, .entry_term = TERMS, .payload_bytes = 10});
     cr_assert_null(rig_differs(storage, wanted));
     cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
-    open_store();
+    open_storage();
     cr_assert_null(rig_differs(storage, wanted));
 }

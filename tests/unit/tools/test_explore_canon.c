@@ -89,7 +89,7 @@ static void disguise_times(struct dgraft_core *core)
     later(&core->election_deadline_ns);
     later(&core->resend_at_ns);
     later(&core->heartbeat_due_ns);
-    later(&core->news_due_ns);
+    later(&core->notify_due_ns);
     later(&core->quorum_check_ns);
     later(&core->transfer.deadline_ns);
     core->transfer.repeat_ns += SHIFT_NS;
@@ -109,20 +109,20 @@ static void disguise_times(struct dgraft_core *core)
 
 static void disguise_repair(struct dgraft_core *core)
 {
-    core->mend_seq += SHIFT_SEQ;
+    core->repair_seq += SHIFT_SEQ;
     core->reopen_seq += core->reopen_seq != 0 ? SHIFT_SEQ : 0;
     for (uint32_t i = 0; i < DGRAFT_DAMAGE_MAX; i++) {
         struct dgraft_damage_status *damage = &core->damage[i];
         damage->have_not = damage->damaged = damage->compacted = dgraft_node_set_of(core->config.self);
         damage->damage.first = i < core->damage_count ? damage->damage.first : core->last.index;
     }
-    if (!core->mending) {
-        core->mend_first = core->last;
-        core->mend_last = core->last.index;
+    if (!core->repair_writing) {
+        core->repair_first = core->last;
+        core->repair_last = core->last.index;
     }
-    if (core->proof_term != core->term) {
-        core->proof = (struct dgraft_fetch){.first = 1, .last = core->last.index, .anchor = core->last};
-        core->proof_term = core->term - 1;
+    if (core->conflict_term != core->term) {
+        core->conflict = (struct dgraft_fetch){.first = 1, .last = core->last.index, .anchor = core->last};
+        core->conflict_term = core->term - 1;
     }
 }
 

@@ -1,13 +1,13 @@
 dgraft_unit_test(digest SOURCES test_digest.c LINKS dgraft::wire PkgConfig::XXHASH INCLUDES ${PROJECT_SOURCE_DIR}/wire)
 dgraft_unit_test(memory SOURCES test_memory.c LINKS dgraft::wire)
 # The contract of all carriers; closing takes a program of its own, which runs beside the others.
-dgraft_unit_test(carriers SOURCES test_carriers.c carrier_kinds.c LINKS dgraft::wire ONLY "*/!(closing*)")
-target_compile_definitions(test_carriers PRIVATE $<$<BOOL:${DGRAFT_BUS}>:DGRAFT_TEST_BUS>)
-add_test(NAME unit/carriers_closing COMMAND test_carriers --verbose --timeout 200 --filter "*/closing*")
-set_tests_properties(unit/carriers_closing PROPERTIES LABELS "unit;cases" TIMEOUT 240)
-set_target_properties(test_carriers PROPERTIES EXCLUDE_FROM_ALL OFF)
+dgraft_unit_test(transports SOURCES test_transports.c transport_kinds.c LINKS dgraft::wire ONLY "*/!(closing*)")
+target_compile_definitions(test_transports PRIVATE $<$<BOOL:${DGRAFT_BUS}>:DGRAFT_TEST_BUS>)
+add_test(NAME unit/transports_closing COMMAND test_transports --verbose --timeout 200 --filter "*/closing*")
+set_tests_properties(unit/transports_closing PROPERTIES LABELS "unit;cases" TIMEOUT 240)
+set_target_properties(test_transports PROPERTIES EXCLUDE_FROM_ALL OFF)
 # What one leaves to the other is said to be skipped.
-set_tests_properties(unit/carriers unit/carriers_closing PROPERTIES
+set_tests_properties(unit/transports unit/transports_closing PROPERTIES
     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|\\[SKIP\\] carriers::[a-z_]*: [^T]|Tested: 0 ")
 if(DGRAFT_BUS)
     dgraft_unit_test(bus SOURCES test_bus.c LINKS dgraft::wire)
@@ -16,7 +16,7 @@ if(DGRAFT_BUS)
     dgraft_unit_test(survey SOURCES test_survey.c LINKS dgraft::wire nng::nng)
     # nng 1.5.2 loses a message when a connection closes while one of its threads hands it to another. So the leak checker
     # is not told what nng allocated; a datagram that dgraft forgets shows all the same, by the buffer around it.
-    set_tests_properties(unit/carriers unit/carriers_closing unit/bus unit/bus_names unit/bus_silence unit/survey PROPERTIES
+    set_tests_properties(unit/transports unit/transports_closing unit/bus unit/bus_names unit/bus_silence unit/survey PROPERTIES
         ENVIRONMENT "LSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/nng.supp:print_suppressions=0")
 endif()
 dgraft_unit_test(udp SOURCES test_udp.c LINKS dgraft::wire)

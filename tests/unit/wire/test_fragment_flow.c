@@ -14,7 +14,7 @@ static const struct dgraft_flow_bounds bounds = {.unit_bytes = UNIT, .window_byt
 static void round_trip(struct dgraft_flow *flow)
 {
     const size_t units = flow->window_bytes / UNIT;
-    flow->on_the_way_bytes = units * UNIT;
+    flow->in_flight_bytes = units * UNIT;
     flow->next_order += units;
     for (size_t i = 0; i < units; i++) {
         dgraft_flow_acknowledged(flow, &bounds, UNIT);
@@ -70,10 +70,10 @@ static size_t window_with_losses(unsigned losses)
     for (int trip = 0; trip < 50; trip++) {
         flow.window_bytes = 100 * UNIT;
         flow.next_order += 100;
-        flow.on_the_way_bytes = 100 * UNIT;
+        flow.in_flight_bytes = 100 * UNIT;
         for (unsigned i = 0; i < 100; i++) {
             if (i % 10 == 0 && i / 10 < losses) {
-                flow.on_the_way_bytes -= UNIT;
+                flow.in_flight_bytes -= UNIT;
                 dgraft_flow_lost(&flow, &bounds, flow.next_order - 100 + i);
             } else {
                 dgraft_flow_acknowledged(&flow, &bounds, UNIT);
@@ -107,7 +107,7 @@ Test(flow, that_is_not_used_does_not_grow)
 {
     struct dgraft_flow flow;
     dgraft_flow_init(&flow, &bounds);
-    flow.on_the_way_bytes = UNIT;
+    flow.in_flight_bytes = UNIT;
     dgraft_flow_acknowledged(&flow, &bounds, UNIT);
     cr_assert_eq(flow.window_bytes, FIRST);
 }
@@ -119,12 +119,12 @@ Test(flow, waits_longer_and_sends_little_into_silence)
     cr_assert_eq(dgraft_flow_wait(&flow, &bounds), 20 * MS);
     const uint64_t waits_ms[] = {40, 80, 160, 320, 640, 640};
     for (size_t i = 0; i < sizeof waits_ms / sizeof waits_ms[0]; i++) {
-        flow.on_the_way_bytes = 2 * UNIT;
+        flow.in_flight_bytes = 2 * UNIT;
         dgraft_flow_timed_out(&flow, &bounds);
         cr_assert_eq(dgraft_flow_wait(&flow, &bounds), waits_ms[i] * MS);
-        cr_assert(flow.window_bytes == 2 * UNIT && flow.on_the_way_bytes == 0);
+        cr_assert(flow.window_bytes == 2 * UNIT && flow.in_flight_bytes == 0);
     }
-    flow.on_the_way_bytes = UNIT;
+    flow.in_flight_bytes = UNIT;
     dgraft_flow_acknowledged(&flow, &bounds, UNIT);
     cr_assert_eq(dgraft_flow_wait(&flow, &bounds), 640 * MS, "until it is known how long a round trip takes");
     dgraft_flow_measured(&flow, &bounds, flow.next_order, 8 * MS);
@@ -217,10 +217,10 @@ Test(flow, waits_longer_after_a_probe_and_sends_as_much)
 {
     struct dgraft_flow flow;
     dgraft_flow_init(&flow, &bounds);
-    flow.on_the_way_bytes = 2 * UNIT;
+    flow.in_flight_bytes = 2 * UNIT;
     dgraft_flow_probed(&flow);
     cr_assert_eq(dgraft_flow_wait(&flow, &bounds), 40 * MS);
-    cr_assert(flow.window_bytes == FIRST && flow.on_the_way_bytes == 2 * UNIT);
+    cr_assert(flow.window_bytes == FIRST && flow.in_flight_bytes == 2 * UNIT);
 }
 
 Test(flow, takes_for_late_what_is_an_eighth_beyond_the_round_trip)
@@ -308,12 +308,12 @@ Test(flow, keeps_to_its_limit_but_lets_one_datagram_pass)
     struct dgraft_flow flow;
     dgraft_flow_init(&flow, &bounds);
     flow.limit_bytes = 3 * UNIT;
-    flow.on_the_way_bytes = UNIT;
-    cr_assert_eq(dgraft_flow_room(&flow, &bounds), 2 * UNIT);
+    flow.in_flight_bytes = UNIT;
+    cr_assert_eq(dgraft_flow_available(&flow, &bounds), 2 * UNIT);
     flow.limit_bytes = 0;
-    cr_assert_eq(dgraft_flow_room(&flow, &bounds), 0);
-    flow.on_the_way_bytes = 0;
-    cr_assert_eq(dgraft_flow_room(&flow, &bounds), UNIT);
+    cr_assert_eq(dgraft_flow_available(&flow, &bounds), 0);
+    flow.in_flight_bytes = 0;
+    cr_assert_eq(dgraft_flow_available(&flow, &bounds), UNIT);
 }
 
 Test(flow, stays_small_after_a_short_queue_has_overflowed)

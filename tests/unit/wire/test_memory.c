@@ -10,7 +10,7 @@ static struct dgraft_memory_hub *hub;
 static struct dgraft_transport *alice;
 static struct dgraft_transport *bob;
 
-static struct dgraft_transport *open_carrier(const char *name)
+static struct dgraft_transport *open_transport(const char *name)
 {
     struct dgraft_transport *carrier = NULL;
     cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &carrier), DGRAFT_OK);
@@ -20,8 +20,8 @@ static struct dgraft_transport *open_carrier(const char *name)
 static void open_two(void)
 {
     hub = dgraft_memory_hub_open(NULL, NULL);
-    alice = open_carrier("alice");
-    bob = open_carrier("bob");
+    alice = open_transport("alice");
+    bob = open_transport("bob");
     cr_assert_eq(alice->ops->peer_add(alice, 2, "bob"), DGRAFT_OK);
 }
 
@@ -101,7 +101,7 @@ Test(memory, carries_a_datagram_to_a_peer_and_the_answer_to_its_source)
 
 Test(memory, sends_one_message_to_every_peer_of_a_set_and_counts_those_it_does_not_know)
 {
-    struct dgraft_transport *carol = open_carrier("carol");
+    struct dgraft_transport *carol = open_transport("carol");
     cr_assert_eq(alice->ops->peer_add(alice, 64, "carol"), DGRAFT_OK);
     dgraft_node_set all = dgraft_node_set_of(2) | dgraft_node_set_of(9) | dgraft_node_set_of(64);
     cr_assert_eq(send_text(alice, all, "all"), DGRAFT_OK);
@@ -192,8 +192,8 @@ Test(memory_hub, leaves_every_datagrams_fate_to_its_owner)
 {
     struct script script = {.calls = 0};
     hub = script.hub = dgraft_memory_hub_open(deliver_scripted, &script);
-    struct dgraft_transport *one = open_carrier("one");
-    struct dgraft_transport *two = open_carrier("two");
+    struct dgraft_transport *one = open_transport("one");
+    struct dgraft_transport *two = open_transport("two");
     cr_assert_eq(one->ops->peer_add(one, 2, "two"), DGRAFT_OK);
     cr_assert_eq(send_text(one, dgraft_node_set_of(2), "lost"), DGRAFT_OK);
     cr_assert_eq(send_text(one, dgraft_node_set_of(2), "twice"), DGRAFT_OK);

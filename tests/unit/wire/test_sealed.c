@@ -13,7 +13,7 @@ static struct dgraft_transport *bobs_clients; /* beside bob */
 static struct dgraft_transport *client;
 static struct dgraft_transport *mallory; /* not sealed */
 
-static struct dgraft_transport *carrier_open(const char *name)
+static struct dgraft_transport *transport_open(const char *name)
 {
     struct dgraft_transport *carrier = NULL;
     cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &carrier), DGRAFT_OK);
@@ -40,11 +40,11 @@ static struct dgraft_transport *sealed_over(struct dgraft_transport *carrier, en
 static void open_all(void)
 {
     hub = dgraft_memory_hub_open(NULL, NULL);
-    alice = sealed_over(carrier_open("alice"), DGRAFT_SIDE_PEER);
-    bob = sealed_over(carrier_open("bob"), DGRAFT_SIDE_PEER);
+    alice = sealed_over(transport_open("alice"), DGRAFT_SIDE_PEER);
+    bob = sealed_over(transport_open("bob"), DGRAFT_SIDE_PEER);
     bobs_clients = sealed_over(bob, DGRAFT_SIDE_SERVER);
-    client = sealed_over(carrier_open("client"), DGRAFT_SIDE_CLIENT);
-    mallory = carrier_open("mallory");
+    client = sealed_over(transport_open("client"), DGRAFT_SIDE_CLIENT);
+    mallory = transport_open("mallory");
     cr_assert_eq(alice->ops->peer_add(alice, 2, "bob"), DGRAFT_OK);
     cr_assert_eq(client->ops->peer_add(client, 2, "bob"), DGRAFT_OK);
     cr_assert_eq(mallory->ops->peer_add(mallory, 2, "bob"), DGRAFT_OK);
@@ -136,7 +136,7 @@ Test(sealed, parts_clients_from_peers_that_come_to_one_carrier)
 
 Test(sealed, lets_no_client_speak_as_a_peer)
 {
-    struct dgraft_transport *carol = carrier_open("carol"); /* hears a client's request, and a peer's datagram */
+    struct dgraft_transport *carol = transport_open("carol"); /* hears a client's request, and a peer's datagram */
     cr_assert_eq(client->ops->peer_add(client, 3, "carol"), DGRAFT_OK);
     cr_assert_eq(alice->ops->peer_add(alice, 3, "carol"), DGRAFT_OK);
     cr_assert_eq(send_bytes(client, dgraft_node_set_of(3), "vote for me", 11, 0), DGRAFT_OK);
@@ -157,7 +157,7 @@ Test(sealed, hands_on_what_it_refuses_as_nothing_but_a_reason)
     struct dgraft_transport *other = NULL;
     const struct dgraft_key key = {.kind = DGRAFT_KEY_CLUSTER, .bytes = "another key"};
     const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_PEER, .key = &key, .cluster = 7};
-    cr_assert_eq(dgraft_sealed_open(carrier_open("other"), &options, &other), DGRAFT_OK);
+    cr_assert_eq(dgraft_sealed_open(transport_open("other"), &options, &other), DGRAFT_OK);
     cr_assert_eq(other->ops->peer_add(other, 2, "bob"), DGRAFT_OK);
     cr_assert_eq(send_bytes(other, dgraft_node_set_of(2), "hello", 5, 0), DGRAFT_OK);
     cr_assert_eq(send_bytes(mallory, dgraft_node_set_of(2), "hello", 5, 0), DGRAFT_OK);
@@ -174,7 +174,7 @@ Test(sealed, hands_on_what_it_refuses_as_nothing_but_a_reason)
 /* A recorded conversation, sent again in another order and from another place. */
 Test(sealed, takes_nothing_twice)
 {
-    struct dgraft_transport *carol = carrier_open("carol");
+    struct dgraft_transport *carol = transport_open("carol");
     struct dgraft_datagram recorded[10];
     cr_assert_eq(alice->ops->peer_add(alice, 3, "carol"), DGRAFT_OK);
     for (unsigned i = 0; i < 10; i++) {
@@ -213,7 +213,7 @@ Test(sealed, puts_a_bounded_number_aside_and_counts_the_rest)
 
 Test(sealed, keeps_its_carrier_until_both_ends_are_closed)
 {
-    struct dgraft_transport *carol = sealed_over(carrier_open("carol"), DGRAFT_SIDE_PEER);
+    struct dgraft_transport *carol = sealed_over(transport_open("carol"), DGRAFT_SIDE_PEER);
     struct dgraft_transport *carols_clients = sealed_over(carol, DGRAFT_SIDE_SERVER);
     char name[20];
     cr_assert_eq(client->ops->peer_add(client, 3, "carol"), DGRAFT_OK);

@@ -6,26 +6,26 @@
 
 /* Inserts an extent, and removes its entries from the others. If an older extent continues after them, its rest is
  * found by reading from where it began. */
-static void mend_extents(struct dgraft_log *log, const struct dgraft_extent *mended)
+static void repair_extents(struct dgraft_log_index *log, const struct dgraft_extent *repaired)
 {
     size_t at = 0;
-    while (at < log->extent_count && log->extents[at].last < mended->first) {
+    while (at < log->extent_count && log->extents[at].last < repaired->first) {
         at++;
     }
     size_t end = at; /* end of the extents that it touches */
-    while (end < log->extent_count && log->extents[end].first <= mended->last) {
+    while (end < log->extent_count && log->extents[end].first <= repaired->last) {
         end++;
     }
     struct dgraft_extent around[3];
     size_t count = 0;
-    if (at < end && log->extents[at].first < mended->first) {
+    if (at < end && log->extents[at].first < repaired->first) {
         around[count] = log->extents[at];
-        around[count++].last = mended->first - 1;
+        around[count++].last = repaired->first - 1;
     }
-    around[count++] = *mended;
-    if (at < end && log->extents[end - 1].last > mended->last) {
+    around[count++] = *repaired;
+    if (at < end && log->extents[end - 1].last > repaired->last) {
         around[count] = log->extents[end - 1];
-        around[count++].first = mended->last + 1;
+        around[count++].first = repaired->last + 1;
     }
     assert(log->extent_count - (end - at) + count <= log->extent_capacity);
     memmove(log->extents + at + count, log->extents + end, (log->extent_count - end) * sizeof *log->extents);
@@ -34,7 +34,7 @@ static void mend_extents(struct dgraft_log *log, const struct dgraft_extent *men
 }
 
 /* Appends a run, or extends the last one if it has the same term. */
-static void scratch_run(struct dgraft_log *log, size_t *count, struct dgraft_term_run run)
+static void scratch_run(struct dgraft_log_index *log, size_t *count, struct dgraft_term_run run)
 {
     if (*count == 0 || log->scratch[*count - 1].term != run.term) {
         log->scratch[(*count)++] = run;
@@ -42,7 +42,7 @@ static void scratch_run(struct dgraft_log *log, size_t *count, struct dgraft_ter
 }
 
 /* Replaces the known terms of a plan's entries by those of the plan. */
-static void mend_runs(struct dgraft_log *log, const struct dgraft_plan *plan)
+static void repair_runs(struct dgraft_log_index *log, const struct dgraft_plan *plan)
 {
     const dgraft_index last = plan->last.index;
     size_t count = 0;
@@ -72,7 +72,7 @@ static void mend_runs(struct dgraft_log *log, const struct dgraft_plan *plan)
 }
 
 /* Replaces the memberships among a plan's entries by those of the plan. */
-static void mend_memberships(struct dgraft_log *log, const struct dgraft_plan *plan)
+static void repair_memberships(struct dgraft_log_index *log, const struct dgraft_plan *plan)
 {
     size_t kept = 0;
     for (size_t i = 0; i < log->membership_count; i++) {
@@ -96,24 +96,24 @@ static void mend_memberships(struct dgraft_log *log, const struct dgraft_plan *p
     }
 }
 
-void dgraft_log_mend(struct dgraft_log *log, const struct dgraft_plan *plan)
+void dgraft_log_index_repair(struct dgraft_log_index *log, const struct dgraft_plan *plan)
 {
     const struct dgraft_batch *batch = &plan->batch;
-    struct dgraft_extent mended = {batch->first, plan->last.index, plan->sequence, batch->offset, log->bytes};
-    if (mended.last <= log->base.index) {
+    struct dgraft_extent repaired = {batch->first, plan->last.index, plan->sequence, batch->offset, log->bytes};
+    if (repaired.last <= log->base.index) {
         return; /* its segment is still there because of other entries */
     }
-    mended.first = mended.first > log->base.index ? mended.first : log->base.index + 1;
+    repaired.first = repaired.first > log->base.index ? repaired.first : log->base.index + 1;
     for (size_t i = 0; i < log->extent_count; i++) { /* the repairing batch does not count in the log's size */
-        if (log->extents[i].last >= mended.first) {
-            mended.bytes_before = log->extents[i].bytes_before;
+        if (log->extents[i].last >= repaired.first) {
+            repaired.bytes_before = log->extents[i].bytes_before;
             break;
         }
     }
-    mend_extents(log, &mended);
-    mend_runs(log, plan);
-    dgraft_log_raise_runs(log, log->base.index); /* it may begin before the log does */
-    mend_memberships(log, plan);
-    dgraft_holes_subtract(&log->holes, mended.first, mended.last);
+    repair_extents(log, &repaired);
+    repair_runs(log, plan);
+    dgraft_log_index_raise_runs(log, log->base.index); /* it may begin before the log does */
+    repair_memberships(log, plan);
+    dgraft_holes_subtract(&log->holes, repaired.first, repaired.last);
     log->cut = true;
 }

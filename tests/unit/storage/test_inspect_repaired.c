@@ -122,7 +122,7 @@ static const char *file_of_batch(struct memory_fs *memory, const struct told *to
 static void mend(struct memory_fs *memory)
 {
     struct dgraft_storage *storage = opened(memory);
-    cr_assert_eq(rig_mend(storage, wanted), DGRAFT_OK);
+    cr_assert_eq(rig_repair(storage, wanted), DGRAFT_OK);
     cr_assert_eq(dgraft_storage_close(storage, NULL), DGRAFT_OK);
 }
 
@@ -148,7 +148,7 @@ static unsigned walk_all(struct memory_fs *memory, dgraft_index *membership)
     return whole;
 }
 
-Test(inspect_mended, a_header_that_rots_takes_its_entries_until_they_are_written_again)
+Test(inspect_repaired, a_header_that_rots_takes_its_entries_until_they_are_written_again)
 {
     struct memory_fs *memory = filled();
     dgraft_index membership;
@@ -182,7 +182,7 @@ Test(inspect_mended, a_header_that_rots_takes_its_entries_until_they_are_written
     done(memory);
 }
 
-Test(inspect_mended, what_can_still_be_read_of_a_damaged_batch_a_start_writes_again)
+Test(inspect_repaired, what_can_still_be_read_of_a_damaged_batch_a_start_writes_again)
 {
     struct memory_fs *memory = filled();
     dgraft_index membership;
@@ -207,7 +207,7 @@ Test(inspect_mended, what_can_still_be_read_of_a_damaged_batch_a_start_writes_ag
     done(memory);
 }
 
-Test(inspect_mended, a_batch_that_mends_may_rot_as_well)
+Test(inspect_repaired, a_batch_that_mends_may_rot_as_well)
 {
     struct memory_fs *memory = filled();
     dgraft_index membership;
@@ -243,7 +243,7 @@ Test(inspect_mended, a_batch_that_mends_may_rot_as_well)
     done(memory);
 }
 
-Test(inspect_mended, what_a_snapshot_holds_is_not_missed)
+Test(inspect_repaired, what_a_snapshot_holds_is_not_missed)
 {
     struct memory_fs *memory = filled();
     dgraft_index membership;
@@ -261,7 +261,7 @@ Test(inspect_mended, what_a_snapshot_holds_is_not_missed)
     done(memory);
 }
 
-Test(inspect_mended, a_segment_whose_header_rots_is_missed_until_its_entries_are_written_again)
+Test(inspect_repaired, a_segment_whose_header_rots_is_missed_until_its_entries_are_written_again)
 {
     struct memory_fs *memory = filled();
     dgraft_index membership;
@@ -283,7 +283,7 @@ Test(inspect_mended, a_segment_whose_header_rots_is_missed_until_its_entries_are
 }
 
 /* A start refuses it, so recovery says nothing: what follows damage is not relied on. */
-Test(inspect_mended, a_directory_that_is_refused_is_walked_up_to_its_damage)
+Test(inspect_repaired, a_directory_that_is_refused_is_walked_up_to_its_damage)
 {
     struct memory_fs *memory = filled();
     dgraft_index membership;
@@ -305,7 +305,7 @@ Test(inspect_mended, a_directory_that_is_refused_is_walked_up_to_its_damage)
     done(memory);
 }
 
-Test(inspect_mended, of_a_single_file_nobody_knows)
+Test(inspect_repaired, of_a_single_file_nobody_knows)
 {
     struct memory_fs *memory = filled();
     struct told told = inspect(memory, "node");
@@ -320,13 +320,13 @@ Test(inspect_mended, of_a_single_file_nobody_knows)
 }
 
 /* Nothing but the batch itself says where the log ends then. */
-Test(inspect_mended, a_file_that_ends_with_a_batch_that_mends)
+Test(inspect_repaired, a_file_that_ends_with_a_batch_that_mends)
 {
     struct memory_fs *memory = filled();
     struct told told = inspect(memory, "node");
     flip(memory, file_of_batch(memory, &told), told.batch_at + told.batch_bytes - 20);
     struct dgraft_storage *storage = opened(memory);
-    cr_assert_eq(rig_mend(storage, wanted), DGRAFT_OK);
+    cr_assert_eq(rig_repair(storage, wanted), DGRAFT_OK);
     dgraft_storage_abandon(storage);
     bool found = false;
     for (unsigned sequence = 9; sequence > 0 && !found; sequence--) {

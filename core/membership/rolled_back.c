@@ -17,7 +17,7 @@
  */
 #include "parts.h"
 
-void dgraft_core_refusal_weigh(struct step *step, struct peer *peer, const struct dgraft_append_refuse *refuse)
+void dgraft_core_check_rollback(struct step *step, struct peer *peer, const struct dgraft_append_refuse *refuse)
 {
     struct dgraft_core *core = step->core;
     if (refuse->reason != DGRAFT_REFUSE_MISMATCH || refuse->hint.index >= peer->match || refuse->prev < peer->match ||
@@ -35,7 +35,7 @@ void dgraft_core_refusal_weigh(struct step *step, struct peer *peer, const struc
     dgraft_core_peer_begin(core, peer);
     peer->added = true; /* ignores acknowledgements of earlier rounds */
     peer->first_round = core->round + 1;
-    peer->went_back = true;
+    peer->rolled_back = true;
     step->broadcast = true;
     core->members_due = true;
 }

@@ -153,10 +153,10 @@ static void is_inspected(struct memory_fs *copy, const struct dgraft_found *foun
     }
     for (dgraft_index index = 1; index <= wanted->last; index = step.last + 1) {
         damage += damage < found->damage_count && found->damage[damage].last < index ? 1 : 0;
-        const bool rotten = damage < found->damage_count && found->damage[damage].first <= index;
+        const bool is_damaged = damage < found->damage_count && found->damage[damage].first <= index;
         cr_assert_eq(dgraft_walk_next(walk, &step, &why), DGRAFT_OK);
         cr_assert_eq(step.first, index);
-        cr_assert(rotten || step.what == DGRAFT_WALKED_ENTRY, "%s at %llu: entry %llu is walked over", what,
+        cr_assert(is_damaged || step.what == DGRAFT_WALKED_ENTRY, "%s at %llu: entry %llu is walked over", what,
                   (unsigned long long)at, (unsigned long long)index);
         cr_assert(step.what != DGRAFT_WALKED_ENTRY || step.record.entry.term == wanted->terms[index],
                   "%s at %llu: another entry %llu", what, (unsigned long long)at, (unsigned long long)index);
@@ -167,7 +167,7 @@ static void is_inspected(struct memory_fs *copy, const struct dgraft_found *foun
 }
 
 /* What is damaged stays so, and nothing else becomes so, until it is written again. */
-static void is_mended(struct memory_fs *copy, struct dgraft_storage *storage, const char *what, uint64_t at)
+static void is_repaired(struct memory_fs *copy, struct dgraft_storage *storage, const char *what, uint64_t at)
 {
     const char *const when[] = {"opened", "opened again", "mended", "mended and opened again"};
     for (int i = 0; i < 4; i++) {
@@ -177,7 +177,7 @@ static void is_mended(struct memory_fs *copy, struct dgraft_storage *storage, co
             cr_assert_eq(dgraft_storage_open(memory_fs_seam(copy), "node", &small, &storage, &why), DGRAFT_OK, "%s",
                          why.text);
         } else if (i == 2) {
-            cr_assert_eq(rig_mend(storage, wanted), DGRAFT_OK, "%s at %llu", what, (unsigned long long)at);
+            cr_assert_eq(rig_repair(storage, wanted), DGRAFT_OK, "%s at %llu", what, (unsigned long long)at);
         }
         const char *differs = rig_differs_beside_damage(storage, wanted);
         cr_assert_null(differs, "%s at %llu, %s: %s", what, (unsigned long long)at, when[i], differs);
@@ -217,7 +217,7 @@ static enum fate fate_of(const struct memory_fs *memory, bool spared, const char
     cr_assert_eq(summary.mended > 0 || wants_something, fate != UNTOUCHED, "%s at %llu: damage, and not a word of it",
                  what, (unsigned long long)at);
     if (fate == MENDED) {
-        is_mended(copy, storage, what, at);
+        is_repaired(copy, storage, what, at);
     } else {
         const char *differs = fate == REFUSED ? NULL : rig_differs(storage, wanted);
         if (differs != NULL && spared) {

@@ -31,7 +31,7 @@ static bool leaderless(const struct dgraft_core *core)
     return core->role != DGRAFT_ROLE_LEADER && core->now_ns - heard_ns >= 2 * core->config.election_timeout_ns;
 }
 
-static void give(struct step *step, dgraft_node_id to, uint64_t offset)
+static void donate(struct step *step, dgraft_node_id to, uint64_t offset)
 {
     const struct dgraft_core *core = step->core;
     const uint64_t left = core->snapshot.size - offset;
@@ -48,7 +48,7 @@ void dgraft_core_snapshot_offer(struct step *step, const struct dgraft_message *
 {
     const struct dgraft_core *core = step->core;
     if (leaderless(core) && core->snapshot.position.index >= message->u.fetch.first) {
-        give(step, message->from, 0);
+        donate(step, message->from, 0);
     }
 }
 
@@ -62,28 +62,28 @@ void dgraft_core_snapshot_go_on(struct step *step, const struct dgraft_message *
         core->ignored++;
         return;
     }
-    give(step, message->from, same ? ack->offset : 0); /* a newer snapshot has replaced it */
+    donate(step, message->from, same ? ack->offset : 0); /* a newer snapshot has replaced it */
 }
 
-void dgraft_core_recv_given_chunk(struct step *step, const struct dgraft_message *message)
+void dgraft_core_recv_donor_chunk(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_snapshot *snapshot = &message->u.snapshot_chunk.snapshot;
     const uint64_t offset = message->u.snapshot_chunk.offset;
     const dgraft_index index = snapshot->position.index;
     const bool goes_on = dgraft_snapshot_equal(snapshot, &core->receiving);
-    const bool older = core->giver == message->from && index < core->receiving.position.index;
+    const bool older = core->donor == message->from && index < core->receiving.position.index;
     if (core->damage_count == 0 || index < core->damage[0].damage.first || !leaderless(core) ||
-        (core->giver != 0 && core->giver != message->from) ||
-        (!goes_on && (older || core->stores > 0 || offset != 0))) {
+        (core->donor != 0 && core->donor != message->from) ||
+        (!goes_on && (older || core->chunk_writes > 0 || offset != 0))) {
         core->ignored++;
         return;
     }
     if (message->term > core->term) {
         dgraft_core_adopt_term(step, message->term);
     }
-    core->giver = message->from;
-    core->giver_heard_ns = core->now_ns;
+    core->donor = message->from;
+    core->donor_heard_ns = core->now_ns;
     core->fetch_at_ns = dgraft_core_after(core, dgraft_core_resend_interval(core));
     core->damage[core->fetch_nth].compacted |= dgraft_node_set_of(message->from);
     if (!goes_on) {
@@ -91,29 +91,29 @@ void dgraft_core_recv_given_chunk(struct step *step, const struct dgraft_message
     }
     /* Among repeated parts only a first one is answered, because it begins the transfer again. If every repeated part
      * were answered, each would cause the next part to be sent twice as well. */
-    if (offset == core->received_next || (offset == 0 && core->stores == 0)) {
-        dgraft_core_chunk_store(step, &message->u.snapshot_chunk);
+    if (offset == core->received_next || (offset == 0 && core->chunk_writes == 0)) {
+        dgraft_core_chunk_write(step, &message->u.snapshot_chunk);
     }
 }
 
-void dgraft_core_giver_watch(struct dgraft_core *core)
+void dgraft_core_donor_watch(struct dgraft_core *core)
 {
-    const bool silent = core->now_ns - core->giver_heard_ns >= 4 * core->config.election_timeout_ns;
+    const bool silent = core->now_ns - core->donor_heard_ns >= 4 * core->config.election_timeout_ns;
     if (silent || !leaderless(core)) {
-        core->giver = 0;
+        core->donor = 0;
     }
-    if (core->giver != 0 && core->slot_of[core->giver] != 0) {
-        core->fetch_slot = core->slot_of[core->giver] - 1u;
+    if (core->donor != 0 && core->slot_of[core->donor] != 0) {
+        core->fetch_slot = core->slot_of[core->donor] - 1u;
     }
 }
 
-void dgraft_core_given_reply(struct step *step)
+void dgraft_core_donor_reply(struct step *step)
 {
     struct dgraft_core *core = step->core;
-    if (!core->snapshot_ack_due || core->giver == 0 || !dgraft_core_state_durable(core)) {
+    if (!core->snapshot_ack_due || core->donor == 0 || !dgraft_core_state_durable(core)) {
         return;
     }
     core->snapshot_ack_due = false;
-    dgraft_core_emit_send(step, dgraft_node_set_of(core->giver), DGRAFT_MESSAGE_SNAPSHOT_ACK)->message.u.snapshot_ack =
+    dgraft_core_emit_send(step, dgraft_node_set_of(core->donor), DGRAFT_MESSAGE_SNAPSHOT_ACK)->message.u.snapshot_ack =
         core->snapshot_ack;
 }

@@ -5,8 +5,8 @@
  * therefore queued, as lists of pieces, and passed to the kernel in one sendmmsg. Datagrams of the same size become one
  * message with UDP_SEGMENT, whose pieces the kernel gathers. Received messages that the kernel has coalesced (UDP_GRO)
  * are split into views of one buffer. */
-#ifndef DGRAFT_UDP_CARRIER_H
-#define DGRAFT_UDP_CARRIER_H
+#ifndef DGRAFT_UDP_PARTS_H
+#define DGRAFT_UDP_PARTS_H
 
 #include "pieces.h"
 #include "udp_names.h"

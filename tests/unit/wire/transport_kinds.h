@@ -1,10 +1,10 @@
 /* The carriers that must keep the contract of transport.h: one row each. A new carrier is a new row. */
-#ifndef DGRAFT_TEST_CARRIER_KINDS_H
-#define DGRAFT_TEST_CARRIER_KINDS_H
+#ifndef DGRAFT_TEST_TRANSPORT_KINDS_H
+#define DGRAFT_TEST_TRANSPORT_KINDS_H
 
 #include <dgraft/transport.h>
 
-struct carrier_kind {
+struct transport_kind {
     const char *name;
     /* Address of the end of this number (0 to 9), to listen at. */
     void (*address)(int number, char text[80]);
@@ -18,11 +18,11 @@ struct carrier_kind {
     bool may_hang;
 };
 
-extern const struct carrier_kind carrier_kinds[];
-extern const int carrier_kind_count;
+extern const struct transport_kind transport_kinds[];
+extern const int transport_kind_count;
 
 /* Before the first end of a test is opened, and after the last was closed. */
-void carrier_kinds_begin(void);
-void carrier_kinds_end(void);
+void transport_kinds_begin(void);
+void transport_kinds_end(void);
 
 #endif

@@ -1,4 +1,4 @@
-#include "carrier_kinds.h"
+#include "transport_kinds.h"
 
 #include <dgraft/sealing.h>
 
@@ -108,31 +108,31 @@ static enum dgraft_status open_sealed_survey(const char *listen, dgraft_node_id 
 }
 #endif
 
-const struct carrier_kind carrier_kinds[] = {{"udp over IPv4", at_ipv4, open_udp, 1000, false},
-                                             {"udp over IPv6", at_ipv6, open_udp, 1000, false},
-                                             {"udp with a group", at_ipv4, open_udp_group, 1000, false},
-                                             {"memory", at_name, open_memory, 1000, false},
-                                             {"sealed udp", at_ipv4, open_sealed_udp, 1000, false},
+const struct transport_kind transport_kinds[] = {{"udp over IPv4", at_ipv4, open_udp, 1000, false},
+                                                 {"udp over IPv6", at_ipv6, open_udp, 1000, false},
+                                                 {"udp with a group", at_ipv4, open_udp_group, 1000, false},
+                                                 {"memory", at_name, open_memory, 1000, false},
+                                                 {"sealed udp", at_ipv4, open_sealed_udp, 1000, false},
 #ifdef DGRAFT_TEST_BUS /* whose close takes 10 ms and more; a survey has three sockets to close */
-                                             {"bus over tcp", at_ipv4, open_bus, 1000, true},
-                                             {"bus over ipc", at_path, open_bus, 1000, true},
-                                             {"bus over inproc", at_inproc, open_bus, 1000, true},
-                                             {"sealed bus over inproc", at_inproc, open_sealed_bus, 50, true},
-                                             {"survey over tcp", at_ipv4, open_survey, 50, true},
-                                             {"survey over ipc", at_path, open_survey, 50, true},
-                                             {"sealed survey over inproc", at_inproc, open_sealed_survey, 50, true}
+                                                 {"bus over tcp", at_ipv4, open_bus, 1000, true},
+                                                 {"bus over ipc", at_path, open_bus, 1000, true},
+                                                 {"bus over inproc", at_inproc, open_bus, 1000, true},
+                                                 {"sealed bus over inproc", at_inproc, open_sealed_bus, 50, true},
+                                                 {"survey over tcp", at_ipv4, open_survey, 50, true},
+                                                 {"survey over ipc", at_path, open_survey, 50, true},
+                                                 {"sealed survey over inproc", at_inproc, open_sealed_survey, 50, true}
 #endif
 };
-const int carrier_kind_count = sizeof carrier_kinds / sizeof carrier_kinds[0];
+const int transport_kind_count = sizeof transport_kinds / sizeof transport_kinds[0];
 
-void carrier_kinds_begin(void)
+void transport_kinds_begin(void)
 {
     cr_assert_not_null(mkdtemp(folder));
     hub = dgraft_memory_hub_open(NULL, NULL);
     cr_assert_not_null(hub);
 }
 
-void carrier_kinds_end(void)
+void transport_kinds_end(void)
 {
     char path[40];
     dgraft_memory_hub_close(hub);

@@ -7,7 +7,7 @@
 
 enum dgraft_status dgraft_storage_note_damage(struct dgraft_storage *storage, struct dgraft_why *why)
 {
-    const struct dgraft_log *log = &storage->log;
+    const struct dgraft_log_index *log = &storage->log;
     enum dgraft_status result = DGRAFT_OK;
     storage->damage_count = log->holes.count;
     for (uint32_t i = 0; i < log->holes.count; i++) {
@@ -27,7 +27,7 @@ enum dgraft_status dgraft_storage_note_damage(struct dgraft_storage *storage, st
     return result;
 }
 
-bool dgraft_storage_salvages(const struct dgraft_log *log, const struct dgraft_recovery *recovery)
+bool dgraft_storage_salvages(const struct dgraft_log_index *log, const struct dgraft_recovery *recovery)
 {
     for (size_t i = 0; i < recovery->salvage_count; i++) {
         const struct dgraft_hole *hole = dgraft_holes_from(&log->holes, recovery->salvage[i].first);
@@ -42,7 +42,7 @@ bool dgraft_storage_salvages(const struct dgraft_log *log, const struct dgraft_r
 static enum dgraft_status write_again(struct dgraft_storage *storage, struct dgraft_plan *plan, struct iovec records,
                                       struct dgraft_why *why)
 {
-    struct dgraft_log *log = &storage->log;
+    struct dgraft_log_index *log = &storage->log;
     struct iovec pieces[3] = {{NULL, 0}, records, {NULL, 0}};
     plan->batch.keep = log->last.index;
     plan->batch.mends = true;
@@ -52,14 +52,14 @@ static enum dgraft_status write_again(struct dgraft_storage *storage, struct dgr
     plan->batch.wall_clock_ns = log->newest.wall_clock_ns;
     plan->batch.saves = storage->saves;
     plan->batch.term = storage->term;
-    if (!dgraft_log_reserve(log, plan)) {
+    if (!dgraft_log_index_reserve(log, plan)) {
         return dgraft_why_errno(why, &storage->disk, "read", "", -ENOMEM);
     }
     if (!dgraft_writer_append(&storage->writer, &plan->batch, pieces, 3)) {
         return dgraft_storage_failed(storage, why);
     }
     plan->sequence = storage->writer.sequence;
-    dgraft_log_apply(log, plan);
+    dgraft_log_index_apply(log, plan);
     storage->rewritten += plan->batch.count;
     return DGRAFT_OK;
 }

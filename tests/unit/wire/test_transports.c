@@ -1,7 +1,7 @@
 /* The contract of transport.h, as every carrier must keep it. What a carrier promises beyond it (order, no loss on
  * loopback, who else hears) is tested with that carrier, and not relied on here: whoever waits for a message says it
  * again until it is heard. */
-#include "carrier_kinds.h"
+#include "transport_kinds.h"
 
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>
@@ -24,22 +24,22 @@
 
 /* A test for every row of the table. */
 #define RULE(name)                                                                                                     \
-    static void rule_##name(const struct carrier_kind *kind);                                                          \
+    static void rule_##name(const struct transport_kind *kind);                                                        \
     ParameterizedTestParameters(carriers, name)                                                                        \
     {                                                                                                                  \
         static int rows[20];                                                                                           \
-        for (int i = 0; i < carrier_kind_count; i++) {                                                                 \
+        for (int i = 0; i < transport_kind_count; i++) {                                                               \
             rows[i] = i;                                                                                               \
         }                                                                                                              \
-        return cr_make_param_array(int, rows, (size_t)carrier_kind_count);                                             \
+        return cr_make_param_array(int, rows, (size_t)transport_kind_count);                                           \
     }                                                                                                                  \
-    ParameterizedTest(int *row, carriers, name, .init = carrier_kinds_begin, .fini = carrier_kinds_end)                \
+    ParameterizedTest(int *row, carriers, name, .init = transport_kinds_begin, .fini = transport_kinds_end)            \
     {                                                                                                                  \
-        rule_##name(&carrier_kinds[*row]);                                                                             \
+        rule_##name(&transport_kinds[*row]);                                                                           \
     }                                                                                                                  \
-    static void rule_##name(const struct carrier_kind *kind)
+    static void rule_##name(const struct transport_kind *kind)
 
-static struct dgraft_transport *open_at(const struct carrier_kind *kind, const char *listen, dgraft_node_id self)
+static struct dgraft_transport *open_at(const struct transport_kind *kind, const char *listen, dgraft_node_id self)
 {
     struct dgraft_transport *carrier = NULL;
     char why[200] = "";
@@ -48,7 +48,7 @@ static struct dgraft_transport *open_at(const struct carrier_kind *kind, const c
 }
 
 /* Opens the end of this number, as node number + 1. */
-static struct dgraft_transport *open_end(const struct carrier_kind *kind, int number)
+static struct dgraft_transport *open_end(const struct transport_kind *kind, int number)
 {
     char listen[80];
     kind->address(number, listen);
@@ -148,7 +148,7 @@ static struct dgraft_transport_stats stats_of(const struct dgraft_transport *car
 }
 
 /* Ends 0 to ENDS - 1 that know each other and have heard each other. */
-static void open_all(const struct carrier_kind *kind, struct dgraft_transport *ends[ENDS])
+static void open_all(const struct transport_kind *kind, struct dgraft_transport *ends[ENDS])
 {
     for (int i = 0; i < ENDS; i++) {
         ends[i] = open_end(kind, i);
@@ -512,7 +512,7 @@ static unsigned open_descriptors(void)
 }
 
 /* Opens an end that is spoken to and speaks, and closes it in the middle. Returns whether closing ended in time. */
-static bool open_speak_close(const struct carrier_kind *kind, struct dgraft_transport *stays, int round)
+static bool open_speak_close(const struct transport_kind *kind, struct dgraft_transport *stays, int round)
 {
     static const uint8_t bytes[1000];
     const size_t size = sizeof bytes;
