@@ -4,10 +4,10 @@ dgraft_room(node INCLUDE include SHARED common state flight SOURCES
     state/sessions_encode.c state/snapshot_loader.c state/snapshot_members.c state/snapshot_state.c state/stored_state.c
     flight/flight_codec.c flight/flight_fields.c flight/flight_fingerprint.c flight/flight_format.c
     flight/flight_image.c flight/flight_open.c flight/flight_reader.c flight/flight_recorder.c flight/flight_replay.c
-    flight/flight_tell.c flight/flight_values.c flight/flight_write.c
+    flight/flight_describe.c flight/flight_values.c flight/flight_write.c
     driver/base/base.c driver/base/base_bytes.c driver/base/base_callbacks.c driver/base/base_health.c
     driver/log/log.c driver/log/log_append.c driver/log/log_poll.c driver/log/log_read.c driver/log/log_repair.c
-    driver/log/log_spare.c driver/log/log_write.c driver/log/record_ring.c driver/log/window.c
+    driver/log/log_spare.c driver/log/log_write.c driver/log/record_arena.c driver/log/log_cache.c
     driver/peers/peers_admission.c driver/peers/peers_configured.c driver/peers/peers_members.c
     driver/peers/peers_routes.c driver/peers/peers_table.c
     driver/send/sender.c driver/send/sender_answers.c driver/send/sender_appends.c driver/send/sender_fetched.c
@@ -24,10 +24,10 @@ dgraft_room(node INCLUDE include SHARED common state flight SOURCES
     driver/driver.c driver/driver_actions.c driver/driver_calls.c driver/driver_flight.c driver/driver_receive.c
     driver/driver_reopen.c driver/driver_start.c driver/driver_status.c driver/driver_step.c driver/driver_stop.c
     driver/driver_turn.c
-    forks.c listen_default.c node.c node_calls.c node_format.c node_keys.c node_loop.c preparer.c restore.c
+    forks.c listen_default.c node.c node_calls.c node_format.c node_keys.c node_loop.c background_thread.c restore.c
     restore_source.c
     replica/replica.c replica/replica_base.c replica/replica_calls.c replica/replica_first.c replica/replica_hand_over.c
-    replica/replica_here.c replica/replica_line.c replica/replica_lines.c replica/replica_serve.c
+    replica/replica_here.c replica/replica_connection.c replica/replica_connection_pool.c replica/replica_serve.c
     replica/replica_status.c replica/replica_submit.c
     SEES core record wire storage LINKS Threads::Threads PkgConfig::DGRAFT_XXHASH)
 

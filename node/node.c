@@ -37,7 +37,7 @@ static struct dgraft_fs *files(const struct dgraft_node_options *options)
 }
 
 /* Logs what was repaired when the directory was opened, except damage, which the driver reports. */
-static void say_mended(const struct dgraft_node_options *options, const struct dgraft_found *found)
+static void log_repairs(const struct dgraft_node_options *options, const struct dgraft_found *found)
 {
     char text[512];
     if (options->sink.log == NULL) {
@@ -116,7 +116,7 @@ static enum dgraft_status ask_directory(const struct dgraft_node_options *option
         return status;
     }
     dgraft_storage_found(storage, &found);
-    say_mended(options, &found);
+    log_repairs(options, &found);
     *identity = found.identity;
     dgraft_index index = 0;
     status = dgraft_newest_members(storage, members, &index, why);
@@ -194,9 +194,10 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
                                                                                            : SNAPSHOT_CHUNK_MIN;
     /* Four parts are in flight, and one peer may use a quarter of the memory for fragments. A part that does not fit
      * would be sent only after a timeout. The fifth share is for headers. */
-    const size_t chunk_room = options->fragmented_bytes_max / 4 / 5;
-    if (options->fragmented_bytes_max != 0 && chunk_room < out->core.snapshot_chunk_bytes) {
-        out->core.snapshot_chunk_bytes = chunk_room > SNAPSHOT_CHUNK_MIN ? (uint32_t)chunk_room : SNAPSHOT_CHUNK_MIN;
+    const size_t chunk_bytes_max = options->fragmented_bytes_max / 4 / 5;
+    if (options->fragmented_bytes_max != 0 && chunk_bytes_max < out->core.snapshot_chunk_bytes) {
+        out->core.snapshot_chunk_bytes =
+            chunk_bytes_max > SNAPSHOT_CHUNK_MIN ? (uint32_t)chunk_bytes_max : SNAPSHOT_CHUNK_MIN;
     }
     if (options->uncommitted_bytes_max != 0) {
         out->core.uncommitted_bytes_max = options->uncommitted_bytes_max;
@@ -310,7 +311,7 @@ static enum dgraft_status open_free_transports(struct node_loop *loop, const str
 }
 
 /* Logs a warning if a socket's buffer is small, because parts of bursts would be lost. */
-static void say_buffers(const struct dgraft_node_options *options, const struct dgraft_transport *udp)
+static void log_buffers(const struct dgraft_node_options *options, const struct dgraft_transport *udp)
 {
     struct dgraft_transport_stats stats;
     char text[200];
@@ -327,7 +328,7 @@ static void say_buffers(const struct dgraft_node_options *options, const struct 
 }
 
 /* Logs where the node listens, if its address in the membership would not be reachable for the others. */
-static void say_listen(const struct dgraft_node_options *options, const char *own, const char *listen)
+static void log_listen(const struct dgraft_node_options *options, const char *own, const char *listen)
 {
     char text[800];
     if (options->sink.log != NULL) {
@@ -339,8 +340,8 @@ static void say_listen(const struct dgraft_node_options *options, const char *ow
     }
 }
 
-static enum dgraft_status say_no_address(dgraft_node_id id, const struct dgraft_members *members,
-                                         const struct dgraft_storage *storage, struct dgraft_why *why)
+static enum dgraft_status fail_no_address(dgraft_node_id id, const struct dgraft_members *members,
+                                          const struct dgraft_storage *storage, struct dgraft_why *why)
 {
     struct dgraft_found found;
     dgraft_storage_found(storage, &found);
@@ -366,32 +367,33 @@ static enum dgraft_status say_no_address(dgraft_node_id id, const struct dgraft_
 }
 
 /* Opens everything between the directory and the driver. */
-static enum dgraft_status open_carriers(struct dgraft_node *node, const struct dgraft_node_options *options,
-                                        const struct dgraft_identity *identity, const struct dgraft_members *members,
-                                        const struct dgraft_storage *storage, struct dgraft_why *why)
+static enum dgraft_status open_node_transports(struct dgraft_node *node, const struct dgraft_node_options *options,
+                                               const struct dgraft_identity *identity,
+                                               const struct dgraft_members *members,
+                                               const struct dgraft_storage *storage, struct dgraft_why *why)
 {
     char standard[DGRAFT_LISTEN_BYTES];
     const char *listen = options->listen;
     if (listen == NULL) {
         listen = standard;
         if (dgraft_listen_default(members, identity->node, standard)) {
-            say_listen(options, dgraft_members_find(members, identity->node)->address, listen);
+            log_listen(options, dgraft_members_find(members, identity->node)->address, listen);
         }
     }
     if (listen[0] == 0) {
-        return say_no_address(identity->node, members, storage, why);
+        return fail_no_address(identity->node, members, storage, why);
     }
     const enum dgraft_status status = open_free_transports(&node->loop, options, identity->node, listen, why);
     if (status != DGRAFT_OK) {
         return status;
     }
-    say_buffers(options, node->loop.clients != NULL ? node->loop.clients : node->loop.transport);
+    log_buffers(options, node->loop.clients != NULL ? node->loop.clients : node->loop.transport);
     node->loop.cluster = identity->cluster;
     return options->key != NULL ? dgraft_node_seal(node, options->key, options->other_key, why) : DGRAFT_OK;
 }
 
 /* Replaces the members' addresses by those that the program gives. */
-static void correct(struct dgraft_members *members, const struct dgraft_members *given)
+static void use_configured(struct dgraft_members *members, const struct dgraft_members *given)
 {
     for (uint32_t i = 0; i < members->count; i++) {
         const struct dgraft_member *member = dgraft_members_find(given, members->items[i].id);
@@ -446,8 +448,8 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     }
     status = check_given(&members, &given, why);
     if (status == DGRAFT_OK) {
-        correct(&members, &given);
-        status = open_carriers(node, options, &identity, &members, storage, why);
+        use_configured(&members, &given);
+        status = open_node_transports(node, options, &identity, &members, storage, why);
     }
     if (status != DGRAFT_OK) {
         dgraft_storage_abandon(storage);

@@ -24,12 +24,12 @@ static enum dgraft_status check_name(const char *cluster, struct dgraft_why *why
     return DGRAFT_OK;
 }
 
-static enum dgraft_status draw_store(uint64_t *store, struct dgraft_why *why)
+static enum dgraft_status draw_disk_id(uint64_t *disk_id, struct dgraft_why *why)
 {
-    if (getrandom(store, sizeof *store, 0) != (ssize_t)sizeof *store) {
+    if (getrandom(disk_id, sizeof *disk_id, 0) != (ssize_t)sizeof *disk_id) {
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the system has no randomness to name this store with");
     }
-    *store |= 1; /* 0 means unknown */
+    *disk_id |= 1; /* 0 means unknown */
     return DGRAFT_OK;
 }
 
@@ -45,7 +45,7 @@ static enum dgraft_status make_identity(const char *cluster, uint64_t number, dg
         status = DGRAFT_STATUS_CONFIG;
     }
     if (status == DGRAFT_OK) {
-        status = draw_store(&identity->store, why);
+        status = draw_disk_id(&identity->store, why);
     }
     if (status == DGRAFT_OK) {
         memcpy(identity->cluster_name, cluster, strlen(cluster));
@@ -84,12 +84,12 @@ enum dgraft_status dgraft_node_format(const char *directory, const char *cluster
                                       const char *members_text, struct dgraft_why *why)
 {
     struct dgraft_members members;
-    return dgraft_format_founder(directory, cluster, id, members_text, 0, &members, why);
+    return dgraft_format_initial_member(directory, cluster, id, members_text, 0, &members, why);
 }
 
-enum dgraft_status dgraft_format_founder(const char *directory, const char *cluster, dgraft_node_id id,
-                                         const char *members_text, uint64_t origin, struct dgraft_members *members,
-                                         struct dgraft_why *why)
+enum dgraft_status dgraft_format_initial_member(const char *directory, const char *cluster, dgraft_node_id id,
+                                                const char *members_text, uint64_t origin,
+                                                struct dgraft_members *members, struct dgraft_why *why)
 {
     struct dgraft_identity identity = {.node = id};
     uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8] = {0};
@@ -106,7 +106,7 @@ enum dgraft_status dgraft_format_founder(const char *directory, const char *clus
     if (dgraft_members_find(members, id) == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "node %u is not among the members %s", id, members_text);
     }
-    status = draw_store(&identity.store, why);
+    status = draw_disk_id(&identity.store, why);
     if (status != DGRAFT_OK) {
         return status;
     }

@@ -15,10 +15,10 @@
 #define NS_PER_S UINT64_C(1000000000)
 
 /* How long an owner's sync may last before the deputy takes over. The deputy notices after one to two times this. */
-#define DEPUTY_PATIENCE_NS UINT64_C(4000000)
+#define STANDBY_TIMEOUT_NS UINT64_C(4000000)
 
 /* How many checks without a new sync the deputy makes before it sleeps without a limit. */
-#define DEPUTY_IDLE_LOOKS 50u
+#define STANDBY_IDLE_LOOKS 50u
 
 /* How often the flight record is written. The recorder has enough memory for the events in between. */
 #define RECORD_EVERY_NS UINT64_C(50000000)
@@ -187,9 +187,9 @@ static void sleep_until(struct node_loop *loop, dgraft_time_ns busy_until, dgraf
 static void be_watched(struct node_loop *loop)
 {
     if (atomic_load(&loop->dozing)) {
-        (void)pthread_mutex_lock(&loop->deputy_lock);
-        (void)pthread_cond_signal(&loop->deputy_wanted);
-        (void)pthread_mutex_unlock(&loop->deputy_lock);
+        (void)pthread_mutex_lock(&loop->standby_lock);
+        (void)pthread_cond_signal(&loop->standby_wanted);
+        (void)pthread_mutex_unlock(&loop->standby_lock);
     }
 }
 
@@ -198,7 +198,7 @@ static void perform(struct node_loop *loop)
     dgraft_driver_perform(loop->driver);
     atomic_fetch_add_explicit(&loop->writes, 1, memory_order_relaxed);
     if (dgraft_driver_wants_spare(loop->driver)) {
-        dgraft_preparer_wake(&loop->preparer);
+        dgraft_background_wake(&loop->background);
     }
 }
 
@@ -230,7 +230,7 @@ static void leave(void *context)
     (void)pthread_mutex_unlock(&loop->turn);
 }
 
-static void come_back(void *context)
+static void reenter(void *context)
 {
     struct node_loop *loop = context;
     uint32_t expected = SYNCS(this_thread);
@@ -271,7 +271,7 @@ void dgraft_loop_hurry_keys(struct node_loop *loop)
 }
 
 /* Runs one turn of the owner, then its sync or its sleep. */
-static void own(struct node_loop *loop, uint32_t self)
+static void run_loop(struct node_loop *loop, uint32_t self)
 {
     (void)pthread_mutex_lock(&loop->turn);
     if (atomic_load(&loop->keys_wait)) {
@@ -297,7 +297,7 @@ static void own(struct node_loop *loop, uint32_t self)
     const dgraft_time_ns busy_until = dgraft_driver_busy_until(loop->driver);
     (void)pthread_mutex_unlock(&loop->turn);
     if (files) {
-        dgraft_preparer_wake(&loop->preparer);
+        dgraft_background_wake(&loop->background);
     }
     if (write && !sync_here(loop, self)) {
         return;
@@ -318,37 +318,37 @@ static void wait_for(pthread_cond_t *wanted, pthread_mutex_t *lock, uint64_t dur
 /* Sleeps until it is time to check the owner again. If a deputy has seen no sync for long, it sleeps without a limit.
  * The owner stores its role before it checks whether the deputy dozes, and the deputy stores that it dozes before it
  * checks the role. So at least one of them notices the other. */
-static void wait_as_deputy(struct node_loop *loop, bool doze, uint32_t owner_idle)
+static void wait_as_standby(struct node_loop *loop, bool doze, uint32_t idle_role)
 {
     atomic_store(&loop->dozing, doze);
-    if (doze && atomic_load(&loop->role) == owner_idle) {
-        (void)pthread_cond_wait(&loop->deputy_wanted, &loop->deputy_lock);
+    if (doze && atomic_load(&loop->role) == idle_role) {
+        (void)pthread_cond_wait(&loop->standby_wanted, &loop->standby_lock);
     } else {
-        wait_for(&loop->deputy_wanted, &loop->deputy_lock, DEPUTY_PATIENCE_NS);
+        wait_for(&loop->standby_wanted, &loop->standby_lock, STANDBY_TIMEOUT_NS);
     }
     atomic_store(&loop->dozing, false);
 }
 
 /* Waits until there is no other deputy. */
-static void become_deputy(struct node_loop *loop)
+static void become_standby(struct node_loop *loop)
 {
-    while (loop->has_deputy && !atomic_load(&loop->stopping)) {
-        (void)pthread_cond_wait(&loop->deputy_leaves, &loop->deputy_lock);
+    while (loop->has_standby && !atomic_load(&loop->stopping)) {
+        (void)pthread_cond_wait(&loop->standby_leaves, &loop->standby_lock);
     }
-    loop->has_deputy = true;
+    loop->has_standby = true;
 }
 
 /* Watches the owner until it syncs for too long. Returns when this thread owns the loop, or all threads must end. */
-static void deputize(struct node_loop *loop, uint32_t self)
+static void stand_by(struct node_loop *loop, uint32_t self)
 {
     uint32_t idle_looks = 0;
-    (void)pthread_mutex_lock(&loop->deputy_lock);
-    become_deputy(loop);
+    (void)pthread_mutex_lock(&loop->standby_lock);
+    become_standby(loop);
     const uint32_t other = atomic_load(&loop->role) / 2; /* only the deputy can change this */
     uint64_t seen = atomic_load(&loop->sync_count);
     while (!atomic_load(&loop->stopping)) {
-        bool doze = idle_looks >= DEPUTY_IDLE_LOOKS;
-        wait_as_deputy(loop, doze, OWNS(other));
+        bool doze = idle_looks >= STANDBY_IDLE_LOOKS;
+        wait_as_standby(loop, doze, OWNS(other));
         uint64_t count = atomic_load(&loop->sync_count);
         uint32_t syncing = SYNCS(other);
         if (count != seen) {
@@ -360,9 +360,9 @@ static void deputize(struct node_loop *loop, uint32_t self)
             idle_looks = doze ? 0 : idle_looks + 1;
         }
     }
-    loop->has_deputy = false;
-    (void)pthread_cond_signal(&loop->deputy_leaves);
-    (void)pthread_mutex_unlock(&loop->deputy_lock);
+    loop->has_standby = false;
+    (void)pthread_cond_signal(&loop->standby_leaves);
+    (void)pthread_mutex_unlock(&loop->standby_lock);
 }
 
 static void *run(void *context)
@@ -373,9 +373,9 @@ static void *run(void *context)
     inside = loop;
     while (!atomic_load(&loop->stopping)) {
         if (atomic_load(&loop->role) / 2 == this_thread) {
-            own(loop, this_thread);
+            run_loop(loop, this_thread);
         } else {
-            deputize(loop, this_thread);
+            stand_by(loop, this_thread);
         }
     }
     return NULL;
@@ -384,14 +384,14 @@ static void *run(void *context)
 static void *recorder_main(void *context)
 {
     struct node_loop *loop = context;
-    (void)pthread_mutex_lock(&loop->deputy_lock);
+    (void)pthread_mutex_lock(&loop->standby_lock);
     while (!atomic_load(&loop->stopping)) {
-        wait_for(&loop->recorder_ends, &loop->deputy_lock, RECORD_EVERY_NS);
-        (void)pthread_mutex_unlock(&loop->deputy_lock);
+        wait_for(&loop->recorder_ends, &loop->standby_lock, RECORD_EVERY_NS);
+        (void)pthread_mutex_unlock(&loop->standby_lock);
         dgraft_driver_flight_write(loop->driver);
-        (void)pthread_mutex_lock(&loop->deputy_lock);
+        (void)pthread_mutex_lock(&loop->standby_lock);
     }
-    (void)pthread_mutex_unlock(&loop->deputy_lock);
+    (void)pthread_mutex_unlock(&loop->standby_lock);
     return NULL;
 }
 
@@ -408,15 +408,15 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop)
     (void)pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
     (void)pthread_mutex_init(&loop->turn, &recursive);
     (void)pthread_mutexattr_destroy(&recursive);
-    (void)pthread_mutex_init(&loop->deputy_lock, NULL);
+    (void)pthread_mutex_init(&loop->standby_lock, NULL);
     (void)pthread_mutex_init(&loop->published_lock, NULL);
     (void)pthread_condattr_init(&monotonic);
     (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&loop->deputy_wanted, &monotonic);
-    (void)pthread_cond_init(&loop->deputy_leaves, &monotonic);
+    (void)pthread_cond_init(&loop->standby_wanted, &monotonic);
+    (void)pthread_cond_init(&loop->standby_leaves, &monotonic);
     (void)pthread_cond_init(&loop->recorder_ends, &monotonic);
     (void)pthread_condattr_destroy(&monotonic);
-    dgraft_preparer_init(&loop->preparer);
+    dgraft_background_init(&loop->background);
     atomic_store(&loop->role, OWNS(0));
     return DGRAFT_OK;
 }
@@ -425,18 +425,18 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop)
 static void end_threads(struct node_loop *loop, uint32_t count)
 {
     atomic_store(&loop->stopping, true);
-    (void)pthread_mutex_lock(&loop->deputy_lock);
-    (void)pthread_cond_broadcast(&loop->deputy_wanted);
-    (void)pthread_cond_broadcast(&loop->deputy_leaves);
+    (void)pthread_mutex_lock(&loop->standby_lock);
+    (void)pthread_cond_broadcast(&loop->standby_wanted);
+    (void)pthread_cond_broadcast(&loop->standby_leaves);
     (void)pthread_cond_broadcast(&loop->recorder_ends);
-    (void)pthread_mutex_unlock(&loop->deputy_lock);
+    (void)pthread_mutex_unlock(&loop->standby_lock);
     for (uint32_t i = 0; i < count; i++) {
         (void)pthread_join(loop->threads[LOOP_THREADS - 1 - i].id, NULL);
     }
     if (loop->records) {
         (void)pthread_join(loop->recorder, NULL);
     }
-    dgraft_preparer_stop(&loop->preparer);
+    dgraft_background_stop(&loop->background);
 }
 
 static void worked(void *loop)
@@ -446,17 +446,20 @@ static void worked(void *loop)
 
 enum dgraft_status dgraft_loop_start(struct node_loop *loop)
 {
-    const struct driver_threads threads = {
-        .leave = leave, .come_back = come_back, .make_way = let_propose, .await_peers = await_peers, .context = loop};
+    const struct driver_threads threads = {.leave = leave,
+                                           .reenter = reenter,
+                                           .yield_to_proposers = let_propose,
+                                           .await_peers = await_peers,
+                                           .context = loop};
     dgraft_driver_let_in(loop->driver, &threads);
     publish(loop);
-    loop->preparer.worked = worked;
-    loop->preparer.worked_context = loop;
-    if (!dgraft_preparer_start(&loop->preparer, loop->driver, &loop->writes)) {
+    loop->background.worked = worked;
+    loop->background.worked_context = loop;
+    if (!dgraft_background_start(&loop->background, loop->driver, &loop->writes)) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
     if (loop->records && pthread_create(&loop->recorder, NULL, recorder_main, loop) != 0) {
-        dgraft_preparer_stop(&loop->preparer);
+        dgraft_background_stop(&loop->background);
         return DGRAFT_STATUS_NO_MEMORY;
     }
     for (uint32_t count = 0; count < LOOP_THREADS; count++) { /* the owner last */
@@ -485,12 +488,12 @@ void dgraft_loop_close(struct node_loop *loop)
 {
     inside = NULL;
     explicit_bzero(loop->new_keys, sizeof loop->new_keys);
-    dgraft_preparer_free(&loop->preparer);
+    dgraft_background_free(&loop->background);
     (void)close(loop->wake_fd);
     (void)pthread_cond_destroy(&loop->recorder_ends);
-    (void)pthread_cond_destroy(&loop->deputy_leaves);
-    (void)pthread_cond_destroy(&loop->deputy_wanted);
-    (void)pthread_mutex_destroy(&loop->deputy_lock);
+    (void)pthread_cond_destroy(&loop->standby_leaves);
+    (void)pthread_cond_destroy(&loop->standby_wanted);
+    (void)pthread_mutex_destroy(&loop->standby_lock);
     (void)pthread_mutex_destroy(&loop->published_lock);
     (void)pthread_mutex_destroy(&loop->turn);
 }

@@ -1,5 +1,5 @@
 /* A node has three threads that can run the driver's loop. One of them is the owner, another its deputy, and only one
- * sync runs at a time. (A fourth thread prepares segments: preparer.h; a fifth writes the flight record, if there is
+ * sync runs at a time. (A fourth thread prepares segments: background_thread.h; a fifth writes the flight record, if there is
  * one.)
  *
  *   owner:  turn (receive, step, send) --- something to write: sync --------+--- next turn
@@ -7,7 +7,7 @@
  *
  * Everything that arrives during a sync becomes one batch afterwards: passing writes to another thread would cost more
  * than this wait. The deputy watches the owner's syncs, and its calls of the state machine. If one lasts longer than
- * DEPUTY_PATIENCE_NS, the deputy takes over the loop, so that heartbeats are sent while a disk stalls or a database
+ * STANDBY_TIMEOUT_NS, the deputy takes over the loop, so that heartbeats are sent while a disk stalls or a database
  * works. The third thread, which slept until then, becomes the new deputy, and the old owner sleeps when it returns.
  * Three threads suffice: one may be syncing and one may be in the state machine, as when both use the same disk, and
  * the driver never does more than one of each. The roles change by one compare-and-swap of `role`:
@@ -17,7 +17,7 @@
 #ifndef DGRAFT_NODE_LOOP_H
 #define DGRAFT_NODE_LOOP_H
 
-#include "preparer.h"
+#include "background_thread.h"
 
 #include <dgraft/node.h>
 
@@ -56,14 +56,14 @@ struct node_loop {
     _Atomic uint32_t role;       /* which thread owns the loop, and whether it is syncing */
     _Atomic uint64_t sync_count; /* grows with every sync of an owner, so that the deputy can tell a long one from the
                                     next */
-    pthread_mutex_t deputy_lock;
-    pthread_cond_t deputy_wanted;
-    atomic_bool dozing;           /* the deputy sleeps without a limit */
-    bool has_deputy;              /* protected by deputy_lock */
-    pthread_cond_t deputy_leaves; /* it has taken over the loop: the next thread is the deputy */
+    pthread_mutex_t standby_lock;
+    pthread_cond_t standby_wanted;
+    atomic_bool dozing;            /* the deputy sleeps without a limit */
+    bool has_standby;              /* protected by deputy_lock */
+    pthread_cond_t standby_leaves; /* it has taken over the loop: the next thread is the deputy */
 
     _Atomic uint64_t writes; /* number of writes, by any thread */
-    struct preparer preparer;
+    struct background_thread background;
 
     /* For the thread that writes the flight record, if there is one. */
     bool records;

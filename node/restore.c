@@ -254,8 +254,8 @@ static void move_back(const char *partial, const char *directory)
 
 /* Makes the directory, or checks that it is empty, and locks it. It may be a mount point, so it cannot be replaced by a
  * rename. */
-static enum dgraft_status make_room(const char *directory, const char *partial, bool *made, int *lock,
-                                    struct dgraft_why *why)
+static enum dgraft_status clear_directory(const char *directory, const char *partial, bool *made, int *lock,
+                                          struct dgraft_why *why)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     const int result = fs->ops->make_directory(fs, directory);
@@ -293,12 +293,12 @@ static enum dgraft_status write_marks(const struct dgraft_restore *what, const c
 }
 
 /* Makes the founder's files in `partial`, and moves them when they are complete. */
-static enum dgraft_status make_founder(const struct dgraft_restore *what, const char *partial, bool made,
-                                       struct dgraft_why *why)
+static enum dgraft_status make_initial_member(const struct dgraft_restore *what, const char *partial, bool made,
+                                              struct dgraft_why *why)
 {
     struct dgraft_members members;
     enum dgraft_status status =
-        dgraft_format_founder(partial, what->cluster, what->node, what->members, what->origin, &members, why);
+        dgraft_format_initial_member(partial, what->cluster, what->node, what->members, what->origin, &members, why);
     if (status == DGRAFT_OK) {
         status = fill(partial, &members, what->machine, why);
     }
@@ -328,10 +328,10 @@ enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgra
     }
     enum dgraft_status status = dgraft_program_check_name(what->program, why);
     if (status == DGRAFT_OK) {
-        status = make_room(what->directory, partial, &made, &lock, why);
+        status = clear_directory(what->directory, partial, &made, &lock, why);
     }
     if (status == DGRAFT_OK) {
-        status = make_founder(what, partial, made, why);
+        status = make_initial_member(what, partial, made, why);
     }
     if (lock >= 0) {
         (void)close(lock);

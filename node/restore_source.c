@@ -21,7 +21,7 @@ struct doubts {
     char text[DGRAFT_WHY_BYTES];
 };
 
-__attribute__((format(printf, 2, 3))) static void add_doubt(struct doubts *doubts, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void add_warning(struct doubts *doubts, const char *format, ...)
 {
     char doubt[DGRAFT_WHY_BYTES];
     const size_t used = strlen(doubts->text);
@@ -35,23 +35,23 @@ __attribute__((format(printf, 2, 3))) static void add_doubt(struct doubts *doubt
 static void check_log(const struct dgraft_inspect_summary *summary, dgraft_index applied, struct doubts *doubts)
 {
     if (applied < summary->last.index) {
-        add_doubt(doubts, "entries %" PRIu64 " to %" PRIu64 " are missing", applied + 1, summary->last.index);
+        add_warning(doubts, "entries %" PRIu64 " to %" PRIu64 " are missing", applied + 1, summary->last.index);
     }
     if (summary->torn_bytes != 0 && !summary->running) {
-        add_doubt(
+        add_warning(
             doubts,
             "its last write is unreadable. If a crash interrupted it, it was never confirmed; if the disk damaged it "
             "later, confirmed writes after entry %" PRIu64 " may be missing",
             applied);
     }
     if (summary->end_lost) {
-        add_doubt(doubts, "the end of its log is lost: confirmed writes after entry %" PRIu64 " may be missing",
-                  applied);
+        add_warning(doubts, "the end of its log is lost: confirmed writes after entry %" PRIu64 " may be missing",
+                    applied);
     } else if (summary->recovering) { /* an interrupted copy lacks `state` and the newest segments */
-        add_doubt(doubts,
-                  "its `state` is lost, which says where the log ends: confirmed writes after entry %" PRIu64
-                  " may be missing",
-                  applied);
+        add_warning(doubts,
+                    "its `state` is lost, which says where the log ends: confirmed writes after entry %" PRIu64
+                    " may be missing",
+                    applied);
     }
 }
 
@@ -67,10 +67,10 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
         status = dgraft_directory_members(fs, directory, now, &members, &index, &unread);
     }
     if (status != DGRAFT_OK || members.count == 0) {
-        add_doubt(doubts,
-                  "it has no readable list of members: what other nodes confirmed after entry %" PRIu64
-                  " may be missing",
-                  applied);
+        add_warning(doubts,
+                    "it has no readable list of members: what other nodes confirmed after entry %" PRIu64
+                    " may be missing",
+                    applied);
         return;
     }
     if (index <= applied && dgraft_votes_alone(now, &members)) {
@@ -78,7 +78,7 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
     }
     dgraft_index known = now->commit > now->snapshot.index ? now->commit : now->snapshot.index;
     known = known < applied ? known : applied;
-    add_doubt(
+    add_warning(
         doubts,
         "node %u is not its cluster's only voter: what the voters confirmed after entry %" PRIu64 " may be missing%s",
         now->identity.node, known, known < applied ? ", and its later entries may never have been confirmed" : "");
@@ -116,10 +116,10 @@ bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path, const st
     } else if (is_nodes_snapshot(fs, path, directory)) {
         check_voters(fs, directory, applied->index, &now, &doubts);
         if (now.last.index > applied->index || now.damages != 0) {
-            add_doubt(&doubts,
-                      "it is only a part of a node's directory: the writes in the log after entry %" PRIu64
-                      " are missing",
-                      applied->index);
+            add_warning(&doubts,
+                        "it is only a part of a node's directory: the writes in the log after entry %" PRIu64
+                        " are missing",
+                        applied->index);
         }
     }
     if (doubts.text[0] != '\0') {

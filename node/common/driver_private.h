@@ -7,8 +7,8 @@
 /* What a turn calls if it runs on a thread of its own; otherwise all are NULL. */
 struct driver_threads {
     void (*leave)(void *context); /* the state machine begins to apply: another thread may run turns */
-    void (*come_back)(void *context);
-    void (*make_way)(void *context);                             /* other threads can propose again */
+    void (*reenter)(void *context);
+    void (*yield_to_proposers)(void *context);                   /* other threads can propose again */
     bool (*await_peers)(void *context, dgraft_time_ns until_ns); /* polls; returns whether a datagram has arrived */
     void *context;
 };

@@ -74,10 +74,11 @@ bool dgraft_votes_alone(const struct dgraft_inspect_summary *summary, const stru
     for (uint32_t i = 0; i < members->count; i++) {
         const bool votes = (members->items[i].roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_OUTGOING)) != 0;
         const bool self = members->items[i].id == summary->identity.node;
-        const uint64_t store = members->items[i].store;
+        const uint64_t disk_id = members->items[i].store;
         others += votes && !self ? 1 : 0;
         /* A log that is still being filled names the disk before this one. */
-        others += self && summary->joined && store != summary->identity.store && store != summary->successor ? 1 : 0;
+        others +=
+            self && summary->joined && disk_id != summary->identity.store && disk_id != summary->successor ? 1 : 0;
     }
     return members->count > 0 && others == 0;
 }

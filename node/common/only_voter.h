@@ -30,8 +30,8 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_only_voter(struct dgraft_fs *fs, const
  * replaced disk, is being filled, its memberships are old ones, in which the node's id referred to an earlier disk. */
 static inline bool dgraft_found_means(const struct dgraft_found *found, const struct dgraft_membership *membership)
 {
-    const uint64_t store = dgraft_membership_store(membership, found->identity.node);
-    return !found->joined || store == found->identity.store || store == found->made_store;
+    const uint64_t disk_id = dgraft_membership_store(membership, found->identity.node);
+    return !found->joined || disk_id == found->identity.store || disk_id == found->made_store;
 }
 
 #endif

@@ -11,10 +11,10 @@ static enum dgraft_status make_core(struct dgraft_driver *driver)
     driver->actions = calloc(1, dgraft_actions_size(config));
     driver->scratch.named = calloc(1, sizeof *driver->scratch.named);
     if (driver->base.options.check_invariants) {
-        driver->pump.before = calloc(1, dgraft_core_size(config));
+        driver->events.before = calloc(1, dgraft_core_size(config));
     }
     if (driver->core == NULL || driver->actions == NULL || driver->scratch.named == NULL ||
-        (driver->base.options.check_invariants && driver->pump.before == NULL)) {
+        (driver->base.options.check_invariants && driver->events.before == NULL)) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
     dgraft_base_set_core(&driver->base, driver->core);
@@ -84,7 +84,7 @@ void dgraft_driver_abandon(struct dgraft_driver *driver)
     dgraft_log_close(&driver->log); /* its records may be in the memory of fragments */
     dgraft_sender_close(&driver->sender);
     dgraft_flight_abandon(driver->recorder.flight);
-    free(driver->pump.before);
+    free(driver->events.before);
     free(driver->core);
     free(driver->actions);
     free(driver->scratch.entries);

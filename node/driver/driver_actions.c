@@ -7,10 +7,10 @@
 /* Queues an answer to the core, which is stepped before dgraft_driver_step returns. */
 static void answer_core(struct dgraft_driver *driver, const struct dgraft_event *event)
 {
-    assert(driver->pump.answers_count < DRIVER_ANSWERS_MAX);
-    uint32_t at = (driver->pump.answers_first + driver->pump.answers_count) % DRIVER_ANSWERS_MAX;
-    driver->pump.answers[at] = *event;
-    driver->pump.answers_count++;
+    assert(driver->events.answers_count < DRIVER_ANSWERS_MAX);
+    uint32_t at = (driver->events.answers_first + driver->events.answers_count) % DRIVER_ANSWERS_MAX;
+    driver->events.answers[at] = *event;
+    driver->events.answers_count++;
 }
 
 static void look_up(struct dgraft_driver *driver, dgraft_index index)
@@ -23,7 +23,7 @@ static void look_up(struct dgraft_driver *driver, dgraft_index index)
 static void take_write(struct dgraft_driver *driver, const struct dgraft_action_write *write,
                        const struct driver_frame *frame)
 {
-    const struct driver_named *named = frame != NULL ? frame->named : NULL;
+    const struct frame_memberships *named = frame != NULL ? frame->named : NULL;
     if (!dgraft_log_take_write(&driver->log, write)) {
         return;
     }
@@ -74,9 +74,9 @@ static void halt(struct dgraft_driver *driver, const struct dgraft_action_notice
     dgraft_base_request_turn(&driver->base);
 }
 
-static void take_notice(struct dgraft_driver *driver, const struct dgraft_action_notice *told)
+static void take_notice(struct dgraft_driver *driver, const struct dgraft_action_notice *from_core)
 {
-    struct dgraft_action_notice completed = *told;
+    struct dgraft_action_notice completed = *from_core;
     struct dgraft_action_notice *notice = &completed;
     dgraft_base_take_notice(&driver->base, notice);
     switch (notice->kind) {

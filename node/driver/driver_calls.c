@@ -78,7 +78,7 @@ bool dgraft_driver_wants_spare(const struct dgraft_driver *driver)
 
 bool dgraft_driver_lacks_room(const struct dgraft_driver *driver)
 {
-    return dgraft_log_lacks_room(&driver->log);
+    return dgraft_log_lacks_space(&driver->log);
 }
 
 bool dgraft_driver_fill(struct dgraft_driver *driver)
@@ -128,7 +128,7 @@ void dgraft_driver_log(struct dgraft_driver *driver, enum dgraft_log_level level
 
 bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id id)
 {
-    const struct driver_members *members = &driver->peers.members;
+    const struct peers_members *members = &driver->peers.members;
     const bool certain = members->index <= 1 || members->index <= driver->base.commit; /* the first entry stays */
     return dgraft_members_find(&members->now, id) != NULL &&
            (certain || dgraft_members_find(&members->before, id) != NULL);

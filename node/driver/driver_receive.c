@@ -12,7 +12,7 @@
 #define RECEIVING_NS        UINT64_C(5000000)
 
 /* A transport, and the kind of sender that may use it. */
-struct door {
+struct endpoint {
     struct dgraft_transport *transport;
     struct dgraft_fragments *fragments;
     bool peers;
@@ -40,12 +40,12 @@ static bool overwrites(const struct dgraft_driver *driver, const struct dgraft_a
 /* Returns whether the window has room for an append. Records stay in memory until they are durable, so an append that
  * does not fit is dropped, and sent again later. An append that overwrites entries is accepted, because it frees
  * memory and slots. Otherwise a deposed leader would keep its own uncommitted proposals for ever. */
-static bool has_room(struct dgraft_driver *driver, const struct dgraft_append *append)
+static bool reserve_slots(struct dgraft_driver *driver, const struct dgraft_append *append)
 {
     const size_t slots = (size_t)append->count + 1;
     size_t bound = 4 * driver->base.options.cache_bytes_max + driver->base.options.core.uncommitted_bytes_max;
-    return (driver->log.window.bytes <= bound && dgraft_window_reserve(&driver->log.window, slots)) ||
-           (overwrites(driver, append) && dgraft_window_reserve_beyond(&driver->log.window, slots));
+    return (driver->log.cache.bytes <= bound && dgraft_log_cache_reserve(&driver->log.cache, slots)) ||
+           (overwrites(driver, append) && dgraft_log_cache_reserve_beyond(&driver->log.cache, slots));
 }
 
 /* Removes the entries from an append, but keeps the rest: it shows that the leader lives, and how much before the
@@ -86,7 +86,7 @@ static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_fr
         return;
     }
     const bool entries = append && frame->message.u.append.count > 0;
-    if (entries && !has_room(driver, &frame->message.u.append)) {
+    if (entries && !reserve_slots(driver, &frame->message.u.append)) {
         refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
         leave_entries(&event.u.receive.u.append);
     } else if (entries) {
@@ -94,7 +94,7 @@ static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_fr
         dgraft_log_note_append(&driver->log, frame);
     }
     if (frame->message.type == DGRAFT_MESSAGE_FETCH_ANSWER &&
-        !dgraft_window_reserve_beyond(&driver->log.window, (size_t)frame->message.u.fetch_answer.count + 1)) {
+        !dgraft_log_cache_reserve_beyond(&driver->log.cache, (size_t)frame->message.u.fetch_answer.count + 1)) {
         refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
         return;
     }
@@ -113,7 +113,7 @@ static void hear_peer(struct dgraft_transport *transport, dgraft_node_id id, con
     }
 }
 
-static void take_frame(struct dgraft_driver *driver, const struct door *door, const struct dgraft_frame *frame,
+static void take_frame(struct dgraft_driver *driver, const struct endpoint *endpoint, const struct dgraft_frame *frame,
                        const struct dgraft_datagram *datagram)
 {
     bool client = frame->header.type == DGRAFT_FRAME_CLIENT_REQUEST;
@@ -122,14 +122,14 @@ static void take_frame(struct dgraft_driver *driver, const struct door *door, co
                                          .self = driver->base.identity.node,
                                          .members = UINT64_MAX}; /* the core decides which messages count */
     enum dgraft_refusal refusal = dgraft_frame_check(frame, &expect);
-    if ((refusal == DGRAFT_ACCEPT || refusal == DGRAFT_REFUSAL_RECEIVER) && !client && door->peers) {
-        hear_peer(door->transport, frame->header.from, &datagram->source);
+    if ((refusal == DGRAFT_ACCEPT || refusal == DGRAFT_REFUSAL_RECEIVER) && !client && endpoint->peers) {
+        hear_peer(endpoint->transport, frame->header.from, &datagram->source);
     }
-    if (refusal == DGRAFT_REFUSAL_RECEIVER && door->peers && door->transport->overhears) {
+    if (refusal == DGRAFT_REFUSAL_RECEIVER && endpoint->peers && endpoint->transport->overhears) {
         driver->counts.frames_overheard++;
         return;
     }
-    if (refusal == DGRAFT_ACCEPT && !(client ? door->clients : door->peers)) {
+    if (refusal == DGRAFT_ACCEPT && !(client ? endpoint->clients : endpoint->peers)) {
         refusal = DGRAFT_REFUSAL_SENDER;
     }
     if (refusal != DGRAFT_ACCEPT) {
@@ -170,7 +170,8 @@ static bool reserve_entries(struct dgraft_driver *driver, size_t bytes)
     return true;
 }
 
-static void take_frames(struct dgraft_driver *driver, const struct door *door, const struct dgraft_datagram *datagram)
+static void take_frames(struct dgraft_driver *driver, const struct endpoint *endpoint,
+                        const struct dgraft_datagram *datagram)
 {
     size_t offset = 0;
     if (!reserve_entries(driver, datagram->size)) {
@@ -184,21 +185,22 @@ static void take_frames(struct dgraft_driver *driver, const struct door *door, c
             refuse_frame(driver, refusal, &datagram->source);
             return;
         }
-        take_frame(driver, door, &frame, datagram);
+        take_frame(driver, endpoint, &frame, datagram);
         offset += frame.frame_bytes;
     }
 }
 
-static void take_datagram(struct dgraft_driver *driver, const struct door *door, const struct dgraft_datagram *datagram)
+static void take_datagram(struct dgraft_driver *driver, const struct endpoint *endpoint,
+                          const struct dgraft_datagram *datagram)
 {
     if (!dgraft_fragments_claims(datagram->bytes, datagram->size)) {
-        take_frames(driver, door, datagram);
+        take_frames(driver, endpoint, datagram);
         return;
     }
     struct dgraft_datagram message;
     enum dgraft_refusal refusal = DGRAFT_ACCEPT;
-    if (dgraft_sender_reassemble(&driver->sender, door->fragments, datagram, &message, &refusal)) {
-        take_frames(driver, door, &message);
+    if (dgraft_sender_reassemble(&driver->sender, endpoint->fragments, datagram, &message, &refusal)) {
+        take_frames(driver, endpoint, &message);
         dgraft_buffer_release(message.buffer);
     }
     if (refusal != DGRAFT_ACCEPT) {
@@ -206,26 +208,26 @@ static void take_datagram(struct dgraft_driver *driver, const struct door *door,
     }
 }
 
-static void receive_by(struct dgraft_driver *driver, const struct door *door)
+static void receive_by(struct dgraft_driver *driver, const struct endpoint *endpoint)
 {
     struct dgraft_datagram batch[DATAGRAMS_PER_BATCH];
-    struct dgraft_transport *transport = door->transport;
-    dgraft_index end = driver->log.window.end;
+    struct dgraft_transport *transport = endpoint->transport;
+    dgraft_index end = driver->log.cache.end;
     dgraft_time_ns now_ns = 0;
     dgraft_time_ns until_ns = UINT64_MAX;
     size_t taken = 0;
-    while (taken < DATAGRAMS_PER_TURN && driver->log.window.end < end + ENTRIES_PER_TURN && now_ns < until_ns) {
+    while (taken < DATAGRAMS_PER_TURN && driver->log.cache.end < end + ENTRIES_PER_TURN && now_ns < until_ns) {
         size_t count = transport->ops->receive(transport, batch, DATAGRAMS_PER_BATCH);
         for (size_t i = 0; i < count; i++) {
             if (batch[i].refusal == DGRAFT_ACCEPT) {
-                take_datagram(driver, door, &batch[i]);
+                take_datagram(driver, endpoint, &batch[i]);
             } else {
                 refuse_frame(driver, batch[i].refusal, &batch[i].source);
             }
             dgraft_buffer_release(batch[i].buffer);
         }
         taken += count;
-        if (count < DATAGRAMS_PER_BATCH && !(door->peers && dgraft_log_await_rest(&driver->log))) {
+        if (count < DATAGRAMS_PER_BATCH && !(endpoint->peers && dgraft_log_await_rest(&driver->log))) {
             return;
         }
         now_ns = dgraft_base_clock_ns(&driver->base); /* not earlier: most turns receive little */
@@ -237,13 +239,13 @@ static void receive_by(struct dgraft_driver *driver, const struct door *door)
 void dgraft_driver_receive(struct dgraft_driver *driver)
 {
     bool apart = driver->sender.client_fragments != NULL;
-    struct door first = {.transport = driver->base.options.transport,
-                         .fragments = driver->sender.fragments,
-                         .peers = true,
-                         .clients = !apart};
-    struct door second = {.transport = driver->base.options.client_transport,
-                          .fragments = driver->sender.client_fragments,
-                          .clients = true};
+    struct endpoint first = {.transport = driver->base.options.transport,
+                             .fragments = driver->sender.fragments,
+                             .peers = true,
+                             .clients = !apart};
+    struct endpoint second = {.transport = driver->base.options.client_transport,
+                              .fragments = driver->sender.client_fragments,
+                              .clients = true};
     receive_by(driver, &first);
     if (apart) {
         receive_by(driver, &second);

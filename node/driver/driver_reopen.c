@@ -17,7 +17,7 @@
 #define QUIET_NS UINT64_C(60000000000)
 
 /* Forgets earlier damage after a quiet time. */
-static void forgive(struct dgraft_driver *driver)
+static void reset_count_if_quiet(struct dgraft_driver *driver)
 {
     if (driver->reopening.quiet_since_ns != 0 && driver->base.now_ns - driver->reopening.quiet_since_ns >= QUIET_NS) {
         driver->reopening.for_nothing = 0;
@@ -37,7 +37,7 @@ static bool save_first(struct dgraft_driver *driver, const struct dgraft_why *wh
     if (dgraft_health_await_snapshot(&driver->base, why)) {
         dgraft_snapshotter_replace(&driver->snapshotter, why);
     }
-    return driver->snapshotter.making.renew;
+    return driver->snapshotter.making.replace;
 }
 
 void dgraft_driver_damaged(struct dgraft_driver *driver, const struct dgraft_why *why)
@@ -46,7 +46,7 @@ void dgraft_driver_damaged(struct dgraft_driver *driver, const struct dgraft_why
         return;
     }
     struct dgraft_event event = dgraft_health_damage_event(&driver->base, why);
-    forgive(driver);
+    reset_count_if_quiet(driver);
     driver->reopening.for_nothing++;
     dgraft_driver_step(driver, &event);
 }
@@ -64,7 +64,7 @@ static void reset_modules(struct dgraft_driver *driver)
 
 /* Opens the store again and restarts the core. The state machine keeps what it has applied, unless it has lost that.
  * Nothing may be under way. Everything unanswered is answered or forgotten. */
-static enum dgraft_status restart_store(struct dgraft_driver *driver, struct dgraft_why *why)
+static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct dgraft_why *why)
 {
     struct dgraft_storage_options options = driver->base.options.storage;
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
@@ -85,14 +85,14 @@ static enum dgraft_status restart_store(struct dgraft_driver *driver, struct dgr
     if (poisoned && started != DGRAFT_OK) {
         dgraft_health_stop(&driver->base);
     }
-    driver->room.come_back_at_ns = driver->base.health.poisoned ? driver->room.come_back_at_ns : 0;
+    driver->stop.resume_at_ns = driver->base.health.poisoned ? driver->stop.resume_at_ns : 0;
     return started;
 }
 
 /* As restart_store. If data is missing from the directory, a new process would not find it either. */
 static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft_why *why)
 {
-    const enum dgraft_status status = restart_store(driver, why);
+    const enum dgraft_status status = restart_storage(driver, why);
     if (status == DGRAFT_STATUS_DAMAGED || status == DGRAFT_STATUS_NOT_FOUND) {
         dgraft_driver_lose_files(driver, why);
     }
@@ -115,7 +115,7 @@ static void look_through(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};
     struct dgraft_found found;
-    forgive(driver);
+    reset_count_if_quiet(driver);
     driver->reopening.count++;
     driver->reopening.in_a_row++;
     const char *distrust = distrusted(driver);
@@ -137,7 +137,7 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
 {
     driver->reopening.quiet_since_ns =
         driver->reopening.quiet_since_ns != 0 ? driver->reopening.quiet_since_ns : driver->base.now_ns;
-    if (driver->base.health.damage.hopeless) {
+    if (driver->base.health.damage.fatal) {
         dgraft_driver_poison(driver, &driver->base.health.damage.why);
     } else if (driver->base.health.damage.noticed) {
         dgraft_driver_damaged(driver, &driver->base.health.damage.why);
@@ -147,29 +147,29 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
         dgraft_driver_step(driver, &event);
     }
     if (driver->base.health.reopen_wanted && !driver->base.health.poisoned && !driver->base.closing &&
-        driver->log.pending.seq == 0 && driver->log.mend.count == 0 && dgraft_driver_files_idle(driver)) {
+        driver->log.pending.seq == 0 && driver->log.repair.count == 0 && dgraft_driver_files_idle(driver)) {
         dgraft_health_begin_reopen(&driver->base);
         look_through(driver);
     }
 }
 
-void dgraft_driver_come_back(struct dgraft_driver *driver)
+void dgraft_driver_resume(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};
-    if (driver->room.come_back_at_ns == 0 || driver->base.now_ns < driver->room.come_back_at_ns ||
-        driver->base.closing || !dgraft_driver_files_idle(driver)) {
+    if (driver->stop.resume_at_ns == 0 || driver->base.now_ns < driver->stop.resume_at_ns || driver->base.closing ||
+        !dgraft_driver_files_idle(driver)) {
         return;
     }
-    driver->room.come_back_at_ns = driver->base.now_ns + DRIVER_COME_BACK_NS;
+    driver->stop.resume_at_ns = driver->base.now_ns + DRIVER_RESUME_NS;
     if (!dgraft_storage_room_again(driver->log.storage)) {
         return;
     }
     const enum dgraft_status status = open_again(driver, &why);
     if (status == DGRAFT_OK) {
-        driver->room.came_back++;
+        driver->stop.came_back++;
         dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "there is room on the disk: this node takes part again");
-    } else if (!driver->room.files_lost && dgraft_storage_ran_full(driver->log.storage)) {
-        driver->room.why = why;
+    } else if (!driver->stop.files_lost && dgraft_storage_ran_full(driver->log.storage)) {
+        driver->stop.why = why;
     } else {
         dgraft_driver_poison(driver, &why);
     }

@@ -5,7 +5,7 @@
 #include <dgraft/advice.h>
 
 /* Returns whether a leader's snapshot, stored just before, replaced a log that contradicts it. */
-static bool gave_way(const struct dgraft_driver *driver, const struct dgraft_found *found)
+static bool log_was_replaced(const struct dgraft_driver *driver, const struct dgraft_found *found)
 {
     const dgraft_index index = found->snapshot.position.index;
     return index > driver->applier.applied && found->last.index == index &&
@@ -28,7 +28,7 @@ static enum dgraft_status keep_known(const struct dgraft_driver *driver, const s
                               "%.300s: term and vote, or the log's end, were lost while this node ran",
                               found->damage_found);
     }
-    if (found->last.index < sure && !gave_way(driver, found)) { /* its newest batch was taken for unfinished */
+    if (found->last.index < sure && !log_was_replaced(driver, found)) { /* its newest batch was taken for unfinished */
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "%s: entry %llu was acknowledged, and now that the log was opened again it ends at %llu",
                               driver->base.options.directory, (unsigned long long)sure,
@@ -38,7 +38,7 @@ static enum dgraft_status keep_known(const struct dgraft_driver *driver, const s
 }
 
 /* Reports the damage in the log. If the list of members is damaged, too, only a leader can say whom to ask. */
-static void tell_damage(struct dgraft_driver *driver, const struct dgraft_found *found)
+static void log_damage(struct dgraft_driver *driver, const struct dgraft_found *found)
 {
     if (found->damage_found[0] != '\0') {
         dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "%s", found->damage_found);
@@ -61,8 +61,8 @@ static void tell_damage(struct dgraft_driver *driver, const struct dgraft_found 
 
 /* Logs that the store has forgotten its promises, as long as no leader has accepted it again. Returns DAMAGED if none
  * can, because there is no other voter. */
-static enum dgraft_status tell_forgotten(struct dgraft_driver *driver, const struct dgraft_found *found,
-                                         const struct dgraft_membership *membership, struct dgraft_why *why)
+static enum dgraft_status report_forgotten(struct dgraft_driver *driver, const struct dgraft_found *found,
+                                           const struct dgraft_membership *membership, struct dgraft_why *why)
 {
     const dgraft_node_id self = found->identity.node;
     const dgraft_node_set voters = membership->voters | membership->outgoing;
@@ -134,7 +134,7 @@ static enum dgraft_status check_alone(const struct dgraft_found *found, const st
     return DGRAFT_STATUS_DAMAGED;
 }
 
-static enum dgraft_status say_no_memory(struct dgraft_why *why)
+static enum dgraft_status fail_no_memory(struct dgraft_why *why)
 {
     (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     dgraft_why_remedy(why, "; ", "give this process more memory, and start it again");
@@ -172,7 +172,7 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     if (status != DGRAFT_OK) {
         return status;
     }
-    status = tell_forgotten(driver, &found, &start->membership, why);
+    status = report_forgotten(driver, &found, &start->membership, why);
     if (status == DGRAFT_OK) {
         status = check_alone(&found, &start->membership, why);
     }
@@ -180,7 +180,7 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
         return status;
     }
     const bool ends_damaged = found.damage_count > 0 && found.damage[found.damage_count - 1].last == found.last.index;
-    tell_damage(driver, &found);
+    log_damage(driver, &found);
     if (found.last.index > found.compacted.index && !ends_damaged) {
         status = dgraft_log_load_time(&driver->log, found.last.index, why);
         if (status != DGRAFT_OK) {
@@ -189,7 +189,7 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     }
     fill_start(driver, &found, known, start);
     if (!dgraft_log_start(&driver->log)) {
-        return say_no_memory(why);
+        return fail_no_memory(why);
     }
     if (driver->recorder.flight == NULL && !driver->recorder.failed) {
         status = dgraft_driver_flight_open(driver, why);

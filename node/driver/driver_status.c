@@ -36,8 +36,8 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     dgraft_fragments_stats(driver->sender.fragments, &status->fragments);
     if (driver->log.storage != NULL) { /* it is closed before the last line is logged */
         dgraft_storage_stats(driver->log.storage, &status->storage);
-        status->lacks_room = dgraft_log_lacks_room(&driver->log) ||
-                             driver->snapshotter.receiving.no_room_at == driver->applier.applied + 1;
+        status->lacks_room = dgraft_log_lacks_space(&driver->log) ||
+                             driver->snapshotter.receiving.no_space_at == driver->applier.applied + 1;
     }
     status->sessions = driver->applier.sessions.stats;
     status->sessions.open = driver->applier.sessions.count;
@@ -47,24 +47,24 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->frames_overheard = driver->counts.frames_overheard;
     status->proposals = driver->requests.proposals.total;
     status->proposals_waiting = driver->requests.proposals.unanswered + dgraft_inbox_proposals(&driver->requests);
-    status->cache_bytes = driver->log.window.bytes;
+    status->cache_bytes = driver->log.cache.bytes;
     status->damage_found = driver->reopening.damage_found;
     status->reopened = driver->reopening.count;
     status->turns = driver->base.turns;
-    status->steps = driver->pump.steps;
+    status->steps = driver->events.steps;
     status->records = driver->recorder.flight != NULL;
     if (driver->recorder.flight != NULL) {
         dgraft_flight_stats(driver->recorder.flight, &status->flight);
     }
     status->scrub_found = driver->snapshotter.scrub.found;
     status->poisoned = driver->base.health.poisoned;
-    status->files_lost = driver->room.files_lost;
-    status->poisoned_why = driver->room.why;
-    status->waits_for_room = driver->room.come_back_at_ns != 0;
-    status->came_back = driver->room.came_back;
-    status->poisoned_at_ns = driver->base.health.poisoned ? driver->room.poisoned_at_ns : 0;
+    status->files_lost = driver->stop.files_lost;
+    status->poisoned_why = driver->stop.why;
+    status->waits_for_room = driver->stop.resume_at_ns != 0;
+    status->came_back = driver->stop.came_back;
+    status->poisoned_at_ns = driver->base.health.poisoned ? driver->stop.poisoned_at_ns : 0;
     status->strangers = dgraft_peers_foreign(&driver->peers);
-    status->remembered_by = driver->peers.acquaint.remembered_by;
+    status->remembered_by = driver->peers.admission.remembered_by;
     status->understood = dgraft_peers_understood(&driver->peers);
     status->snapshot_failed = driver->snapshotter.failed;
 }

@@ -50,15 +50,15 @@ static dgraft_time_ns event_time(const struct dgraft_driver *driver)
 static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, const struct driver_frame *frame)
 {
     event->now_ns = event_time(driver);
-    if (driver->pump.before != NULL) {
-        memcpy(driver->pump.before, driver->core, dgraft_core_size(&driver->base.options.core));
+    if (driver->events.before != NULL) {
+        memcpy(driver->events.before, driver->core, dgraft_core_size(&driver->base.options.core));
     }
     if (driver->recorder.flight != NULL) {
         dgraft_flight_event(driver->recorder.flight, driver->core, event);
     }
     stepping = driver;
     enum dgraft_status status = dgraft_step(driver->core, event, driver->actions);
-    driver->pump.steps++;
+    driver->events.steps++;
     if (driver->recorder.flight != NULL) {
         dgraft_flight_actions(driver->recorder.flight, driver->core, status, driver->actions);
     }
@@ -66,17 +66,17 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
         (void)fprintf(stderr, "dgraft: event %d: %s\n", (int)event->kind, dgraft_status_text(status));
         broken(driver, "the driver makes only events that the core allows");
     }
-    if (driver->pump.before != NULL) {
+    if (driver->events.before != NULL) {
         const char *rule = dgraft_core_check(driver->core);
         if (rule == NULL) {
-            rule = dgraft_core_check_step(driver->pump.before, driver->core, event, driver->actions);
+            rule = dgraft_core_check_step(driver->events.before, driver->core, event, driver->actions);
         }
         if (rule != NULL) {
             broken(driver, rule);
         }
     }
     dgraft_driver_carry_out(driver, frame);
-    if (driver->pump.before != NULL && !dgraft_peers_members_agree(&driver->peers)) {
+    if (driver->events.before != NULL && !dgraft_peers_members_agree(&driver->peers)) {
         broken(driver, "the driver goes by the members that the core goes by");
     }
 }
@@ -90,10 +90,10 @@ void dgraft_driver_step_frame(struct dgraft_driver *driver, struct dgraft_event 
                               const struct driver_frame *frame)
 {
     step_once(driver, event, frame);
-    while (driver->pump.answers_count > 0) {
-        struct dgraft_event answer = driver->pump.answers[driver->pump.answers_first];
-        driver->pump.answers_first = (driver->pump.answers_first + 1) % DRIVER_ANSWERS_MAX;
-        driver->pump.answers_count--;
+    while (driver->events.answers_count > 0) {
+        struct dgraft_event answer = driver->events.answers[driver->events.answers_first];
+        driver->events.answers_first = (driver->events.answers_first + 1) % DRIVER_ANSWERS_MAX;
+        driver->events.answers_count--;
         step_once(driver, &answer, frame);
     }
 }

@@ -20,20 +20,20 @@
 static void watch_files(struct dgraft_driver *driver)
 {
     struct dgraft_why why;
-    if (driver->room.files_lost || driver->base.now_ns < driver->room.look_at_ns) {
+    if (driver->stop.files_lost || driver->base.now_ns < driver->stop.look_at_ns) {
         return;
     }
-    driver->room.look_at_ns = driver->base.now_ns + DRIVER_COME_BACK_NS;
+    driver->stop.look_at_ns = driver->base.now_ns + DRIVER_RESUME_NS;
     if (dgraft_storage_deleted(driver->log.storage, &why)) {
         dgraft_driver_lose_files(driver, &why);
     }
 }
 
-void dgraft_driver_watch_room(struct dgraft_driver *driver)
+void dgraft_driver_watch_space(struct dgraft_driver *driver)
 {
     watch_files(driver);
-    const bool lacks = dgraft_log_lacks_room(&driver->log);
-    if (lacks != driver->base.health.told_full) {
+    const bool lacks = dgraft_log_lacks_space(&driver->log);
+    if (lacks != driver->base.health.reported_full) {
         struct dgraft_event event = dgraft_health_disk_event(&driver->base);
         dgraft_driver_step(driver, &event);
     }
@@ -45,11 +45,11 @@ static void stop_taking_part(struct dgraft_driver *driver, const struct dgraft_w
     struct dgraft_core_status core;
     dgraft_core_status(driver->core, &core);
     const bool full =
-        !again && !core.poisoned && !driver->room.files_lost && dgraft_storage_ran_full(driver->log.storage);
-    driver->room.poisoned_at_ns = again ? driver->room.poisoned_at_ns : driver->base.now_ns;
+        !again && !core.poisoned && !driver->stop.files_lost && dgraft_storage_ran_full(driver->log.storage);
+    driver->stop.poisoned_at_ns = again ? driver->stop.poisoned_at_ns : driver->base.now_ns;
     dgraft_health_stop(&driver->base);
-    driver->room.why = *why;
-    driver->room.come_back_at_ns = full ? driver->base.now_ns + DRIVER_COME_BACK_NS : 0;
+    driver->stop.why = *why;
+    driver->stop.resume_at_ns = full ? driver->base.now_ns + DRIVER_RESUME_NS : 0;
     const char *remedy = full                  ? "; it tries again when there is room"
                          : why->remedy != NULL ? ""
                          : core.poisoned
@@ -71,7 +71,7 @@ static void stop_taking_part(struct dgraft_driver *driver, const struct dgraft_w
 void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_why *why)
 {
     struct dgraft_why lost;
-    if (driver->room.files_lost) {
+    if (driver->stop.files_lost) {
         return;
     }
     /* Any other remedy would end this process. */
@@ -80,7 +80,7 @@ void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_
                          why->text);
     dgraft_why_remedy(&lost, "; ", DGRAFT_ADVICE_LAST_COPY);
     dgraft_why_place(&lost, why->path, why->offset, why->index);
-    driver->room.files_lost = true;
+    driver->stop.files_lost = true;
     stop_taking_part(driver, &lost);
 }
 
@@ -88,7 +88,7 @@ void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why 
 {
     if (why->code == DGRAFT_STATUS_NOT_FOUND) {
         dgraft_driver_lose_files(driver, why);
-    } else if (!driver->base.health.poisoned || driver->room.come_back_at_ns != 0) {
+    } else if (!driver->base.health.poisoned || driver->stop.resume_at_ns != 0) {
         stop_taking_part(driver, why);
     }
 }

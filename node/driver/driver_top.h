@@ -21,22 +21,22 @@
 #define DRIVER_ANSWERS_MAX 64u
 
 /* How often a node whose disk ran full checks whether it can continue. This reads its log, so not more often. */
-#define DRIVER_COME_BACK_NS UINT64_C(1000000000)
+#define DRIVER_RESUME_NS UINT64_C(1000000000)
 
 /* A peer's frame that is being handled. */
 struct driver_frame {
     struct log_records records;
-    const struct driver_named *named; /* NULL: it cannot contain any */
+    const struct frame_memberships *named; /* NULL: it cannot contain any */
 };
 
 /* Buffers into which driver_receive.c decodes a frame; reused for each. */
 struct driver_scratch {
     struct dgraft_entry *entries;
     size_t entries_max;
-    struct driver_named *named;
+    struct frame_memberships *named;
 };
 
-struct driver_pump {
+struct driver_event_queue {
     struct dgraft_core *before;                      /* copy of the core before a step, for checking invariants */
     struct dgraft_event answers[DRIVER_ANSWERS_MAX]; /* ring: first, count */
     uint32_t answers_first;
@@ -57,11 +57,11 @@ struct driver_reopening {
     dgraft_time_ns quiet_since_ns; /* time of the first turn after the store was opened; 0: not yet */
 };
 
-struct driver_room {
+struct driver_stop {
     bool files_lost; /* poisoned, and the directory no longer holds what the state machine has applied */
     struct dgraft_why why;
     dgraft_time_ns poisoned_at_ns;
-    dgraft_time_ns come_back_at_ns; /* poisoned because the disk is full: when to check again; 0: it is not */
+    dgraft_time_ns resume_at_ns; /* poisoned because the disk is full: when to check again; 0: it is not */
     uint64_t came_back;
     dgraft_time_ns look_at_ns; /* when to check whether the directory still exists */
 };
@@ -76,11 +76,11 @@ struct driver_counts {
 struct dgraft_driver {
     struct dgraft_core *core;
     struct dgraft_actions *actions;
-    struct driver_pump pump;
+    struct driver_event_queue events;
     struct driver_recorder recorder;
     struct driver_scratch scratch;
     struct driver_reopening reopening;
-    struct driver_room room;
+    struct driver_stop stop;
     struct driver_counts counts;
 
     /* The modules, from the bottom up. */
@@ -120,12 +120,12 @@ void dgraft_driver_damaged(struct dgraft_driver *driver, const struct dgraft_why
 /* Opens the store again if that is needed and nothing is under way. */
 void dgraft_driver_reopen(struct dgraft_driver *driver);
 /* Continues after the disk was full, if it has room again. */
-void dgraft_driver_come_back(struct dgraft_driver *driver);
+void dgraft_driver_resume(struct dgraft_driver *driver);
 
 /* driver_stop.c */
 
 /* Tells the core when the disk becomes short of space, and when it has enough again. */
-void dgraft_driver_watch_room(struct dgraft_driver *driver);
+void dgraft_driver_watch_space(struct dgraft_driver *driver);
 /* Stops taking part, because the disk failed, or because of another error after which this node's messages cannot be
  * trusted. It lasts until the node is started again; or, if only space is lacking, until there is some. */
 void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why);

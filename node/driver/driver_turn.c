@@ -63,10 +63,10 @@ static void begin_file_work(struct dgraft_driver *driver)
 }
 
 /* Steps the next `count` proposals, as far as *room lasts. */
-static void step_next_proposals(struct dgraft_driver *driver, uint32_t count, size_t *room)
+static void step_next_proposals(struct dgraft_driver *driver, uint32_t count, size_t *budget)
 {
     struct proposal_round round = {.left = count,
-                                   .room = *room,
+                                   .budget = *budget,
                                    .recorded = driver->recorder.flight != NULL,
                                    .applied = driver->applier.applied,
                                    .sessions = &driver->applier.sessions};
@@ -74,19 +74,19 @@ static void step_next_proposals(struct dgraft_driver *driver, uint32_t count, si
     while (dgraft_proposals_next_event(&driver->requests, &round, &event)) {
         dgraft_driver_step(driver, &event);
     }
-    *room = round.room;
+    *budget = round.budget;
 }
 
 /* Steps only proposals that wait now: an answer's callback may propose again, and this would never end. */
-static void step_proposals(struct dgraft_driver *driver, size_t *room)
+static void step_proposals(struct dgraft_driver *driver, size_t *budget)
 {
     const uint32_t waiting = dgraft_proposals_take_in(&driver->requests);
     const uint32_t ahead = dgraft_proposals_ahead(&driver->requests);
     if (ahead > 0) {
-        step_next_proposals(driver, ahead, room);
+        step_next_proposals(driver, ahead, budget);
         dgraft_sender_flush(&driver->sender);
     }
-    step_next_proposals(driver, waiting - ahead, room);
+    step_next_proposals(driver, waiting - ahead, budget);
 }
 
 static void step_changes(struct dgraft_driver *driver, struct dgraft_change *list)
@@ -97,11 +97,11 @@ static void step_changes(struct dgraft_driver *driver, struct dgraft_change *lis
     }
 }
 
-static void step_requests(struct dgraft_driver *driver, size_t *room)
+static void step_requests(struct dgraft_driver *driver, size_t *budget)
 {
     struct requests *requests = &driver->requests;
     struct dgraft_event event;
-    step_proposals(driver, room);
+    step_proposals(driver, budget);
     if (dgraft_reads_next_event(requests, &event)) {
         dgraft_driver_step(driver, &event);
     }
@@ -168,24 +168,24 @@ static void brief_turn(struct dgraft_driver *driver)
 
 static void whole_turn(struct dgraft_driver *driver)
 {
-    size_t room = PROPOSED_PER_TURN;
+    size_t budget = PROPOSED_PER_TURN;
     dgraft_driver_flight_turn(driver);
     dgraft_driver_complete_write(driver);
     dgraft_sender_flush(&driver->sender); /* a leader may wait for the acknowledgement */
     dgraft_driver_reopen(driver);
-    dgraft_driver_come_back(driver);
+    dgraft_driver_resume(driver);
     if (!dgraft_log_reserve_turn(&driver->log)) { /* there is no memory: the next turn tries again */
         evict(driver);
         dgraft_base_request_turn(&driver->base);
         return;
     }
-    dgraft_driver_watch_room(driver);
+    dgraft_driver_watch_space(driver);
     complete_file_work(driver);
     dgraft_peers_handshake(&driver->peers);
     dgraft_peers_probe_routes(&driver->peers);
     dgraft_driver_receive(driver);
     dgraft_sender_wake(&driver->sender);
-    step_requests(driver, &room);
+    step_requests(driver, &budget);
     wake(driver);
     /* Send what other nodes wait for before the checksums of this node's own records are computed, and entries are
      * applied. */
@@ -198,7 +198,7 @@ static void whole_turn(struct dgraft_driver *driver)
     dgraft_proposals_let_propose(&driver->requests, unanswered);
     if (dgraft_inbox_waits(&driver->requests)) {
         /* Programs often propose again when they are answered. */
-        step_proposals(driver, &room);
+        step_proposals(driver, &budget);
         dgraft_sender_flush(&driver->sender);
     }
     dgraft_driver_begin_write(driver);
@@ -234,12 +234,12 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
         return 0;
     }
     at = earlier(at, dgraft_log_wake_at(&driver->log));
-    at = earlier(at, driver->peers.acquaint.introduce_at_ns);
+    at = earlier(at, driver->peers.admission.handshake_at_ns);
     at = earlier(at, dgraft_requests_wake_at(&driver->requests));
     at = earlier(at, dgraft_applier_wake_at(&driver->applier));
     at = earlier(at, dgraft_snapshotter_wake_at(&driver->snapshotter));
     /* Not while files are being worked on: the end of that work wakes the loop, and until then nothing could be
      * done. */
-    const bool resumes = driver->room.come_back_at_ns != 0 && dgraft_driver_files_idle(driver);
-    return resumes ? earlier(at, driver->room.come_back_at_ns) : at;
+    const bool resumes = driver->stop.resume_at_ns != 0 && dgraft_driver_files_idle(driver);
+    return resumes ? earlier(at, driver->stop.resume_at_ns) : at;
 }

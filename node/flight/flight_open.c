@@ -64,17 +64,17 @@ static enum dgraft_status make(struct dgraft_flight *flight, struct dgraft_why *
 }
 
 /* Finds a name for a file that cannot be continued: FILE.old, then FILE.old2 and so on. The last one is used again. */
-static void name_old(const struct dgraft_flight *flight, char *old, size_t room)
+static void name_old(const struct dgraft_flight *flight, char *old, size_t capacity)
 {
     struct dgraft_fs *fs = flight->options.fs;
-    (void)snprintf(old, room, "%s.old", flight->path);
+    (void)snprintf(old, capacity, "%s.old", flight->path);
     for (int i = 2; i <= OLD_MAX; i++) {
         const int file = fs->ops->open(fs, old, DGRAFT_FS_READ);
         if (file < 0) {
             return;
         }
         (void)fs->ops->close(fs, file);
-        (void)snprintf(old, room, "%s.old%d", flight->path, i);
+        (void)snprintf(old, capacity, "%s.old%d", flight->path, i);
     }
 }
 
@@ -82,12 +82,12 @@ static void name_old(const struct dgraft_flight *flight, char *old, size_t room)
 static enum dgraft_status replace(struct dgraft_flight *flight, struct dgraft_why *why)
 {
     struct dgraft_fs *fs = flight->options.fs;
-    const size_t room = strlen(flight->path) + sizeof ".old9";
-    char *old = malloc(room);
+    const size_t capacity = strlen(flight->path) + sizeof ".old9";
+    char *old = malloc(capacity);
     if (old == NULL) {
         return refused(flight, why, "replace", ENOMEM);
     }
-    name_old(flight, old, room);
+    name_old(flight, old, capacity);
     (void)fs->ops->close(fs, flight->file);
     flight->file = -1;
     const int result = fs->ops->rename(fs, flight->path, old);

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static enum dgraft_status say_errno(const struct flight_reader *reader, int error, struct dgraft_why *why)
+static enum dgraft_status fail_errno(const struct flight_reader *reader, int error, struct dgraft_why *why)
 {
     (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s: %s", reader->path, strerror(error));
     if (error == ENOENT || error == ENOTDIR) {
@@ -21,7 +21,7 @@ static enum dgraft_status say_errno(const struct flight_reader *reader, int erro
     return error == ENOMEM ? DGRAFT_STATUS_NO_MEMORY : DGRAFT_STATUS_IO;
 }
 
-static enum dgraft_status say(const struct flight_reader *reader, enum dgraft_status status, struct dgraft_why *why)
+static enum dgraft_status fail(const struct flight_reader *reader, enum dgraft_status status, struct dgraft_why *why)
 {
     const char *text = status == DGRAFT_STATUS_FOREIGN ? "is no flight record of dgraft"
                        : status == DGRAFT_STATUS_TOO_NEW
@@ -57,7 +57,7 @@ static enum dgraft_status look(struct flight_reader *reader, struct dgraft_why *
         const int64_t got =
             dgraft_file_read_at(reader->fs, reader->file, bytes, sizeof bytes, flight_block_offset(header, i));
         if (got < 0) {
-            return say_errno(reader, (int)-got, why);
+            return fail_errno(reader, (int)-got, why);
         }
         if (got < (int64_t)sizeof bytes || nothing_in(bytes, sizeof bytes)) {
             reader->unreadable += got > 0 && got < (int64_t)sizeof bytes;
@@ -70,7 +70,7 @@ static enum dgraft_status look(struct flight_reader *reader, struct dgraft_why *
         }
         uint64_t *grown = realloc(reader->numbers, (reader->count + (size_t)1) * sizeof *grown);
         if (grown == NULL) {
-            return say_errno(reader, ENOMEM, why);
+            return fail_errno(reader, ENOMEM, why);
         }
         reader->numbers = grown;
         reader->numbers[reader->count++] = found.number;
@@ -88,19 +88,19 @@ enum dgraft_status dgraft_flight_reader_open(struct flight_reader *reader, struc
     *reader = (struct flight_reader){.fs = fs, .path = path};
     reader->file = fs->ops->open(fs, path, DGRAFT_FS_READ);
     if (reader->file < 0) {
-        return say_errno(reader, -reader->file, why);
+        return fail_errno(reader, -reader->file, why);
     }
     const int64_t got = dgraft_file_read_at(fs, reader->file, bytes, sizeof bytes, 0);
     if (got < 0) {
-        return say_errno(reader, (int)-got, why);
+        return fail_errno(reader, (int)-got, why);
     }
     enum dgraft_status status = dgraft_flight_header_decode(bytes, &reader->header);
     if (status != DGRAFT_OK) {
-        return say(reader, status, why);
+        return fail(reader, status, why);
     }
     reader->block = malloc(reader->header.block_bytes);
     if (reader->block == NULL) {
-        return say_errno(reader, ENOMEM, why);
+        return fail_errno(reader, ENOMEM, why);
     }
     return look(reader, why);
 }
@@ -112,7 +112,7 @@ enum dgraft_status dgraft_flight_reader_load(struct flight_reader *reader, uint3
     const int64_t got = dgraft_file_read_at(reader->fs, reader->file, reader->block, header->block_bytes,
                                             flight_block_offset(header, number));
     if (got < 0) {
-        return say_errno(reader, (int)-got, why);
+        return fail_errno(reader, (int)-got, why);
     }
     reader->block_bytes = (uint32_t)got;
     if (got < (int64_t)FLIGHT_BLOCK_HEADER_BYTES ||

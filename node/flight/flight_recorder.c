@@ -102,7 +102,7 @@ static void end_block(struct dgraft_flight *flight)
     flight->buffer = NULL;
 }
 
-static bool has_room(struct dgraft_flight *flight)
+static bool has_space(struct dgraft_flight *flight)
 {
     return atomic_load_explicit(&flight->begun, memory_order_relaxed) -
                atomic_load_explicit(&flight->done, memory_order_acquire) <
@@ -112,10 +112,10 @@ static bool has_room(struct dgraft_flight *flight)
 /* Begins a block with the core's current state. Returns false if all buffers are in use. */
 static bool begin_block(struct dgraft_flight *flight, const struct dgraft_core *core, dgraft_time_ns now_ns)
 {
-    if (!has_room(flight) && flight->options.write_through) {
+    if (!has_space(flight) && flight->options.write_through) {
         dgraft_flight_write(flight);
     }
-    if (!has_room(flight)) {
+    if (!has_space(flight)) {
         return false;
     }
     const uint64_t begun = atomic_load_explicit(&flight->begun, memory_order_relaxed);

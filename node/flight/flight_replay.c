@@ -35,7 +35,7 @@ static enum go_on stop_at(struct replay *replay, enum dgraft_flight_end end)
 }
 
 /* Allocates memory for a core with this configuration. */
-static bool make_room(struct replay *replay, const struct dgraft_config *config)
+static bool allocate_cores(struct replay *replay, const struct dgraft_config *config)
 {
     free(replay->core_memory);
     free(replay->image);
@@ -125,7 +125,7 @@ static enum go_on begin_stretch(struct replay *replay)
         return GO_ON;
     }
     replay->same_core = header->fingerprint == replay->fingerprint;
-    if (!make_room(replay, &header->config)) {
+    if (!allocate_cores(replay, &header->config)) {
         return NO_MEMORY_LEFT;
     }
     replay->actions = dgraft_actions_init(replay->actions_memory, &header->config);
@@ -159,7 +159,7 @@ static enum go_on compare_state(struct replay *replay)
     if (memcmp(replay->core_memory, replay->image, replay->core_bytes) == 0) {
         return GO_ON;
     }
-    dgraft_flight_tell_state(replay);
+    dgraft_flight_describe_state(replay);
     return stop_at(replay, DGRAFT_FLIGHT_DIFFERENCE);
 }
 
@@ -198,7 +198,7 @@ static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
     }
     const char *rule = dgraft_core_check(replay->core);
     if (rule != NULL) {
-        dgraft_flight_tell_rule(replay, rule);
+        dgraft_flight_describe_rule(replay, rule);
         return stop_at(replay, DGRAFT_FLIGHT_BROKEN);
     }
     return GO_ON;
@@ -207,10 +207,10 @@ static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
 static enum go_on compare_actions(struct replay *replay, const uint8_t *bytes, size_t size)
 {
     const uint8_t *end = bytes + size;
-    struct flight_told told = {0};
-    bytes = dgraft_flight_take(bytes, end, &told.status);
-    bytes = dgraft_flight_take(bytes, end, &told.count);
-    bytes = dgraft_flight_take(bytes, end, &told.kinds);
+    struct flight_recorded_actions recorded = {0};
+    bytes = dgraft_flight_take(bytes, end, &recorded.status);
+    bytes = dgraft_flight_take(bytes, end, &recorded.count);
+    bytes = dgraft_flight_take(bytes, end, &recorded.kinds);
     if (bytes == NULL || end - bytes != 4 || !replay->pending) {
         find(replay, DGRAFT_SEVERITY_DAMAGE, "what is recorded of the actions of event %llu is not as it should be",
              (unsigned long long)replay->number);
@@ -221,7 +221,7 @@ static enum go_on compare_actions(struct replay *replay, const uint8_t *bytes, s
     if (dgraft_get_u32(bytes) == (uint32_t)replay->chain) {
         return GO_ON;
     }
-    dgraft_flight_tell_actions(replay, &told);
+    dgraft_flight_describe_actions(replay, &recorded);
     return stop_at(replay, DGRAFT_FLIGHT_DIFFERENCE);
 }
 

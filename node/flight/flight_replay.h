@@ -35,15 +35,15 @@ struct replay {
 };
 
 /* The recorded results of a step. */
-struct flight_told {
+struct flight_recorded_actions {
     uint64_t status;
     uint64_t count;
     uint64_t kinds;
 };
 
-/* flight_tell.c: write the summary's text. */
-void dgraft_flight_tell_actions(struct replay *replay, const struct flight_told *told);
-void dgraft_flight_tell_state(struct replay *replay);
-void dgraft_flight_tell_rule(struct replay *replay, const char *rule);
+/* flight_describe.c: write the summary's text. */
+void dgraft_flight_describe_actions(struct replay *replay, const struct flight_recorded_actions *recorded);
+void dgraft_flight_describe_state(struct replay *replay);
+void dgraft_flight_describe_rule(struct replay *replay, const char *rule);
 
 #endif

@@ -74,7 +74,7 @@ static void hear_notice(void *context, const struct dgraft_action_notice *notice
     (void)pthread_mutex_unlock(&replica->lock);
 }
 
-static void hear_line(void *context, enum dgraft_log_level level, const char *text)
+static void hear_log(void *context, enum dgraft_log_level level, const char *text)
 {
     if (level == DGRAFT_LOG_ERROR || level == DGRAFT_LOG_WARNING) {
         dgraft_replica_log(context, "%s", text);
@@ -183,7 +183,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
                                                             .snapshot = saves ? machine_save : NULL,
                                                             .restore = saves ? machine_load : NULL},
                                                 .requests = {.context = replica, .request = dgraft_replica_serve},
-                                                .sink = {.context = replica, .log = hear_line},
+                                                .sink = {.context = replica, .log = hear_log},
                                                 .listener = {.context = replica, .notice = hear_notice},
                                                 .snapshot_log_bytes = saves ? SNAPSHOT_LOG_BYTES : 0,
                                                 .program = replica->program.program,
@@ -222,10 +222,10 @@ static bool open_with_key(struct dgraft_replica *replica, struct dgraft_why *why
 static void free_parts(struct dgraft_replica *replica)
 {
     dgraft_node_close(replica->node);
-    while (replica->free_lines != NULL) {
-        struct replica_line *line = replica->free_lines;
-        replica->free_lines = line->next;
-        dgraft_replica_line_close(line);
+    while (replica->free_connections != NULL) {
+        struct replica_connection *connection = replica->free_connections;
+        replica->free_connections = connection->next;
+        dgraft_replica_connection_close(connection);
     }
     explicit_bzero(&replica->key, sizeof replica->key);
     free((void *)(uintptr_t)replica->program.directory);

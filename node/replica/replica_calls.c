@@ -105,7 +105,7 @@ bool dgraft_replica_end_calls(struct dgraft_replica *replica)
     const bool first = !replica->closing;
     replica->closing = true;
     (void)pthread_cond_broadcast(&replica->changed);
-    dgraft_replica_lines_stop(replica);
+    dgraft_replica_connections_stop(replica);
     while (first ? replica->calls > 0 : !replica->closed) {
         (void)pthread_cond_wait(&replica->changed, &replica->lock);
     }

@@ -37,15 +37,15 @@ struct other {
 
 struct first {
     struct dgraft_replica *replica;
-    struct dgraft_transport *porch; /* the socket at which others can ask this member, until its node opens there */
-    struct node_loop *forks;        /* only for forks.h, so that children close the socket */
-    struct replica_line *line;
+    struct dgraft_transport *bootstrap; /* the socket at which others can ask this member, until its node opens there */
+    struct node_loop *forks;            /* only for forks.h, so that children close the socket */
+    struct replica_connection *connection;
     dgraft_time_ns deadline_ns;
     uint8_t who[REPLICA_WHO_BYTES];
     struct other others[DGRAFT_MEMBERS_MAX];
     uint32_t count;
-    uint64_t cluster;                  /* of those that are new and have a directory; 0: none has one */
-    char founders[REPLICA_LIST_BYTES]; /* its list, if it expects this member; otherwise empty */
+    uint64_t cluster;                 /* of those that are new and have a directory; 0: none has one */
+    char initial[REPLICA_LIST_BYTES]; /* its list, if it expects this member; otherwise empty */
 };
 
 static dgraft_time_ns deadline_of(const struct dgraft_replica *replica)
@@ -54,34 +54,34 @@ static dgraft_time_ns deadline_of(const struct dgraft_replica *replica)
     return dgraft_replica_now_ns() + (ms != 0 ? ms : FIRST_START_MS) * REPLICA_MS;
 }
 
-static bool porch_open(struct first *first, const struct dgraft_key *keys, struct dgraft_why *why)
+static bool bootstrap_open(struct first *first, const struct dgraft_key *keys, struct dgraft_why *why)
 {
     const struct dgraft_udp_options udp = {.listen = first->replica->program.listen};
     const struct dgraft_seal_options seal = {
         .side = DGRAFT_SIDE_SERVER, .key = keys, .other_key = keys != NULL ? &keys[1] : NULL};
     struct dgraft_transport *sealed = NULL;
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
-    if (dgraft_udp_open(&udp, &first->porch, why->text, sizeof why->text) != DGRAFT_OK) {
+    if (dgraft_udp_open(&udp, &first->bootstrap, why->text, sizeof why->text) != DGRAFT_OK) {
         return false;
     }
-    first->forks->udp = first->porch;
+    first->forks->udp = first->bootstrap;
     if (keys != NULL) {
-        const enum dgraft_status status = dgraft_sealed_open(first->porch, &seal, &sealed);
+        const enum dgraft_status status = dgraft_sealed_open(first->bootstrap, &seal, &sealed);
         if (status != DGRAFT_OK) {
             (void)dgraft_why_set(why, status, "datagrams cannot be sealed: %s", dgraft_status_text(status));
             return false;
         }
-        first->porch = sealed;
+        first->bootstrap = sealed;
     }
     dgraft_forks_add(first->forks);
     return true;
 }
 
-static void porch_close(struct first *first)
+static void bootstrap_close(struct first *first)
 {
     dgraft_forks_remove(first->forks);
-    if (first->porch != NULL) {
-        first->porch->ops->close(first->porch);
+    if (first->bootstrap != NULL) {
+        first->bootstrap->ops->close(first->bootstrap);
     }
 }
 
@@ -106,8 +106,8 @@ static void answer_who(const struct first *first, const struct dgraft_address *t
                                     {.iov_base = (void *)(uintptr_t)nothing, .iov_len = answer.payload_bytes}};
     const struct dgraft_outgoing outgoing = {
         .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
-    (void)first->porch->ops->send(first->porch, &outgoing);
-    first->porch->ops->flush(first->porch);
+    (void)first->bootstrap->ops->send(first->bootstrap, &outgoing);
+    first->bootstrap->ops->flush(first->bootstrap);
 }
 
 static void answer_others(const struct first *first)
@@ -115,7 +115,7 @@ static void answer_others(const struct first *first)
     struct dgraft_datagram batch[BATCH];
     size_t count;
     do {
-        count = first->porch->ops->receive(first->porch, batch, BATCH);
+        count = first->bootstrap->ops->receive(first->bootstrap, batch, BATCH);
         for (size_t i = 0; i < count; i++) {
             struct dgraft_frame frame;
             if (batch[i].refusal == DGRAFT_ACCEPT &&
@@ -130,25 +130,26 @@ static void answer_others(const struct first *first)
 
 /* Makes one try at a member of the program's list. This may wait for a name server. All tries at one member have the
  * same sequence, so that a late answer counts. */
-static enum replica_verdict try_listed(struct dgraft_replica *replica, struct replica_line *line,
+static enum replica_verdict try_listed(struct dgraft_replica *replica, struct replica_connection *connection,
                                        const struct dgraft_member *member, struct replica_ask *ask)
 {
     struct dgraft_address to;
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
     dgraft_address_normalize(member->address, address, sizeof address);
     ask->client = replica->id;
-    ask->sequence = line->sequence + member->id;
+    ask->sequence = connection->sequence + member->id;
     ask->member = member->id;
-    return dgraft_udp_resolve(address, &to, NULL, 0) == DGRAFT_OK ? dgraft_replica_try_there(replica, line, &to, ask)
-                                                                  : REPLICA_VERDICT_AGAIN;
+    return dgraft_udp_resolve(address, &to, NULL, 0) == DGRAFT_OK
+               ? dgraft_replica_try_there(replica, connection, &to, ask)
+               : REPLICA_VERDICT_AGAIN;
 }
 
 /* Asks a member that expects this one for its founders. Returns false if this member can only join. */
-static bool ask_founders(struct first *first, struct other *other, uint64_t cluster)
+static bool ask_initial_members(struct first *first, struct other *other, uint64_t cluster)
 {
-    struct dgraft_members founders;
-    struct replica_ask ask = {.kind = REPLICA_FOUNDERS, .wait_ns = ASK_NS, .deadline_ns = first->deadline_ns};
-    const enum replica_verdict verdict = try_listed(first->replica, first->line, other->member, &ask);
+    struct dgraft_members initial;
+    struct replica_ask ask = {.kind = REPLICA_INITIAL_MEMBERS, .wait_ns = ASK_NS, .deadline_ns = first->deadline_ns};
+    const enum replica_verdict verdict = try_listed(first->replica, first->connection, other->member, &ask);
     if (verdict == REPLICA_VERDICT_REFUSED) { /* it runs an older version */
         return false;
     }
@@ -156,11 +157,11 @@ static bool ask_founders(struct first *first, struct other *other, uint64_t clus
         return true; /* it is asked again */
     }
     const char *list = (const char *)ask.got;
-    if (dgraft_members_parse(list, &founders, NULL, 0) != DGRAFT_OK ||
-        dgraft_cluster_id(REPLICA_CLUSTER, &founders) != cluster) {
+    if (dgraft_members_parse(list, &initial, NULL, 0) != DGRAFT_OK ||
+        dgraft_cluster_id(REPLICA_CLUSTER, &initial) != cluster) {
         return false;
     }
-    (void)snprintf(first->founders, sizeof first->founders, "%s", list);
+    (void)snprintf(first->initial, sizeof first->initial, "%s", list);
     first->cluster = cluster;
     other->is_new = true;
     return true;
@@ -174,7 +175,7 @@ static bool ask_other(struct first *first, struct other *other, uint64_t *cluste
                               .size = sizeof first->who,
                               .wait_ns = ASK_NS,
                               .deadline_ns = first->deadline_ns};
-    const enum replica_verdict verdict = try_listed(first->replica, first->line, other->member, &ask);
+    const enum replica_verdict verdict = try_listed(first->replica, first->connection, other->member, &ask);
     if (verdict == REPLICA_VERDICT_AGAIN || verdict == REPLICA_VERDICT_REFUSED) {
         (void)snprintf(other->objection, sizeof other->objection, "%.400s",
                        ask.got_size > 0 ? (const char *)ask.got : "it was started with another list of members");
@@ -186,7 +187,7 @@ static bool ask_other(struct first *first, struct other *other, uint64_t *cluste
     *known = dgraft_get_u64(ask.got + 8);
     if (*cluster != 0 && *known == REPLICA_EXPECTED &&
         *cluster != dgraft_cluster_id(REPLICA_CLUSTER, first->replica->list)) {
-        return !ask_founders(first, other, *cluster);
+        return !ask_initial_members(first, other, *cluster);
     }
     other->is_new = *cluster == 0 || *known == REPLICA_UNSURE;
     first->cluster = *known == REPLICA_UNSURE ? *cluster : first->cluster;
@@ -226,7 +227,7 @@ static bool enter(const struct first *first, uint64_t cluster, uint64_t known, c
     return dgraft_node_format_joiner(directory, REPLICA_CLUSTER, cluster, replica->id, why) == DGRAFT_OK;
 }
 
-static void say_missing(const struct first *first, const struct other *other, struct dgraft_why *why)
+static void explain_missing(const struct first *first, const struct other *other, struct dgraft_why *why)
 {
     if (other->objection[0] != 0) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
@@ -256,7 +257,7 @@ static bool ask_around(struct first *first, const char *members, struct dgraft_w
                 return enter(first, cluster, known, members, why);
             }
         }
-        say_missing(first, lacks, why);
+        explain_missing(first, lacks, why);
         if (dgraft_replica_now_ns() > first->deadline_ns) {
             return false;
         }
@@ -266,11 +267,11 @@ static bool ask_around(struct first *first, const char *members, struct dgraft_w
         }
     }
     answer_others(first);
-    if (first->cluster != 0 && first->founders[0] == 0) {
+    if (first->cluster != 0 && first->initial[0] == 0) {
         return enter(first, first->cluster, REPLICA_UNSURE, members, why);
     }
     return dgraft_node_format(first->replica->program.directory, REPLICA_CLUSTER, first->replica->id,
-                              first->founders[0] != 0 ? first->founders : members, why) == DGRAFT_OK;
+                              first->initial[0] != 0 ? first->initial : members, why) == DGRAFT_OK;
 }
 
 bool dgraft_replica_first_start(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why)
@@ -291,18 +292,18 @@ bool dgraft_replica_first_start(struct dgraft_replica *replica, const struct dgr
             first.others[first.count++].member = &replica->list->items[i];
         }
     }
-    first.line = dgraft_replica_line_new();
+    first.connection = dgraft_replica_connection_new();
     first.forks = calloc(1, sizeof *first.forks);
-    if (first.line == NULL || first.forks == NULL) {
-        free(first.line);
+    if (first.connection == NULL || first.forks == NULL) {
+        free(first.connection);
         free(first.forks);
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return false;
     }
-    const bool made = porch_open(&first, keys, why) && ask_around(&first, members, why);
-    porch_close(&first);
+    const bool made = bootstrap_open(&first, keys, why) && ask_around(&first, members, why);
+    bootstrap_close(&first);
     free(first.forks);
-    dgraft_replica_line_close(first.line);
+    dgraft_replica_connection_close(first.connection);
     return made;
 }
 
@@ -310,19 +311,19 @@ bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why)
 {
     const struct timespec pause = {.tv_nsec = 50000000};
     const dgraft_time_ns deadline_ns = deadline_of(replica);
-    struct replica_line *line = dgraft_replica_line_new();
+    struct replica_connection *connection = dgraft_replica_connection_new();
     bool joined = false;
     (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                          "no member takes member %u in: most of the old members must run, with the new list",
                          replica->id);
-    while (line != NULL && !joined && dgraft_replica_now_ns() < deadline_ns) {
+    while (connection != NULL && !joined && dgraft_replica_now_ns() < deadline_ns) {
         for (uint32_t i = 0; i < replica->list->count && !joined; i++) {
             const struct dgraft_member *other = &replica->list->items[i];
             struct replica_ask ask = {.kind = REPLICA_JOIN, .deadline_ns = deadline_ns};
             if (other->id == replica->id) {
                 continue;
             }
-            const enum replica_verdict verdict = try_listed(replica, line, other, &ask);
+            const enum replica_verdict verdict = try_listed(replica, connection, other, &ask);
             joined = verdict == REPLICA_VERDICT_DONE;
             if (!joined && verdict != REPLICA_VERDICT_SILENT && ask.got_size > 0) {
                 (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "member %u at %s does not take member %u in: %s",
@@ -331,8 +332,8 @@ bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why)
         }
         (void)nanosleep(&pause, NULL);
     }
-    if (line != NULL) {
-        dgraft_replica_line_close(line);
+    if (connection != NULL) {
+        dgraft_replica_connection_close(connection);
     }
     return joined;
 }

@@ -56,11 +56,11 @@ static void here_end(struct here *here, enum replica_verdict verdict)
 }
 
 /* What becomes of a request that has not ended in time. */
-enum here_late { HERE_LEAVE = 1, HERE_KEEP = 2 };
+enum here_timeout { HERE_LEAVE = 1, HERE_KEEP = 2 };
 
 /* Waits for the end, for a deadline, or for the replica to close. Returns false in the last two cases: `here` then
  * belongs to the node, unless it is kept. */
-static bool here_wait(struct here *here, dgraft_time_ns deadline_ns, enum here_late late)
+static bool here_wait(struct here *here, dgraft_time_ns deadline_ns, enum here_timeout on_timeout)
 {
     struct dgraft_replica *replica = here->replica;
     dgraft_time_ns now_ns = dgraft_replica_now_ns();
@@ -72,19 +72,19 @@ static bool here_wait(struct here *here, dgraft_time_ns deadline_ns, enum here_l
         now_ns = dgraft_replica_now_ns();
     }
     const bool ended = here->ended;
-    here->left = !ended && late == HERE_LEAVE;
+    here->left = !ended && on_timeout == HERE_LEAVE;
     (void)pthread_mutex_unlock(&replica->lock);
     return ended;
 }
 
-static void proposal_answered(void *context, const struct dgraft_proposal_answer *said)
+static void proposal_answered(void *context, const struct dgraft_proposal_answer *reply)
 {
     struct here *here = context;
-    here->index = said->position.index;
-    if (said->remembered != NULL) {
-        here->result = *said->remembered;
+    here->index = reply->position.index;
+    if (reply->remembered != NULL) {
+        here->result = *reply->remembered;
     }
-    switch (said->fate) {
+    switch (reply->fate) {
     case DGRAFT_PROPOSAL_COMMITTED:
         here_end(here, REPLICA_VERDICT_DONE);
         return;
@@ -130,17 +130,17 @@ static struct here *here_begin(struct dgraft_replica *replica, const struct repl
     return here;
 }
 
-enum replica_verdict dgraft_replica_try_here(struct dgraft_replica *replica, struct replica_line *line,
+enum replica_verdict dgraft_replica_try_here(struct dgraft_replica *replica, struct replica_connection *connection,
                                              struct replica_ask *ask)
 {
     const bool opens = ask->kind == REPLICA_SESSION;
-    struct here *here = opens && line->opening != NULL ? line->opening : here_begin(replica, ask);
+    struct here *here = opens && connection->opening != NULL ? connection->opening : here_begin(replica, ask);
     if (here == NULL) {
         return REPLICA_VERDICT_AGAIN;
     }
     const bool ended = here_wait(here, ask->deadline_ns, opens ? HERE_KEEP : HERE_LEAVE);
     if (opens) {
-        line->opening = ended ? NULL : here;
+        connection->opening = ended ? NULL : here;
     }
     if (!ended) {
         return REPLICA_VERDICT_SILENT;

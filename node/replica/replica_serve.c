@@ -10,8 +10,8 @@
 
 /* The position of the founders' list, with which each log begins. It is never superseded. The first election has a
  * later term. */
-#define FOUNDERS_INDEX 1u
-#define FOUNDERS_TERM  1u
+#define INITIAL_INDEX 1u
+#define INITIAL_TERM  1u
 
 /* A request of another member that is being carried out. */
 struct served {
@@ -63,15 +63,15 @@ static void served_end(struct served *served, enum dgraft_client_result result)
     free(served);
 }
 
-static void proposal_answered(void *context, const struct dgraft_proposal_answer *said)
+static void proposal_answered(void *context, const struct dgraft_proposal_answer *reply)
 {
     struct served *served = context;
-    switch (said->fate) {
+    switch (reply->fate) {
     case DGRAFT_PROPOSAL_COMMITTED:
-        served->answer.index = said->position.index;
-        if (said->remembered != NULL) {
-            served->answer.payload = said->remembered->bytes;
-            served->answer.payload_bytes = said->remembered->size;
+        served->answer.index = reply->position.index;
+        if (reply->remembered != NULL) {
+            served->answer.payload = reply->remembered->bytes;
+            served->answer.payload_bytes = reply->remembered->size;
         }
         served_end(served, DGRAFT_CLIENT_OK);
         return;
@@ -112,13 +112,13 @@ static void propose(struct dgraft_driver *driver, const struct dgraft_request *r
     }
 }
 
-static void change_answered(void *context, const struct dgraft_change_answer *said)
+static void change_answered(void *context, const struct dgraft_change_answer *reply)
 {
     struct served *served = context;
-    const char *why = said->why != NULL ? said->why : "";
+    const char *why = reply->why != NULL ? reply->why : "";
     served->answer.payload = (const uint8_t *)why;
     served->answer.payload_bytes = (uint32_t)strlen(why);
-    served_end(served, said->fate == DGRAFT_PROPOSAL_COMMITTED ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_NOT_LEADER);
+    served_end(served, reply->fate == DGRAFT_PROPOSAL_COMMITTED ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_NOT_LEADER);
 }
 
 /* Returns whether this member has neither voted in an election nor any entry after the founders' list. */
@@ -126,7 +126,7 @@ static bool never_led(const struct dgraft_driver *driver)
 {
     struct dgraft_driver_status status;
     dgraft_driver_status(driver, &status);
-    return status.core.term == FOUNDERS_TERM && status.core.last.index == FOUNDERS_INDEX;
+    return status.core.term == INITIAL_TERM && status.core.last.index == INITIAL_INDEX;
 }
 
 /* Adds a member that is also in this member's list. */
@@ -177,11 +177,11 @@ static void add(const struct dgraft_replica *replica, struct dgraft_driver *driv
 }
 
 /* Answers whether there is a cluster, and whether it knows the disk of the member that asks. */
-static void tell(const struct dgraft_replica *replica, struct dgraft_driver *driver,
-                 const struct dgraft_request *request)
+static void answer_who(const struct dgraft_replica *replica, struct dgraft_driver *driver,
+                       const struct dgraft_request *request)
 {
     struct dgraft_driver_status status;
-    uint8_t said[REPLICA_KNOWN_BYTES];
+    uint8_t reply[REPLICA_KNOWN_BYTES];
     struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_OK);
     if (request->request.payload_bytes != REPLICA_WHO_BYTES ||
         dgraft_get_u64(request->request.payload) != replica->list_sum) {
@@ -191,28 +191,28 @@ static void tell(const struct dgraft_replica *replica, struct dgraft_driver *dri
     }
     dgraft_driver_status(driver, &status);
     const struct dgraft_member *member = dgraft_members_find(&status.members, (dgraft_node_id)request->request.client);
-    dgraft_put_u64(said, status.identity.cluster);
-    dgraft_put_u64(said + 8, status.members.count == 0 ? REPLICA_UNSURE
-                             : member == NULL          ? REPLICA_STRANGER
-                             : member->store == 0      ? REPLICA_EXPECTED
-                                                       : REPLICA_HAD_DISK);
-    answer.payload = said;
-    answer.payload_bytes = sizeof said;
+    dgraft_put_u64(reply, status.identity.cluster);
+    dgraft_put_u64(reply + 8, status.members.count == 0 ? REPLICA_UNSURE
+                              : member == NULL          ? REPLICA_NOT_MEMBER
+                              : member->store == 0      ? REPLICA_EXPECTED
+                                                        : REPLICA_HAD_DISK);
+    answer.payload = reply;
+    answer.payload_bytes = sizeof reply;
     dgraft_driver_answer(driver, &request->source, &answer);
 }
 
 /* Answers with the founders' list if there has been no leader yet, as far as this member knows. Otherwise the answer is
  * empty: the member that asks may have had another disk, which voted or acknowledged entries. */
-static void tell_founders(struct dgraft_driver *driver, const struct dgraft_request *request)
+static void answer_initial_members(struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     char list[REPLICA_LIST_BYTES] = "";
     size_t used = 0;
-    struct dgraft_members founders;
+    struct dgraft_members initial;
     struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_OK);
-    if (never_led(driver) && dgraft_driver_read_members(driver, FOUNDERS_INDEX, &founders)) {
-        for (uint32_t i = 0; i < founders.count; i++) {
-            used += (size_t)snprintf(list + used, sizeof list - used, "%s%u=%s", i > 0 ? "," : "", founders.items[i].id,
-                                     founders.items[i].address);
+    if (never_led(driver) && dgraft_driver_read_members(driver, INITIAL_INDEX, &initial)) {
+        for (uint32_t i = 0; i < initial.count; i++) {
+            used += (size_t)snprintf(list + used, sizeof list - used, "%s%u=%s", i > 0 ? "," : "", initial.items[i].id,
+                                     initial.items[i].address);
         }
     }
     answer_text(driver, &request->source, &answer, list);
@@ -224,10 +224,10 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
     struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_REFUSED);
     switch (request->request.kind) {
     case REPLICA_WHO:
-        tell(replica, driver, request);
+        answer_who(replica, driver, request);
         return;
-    case REPLICA_FOUNDERS:
-        tell_founders(driver, request);
+    case REPLICA_INITIAL_MEMBERS:
+        answer_initial_members(driver, request);
         return;
     case REPLICA_JOIN:
         add(replica, driver, request);

@@ -7,8 +7,8 @@
  *   replica_first.c   the first start: is this a new cluster, or one to join?
  *   replica_submit.c  a command from its submission to its result, with as many tries as necessary
  *   replica_here.c    one try at this node; reads
- *   replica_line.c    one try at another member, by datagrams
- *   replica_lines.c   which call uses which line
+ *   replica_connection.c    one try at another member, by datagrams
+ *   replica_connection_pool.c   which call uses which line
  *   replica_serve.c   requests of other members to this one
  *   replica_status.c  whether commands can be done, and what prevents it */
 #ifndef REPLICA_STATE_H
@@ -30,7 +30,7 @@
 #define REPLICA_SESSION_NS (3600 * 1000 * REPLICA_MS)
 
 /* How many calls can submit at a time, each with a session. The state holds 4,096 sessions, for at most 16 members. */
-#define REPLICA_LINES_MAX 256u
+#define REPLICA_CONNECTIONS_MAX 256u
 
 #define REPLICA_MARKS 3u
 
@@ -39,11 +39,11 @@
 
 /* Requests between members: `kind` of a client's request. They differ from raftd's, in case an address is wrong. */
 enum replica_kind {
-    REPLICA_WHO = 0x64670001,     /* before a first start: is there a cluster, and does it know the sender? */
-    REPLICA_JOIN = 0x64670002,    /* add the sender as a member */
-    REPLICA_SESSION = 0x64670003, /* open a session */
-    REPLICA_COMMAND = 0x64670004, /* client and sequence are those of a session */
-    REPLICA_FOUNDERS = 0x64670005 /* with which members was a cluster founded that has not begun yet? */
+    REPLICA_WHO = 0x64670001,            /* before a first start: is there a cluster, and does it know the sender? */
+    REPLICA_JOIN = 0x64670002,           /* add the sender as a member */
+    REPLICA_SESSION = 0x64670003,        /* open a session */
+    REPLICA_COMMAND = 0x64670004,        /* client and sequence are those of a session */
+    REPLICA_INITIAL_MEMBERS = 0x64670005 /* with which members was a cluster founded that has not begun yet? */
 };
 
 /* The result of one try. */
@@ -59,8 +59,8 @@ enum replica_verdict {
 struct here;
 
 /* A connection to other members: a socket, and a session for consecutive commands. One call uses it at a time. */
-struct replica_line {
-    struct replica_line *next;
+struct replica_connection {
+    struct replica_connection *next;
     struct dgraft_transport *transport; /* NULL until another member is asked */
     struct dgraft_fragments *fragments;
     uint64_t session;  /* 0: no session is open */
@@ -123,8 +123,8 @@ struct dgraft_replica {
     unsigned forks;                  /* belongs to replica_calls.c */
     struct dgraft_transfer transfer; /* of the leadership, when the replica closes */
     bool handing_over;
-    struct replica_line *free_lines;
-    unsigned lines;                 /* how many there are, free or not */
+    struct replica_connection *free_connections;
+    unsigned connections;           /* how many there are, free or not */
     struct replica_waiter *waiters; /* calls that wait for a line, from the oldest */
     struct replica_waiter *newest_waiter;
 };
@@ -177,7 +177,7 @@ bool dgraft_replica_first_start(struct dgraft_replica *replica, const struct dgr
 bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why);
 
 /* Makes one try at this node. If a session is not open in time, the line's next request for one gets it. */
-enum replica_verdict dgraft_replica_try_here(struct dgraft_replica *replica, struct replica_line *line,
+enum replica_verdict dgraft_replica_try_here(struct dgraft_replica *replica, struct replica_connection *connection,
                                              struct replica_ask *ask);
 
 /* Frees `opening` of a line, after the node has closed. */
@@ -188,23 +188,23 @@ enum replica_verdict dgraft_replica_look_here(struct dgraft_replica *replica, vo
                                               void *argument, dgraft_time_ns deadline_ns);
 
 /* Makes one try at another member. It ends early if the replica closes. */
-enum replica_verdict dgraft_replica_try_there(struct dgraft_replica *replica, struct replica_line *line,
+enum replica_verdict dgraft_replica_try_there(struct dgraft_replica *replica, struct replica_connection *connection,
                                               const struct dgraft_address *to, struct replica_ask *ask);
 
 /* Makes a line. Returns NULL if there is no memory, or no random number. */
-struct replica_line *dgraft_replica_line_new(void);
+struct replica_connection *dgraft_replica_connection_new(void);
 
 /* Closes a line's socket. The next try opens another one. */
-void dgraft_replica_line_hang_up(struct replica_line *line);
-void dgraft_replica_line_close(struct replica_line *line);
+void dgraft_replica_connection_close_socket(struct replica_connection *connection);
+void dgraft_replica_connection_close(struct replica_connection *connection);
 
 /* Takes a line, which must be given back. Waits if all are in use. Returns NULL if none was free until the deadline, or
  * if the replica closes. */
-struct replica_line *dgraft_replica_line_take(struct dgraft_replica *replica, dgraft_time_ns deadline_ns);
-void dgraft_replica_line_give(struct dgraft_replica *replica, struct replica_line *line);
+struct replica_connection *dgraft_replica_connection_take(struct dgraft_replica *replica, dgraft_time_ns deadline_ns);
+void dgraft_replica_connection_give(struct dgraft_replica *replica, struct replica_connection *connection);
 
 /* Ends the waiting for lines, because the replica closes. Called with the lock held. */
-void dgraft_replica_lines_stop(struct dgraft_replica *replica);
+void dgraft_replica_connections_stop(struct dgraft_replica *replica);
 
 /* Hands over leadership, if this member leads and another one can: the others then need no election timeout. Takes an
  * election timeout at most. Called with the lock held. */
@@ -222,7 +222,7 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
 /* A WHO request contains the checksum of the sender's list. The answer has the cluster's number, and one of these
  * values. */
 enum replica_known {
-    REPLICA_STRANGER = 0,
+    REPLICA_NOT_MEMBER = 0,
     REPLICA_EXPECTED = 1,
     REPLICA_HAD_DISK = 2,
     REPLICA_UNSURE = 3 /* the member that answers has not been told who the members are */

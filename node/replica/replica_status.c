@@ -33,7 +33,7 @@ static bool lags(struct dgraft_replica *replica, dgraft_index applied, dgraft_ti
 }
 
 /* Says if the program's functions keep commands waiting. Returns false if they do not. */
-static bool describe_pace(struct dgraft_replica *replica, dgraft_index applied, struct dgraft_replica_status *status)
+static bool describe_lag(struct dgraft_replica *replica, dgraft_index applied, struct dgraft_replica_status *status)
 {
     const dgraft_time_ns entered_at_ns = atomic_load(&replica->entered_at_ns);
     const dgraft_time_ns now_ns = dgraft_replica_now_ns();
@@ -81,7 +81,7 @@ void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_repli
             "the other members have not accepted this one yet: most of them must run, with a list of members "
             "that has this member's address");
     } else {
-        status->healthy = !describe_pace(replica, node.core.applied, status);
+        status->healthy = !describe_lag(replica, node.core.applied, status);
     }
 }
 

@@ -63,14 +63,14 @@ static bool find_leader(struct dgraft_replica *replica, dgraft_node_id leader, c
     return found;
 }
 
-static enum replica_verdict try_leader(struct dgraft_replica *replica, struct replica_line *line,
+static enum replica_verdict try_leader(struct dgraft_replica *replica, struct replica_connection *connection,
                                        struct replica_ask *ask)
 {
     struct dgraft_address to;
     bool ended = false;
     const dgraft_node_id leader = atomic_load(&replica->leader);
     if (leader == replica->id) {
-        return dgraft_replica_try_here(replica, line, ask);
+        return dgraft_replica_try_here(replica, connection, ask);
     }
     if (leader == 0 || !find_leader(replica, leader, ask, &to, &ended)) {
         return REPLICA_VERDICT_AGAIN;
@@ -78,7 +78,7 @@ static enum replica_verdict try_leader(struct dgraft_replica *replica, struct re
     if (ended && !ask->maybe_done) {
         return REPLICA_VERDICT_NO_SESSION; /* once the command is sent, it can no longer move to another session */
     }
-    return dgraft_replica_try_there(replica, line, &to, ask);
+    return dgraft_replica_try_there(replica, connection, &to, ask);
 }
 
 /* Waits a little, or less if another member becomes the leader. Returns false if there is no time left. */
@@ -97,13 +97,13 @@ static bool pause_before_retry(struct dgraft_replica *replica, dgraft_time_ns *p
 }
 
 /* Tries until the request is done or refused, or the time is up. */
-static enum replica_verdict carry_out(struct dgraft_replica *replica, struct replica_line *line,
+static enum replica_verdict carry_out(struct dgraft_replica *replica, struct replica_connection *connection,
                                       struct replica_ask *ask)
 {
     dgraft_time_ns pause_ns = PAUSE_FIRST_NS;
     enum replica_verdict verdict;
     do {
-        verdict = try_leader(replica, line, ask);
+        verdict = try_leader(replica, connection, ask);
         ask->maybe_done = ask->maybe_done || verdict == REPLICA_VERDICT_SILENT;
     } while ((verdict == REPLICA_VERDICT_AGAIN || verdict == REPLICA_VERDICT_SILENT) &&
              pause_before_retry(replica, &pause_ns, ask->deadline_ns));
@@ -111,8 +111,9 @@ static enum replica_verdict carry_out(struct dgraft_replica *replica, struct rep
 }
 
 /* Ends a call whose time was up, or which was interrupted by closing. `line` is NULL if it had none. */
-static enum dgraft_replica_end end_late(struct dgraft_replica *replica, const struct replica_line *line,
-                                        struct dgraft_replica_result *result, bool maybe)
+static enum dgraft_replica_end end_timed_out(struct dgraft_replica *replica,
+                                             const struct replica_connection *connection,
+                                             struct dgraft_replica_result *result, bool maybe)
 {
     const enum dgraft_replica_end how = maybe ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
     const char *rest = maybe ? "; the command may have been done: dgraft_replica_retry finds out" : "";
@@ -125,8 +126,8 @@ static enum dgraft_replica_end end_late(struct dgraft_replica *replica, const st
                    maybe ? "; the command may have been done" : "");
     }
     dgraft_replica_describe(replica, &status);
-    if (status.healthy && line != NULL && line->obstacle[0] != 0) {
-        return end(result, how, "not done in time: %s%s", line->obstacle, rest);
+    if (status.healthy && connection != NULL && connection->obstacle[0] != 0) {
+        return end(result, how, "not done in time: %s%s", connection->obstacle, rest);
     }
     if (!status.healthy) {
         return end(result, how, "not done in time: %.300s%s", status.why, rest);
@@ -136,7 +137,7 @@ static enum dgraft_replica_end end_late(struct dgraft_replica *replica, const st
 }
 
 /* Ends a command: the result gets the bytes that apply returned, or a sentence. */
-static enum dgraft_replica_end end_command(struct dgraft_replica *replica, const struct replica_line *line,
+static enum dgraft_replica_end end_command(struct dgraft_replica *replica, const struct replica_connection *connection,
                                            const struct replica_ask *ask, enum replica_verdict verdict,
                                            struct dgraft_replica_result *result)
 {
@@ -158,56 +159,57 @@ static enum dgraft_replica_end end_command(struct dgraft_replica *replica, const
     case REPLICA_VERDICT_SILENT:
         break;
     }
-    return end_late(replica, line, result, ask->maybe_done);
+    return end_timed_out(replica, connection, result, ask->maybe_done);
 }
 
 /* Returns whether the line's session will last long enough, has a sequence left, and still remembers a command whose
  * end is unknown if it gets one more. */
-static bool session_usable(const struct replica_line *line)
+static bool session_usable(const struct replica_connection *connection)
 {
-    return line->session != 0 && dgraft_replica_now_ns() - line->used_at_ns < REPLICA_SESSION_NS / 2 &&
-           dgraft_session_token(line->sequence + 1) == line->token &&
-           (line->unsure == 0 || line->sequence + 1 - line->unsure < SESSION_WINDOW);
+    return connection->session != 0 && dgraft_replica_now_ns() - connection->used_at_ns < REPLICA_SESSION_NS / 2 &&
+           dgraft_session_token(connection->sequence + 1) == connection->token &&
+           (connection->unsure == 0 || connection->sequence + 1 - connection->unsure < SESSION_WINDOW);
 }
 
 /* Opens a session, unless the line has a usable one. */
-static bool session_open(struct dgraft_replica *replica, struct replica_line *line, dgraft_time_ns deadline_ns)
+static bool session_open(struct dgraft_replica *replica, struct replica_connection *connection,
+                         dgraft_time_ns deadline_ns)
 {
     struct replica_ask ask = {.kind = REPLICA_SESSION, .client = replica->id, .deadline_ns = deadline_ns};
-    if (session_usable(line)) {
+    if (session_usable(connection)) {
         return true;
     }
     /* If this fails, the next request has the same sequence, and a late answer to this one counts. */
-    ask.sequence = dgraft_session_next_block(line->sequence);
-    if (carry_out(replica, line, &ask) != REPLICA_VERDICT_DONE) {
+    ask.sequence = dgraft_session_next_block(connection->sequence);
+    if (carry_out(replica, connection, &ask) != REPLICA_VERDICT_DONE) {
         return false;
     }
-    line->sequence = ask.sequence;
-    line->token = dgraft_session_token(ask.sequence);
-    line->session = ask.index;
-    line->unsure = 0;
+    connection->sequence = ask.sequence;
+    connection->token = dgraft_session_token(ask.sequence);
+    connection->session = ask.index;
+    connection->unsure = 0;
     return true;
 }
 
 /* Submits a command in the line's session. A session that has ended is replaced, unless the command may have been done
  * in it. */
-static enum dgraft_replica_end submit(struct dgraft_replica *replica, struct replica_line *line,
+static enum dgraft_replica_end submit(struct dgraft_replica *replica, struct replica_connection *connection,
                                       struct replica_ask *ask, struct dgraft_replica_result *result)
 {
     enum replica_verdict verdict = REPLICA_VERDICT_NO_SESSION;
     while (verdict == REPLICA_VERDICT_NO_SESSION && !ask->maybe_done) {
-        if (!session_open(replica, line, ask->deadline_ns)) {
-            return end_late(replica, line, result, false);
+        if (!session_open(replica, connection, ask->deadline_ns)) {
+            return end_timed_out(replica, connection, result, false);
         }
-        ask->client = line->session;
-        ask->sequence = ++line->sequence;
-        line->used_at_ns = dgraft_replica_now_ns();
-        verdict = carry_out(replica, line, ask);
-        line->session = verdict == REPLICA_VERDICT_NO_SESSION ? 0 : line->session;
+        ask->client = connection->session;
+        ask->sequence = ++connection->sequence;
+        connection->used_at_ns = dgraft_replica_now_ns();
+        verdict = carry_out(replica, connection, ask);
+        connection->session = verdict == REPLICA_VERDICT_NO_SESSION ? 0 : connection->session;
     }
-    const enum dgraft_replica_end how = end_command(replica, line, ask, verdict, result);
+    const enum dgraft_replica_end how = end_command(replica, connection, ask, verdict, result);
     if (how == DGRAFT_REPLICA_UNKNOWN) {
-        line->unsure = line->unsure != 0 ? line->unsure : ask->sequence;
+        connection->unsure = connection->unsure != 0 ? connection->unsure : ask->sequence;
         result->session = ask->client;
         result->sequence = ask->sequence;
     }
@@ -231,12 +233,12 @@ enum dgraft_replica_end dgraft_replica_submit(struct dgraft_replica *replica, co
         return DGRAFT_REPLICA_NOT_DONE;
     }
     enum dgraft_replica_end how;
-    struct replica_line *line = dgraft_replica_line_take(replica, ask.deadline_ns);
-    if (line != NULL) {
-        how = submit(replica, line, &ask, result);
-        dgraft_replica_line_give(replica, line);
+    struct replica_connection *connection = dgraft_replica_connection_take(replica, ask.deadline_ns);
+    if (connection != NULL) {
+        how = submit(replica, connection, &ask, result);
+        dgraft_replica_connection_give(replica, connection);
     } else {
-        how = end_late(replica, NULL, result, false);
+        how = end_timed_out(replica, NULL, result, false);
     }
     dgraft_replica_leave(replica);
     return how;
@@ -260,15 +262,15 @@ enum dgraft_replica_end dgraft_replica_retry(struct dgraft_replica *replica, con
         return DGRAFT_REPLICA_GIVEN_UP;
     }
     enum dgraft_replica_end how;
-    struct replica_line *line = dgraft_replica_line_take(replica, ask.deadline_ns);
-    if (line != NULL) {
-        const enum replica_verdict verdict = carry_out(replica, line, &ask);
-        how = end_command(replica, line, &ask, verdict, result);
+    struct replica_connection *connection = dgraft_replica_connection_take(replica, ask.deadline_ns);
+    if (connection != NULL) {
+        const enum replica_verdict verdict = carry_out(replica, connection, &ask);
+        how = end_command(replica, connection, &ask, verdict, result);
         result->session = how == DGRAFT_REPLICA_UNKNOWN ? result->session : 0;
         how = verdict == REPLICA_VERDICT_NO_SESSION ? DGRAFT_REPLICA_GIVEN_UP : how;
-        dgraft_replica_line_give(replica, line);
+        dgraft_replica_connection_give(replica, connection);
     } else {
-        how = end_late(replica, NULL, result, true);
+        how = end_timed_out(replica, NULL, result, true);
     }
     dgraft_replica_leave(replica);
     return how;
@@ -290,7 +292,7 @@ enum dgraft_replica_end dgraft_replica_read(struct dgraft_replica *replica, void
         verdict = dgraft_replica_look_here(replica, look, argument, deadline_ns);
     } while (verdict == REPLICA_VERDICT_AGAIN && pause_before_retry(replica, &pause_ns, deadline_ns));
     const enum dgraft_replica_end how =
-        verdict == REPLICA_VERDICT_DONE ? DGRAFT_REPLICA_DONE : end_late(replica, NULL, result, false);
+        verdict == REPLICA_VERDICT_DONE ? DGRAFT_REPLICA_DONE : end_timed_out(replica, NULL, result, false);
     dgraft_replica_leave(replica);
     return how;
 }

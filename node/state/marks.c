@@ -66,7 +66,7 @@ uint64_t dgraft_origin_decode(const uint8_t *bytes, size_t size)
     return valid ? dgraft_get_u64(bytes + HEAD_BYTES) : 0;
 }
 
-static enum dgraft_status say_failed(const char *verb, const char *path, int error, struct dgraft_why *why)
+static enum dgraft_status fail_io(const char *verb, const char *path, int error, struct dgraft_why *why)
 {
     enum dgraft_status status = DGRAFT_STATUS_IO;
     const char *remedy = error == EMFILE ? DGRAFT_ADVICE_FILES : "check the path and the disk";
@@ -95,7 +95,7 @@ static enum dgraft_status read_mark(struct dgraft_fs *fs, const char *directory,
     const int64_t got = dgraft_file_read(fs, path, bytes, DGRAFT_MARK_BYTES_MAX, 0);
     *size = got > 0 ? (size_t)got : 0;
     const bool missing = got == -ENOENT || got == -ENOTDIR || got == -ENAMETOOLONG;
-    return got >= 0 || missing ? DGRAFT_OK : say_failed("read", path, (int)-got, why);
+    return got >= 0 || missing ? DGRAFT_OK : fail_io("read", path, (int)-got, why);
 }
 
 /* Returns 0 or a negative errno. */
@@ -128,7 +128,7 @@ static enum dgraft_status write_mark(struct dgraft_fs *fs, const char *directory
         (void)fs->ops->close(fs, file);
     }
     result = result < 0 ? result : fs->ops->sync_directory(fs, directory);
-    return result < 0 ? say_failed("write", path, -result, why) : DGRAFT_OK;
+    return result < 0 ? fail_io("write", path, -result, why) : DGRAFT_OK;
 }
 
 enum dgraft_status dgraft_program_read(struct dgraft_fs *fs, const char *directory, struct dgraft_program *program,

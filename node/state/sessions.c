@@ -170,7 +170,7 @@ void dgraft_sessions_advance(struct sessions *sessions, uint64_t log_time_ns)
 }
 
 /* If there are too many sessions, ends the one that was unused longest. */
-static void make_room(struct sessions *sessions)
+static void make_space(struct sessions *sessions)
 {
     if (sessions->count >= SESSIONS_MAX) {
         sessions->stats.evicted++;
@@ -182,7 +182,7 @@ void dgraft_sessions_open(struct sessions *sessions, dgraft_index index, uint64_
 {
     assert(sessions->spare != NULL);
     assert(sessions->count == 0 || sessions->items[sessions->count - 1]->id < index);
-    make_room(sessions);
+    make_space(sessions);
     struct session *session = sessions->spare;
     sessions->spare = NULL;
     session->id = index;

@@ -341,14 +341,14 @@ static void lose_session_before_sending(struct member *follower)
     do {
         CHECK(++tries <= 20, "the session is not replaced");
         must_submit(follower, "f");
-        close_session(follower->replica->free_lines->session);
+        close_session(follower->replica->free_connections->session);
         CHECK(applied(follower, 'f') == tries, "the read after which the follower knows of the close");
     } while (dgraft_replica_submit(follower->replica, "g", 1, NULL, 0) != DGRAFT_REPLICA_DONE);
 }
 
 static void use_up_sequences(struct member *follower)
 {
-    struct replica_line *line = follower->replica->free_lines;
+    struct replica_connection *line = follower->replica->free_connections;
     line->sequence = dgraft_session_next_block(line->sequence) - 2;
     must_submit(follower, "h");
     must_submit(follower, "h");
@@ -359,7 +359,7 @@ static void use_up_sequences(struct member *follower)
 static void forward_with_another_token(struct member *follower)
 {
     must_submit(follower, "i");
-    const struct replica_line *line = follower->replica->free_lines;
+    const struct replica_connection *line = follower->replica->free_connections;
     struct dgraft_replica_result old = {.session = line->session, .sequence = line->sequence + DGRAFT_SESSION_BLOCK};
     CHECK(dgraft_replica_retry(follower->replica, "j", 1, &old, 0) == DGRAFT_REPLICA_GIVEN_UP, "%s", old.why);
     CHECK(applied(follower, 'j') == 0, "the old cluster's command was applied");

@@ -91,7 +91,7 @@ void dgraft_applier_clear(struct applier *applier)
     atomic_store(&applier->machine_at, 0);
     applier->to = 0;
     applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
-    applier->pace = (struct driver_pace){.from = 0};
+    applier->backpressure = (struct apply_backpressure){.from = 0};
     applier->state_lost = false;
 }
 

@@ -9,18 +9,18 @@
 #define APPLY_BATCH_MAX 256u
 
 /* How fast the state machine applies (applier_backpressure.c). */
-struct driver_pace {
+struct apply_backpressure {
     dgraft_index from;    /* applied when the watch began */
     dgraft_index to;      /* committed at that time */
     dgraft_time_ns at_ns; /* that time */
     bool lags;
     dgraft_index taken;        /* applied when new entries were taken last, while it lagged */
     dgraft_time_ns take_at_ns; /* the earliest time for the next ones */
-    dgraft_time_ns say_at_ns;
+    dgraft_time_ns log_at_ns;
 };
 
 /* The state machine's call under way, as seen by the turns beside it. */
-struct driver_aside {
+struct apply_watchdog {
     dgraft_time_ns since_ns;         /* time of the first of these turns; 0: there was none */
     dgraft_time_ns ask_at_ns;        /* when to ask the next voter to lead; 0: none was asked */
     dgraft_node_id asked;            /* the last voter that was asked */
@@ -42,15 +42,15 @@ struct applier {
     uint64_t arrived;                /* entries from a leader since the last applying */
     uint32_t batch_max;              /* how many commands the state machine gets at once, depending on its speed */
     bool in_sessions;                /* the batch has a command of a session */
-    dgraft_time_ns complain_at_ns;
+    dgraft_time_ns warn_at_ns;
     struct dgraft_applied *batch;
     struct dgraft_remembered *remembered; /* where it writes the answers to remember */
     struct bytes scratch;
-    uint64_t store;                  /* the store's identity when the directory was made, for bookmarks */
+    uint64_t disk_id;                /* the store's identity when the directory was made, for bookmarks */
     struct dgraft_bookmark bookmark; /* the newest one of a machine that is durable by itself; otherwise all zero */
     dgraft_time_ns again_at_ns;      /* entries could not be read: do not try before this time */
-    struct driver_pace pace;
-    struct driver_aside aside;
+    struct apply_backpressure backpressure;
+    struct apply_watchdog watchdog;
 };
 
 /* Why applying has ended. */
@@ -88,7 +88,7 @@ bool dgraft_applier_puts_off(struct applier *applier);
 enum apply_result dgraft_applier_run(struct applier *applier, void *saving, struct dgraft_why *why);
 /* Makes a state machine that is durable by itself store its position, if entries without a command have followed its
  * last batch. */
-void dgraft_applier_store_bookmark(struct applier *applier, struct dgraft_position position);
+void dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position);
 
 /* applier_bookmark.c */
 

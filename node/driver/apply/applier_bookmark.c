@@ -28,7 +28,7 @@ struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier,
                                                   uint64_t log_time_ns)
 {
     return (struct dgraft_bookmark){.cluster = applier->base->identity.cluster,
-                                    .store = applier->store,
+                                    .store = applier->disk_id,
                                     .position = position,
                                     .log_time_ns = log_time_ns};
 }
@@ -109,7 +109,7 @@ enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const 
     const struct dgraft_bookmark *bookmark = &applier->bookmark;
     const dgraft_index index = bookmark->position.index;
     const char *directory = applier->base->options.directory;
-    applier->store = found->made_store;
+    applier->disk_id = found->made_store;
     if (!dgraft_applier_machine_ahead(applier)) {
         return DGRAFT_OK;
     }

@@ -14,7 +14,7 @@
 #define APPLY_AHEAD UINT64_C(16)
 
 /* How often a slow state machine is reported in the log. */
-#define COMPLAIN_EVERY_NS UINT64_C(10000000000)
+#define WARN_EVERY_NS UINT64_C(10000000000)
 
 /* When to try again after entries could not be read. */
 #define READ_AGAIN_NS UINT64_C(200000000)
@@ -27,19 +27,19 @@ struct to_apply {
 };
 
 /* Answers the proposal of an applied entry, and releases a payload that was read in place. */
-static inline void answer_applied(struct applier *applier, dgraft_index index, struct dgraft_proposal_answer *said)
+static inline void answer_applied(struct applier *applier, dgraft_index index, struct dgraft_proposal_answer *reply)
 {
-    struct window_slot *slot = dgraft_window_at(&applier->log->window, index);
+    struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, index);
     if (slot == NULL || (slot->proposal == NULL && slot->gathered == NULL)) {
         return;
     }
-    said->leader = applier->base->identity.node;
-    if (said->position.index == 0) {
-        said->position = (struct dgraft_position){slot->entry.index, slot->entry.term};
+    reply->leader = applier->base->identity.node;
+    if (reply->position.index == 0) {
+        reply->position = (struct dgraft_position){slot->entry.index, slot->entry.term};
     }
-    dgraft_proposals_answer_slot(applier->requests, slot, said);
+    dgraft_proposals_answer_slot(applier->requests, slot, reply);
     if (slot->gathered != NULL) {
-        dgraft_proposals_release(applier->requests, dgraft_window_forget_payload(&applier->log->window, slot));
+        dgraft_proposals_release(applier->requests, dgraft_log_cache_forget_payload(&applier->log->cache, slot));
     }
 }
 
@@ -51,7 +51,7 @@ static dgraft_time_ns turn_share_ns(const struct applier *applier)
 
 /* Adapts the number of commands per call to how long the state machine took: doubles it after a quick call, and halves
  * it after a slow one. */
-static void weigh(struct applier *applier, size_t commands, dgraft_time_ns took_ns)
+static void adapt_batch(struct applier *applier, size_t commands, dgraft_time_ns took_ns)
 {
     const struct base *base = applier->base;
     if (took_ns > turn_share_ns(applier)) {
@@ -59,8 +59,8 @@ static void weigh(struct applier *applier, size_t commands, dgraft_time_ns took_
     } else if (took_ns < turn_share_ns(applier) / 4 && applier->batch_max < APPLY_BATCH_MAX) {
         applier->batch_max = 2 * applier->batch_max < APPLY_BATCH_MAX ? 2 * applier->batch_max : APPLY_BATCH_MAX;
     }
-    if (took_ns > base->options.core.election_timeout_ns / 2 && base->now_ns >= applier->complain_at_ns) {
-        applier->complain_at_ns = base->now_ns + COMPLAIN_EVERY_NS;
+    if (took_ns > base->options.core.election_timeout_ns / 2 && base->now_ns >= applier->warn_at_ns) {
+        applier->warn_at_ns = base->now_ns + WARN_EVERY_NS;
         dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "the state machine took %llu ms to apply %zu command%s",
                         (unsigned long long)(took_ns / 1000000), commands, commands == 1 ? "" : "s");
     }
@@ -93,10 +93,10 @@ static void hand_over(struct applier *applier, size_t commands)
     const struct dgraft_bookmark bookmark = dgraft_applier_bookmark_at(applier, newest->position, newest->log_time_ns);
     const dgraft_time_ns began_ns = dgraft_base_clock_ns(applier->base);
     run_machine(applier, commands, &bookmark);
-    weigh(applier, commands, dgraft_base_clock_ns(applier->base) - began_ns);
+    adapt_batch(applier, commands, dgraft_base_clock_ns(applier->base) - began_ns);
 }
 
-void dgraft_applier_store_bookmark(struct applier *applier, struct dgraft_position position)
+void dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position)
 {
     const struct dgraft_bookmark bookmark =
         dgraft_applier_bookmark_at(applier, position, applier->sessions.log_time_ns);
@@ -116,7 +116,7 @@ static const struct dgraft_remembered *remembered(const struct dgraft_applied *a
 static dgraft_index last_awaited(const struct applier *applier, dgraft_index last)
 {
     for (; last > applier->applied; last--) {
-        const struct window_slot *slot = dgraft_window_at(&applier->log->window, last);
+        const struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, last);
         if (slot != NULL && slot->proposal != NULL) {
             return last;
         }
@@ -128,15 +128,15 @@ static dgraft_index last_awaited(const struct applier *applier, dgraft_index las
  * None of them may be in a session, or be read in place. */
 static void answer_run(struct applier *applier, dgraft_index last)
 {
-    const struct window *window = &applier->log->window;
-    struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->base->identity.node};
+    const struct log_cache *cache = &applier->log->cache;
+    struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->base->identity.node};
     while (applier->applied < last) {
         const dgraft_index index = ++applier->applied;
-        struct window_slot *slot = dgraft_window_at(window, index);
+        struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
         if (slot != NULL && slot->proposal != NULL) {
-            said.more = index < last;
-            said.position = (struct dgraft_position){index, slot->entry.term};
-            dgraft_proposals_answer_slot(applier->requests, slot, &said);
+            reply.more = index < last;
+            reply.position = (struct dgraft_position){index, slot->entry.term};
+            dgraft_proposals_answer_slot(applier->requests, slot, &reply);
         }
     }
 }
@@ -159,26 +159,26 @@ static void apply_batch(struct applier *applier, size_t commands, dgraft_index l
             dgraft_sessions_remember(&applier->sessions, &head, applied->remembered);
         }
     }
-    if (applier->requests->proposals.unanswered == 0 && applier->log->window.gathered == 0) {
+    if (applier->requests->proposals.unanswered == 0 && applier->log->cache.gathered == 0) {
         applier->applied = last; /* no proposal waits */
         return;
     }
-    struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED};
+    struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED};
     const dgraft_index awaited = last_awaited(applier, last);
-    if (!in_sessions && applier->log->window.gathered == 0) {
+    if (!in_sessions && applier->log->cache.gathered == 0) {
         answer_run(applier, awaited);
         applier->applied = last;
     }
     while (applier->applied < last) {
         applier->applied++;
-        said.more = applier->applied < awaited;
-        said.position.index = 0;
-        said.remembered = NULL;
+        reply.more = applier->applied < awaited;
+        reply.position.index = 0;
+        reply.remembered = NULL;
         if (next < commands && applier->batch[next].position.index == applier->applied) {
-            said.remembered = remembered(&applier->batch[next]);
+            reply.remembered = remembered(&applier->batch[next]);
             next++;
         }
-        answer_applied(applier, applier->applied, &said);
+        answer_applied(applier, applier->applied, &reply);
     }
 }
 
@@ -186,7 +186,7 @@ static void apply_batch(struct applier *applier, size_t commands, dgraft_index l
 static void apply_alone(struct applier *applier, const struct to_apply *entry)
 {
     const struct session_done *done = NULL;
-    struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED};
+    struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED};
     assert(applier->applied + 1 == entry->applied.position.index);
     if (entry->kind == DGRAFT_ENTRY_SESSION) {
         dgraft_sessions_apply(&applier->sessions, entry->applied.position.index, entry->applied.payload,
@@ -194,13 +194,13 @@ static void apply_alone(struct applier *applier, const struct to_apply *entry)
     } else {
         const enum session_verdict verdict =
             dgraft_sessions_take(&applier->sessions, &entry->head, entry->applied.position, &done);
-        const bool filtered = dgraft_proposals_set_verdict(verdict, done, &said);
+        const bool filtered = dgraft_proposals_set_verdict(verdict, done, &reply);
         assert(filtered);
         (void)filtered;
     }
     applier->applied++;
     atomic_store_explicit(&applier->machine_at, applier->applied, memory_order_release);
-    answer_applied(applier, applier->applied, &said);
+    answer_applied(applier, applier->applied, &reply);
 }
 
 /* Adds a command to the batch. */
@@ -292,7 +292,7 @@ static void split_head(struct to_apply *entry, const uint8_t *payload)
 }
 
 /* Returns a contiguous view of a gathered payload, and copies it if it has several pieces. */
-static const uint8_t *gathered_payload(struct applier *applier, const struct window_slot *slot)
+static const uint8_t *gathered_payload(struct applier *applier, const struct log_cache_slot *slot)
 {
     const struct dgraft_proposal *proposal = slot->gathered;
     if (proposal->piece_count == 1) {
@@ -312,7 +312,7 @@ static const uint8_t *gathered_payload(struct applier *applier, const struct win
 }
 
 /* Gets the entry of a slot. Returns false if there is no memory. */
-static bool view_slot(struct applier *applier, const struct window_slot *slot, struct to_apply *entry)
+static bool view_slot(struct applier *applier, const struct log_cache_slot *slot, struct to_apply *entry)
 {
     const uint8_t *payload = slot->record + DGRAFT_RECORD_HEADER_BYTES;
     *entry = (struct to_apply){.kind = slot->entry.kind,
@@ -332,7 +332,7 @@ static bool view_slot(struct applier *applier, const struct window_slot *slot, s
 }
 
 /* Returns whether a command is in one piece and in no session. Nearly all are, and go directly into the batch. */
-static bool is_plain(const struct window_slot *slot)
+static bool is_plain(const struct log_cache_slot *slot)
 {
     return slot->entry.kind == DGRAFT_ENTRY_COMMAND && slot->gathered == NULL && slot->record != NULL &&
            dgraft_record_flags(slot->record) == 0;
@@ -340,7 +340,7 @@ static bool is_plain(const struct window_slot *slot)
 
 /* Fetches later slots and the headers of their records, which sending and writing have pushed out of the processor's
  * cache. A header may span two of its lines. Slots beyond the window's end have any address, which does no harm. */
-__attribute__((always_inline)) static inline void prefetch(const struct window_slot *slots, size_t mask,
+__attribute__((always_inline)) static inline void prefetch(const struct log_cache_slot *slots, size_t mask,
                                                            dgraft_index index)
 {
     const uintptr_t header = (uintptr_t)slots[(index + APPLY_AHEAD) & mask].record;
@@ -352,15 +352,15 @@ __attribute__((always_inline)) static inline void prefetch(const struct window_s
 /* Adds the plain commands from `first` on to the batch, up to `last`. Returns how many. */
 static size_t take_plain(struct applier *applier, size_t commands, dgraft_index first, dgraft_index last)
 {
-    const struct window_slot *const slots = applier->log->window.slots;
-    const size_t mask = applier->log->window.capacity - 1;
+    const struct log_cache_slot *const slots = applier->log->cache.slots;
+    const size_t mask = applier->log->cache.capacity - 1;
     const dgraft_index room = first + (applier->batch_max - commands) - 1;
     struct dgraft_applied *applied = &applier->batch[commands];
     dgraft_index index = first;
     last = last < room ? last : room;
-    last = last < applier->log->window.end ? last : applier->log->window.end - 1;
+    last = last < applier->log->cache.end ? last : applier->log->cache.end - 1;
     for (; index <= last && is_plain(&slots[index & mask]); index++, applied++) {
-        const struct window_slot *slot = &slots[index & mask];
+        const struct log_cache_slot *slot = &slots[index & mask];
         prefetch(slots, mask, index);
         applied->position.index = index;
         applied->position.term = slot->entry.term;
@@ -380,13 +380,13 @@ static size_t take_plain(struct applier *applier, size_t commands, dgraft_index 
 }
 
 /* Applies one batch from the window, up to `last`. Returns false if it could not take an entry. */
-static bool apply_from_window(struct applier *applier, struct apply_pass *pass, dgraft_index last)
+static bool apply_from_cache(struct applier *applier, struct apply_pass *pass, dgraft_index last)
 {
     pass->commands = 0;
     bool room = true;
     dgraft_index index = applier->applied + 1;
     while (index <= last && pass->commands < applier->batch_max) {
-        const struct window_slot *slot = dgraft_window_at(&applier->log->window, index);
+        const struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, index);
         struct to_apply entry;
         if (slot == NULL || slot->record == NULL) {
             break;
@@ -464,7 +464,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
     for (; index < first + read.count; index++) {
         struct to_apply entry;
         offset += view_record(applier->scratch.bytes + offset, read.bytes - offset, &entry);
-        const struct window_slot *slot = dgraft_window_at(&applier->log->window, index);
+        const struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, index);
         entry.applied.proposal = slot != NULL && slot->proposal != NULL ? slot->proposal->context : NULL;
         if (!take_entry(applier, pass, &entry)) {
             break;
@@ -478,7 +478,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
 static bool may_apply(const struct applier *applier, void *saving)
 {
     const struct base *base = applier->base;
-    return applier->applied < applier->to && !base->health.damage.told && !applier->state_lost &&
+    return applier->applied < applier->to && !base->health.damage.reported && !applier->state_lost &&
            base->now_ns >= applier->again_at_ns && !dgraft_machine_save_is_urgent(&base->options.machine, saving);
 }
 
@@ -500,10 +500,9 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
     const dgraft_time_ns until_ns = dgraft_base_clock_ns(applier->base) + turn_share_ns(applier);
     while (may_apply(applier, saving) && applier->applied - before < most &&
            dgraft_base_clock_ns(applier->base) < until_ns) {
-        const struct window_slot *slot = dgraft_window_at(&applier->log->window, applier->applied + 1);
+        const struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, applier->applied + 1);
         const bool here = slot != NULL && slot->record != NULL;
-        if (!(here ? apply_from_window(applier, &pass, applier->to)
-                   : apply_from_storage(applier, &pass, applier->to))) {
+        if (!(here ? apply_from_cache(applier, &pass, applier->to) : apply_from_storage(applier, &pass, applier->to))) {
             break;
         }
     }

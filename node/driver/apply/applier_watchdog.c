@@ -28,19 +28,19 @@ static dgraft_node_id next_voter(const struct applier *applier, dgraft_node_id a
 
 static bool ask_next(struct applier *applier, dgraft_time_ns took_ns, struct dgraft_event *event)
 {
-    struct driver_aside *aside = &applier->aside;
-    const dgraft_node_id target = next_voter(applier, aside->asked);
+    struct apply_watchdog *watchdog = &applier->watchdog;
+    const dgraft_node_id target = next_voter(applier, watchdog->asked);
     if (target == 0) {
         return false;
     }
-    if (aside->ask_at_ns == 0) {
+    if (watchdog->ask_at_ns == 0) {
         dgraft_base_log(applier->base, DGRAFT_LOG_WARNING,
                         "the state machine has not returned for %llu ms: another node is to lead",
                         (unsigned long long)(took_ns / 1000000));
     }
-    aside->asked = target;
-    aside->ask_at_ns = applier->base->now_ns +
-                       2 * applier->base->options.core.election_timeout_ns; /* the transfer has ended by then */
+    watchdog->asked = target;
+    watchdog->ask_at_ns = applier->base->now_ns +
+                          2 * applier->base->options.core.election_timeout_ns; /* the transfer has ended by then */
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER};
     event->u.transfer = (struct dgraft_event_transfer){.id = dgraft_base_next_id(applier->base), .target = target};
     return true;
@@ -49,24 +49,25 @@ static bool ask_next(struct applier *applier, dgraft_time_ns took_ns, struct dgr
 bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event *event)
 {
     const struct base *base = applier->base;
-    struct driver_aside *aside = &applier->aside;
+    struct apply_watchdog *watchdog = &applier->watchdog;
     const dgraft_time_ns limit_ns = base->options.core.write_stall_ns;
-    aside->since_ns = aside->since_ns == 0 ? base->now_ns : aside->since_ns;
-    const dgraft_time_ns took_ns = base->now_ns - aside->since_ns;
+    watchdog->since_ns = watchdog->since_ns == 0 ? base->now_ns : watchdog->since_ns;
+    const dgraft_time_ns took_ns = base->now_ns - watchdog->since_ns;
     if (limit_ns == 0 || took_ns < limit_ns / 2) {
         return false;
     }
-    aside->refuses_until_ns = base->now_ns + limit_ns / 2;
-    return base->leads && took_ns >= limit_ns && base->now_ns >= aside->ask_at_ns && ask_next(applier, took_ns, event);
+    watchdog->refuses_until_ns = base->now_ns + limit_ns / 2;
+    return base->leads && took_ns >= limit_ns && base->now_ns >= watchdog->ask_at_ns &&
+           ask_next(applier, took_ns, event);
 }
 
 void dgraft_applier_machine_returned(struct applier *applier)
 {
-    applier->aside.since_ns = 0;
-    applier->aside.ask_at_ns = 0;
+    applier->watchdog.since_ns = 0;
+    applier->watchdog.ask_at_ns = 0;
 }
 
 bool dgraft_applier_refuses_to_lead(const struct applier *applier)
 {
-    return applier->base->now_ns < applier->aside.refuses_until_ns;
+    return applier->base->now_ns < applier->watchdog.refuses_until_ns;
 }

@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-#define RING_CHUNK_MIN (64u * 1024)
-#define RING_CHUNK_MAX (256u * 1024)
+#define ARENA_CHUNK_MIN (64u * 1024)
+#define ARENA_CHUNK_MAX (256u * 1024)
 
 size_t dgraft_base_chunk_bytes(const struct base *base)
 {
     const size_t fitting = base->options.cache_bytes_max / 4;
-    return fitting < RING_CHUNK_MIN ? RING_CHUNK_MIN : fitting > RING_CHUNK_MAX ? RING_CHUNK_MAX : fitting;
+    return fitting < ARENA_CHUNK_MIN ? ARENA_CHUNK_MIN : fitting > ARENA_CHUNK_MAX ? ARENA_CHUNK_MAX : fitting;
 }
 
 /* Peers ignore messages with a number that they have already seen, so each start needs other numbers. */
@@ -31,10 +31,10 @@ static void defaults(struct base *base, dgraft_time_ns now_ns)
     if (stats.receive_buffer_bytes != 0 && options->core.inflight_bytes_max > stats.receive_buffer_bytes / 2) {
         options->core.inflight_bytes_max = stats.receive_buffer_bytes / 2;
     }
-    uint32_t on_way = options->transport->on_way_max;
+    uint32_t in_flight = options->transport->on_way_max;
     /* One half is for appends, because heartbeats, votes and answers need places, too. */
-    if (on_way != 0 && options->core.inflight_max > (on_way + 1) / 2) {
-        options->core.inflight_max = (on_way + 1) / 2;
+    if (in_flight != 0 && options->core.inflight_max > (in_flight + 1) / 2) {
+        options->core.inflight_max = (in_flight + 1) / 2;
     }
     options->cache_bytes_max = options->cache_bytes_max != 0 ? options->cache_bytes_max : 16u * 1024 * 1024;
     options->small_bytes = options->small_bytes != 0 ? options->small_bytes : 1024;

@@ -9,38 +9,38 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 
-struct driver_late;
+struct deferred_call;
 
-struct driver_calls {
-    atomic_uintptr_t thread;   /* the thread in whose turn callbacks are made; 0: none */
-    bool machine_runs;         /* the state machine is applying commands, and the turn is not locked */
-    struct driver_late *first; /* calls that wait until it has returned */
-    struct driver_late *last;
+struct base_callbacks {
+    atomic_uintptr_t thread;     /* the thread in whose turn callbacks are made; 0: none */
+    bool machine_runs;           /* the state machine is applying commands, and the turn is not locked */
+    struct deferred_call *first; /* calls that wait until it has returned */
+    struct deferred_call *last;
     uint32_t requests;    /* number of clients' requests among them */
     size_t request_bytes; /* of their payloads */
     struct driver_threads threads;
 };
 
 /* Entries that cannot be read because of an I/O error, not because they are damaged. */
-struct driver_unread {
+struct health_unread {
     dgraft_time_ns since_ns;
     dgraft_time_ns newest_ns;
 };
 
-struct driver_damage {
+struct health_damage {
     bool noticed;     /* an entry could not be read: the core must be told */
     bool saves_first; /* before that, a snapshot should be made that includes the damaged entries */
-    bool told;        /* the core was told: nothing more is read before the store is opened again */
-    bool hopeless;    /* the damage cannot be repaired: this node must stop taking part */
+    bool reported;    /* the core was told: nothing more is read before the store is opened again */
+    bool fatal;       /* the damage cannot be repaired: this node must stop taking part */
     struct dgraft_why why;
-    struct driver_unread unread;
+    struct health_unread unread;
 };
 
 struct health {
     bool poisoned;      /* this node acknowledges nothing more */
-    bool told_full;     /* what the core was last told about the disk's space */
+    bool reported_full; /* what the core was last told about the disk's space */
     bool reopen_wanted; /* the core has asked for the storage to be opened again */
-    struct driver_damage damage;
+    struct health_damage damage;
 };
 
 struct base {
@@ -57,7 +57,7 @@ struct base {
     bool leads;
     bool more_waits; /* the next turn is due at once */
     bool closing;
-    struct driver_calls calls;
+    struct base_callbacks calls;
     struct health health;
 };
 
@@ -104,14 +104,14 @@ static inline uint64_t dgraft_base_next_id(struct base *base)
 
 /* base_callbacks.c: calls the program's functions, at once or after its state machine has returned. */
 void dgraft_base_call_answered(struct base *base, const struct dgraft_proposal *proposal,
-                               const struct dgraft_proposal_answer *said);
+                               const struct dgraft_proposal_answer *reply);
 void dgraft_base_call_released(struct base *base, void (*released)(void *context), void *context);
 void dgraft_base_call_ready(struct base *base, const struct dgraft_read *read, enum dgraft_status status,
                             dgraft_node_id leader);
 void dgraft_base_call_ended(struct base *base, const struct dgraft_transfer *transfer, enum dgraft_outcome how,
                             dgraft_node_id leader);
 void dgraft_base_call_changed(struct base *base, const struct dgraft_change *change,
-                              const struct dgraft_change_answer *said);
+                              const struct dgraft_change_answer *reply);
 void dgraft_base_call_notice(struct base *base, const struct dgraft_action_notice *notice);
 void dgraft_base_call_request(struct base *base, const struct dgraft_request *request);
 void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const char *text);

@@ -14,14 +14,14 @@
 #define REQUESTS_MAX       4096u
 #define REQUESTS_BYTES_MAX ((size_t)16 * 1024 * 1024)
 
-struct driver_late {
-    struct driver_late *next;
-    void (*call)(struct base *base, const struct driver_late *late);
+struct deferred_call {
+    struct deferred_call *next;
+    void (*call)(struct base *base, const struct deferred_call *deferred);
     void *context;
     union {
         struct {
             void (*answered)(void *context, const struct dgraft_proposal_answer *answer);
-            struct dgraft_proposal_answer said;
+            struct dgraft_proposal_answer reply;
         } proposal;
         void (*released)(void *context);
         struct {
@@ -36,7 +36,7 @@ struct driver_late {
         } transfer;
         struct {
             void (*answered)(void *context, const struct dgraft_change_answer *answer);
-            struct dgraft_change_answer said;
+            struct dgraft_change_answer reply;
             char why[256];
         } change;
         struct dgraft_action_notice notice;
@@ -44,29 +44,29 @@ struct driver_late {
         struct {
             enum dgraft_log_level level;
             struct dgraft_buffer *text;
-        } line;
+        } log;
     } u;
 };
 
 /* Has a call made when the state machine has returned. Returns false if it is not running, or there is no memory. */
-static bool postpone(struct base *base, const struct driver_late *what)
+static bool defer(struct base *base, const struct deferred_call *what)
 {
-    struct driver_late *late = base->calls.machine_runs ? malloc(sizeof *late) : NULL;
-    if (late == NULL) {
+    struct deferred_call *deferred = base->calls.machine_runs ? malloc(sizeof *deferred) : NULL;
+    if (deferred == NULL) {
         return false;
     }
-    *late = *what;
-    late->next = NULL;
-    *(base->calls.last != NULL ? &base->calls.last->next : &base->calls.first) = late;
-    base->calls.last = late;
+    *deferred = *what;
+    deferred->next = NULL;
+    *(base->calls.last != NULL ? &base->calls.last->next : &base->calls.first) = deferred;
+    base->calls.last = deferred;
     return true;
 }
 
 /* Makes a call, at once if it cannot be postponed: two concurrent calls are better than none. Frequent calls come here
  * only if they have to wait. */
-static void call(struct base *base, const struct driver_late *what)
+static void call(struct base *base, const struct deferred_call *what)
 {
-    if (!postpone(base, what)) {
+    if (!defer(base, what)) {
         what->call(base, what);
     }
 }
@@ -74,36 +74,36 @@ static void call(struct base *base, const struct driver_late *what)
 void dgraft_base_run_deferred(struct base *base)
 {
     while (base->calls.first != NULL && !base->calls.machine_runs) {
-        struct driver_late *late = base->calls.first;
-        base->calls.first = late->next;
-        base->calls.last = late->next == NULL ? NULL : base->calls.last;
-        late->call(base, late);
-        free(late);
+        struct deferred_call *deferred = base->calls.first;
+        base->calls.first = deferred->next;
+        base->calls.last = deferred->next == NULL ? NULL : base->calls.last;
+        deferred->call(base, deferred);
+        free(deferred);
     }
 }
 
-static void call_answered(struct base *base, const struct driver_late *late)
+static void call_answered(struct base *base, const struct deferred_call *deferred)
 {
     (void)base;
-    late->u.proposal.answered(late->context, &late->u.proposal.said);
+    deferred->u.proposal.answered(deferred->context, &deferred->u.proposal.reply);
 }
 
 void dgraft_base_call_answered(struct base *base, const struct dgraft_proposal *proposal,
-                               const struct dgraft_proposal_answer *said)
+                               const struct dgraft_proposal_answer *reply)
 {
     if (!base->calls.machine_runs) {
-        proposal->answered(proposal->context, said);
+        proposal->answered(proposal->context, reply);
         return;
     }
-    call(base, &(struct driver_late){.call = call_answered,
-                                     .context = proposal->context,
-                                     .u.proposal = {.answered = proposal->answered, .said = *said}});
+    call(base, &(struct deferred_call){.call = call_answered,
+                                       .context = proposal->context,
+                                       .u.proposal = {.answered = proposal->answered, .reply = *reply}});
 }
 
-static void call_released(struct base *base, const struct driver_late *late)
+static void call_released(struct base *base, const struct deferred_call *deferred)
 {
     (void)base;
-    late->u.released(late->context);
+    deferred->u.released(deferred->context);
 }
 
 void dgraft_base_call_released(struct base *base, void (*released)(void *context), void *context)
@@ -111,14 +111,14 @@ void dgraft_base_call_released(struct base *base, void (*released)(void *context
     if (released != NULL && !base->calls.machine_runs) {
         released(context);
     } else if (released != NULL) {
-        call(base, &(struct driver_late){.call = call_released, .context = context, .u.released = released});
+        call(base, &(struct deferred_call){.call = call_released, .context = context, .u.released = released});
     }
 }
 
-static void call_ready(struct base *base, const struct driver_late *late)
+static void call_ready(struct base *base, const struct deferred_call *deferred)
 {
     (void)base;
-    late->u.read.ready(late->context, late->u.read.status, late->u.read.leader);
+    deferred->u.read.ready(deferred->context, deferred->u.read.status, deferred->u.read.leader);
 }
 
 void dgraft_base_call_ready(struct base *base, const struct dgraft_read *read, enum dgraft_status status,
@@ -128,66 +128,66 @@ void dgraft_base_call_ready(struct base *base, const struct dgraft_read *read, e
         read->ready(read->context, status, leader);
         return;
     }
-    call(base, &(struct driver_late){.call = call_ready,
-                                     .context = read->context,
-                                     .u.read = {.ready = read->ready, .status = status, .leader = leader}});
+    call(base, &(struct deferred_call){.call = call_ready,
+                                       .context = read->context,
+                                       .u.read = {.ready = read->ready, .status = status, .leader = leader}});
 }
 
-static void call_ended(struct base *base, const struct driver_late *late)
+static void call_ended(struct base *base, const struct deferred_call *deferred)
 {
     (void)base;
-    late->u.transfer.ended(late->context, late->u.transfer.how, late->u.transfer.leader);
+    deferred->u.transfer.ended(deferred->context, deferred->u.transfer.how, deferred->u.transfer.leader);
 }
 
 void dgraft_base_call_ended(struct base *base, const struct dgraft_transfer *transfer, enum dgraft_outcome how,
                             dgraft_node_id leader)
 {
-    call(base, &(struct driver_late){.call = call_ended,
-                                     .context = transfer->context,
-                                     .u.transfer = {.ended = transfer->ended, .how = how, .leader = leader}});
+    call(base, &(struct deferred_call){.call = call_ended,
+                                       .context = transfer->context,
+                                       .u.transfer = {.ended = transfer->ended, .how = how, .leader = leader}});
 }
 
-static void call_changed(struct base *base, const struct driver_late *late)
+static void call_changed(struct base *base, const struct deferred_call *deferred)
 {
-    struct dgraft_change_answer said = late->u.change.said;
+    struct dgraft_change_answer reply = deferred->u.change.reply;
     (void)base;
-    said.why = said.why != NULL ? late->u.change.why : NULL;
-    late->u.change.answered(late->context, &said);
+    reply.why = reply.why != NULL ? deferred->u.change.why : NULL;
+    deferred->u.change.answered(deferred->context, &reply);
 }
 
 void dgraft_base_call_changed(struct base *base, const struct dgraft_change *change,
-                              const struct dgraft_change_answer *said)
+                              const struct dgraft_change_answer *reply)
 {
-    struct driver_late late = {
-        .call = call_changed, .context = change->context, .u.change = {.answered = change->answered, .said = *said}};
-    (void)snprintf(late.u.change.why, sizeof late.u.change.why, "%s", said->why != NULL ? said->why : "");
-    call(base, &late);
+    struct deferred_call deferred = {
+        .call = call_changed, .context = change->context, .u.change = {.answered = change->answered, .reply = *reply}};
+    (void)snprintf(deferred.u.change.why, sizeof deferred.u.change.why, "%s", reply->why != NULL ? reply->why : "");
+    call(base, &deferred);
 }
 
-static void call_notice(struct base *base, const struct driver_late *late)
+static void call_notice(struct base *base, const struct deferred_call *deferred)
 {
-    base->options.listener.notice(base->options.listener.context, &late->u.notice);
+    base->options.listener.notice(base->options.listener.context, &deferred->u.notice);
 }
 
 void dgraft_base_call_notice(struct base *base, const struct dgraft_action_notice *notice)
 {
-    struct driver_late *last = base->calls.last;
+    struct deferred_call *last = base->calls.last;
     if (base->options.listener.notice != NULL && !base->calls.machine_runs) {
         base->options.listener.notice(base->options.listener.context, notice);
     } else if (notice->kind == DGRAFT_NOTICE_COMMIT && last != NULL && last->call == call_notice &&
                last->u.notice.kind == DGRAFT_NOTICE_COMMIT) {
         last->u.notice.after = notice->after; /* one for all: there may be thousands a second */
     } else if (base->options.listener.notice != NULL) {
-        call(base, &(struct driver_late){.call = call_notice, .u.notice = *notice});
+        call(base, &(struct deferred_call){.call = call_notice, .u.notice = *notice});
     }
 }
 
-static void call_request(struct base *base, const struct driver_late *late)
+static void call_request(struct base *base, const struct deferred_call *deferred)
 {
     base->calls.requests--;
-    base->calls.request_bytes -= late->u.request.request.payload_bytes;
-    base->options.requests.request(base->options.requests.context, base->driver, &late->u.request);
-    dgraft_buffer_release(late->u.request.buffer);
+    base->calls.request_bytes -= deferred->u.request.request.payload_bytes;
+    base->options.requests.request(base->options.requests.context, base->driver, &deferred->u.request);
+    dgraft_buffer_release(deferred->u.request.buffer);
 }
 
 void dgraft_base_call_request(struct base *base, const struct dgraft_request *request)
@@ -198,28 +198,28 @@ void dgraft_base_call_request(struct base *base, const struct dgraft_request *re
     }
     /* If there is no room, it is as if the request were lost: its client repeats it. The payload is copied, because the
      * transport has only so much memory for what it receives. */
-    struct driver_late late = {.call = call_request, .u.request = *request};
+    struct deferred_call deferred = {.call = call_request, .u.request = *request};
     const size_t bytes = request->request.payload_bytes;
     if (base->calls.requests >= REQUESTS_MAX || bytes > REQUESTS_BYTES_MAX - base->calls.request_bytes) {
         return;
     }
-    late.u.request.buffer = dgraft_bytes_copy(request->request.payload, bytes);
-    if (late.u.request.buffer == NULL) {
+    deferred.u.request.buffer = dgraft_bytes_copy(request->request.payload, bytes);
+    if (deferred.u.request.buffer == NULL) {
         return;
     }
-    late.u.request.request.payload = late.u.request.buffer->bytes;
-    if (!postpone(base, &late)) {
-        dgraft_buffer_release(late.u.request.buffer);
+    deferred.u.request.request.payload = deferred.u.request.buffer->bytes;
+    if (!defer(base, &deferred)) {
+        dgraft_buffer_release(deferred.u.request.buffer);
         return;
     }
     base->calls.requests++;
     base->calls.request_bytes += bytes;
 }
 
-static void call_line(struct base *base, const struct driver_late *late)
+static void call_log(struct base *base, const struct deferred_call *deferred)
 {
-    struct dgraft_buffer *text = late->u.line.text;
-    base->options.sink.log(base->options.sink.context, late->u.line.level, (const char *)text->bytes);
+    struct dgraft_buffer *text = deferred->u.log.text;
+    base->options.sink.log(base->options.sink.context, deferred->u.log.level, (const char *)text->bytes);
     dgraft_buffer_release(text);
 }
 
@@ -228,10 +228,10 @@ void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const 
     if (base->options.sink.log == NULL) {
         return;
     }
-    struct driver_late late = {.call = call_line, .u.line.level = level};
-    late.u.line.text = base->calls.machine_runs ? dgraft_bytes_copy((const uint8_t *)text, strlen(text) + 1) : NULL;
-    if (late.u.line.text == NULL || !postpone(base, &late)) {
-        dgraft_buffer_release(late.u.line.text);
+    struct deferred_call deferred = {.call = call_log, .u.log.level = level};
+    deferred.u.log.text = base->calls.machine_runs ? dgraft_bytes_copy((const uint8_t *)text, strlen(text) + 1) : NULL;
+    if (deferred.u.log.text == NULL || !defer(base, &deferred)) {
+        dgraft_buffer_release(deferred.u.log.text);
         base->options.sink.log(base->options.sink.context, level, text);
     }
 }
@@ -254,7 +254,7 @@ bool dgraft_base_begin_apply(struct base *base)
 
 void dgraft_base_end_apply(struct base *base)
 {
-    base->calls.threads.come_back(base->calls.threads.context);
+    base->calls.threads.reenter(base->calls.threads.context);
     base->calls.machine_runs = false;
 }
 

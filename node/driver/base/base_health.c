@@ -16,14 +16,14 @@ void dgraft_health_notice_damage(struct base *base, const struct dgraft_why *why
 
 void dgraft_health_notice_fatal(struct base *base, const struct dgraft_why *why)
 {
-    base->health.damage.hopeless = true;
+    base->health.damage.fatal = true;
     base->health.damage.why = *why;
 }
 
 void dgraft_health_notice_unreadable(struct base *base, dgraft_index first, enum dgraft_status status,
                                      const struct dgraft_why *why)
 {
-    struct driver_unread *unread = &base->health.damage.unread;
+    struct health_unread *unread = &base->health.damage.unread;
     if (unread->newest_ns == 0 || base->now_ns - unread->newest_ns >= READABLE_NS) {
         unread->since_ns = base->now_ns;
         dgraft_base_log(base, DGRAFT_LOG_ERROR, "entries from index %llu on cannot be read; trying again: %s",
@@ -38,7 +38,7 @@ void dgraft_health_notice_unreadable(struct base *base, dgraft_index first, enum
 bool dgraft_health_take_damage(struct base *base)
 {
     base->health.damage.noticed = false;
-    return !base->health.poisoned && !base->health.damage.told;
+    return !base->health.poisoned && !base->health.damage.reported;
 }
 
 bool dgraft_health_await_snapshot(struct base *base, const struct dgraft_why *why)
@@ -61,15 +61,15 @@ void dgraft_health_snapshot_made(struct base *base)
 
 struct dgraft_event dgraft_health_damage_event(struct base *base, const struct dgraft_why *why)
 {
-    base->health.damage.told = true;
+    base->health.damage.reported = true;
     dgraft_base_log(base, DGRAFT_LOG_ERROR, "stored data cannot be read: %s; checking the whole directory", why->text);
     return (struct dgraft_event){.kind = DGRAFT_EVENT_DAMAGED};
 }
 
 struct dgraft_event dgraft_health_disk_event(struct base *base)
 {
-    base->health.told_full = !base->health.told_full;
-    return (struct dgraft_event){.kind = DGRAFT_EVENT_DISK, .u.disk.full = base->health.told_full};
+    base->health.reported_full = !base->health.reported_full;
+    return (struct dgraft_event){.kind = DGRAFT_EVENT_DISK, .u.disk.full = base->health.reported_full};
 }
 
 void dgraft_health_want_reopen(struct base *base)
@@ -80,7 +80,7 @@ void dgraft_health_want_reopen(struct base *base)
 void dgraft_health_begin_reopen(struct base *base)
 {
     base->health.reopen_wanted = false;
-    base->health.damage.told = false;
+    base->health.damage.reported = false;
 }
 
 void dgraft_health_stop(struct base *base)
@@ -96,7 +96,7 @@ void dgraft_health_resume(struct base *base)
 void dgraft_health_reset(struct base *base)
 {
     struct health *health = &base->health;
-    health->told_full = false;
+    health->reported_full = false;
     health->reopen_wanted = false;
-    health->damage = (struct driver_damage){.why = health->damage.why, .unread = health->damage.unread};
+    health->damage = (struct health_damage){.why = health->damage.why, .unread = health->damage.unread};
 }

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 /* How many records may be in memory, so that some slots remain for the entries that may exceed this. */
-#define WINDOW_SLOTS_MAX ((1u << 18) - 4096u)
+#define LOG_CACHE_SLOTS_MAX ((1u << 18) - 4096u)
 
-#define RING_CHUNKS_FREE 16u /* kept in addition to the memory for recent records */
+#define ARENA_CHUNKS_FREE 16u /* kept in addition to the memory for recent records */
 
 /* How much memory is kept for records that no node is waiting for. It is small, because memory that is reused soon is
  * still in the processor's cache, and a command passes through it several times. */
@@ -17,10 +17,10 @@ void dgraft_log_open(struct log *log, struct base *base)
     const size_t chunk_bytes = dgraft_base_chunk_bytes(base);
     log->base = base;
     log->storage = base->options.opened;
-    (void)pthread_rwlock_init(&log->store_lock, NULL); /* on Linux it cannot fail without attributes */
+    (void)pthread_rwlock_init(&log->storage_lock, NULL); /* on Linux it cannot fail without attributes */
     /* The cache fills and empties whenever a follower pauses. Memory returned to the heap would have to be requested
      * from the system again, which fills it with zeros. */
-    dgraft_record_ring_open(&log->ring, chunk_bytes, RING_CHUNKS_FREE + base->options.cache_bytes_max / chunk_bytes);
+    dgraft_record_arena_open(&log->arena, chunk_bytes, ARENA_CHUNKS_FREE + base->options.cache_bytes_max / chunk_bytes);
 }
 
 enum dgraft_status dgraft_log_open_storage(struct log *log, struct dgraft_why *why)
@@ -38,9 +38,9 @@ enum dgraft_status dgraft_log_open_storage(struct log *log, struct dgraft_why *w
 enum dgraft_status dgraft_log_reopen_storage(struct log *log, const struct dgraft_storage_options *options,
                                              struct dgraft_why *why)
 {
-    (void)pthread_rwlock_wrlock(&log->store_lock);
+    (void)pthread_rwlock_wrlock(&log->storage_lock);
     const enum dgraft_status status = dgraft_storage_reopen(options, &log->storage, why);
-    (void)pthread_rwlock_unlock(&log->store_lock);
+    (void)pthread_rwlock_unlock(&log->storage_lock);
     return status;
 }
 
@@ -58,37 +58,37 @@ void dgraft_log_load(struct log *log, const struct dgraft_found *found)
 
 bool dgraft_log_start(struct log *log)
 {
-    if (log->window.slots != NULL) {
-        dgraft_window_restart(&log->window, log->durable + 1);
-    } else if (!dgraft_window_open(&log->window, log->durable + 1, WINDOW_SLOTS_MAX)) {
+    if (log->cache.slots != NULL) {
+        dgraft_log_cache_restart(&log->cache, log->durable + 1);
+    } else if (!dgraft_log_cache_open(&log->cache, log->durable + 1, LOG_CACHE_SLOTS_MAX)) {
         return false;
     }
-    return dgraft_record_ring_reserve(&log->ring, DRIVER_MADE_ROOM);
+    return dgraft_record_arena_reserve(&log->arena, LOG_RESERVED_BYTES);
 }
 
 void dgraft_log_reset(struct log *log)
 {
     dgraft_log_drop_repair(log);
     log->forget = 0;
-    log->pending = (struct driver_pending){.term = log->pending.term, .vote = log->pending.vote};
+    log->pending = (struct log_pending_write){.term = log->pending.term, .vote = log->pending.vote};
     log->writing.mark_floor_at_ns = 0;
 }
 
 void dgraft_log_close(struct log *log)
 {
-    struct driver_writing *writing = &log->writing;
+    struct log_running_write *writing = &log->writing;
     for (size_t i = 0; i < writing->buffers_count; i++) {
         dgraft_buffer_release(writing->buffers[i]);
     }
-    if (log->window.slots != NULL) {
-        dgraft_window_close(&log->window);
+    if (log->cache.slots != NULL) {
+        dgraft_log_cache_close(&log->cache);
     }
-    dgraft_record_ring_close(&log->ring);
+    dgraft_record_arena_close(&log->arena);
     if (log->storage != NULL) {
         dgraft_storage_abandon(log->storage);
     }
     dgraft_log_drop_repair(log);
-    (void)pthread_rwlock_destroy(&log->store_lock);
+    (void)pthread_rwlock_destroy(&log->storage_lock);
     free(writing->pieces.items);
     free(writing->entries);
     free(writing->buffers);
@@ -96,12 +96,14 @@ void dgraft_log_close(struct log *log)
 
 bool dgraft_log_reserve_entry(struct log *log)
 {
-    return dgraft_record_ring_reserve(&log->ring, DRIVER_MADE_BYTES) && dgraft_window_reserve_beyond(&log->window, 1);
+    return dgraft_record_arena_reserve(&log->arena, LOG_CORE_ENTRY_BYTES) &&
+           dgraft_log_cache_reserve_beyond(&log->cache, 1);
 }
 
 bool dgraft_log_reserve_turn(struct log *log)
 {
-    return dgraft_record_ring_reserve(&log->ring, DRIVER_MADE_ROOM) && dgraft_window_reserve_beyond(&log->window, 2);
+    return dgraft_record_arena_reserve(&log->arena, LOG_RESERVED_BYTES) &&
+           dgraft_log_cache_reserve_beyond(&log->cache, 2);
 }
 
 /* Returns the last entry that every member has. */
@@ -118,10 +120,10 @@ static dgraft_index everywhere(const struct log *log)
 
 /* Returns up to which index a leader's log grows while it takes another `bytes`, if its entries are as large as those in
  * the window. */
-static dgraft_index grown_by(const struct window *window, size_t bytes)
+static dgraft_index grown_by(const struct log_cache *cache, size_t bytes)
 {
-    const uint64_t entries = (window->end - window->first) * bytes / (window->bytes + 1);
-    return window->end + entries;
+    const uint64_t entries = (cache->end - cache->first) * bytes / (cache->bytes + 1);
+    return cache->end + entries;
 }
 
 /* A follower keeps only a few records, because no node requests them. A leader keeps them until every member has them,
@@ -129,21 +131,21 @@ static dgraft_index grown_by(const struct window *window, size_t bytes)
  * applied are freed last, because they would have to be read back. */
 void dgraft_log_evict(struct log *log, dgraft_index applied)
 {
-    struct window *window = &log->window;
-    size_t cache = log->base->options.cache_bytes_max;
+    struct log_cache *cache = &log->cache;
+    size_t cache_bytes = log->base->options.cache_bytes_max;
     dgraft_index done = log->durable < applied ? log->durable : applied;
-    const size_t keep = KEPT_BYTES < cache ? KEPT_BYTES : cache;
+    const size_t keep = KEPT_BYTES < cache_bytes ? KEPT_BYTES : cache_bytes;
     if (!log->base->leads) {
-        dgraft_window_evict(window, done, keep);
-    } else if (window->bytes > keep && window->end > log->evict_after) {
+        dgraft_log_cache_evict(cache, done, keep);
+    } else if (cache->bytes > keep && cache->end > log->evict_after) {
         dgraft_index had = everywhere(log);
-        dgraft_window_evict(window, had < done ? had : done, keep);
-        log->evict_after = grown_by(window, keep / 2); /* so as not to check in every turn */
+        dgraft_log_cache_evict(cache, had < done ? had : done, keep);
+        log->evict_after = grown_by(cache, keep / 2); /* so as not to check in every turn */
     }
-    dgraft_window_evict(window, done, cache);
-    dgraft_window_evict_slots(window, done, window->capacity_max / 2);
-    dgraft_window_evict(window, log->durable, 2 * cache);
-    dgraft_window_evict_slots(window, log->durable, window->capacity_max / 4 * 3);
+    dgraft_log_cache_evict(cache, done, cache_bytes);
+    dgraft_log_cache_evict_slots(cache, done, cache->capacity_max / 2);
+    dgraft_log_cache_evict(cache, log->durable, 2 * cache_bytes);
+    dgraft_log_cache_evict_slots(cache, log->durable, cache->capacity_max / 4 * 3);
 }
 
 void dgraft_log_compact(struct log *log, dgraft_index last)

@@ -4,12 +4,12 @@
 #define DGRAFT_NODE_LOG_H
 
 #include "base.h"
-#include "record_ring.h"
-#include "window.h"
+#include "log_cache.h"
+#include "record_arena.h"
 
 /* Size in the ring of an entry that the core makes itself; room for two is kept free. */
-#define DRIVER_MADE_BYTES (DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8u)
-#define DRIVER_MADE_ROOM  (2u * DRIVER_MADE_BYTES)
+#define LOG_CORE_ENTRY_BYTES (DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8u)
+#define LOG_RESERVED_BYTES   (2u * LOG_CORE_ENTRY_BYTES)
 
 enum write_state {
     WRITE_IDLE,
@@ -19,7 +19,7 @@ enum write_state {
 };
 
 /* The next write, which is being prepared. */
-struct driver_pending {
+struct log_pending_write {
     bool state;
     bool log;
     dgraft_term term;
@@ -30,7 +30,7 @@ struct driver_pending {
 };
 
 /* The write under way. */
-struct driver_writing {
+struct log_running_write {
     uint64_t seq;
     dgraft_index last;
     bool log;
@@ -48,7 +48,7 @@ struct driver_writing {
 };
 
 /* Copied records of a FETCH_ANSWER; count 0: none. They are rare, so copying them is acceptable. */
-struct driver_mend {
+struct log_pending_repair {
     uint64_t seq;
     dgraft_index first;
     uint32_t count;
@@ -59,7 +59,7 @@ struct driver_mend {
     struct iovec piece;
 };
 
-struct driver_polling {
+struct log_polling {
     dgraft_time_ns until_ns; /* the loop should not sleep before this time */
     bool more_follows;       /* the newest append filled its datagram */
 };
@@ -67,18 +67,19 @@ struct driver_polling {
 struct log {
     struct base *base;
     struct dgraft_storage *storage;
-    pthread_rwlock_t store_lock; /* held for writing while `storage` is replaced; threads that prepare segments hold it
+    pthread_rwlock_t
+        storage_lock; /* held for writing while `storage` is replaced; threads that prepare segments hold it
                                     for reading */
-    struct window window;
-    struct record_ring ring;
+    struct log_cache cache;
+    struct record_arena arena;
     dgraft_index durable;     /* last index that storage reported as durable */
     dgraft_index forget;      /* the log may lose entries up to here; 0: done */
     dgraft_index evict_after; /* a leader checks its window again when the log is longer */
     uint64_t log_time_ns;     /* no entry here has a later time */
-    struct driver_pending pending;
-    struct driver_writing writing;
-    struct driver_mend mend;
-    struct driver_polling polling;
+    struct log_pending_write pending;
+    struct log_running_write writing;
+    struct log_pending_repair repair;
+    struct log_polling polling;
 };
 
 /* Records as they arrived in a frame. */
@@ -195,7 +196,7 @@ bool dgraft_log_await_rest(struct log *log);
 
 /* log_spare.c: as the functions of driver.h with the same names. */
 void dgraft_log_spare(struct log *log);
-bool dgraft_log_lacks_room(const struct log *log);
+bool dgraft_log_lacks_space(const struct log *log);
 bool dgraft_log_fill(struct log *log);
 bool dgraft_log_wants_spare(const struct log *log);
 bool dgraft_log_wants_fill(const struct log *log);

@@ -22,17 +22,17 @@ void dgraft_log_append_received(struct log *log, const struct dgraft_action_writ
     for (uint32_t i = 0; i < write->skip; i++) {
         record += dgraft_record_bytes(records->entries[i].payload_bytes);
     }
-    dgraft_log_see_time(log, dgraft_window_push_records(&log->window, records->entries + write->skip, write->count,
-                                                        record, records->buffer));
+    dgraft_log_see_time(log, dgraft_log_cache_push_records(&log->cache, records->entries + write->skip, write->count,
+                                                           record, records->buffer));
 }
 
 void dgraft_log_append_record(struct log *log, const struct dgraft_record *record)
 {
-    struct window_slot slot = {.entry = record->entry};
-    uint8_t *at = dgraft_record_ring_take(&log->ring, dgraft_record_bytes(record->entry.payload_bytes), &slot.buffer);
+    struct log_cache_slot slot = {.entry = record->entry};
+    uint8_t *at = dgraft_record_arena_take(&log->arena, dgraft_record_bytes(record->entry.payload_bytes), &slot.buffer);
     slot.entry.checksum = dgraft_record_encode(record, at);
     slot.record = at;
-    dgraft_window_push(&log->window, &slot);
+    dgraft_log_cache_push(&log->cache, &slot);
 }
 
 void dgraft_log_append_noop(struct log *log, const struct dgraft_action_write *write)

@@ -15,7 +15,7 @@
 void dgraft_log_stay_busy(struct log *log, uint32_t entries)
 {
     const struct base *base = log->base;
-    struct driver_polling *polling = &log->polling;
+    struct log_polling *polling = &log->polling;
     const dgraft_time_ns left_ns = polling->until_ns > base->now_ns ? polling->until_ns - base->now_ns : 0;
     const dgraft_time_ns busy_ns = left_ns + entries * BUSY_PER_ENTRY_NS;
     polling->until_ns = base->now_ns + (busy_ns < BUSY_MAX_NS ? busy_ns : BUSY_MAX_NS);

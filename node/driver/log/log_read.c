@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 /* Room for any entry but a command. */
-#define SMALL_RECORD_BYTES DRIVER_MADE_BYTES
+#define SMALL_RECORD_BYTES LOG_CORE_ENTRY_BYTES
 
 enum dgraft_status dgraft_log_read(const struct log *log, dgraft_index first, dgraft_index last, size_t room,
                                    struct bytes *buffer, struct log_read *read, struct dgraft_why *why)
@@ -86,6 +86,6 @@ enum dgraft_status dgraft_log_load_time(struct log *log, dgraft_index last, stru
 
 dgraft_term dgraft_log_term_at(const struct log *log, dgraft_index index)
 {
-    const struct window_slot *slot = dgraft_window_at(&log->window, index);
+    const struct log_cache_slot *slot = dgraft_log_cache_at(&log->cache, index);
     return slot != NULL ? slot->entry.term : dgraft_storage_term_at(log->storage, index);
 }

@@ -8,7 +8,7 @@
 
 void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *mend, const struct log_records *records)
 {
-    struct driver_mend *taken = &log->mend;
+    struct log_pending_repair *taken = &log->repair;
     assert(taken->count == 0 && mend->count > 0);
     size_t size = 0;
     for (uint32_t i = 0; i < mend->count; i++) {
@@ -25,42 +25,42 @@ void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *me
     }
     memcpy(bytes, records->bytes, size);
     memcpy(entries, records->entries, mend->count * sizeof *entries);
-    *taken = (struct driver_mend){.seq = mend->seq,
-                                  .first = mend->first,
-                                  .count = mend->count,
-                                  .bytes = bytes,
-                                  .size = size,
-                                  .entries = entries,
-                                  .piece = {bytes, size}};
+    *taken = (struct log_pending_repair){.seq = mend->seq,
+                                         .first = mend->first,
+                                         .count = mend->count,
+                                         .bytes = bytes,
+                                         .size = size,
+                                         .entries = entries,
+                                         .piece = {bytes, size}};
 }
 
 void dgraft_log_plan_repair(struct log *log, struct dgraft_storage_write *write)
 {
-    struct driver_mend *mend = &log->mend;
-    if (mend->count == 0 || mend->writing || write->count > 0) {
+    struct log_pending_repair *repair = &log->repair;
+    if (repair->count == 0 || repair->writing || write->count > 0) {
         return;
     }
-    mend->writing = true;
+    repair->writing = true;
     write->log = true;
     write->mends = true;
     write->keep = write->last.index;
-    write->first = mend->first;
-    write->count = mend->count;
-    write->records = &mend->piece;
+    write->first = repair->first;
+    write->count = repair->count;
+    write->records = &repair->piece;
     write->record_pieces = 1;
-    write->entries = mend->entries;
+    write->entries = repair->entries;
 }
 
 void dgraft_log_drop_repair(struct log *log)
 {
-    free(log->mend.bytes);
-    free(log->mend.entries);
-    log->mend = (struct driver_mend){.count = 0};
+    free(log->repair.bytes);
+    free(log->repair.entries);
+    log->repair = (struct log_pending_repair){.count = 0};
 }
 
 void dgraft_log_end_repair(struct log *log)
 {
-    if (log->mend.writing) {
+    if (log->repair.writing) {
         dgraft_log_drop_repair(log);
     }
 }

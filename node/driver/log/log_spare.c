@@ -2,51 +2,51 @@
 #include "log.h"
 
 /* Protects the store from being replaced: threads that prepare segments use it while the owner may open it again. */
-static void hold_store(const struct log *log)
+static void hold_storage(const struct log *log)
 {
-    (void)pthread_rwlock_rdlock((pthread_rwlock_t *)(uintptr_t)&log->store_lock);
+    (void)pthread_rwlock_rdlock((pthread_rwlock_t *)(uintptr_t)&log->storage_lock);
 }
 
-static void let_go_of_store(const struct log *log)
+static void release_storage(const struct log *log)
 {
-    (void)pthread_rwlock_unlock((pthread_rwlock_t *)(uintptr_t)&log->store_lock);
+    (void)pthread_rwlock_unlock((pthread_rwlock_t *)(uintptr_t)&log->storage_lock);
 }
 
 void dgraft_log_spare(struct log *log)
 {
-    hold_store(log);
+    hold_storage(log);
     dgraft_storage_spare(log->storage);
-    let_go_of_store(log);
+    release_storage(log);
 }
 
-bool dgraft_log_lacks_room(const struct log *log)
+bool dgraft_log_lacks_space(const struct log *log)
 {
-    hold_store(log);
+    hold_storage(log);
     const bool lacks = dgraft_storage_lacks_room(log->storage);
-    let_go_of_store(log);
+    release_storage(log);
     return lacks;
 }
 
 bool dgraft_log_fill(struct log *log)
 {
-    hold_store(log);
+    hold_storage(log);
     const bool more = dgraft_storage_fill(log->storage);
-    let_go_of_store(log);
+    release_storage(log);
     return more;
 }
 
 bool dgraft_log_wants_spare(const struct log *log)
 {
-    hold_store(log);
+    hold_storage(log);
     const bool wants = dgraft_storage_wants_spare(log->storage);
-    let_go_of_store(log);
+    release_storage(log);
     return wants;
 }
 
 bool dgraft_log_wants_fill(const struct log *log)
 {
-    hold_store(log);
+    hold_storage(log);
     const bool wants = dgraft_storage_wants_fill(log->storage);
-    let_go_of_store(log);
+    release_storage(log);
     return wants;
 }

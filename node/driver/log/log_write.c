@@ -10,12 +10,12 @@
 
 bool dgraft_log_take_write(struct log *log, const struct dgraft_action_write *write)
 {
-    struct driver_pending *pending = &log->pending;
+    struct log_pending_write *pending = &log->pending;
     pending->seq = write->seq;
     pending->term = write->term;
     pending->vote = write->vote;
     pending->state = pending->state || write->state;
-    if (write->count == 0 && write->keep + 1 >= log->window.end) {
+    if (write->count == 0 && write->keep + 1 >= log->cache.end) {
         return false;
     }
     if (log->durable > write->keep) {
@@ -30,9 +30,9 @@ bool dgraft_log_take_write(struct log *log, const struct dgraft_action_write *wr
 
 void dgraft_log_take_install(struct log *log, const struct dgraft_action_install *install)
 {
-    struct driver_pending *pending = &log->pending;
+    struct log_pending_write *pending = &log->pending;
     const struct dgraft_position position = install->position;
-    dgraft_window_restart(&log->window, position.index + 1);
+    dgraft_log_cache_restart(&log->cache, position.index + 1);
     pending->seq = install->seq;
     pending->log = true;
     pending->keep = position.index;
@@ -50,7 +50,7 @@ void dgraft_log_write_soon(struct log *log)
 
 static bool grow_lists(struct log *log, size_t count)
 {
-    struct driver_writing *writing = &log->writing;
+    struct log_running_write *writing = &log->writing;
     if (count > writing->entries_capacity) {
         struct dgraft_entry *entries = realloc(writing->entries, 2 * count * sizeof *entries);
         if (entries == NULL) {
@@ -75,24 +75,24 @@ static bool grow_lists(struct log *log, size_t count)
 /* Collects the pieces and descriptors of the entries to write, and one reference per buffer. */
 static bool collect(struct log *log, dgraft_index first, dgraft_index last)
 {
-    struct driver_writing *writing = &log->writing;
+    struct log_running_write *writing = &log->writing;
     size_t count = (size_t)(last + 1 - first);
     writing->pieces.count = 0;
     writing->buffers_count = 0;
     if (!grow_lists(log, count)) {
         return false;
     }
-    const struct window window = log->window;
+    const struct log_cache cache = log->cache;
     struct dgraft_entry *entries = writing->entries;
     for (dgraft_index index = first; index <= last;) {
-        const struct window_slot *slot = dgraft_window_at(&window, index);
-        const struct window_run most = {.count = (uint32_t)(last + 1 - index), .bytes = UINT64_MAX};
-        const dgraft_index end = index + dgraft_pieces_add_run(&writing->pieces, &log->window, index, most).count;
+        const struct log_cache_slot *slot = dgraft_log_cache_at(&cache, index);
+        const struct log_cache_run most = {.count = (uint32_t)(last + 1 - index), .bytes = UINT64_MAX};
+        const dgraft_index end = index + dgraft_pieces_add_run(&writing->pieces, &log->cache, index, most).count;
         if (slot == NULL || end == index) {
             return false;
         }
         for (; index < end; index++) {
-            *entries++ = window.slots[index & (window.capacity - 1)].entry;
+            *entries++ = cache.slots[index & (cache.capacity - 1)].entry;
         }
         size_t held = writing->buffers_count;
         if (held == 0 || writing->buffers[held - 1] != slot->buffer) {
@@ -104,7 +104,7 @@ static bool collect(struct log *log, dgraft_index first, dgraft_index last)
 
 static void release_write(struct log *log)
 {
-    struct driver_writing *writing = &log->writing;
+    struct log_running_write *writing = &log->writing;
     for (size_t i = 0; i < writing->buffers_count; i++) {
         dgraft_buffer_release(writing->buffers[i]);
     }
@@ -114,8 +114,8 @@ static void release_write(struct log *log)
 /* Returns the log's last position after the pending write. */
 static struct dgraft_position last_position(const struct log *log)
 {
-    dgraft_index last = log->window.end - 1;
-    const struct window_slot *slot = dgraft_window_at(&log->window, last);
+    dgraft_index last = log->cache.end - 1;
+    const struct log_cache_slot *slot = dgraft_log_cache_at(&log->cache, last);
     struct dgraft_position position = {.index = last};
     if (slot != NULL) {
         position.term = slot->entry.term;
@@ -127,18 +127,18 @@ static struct dgraft_position last_position(const struct log *log)
 
 static bool wants_mark(const struct log *log)
 {
-    return log->pending.seq == 0 && log->mend.count == 0 && log->writing.mark_floor_at_ns != 0 &&
+    return log->pending.seq == 0 && log->repair.count == 0 && log->writing.mark_floor_at_ns != 0 &&
            log->base->now_ns >= log->writing.mark_floor_at_ns;
 }
 
 bool dgraft_log_plan_write(struct log *log, dgraft_index membership, struct dgraft_why *why)
 {
-    struct driver_pending *pending = &log->pending;
-    struct driver_writing *writing = &log->writing;
+    struct log_pending_write *pending = &log->pending;
+    struct log_running_write *writing = &log->writing;
     const struct base *base = log->base;
     bool mark = wants_mark(log);
     if (dgraft_log_write_state(log) != WRITE_IDLE || base->health.poisoned ||
-        (pending->seq == 0 && log->mend.count == 0 && !mark)) {
+        (pending->seq == 0 && log->repair.count == 0 && !mark)) {
         return true;
     }
     struct dgraft_position last = last_position(log);
@@ -175,7 +175,7 @@ bool dgraft_log_plan_write(struct log *log, dgraft_index membership, struct dgra
         release_write(log);
         return false;
     }
-    writing->seq = log->mend.writing && log->mend.seq > pending->seq ? log->mend.seq : pending->seq;
+    writing->seq = log->repair.writing && log->repair.seq > pending->seq ? log->repair.seq : pending->seq;
     writing->log = entries;
     writing->count = count;
     writing->last = entries ? last.index : log->durable;
@@ -191,7 +191,7 @@ bool dgraft_log_plan_write(struct log *log, dgraft_index membership, struct dgra
 
 void dgraft_log_perform(struct log *log)
 {
-    struct driver_writing *writing = &log->writing;
+    struct log_running_write *writing = &log->writing;
     int ready = WRITE_READY;
     if (!atomic_compare_exchange_strong(&writing->state, &ready, WRITE_PERFORMING)) {
         return;
@@ -206,8 +206,8 @@ void dgraft_log_perform(struct log *log)
 
 bool dgraft_log_complete_write(struct log *log, struct dgraft_why *why)
 {
-    struct driver_pending *pending = &log->pending;
-    struct driver_writing *writing = &log->writing;
+    struct log_pending_write *pending = &log->pending;
+    struct log_running_write *writing = &log->writing;
     writing->quick = log->base->options.clock != NULL && writing->took_ns < QUICK_WRITE_NS;
     dgraft_log_stay_busy(log, writing->count);
     const enum dgraft_status status = dgraft_storage_complete(log->storage, why);
@@ -227,7 +227,7 @@ bool dgraft_log_complete_write(struct log *log, struct dgraft_why *why)
 
 bool dgraft_log_durable_event(struct log *log, struct dgraft_event *event)
 {
-    struct driver_writing *writing = &log->writing;
+    struct log_running_write *writing = &log->writing;
     if (writing->seq == 0) {
         return false;
     }
@@ -240,7 +240,7 @@ bool dgraft_log_durable_event(struct log *log, struct dgraft_event *event)
 
 dgraft_time_ns dgraft_log_wake_at(const struct log *log)
 {
-    const struct driver_writing *writing = &log->writing;
+    const struct log_running_write *writing = &log->writing;
     if (atomic_load(&writing->state) == WRITE_DONE) {
         return 0;
     }

@@ -9,30 +9,30 @@
 #include <dgraft/transport.h>
 
 /* How many MEMBERSHIP entries are accepted from one frame; later entries are sent again. */
-#define DRIVER_MEMBERSHIPS_MAX 8u
+#define FRAME_MEMBERSHIPS_MAX 8u
 
-#define WAY_SOURCES_MAX 4u
+#define ROUTE_SOURCES_MAX 4u
 
 /* What the handshake has shown about a node. */
-struct acquaintance {
-    uint64_t store;               /* the store that uses this id; the following fields are about it */
+struct peer_handshake {
+    uint64_t disk_id;             /* the store that uses this id; the following fields are about it */
     struct dgraft_address source; /* of its newest datagram: the address in the members' list may be older */
     bool heard;
-    bool admitted; /* it belongs to this cluster, which never changes */
-    bool told;     /* its ABOUT was received */
-    bool complained;
+    bool admitted;  /* it belongs to this cluster, which never changes */
+    bool has_about; /* its ABOUT was received */
+    bool warned;
     uint32_t asked; /* requests since its last answer */
     struct dgraft_about about;
     dgraft_time_ns asked_at_ns;
     bool asked_once;        /* so that it is known which request is answered */
     dgraft_time_ns trip_ns; /* time from a request to its answer; 0: unknown */
-    dgraft_time_ns told_at_ns;
+    dgraft_time_ns about_at_ns;
     dgraft_time_ns heard_at_ns;   /* until it is admitted */
     dgraft_time_ns refused_at_ns; /* its newest message that was refused; 0: none */
 };
 
 /* An address from which a member sends, other than the listed one. */
-struct way_source {
+struct route_source {
     struct dgraft_address address;
     dgraft_time_ns heard_at_ns;
     bool identified; /* an ABOUT came from it, with `instance` */
@@ -41,16 +41,16 @@ struct way_source {
 };
 
 /* The addresses of a member. */
-struct way {
+struct peer_route {
     struct dgraft_address listed;  /* as in the list of members */
     struct dgraft_address source;  /* another one, from which it sent while the listed one was silent */
     dgraft_time_ns listed_at_ns;   /* when it was last known to be at the listed address */
     dgraft_time_ns heard_at_ns;    /* time of the last message from any address that counted */
     dgraft_time_ns tried_since_ns; /* since when the listed address is asked, because the member is heard elsewhere */
-    bool aside;                    /* the transport sends to `source` */
-    bool copy_told;                /* that another node runs with a copy of the disk */
+    bool uses_other;               /* the transport sends to `source` */
+    bool copy_logged;              /* that another node runs with a copy of the disk */
 
-    struct way_source sources[WAY_SOURCES_MAX];
+    struct route_source sources[ROUTE_SOURCES_MAX];
     uint32_t instance;             /* of the process at the listed address */
     uint64_t answers;              /* how many ABOUTs came from that address or answered a question to it */
     dgraft_time_ns answered_at_ns; /* time of the last one */
@@ -59,7 +59,7 @@ struct way {
 };
 
 /* An address that the program gives for a member. */
-struct correction {
+struct configured_address {
     char given[DGRAFT_ADDRESS_TEXT_BYTES];
     char in_log[DGRAFT_ADDRESS_TEXT_BYTES]; /* empty: the log has not named the member yet */
 };
@@ -67,13 +67,13 @@ struct correction {
 /* All that is known of another node. */
 struct peer_record {
     char address[DGRAFT_ADDRESS_TEXT_BYTES]; /* the listed one */
-    struct acquaintance acquaintance;
-    struct way way;
-    struct correction correction;
+    struct peer_handshake handshake;
+    struct peer_route route;
+    struct configured_address configured;
     uint64_t lag_bytes; /* as last reported */
 };
 
-struct driver_members {
+struct peers_members {
     struct dgraft_members now; /* in force: the core's membership, with addresses */
     struct dgraft_members before;
     dgraft_index index; /* of the entries that name them; 0: none */
@@ -81,24 +81,24 @@ struct driver_members {
     dgraft_index moved_index; /* of the entry whose addresses `now` corrects (moved_members.h); 0: none */
     struct dgraft_members applied;
     dgraft_index applied_index;
-    dgraft_node_set reached;   /* nodes whose address the transport has */
-    dgraft_node_set guests;    /* those of them that are not members, known only from their requests */
-    dgraft_node_set corrected; /* members whose address in the log is not, or not yet known to be, the given one */
+    dgraft_node_set reached;     /* nodes whose address the transport has */
+    dgraft_node_set non_members; /* those of them that are not members, known only from their requests */
+    dgraft_node_set overridden;  /* members whose address in the log is not, or not yet known to be, the given one */
 };
 
-struct driver_acquaint {
-    uint64_t birth;               /* 0: unknown */
+struct admission_state {
+    uint64_t fingerprint;         /* 0: unknown */
     dgraft_index kept_for;        /* the members' list for which the store keeps `birth`, or need not */
     uint64_t kept;                /* what the store keeps as `birth` */
     uint64_t origin;              /* fingerprint of the state that this founder was restored with; 0: none */
     bool joined;                  /* the disk was made to join, or to replace a lost one */
-    bool settled;                 /* this node knows of committed entries after the founders' */
+    bool commit_seen;             /* this node knows of committed entries after the founders' */
     dgraft_node_id remembered_by; /* a member that remembers another disk under this node's id; 0: none */
-    dgraft_time_ns introduce_at_ns;
+    dgraft_time_ns handshake_at_ns;
 };
 
-struct driver_ways {
-    dgraft_node_set strays; /* members with a `source` */
+struct route_state {
+    dgraft_node_set rerouted; /* members with a `source` */
     dgraft_time_ns look_at_ns;
     dgraft_time_ns trip_at_ns; /* when to check next how long answers take */
     uint32_t far_looks;        /* consecutive checks at which they took too long */
@@ -108,18 +108,18 @@ struct driver_ways {
 struct peers {
     struct base *base;
     struct log *log;
-    struct driver_members members;
-    struct driver_acquaint acquaint;
-    struct driver_ways ways;
+    struct peers_members members;
+    struct admission_state admission;
+    struct route_state routes;
     uint64_t frames_sent;
     struct peer_record of[DGRAFT_NODE_ID_MAX + 1]; /* by id */
 };
 
-/* The memberships in a frame, or those that one event of the core makes: at most DRIVER_MEMBERSHIPS_MAX. */
-struct driver_named {
+/* The memberships in a frame, or those that one event of the core makes: at most FRAME_MEMBERSHIPS_MAX. */
+struct frame_memberships {
     uint32_t count;
-    struct dgraft_members members[DRIVER_MEMBERSHIPS_MAX];
-    struct dgraft_membership told[DRIVER_MEMBERSHIPS_MAX]; /* the same for the core, without addresses */
+    struct dgraft_members members[FRAME_MEMBERSHIPS_MAX];
+    struct dgraft_membership for_core[FRAME_MEMBERSHIPS_MAX]; /* the same for the core, without addresses */
 };
 
 /* What to do with a message. */
@@ -142,7 +142,7 @@ enum admission dgraft_peers_admit(struct peers *peers, const struct dgraft_messa
 /* Adds to a PEER_LAG notice how many bytes the peer lacks, which the core does not know, and logs it. */
 void dgraft_peers_report_lag(struct peers *peers, struct dgraft_action_notice *notice);
 /* Logs that a peer has another disk than the members' list names. */
-void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_t store);
+void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_t disk_id);
 
 /* peers_members.c */
 
@@ -150,11 +150,11 @@ void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_
 enum dgraft_status dgraft_peers_load_members(struct peers *peers, const struct dgraft_found *found,
                                              struct dgraft_event_start *start, struct dgraft_why *why);
 /* Decodes the memberships in an APPEND into `named`, and adds them to its message. */
-enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *frame, struct driver_named *named,
+enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *frame, struct frame_memberships *named,
                                                   struct dgraft_message *message);
 /* Uses the members that the log names after this write, whose entries are in the window. */
 void dgraft_peers_follow_members(struct peers *peers, const struct dgraft_action_write *write,
-                                 const struct driver_named *named);
+                                 const struct frame_memberships *named);
 /* Uses the members of an installed snapshot. */
 void dgraft_peers_install_members(struct peers *peers, dgraft_index index, const struct dgraft_members *members);
 /* Returns whether the core has the same members. */

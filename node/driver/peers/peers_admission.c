@@ -44,7 +44,7 @@
 #define ORIGIN_SHIFT 8u
 #define ORIGIN_MAX   UINT64_C(0xffffff)
 
-enum { WAY_BYTES = 80, NOOP_BYTES_MAX = DGRAFT_RECORD_HEADER_BYTES + 64 };
+enum { ADVICE_BYTES = 80, NOOP_BYTES_MAX = DGRAFT_RECORD_HEADER_BYTES + 64 };
 
 /* The driver does not wait for answers that take longer. */
 #define TRIP_NS_MAX UINT64_C(900000000)
@@ -60,10 +60,10 @@ static dgraft_time_ns timeout_ns(const struct peers *peers)
 /* Return the fingerprint of the state that a founder began with, as an ABOUT has it; 0: unknown. */
 static uint64_t own_origin(const struct peers *peers)
 {
-    return peers->acquaint.origin != 0 ? peers->acquaint.origin % ORIGIN_MAX + 1 : 0;
+    return peers->admission.origin != 0 ? peers->admission.origin % ORIGIN_MAX + 1 : 0;
 }
 
-static uint64_t origin_of(const struct acquaintance *peer)
+static uint64_t origin_of(const struct peer_handshake *peer)
 {
     return peer->about.understands >> ORIGIN_SHIFT & ORIGIN_MAX;
 }
@@ -77,7 +77,7 @@ static bool lately(const struct peers *peers, dgraft_time_ns at_ns)
 /* Returns the mark of the entry after the founders'; 0 if the log does not have it. It is the no-op of the first
  * leader: the time in it, in nanoseconds, distinguishes the clusters. While a snapshot replaces the log, the files
  * still hold the old log, whose first entries may never have been committed. */
-static uint64_t birth_in_log(const struct peers *peers)
+static uint64_t fingerprint_in_log(const struct peers *peers)
 {
     struct bytes buffer = {.bytes = NULL};
     struct log_read read;
@@ -85,38 +85,38 @@ static uint64_t birth_in_log(const struct peers *peers)
     const bool found = peers->log->forget == 0 && peers->log->durable >= 2 &&
                        dgraft_log_read(peers->log, 2, 2, NOOP_BYTES_MAX, &buffer, &read, &why) == DGRAFT_OK &&
                        read.bytes <= NOOP_BYTES_MAX;
-    const uint64_t birth = found ? dgraft_snapshot_digest(buffer.bytes, DGRAFT_RECORD_HEADER_BYTES) | 1 : 0;
+    const uint64_t fingerprint = found ? dgraft_snapshot_digest(buffer.bytes, DGRAFT_RECORD_HEADER_BYTES) | 1 : 0;
     free(buffer.bytes);
-    return birth;
+    return fingerprint;
 }
 
 /* Handles the first committed entries: the nodes that sent or accepted them belong to this cluster. */
-static void settle(struct peers *peers)
+static void admit_at_first_commit(struct peers *peers)
 {
     struct dgraft_core_status core;
     dgraft_core_status(peers->base->core, &core);
-    struct acquaintance *leader = &peers->of[core.leader].acquaintance;
+    struct peer_handshake *leader = &peers->of[core.leader].handshake;
     leader->admitted = core.leader != peers->base->identity.node;
-    if (peers->acquaint.birth == 0 && leader->told) { /* a snapshot came instead of the first entries */
-        peers->acquaint.birth = leader->about.birth;
+    if (peers->admission.fingerprint == 0 && leader->has_about) { /* a snapshot came instead of the first entries */
+        peers->admission.fingerprint = leader->about.birth;
     }
     for (uint32_t i = 0; i < core.peer_count; i++) {
-        struct acquaintance *peer = &peers->of[core.peers[i].id].acquaintance;
-        peer->admitted = peer->admitted || (core.peers[i].match >= 2 && core.peers[i].store == peer->store);
+        struct peer_handshake *peer = &peers->of[core.peers[i].id].handshake;
+        peer->admitted = peer->admitted || (core.peers[i].match >= 2 && core.peers[i].store == peer->disk_id);
     }
 }
 
 /* Returns the store that this node's list of members names for an id; 0: none. */
-static uint64_t store_of(const struct peers *peers, dgraft_node_id id)
+static uint64_t disk_id_of(const struct peers *peers, dgraft_node_id id)
 {
-    const uint64_t store = dgraft_membership_store(dgraft_core_membership(peers->base->core), id);
-    return store != 0 ? store : dgraft_membership_store(dgraft_core_membership_before(peers->base->core), id);
+    const uint64_t disk_id = dgraft_membership_store(dgraft_core_membership(peers->base->core), id);
+    return disk_id != 0 ? disk_id : dgraft_membership_store(dgraft_core_membership_before(peers->base->core), id);
 }
 
-static bool named(const struct peers *peers, dgraft_node_id id, uint64_t store)
+static bool named(const struct peers *peers, dgraft_node_id id, uint64_t disk_id)
 {
-    return store == dgraft_membership_store(dgraft_core_membership(peers->base->core), id) ||
-           store == dgraft_membership_store(dgraft_core_membership_before(peers->base->core), id);
+    return disk_id == dgraft_membership_store(dgraft_core_membership(peers->base->core), id) ||
+           disk_id == dgraft_membership_store(dgraft_core_membership_before(peers->base->core), id);
 }
 
 /* Returns whether this disk replaces a lost one, which the members' list still names. It contradicts nobody then, even
@@ -124,19 +124,19 @@ static bool named(const struct peers *peers, dgraft_node_id id, uint64_t store)
  * up. A member that was removed is not in the list, and keeps to its cluster. */
 static bool waits_to_be_named(const struct peers *peers)
 {
-    const uint64_t named_store = store_of(peers, peers->base->identity.node);
-    return peers->acquaint.joined && named_store != 0 &&
-           !dgraft_store_related(named_store, peers->base->identity.store);
+    const uint64_t named_disk_id = disk_id_of(peers, peers->base->identity.node);
+    return peers->admission.joined && named_disk_id != 0 &&
+           !dgraft_store_related(named_disk_id, peers->base->identity.store);
 }
 
 /* Makes the store keep the mark as long as a founder may be recognized only by it, because the log will lose its first
  * entries. A disk that replaces a lost one keeps it until it is named: until then the mark alone says where its entries
  * come from. */
-static void keep_birth(struct peers *peers)
+static void keep_fingerprint(struct peers *peers)
 {
-    struct driver_members *members = &peers->members;
-    struct driver_acquaint *acquaint = &peers->acquaint;
-    if (acquaint->birth == 0 || acquaint->kept_for == members->index) {
+    struct peers_members *members = &peers->members;
+    struct admission_state *admission = &peers->admission;
+    if (admission->fingerprint == 0 || admission->kept_for == members->index) {
         return;
     }
     bool all_named = members->now.count > 0; /* otherwise the list is damaged */
@@ -144,24 +144,24 @@ static void keep_birth(struct peers *peers)
         all_named = all_named &&
                     dgraft_membership_store(dgraft_core_membership(peers->base->core), members->now.items[i].id) != 0;
     }
-    const uint64_t before = acquaint->kept;
+    const uint64_t before = admission->kept;
     const bool sure = !all_named || peers->base->commit >= members->index; /* otherwise it may be superseded */
-    acquaint->kept = all_named && sure && !waits_to_be_named(peers) ? 0 : acquaint->birth;
-    acquaint->kept_for = sure ? members->index : UINT64_MAX;
-    dgraft_storage_keep_birth(peers->log->storage, acquaint->kept);
-    if (acquaint->kept != 0 && acquaint->kept != before) {
+    admission->kept = all_named && sure && !waits_to_be_named(peers) ? 0 : admission->fingerprint;
+    admission->kept_for = sure ? members->index : UINT64_MAX;
+    dgraft_storage_keep_birth(peers->log->storage, admission->kept);
+    if (admission->kept != 0 && admission->kept != before) {
         /* It is saved with the next write: soon, because the entry that has the mark may be damaged until then. */
         dgraft_log_write_soon(peers->log);
     }
 }
 
 /* Returns whether both know their cluster's mark, and it is not the same. */
-static bool of_another_cluster(const struct peers *peers, const struct acquaintance *peer)
+static bool of_another_cluster(const struct peers *peers, const struct peer_handshake *peer)
 {
-    const uint64_t birth = peers->acquaint.birth;
+    const uint64_t fingerprint = peers->admission.fingerprint;
     const struct dgraft_about *about = &peer->about;
-    return peer->told && birth != 0 && about->birth != 0 && about->settled != DGRAFT_SETTLED_NOT &&
-           birth != about->birth;
+    return peer->has_about && fingerprint != 0 && about->birth != 0 && about->settled != DGRAFT_SETTLED_NOT &&
+           fingerprint != about->birth;
 }
 
 /* From when this node knows of committed entries, another cluster could contradict them. The cluster's mark is then
@@ -169,26 +169,26 @@ static bool of_another_cluster(const struct peers *peers, const struct acquainta
 static void watch_beginning(struct peers *peers)
 {
     const struct base *base = peers->base;
-    struct driver_acquaint *acquaint = &peers->acquaint;
-    keep_birth(peers);
-    if (acquaint->settled || base->commit < 2 || peers->log->durable < 2) {
+    struct admission_state *admission = &peers->admission;
+    keep_fingerprint(peers);
+    if (admission->commit_seen || base->commit < 2 || peers->log->durable < 2) {
         return;
     }
-    acquaint->birth = acquaint->birth != 0 ? acquaint->birth : birth_in_log(peers);
-    acquaint->settled = acquaint->birth != 0 || dgraft_core_membership(base->core)->voters != 0;
-    if (acquaint->settled && base->turns > 1) {
-        settle(peers);
+    admission->fingerprint = admission->fingerprint != 0 ? admission->fingerprint : fingerprint_in_log(peers);
+    admission->commit_seen = admission->fingerprint != 0 || dgraft_core_membership(base->core)->voters != 0;
+    if (admission->commit_seen && base->turns > 1) {
+        admit_at_first_commit(peers);
     }
 }
 
 /* Returns the cluster's mark. The entry that has it may have been damaged when the first commit was known, and readable
  * again since. */
-static uint64_t known_birth(struct peers *peers)
+static uint64_t known_fingerprint(struct peers *peers)
 {
-    struct driver_acquaint *acquaint = &peers->acquaint;
-    const uint64_t birth = acquaint->birth != 0 ? acquaint->birth : birth_in_log(peers);
-    acquaint->birth = acquaint->settled ? birth : acquaint->birth;
-    return birth;
+    struct admission_state *admission = &peers->admission;
+    const uint64_t fingerprint = admission->fingerprint != 0 ? admission->fingerprint : fingerprint_in_log(peers);
+    admission->fingerprint = admission->commit_seen ? fingerprint : admission->fingerprint;
+    return fingerprint;
 }
 
 /* Returns the number that tells this process from others with the same disk. It does not reveal the seed. */
@@ -211,13 +211,14 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
                                                .to = dgraft_node_set_of(id),
                                                .store = base->identity.store,
                                                .generation = base->generation};
-    const uint64_t named_store = store_of(peers, id);
-    const enum dgraft_settled settled = !peers->acquaint.settled   ? DGRAFT_SETTLED_NOT
-                                        : waits_to_be_named(peers) ? DGRAFT_SETTLED_UNNAMED
-                                                                   : DGRAFT_SETTLED;
-    const struct acquaintance *peer = &peers->of[id].acquaintance;
-    const struct dgraft_about about = {.birth = known_birth(peers),
-                                       .knows_store = named_store == 0 && peer->admitted ? peer->store : named_store,
+    const uint64_t named_disk_id = disk_id_of(peers, id);
+    const enum dgraft_settled settled = !peers->admission.commit_seen ? DGRAFT_SETTLED_NOT
+                                        : waits_to_be_named(peers)    ? DGRAFT_SETTLED_UNNAMED
+                                                                      : DGRAFT_SETTLED;
+    const struct peer_handshake *peer = &peers->of[id].handshake;
+    const struct dgraft_about about = {.birth = known_fingerprint(peers),
+                                       .knows_store =
+                                           named_disk_id == 0 && peer->admitted ? peer->disk_id : named_disk_id,
                                        .understands = UNDERSTANDS | own_origin(peers) << ORIGIN_SHIFT,
                                        .settled = settled,
                                        .asks = kind == ABOUT_QUESTION,
@@ -237,7 +238,7 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
 /* Requests an ABOUT at the address from which a node was heard, because it may not be the member that the list means. */
 static void send_question(struct peers *peers, dgraft_node_id id)
 {
-    const struct acquaintance *peer = &peers->of[id].acquaintance;
+    const struct peer_handshake *peer = &peers->of[id].handshake;
     dgraft_peers_asked_elsewhere(peers, id);
     dgraft_peers_send_about(peers, id, peer->heard ? &peer->source : NULL, ABOUT_QUESTION);
 }
@@ -246,7 +247,7 @@ static void send_question(struct peers *peers, dgraft_node_id id)
 static void ask(struct peers *peers, dgraft_node_id id)
 {
     const struct base *base = peers->base;
-    struct acquaintance *peer = &peers->of[id].acquaintance;
+    struct peer_handshake *peer = &peers->of[id].handshake;
     if (peer->asked_at_ns != 0 && base->now_ns - peer->asked_at_ns < timeout_ns(peers) / 4) {
         return;
     }
@@ -259,18 +260,18 @@ static void ask(struct peers *peers, dgraft_node_id id)
 /* The same, but leaves time for an answer, whose delay is measured. */
 static void ask_slowly(struct peers *peers, dgraft_node_id id)
 {
-    if (peers->base->now_ns - peers->of[id].acquaintance.asked_at_ns > TRIP_NS_MAX) {
+    if (peers->base->now_ns - peers->of[id].handshake.asked_at_ns > TRIP_NS_MAX) {
         ask(peers, id);
     }
 }
 
 /* Returns the record of the store that uses this id, and begins a new one if the store has changed. */
-static struct acquaintance *meet(struct peers *peers, dgraft_node_id id, uint64_t store,
-                                 const struct dgraft_address *source)
+static struct peer_handshake *load_handshake(struct peers *peers, dgraft_node_id id, uint64_t disk_id,
+                                             const struct dgraft_address *source)
 {
-    struct acquaintance *peer = &peers->of[id].acquaintance;
-    if (peer->store != store) {
-        *peer = (struct acquaintance){.store = store};
+    struct peer_handshake *peer = &peers->of[id].handshake;
+    if (peer->disk_id != disk_id) {
+        *peer = (struct peer_handshake){.disk_id = disk_id};
     }
     if (!peer->admitted) {
         peer->source = *source;
@@ -280,38 +281,38 @@ static struct acquaintance *meet(struct peers *peers, dgraft_node_id id, uint64_
     return peer;
 }
 
-static bool of_this_cluster(const struct peers *peers, const struct acquaintance *peer)
+static bool of_this_cluster(const struct peers *peers, const struct peer_handshake *peer)
 {
-    const uint64_t birth = peers->acquaint.birth;
+    const uint64_t fingerprint = peers->admission.fingerprint;
     return dgraft_store_related(peer->about.knows_store, peers->base->identity.store) ||
-           (birth != 0 && birth == peer->about.birth);
+           (fingerprint != 0 && fingerprint == peer->about.birth);
 }
 
 /* Returns whether the store that uses an id is known to belong to this node's cluster. */
 static bool belongs(const struct peers *peers, dgraft_node_id id)
 {
-    const struct acquaintance *peer = &peers->of[id].acquaintance;
-    return peer->store != 0 &&
-           (peer->admitted || named(peers, id, peer->store) || dgraft_store_related(store_of(peers, id), peer->store) ||
-            (peer->told && of_this_cluster(peers, peer)));
+    const struct peer_handshake *peer = &peers->of[id].handshake;
+    return peer->disk_id != 0 && (peer->admitted || named(peers, id, peer->disk_id) ||
+                                  dgraft_store_related(disk_id_of(peers, id), peer->disk_id) ||
+                                  (peer->has_about && of_this_cluster(peers, peer)));
 }
 
 /* Writes how to make a new directory for a member. Returns `way`. */
-static const char *way_to_renew(dgraft_node_id id, char way[WAY_BYTES])
+static const char *replacement_advice(dgraft_node_id id, char advice[ADVICE_BYTES])
 {
-    (void)snprintf(way, WAY_BYTES,
+    (void)snprintf(advice, ADVICE_BYTES,
                    dgraft_advice("`directory_lost` or dgraft_node_format_replacement for node %u",
                                  "`raftctl format DIR --node %u --replace SERVERS`"),
                    id);
-    return way;
+    return advice;
 }
 
 /* Logs why a node is refused, and how it could take part. If the list of members here lacks it, or this node, the list
  * may be outdated: then the other node's data is not to be given up. */
-static void complain_stranger(struct peers *peers, dgraft_node_id id)
+static void warn_other_cluster(struct peers *peers, dgraft_node_id id)
 {
-    char way[WAY_BYTES];
-    const struct acquaintance *peer = &peers->of[id].acquaintance;
+    char advice[ADVICE_BYTES];
+    const struct peer_handshake *peer = &peers->of[id].handshake;
     const dgraft_node_id self = peers->base->identity.node;
     if (dgraft_members_find(&peers->members.now, id) == NULL ||
         dgraft_members_find(&peers->members.now, self) == NULL) {
@@ -319,26 +320,26 @@ static void complain_stranger(struct peers *peers, dgraft_node_id id)
                         "node %u's disk (store %016llx) belongs to another cluster of the same name, or this node was "
                         "removed from its cluster long ago: the two exchange nothing. If this node is to take part in "
                         "node %u's cluster, stop it, move %.200s aside, and make a new directory with %s",
-                        id, (unsigned long long)peer->store, id, peers->base->options.directory,
-                        way_to_renew(self, way));
+                        id, (unsigned long long)peer->disk_id, id, peers->base->options.directory,
+                        replacement_advice(self, advice));
     } else {
         dgraft_base_log(
             peers->base, DGRAFT_LOG_ERROR,
             "node %u's disk (store %016llx) belongs to another cluster of the same name and members: the "
             "two exchange nothing. If node %u is to take part in this one, stop it, move its directory aside, "
             "which may hold that cluster's only data, and make a new one with %s",
-            id, (unsigned long long)peer->store, id, way_to_renew(id, way));
+            id, (unsigned long long)peer->disk_id, id, replacement_advice(id, advice));
     }
 }
 
-static void refuse_stranger(struct peers *peers, dgraft_node_id id)
+static void refuse_other_cluster(struct peers *peers, dgraft_node_id id)
 {
-    struct acquaintance *peer = &peers->of[id].acquaintance;
+    struct peer_handshake *peer = &peers->of[id].handshake;
     peer->refused_at_ns = peers->base->now_ns;
     ask(peers, id); /* it may learn of this node's store meanwhile */
-    if (!peer->complained && peer->asked > 2) {
-        peer->complained = true;
-        complain_stranger(peers, id);
+    if (!peer->warned && peer->asked > 2) {
+        peer->warned = true;
+        warn_other_cluster(peers, id);
     }
 }
 
@@ -348,11 +349,11 @@ static bool about_votes(enum dgraft_message_type type)
 }
 
 /* Returns whether a peer remembers another disk of this node: its entries are not for this one. */
-static bool remembers_another(const struct peers *peers, const struct acquaintance *peer)
+static bool remembers_another(const struct peers *peers, const struct peer_handshake *peer)
 {
-    const uint64_t store = peer->about.knows_store;
-    return peer->told && peer->about.settled != DGRAFT_SETTLED_NOT && store != 0 &&
-           store != peers->base->identity.store;
+    const uint64_t disk_id = peer->about.knows_store;
+    return peer->has_about && peer->about.settled != DGRAFT_SETTLED_NOT && disk_id != 0 &&
+           disk_id != peers->base->identity.store;
 }
 
 /* Returns whether a message says what a log holds or which node should lead, instead of answering one that does. */
@@ -382,10 +383,10 @@ static bool claims(enum dgraft_message_type type)
 }
 
 /* Returns whether this disk may be a founder's: no log contradicts it yet. */
-static bool founds(const struct peers *peers)
+static bool may_be_initial_member(const struct peers *peers)
 {
     /* A store that joins, or replaces a lost disk, does not vote before a membership names it. */
-    return !peers->acquaint.settled && peers->base->generation == 0 &&
+    return !peers->admission.commit_seen && peers->base->generation == 0 &&
            dgraft_core_membership(peers->base->core)->voters != 0;
 }
 
@@ -395,8 +396,8 @@ static bool awaits_about(struct peers *peers)
 {
     bool awaits = false;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
-        const struct acquaintance *peer = &peers->of[id].acquaintance;
-        if (peer->heard && peer->store != 0 && !peer->told && peer->asked < ASKS_MAX) {
+        const struct peer_handshake *peer = &peers->of[id].handshake;
+        if (peer->heard && peer->disk_id != 0 && !peer->has_about && peer->asked < ASKS_MAX) {
             ask(peers, id);
             awaits = true;
         }
@@ -404,23 +405,23 @@ static bool awaits_about(struct peers *peers)
     return awaits;
 }
 
-static bool has_other_origin(const struct peers *peers, const struct acquaintance *peer)
+static bool has_other_origin(const struct peers *peers, const struct peer_handshake *peer)
 {
     return origin_of(peer) != 0 && origin_of(peer) != own_origin(peers);
 }
 
 /* Refuses node `id`, because `founder` began with another state than this node. Which of them is right is unknown. */
-static enum admission refuse_origin(struct peers *peers, dgraft_node_id id, dgraft_node_id founder)
+static enum admission refuse_origin(struct peers *peers, dgraft_node_id id, dgraft_node_id initial_member)
 {
-    struct acquaintance *other = &peers->of[founder].acquaintance;
-    peers->of[id].acquaintance.refused_at_ns = peers->base->now_ns;
-    if (!other->complained) {
-        other->complained = true;
+    struct peer_handshake *other = &peers->of[initial_member].handshake;
+    peers->of[id].handshake.refused_at_ns = peers->base->now_ns;
+    if (!other->warned) {
+        other->warned = true;
         dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
                         "node %u and this node were restored from different data: the two exchange nothing. Keep both "
                         "directories, decide which data is right, and make the other founder a new directory from "
                         "the same files",
-                        founder);
+                        initial_member);
     }
     return ADMISSION_REFUSED;
 }
@@ -429,37 +430,37 @@ static enum admission refuse_origin(struct peers *peers, dgraft_node_id id, dgra
  * before this node takes its first entries from such a one, it asks the other founders. */
 static enum admission compare_origins(struct peers *peers, dgraft_node_id id)
 {
-    const struct driver_acquaint *acquaint = &peers->acquaint;
-    const struct acquaintance *peer = &peers->of[id].acquaintance;
-    enum admission admission = ADMISSION_GRANTED;
-    if (acquaint->origin == 0 || named(peers, id, peer->store)) {
+    const struct admission_state *admission = &peers->admission;
+    const struct peer_handshake *peer = &peers->of[id].handshake;
+    enum admission verdict = ADMISSION_GRANTED;
+    if (admission->origin == 0 || named(peers, id, peer->disk_id)) {
         return ADMISSION_GRANTED;
     }
-    if (!peer->told && peer->asked < ASKS_MAX) {
+    if (!peer->has_about && peer->asked < ASKS_MAX) {
         ask(peers, id);
         return ADMISSION_WAITS;
     }
     if (has_other_origin(peers, peer)) {
         return refuse_origin(peers, id, id);
     }
-    for (uint32_t i = 0; i < peers->members.now.count && origin_of(peer) == 0 && !acquaint->settled; i++) {
-        const dgraft_node_id founder = peers->members.now.items[i].id;
-        const struct acquaintance *other = &peers->of[founder].acquaintance;
+    for (uint32_t i = 0; i < peers->members.now.count && origin_of(peer) == 0 && !admission->commit_seen; i++) {
+        const dgraft_node_id initial_member = peers->members.now.items[i].id;
+        const struct peer_handshake *other = &peers->of[initial_member].handshake;
         if (has_other_origin(peers, other) && other->about.settled != DGRAFT_SETTLED_NOT) {
-            return refuse_origin(peers, id, founder);
+            return refuse_origin(peers, id, initial_member);
         }
-        if (founder != peers->base->identity.node && !other->told && other->asked < ASKS_MAX) {
-            ask(peers, founder);
-            admission = ADMISSION_WAITS;
+        if (initial_member != peers->base->identity.node && !other->has_about && other->asked < ASKS_MAX) {
+            ask(peers, initial_member);
+            verdict = ADMISSION_WAITS;
         }
     }
-    return admission;
+    return verdict;
 }
 
 enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgraft_message *message,
                                           const struct dgraft_address *source)
 {
-    struct acquaintance *peer = meet(peers, message->from, message->store, source);
+    struct peer_handshake *peer = load_handshake(peers, message->from, message->store, source);
     if (peer->admitted) {
         return ADMISSION_GRANTED;
     }
@@ -467,14 +468,15 @@ enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgra
     if (by_origin != ADMISSION_GRANTED) {
         return by_origin;
     }
-    if (peers->acquaint.remembered_by != 0 && remembers_another(peers, peer)) {
+    if (peers->admission.remembered_by != 0 && remembers_another(peers, peer)) {
         ask(peers, message->from); /* its list may name this disk by now */
         return ADMISSION_WAITS;
     }
-    if (about_votes(message->type) && (peers->acquaint.remembered_by != 0 || (founds(peers) && awaits_about(peers)))) {
+    if (about_votes(message->type) &&
+        (peers->admission.remembered_by != 0 || (may_be_initial_member(peers) && awaits_about(peers)))) {
         return ADMISSION_WAITS;
     }
-    if (message->store == 0 || !peers->acquaint.settled) {
+    if (message->store == 0 || !peers->admission.commit_seen) {
         return ADMISSION_GRANTED;
     }
     if (belongs(peers, message->from)) {
@@ -482,38 +484,38 @@ enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgra
         return ADMISSION_GRANTED;
     }
     const bool apart = of_another_cluster(peers, peer);
-    if (apart || (peer->told && peer->about.settled == DGRAFT_SETTLED)) {
+    if (apart || (peer->has_about && peer->about.settled == DGRAFT_SETTLED)) {
         if (!apart && waits_to_be_named(peers)) {
             return ADMISSION_GRANTED;
         }
-        refuse_stranger(peers, message->from);
+        refuse_other_cluster(peers, message->from);
         return ADMISSION_REFUSED;
     }
-    if (peer->told && !claims(message->type)) {
+    if (peer->has_about && !claims(message->type)) {
         return ADMISSION_GRANTED;
     }
     ask(peers, message->from); /* for the first time, or because it knows more than when it answered */
-    const bool another = claims(message->type) && store_of(peers, message->from) != 0;
+    const bool another = claims(message->type) && disk_id_of(peers, message->from) != 0;
     const uint32_t asks = another ? ASKS_OF_ANOTHER_DISK : ASKS_MAX;
-    return peer->told || peer->asked < asks ? ADMISSION_WAITS : ADMISSION_GRANTED;
+    return peer->has_about || peer->asked < asks ? ADMISSION_WAITS : ADMISSION_GRANTED;
 }
 
 /* Searches for a member that remembers another disk under this node's id. */
 static void look_back(struct peers *peers)
 {
     const struct base *base = peers->base;
-    struct driver_acquaint *acquaint = &peers->acquaint;
-    const dgraft_node_id before = acquaint->remembered_by;
+    struct admission_state *admission = &peers->admission;
+    const dgraft_node_id before = admission->remembered_by;
     dgraft_node_id by = 0;
-    const bool new_disk = founds(peers);
-    char way[WAY_BYTES];
+    const bool new_disk = may_be_initial_member(peers);
+    char advice[ADVICE_BYTES];
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX && by == 0 && new_disk; id++) {
-        const struct acquaintance *peer = &peers->of[id].acquaintance;
-        by = remembers_another(peers, peer) && lately(peers, peer->told_at_ns) ? id : 0;
+        const struct peer_handshake *peer = &peers->of[id].handshake;
+        by = remembers_another(peers, peer) && lately(peers, peer->about_at_ns) ? id : 0;
     }
-    acquaint->remembered_by = by;
-    if (by != 0 && acquaint->introduce_at_ns == UINT64_MAX) {
-        acquaint->introduce_at_ns = base->now_ns; /* keep asking, to notice when that member becomes silent */
+    admission->remembered_by = by;
+    if (by != 0 && admission->handshake_at_ns == UINT64_MAX) {
+        admission->handshake_at_ns = base->now_ns; /* keep asking, to notice when that member becomes silent */
     }
     if (by != 0 && before == 0) {
         dgraft_base_log(
@@ -523,8 +525,8 @@ static void look_back(struct peers *peers)
             "cluster's data, move %.200s aside and make it again with %s. Node %u may hold the last copy of that "
             "data: stop it only if the data is no longer wanted",
             by, base->identity.node, base->identity.node, base->options.directory,
-            way_to_renew(base->identity.node, way), by);
-    } else if (by == 0 && before != 0 && !peers->acquaint.settled) {
+            replacement_advice(base->identity.node, advice), by);
+    } else if (by == 0 && before != 0 && !peers->admission.commit_seen) {
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
                         "node %u, which remembered another disk of node %u, is silent: "
                         "this node votes",
@@ -534,13 +536,13 @@ static void look_back(struct peers *peers)
 
 /* Lets a founder that was started late, and received a snapshot instead of the first entries, learn the cluster's mark
  * from a member that its list names. Otherwise only the leader that sent the snapshot would recognize it. */
-static void learn_birth(struct peers *peers, dgraft_node_id id)
+static void learn_fingerprint(struct peers *peers, dgraft_node_id id)
 {
-    struct driver_acquaint *acquaint = &peers->acquaint;
-    const struct acquaintance *peer = &peers->of[id].acquaintance;
-    if (acquaint->birth == 0 && acquaint->settled && peer->about.settled == DGRAFT_SETTLED &&
-        (peer->admitted || named(peers, id, peer->store))) {
-        acquaint->birth = peer->about.birth;
+    struct admission_state *admission = &peers->admission;
+    const struct peer_handshake *peer = &peers->of[id].handshake;
+    if (admission->fingerprint == 0 && admission->commit_seen && peer->about.settled == DGRAFT_SETTLED &&
+        (peer->admitted || named(peers, id, peer->disk_id))) {
+        admission->fingerprint = peer->about.birth;
     }
 }
 
@@ -556,19 +558,19 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
 {
     const dgraft_node_id id = frame->header.from;
     dgraft_peers_note_sender(peers, id, source);
-    struct acquaintance *peer = meet(peers, id, frame->header.store, source);
+    struct peer_handshake *peer = load_handshake(peers, id, frame->header.store, source);
     peer->source = *source;
     peer->about = frame->about;
-    peer->told = true;
-    peer->told_at_ns = peers->base->now_ns;
+    peer->has_about = true;
+    peer->about_at_ns = peers->base->now_ns;
     if (!frame->about.asks && peer->asked_once) {
         peer->trip_ns = peers->base->now_ns - peer->asked_at_ns;
         peer->asked_once = false;
     }
-    if (belongs(peers, id) || !peers->acquaint.settled) {
+    if (belongs(peers, id) || !peers->admission.commit_seen) {
         dgraft_peers_hear_about(peers, id, source, &frame->about);
     }
-    learn_birth(peers, id);
+    learn_fingerprint(peers, id);
     peer->asked = peer->refused_at_ns != 0 && !of_this_cluster(peers, peer) ? peer->asked : 0;
     if (frame->about.asks) {
         send_answer(peers, id, source);
@@ -579,43 +581,43 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
 void dgraft_peers_handshake(struct peers *peers)
 {
     const struct base *base = peers->base;
-    struct driver_acquaint *acquaint = &peers->acquaint;
+    struct admission_state *admission = &peers->admission;
     watch_beginning(peers);
-    if (base->now_ns < acquaint->introduce_at_ns) {
+    if (base->now_ns < admission->handshake_at_ns) {
         return;
     }
     look_back(peers);
-    bool more = acquaint->remembered_by != 0;
-    if (acquaint->remembered_by != 0) {
-        ask(peers, acquaint->remembered_by); /* does it still answer? */
+    bool more = admission->remembered_by != 0;
+    if (admission->remembered_by != 0) {
+        ask(peers, admission->remembered_by); /* does it still answer? */
     }
     for (uint32_t i = 0; i < peers->members.now.count; i++) {
         const dgraft_node_id id = peers->members.now.items[i].id;
-        const struct acquaintance *peer = &peers->of[id].acquaintance;
+        const struct peer_handshake *peer = &peers->of[id].handshake;
         if (id == base->identity.node || belongs(peers, id)) {
             continue;
         }
-        if (!peer->told && peer->asked < ASKS_MAX) {
+        if (!peer->has_about && peer->asked < ASKS_MAX) {
             ask(peers, id);
             more = true;
-        } else if (peer->told && peer->about.settled == DGRAFT_SETTLED_NOT && !acquaint->settled) {
+        } else if (peer->has_about && peer->about.settled == DGRAFT_SETTLED_NOT && !admission->commit_seen) {
             ask_slowly(peers, id); /* neither has entries that the other could contradict */
             more = true;
-        } else if (peer->told || !lately(peers, peer->heard_at_ns)) {
+        } else if (peer->has_about || !lately(peers, peer->heard_at_ns)) {
             /* It may hear this node, and never be heard. If it belongs to another cluster, it must not take this
              * node's silence for that of an old version. */
             send_question(peers, id);
             more = true;
         }
     }
-    acquaint->introduce_at_ns = more ? base->now_ns + timeout_ns(peers) / 4 : UINT64_MAX;
+    admission->handshake_at_ns = more ? base->now_ns + timeout_ns(peers) / 4 : UINT64_MAX;
 }
 
 dgraft_node_set dgraft_peers_foreign(const struct peers *peers)
 {
     dgraft_node_set set = 0;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
-        const struct acquaintance *peer = &peers->of[id].acquaintance;
+        const struct peer_handshake *peer = &peers->of[id].handshake;
         set |= lately(peers, peer->refused_at_ns) && !peer->admitted ? dgraft_node_set_of(id) : 0;
     }
     return set;
@@ -623,8 +625,8 @@ dgraft_node_set dgraft_peers_foreign(const struct peers *peers)
 
 static uint64_t understood_by(const struct peers *peers, dgraft_node_id id)
 {
-    const struct acquaintance *peer = &peers->of[id].acquaintance;
-    return id == peers->base->identity.node ? UNDERSTANDS : peer->told ? peer->about.understands : 0;
+    const struct peer_handshake *peer = &peers->of[id].handshake;
+    return id == peers->base->identity.node ? UNDERSTANDS : peer->has_about ? peer->about.understands : 0;
 }
 
 uint64_t dgraft_peers_understood(const struct peers *peers)
@@ -653,8 +655,8 @@ bool dgraft_peers_find_old(struct peers *peers, dgraft_node_id *old)
     *old = 0;
     for (uint32_t i = 0; i < peers->members.now.count; i++) {
         const dgraft_node_id id = peers->members.now.items[i].id;
-        const struct acquaintance *peer = &peers->of[id].acquaintance;
-        if (id == peers->base->identity.node || peer->store == 0 || peer->told) {
+        const struct peer_handshake *peer = &peers->of[id].handshake;
+        if (id == peers->base->identity.node || peer->disk_id == 0 || peer->has_about) {
             continue;
         }
         if (peer->asked < ASKS_MAX) {
@@ -672,17 +674,17 @@ dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers)
     const struct dgraft_members *members = &peers->members.now;
     dgraft_time_ns trip_ns = UINT64_MAX;
     for (uint32_t i = 0; i < members->count; i++) {
-        const dgraft_time_ns within_ns = peers->of[members->items[i].id].acquaintance.trip_ns;
+        const dgraft_time_ns within_ns = peers->of[members->items[i].id].handshake.trip_ns;
         uint32_t answered = 1; /* this node itself */
         for (uint32_t j = 0; j < members->count; j++) {
-            const dgraft_time_ns other_ns = peers->of[members->items[j].id].acquaintance.trip_ns;
+            const dgraft_time_ns other_ns = peers->of[members->items[j].id].handshake.trip_ns;
             answered += other_ns != 0 && other_ns <= within_ns;
         }
         trip_ns = answered > members->count / 2 && within_ns != 0 && within_ns < trip_ns ? within_ns : trip_ns;
     }
     for (uint32_t i = 0; i < members->count; i++) {
         const dgraft_node_id id = members->items[i].id;
-        if (id != peers->base->identity.node && peers->of[id].acquaintance.told) {
+        if (id != peers->base->identity.node && peers->of[id].handshake.has_about) {
             ask_slowly(peers, id);
         }
     }
@@ -691,14 +693,14 @@ dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers)
 
 enum dgraft_status dgraft_peers_load_origin(struct peers *peers, struct dgraft_why *why)
 {
-    return dgraft_origin_read(peers->base->options.fs, peers->base->options.directory, &peers->acquaint.origin, why);
+    return dgraft_origin_read(peers->base->options.fs, peers->base->options.directory, &peers->admission.origin, why);
 }
 
 void dgraft_peers_load_cluster(struct peers *peers, const struct dgraft_found *found)
 {
-    struct driver_acquaint *acquaint = &peers->acquaint;
-    acquaint->joined = found->joined;
-    acquaint->kept_for = UINT64_MAX; /* nothing was kept yet */
-    acquaint->kept = found->birth;
-    acquaint->birth = found->birth != 0 ? found->birth : acquaint->birth;
+    struct admission_state *admission = &peers->admission;
+    admission->joined = found->joined;
+    admission->kept_for = UINT64_MAX; /* nothing was kept yet */
+    admission->kept = found->birth;
+    admission->fingerprint = found->birth != 0 ? found->birth : admission->fingerprint;
 }

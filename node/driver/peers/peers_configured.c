@@ -13,22 +13,22 @@
 #include <string.h>
 
 /* Returns the correction of a member, or NULL if its address in the log is used, or the log does not name it. */
-static const struct correction *find(const struct peers *peers, dgraft_node_id id)
+static const struct configured_address *find(const struct peers *peers, dgraft_node_id id)
 {
-    const struct correction *correction = &peers->of[id].correction;
-    return dgraft_node_set_has(peers->members.corrected, id) && correction->in_log[0] != '\0' ? correction : NULL;
+    const struct configured_address *configured = &peers->of[id].configured;
+    return dgraft_node_set_has(peers->members.overridden, id) && configured->in_log[0] != '\0' ? configured : NULL;
 }
 
 void dgraft_peers_follow_configured(struct peers *peers, const struct dgraft_members *in_log)
 {
-    for (uint32_t i = 0; peers->members.corrected != 0 && i < in_log->count; i++) {
+    for (uint32_t i = 0; peers->members.overridden != 0 && i < in_log->count; i++) {
         const struct dgraft_member *member = &in_log->items[i];
-        struct correction *correction = &peers->of[member->id].correction;
-        if (correction->in_log[0] == '\0') {
-            memcpy(correction->in_log, member->address, sizeof member->address);
+        struct configured_address *configured = &peers->of[member->id].configured;
+        if (configured->in_log[0] == '\0') {
+            memcpy(configured->in_log, member->address, sizeof member->address);
         }
-        if (strcmp(member->address, correction->given) == 0 || strcmp(member->address, correction->in_log) != 0) {
-            peers->members.corrected &= ~dgraft_node_set_of(member->id);
+        if (strcmp(member->address, configured->given) == 0 || strcmp(member->address, configured->in_log) != 0) {
+            peers->members.overridden &= ~dgraft_node_set_of(member->id);
         }
     }
 }
@@ -37,9 +37,9 @@ void dgraft_peers_use_configured(const struct peers *peers, struct dgraft_member
 {
     for (uint32_t i = 0; i < members->count; i++) {
         struct dgraft_member *member = &members->items[i];
-        const struct correction *correction = find(peers, member->id);
-        if (correction != NULL && strcmp(member->address, correction->in_log) == 0) {
-            memcpy(member->address, correction->given, sizeof member->address);
+        const struct configured_address *configured = find(peers, member->id);
+        if (configured != NULL && strcmp(member->address, configured->in_log) == 0) {
+            memcpy(member->address, configured->given, sizeof member->address);
         }
     }
 }
@@ -47,23 +47,23 @@ void dgraft_peers_use_configured(const struct peers *peers, struct dgraft_member
 /* Returns whether a member was heard at the given address, to which the listed one is set while it is corrected. */
 static bool answers(const struct peers *peers, dgraft_node_id id)
 {
-    return id == peers->base->identity.node || peers->of[id].way.listed_at_ns != 0;
+    return id == peers->base->identity.node || peers->of[id].route.listed_at_ns != 0;
 }
 
 bool dgraft_peers_has_configured(const struct peers *peers)
 {
-    bool corrects = false;
+    bool overrides = false;
     for (uint32_t i = 0; i < peers->members.now.count; i++) {
-        corrects = corrects || find(peers, peers->members.now.items[i].id) != NULL;
+        overrides = overrides || find(peers, peers->members.now.items[i].id) != NULL;
     }
-    return corrects;
+    return overrides;
 }
 
 bool dgraft_peers_configured_due(const struct peers *peers)
 {
     const struct dgraft_members *now = &peers->members.now;
     bool due = false;
-    for (uint32_t i = 0; i < now->count && peers->members.corrected != 0; i++) {
+    for (uint32_t i = 0; i < now->count && peers->members.overridden != 0; i++) {
         due = due || (find(peers, now->items[i].id) != NULL && answers(peers, now->items[i].id));
     }
     return due;
@@ -71,12 +71,12 @@ bool dgraft_peers_configured_due(const struct peers *peers)
 
 const char *dgraft_peers_address_to_log(const struct peers *peers, const struct dgraft_member *member)
 {
-    const struct correction *correction = find(peers, member->id);
-    return correction != NULL && !answers(peers, member->id) ? correction->in_log : member->address;
+    const struct configured_address *configured = find(peers, member->id);
+    return configured != NULL && !answers(peers, member->id) ? configured->in_log : member->address;
 }
 
 const char *dgraft_peers_address_in_log(const struct peers *peers, dgraft_node_id id)
 {
-    const struct correction *correction = find(peers, id);
-    return correction != NULL ? correction->in_log : NULL;
+    const struct configured_address *configured = find(peers, id);
+    return configured != NULL ? configured->in_log : NULL;
 }

@@ -26,7 +26,7 @@ static bool stays(const struct peers *peers, dgraft_node_id id)
 
 static void reach(struct peers *peers, dgraft_node_id id, const char *address)
 {
-    struct driver_members *members = &peers->members;
+    struct peers_members *members = &peers->members;
     struct dgraft_transport *transport = peers->base->options.transport;
     char *known = peers->of[id].address;
     if (dgraft_node_set_has(members->reached, id) && strcmp(known, address) == 0) {
@@ -41,7 +41,7 @@ static void reach(struct peers *peers, dgraft_node_id id, const char *address)
         } else {
             dgraft_peers_reset_route(peers, id);
         }
-        if (peers->of[id].way.listed.size == 0 && !transport->one_send_for_all) {
+        if (peers->of[id].route.listed.size == 0 && !transport->one_send_for_all) {
             dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
                             "node %u's address %s is not known yet: its name is looked up "
                             "again and again",
@@ -69,7 +69,7 @@ static void reach(struct peers *peers, dgraft_node_id id, const char *address)
 /* Makes the transport reach all members, and no removed ones. */
 static void reach_members(struct peers *peers)
 {
-    struct driver_members *members = &peers->members;
+    struct peers_members *members = &peers->members;
     struct dgraft_transport *transport = peers->base->options.transport;
     const struct dgraft_members *lists[] = {&members->now, &members->before};
     dgraft_node_set wanted = 0;
@@ -82,11 +82,11 @@ static void reach_members(struct peers *peers)
             }
         }
     }
-    members->guests &= ~wanted;
-    for (dgraft_node_set left = members->reached & ~wanted & ~members->guests; left != 0; left &= left - 1) {
+    members->non_members &= ~wanted;
+    for (dgraft_node_set left = members->reached & ~wanted & ~members->non_members; left != 0; left &= left - 1) {
         transport->ops->peer_remove(transport, dgraft_node_set_first(left));
     }
-    members->reached &= wanted | members->guests;
+    members->reached &= wanted | members->non_members;
 }
 
 static void forget_members_before(struct peers *peers)
@@ -110,7 +110,7 @@ enum dgraft_status dgraft_peers_load_members(struct peers *peers, const struct d
                                              struct dgraft_event_start *start, struct dgraft_why *why)
 {
     const struct dgraft_driver_options *options = &peers->base->options;
-    struct driver_members *members = &peers->members;
+    struct peers_members *members = &peers->members;
     dgraft_index now = found->membership_index;
     dgraft_index before = found->membership_before;
     const dgraft_index held = members->applied_index; /* the snapshot's, if there is one */
@@ -164,7 +164,7 @@ enum dgraft_status dgraft_peers_load_members(struct peers *peers, const struct d
     return DGRAFT_OK;
 }
 
-enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *frame, struct driver_named *named,
+enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *frame, struct frame_memberships *named,
                                                   struct dgraft_message *message)
 {
     struct dgraft_append *append = &message->u.append;
@@ -174,7 +174,7 @@ enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *fra
         const struct dgraft_entry *entry = &append->entries[i];
         if (entry->kind == DGRAFT_ENTRY_MEMBERSHIP) {
             const uint32_t at = named->count;
-            if (at == DRIVER_MEMBERSHIPS_MAX) {
+            if (at == FRAME_MEMBERSHIPS_MAX) {
                 append->count = i;
                 break;
             }
@@ -183,12 +183,12 @@ enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *fra
             if (refusal != DGRAFT_ACCEPT) {
                 return refusal;
             }
-            dgraft_membership_of(&named->members[at], entry->index, &named->told[at]);
+            dgraft_membership_of(&named->members[at], entry->index, &named->for_core[at]);
             named->count++;
         }
         record += dgraft_record_bytes(entry->payload_bytes);
     }
-    append->memberships = named->told;
+    append->memberships = named->for_core;
     append->membership_count = named->count;
     return DGRAFT_ACCEPT;
 }
@@ -198,7 +198,7 @@ enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *fra
 static bool names_this_node(const struct peers *peers, const struct dgraft_members *members)
 {
     const struct dgraft_member *self = dgraft_members_find(members, peers->base->identity.node);
-    return self != NULL && (self->store == 0 ? !peers->acquaint.joined
+    return self != NULL && (self->store == 0 ? !peers->admission.joined
                                              : dgraft_store_related(self->store, peers->base->identity.store));
 }
 
@@ -224,9 +224,9 @@ static void warn_if_removed(struct peers *peers)
 }
 
 void dgraft_peers_follow_members(struct peers *peers, const struct dgraft_action_write *write,
-                                 const struct driver_named *named)
+                                 const struct frame_memberships *named)
 {
-    struct driver_members *members = &peers->members;
+    struct peers_members *members = &peers->members;
     const bool truncates = members->index > write->keep;
     const uint32_t count = named != NULL ? named->count : 0;
     if (!truncates && count == 0) {
@@ -242,7 +242,7 @@ void dgraft_peers_follow_members(struct peers *peers, const struct dgraft_action
     }
     const bool was_member = names_this_node(peers, &now);
     for (uint32_t i = 0; i < count; i++) {
-        const dgraft_index at = named->told[i].index;
+        const dgraft_index at = named->for_core[i].index;
         if (at >= write->first && at - write->first < write->count) {
             members->before = now;
             members->before_index = index;
@@ -278,7 +278,7 @@ void dgraft_peers_install_members(struct peers *peers, dgraft_index index, const
 
 bool dgraft_peers_members_agree(const struct peers *peers)
 {
-    const struct driver_members *members = &peers->members;
+    const struct peers_members *members = &peers->members;
     const struct dgraft_membership *core = dgraft_core_membership(peers->base->core);
     struct dgraft_membership here = {.index = 0};
     if (members->index != 0) {
@@ -301,16 +301,16 @@ void dgraft_peers_apply_members(struct peers *peers, dgraft_index index, const u
 /* A transport that sends to all reaches such a node anyway. */
 void dgraft_peers_note_sender(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
 {
-    struct driver_members *members = &peers->members;
+    struct peers_members *members = &peers->members;
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
     const dgraft_node_set set = dgraft_node_set_of(id);
     if (id == peers->base->identity.node || peers->base->options.transport->one_send_for_all ||
-        ((members->reached & set) != 0 && (members->guests & set) == 0)) {
+        ((members->reached & set) != 0 && (members->non_members & set) == 0)) {
         return;
     }
     dgraft_address_text(source, text, sizeof text);
     reach(peers, id, text);
-    members->guests |= set & members->reached;
+    members->non_members |= set & members->reached;
 }
 
 void dgraft_peers_set_applied(struct peers *peers, dgraft_index index, const struct dgraft_members *members)

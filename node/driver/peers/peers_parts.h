@@ -25,9 +25,9 @@ dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers);
 
 /* peers_routes.c */
 
-enum route { ROUTE_LISTED = 1, ROUTE_OTHER };
+enum route_choice { ROUTE_LISTED = 1, ROUTE_OTHER };
 
-enum dgraft_status dgraft_peers_route(struct peers *peers, dgraft_node_id id, enum route route);
+enum dgraft_status dgraft_peers_route(struct peers *peers, dgraft_node_id id, enum route_choice choice);
 /* The transport got a member's address from the list of members. */
 void dgraft_peers_reset_route(struct peers *peers, dgraft_node_id id);
 /* The same, if the same disk is moving to that address, or has moved there. */

@@ -27,7 +27,7 @@
 
 /* A source that sends while the listed address answers this often is asked for its instance. If that is another one,
  * and the listed address answers this often again, both processes run: one has not merely followed the other. */
-#define ANSWERS_OF_DOUBT 3u
+#define SUSPECT_AFTER_ANSWERS 3u
 
 #define NS_PER_MS     UINT64_C(1000000)
 #define TRIP_EVERY_NS (1000 * NS_PER_MS)
@@ -51,25 +51,25 @@ static bool silent_since(const struct peers *peers, dgraft_time_ns at_ns)
  *   4. the address in the members' list, or in the previous one;
  *   5. for a node that is in neither list, the address from which it sends.
  * The last three are the peer's listed address, which peers_members.c keeps. */
-enum dgraft_status dgraft_peers_route(struct peers *peers, dgraft_node_id id, enum route route)
+enum dgraft_status dgraft_peers_route(struct peers *peers, dgraft_node_id id, enum route_choice choice)
 {
     struct dgraft_transport *transport = peers->base->options.transport;
     const struct peer_record *peer = &peers->of[id];
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
     const char *address = peer->address;
-    if (route == ROUTE_OTHER && peer->way.source.size != 0) {
-        dgraft_address_text(&peer->way.source, text, sizeof text);
+    if (choice == ROUTE_OTHER && peer->route.source.size != 0) {
+        dgraft_address_text(&peer->route.source, text, sizeof text);
         address = text;
-    } else if (route == ROUTE_OTHER) {
+    } else if (choice == ROUTE_OTHER) {
         address = dgraft_peers_address_in_log(peers, id);
     }
     return address != NULL ? transport->ops->peer_add(transport, id, address) : DGRAFT_STATUS_NOT_FOUND;
 }
 
-static void send_to(struct peers *peers, dgraft_node_id id, enum route route)
+static void send_to(struct peers *peers, dgraft_node_id id, enum route_choice choice)
 {
-    if (dgraft_peers_route(peers, id, route) == DGRAFT_OK) {
-        peers->of[id].way.aside = route == ROUTE_OTHER;
+    if (dgraft_peers_route(peers, id, choice) == DGRAFT_OK) {
+        peers->of[id].route.uses_other = choice == ROUTE_OTHER;
     }
 }
 
@@ -77,34 +77,34 @@ static void send_to(struct peers *peers, dgraft_node_id id, enum route route)
 static void look_at_list(struct peers *peers, dgraft_node_id id)
 {
     const struct dgraft_transport *transport = peers->base->options.transport;
-    struct way *way = &peers->of[id].way;
-    if (!way->aside) {
-        (void)transport->ops->peer_address(transport, id, &way->listed);
+    struct peer_route *route = &peers->of[id].route;
+    if (!route->uses_other) {
+        (void)transport->ops->peer_address(transport, id, &route->listed);
     }
 }
 
 void dgraft_peers_reset_route(struct peers *peers, dgraft_node_id id)
 {
-    struct way *way = &peers->of[id].way;
-    peers->ways.strays &= ~dgraft_node_set_of(id);
-    *way = (struct way){.heard_at_ns = way->heard_at_ns};
+    struct peer_route *route = &peers->of[id].route;
+    peers->routes.rerouted &= ~dgraft_node_set_of(id);
+    *route = (struct peer_route){.heard_at_ns = route->heard_at_ns};
     look_at_list(peers, id);
     if (dgraft_peers_address_in_log(peers, id) != NULL && !peers->base->options.transport->one_send_for_all) {
-        way->heard_at_ns = peers->base->now_ns; /* the given address is tried first */
-        peers->ways.strays |= dgraft_node_set_of(id);
+        route->heard_at_ns = peers->base->now_ns; /* the given address is tried first */
+        peers->routes.rerouted |= dgraft_node_set_of(id);
     }
 }
 
 void dgraft_peers_move_route(struct peers *peers, dgraft_node_id id)
 {
-    struct way *way = &peers->of[id].way;
-    const struct way before = *way;
-    const struct dgraft_address *there = before.aside ? &before.source : &before.listed;
+    struct peer_route *route = &peers->of[id].route;
+    const struct peer_route before = *route;
+    const struct dgraft_address *there = before.uses_other ? &before.source : &before.listed;
     dgraft_peers_reset_route(peers, id);
-    if (there->size != 0 && !silent_since(peers, before.heard_at_ns) && !dgraft_address_equal(there, &way->listed) &&
+    if (there->size != 0 && !silent_since(peers, before.heard_at_ns) && !dgraft_address_equal(there, &route->listed) &&
         !peers->base->options.transport->one_send_for_all) {
-        way->source = *there;
-        peers->ways.strays |= dgraft_node_set_of(id);
+        route->source = *there;
+        peers->routes.rerouted |= dgraft_node_set_of(id);
         send_to(peers, id, ROUTE_OTHER);
     }
 }
@@ -124,130 +124,131 @@ static bool comes_as_logged(const struct peers *peers, dgraft_node_id id, const 
 /* Returns whether a node is a member that is sent to at an address of its own. */
 static bool has_routes(const struct peers *peers, dgraft_node_id id)
 {
-    return dgraft_node_set_has(peers->members.reached & ~peers->members.guests, id) &&
+    return dgraft_node_set_has(peers->members.reached & ~peers->members.non_members, id) &&
            !peers->base->options.transport->one_send_for_all;
 }
 
 static bool is_listed(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
 {
-    const struct way *way = &peers->of[id].way;
-    if (!dgraft_address_equal(source, &way->listed)) {
+    const struct peer_route *route = &peers->of[id].route;
+    if (!dgraft_address_equal(source, &route->listed)) {
         look_at_list(peers, id);
     }
-    return dgraft_address_equal(source, &way->listed);
+    return dgraft_address_equal(source, &route->listed);
 }
 
 /* Notes that the member can be reached at the listed address. */
 static void use_listed(struct peers *peers, dgraft_node_id id)
 {
-    struct way *way = &peers->of[id].way;
-    way->listed_at_ns = peers->base->now_ns;
-    way->heard_at_ns = peers->base->now_ns;
-    way->tried_since_ns = 0;
-    peers->ways.strays &= ~dgraft_node_set_of(id);
-    if (way->aside) {
+    struct peer_route *route = &peers->of[id].route;
+    route->listed_at_ns = peers->base->now_ns;
+    route->heard_at_ns = peers->base->now_ns;
+    route->tried_since_ns = 0;
+    peers->routes.rerouted &= ~dgraft_node_set_of(id);
+    if (route->uses_other) {
         send_to(peers, id, ROUTE_LISTED);
     }
 }
 
 /* Returns the record of a source address. A new one replaces the one that has been silent longest. */
-static struct way_source *find_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address)
+static struct route_source *find_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address)
 {
-    struct way *way = &peers->of[id].way;
-    struct way_source *found = &way->sources[0];
-    for (uint32_t i = 1; i < WAY_SOURCES_MAX && !dgraft_address_equal(&found->address, address); i++) {
-        struct way_source *next = &way->sources[i];
+    struct peer_route *route = &peers->of[id].route;
+    struct route_source *found = &route->sources[0];
+    for (uint32_t i = 1; i < ROUTE_SOURCES_MAX && !dgraft_address_equal(&found->address, address); i++) {
+        struct route_source *next = &route->sources[i];
         found = dgraft_address_equal(&next->address, address) || next->heard_at_ns < found->heard_at_ns ? next : found;
     }
     if (!dgraft_address_equal(&found->address, address)) {
-        *found = (struct way_source){.address = *address, .answers = way->answers};
+        *found = (struct route_source){.address = *address, .answers = route->answers};
     }
     found->heard_at_ns = peers->base->now_ns;
     return found;
 }
 
-static bool is_listed_process(const struct way *way, const struct way_source *source)
+static bool is_listed_process(const struct peer_route *route, const struct route_source *source)
 {
-    return way->answers > 0 && source->identified && source->instance == way->instance;
+    return route->answers > 0 && source->identified && source->instance == route->instance;
 }
 
 /* Asks which process is at the listed address, unless that was asked a moment ago. */
 static void ask_listed(struct peers *peers, dgraft_node_id id)
 {
-    struct way *way = &peers->of[id].way;
-    if (way->asked_listed_at_ns != 0 && peers->base->now_ns - way->asked_listed_at_ns < timeout_ns(peers) / 4) {
+    struct peer_route *route = &peers->of[id].route;
+    if (route->asked_listed_at_ns != 0 && peers->base->now_ns - route->asked_listed_at_ns < timeout_ns(peers) / 4) {
         return;
     }
-    if (way->aside) {
+    if (route->uses_other) {
         send_to(peers, id, ROUTE_LISTED);
     }
-    way->asked_listed_at_ns = peers->base->now_ns;
+    route->asked_listed_at_ns = peers->base->now_ns;
     dgraft_peers_send_about(peers, id, NULL, ABOUT_QUESTION);
 }
 
 void dgraft_peers_asked_elsewhere(struct peers *peers, dgraft_node_id id)
 {
-    peers->of[id].way.asked_elsewhere_at_ns = peers->base->now_ns;
+    peers->of[id].route.asked_elsewhere_at_ns = peers->base->now_ns;
 }
 
 /* Returns whether an answer that arrives now can only be for a question to the listed address. */
-static bool only_listed_is_asked(const struct peers *peers, const struct way *way)
+static bool only_listed_is_asked(const struct peers *peers, const struct peer_route *route)
 {
-    return way->asked_listed_at_ns != 0 && !silent_since(peers, way->asked_listed_at_ns) &&
-           (way->asked_elsewhere_at_ns == 0 || peers->base->now_ns - way->asked_elsewhere_at_ns > timeout_ns(peers));
+    return route->asked_listed_at_ns != 0 && !silent_since(peers, route->asked_listed_at_ns) &&
+           (route->asked_elsewhere_at_ns == 0 ||
+            peers->base->now_ns - route->asked_elsewhere_at_ns > timeout_ns(peers));
 }
 
 /* Notes the instance of the process at the listed address. If the member was restarted, its sources may be stale. */
 static void identify_listed(struct peers *peers, dgraft_node_id id, uint32_t instance)
 {
-    struct way *way = &peers->of[id].way;
-    for (uint32_t i = 0; i < WAY_SOURCES_MAX && instance != way->instance; i++) {
-        struct way_source *source = &way->sources[i];
+    struct peer_route *route = &peers->of[id].route;
+    for (uint32_t i = 0; i < ROUTE_SOURCES_MAX && instance != route->instance; i++) {
+        struct route_source *source = &route->sources[i];
         source->identified = source->identified && source->instance == instance;
-        source->answers = way->answers;
+        source->answers = route->answers;
     }
-    way->instance = instance;
-    way->answers++;
-    way->answered_at_ns = peers->base->now_ns;
+    route->instance = instance;
+    route->answers++;
+    route->answered_at_ns = peers->base->now_ns;
     use_listed(peers, id);
 }
 
 void dgraft_peers_hear_about(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address,
                              const struct dgraft_about *about)
 {
-    struct way *way = &peers->of[id].way;
+    struct peer_route *route = &peers->of[id].route;
     const bool listed = is_listed(peers, id, address);
-    if (listed || (!about->asks && only_listed_is_asked(peers, way))) {
+    if (listed || (!about->asks && only_listed_is_asked(peers, route))) {
         identify_listed(peers, id, about->instance);
     }
     if (listed || !has_routes(peers, id)) {
         return;
     }
-    struct way_source *source = find_source(peers, id, address);
+    struct route_source *source = find_source(peers, id, address);
     if (!source->identified || source->instance != about->instance) {
         source->identified = true;
         source->instance = about->instance;
-        source->answers = way->answers;
+        source->answers = route->answers;
     }
-    if (about->asks && !way->aside && !is_listed_process(way, source)) {
+    if (about->asks && !route->uses_other && !is_listed_process(route, source)) {
         ask_listed(peers, id); /* other messages will follow, and should count at once */
     }
 }
 
 /* Finds out whether a source that does not count is a second process, and logs that once. */
-static void investigate_source(struct peers *peers, dgraft_node_id id, struct way_source *source)
+static void investigate_source(struct peers *peers, dgraft_node_id id, struct route_source *source)
 {
-    struct way *way = &peers->of[id].way;
+    struct peer_route *route = &peers->of[id].route;
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
-    if (way->answers - source->answers < ANSWERS_OF_DOUBT) {
+    if (route->answers - source->answers < SUSPECT_AFTER_ANSWERS) {
         return;
     }
     if (!source->identified) {
-        source->answers = way->answers;
+        source->answers = route->answers;
         dgraft_peers_asked_elsewhere(peers, id);
         dgraft_peers_send_about(peers, id, &source->address, ABOUT_QUESTION);
-    } else if (!way->copy_told) {
-        way->copy_told = true;
+    } else if (!route->copy_logged) {
+        route->copy_logged = true;
         dgraft_address_text(&source->address, text, sizeof text);
         dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
                         "node %u runs twice: one process answers at its address %s, and another one sends from %s "
@@ -260,10 +261,10 @@ static void investigate_source(struct peers *peers, dgraft_node_id id, struct wa
 /* Returns whether a source belongs to the process at the listed address, and keeps that knowledge fresh. */
 static bool from_listed_process(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address)
 {
-    const struct way *way = &peers->of[id].way;
-    struct way_source *source = find_source(peers, id, address);
-    const bool same = is_listed_process(way, source);
-    if (!same || silent_since(peers, way->answered_at_ns)) {
+    const struct peer_route *route = &peers->of[id].route;
+    struct route_source *source = find_source(peers, id, address);
+    const bool same = is_listed_process(route, source);
+    if (!same || silent_since(peers, route->answered_at_ns)) {
         ask_listed(peers, id);
     }
     if (!same) {
@@ -276,25 +277,25 @@ static bool from_listed_process(struct peers *peers, dgraft_node_id id, const st
  * silent for long without being asked, so it first gets time to answer. */
 static bool list_is_silent(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
 {
-    struct way *way = &peers->of[id].way;
-    if (way->listed.size == 0 || (way->aside && dgraft_address_equal(source, &way->source))) {
+    struct peer_route *route = &peers->of[id].route;
+    if (route->listed.size == 0 || (route->uses_other && dgraft_address_equal(source, &route->source))) {
         return true;
     }
-    if (!silent_since(peers, way->listed_at_ns)) {
+    if (!silent_since(peers, route->listed_at_ns)) {
         return false;
     }
     if (comes_as_logged(peers, id, source)) {
         return true;
     }
-    if (way->tried_since_ns == 0) {
-        way->tried_since_ns = peers->base->now_ns;
+    if (route->tried_since_ns == 0) {
+        route->tried_since_ns = peers->base->now_ns;
     }
-    return silent_since(peers, way->tried_since_ns);
+    return silent_since(peers, route->tried_since_ns);
 }
 
 bool dgraft_peers_check_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
 {
-    struct way *way = &peers->of[id].way;
+    struct peer_route *route = &peers->of[id].route;
     if (is_listed(peers, id, source)) {
         use_listed(peers, id);
         return true;
@@ -304,13 +305,13 @@ bool dgraft_peers_check_source(struct peers *peers, dgraft_node_id id, const str
             if (!from_listed_process(peers, id, source)) {
                 return false;
             }
-        } else if (!way->aside || !dgraft_address_equal(source, &way->source)) {
-            way->source = *source;
-            peers->ways.strays |= dgraft_node_set_of(id);
+        } else if (!route->uses_other || !dgraft_address_equal(source, &route->source)) {
+            route->source = *source;
+            peers->routes.rerouted |= dgraft_node_set_of(id);
             send_to(peers, id, ROUTE_OTHER);
         }
     }
-    way->heard_at_ns = peers->base->now_ns;
+    route->heard_at_ns = peers->base->now_ns;
     return true;
 }
 
@@ -326,8 +327,8 @@ static dgraft_time_ns majority_trip(struct peers *peers)
         return stats.majority_trip_ns;
     }
     dgraft_core_status(peers->base->core, &core);
-    const bool lasts = core.leader != 0 && core.term == peers->ways.trip_term;
-    peers->ways.trip_term = core.term;
+    const bool lasts = core.leader != 0 && core.term == peers->routes.trip_term;
+    peers->routes.trip_term = core.term;
     return lasts ? 0 : dgraft_peers_ask_trip(peers);
 }
 
@@ -335,14 +336,14 @@ static dgraft_time_ns majority_trip(struct peers *peers)
  * candidates ask twice, and others begin meanwhile. */
 static void look_at_trips(struct peers *peers)
 {
-    struct driver_ways *ways = &peers->ways;
-    if (ways->far_looks == FAR_LOOKS || peers->base->now_ns < ways->trip_at_ns) {
+    struct route_state *routes = &peers->routes;
+    if (routes->far_looks == FAR_LOOKS || peers->base->now_ns < routes->trip_at_ns) {
         return;
     }
-    ways->trip_at_ns = peers->base->now_ns + TRIP_EVERY_NS;
+    routes->trip_at_ns = peers->base->now_ns + TRIP_EVERY_NS;
     const dgraft_time_ns trip_ns = majority_trip(peers);
-    ways->far_looks = 2 * trip_ns > timeout_ns(peers) ? ways->far_looks + 1 : 0;
-    if (ways->far_looks == FAR_LOOKS) {
+    routes->far_looks = 2 * trip_ns > timeout_ns(peers) ? routes->far_looks + 1 : 0;
+    if (routes->far_looks == FAR_LOOKS) {
         const unsigned long long trip_ms = trip_ns / NS_PER_MS;
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
                         "it takes %llu ms until a majority of the members answers, which is too long for an election "
@@ -356,17 +357,17 @@ static void look_at_trips(struct peers *peers)
 
 void dgraft_peers_probe_routes(struct peers *peers)
 {
-    struct driver_ways *ways = &peers->ways;
+    struct route_state *routes = &peers->routes;
     look_at_trips(peers);
-    if (ways->strays == 0 || peers->base->now_ns < ways->look_at_ns) {
+    if (routes->rerouted == 0 || peers->base->now_ns < routes->look_at_ns) {
         return;
     }
-    ways->look_at_ns = peers->base->now_ns + timeout_ns(peers);
-    ways->strays &= peers->members.reached & ~peers->members.guests;
-    for (dgraft_node_set left = ways->strays; left != 0; left &= left - 1) {
+    routes->look_at_ns = peers->base->now_ns + timeout_ns(peers);
+    routes->rerouted &= peers->members.reached & ~peers->members.non_members;
+    for (dgraft_node_set left = routes->rerouted; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
-        if (silent_since(peers, peers->of[id].way.heard_at_ns)) {
-            send_to(peers, id, peers->of[id].way.aside ? ROUTE_LISTED : ROUTE_OTHER);
+        if (silent_since(peers, peers->of[id].route.heard_at_ns)) {
+            send_to(peers, id, peers->of[id].route.uses_other ? ROUTE_LISTED : ROUTE_OTHER);
         }
     }
 }

@@ -10,8 +10,8 @@ void dgraft_peers_open(struct peers *peers, struct log *log, const struct dgraft
     peers->log = log;
     for (uint32_t i = 0; given != NULL && i < given->count; i++) {
         const struct dgraft_member *member = &given->items[i];
-        peers->members.corrected |= dgraft_node_set_of(member->id);
-        memcpy(peers->of[member->id].correction.given, member->address, sizeof member->address);
+        peers->members.overridden |= dgraft_node_set_of(member->id);
+        memcpy(peers->of[member->id].configured.given, member->address, sizeof member->address);
     }
 }
 
@@ -62,14 +62,14 @@ static const char *where_it_is(void)
     return dgraft_advice("", ": `raftctl status` says where it is");
 }
 
-void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_t store)
+void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_t disk_id)
 {
     if (recovers(peers, id)) {
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
                         "node %u has a new disk, store %016llx, or its disk forgot what it had promised. The leader "
                         "brings it up to date by itself, as a learner first. If another node %u runs, stop the one "
                         "with the wrong disk%s",
-                        id, (unsigned long long)store, id, where_it_is());
+                        id, (unsigned long long)disk_id, id, where_it_is());
         return;
     }
     dgraft_base_log(
@@ -78,5 +78,5 @@ void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_
         "%u runs, one of them has the wrong disk: stop that one%s. Otherwise its disk was wiped or exchanged: remove "
         "node "
         "%u and add it again",
-        id, (unsigned long long)store, id, where_it_is(), id);
+        id, (unsigned long long)disk_id, id, where_it_is(), id);
 }

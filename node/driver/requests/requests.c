@@ -9,7 +9,7 @@ bool dgraft_requests_open(struct requests *requests, struct sender *sender, stru
     requests->log = sender->log;
     requests->peers = peers;
     requests->sender = sender;
-    (void)pthread_mutex_init(&requests->door.lock, NULL); /* on Linux it cannot fail without attributes */
+    (void)pthread_mutex_init(&requests->inbox.lock, NULL); /* on Linux it cannot fail without attributes */
     requests->reads.groups_max = requests->base->options.core.reads_max;
     requests->reads.groups = calloc(requests->reads.groups_max, sizeof *requests->reads.groups);
     return requests->reads.groups != NULL;
@@ -50,13 +50,13 @@ void dgraft_requests_end(struct requests *requests)
 
 void dgraft_requests_close(struct requests *requests)
 {
-    (void)pthread_mutex_destroy(&requests->door.lock);
+    (void)pthread_mutex_destroy(&requests->inbox.lock);
     free(requests->reads.groups);
 }
 
 dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests)
 {
-    const struct driver_reads *reads = &requests->reads;
+    const struct pending_reads *reads = &requests->reads;
     if (dgraft_inbox_waits(requests) || (reads->queue.first != NULL && reads->groups_count < reads->groups_max)) {
         return 0;
     }

@@ -7,7 +7,7 @@
 #include "sessions.h"
 
 /* How many proposals may be stepped as one event. */
-#define DRIVER_GROUP_MAX 1024u
+#define PROPOSAL_GROUP_MAX 1024u
 
 /* A queue of proposals or reads, linked by their `next`. */
 struct proposal_queue {
@@ -34,7 +34,7 @@ struct read_group {
 /* The queues for requests from any thread. They accept requests at any time, even while a callback delays the turn. The
  * lock is held for a few instructions only, and never during a callback. Each turn takes the waiting requests, and does
  * not lock if there are none. */
-enum driver_waiting {
+enum inbox_waiting {
     WAITING_PROPOSALS = 1,
     WAITING_READS = 2,
     WAITING_CHANGES = 4,
@@ -42,9 +42,9 @@ enum driver_waiting {
     WAITING_SNAPSHOT = 16,
 };
 
-struct driver_door {
+struct inbox {
     pthread_mutex_t lock;
-    atomic_uint waiting; /* bits of enum driver_waiting for the other fields; written with the lock, read without it */
+    atomic_uint waiting; /* bits of enum inbox_waiting for the other fields; written with the lock, read without it */
     bool closed;
     bool transferring;                  /* a transfer was requested, and has not ended */
     bool snapshot;                      /* a snapshot is requested */
@@ -56,19 +56,19 @@ struct driver_door {
     struct dgraft_transfer *transfer;
 };
 
-struct driver_proposals {
-    struct proposal_queue queue;                     /* not stepped yet */
-    _Atomic uint32_t unanswered;                     /* queued or in the window; written in turns, read by any thread */
-    struct dgraft_proposal *group[DRIVER_GROUP_MAX]; /* the proposals of the PROPOSE being stepped */
-    struct dgraft_buffer *copies[DRIVER_GROUP_MAX];  /* copies of their payloads, except small ones */
-    struct dgraft_entry entries[DRIVER_GROUP_MAX];
+struct pending_proposals {
+    struct proposal_queue queue; /* not stepped yet */
+    _Atomic uint32_t unanswered; /* queued or in the window; written in turns, read by any thread */
+    struct dgraft_proposal *group[PROPOSAL_GROUP_MAX]; /* the proposals of the PROPOSE being stepped */
+    struct dgraft_buffer *copies[PROPOSAL_GROUP_MAX];  /* copies of their payloads, except small ones */
+    struct dgraft_entry entries[PROPOSAL_GROUP_MAX];
     uint32_t group_count;
     uint32_t plain_count; /* plain proposals at the front of the group, which get their checksums when framed */
     uint64_t total;
     struct proposal_queue zombies; /* answered and overwritten, but their bytes are still being written */
 };
 
-struct driver_reads {
+struct pending_reads {
     struct read_queue queue; /* not stepped yet */
     struct read_group *groups;
     uint32_t groups_count;
@@ -76,13 +76,13 @@ struct driver_reads {
     dgraft_time_ns give_up_at_ns; /* the earliest of all groups; UINT64_MAX: none waits */
 };
 
-struct driver_changes {
+struct pending_changes {
     struct dgraft_change *held;    /* waits until enough voters answer, or it is refused */
     struct dgraft_change *asked;   /* being made by the core */
     struct dgraft_change *stepped; /* being stepped: its address is that of a new member */
 };
 
-struct driver_transfer {
+struct pending_transfer {
     struct dgraft_transfer *asked; /* under way */
     uint64_t id;
 };
@@ -92,17 +92,17 @@ struct requests {
     struct log *log;
     struct peers *peers;
     struct sender *sender;
-    struct driver_door door;
-    struct driver_proposals proposals;
-    struct driver_reads reads;
-    struct driver_changes changes;
-    struct driver_transfer transfer;
+    struct inbox inbox;
+    struct pending_proposals proposals;
+    struct pending_reads reads;
+    struct pending_changes changes;
+    struct pending_transfer transfer;
 };
 
 /* How many of the waiting proposals to take, and what is needed to answer retries at once. */
 struct proposal_round {
     uint32_t left;
-    size_t room;   /* in bytes; the other proposals wait for the next turn */
+    size_t budget; /* in bytes; the other proposals wait for the next turn */
     bool recorded; /* the events go into a flight record, which needs their checksums */
     dgraft_index applied;
     const struct sessions *sessions; /* after entry `applied` */
@@ -167,22 +167,22 @@ static inline void dgraft_proposals_count(struct requests *requests, uint32_t mo
 }
 
 static inline void dgraft_proposals_answer(struct requests *requests, struct dgraft_proposal *proposal,
-                                           const struct dgraft_proposal_answer *said)
+                                           const struct dgraft_proposal_answer *reply)
 {
     assert(requests->proposals.unanswered > 0);
     dgraft_proposals_count(requests, UINT32_MAX); /* one less */
     proposal->under_way = 0;
-    dgraft_base_call_answered(requests->base, proposal, said);
+    dgraft_base_call_answered(requests->base, proposal, reply);
 }
 
 /* Answers the proposal of a slot, if it has one. It is in the header because every command passes through it. */
-static inline void dgraft_proposals_answer_slot(struct requests *requests, struct window_slot *slot,
-                                                const struct dgraft_proposal_answer *said)
+static inline void dgraft_proposals_answer_slot(struct requests *requests, struct log_cache_slot *slot,
+                                                const struct dgraft_proposal_answer *reply)
 {
     struct dgraft_proposal *proposal = slot->proposal;
     if (proposal != NULL) {
         slot->proposal = NULL;
-        dgraft_proposals_answer(requests, proposal, said);
+        dgraft_proposals_answer(requests, proposal, reply);
     }
 }
 
@@ -202,7 +202,7 @@ enum dgraft_status dgraft_proposals_close_session(struct requests *requests, str
                                                   dgraft_index session);
 /* Fills in the answer for a command that is not applied. Returns false for FRESH. */
 bool dgraft_proposals_set_verdict(enum session_verdict verdict, const struct session_done *done,
-                                  struct dgraft_proposal_answer *said);
+                                  struct dgraft_proposal_answer *reply);
 
 /* requests_reads.c */
 
@@ -227,7 +227,7 @@ bool dgraft_changes_next_event(struct requests *requests, struct dgraft_change *
 bool dgraft_changes_address_event(struct requests *requests, struct dgraft_event *event);
 /* Encodes the membership that the core made, adds it to the window, and writes it to `named`. */
 void dgraft_changes_encode(struct requests *requests, const struct dgraft_action_write *write,
-                           struct driver_named *named);
+                           struct frame_memberships *named);
 
 /* requests_transfer.c */
 

@@ -10,20 +10,20 @@
 #define CHANGES_MAX 1024u
 
 static void answer(struct requests *requests, const struct dgraft_change *change,
-                   const struct dgraft_change_answer *said)
+                   const struct dgraft_change_answer *reply)
 {
     dgraft_inbox_lock(requests)->changes_unanswered--;
     dgraft_inbox_unlock(requests);
-    dgraft_base_call_changed(requests->base, change, said);
+    dgraft_base_call_changed(requests->base, change, reply);
 }
 
 static void refuse(struct requests *requests, struct dgraft_change *change, enum dgraft_outcome reason, const char *why)
 {
-    struct dgraft_change_answer said = {.fate = DGRAFT_PROPOSAL_REFUSED,
-                                        .reason = reason,
-                                        .leader = requests->base->leads ? requests->base->identity.node : 0,
-                                        .why = why};
-    answer(requests, change, &said);
+    struct dgraft_change_answer reply = {.fate = DGRAFT_PROPOSAL_REFUSED,
+                                         .reason = reason,
+                                         .leader = requests->base->leads ? requests->base->identity.node : 0,
+                                         .why = why};
+    answer(requests, change, &reply);
 }
 
 enum dgraft_status dgraft_changes_submit(struct requests *requests, struct dgraft_change *change)
@@ -31,15 +31,15 @@ enum dgraft_status dgraft_changes_submit(struct requests *requests, struct dgraf
     if (change->answered == NULL || change->kind < DGRAFT_CHANGE_ADD_LEARNER || change->kind > DGRAFT_CHANGE_MOVE) {
         return DGRAFT_STATUS_MISUSE;
     }
-    struct driver_door *door = dgraft_inbox_lock(requests);
-    const enum dgraft_status status = door->closed                              ? DGRAFT_STATUS_CLOSED
-                                      : door->changes_unanswered >= CHANGES_MAX ? DGRAFT_STATUS_BUSY
-                                                                                : DGRAFT_OK;
+    struct inbox *inbox = dgraft_inbox_lock(requests);
+    const enum dgraft_status status = inbox->closed                              ? DGRAFT_STATUS_CLOSED
+                                      : inbox->changes_unanswered >= CHANGES_MAX ? DGRAFT_STATUS_BUSY
+                                                                                 : DGRAFT_OK;
     if (status == DGRAFT_OK) {
         change->next = NULL;
         change->stepped_at_ns = 0;
-        door->changes_unanswered++;
-        struct dgraft_change **last = &door->changes;
+        inbox->changes_unanswered++;
+        struct dgraft_change **last = &inbox->changes;
         while (*last != NULL) {
             last = &(*last)->next;
         }
@@ -54,9 +54,9 @@ struct dgraft_change *dgraft_changes_take_in(struct requests *requests)
     if (!dgraft_inbox_has(requests, WAITING_CHANGES)) {
         return NULL;
     }
-    struct driver_door *door = dgraft_inbox_lock(requests);
-    struct dgraft_change *came = door->changes;
-    door->changes = NULL;
+    struct inbox *inbox = dgraft_inbox_lock(requests);
+    struct dgraft_change *came = inbox->changes;
+    inbox->changes = NULL;
     dgraft_inbox_unlock(requests);
     return came;
 }
@@ -104,14 +104,14 @@ static bool answer_outdated(struct requests *requests, struct dgraft_change *cha
         refuse(requests, change, DGRAFT_OUTCOME_CHANGING, why_of(DGRAFT_OUTCOME_CHANGING));
         return true;
     }
-    struct dgraft_change_answer said = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = base->identity.node};
+    struct dgraft_change_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = base->identity.node};
     if (!dgraft_change_made(&requests->peers->members.now, change)) {
-        said.fate = DGRAFT_PROPOSAL_REFUSED;
-        said.reason = DGRAFT_OUTCOME_INVALID;
-        said.why = "the members have changed since this was asked: look at them, and ask again";
-        said.outdated = true;
+        reply.fate = DGRAFT_PROPOSAL_REFUSED;
+        reply.reason = DGRAFT_OUTCOME_INVALID;
+        reply.why = "the members have changed since this was asked: look at them, and ask again";
+        reply.outdated = true;
     }
-    answer(requests, change, &said);
+    answer(requests, change, &reply);
     return true;
 }
 
@@ -198,7 +198,7 @@ static bool may_step(struct requests *requests, struct dgraft_change *change, st
 
 bool dgraft_changes_next_event(struct requests *requests, struct dgraft_change **list, struct dgraft_event *event)
 {
-    struct driver_changes *changes = &requests->changes;
+    struct pending_changes *changes = &requests->changes;
     if (changes->stepped != NULL) {     /* the core has not refused the last one */
         assert(changes->asked == NULL); /* it accepts one at a time */
         changes->asked = changes->stepped;
@@ -230,7 +230,7 @@ struct dgraft_change *dgraft_changes_take_held(struct requests *requests)
  * turn tries again. Long addresses wait until every member can read them. */
 bool dgraft_changes_address_event(struct requests *requests, struct dgraft_event *event)
 {
-    const struct driver_members *members = &requests->peers->members;
+    const struct peers_members *members = &requests->peers->members;
     const bool moved = members->moved_index != 0 && members->moved_index == members->index;
     if (!requests->base->leads || requests->changes.asked != NULL ||
         (!moved && !dgraft_peers_configured_due(requests->peers)) ||
@@ -255,11 +255,11 @@ void dgraft_changes_take_outcome(struct requests *requests, const struct dgraft_
     if (change == NULL || change->id != outcome->id) {
         return;
     }
-    struct dgraft_change_answer said = {.reason = done ? 0 : outcome->outcome, .leader = outcome->leader};
-    said.fate = done ? DGRAFT_PROPOSAL_COMMITTED : unknown ? DGRAFT_PROPOSAL_UNKNOWN : DGRAFT_PROPOSAL_REFUSED;
-    said.why = why_of(outcome->outcome);
+    struct dgraft_change_answer reply = {.reason = done ? 0 : outcome->outcome, .leader = outcome->leader};
+    reply.fate = done ? DGRAFT_PROPOSAL_COMMITTED : unknown ? DGRAFT_PROPOSAL_UNKNOWN : DGRAFT_PROPOSAL_REFUSED;
+    reply.why = why_of(outcome->outcome);
     *asked = NULL;
-    answer(requests, change, &said);
+    answer(requests, change, &reply);
 }
 
 /* Fills in the address of a member in a new membership. */
@@ -278,7 +278,7 @@ static void address_fill(const struct requests *requests, struct dgraft_member *
 }
 
 void dgraft_changes_encode(struct requests *requests, const struct dgraft_action_write *write,
-                           struct driver_named *named)
+                           struct frame_memberships *named)
 {
     uint8_t payload[DGRAFT_MEMBERSHIP_BYTES_MAX];
     const struct dgraft_membership *membership = dgraft_core_membership(requests->base->core);
@@ -288,7 +288,7 @@ void dgraft_changes_encode(struct requests *requests, const struct dgraft_action
         .log_time_ns = dgraft_log_stamp(requests->log)};
     assert(membership->index == write->first);
     named->count = 1;
-    named->told[0] = *membership;
+    named->for_core[0] = *membership;
     *made = (struct dgraft_members){.count = 0};
     for (dgraft_node_set left = dgraft_membership_all(membership); left != 0; left &= left - 1) {
         struct dgraft_member *member = &made->items[made->count++];
@@ -317,10 +317,10 @@ void dgraft_changes_close(struct requests *requests)
     refuse_all(requests, dgraft_changes_take_in(requests));
     requests->changes.held = NULL;
     if (requests->changes.asked != NULL) {
-        struct dgraft_change_answer said = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
-                                            .reason = DGRAFT_OUTCOME_UNKNOWN,
-                                            .why = "this node was closed before it was committed"};
-        answer(requests, requests->changes.asked, &said);
+        struct dgraft_change_answer reply = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
+                                             .reason = DGRAFT_OUTCOME_UNKNOWN,
+                                             .why = "this node was closed before it was committed"};
+        answer(requests, requests->changes.asked, &reply);
         requests->changes.asked = NULL;
     }
 }

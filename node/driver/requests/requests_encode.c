@@ -28,8 +28,8 @@ static void copy_payload(const struct dgraft_proposal *proposal, uint32_t payloa
 }
 
 /* `copy` holds the record if it is not in the ring; its reference passes to the window. */
-static void frame(struct requests *requests, const struct dgraft_entry *entry, struct dgraft_proposal *proposal,
-                  struct dgraft_buffer *copy, uint64_t log_time_ns)
+static void encode_proposal(struct requests *requests, const struct dgraft_entry *entry,
+                            struct dgraft_proposal *proposal, struct dgraft_buffer *copy, uint64_t log_time_ns)
 {
     const bool command = entry->kind == DGRAFT_ENTRY_COMMAND;
     const struct dgraft_record record = {.entry = *entry,
@@ -37,14 +37,14 @@ static void frame(struct requests *requests, const struct dgraft_entry *entry, s
                                          .flags = command && proposal->session != 0 ? DGRAFT_RECORD_IN_SESSION : 0,
                                          .log_time_ns = log_time_ns};
     const bool whole = copy != NULL || is_small(requests, proposal, entry->payload_bytes);
-    const size_t bytes = ring_bytes_of(requests, proposal, entry->payload_bytes);
+    const size_t bytes = arena_bytes_of(requests, proposal, entry->payload_bytes);
     struct dgraft_buffer *buffer = copy;
-    uint8_t *at = copy != NULL ? copy->bytes : dgraft_record_ring_take(&requests->log->ring, bytes, &buffer);
-    dgraft_window_push(&requests->log->window, &(struct window_slot){.entry = *entry,
-                                                                     .record = at,
-                                                                     .buffer = buffer,
-                                                                     .proposal = proposal,
-                                                                     .gathered = whole ? NULL : proposal});
+    uint8_t *at = copy != NULL ? copy->bytes : dgraft_record_arena_take(&requests->log->arena, bytes, &buffer);
+    dgraft_log_cache_push(&requests->log->cache, &(struct log_cache_slot){.entry = *entry,
+                                                                          .record = at,
+                                                                          .buffer = buffer,
+                                                                          .proposal = proposal,
+                                                                          .gathered = whole ? NULL : proposal});
     dgraft_record_encode_header(&record, at);
     at += DGRAFT_RECORD_HEADER_BYTES;
     if (!whole) {
@@ -56,15 +56,15 @@ static void frame(struct requests *requests, const struct dgraft_entry *entry, s
 }
 
 /* Frames the first `count` proposals of the group, which are plain, and releases their payloads. */
-static void frame_plain(struct requests *requests, const struct dgraft_action_write *write, uint32_t count,
-                        uint64_t log_time_ns)
+static void encode_plain(struct requests *requests, const struct dgraft_action_write *write, uint32_t count,
+                         uint64_t log_time_ns)
 {
     struct dgraft_proposal **group = requests->proposals.group;
-    struct window_slot *const slots = requests->log->window.slots;
-    const size_t mask = requests->log->window.capacity - 1;
+    struct log_cache_slot *const slots = requests->log->cache.slots;
+    const size_t mask = requests->log->cache.capacity - 1;
     const struct dgraft_entry *entries = requests->proposals.entries;
-    struct dgraft_buffer *chunk = requests->log->ring.current;
-    uint8_t *const begin = chunk->bytes + requests->log->ring.used;
+    struct dgraft_buffer *chunk = requests->log->arena.current;
+    uint8_t *const begin = chunk->bytes + requests->log->arena.used;
     uint8_t *at = begin;
     const dgraft_index first = write->first;
     const dgraft_term term = write->entry_term;
@@ -72,14 +72,14 @@ static void frame_plain(struct requests *requests, const struct dgraft_action_wr
     for (uint32_t i = 0; i < count; i++) {
         struct dgraft_proposal *proposal = group[i];
         const uint32_t size = entries[i].payload_bytes;
-        __builtin_prefetch(&slots[(first + i + WINDOW_SLOTS_AHEAD) & mask], 1);
-        dgraft_record_ring_prefetch(at);
+        __builtin_prefetch(&slots[(first + i + LOG_CACHE_SLOTS_AHEAD) & mask], 1);
+        dgraft_record_arena_prefetch(at);
         record.entry.index = first + i;
         record.entry.payload_bytes = size;
         record.tag = proposal->tag;
         record.payload = proposal->pieces[0].iov_base;
         const uint32_t checksum = dgraft_record_encode(&record, at);
-        struct window_slot *slot = &slots[(first + i) & mask];
+        struct log_cache_slot *slot = &slots[(first + i) & mask];
         slot->entry = (struct dgraft_entry){.index = first + i,
                                             .term = term,
                                             .payload_bytes = size,
@@ -91,8 +91,8 @@ static void frame_plain(struct requests *requests, const struct dgraft_action_wr
         slot->gathered = NULL;
         at += dgraft_record_bytes(size);
     }
-    (void)dgraft_record_ring_take(&requests->log->ring, (size_t)(at - begin), &chunk);
-    dgraft_window_pushed(&requests->log->window, count, chunk);
+    (void)dgraft_record_arena_take(&requests->log->arena, (size_t)(at - begin), &chunk);
+    dgraft_log_cache_pushed(&requests->log->cache, count, chunk);
     for (uint32_t i = 0; i < count; i++) {
         dgraft_proposals_release(requests, group[i]);
     }
@@ -100,12 +100,12 @@ static void frame_plain(struct requests *requests, const struct dgraft_action_wr
 
 void dgraft_proposals_encode(struct requests *requests, const struct dgraft_action_write *write)
 {
-    struct driver_proposals *proposals = &requests->proposals;
+    struct pending_proposals *proposals = &requests->proposals;
     const uint64_t log_time_ns = dgraft_log_stamp(requests->log);
     const uint32_t plain = proposals->plain_count < write->count ? proposals->plain_count : write->count;
-    assert(write->skip == 0 && write->first == requests->log->window.end);
+    assert(write->skip == 0 && write->first == requests->log->cache.end);
     if (plain > 0) {
-        frame_plain(requests, write, plain, log_time_ns);
+        encode_plain(requests, write, plain, log_time_ns);
     }
     /* A loop of its own, because reading a value as a whole is slow just after its fields were stored. */
     for (uint32_t i = plain; i < write->count; i++) {
@@ -113,6 +113,6 @@ void dgraft_proposals_encode(struct requests *requests, const struct dgraft_acti
         proposals->entries[i].term = write->entry_term;
     }
     for (uint32_t i = plain; i < write->count; i++) {
-        frame(requests, &proposals->entries[i], proposals->group[i], proposals->copies[i], log_time_ns);
+        encode_proposal(requests, &proposals->entries[i], proposals->group[i], proposals->copies[i], log_time_ns);
     }
 }

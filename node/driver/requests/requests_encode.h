@@ -23,8 +23,8 @@ static inline bool is_copied(const struct requests *requests, const struct dgraf
     return !is_small(requests, proposal, bytes) && proposal->released == NULL;
 }
 
-static inline size_t ring_bytes_of(const struct requests *requests, const struct dgraft_proposal *proposal,
-                                   size_t bytes)
+static inline size_t arena_bytes_of(const struct requests *requests, const struct dgraft_proposal *proposal,
+                                    size_t bytes)
 {
     if (is_copied(requests, proposal, bytes)) {
         return 0;

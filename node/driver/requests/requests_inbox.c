@@ -1,30 +1,30 @@
-/* The queues through which any thread passes its requests to the driver (struct driver_door). */
+/* The queues through which any thread passes its requests to the driver (struct inbox). */
 #include "machine_stream.h"
 #include "requests_parts.h"
 
 /* Taking the lock does not change anything that the driver's constness promises. */
 static pthread_mutex_t *lock_of(const struct requests *requests)
 {
-    return (pthread_mutex_t *)(uintptr_t)&requests->door.lock;
+    return (pthread_mutex_t *)(uintptr_t)&requests->inbox.lock;
 }
 
-struct driver_door *dgraft_inbox_lock(struct requests *requests)
+struct inbox *dgraft_inbox_lock(struct requests *requests)
 {
     (void)pthread_mutex_lock(lock_of(requests));
-    return &requests->door;
+    return &requests->inbox;
 }
 
 /* The caller stores its request before it checks whether the loop sleeps. The loop notes that it sleeps before it
  * checks here. So at least one of them notices the other. */
 void dgraft_inbox_unlock(struct requests *requests)
 {
-    struct driver_door *door = &requests->door;
-    const unsigned waiting = (door->proposals.first != NULL ? WAITING_PROPOSALS : 0) |
-                             (door->reads.first != NULL ? WAITING_READS : 0) |
-                             (door->changes != NULL ? WAITING_CHANGES : 0) |
-                             (door->transfer != NULL ? WAITING_TRANSFER : 0) | (door->snapshot ? WAITING_SNAPSHOT : 0);
-    if (waiting != atomic_load_explicit(&door->waiting, memory_order_relaxed)) {
-        atomic_store(&door->waiting, waiting);
+    struct inbox *inbox = &requests->inbox;
+    const unsigned waiting =
+        (inbox->proposals.first != NULL ? WAITING_PROPOSALS : 0) | (inbox->reads.first != NULL ? WAITING_READS : 0) |
+        (inbox->changes != NULL ? WAITING_CHANGES : 0) | (inbox->transfer != NULL ? WAITING_TRANSFER : 0) |
+        (inbox->snapshot ? WAITING_SNAPSHOT : 0);
+    if (waiting != atomic_load_explicit(&inbox->waiting, memory_order_relaxed)) {
+        atomic_store(&inbox->waiting, waiting);
     }
     (void)pthread_mutex_unlock(lock_of(requests));
 }
@@ -32,7 +32,7 @@ void dgraft_inbox_unlock(struct requests *requests)
 uint32_t dgraft_inbox_proposals(const struct requests *requests)
 {
     (void)pthread_mutex_lock(lock_of(requests));
-    const uint32_t count = requests->door.proposals.count;
+    const uint32_t count = requests->inbox.proposals.count;
     (void)pthread_mutex_unlock(lock_of(requests));
     return count;
 }
@@ -45,7 +45,7 @@ void dgraft_inbox_close(struct requests *requests)
 
 bool dgraft_inbox_waits(const struct requests *requests)
 {
-    const unsigned waiting = atomic_load(&requests->door.waiting);
+    const unsigned waiting = atomic_load(&requests->inbox.waiting);
     return requests->proposals.queue.first != NULL ||
            (waiting & (WAITING_PROPOSALS | WAITING_CHANGES | WAITING_TRANSFER)) != 0 ||
            ((waiting & WAITING_SNAPSHOT) != 0 && !requests->base->health.poisoned) ||
@@ -54,27 +54,27 @@ bool dgraft_inbox_waits(const struct requests *requests)
 
 enum dgraft_status dgraft_inbox_ask_snapshot(struct requests *requests)
 {
-    struct driver_door *door = dgraft_inbox_lock(requests);
+    struct inbox *inbox = dgraft_inbox_lock(requests);
     const bool saves = dgraft_machine_saves(&requests->base->options.machine);
-    enum dgraft_status status = door->closed ? DGRAFT_STATUS_CLOSED : door->snapshot_status;
+    enum dgraft_status status = inbox->closed ? DGRAFT_STATUS_CLOSED : inbox->snapshot_status;
     status = status == DGRAFT_OK && !saves ? DGRAFT_STATUS_UNSUPPORTED : status;
-    if (status == DGRAFT_OK && door->snapshot) {
+    if (status == DGRAFT_OK && inbox->snapshot) {
         status = DGRAFT_STATUS_BUSY;
     }
-    door->snapshot = door->snapshot || status == DGRAFT_OK;
+    inbox->snapshot = inbox->snapshot || status == DGRAFT_OK;
     dgraft_inbox_unlock(requests);
     return status;
 }
 
 bool dgraft_inbox_take_snapshot(struct requests *requests, enum dgraft_status status)
 {
-    if (!dgraft_inbox_has(requests, WAITING_SNAPSHOT) && requests->door.snapshot_status == status) {
+    if (!dgraft_inbox_has(requests, WAITING_SNAPSHOT) && requests->inbox.snapshot_status == status) {
         return false; /* only this function writes the status */
     }
-    struct driver_door *door = dgraft_inbox_lock(requests);
-    const bool requested = door->snapshot;
-    door->snapshot = false;
-    door->snapshot_status = requested && status == DGRAFT_OK ? DGRAFT_STATUS_BUSY : status;
+    struct inbox *inbox = dgraft_inbox_lock(requests);
+    const bool requested = inbox->snapshot;
+    inbox->snapshot = false;
+    inbox->snapshot_status = requested && status == DGRAFT_OK ? DGRAFT_STATUS_BUSY : status;
     dgraft_inbox_unlock(requests);
     return requested;
 }

@@ -7,13 +7,13 @@
 /* requests_inbox.c */
 
 /* Locks the queues and returns them. */
-struct driver_door *dgraft_inbox_lock(struct requests *requests);
+struct inbox *dgraft_inbox_lock(struct requests *requests);
 void dgraft_inbox_unlock(struct requests *requests);
 
 /* Returns whether a request of this kind waits. */
-static inline bool dgraft_inbox_has(const struct requests *requests, enum driver_waiting what)
+static inline bool dgraft_inbox_has(const struct requests *requests, enum inbox_waiting what)
 {
-    return (atomic_load(&requests->door.waiting) & what) != 0;
+    return (atomic_load(&requests->inbox.waiting) & what) != 0;
 }
 
 /* requests_proposals.c */
@@ -29,7 +29,7 @@ void dgraft_proposals_close(struct requests *requests);
 
 /* Returns whether a proposal's result already follows from the applied entries. */
 bool dgraft_proposals_answer_from_session(struct requests *requests, const struct proposal_round *round,
-                                          const struct dgraft_proposal *proposal, struct dgraft_proposal_answer *said);
+                                          const struct dgraft_proposal *proposal, struct dgraft_proposal_answer *reply);
 
 /* requests_reads.c */
 

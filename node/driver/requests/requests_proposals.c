@@ -43,11 +43,11 @@ static struct dgraft_proposal *pop_proposal(struct proposal_queue *queue)
 }
 
 /* Answers a proposal that is no longer in use. Without `released`, the program may free it once it is answered. */
-static void end(struct requests *requests, struct dgraft_proposal *proposal, const struct dgraft_proposal_answer *said)
+static void end(struct requests *requests, struct dgraft_proposal *proposal, const struct dgraft_proposal_answer *reply)
 {
     void (*released)(void *) = proposal->released;
     void *context = proposal->context;
-    dgraft_proposals_answer(requests, proposal, said);
+    dgraft_proposals_answer(requests, proposal, reply);
     dgraft_base_call_released(requests->base, released, context);
 }
 
@@ -55,8 +55,8 @@ static void end(struct requests *requests, struct dgraft_proposal *proposal, con
 static void refuse(struct requests *requests, struct dgraft_proposal *proposal, enum dgraft_outcome reason,
                    dgraft_node_id leader)
 {
-    struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_REFUSED, .reason = reason, .leader = leader};
-    end(requests, proposal, &said);
+    struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_REFUSED, .reason = reason, .leader = leader};
+    end(requests, proposal, &reply);
 }
 
 static size_t payload_bytes(const struct dgraft_proposal *proposal)
@@ -90,14 +90,14 @@ static enum dgraft_status admit(const struct requests *requests, const struct dg
     return unanswered + waiting >= requests->base->options.proposals_max ? DGRAFT_STATUS_BUSY : DGRAFT_OK;
 }
 
-__attribute__((noinline)) static enum dgraft_status queue_at_door(struct requests *requests,
-                                                                  struct dgraft_proposal *proposal)
+__attribute__((noinline)) static enum dgraft_status queue_in_inbox(struct requests *requests,
+                                                                   struct dgraft_proposal *proposal)
 {
-    struct driver_door *door = dgraft_inbox_lock(requests);
+    struct inbox *inbox = dgraft_inbox_lock(requests);
     const enum dgraft_status status =
-        door->closed ? DGRAFT_STATUS_CLOSED : admit(requests, proposal, door->proposals.count);
+        inbox->closed ? DGRAFT_STATUS_CLOSED : admit(requests, proposal, inbox->proposals.count);
     if (status == DGRAFT_OK) {
-        push_proposal(&door->proposals, proposal);
+        push_proposal(&inbox->proposals, proposal);
     }
     dgraft_inbox_unlock(requests);
     return status;
@@ -116,7 +116,7 @@ static inline enum dgraft_status queue_proposal(struct requests *requests, struc
     }
     /* Proposals from a callback need no lock, unless earlier ones are still in the queue for other threads. */
     if (!dgraft_base_in_callback(requests->base) || dgraft_inbox_has(requests, WAITING_PROPOSALS)) {
-        return queue_at_door(requests, proposal);
+        return queue_in_inbox(requests, proposal);
     }
     const enum dgraft_status status = admit(requests, proposal, 0);
     if (status == DGRAFT_OK) {
@@ -139,9 +139,9 @@ uint32_t dgraft_proposals_take_in(struct requests *requests)
     if (!dgraft_inbox_has(requests, WAITING_PROPOSALS)) {
         return queue->count;
     }
-    struct driver_door *door = dgraft_inbox_lock(requests);
-    const struct proposal_queue came = door->proposals;
-    door->proposals = (struct proposal_queue){0};
+    struct inbox *inbox = dgraft_inbox_lock(requests);
+    const struct proposal_queue came = inbox->proposals;
+    inbox->proposals = (struct proposal_queue){0};
     dgraft_proposals_count(requests, came.count);
     dgraft_inbox_unlock(requests);
     *(queue->last != NULL ? &queue->last->next : &queue->first) = came.first;
@@ -171,17 +171,18 @@ enum dgraft_status dgraft_proposals_submit(struct requests *requests, struct dgr
 
 /* Answers a leader's proposal if the result is already known. Returns false if it is not. Only a leader does this:
  * another node's disk may be from an earlier cluster, whose sessions had the same numbers. */
-static bool settle(struct requests *requests, const struct proposal_round *round, struct dgraft_proposal *proposal)
+static bool answer_early(struct requests *requests, const struct proposal_round *round,
+                         struct dgraft_proposal *proposal)
 {
     if (proposal->made_bytes == 0 || !requests->base->leads) {
         return false;
     }
-    struct dgraft_proposal_answer said = {.leader = requests->base->identity.node};
-    if (!dgraft_proposals_answer_from_session(requests, round, proposal, &said)) {
+    struct dgraft_proposal_answer reply = {.leader = requests->base->identity.node};
+    if (!dgraft_proposals_answer_from_session(requests, round, proposal, &reply)) {
         return false;
     }
     (void)pop_proposal(&requests->proposals.queue);
-    end(requests, proposal, &said);
+    end(requests, proposal, &reply);
     return true;
 }
 
@@ -196,7 +197,7 @@ static bool is_plain(const struct dgraft_proposal *proposal, size_t small_bytes)
  * bytes_max. Their checksums are computed when they are framed. Returns the size of their records. */
 static size_t take_plain(struct requests *requests, uint32_t most, size_t bytes_max)
 {
-    struct driver_proposals *proposals = &requests->proposals;
+    struct pending_proposals *proposals = &requests->proposals;
     struct dgraft_proposal *proposal = proposals->queue.first;
     const size_t small_bytes = requests->base->options.small_bytes;
     size_t bytes = 0;
@@ -221,23 +222,24 @@ static size_t take_plain(struct requests *requests, uint32_t most, size_t bytes_
  * bytes its records need in the ring. */
 static size_t take_group(struct requests *requests, struct proposal_round *round)
 {
-    struct driver_proposals *proposals = &requests->proposals;
-    const size_t fitting = requests->log->ring.chunk_bytes - DRIVER_MADE_ROOM -
+    struct pending_proposals *proposals = &requests->proposals;
+    const size_t fitting = requests->log->arena.chunk_bytes - LOG_RESERVED_BYTES -
                            dgraft_record_bytes((uint32_t)requests->base->options.small_bytes);
-    const uint32_t most = round->left < DRIVER_GROUP_MAX ? round->left : DRIVER_GROUP_MAX;
-    size_t ring_bytes = take_plain(requests, round->recorded ? 0 : most, round->room < fitting ? round->room : fitting);
+    const uint32_t most = round->left < PROPOSAL_GROUP_MAX ? round->left : PROPOSAL_GROUP_MAX;
+    size_t arena_bytes =
+        take_plain(requests, round->recorded ? 0 : most, round->budget < fitting ? round->budget : fitting);
     round->left -= proposals->group_count;
-    round->room -= ring_bytes < round->room ? ring_bytes : round->room;
-    while (round->left > 0 && round->room > 0 && proposals->group_count < DRIVER_GROUP_MAX) {
+    round->budget -= arena_bytes < round->budget ? arena_bytes : round->budget;
+    while (round->left > 0 && round->budget > 0 && proposals->group_count < PROPOSAL_GROUP_MAX) {
         struct dgraft_proposal *proposal = proposals->queue.first;
         size_t bytes = payload_bytes(proposal);
-        size_t record = ring_bytes_of(requests, proposal, bytes);
-        if (ring_bytes + record + DRIVER_MADE_ROOM > requests->log->ring.chunk_bytes ||
+        size_t record = arena_bytes_of(requests, proposal, bytes);
+        if (arena_bytes + record + LOG_RESERVED_BYTES > requests->log->arena.chunk_bytes ||
             (proposals->group_count > 0 && proposals->entries[0].kind != proposal->kind)) {
             break;
         }
         round->left--;
-        if (settle(requests, round, proposal)) {
+        if (answer_early(requests, round, proposal)) {
             continue;
         }
         struct dgraft_buffer *copy = NULL;
@@ -249,15 +251,15 @@ static size_t take_group(struct requests *requests, struct proposal_round *round
             }
         }
         proposals->copies[proposals->group_count] = copy;
-        ring_bytes += record;
+        arena_bytes += record;
         const size_t cost = dgraft_record_bytes((uint32_t)bytes);
-        round->room -= cost < round->room ? cost : round->room;
+        round->budget -= cost < round->budget ? cost : round->budget;
         struct dgraft_entry *entry = &proposals->entries[proposals->group_count];
         *entry = (struct dgraft_entry){.payload_bytes = (uint32_t)bytes, .kind = proposal->kind};
         entry->checksum = payload_checksum(proposal);
         proposals->group[proposals->group_count++] = pop_proposal(&proposals->queue);
     }
-    return ring_bytes;
+    return arena_bytes;
 }
 
 static void refuse_group(struct requests *requests, uint32_t skip, uint32_t count, enum dgraft_outcome reason,
@@ -272,14 +274,14 @@ static void refuse_group(struct requests *requests, uint32_t skip, uint32_t coun
 
 bool dgraft_proposals_next_event(struct requests *requests, struct proposal_round *round, struct dgraft_event *event)
 {
-    struct driver_proposals *proposals = &requests->proposals;
-    while (round->left > 0 && round->room > 0) {
+    struct pending_proposals *proposals = &requests->proposals;
+    while (round->left > 0 && round->budget > 0) {
         const size_t bytes = take_group(requests, round);
         if (proposals->group_count == 0) {
             continue;
         }
-        if (!dgraft_record_ring_reserve(&requests->log->ring, bytes + DRIVER_MADE_ROOM) ||
-            !dgraft_window_reserve(&requests->log->window, (size_t)proposals->group_count + 2)) {
+        if (!dgraft_record_arena_reserve(&requests->log->arena, bytes + LOG_RESERVED_BYTES) ||
+            !dgraft_log_cache_reserve(&requests->log->cache, (size_t)proposals->group_count + 2)) {
             refuse_group(requests, 0, proposals->group_count, DGRAFT_OUTCOME_BUSY, 0);
             continue;
         }
@@ -307,17 +309,17 @@ uint32_t dgraft_proposals_ahead(const struct requests *requests)
  * ends. */
 void dgraft_proposals_overwrite_after(struct requests *requests, dgraft_index keep)
 {
-    struct window *window = &requests->log->window;
+    struct log_cache *cache = &requests->log->cache;
     bool writing = dgraft_log_write_state(requests->log) != WRITE_IDLE;
-    if (window->first != window->end && window->end - 1 > keep) {
+    if (cache->first != cache->end && cache->end - 1 > keep) {
         dgraft_sender_flush_appends(requests->sender);
     }
-    while (window->first != window->end && window->end - 1 > keep) {
-        struct window_slot slot = dgraft_window_pop(window);
-        struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
-                                              .reason = DGRAFT_OUTCOME_LOST,
-                                              .position = {slot.entry.index, slot.entry.term}};
-        dgraft_proposals_answer_slot(requests, &slot, &said);
+    while (cache->first != cache->end && cache->end - 1 > keep) {
+        struct log_cache_slot slot = dgraft_log_cache_pop(cache);
+        struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
+                                               .reason = DGRAFT_OUTCOME_LOST,
+                                               .position = {slot.entry.index, slot.entry.term}};
+        dgraft_proposals_answer_slot(requests, &slot, &reply);
         if (slot.gathered != NULL && writing) {
             push_proposal(&requests->proposals.zombies, slot.gathered);
         } else if (slot.gathered != NULL) {
@@ -325,8 +327,8 @@ void dgraft_proposals_overwrite_after(struct requests *requests, dgraft_index ke
         }
         dgraft_buffer_release(slot.buffer);
     }
-    if (window->first == window->end) {
-        dgraft_window_restart(window, keep + 1);
+    if (cache->first == cache->end) {
+        dgraft_log_cache_restart(cache, keep + 1);
     }
 }
 
@@ -337,34 +339,34 @@ void dgraft_proposals_take_outcome(struct requests *requests, const struct dgraf
         return;
     }
     for (dgraft_index index = outcome->first; index <= outcome->last; index++) {
-        struct window_slot *slot = dgraft_window_at(&requests->log->window, index);
+        struct log_cache_slot *slot = dgraft_log_cache_at(&requests->log->cache, index);
         if (slot != NULL) {
-            struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
-                                                  .reason = outcome->outcome,
-                                                  .position = {slot->entry.index, slot->entry.term},
-                                                  .leader = outcome->leader};
-            dgraft_proposals_answer_slot(requests, slot, &said);
+            struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
+                                                   .reason = outcome->outcome,
+                                                   .position = {slot->entry.index, slot->entry.term},
+                                                   .leader = outcome->leader};
+            dgraft_proposals_answer_slot(requests, slot, &reply);
         }
     }
 }
 
 void dgraft_proposals_give_up_after(struct requests *requests, dgraft_index durable)
 {
-    const struct window *window = &requests->log->window;
-    dgraft_index index = durable + 1 > window->first ? durable + 1 : window->first;
-    for (; index < window->end; index++) {
-        struct window_slot *slot = dgraft_window_at(window, index);
+    const struct log_cache *cache = &requests->log->cache;
+    dgraft_index index = durable + 1 > cache->first ? durable + 1 : cache->first;
+    for (; index < cache->end; index++) {
+        struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
         assert(slot != NULL);
-        struct dgraft_proposal_answer said = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
-                                              .reason = DGRAFT_OUTCOME_UNKNOWN,
-                                              .position = {slot->entry.index, slot->entry.term}};
-        dgraft_proposals_answer_slot(requests, slot, &said);
+        struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_UNKNOWN,
+                                               .reason = DGRAFT_OUTCOME_UNKNOWN,
+                                               .position = {slot->entry.index, slot->entry.term}};
+        dgraft_proposals_answer_slot(requests, slot, &reply);
     }
 }
 
 void dgraft_proposals_close(struct requests *requests)
 {
-    struct window *window = &requests->log->window;
+    struct log_cache *cache = &requests->log->cache;
     (void)dgraft_proposals_take_in(requests);
     for (struct dgraft_proposal *proposal = pop_proposal(&requests->proposals.queue); proposal != NULL;
          proposal = pop_proposal(&requests->proposals.queue)) {
@@ -372,11 +374,11 @@ void dgraft_proposals_close(struct requests *requests)
     }
     dgraft_proposals_give_up_after(requests, 0);
     dgraft_sender_flush_appends(requests->sender);
-    for (dgraft_index index = window->first; index != window->end; index++) {
-        struct window_slot *slot = dgraft_window_at(window, index);
+    for (dgraft_index index = cache->first; index != cache->end; index++) {
+        struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
         assert(slot != NULL);
         if (slot->gathered != NULL) {
-            dgraft_proposals_release(requests, dgraft_window_forget_payload(window, slot));
+            dgraft_proposals_release(requests, dgraft_log_cache_forget_payload(cache, slot));
         }
     }
 }
@@ -384,7 +386,7 @@ void dgraft_proposals_close(struct requests *requests)
 void dgraft_proposals_drop(struct requests *requests)
 {
     dgraft_proposals_give_up_after(requests, 0);
-    dgraft_proposals_overwrite_after(requests, requests->log->window.first - 1);
+    dgraft_proposals_overwrite_after(requests, requests->log->cache.first - 1);
 }
 
 void dgraft_proposals_release_written(struct requests *requests)
@@ -400,8 +402,8 @@ void dgraft_proposals_release_written(struct requests *requests)
 void dgraft_proposals_let_propose(const struct requests *requests, uint32_t unanswered)
 {
     const struct driver_threads *threads = &requests->base->calls.threads;
-    if (threads->make_way != NULL && requests->proposals.unanswered + MANY_ANSWERS <= unanswered) {
-        threads->make_way(threads->context);
+    if (threads->yield_to_proposers != NULL && requests->proposals.unanswered + MANY_ANSWERS <= unanswered) {
+        threads->yield_to_proposers(threads->context);
     }
 }
 

@@ -60,17 +60,17 @@ enum dgraft_status dgraft_reads_submit(struct requests *requests, struct dgraft_
     if (read->ready == NULL) {
         return DGRAFT_STATUS_MISUSE;
     }
-    struct driver_door *door = dgraft_inbox_lock(requests);
+    struct inbox *inbox = dgraft_inbox_lock(requests);
     enum dgraft_status status = DGRAFT_OK;
-    if (door->closed) {
+    if (inbox->closed) {
         status = DGRAFT_STATUS_CLOSED;
-    } else if (door->reads.count >= requests->base->options.proposals_max) {
+    } else if (inbox->reads.count >= requests->base->options.proposals_max) {
         status = DGRAFT_STATUS_BUSY;
     } else {
         read->next = NULL;
-        *(door->reads.last != NULL ? &door->reads.last->next : &door->reads.first) = read;
-        door->reads.last = read;
-        door->reads.count++;
+        *(inbox->reads.last != NULL ? &inbox->reads.last->next : &inbox->reads.first) = read;
+        inbox->reads.last = read;
+        inbox->reads.count++;
     }
     dgraft_inbox_unlock(requests);
     return status;
@@ -83,9 +83,9 @@ static void take_in(struct requests *requests)
     if (!dgraft_inbox_has(requests, WAITING_READS)) {
         return;
     }
-    struct driver_door *door = dgraft_inbox_lock(requests);
-    const struct read_queue came = door->reads;
-    door->reads = (struct read_queue){0};
+    struct inbox *inbox = dgraft_inbox_lock(requests);
+    const struct read_queue came = inbox->reads;
+    inbox->reads = (struct read_queue){0};
     dgraft_inbox_unlock(requests);
     *(queue->last != NULL ? &queue->last->next : &queue->first) = came.first;
     queue->last = came.last;
@@ -156,8 +156,8 @@ void dgraft_reads_answer(struct requests *requests, dgraft_index applied)
             continue;
         }
         if (group->index > applied && base->now_ns >= group->give_up_at_ns) {
-            struct read_queue late = remove_group(requests, group);
-            end_reads(requests, &late, DGRAFT_STATUS_NOT_LEADER, 0);
+            struct read_queue expired = remove_group(requests, group);
+            end_reads(requests, &expired, DGRAFT_STATUS_NOT_LEADER, 0);
             continue;
         }
         if (group->index > applied) {

@@ -42,11 +42,11 @@ static dgraft_index session_of(const struct dgraft_proposal *proposal)
 
 /* Returns true, and the answer, if a proposal must not be appended because of its token. */
 static bool refuse_token(struct requests *requests, const struct proposal_round *round,
-                         const struct dgraft_proposal *proposal, struct dgraft_proposal_answer *said)
+                         const struct dgraft_proposal *proposal, struct dgraft_proposal_answer *reply)
 {
     const dgraft_index session = session_of(proposal);
     if (dgraft_sessions_has_other_token(round->sessions, session, proposal->session_token)) {
-        said->fate = DGRAFT_PROPOSAL_NO_SESSION;
+        reply->fate = DGRAFT_PROPOSAL_NO_SESSION;
         return true;
     }
     if (session <= round->applied) {
@@ -57,43 +57,43 @@ static bool refuse_token(struct requests *requests, const struct proposal_round 
     if (session > core.last.index + requests->proposals.group_count) {
         return false; /* no entry before this one can open the session, so this one will have no effect */
     }
-    said->fate = DGRAFT_PROPOSAL_REFUSED;
-    said->reason = DGRAFT_OUTCOME_BUSY;
+    reply->fate = DGRAFT_PROPOSAL_REFUSED;
+    reply->reason = DGRAFT_OUTCOME_BUSY;
     return true;
 }
 
 bool dgraft_proposals_answer_from_session(struct requests *requests, const struct proposal_round *round,
-                                          const struct dgraft_proposal *proposal, struct dgraft_proposal_answer *said)
+                                          const struct dgraft_proposal *proposal, struct dgraft_proposal_answer *reply)
 {
     const struct dgraft_session_head head = {.session = proposal->session, .sequence = proposal->sequence};
     const struct session_done *done = NULL;
-    if (proposal->session_token != 0 && refuse_token(requests, round, proposal, said)) {
+    if (proposal->session_token != 0 && refuse_token(requests, round, proposal, reply)) {
         return true;
     }
     if (proposal->kind != DGRAFT_ENTRY_COMMAND || proposal->session == 0 || proposal->session > round->applied) {
         return false;
     }
     const enum session_verdict verdict = dgraft_sessions_look(round->sessions, &head, &done);
-    return dgraft_proposals_set_verdict(verdict, done, said);
+    return dgraft_proposals_set_verdict(verdict, done, reply);
 }
 
 bool dgraft_proposals_set_verdict(enum session_verdict verdict, const struct session_done *done,
-                                  struct dgraft_proposal_answer *said)
+                                  struct dgraft_proposal_answer *reply)
 {
     switch (verdict) {
     case SESSION_FRESH:
         return false;
     case SESSION_DONE:
-        said->fate = DGRAFT_PROPOSAL_COMMITTED;
-        said->position = done->position;
-        said->repeated = true;
-        said->remembered = &done->answer;
+        reply->fate = DGRAFT_PROPOSAL_COMMITTED;
+        reply->position = done->position;
+        reply->repeated = true;
+        reply->remembered = &done->answer;
         return true;
     case SESSION_FORGOTTEN:
-        said->fate = DGRAFT_PROPOSAL_FORGOTTEN;
+        reply->fate = DGRAFT_PROPOSAL_FORGOTTEN;
         return true;
     case SESSION_NONE:
-        said->fate = DGRAFT_PROPOSAL_NO_SESSION;
+        reply->fate = DGRAFT_PROPOSAL_NO_SESSION;
         return true;
     }
     return false;

@@ -18,7 +18,7 @@ bool dgraft_changes_has_long_address(const struct dgraft_members *members)
  * otherwise a member that is down would prevent its own move. */
 static bool address_understood(const struct requests *requests, const char *address, char *why, size_t why_bytes)
 {
-    const struct driver_members *members = &requests->peers->members;
+    const struct peers_members *members = &requests->peers->members;
     const bool as_in_log = members->moved_index != members->index && !dgraft_peers_has_configured(requests->peers);
     const bool in_log = as_in_log && dgraft_changes_has_long_address(&members->now);
     if (strlen(address) < DGRAFT_ADDRESS_SHORT_BYTES || in_log) {
@@ -95,8 +95,8 @@ static bool address_usable(const struct requests *requests, const struct dgraft_
 }
 
 /* Inserts the store of a new member; the others keep theirs. */
-static void store_insert(const struct dgraft_membership *old, const struct dgraft_change *change,
-                         struct dgraft_membership *target)
+static void insert_disk_id(const struct dgraft_membership *old, const struct dgraft_change *change,
+                           struct dgraft_membership *target)
 {
     uint32_t slot = 0;
     for (dgraft_node_set left = dgraft_membership_all(target); left != 0 && slot < DGRAFT_MEMBERS_MAX;
@@ -133,7 +133,7 @@ bool dgraft_changes_make_target(const struct requests *requests, const struct dg
         }
         target->learners |= set;
         target->promote |= change->kind == DGRAFT_CHANGE_ADD_VOTER ? set : 0;
-        store_insert(old, change, target);
+        insert_disk_id(old, change, target);
         return address_usable(requests, change, why, why_bytes);
     case DGRAFT_CHANGE_MOVE: /* the core has no addresses: to it the members stay the same */
         (void)snprintf(why, why_bytes, "node %u is not a member", id);

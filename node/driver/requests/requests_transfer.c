@@ -6,13 +6,13 @@ enum dgraft_status dgraft_transfer_submit(struct requests *requests, struct dgra
     if (transfer->ended == NULL) {
         return DGRAFT_STATUS_MISUSE;
     }
-    struct driver_door *door = dgraft_inbox_lock(requests);
-    enum dgraft_status status = door->closed         ? DGRAFT_STATUS_CLOSED
-                                : door->transferring ? DGRAFT_STATUS_BUSY
-                                                     : DGRAFT_OK;
+    struct inbox *inbox = dgraft_inbox_lock(requests);
+    enum dgraft_status status = inbox->closed         ? DGRAFT_STATUS_CLOSED
+                                : inbox->transferring ? DGRAFT_STATUS_BUSY
+                                                      : DGRAFT_OK;
     if (status == DGRAFT_OK) {
-        door->transfer = transfer;
-        door->transferring = true;
+        inbox->transfer = transfer;
+        inbox->transferring = true;
     }
     dgraft_inbox_unlock(requests);
     return status;
@@ -24,9 +24,9 @@ static struct dgraft_transfer *take_in(struct requests *requests)
     if (!dgraft_inbox_has(requests, WAITING_TRANSFER)) {
         return NULL;
     }
-    struct driver_door *door = dgraft_inbox_lock(requests);
-    struct dgraft_transfer *came = door->transfer;
-    door->transfer = NULL;
+    struct inbox *inbox = dgraft_inbox_lock(requests);
+    struct dgraft_transfer *came = inbox->transfer;
+    inbox->transfer = NULL;
     dgraft_inbox_unlock(requests);
     return came;
 }

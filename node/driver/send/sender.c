@@ -47,10 +47,10 @@ enum dgraft_status dgraft_sender_open(struct sender *sender, const struct peers 
     sender->log = peers->log;
     sender->peers = peers;
     (void)pthread_mutex_init(&sender->answers_lock, NULL); /* on Linux it cannot fail without attributes */
-    sender->heads = calloc(DRIVER_HEADS_MAX, sizeof *sender->heads);
+    sender->heads = calloc(SENDER_HEADS_MAX, sizeof *sender->heads);
     if (sender->heads == NULL ||
         !dgraft_bytes_reserve(&sender->scratch,
-                              sender->base->options.transport->datagram_bytes_max + DRIVER_FRAGMENTED_BYTES) ||
+                              sender->base->options.transport->datagram_bytes_max + SENDER_FRAGMENTED_BYTES) ||
         !dgraft_pieces_add(&sender->pieces, sender->heads, 1)) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "%s", dgraft_status_text(DGRAFT_STATUS_NO_MEMORY));
     }

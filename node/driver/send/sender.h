@@ -6,10 +6,10 @@
 #include "sender_flow.h"
 
 /* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any path. */
-#define DRIVER_FRAGMENTED_BYTES (64u * 1024)
+#define SENDER_FRAGMENTED_BYTES (64u * 1024)
 
 /* How many appends may wait for a flush, because their heads are kept until then. */
-#define DRIVER_HEADS_MAX 128u
+#define SENDER_HEADS_MAX 128u
 
 /* A SEND of entries has receivers in datagrams, receivers in fragments, and some that must wait. */
 #define SENDER_REPORTS_MAX 3u
@@ -34,7 +34,7 @@ struct sender {
     uint64_t asked[DGRAFT_NODE_ID_MAX + 1]; /* token of each peer's newest question; 0: none, or answered */
     pthread_mutex_t answers_lock;
     struct deferred_answer *answers; /* to clients, given by the state machine while it applies */
-    struct driver_flow flow;
+    struct sender_flow flow;
 };
 
 /* sender.c */

@@ -8,8 +8,8 @@
  * window's slots. */
 #define SLOTS_SHARE 64u
 
-static void say_sent(struct sender *sender, const struct dgraft_action_send *send, dgraft_node_set receivers,
-                     dgraft_index last, uint64_t bytes)
+static void report_sent(struct sender *sender, const struct dgraft_action_send *send, dgraft_node_set receivers,
+                        dgraft_index last, uint64_t bytes)
 {
     if (receivers != 0) {
         sender->reports[sender->reports_count++] = (struct dgraft_event_sent){.receivers = receivers,
@@ -32,8 +32,8 @@ struct packing {
     const struct dgraft_action_send *send;
     struct dgraft_message message; /* of the next frame */
     uint64_t bytes;                /* bytes of records sent so far; 0: the next frame is the first */
-    size_t frame_room;             /* room for records in a frame */
-    size_t send_room;              /* room in all frames; if too little for two datagrams, there is one frame */
+    size_t frame_capacity;         /* room for records in a frame */
+    size_t send_capacity;          /* room in all frames; if too little for two datagrams, there is one frame */
     uint32_t entries_max;          /* in a frame */
     const uint8_t *stored;         /* records read from the segments and not sent yet */
     size_t stored_bytes;
@@ -53,9 +53,9 @@ static struct packing pack_as_one(const struct sender *sender, const struct dgra
     const size_t room = bytes < send->max_bytes ? bytes : (size_t)send->max_bytes;
     return (struct packing){.send = send,
                             .message = send->message,
-                            .frame_room = room,
-                            .send_room = room,
-                            .entries_max = (uint32_t)(sender->log->window.capacity_max / SLOTS_SHARE) + 1};
+                            .frame_capacity = room,
+                            .send_capacity = room,
+                            .entries_max = (uint32_t)(sender->log->cache.capacity_max / SLOTS_SHARE) + 1};
 }
 
 /* Prepares to send records of up to `bytes` in frames that each fit into a datagram. */
@@ -66,9 +66,9 @@ static struct packing pack_in_datagrams(const struct sender *sender, const struc
     const size_t datagram = dgraft_transport_peer_bytes(transport) - DGRAFT_FRAME_HEAD_MAX;
     /* A transport that can hold only a few messages needs each place. */
     const size_t most =
-        transport->on_way_max == 0 && datagram < DRIVER_FRAGMENTED_BYTES ? DRIVER_FRAGMENTED_BYTES : datagram;
+        transport->on_way_max == 0 && datagram < SENDER_FRAGMENTED_BYTES ? SENDER_FRAGMENTED_BYTES : datagram;
     struct packing packing = pack_as_one(sender, send, bytes < most ? bytes : most);
-    packing.frame_room = datagram < packing.send_room ? datagram : packing.send_room;
+    packing.frame_capacity = datagram < packing.send_capacity ? datagram : packing.send_capacity;
     packing.entries_max = DGRAFT_FRAME_ENTRIES_MAX;
     return packing;
 }
@@ -80,21 +80,21 @@ static bool fits(const struct packing *packing, const struct gathered *gathered,
     return (packing->bytes == 0 && gathered->count == 0) || gathered->bytes + bytes <= gathered->room;
 }
 
-static void gather_from_window(struct sender *sender, const struct packing *packing, struct gathered *gathered)
+static void gather_from_cache(struct sender *sender, const struct packing *packing, struct gathered *gathered)
 {
     const dgraft_index last = packing->send->last.index;
     dgraft_index index = packing->message.u.append.prev.index + 1;
     while (index <= last && gathered->count < packing->entries_max) {
-        const struct window_slot *slot = dgraft_window_at(&sender->log->window, index);
+        const struct log_cache_slot *slot = dgraft_log_cache_at(&sender->log->cache, index);
         if (slot == NULL || slot->record == NULL ||
             !fits(packing, gathered, dgraft_record_bytes(slot->entry.payload_bytes))) {
             return;
         }
         const uint32_t places = packing->entries_max - gathered->count;
-        const struct window_run most = {.count = last - index < places ? (uint32_t)(last - index) + 1 : places,
-                                        .bytes = gathered->room - gathered->bytes};
-        const struct window_run run = dgraft_pieces_add_run(&sender->pieces, &sender->log->window, index, most);
-        slot = dgraft_window_at(&sender->log->window, index + run.count - 1);
+        const struct log_cache_run most = {.count = last - index < places ? (uint32_t)(last - index) + 1 : places,
+                                           .bytes = gathered->room - gathered->bytes};
+        const struct log_cache_run run = dgraft_pieces_add_run(&sender->pieces, &sender->log->cache, index, most);
+        slot = dgraft_log_cache_at(&sender->log->cache, index + run.count - 1);
         if (run.count == 0 || slot == NULL) {
             return;
         }
@@ -117,7 +117,7 @@ static void read_back(struct sender *sender, struct packing *packing)
         return;
     }
     dgraft_sender_flush_appends(sender); /* an earlier append may refer to the same buffer */
-    size_t room = packing->send_room;
+    size_t room = packing->send_capacity;
     if (!dgraft_bytes_reserve(&sender->scratch, room)) {
         room = sender->scratch.capacity;
     }
@@ -163,7 +163,7 @@ static bool ends_hold(const struct sender *sender, const struct packing *packing
 {
     struct dgraft_position prev = packing->message.u.append.prev;
     const struct dgraft_position last = packing->send->last;
-    const struct window_slot *slot = dgraft_window_at(&sender->log->window, prev.index);
+    const struct log_cache_slot *slot = dgraft_log_cache_at(&sender->log->cache, prev.index);
     if (slot != NULL && slot->entry.term != prev.term) {
         return false;
     }
@@ -183,16 +183,16 @@ static bool gather(struct sender *sender, struct packing *packing, struct gather
     struct pieces *pieces = &sender->pieces;
     pieces->items[0] = (struct iovec){.iov_base = sender->heads, .iov_len = 0};
     pieces->count = 1;
-    *gathered = (struct gathered){.room = packing->frame_room};
+    *gathered = (struct gathered){.room = packing->frame_capacity};
     if (packing->stored_bytes == 0) {
-        gather_from_window(sender, packing, gathered);
+        gather_from_cache(sender, packing, gathered);
     }
     if (gathered->count == 0) {
         pieces->count = 1;
         gather_from_storage(sender, packing, gathered);
     }
     /* Not earlier, because reading records may have flushed. */
-    if (sender->heads_count == DRIVER_HEADS_MAX) {
+    if (sender->heads_count == SENDER_HEADS_MAX) {
         dgraft_sender_flush(sender);
     }
     pieces->items[0].iov_base = sender->heads[sender->heads_count];
@@ -220,12 +220,13 @@ static dgraft_node_set send_entries(struct sender *sender, dgraft_node_set recei
         packing.bytes += gathered.bytes;
         newest.fragmented = sent.fragmented;
         append->prev = (struct dgraft_position){.index = last, .term = gathered.last_term};
-        more = !sent.fragmented && last < send->last.index && packing.bytes + packing.frame_room <= packing.send_room;
+        more = !sent.fragmented && last < send->last.index &&
+               packing.bytes + packing.frame_capacity <= packing.send_capacity;
     }
     newest.last = append->prev.index;
     newest.bytes = packing.bytes;
     dgraft_sender_flow_sent(sender, taken, &newest);
-    say_sent(sender, send, taken, newest.last, newest.bytes);
+    report_sent(sender, send, taken, newest.last, newest.bytes);
     return taken;
 }
 
@@ -236,7 +237,7 @@ static void send_backlog(struct sender *sender, const struct dgraft_action_send 
     dgraft_node_set sent =
         send_entries(sender, choice.in_datagrams, pack_in_datagrams(sender, send, choice.datagrams_bytes));
     sent |= send_entries(sender, choice.in_fragments, pack_as_one(sender, send, choice.fragments_bytes));
-    say_sent(sender, send, send->receivers & ~sent, prev, 0);
+    report_sent(sender, send, send->receivers & ~sent, prev, 0);
 }
 
 static void send_heartbeat(struct sender *sender, const struct dgraft_action_send *send)

@@ -25,7 +25,7 @@ static bool fragments_under_way(const struct sender *sender, dgraft_node_id id)
            dgraft_fragments_under_way(sender->fragments, &address);
 }
 
-static void forget_flights(struct driver_flow *flow, dgraft_node_id id)
+static void forget_flights(struct sender_flow *flow, dgraft_node_id id)
 {
     flow->peers[id].count = 0;
     flow->peers[id].in_flight_bytes = 0;
@@ -51,7 +51,7 @@ static void be_cautious(struct peer_flow *peer, uint64_t bytes)
 
 void dgraft_sender_flow_begin(struct sender *sender, const struct dgraft_action_send *send)
 {
-    struct driver_flow *flow = &sender->flow;
+    struct sender_flow *flow = &sender->flow;
     const uint64_t round = send->message.u.append.round;
     for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
@@ -74,7 +74,7 @@ static bool backlog_fits(const struct sender *sender, const struct dgraft_action
 {
     uint64_t bytes = 0;
     for (dgraft_index index = send->message.u.append.prev.index + 1; index <= send->last.index; index++) {
-        const struct window_slot *slot = dgraft_window_at(&sender->log->window, index);
+        const struct log_cache_slot *slot = dgraft_log_cache_at(&sender->log->cache, index);
         if (slot == NULL) {
             return false;
         }
@@ -87,8 +87,8 @@ static bool backlog_fits(const struct sender *sender, const struct dgraft_action
 }
 
 /* Returns how many bytes of a SEND may go to a peer in datagrams; 0: none. */
-static size_t room_for_datagrams(const struct sender *sender, const struct peer_flow *peer,
-                                 const struct dgraft_action_send *send)
+static size_t datagram_budget(const struct sender *sender, const struct peer_flow *peer,
+                              const struct dgraft_action_send *send)
 {
     const size_t datagram = dgraft_transport_peer_bytes(sender->base->options.transport);
     const struct dgraft_delivery_bounds bounds = dgraft_delivery_bounds_for(
@@ -109,13 +109,13 @@ static size_t backlog_frame_bytes(const struct sender *sender, const struct peer
     const size_t accepted = sender->base->options.core.entry_bytes_max;
     const size_t most = accepted < BACKLOG_BYTES_MAX ? accepted : BACKLOG_BYTES_MAX;
     const size_t bytes = rate < most ? (size_t)rate : most;
-    return bytes > DRIVER_FRAGMENTED_BYTES ? bytes : DRIVER_FRAGMENTED_BYTES;
+    return bytes > SENDER_FRAGMENTED_BYTES ? bytes : SENDER_FRAGMENTED_BYTES;
 }
 
 /* Returns whether the first record of a SEND needs fragments in any case. */
 static bool begins_large(const struct sender *sender, const struct dgraft_action_send *send)
 {
-    const struct window_slot *slot = dgraft_window_at(&sender->log->window, send->message.u.append.prev.index + 1);
+    const struct log_cache_slot *slot = dgraft_log_cache_at(&sender->log->cache, send->message.u.append.prev.index + 1);
     return slot != NULL && dgraft_record_bytes(slot->entry.payload_bytes) >
                                dgraft_transport_peer_bytes(sender->base->options.transport) - DGRAFT_FRAME_HEAD_MAX;
 }
@@ -141,7 +141,7 @@ struct flow_choice dgraft_sender_flow_choose(struct sender *sender, const struct
             dgraft_delivery_resume(&peer->delivery, sender->base->now_ns);
             peer->delivered_bytes = peer->delivery.recent_bytes != 0 ? peer->delivered_bytes : 0;
         }
-        const size_t room = large ? 0 : connected ? SIZE_MAX : room_for_datagrams(sender, peer, send);
+        const size_t room = large ? 0 : connected ? SIZE_MAX : datagram_budget(sender, peer, send);
         if (room > 0) {
             choice.in_datagrams |= dgraft_node_set_of(id);
             choice.datagrams_bytes = room < choice.datagrams_bytes ? room : choice.datagrams_bytes;

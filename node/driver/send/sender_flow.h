@@ -54,7 +54,7 @@ struct peer_flow {
     bool timed_alone; /* nothing else was in flight to any peer */
 };
 
-struct driver_flow {
+struct sender_flow {
     dgraft_node_set busy; /* peers with entries in flight */
     struct peer_flow peers[DGRAFT_NODE_ID_MAX + 1];
 };

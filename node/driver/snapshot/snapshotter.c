@@ -19,9 +19,9 @@ void dgraft_snapshotter_release(struct snapshotter *snapshotter)
     dgraft_snapshotter_drop_made(snapshotter);
     dgraft_snapshotter_trust(snapshotter);
     dgraft_snapshotter_drop_received(snapshotter);
-    for (; receiving->stores_count > 0; receiving->stores_count--) {
-        dgraft_buffer_release(receiving->stores[receiving->stores_first].buffer);
-        receiving->stores_first = (receiving->stores_first + 1) % DRIVER_STORES_MAX;
+    for (; receiving->queue_count > 0; receiving->queue_count--) {
+        dgraft_buffer_release(receiving->queue[receiving->queue_first].buffer);
+        receiving->queue_first = (receiving->queue_first + 1) % SNAPSHOT_QUEUE_MAX;
     }
 }
 
@@ -37,13 +37,13 @@ void dgraft_snapshotter_close(struct snapshotter *snapshotter)
     free(snapshotter->chunk.bytes);
 }
 
-static void proved(struct snapshotter *snapshotter)
+static void verified(struct snapshotter *snapshotter)
 {
     struct snapshot_job *job = &snapshotter->job;
     if (job->status == DGRAFT_STATUS_DAMAGED || job->status == DGRAFT_STATUS_IO) {
         dgraft_snapshotter_replace(snapshotter, &job->why);
     } else if (job->status != DGRAFT_OK || job->done) {
-        snapshotter->doubted = false;
+        snapshotter->suspect = false;
     }
 }
 
@@ -60,7 +60,7 @@ bool dgraft_snapshotter_take_result(struct snapshotter *snapshotter, struct dgra
     case FILE_CHECK:
     case FILE_PUBLISH:
         return dgraft_snapshotter_made_further(snapshotter, event);
-    case FILE_STORE:
+    case FILE_WRITE_CHUNK:
         dgraft_snapshotter_chunk_stored(snapshotter, event);
         return true;
     case FILE_RECHECK:
@@ -70,8 +70,8 @@ bool dgraft_snapshotter_take_result(struct snapshotter *snapshotter, struct dgra
     case FILE_DROP:
         snapshotter->drop = !snapshotter->job.done;
         break;
-    case FILE_PROVE:
-        proved(snapshotter);
+    case FILE_VERIFY:
+        verified(snapshotter);
         break;
     case FILE_SCRUB:
         dgraft_snapshotter_scrubbed(snapshotter);
@@ -109,8 +109,8 @@ static enum file_job next_job(struct snapshotter *snapshotter)
     if (making->next != FILE_NONE && making->next != FILE_AWAIT) {
         return making->next;
     }
-    if (snapshotter->doubted) {
-        return FILE_PROVE;
+    if (snapshotter->suspect) {
+        return FILE_VERIFY;
     }
     return dgraft_snapshotter_scrub_due(snapshotter) ? FILE_SCRUB : FILE_NONE;
 }

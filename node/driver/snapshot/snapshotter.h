@@ -16,13 +16,13 @@
 #include "applier.h"
 
 /* How many parts of a leader's snapshot may wait to be stored: the core requests four. */
-#define DRIVER_STORES_MAX 8u
+#define SNAPSHOT_QUEUE_MAX 8u
 
 /* How much of this node's snapshot one job writes and syncs. */
-#define DRIVER_SLICE_BYTES (1024u * 1024)
+#define SNAPSHOT_SLICE_BYTES (1024u * 1024)
 
 /* How long the state machine should write or read pieces of a snapshot in one go. Commands wait meanwhile. */
-#define DRIVER_PIECES_NS UINT64_C(4000000)
+#define SNAPSHOT_PIECES_NS UINT64_C(4000000)
 
 enum file_state {
     FILE_IDLE,
@@ -39,17 +39,17 @@ enum file_job {
     FILE_SEAL,
     FILE_CHECK,
     FILE_PUBLISH,
-    FILE_STORE,
+    FILE_WRITE_CHUNK,
     FILE_RECHECK,
     FILE_LOAD,
     FILE_TAKE,
     FILE_DROP,
-    FILE_PROVE,
+    FILE_VERIFY,
     FILE_SCRUB
 };
 
 /* A part of a leader's snapshot, in the datagram that brought it. */
-struct file_store {
+struct queued_chunk {
     struct dgraft_snapshot snapshot;
     uint64_t offset;
     const uint8_t *bytes;
@@ -78,8 +78,8 @@ struct snapshot_making {
     dgraft_time_ns ask_at_ns;
     dgraft_time_ns ask_after_ns; /* the last wait; 0: the state machine had something to write */
     dgraft_index tried;          /* position of the newest snapshot that was begun */
-    bool renew; /* the newest snapshot is damaged: another one must replace it, even at the same position */
-    dgraft_time_ns renew_at_ns; /* not before this time */
+    bool replace; /* the newest snapshot is damaged: another one must replace it, even at the same position */
+    dgraft_time_ns replace_at_ns; /* not before this time */
 
     /* A requested snapshot waits for followers that are being sent the newest one. */
     bool wanted;
@@ -90,24 +90,24 @@ struct snapshot_making {
 
 /* A snapshot from another member. */
 struct snapshot_receiving {
-    struct file_store stores[DRIVER_STORES_MAX]; /* ring: first, count */
-    uint32_t stores_first;
-    uint32_t stores_count;
-    uint64_t complained;     /* digest of the last one for which a problem was logged */
-    dgraft_index no_room_at; /* the next index to apply when it did not fit on the disk; 0: it did */
-    enum file_job next;      /* for one that is completely stored; FILE_NONE: none is */
+    struct queued_chunk queue[SNAPSHOT_QUEUE_MAX]; /* ring: first, count */
+    uint32_t queue_first;
+    uint32_t queue_count;
+    uint64_t warned;          /* digest of the last one for which a problem was logged */
+    dgraft_index no_space_at; /* the next index to apply when it did not fit on the disk; 0: it did */
+    enum file_job next;       /* for one that is completely stored; FILE_NONE: none is */
     struct dgraft_snapshot snapshot;
     struct snapshot_loader loader;
     dgraft_time_ns load_at_ns; /* with `next` FILE_AWAIT: when to try again to load it */
     enum loader_step restored; /* how the state machine took it */
 };
 
-struct driver_postponing {
+struct snapshot_postponing {
     dgraft_time_ns until_ns;   /* the next snapshot is not postponed beyond this time */
     dgraft_time_ns look_at_ns; /* when to check the free space again; 0: no snapshot was postponed */
 };
 
-struct driver_scrub {
+struct snapshot_scrub {
     dgraft_time_ns at_ns; /* earliest time for the next step */
     uint64_t found;
 };
@@ -122,11 +122,11 @@ struct snapshotter {
     struct snapshot_job job;
     struct snapshot_making making;
     struct snapshot_receiving receiving;
-    struct driver_postponing postponing;
-    struct driver_scrub scrub;
+    struct snapshot_postponing postponing;
+    struct snapshot_scrub scrub;
     struct bytes chunk;   /* for a part of the newest snapshot that is being sent */
     dgraft_node_set sent; /* peers to which all of the newest snapshot was sent */
-    bool doubted;         /* the newest snapshot must be checked */
+    bool suspect;         /* the newest snapshot must be checked */
     bool drop;            /* there are files to remove */
     bool failed;          /* the newest attempt to make a snapshot */
     struct dgraft_snapshots_stats stats;

@@ -1,17 +1,17 @@
 /* Does the work on snapshot files, one bounded job at a time, on the thread that calls it. */
 #include "snapshotter.h"
 
-static enum dgraft_status store(struct snapshotter *snapshotter)
+static enum dgraft_status write_chunk(struct snapshotter *snapshotter)
 {
-    const struct file_store *store = &snapshotter->receiving.stores[snapshotter->receiving.stores_first];
+    const struct queued_chunk *chunk = &snapshotter->receiving.queue[snapshotter->receiving.queue_first];
     enum dgraft_status status = DGRAFT_OK;
-    if (store->offset == 0) {
-        status = dgraft_storage_snapshot_begin(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED, &store->snapshot,
-                                               store->size, &snapshotter->job.why);
+    if (chunk->offset == 0) {
+        status = dgraft_storage_snapshot_begin(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED, &chunk->snapshot,
+                                               chunk->size, &snapshotter->job.why);
     }
     if (status == DGRAFT_OK) {
-        status = dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED, store->offset,
-                                               store->bytes, store->size, &snapshotter->job.why);
+        status = dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED, chunk->offset,
+                                               chunk->bytes, chunk->size, &snapshotter->job.why);
     }
     return status;
 }
@@ -20,7 +20,7 @@ static enum dgraft_status write_made(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
     const size_t left = making->made.size - making->made_written;
-    const size_t size = left < DRIVER_SLICE_BYTES ? left : DRIVER_SLICE_BYTES;
+    const size_t size = left < SNAPSHOT_SLICE_BYTES ? left : SNAPSHOT_SLICE_BYTES;
     enum dgraft_status status =
         dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN, making->written,
                                       making->made.bytes + making->made_written, size, &snapshotter->job.why);
@@ -47,7 +47,7 @@ static enum dgraft_status do_job(struct snapshotter *snapshotter)
         break;
     case FILE_BEGIN:
         return dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &snapshotter->making.snapshot,
-                                             DRIVER_SLICE_BYTES, &job->why);
+                                             SNAPSHOT_SLICE_BYTES, &job->why);
     case FILE_WRITE:
         return write_made(snapshotter);
     case FILE_SEAL:
@@ -56,15 +56,15 @@ static enum dgraft_status do_job(struct snapshotter *snapshotter)
         return dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &job->done, &job->why);
     case FILE_PUBLISH:
         return dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_OWN, &job->why);
-    case FILE_STORE:
-        return store(snapshotter);
+    case FILE_WRITE_CHUNK:
+        return write_chunk(snapshotter);
     case FILE_RECHECK:
         return dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_RECEIVED, &job->done, &job->why);
     case FILE_LOAD:
         return load(snapshotter);
     case FILE_TAKE:
         return dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_RECEIVED, &job->why);
-    case FILE_PROVE:
+    case FILE_VERIFY:
         return dgraft_storage_snapshot_prove(storage, &job->done, &job->why);
     case FILE_SCRUB:
         return dgraft_storage_scrub(storage, &job->why);

@@ -5,7 +5,7 @@
 #include <string.h>
 
 /* When to try again after replacing a damaged snapshot has failed. */
-#define RENEW_AGAIN_NS UINT64_C(5000000000)
+#define REPLACE_AGAIN_NS UINT64_C(5000000000)
 
 /* While a follower is being sent a snapshot, the log may grow to this many times the size at which the next one is
  * made. */
@@ -62,8 +62,8 @@ static void end_saving(struct snapshotter *snapshotter)
 
 void dgraft_snapshotter_trust(struct snapshotter *snapshotter)
 {
-    snapshotter->making.renew = false;
-    snapshotter->doubted = false;
+    snapshotter->making.replace = false;
+    snapshotter->suspect = false;
     snapshotter->sent = 0;
 }
 
@@ -98,7 +98,7 @@ static bool is_sent(const struct snapshotter *snapshotter, dgraft_time_ns silent
          dgraft_storage_bytes_after(snapshotter->log->storage, snapshotter->making.tried) >
              SENT_LOGS * log_bytes_wanted(snapshotter));
     *stored = 0;
-    if (!base->leads || base->health.told_full || long_log) {
+    if (!base->leads || base->health.reported_full || long_log) {
         return false;
     }
     dgraft_core_status(base->core, &status);
@@ -152,7 +152,7 @@ static bool due(struct snapshotter *snapshotter)
     if (too_early(snapshotter) || making->next != FILE_NONE) {
         return false;
     }
-    if (making->renew && snapshotter->base->now_ns >= making->renew_at_ns) {
+    if (making->replace && snapshotter->base->now_ns >= making->replace_at_ns) {
         return true;
     }
     if (making->wanted) {
@@ -186,12 +186,12 @@ static void make(struct snapshotter *snapshotter)
     const dgraft_index newest = dgraft_storage_snapshot(snapshotter->log->storage).position.index;
     making->wanted = false;
     making->tried = applier->applied;
-    making->renew_at_ns = base->now_ns + RENEW_AGAIN_NS;
+    making->replace_at_ns = base->now_ns + REPLACE_AGAIN_NS;
     if (!dgraft_machine_saves(machine) || position.term == 0 || snapshotter->peers->members.applied_index == 0 ||
-        position.index < newest || (position.index == newest && !making->renew)) {
+        position.index < newest || (position.index == newest && !making->replace)) {
         return;
     }
-    dgraft_applier_store_bookmark(snapshotter->applier, position); /* or the next start would find the snapshot newer */
+    dgraft_applier_save_bookmark(snapshotter->applier, position); /* or the next start would find the snapshot newer */
     making->snapshot = (struct dgraft_snapshot){.position = position};
     making->begun_ns = base->now_ns;
     making->written = 0;
@@ -227,7 +227,7 @@ static void make_further(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
     const size_t rest = making->made.size - making->made_written;
-    if (rest >= DRIVER_SLICE_BYTES || (rest > 0 && making->saving == NULL)) {
+    if (rest >= SNAPSHOT_SLICE_BYTES || (rest > 0 && making->saving == NULL)) {
         making->next = FILE_WRITE;
         return;
     }
@@ -237,9 +237,9 @@ static void make_further(struct snapshotter *snapshotter)
     }
     making->made.size = rest;
     making->made_written = 0;
-    const dgraft_time_ns until_ns = dgraft_base_clock_ns(snapshotter->base) + DRIVER_PIECES_NS;
+    const dgraft_time_ns until_ns = dgraft_base_clock_ns(snapshotter->base) + SNAPSHOT_PIECES_NS;
     bool pauses = false;
-    while (making->saving != NULL && !pauses && making->made.size < DRIVER_SLICE_BYTES) {
+    while (making->saving != NULL && !pauses && making->made.size < SNAPSHOT_SLICE_BYTES) {
         const size_t before = making->made.size;
         const enum dgraft_save_step step =
             dgraft_machine_save_piece(&snapshotter->base->options.machine, making->saving, &making->made);
@@ -255,7 +255,7 @@ static void make_further(struct snapshotter *snapshotter)
         pauses = step == DGRAFT_SAVE_WAIT ||
                  (step == DGRAFT_SAVE_MORE && dgraft_base_clock_ns(snapshotter->base) > until_ns);
     }
-    if (making->made.size < DRIVER_SLICE_BYTES && pauses) {
+    if (making->made.size < SNAPSHOT_SLICE_BYTES && pauses) {
         await_piece(snapshotter, making->made.size - rest);
         return;
     }
@@ -266,15 +266,15 @@ static void make_further(struct snapshotter *snapshotter)
 void dgraft_snapshotter_replace(struct snapshotter *snapshotter, const struct dgraft_why *why)
 {
     struct snapshot_making *making = &snapshotter->making;
-    snapshotter->doubted = false;
+    snapshotter->suspect = false;
     if (!dgraft_machine_saves(&snapshotter->base->options.machine)) {
         dgraft_health_notice_damage(snapshotter->base, why); /* other members must supply what it holds */
         dgraft_base_request_turn(snapshotter->base);
         return;
     }
-    if (!making->renew) {
-        making->renew = true;
-        making->renew_at_ns = 0;
+    if (!making->replace) {
+        making->replace = true;
+        making->replace_at_ns = 0;
         dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "%s; a new snapshot takes its place", why->text);
     }
 }

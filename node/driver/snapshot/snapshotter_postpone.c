@@ -18,21 +18,21 @@
 
 void dgraft_snapshotter_rest(struct snapshotter *snapshotter, dgraft_time_ns begun_ns)
 {
-    snapshotter->postponing = (struct driver_postponing){
+    snapshotter->postponing = (struct snapshot_postponing){
         .until_ns = snapshotter->base->now_ns + REST_TIMES * (snapshotter->base->now_ns - begun_ns)};
 }
 
 bool dgraft_snapshotter_postpones(struct snapshotter *snapshotter, uint64_t log_bytes)
 {
     const struct base *base = snapshotter->base;
-    struct driver_postponing *postponing = &snapshotter->postponing;
+    struct snapshot_postponing *postponing = &snapshotter->postponing;
     const uint64_t size = dgraft_storage_snapshot(snapshotter->log->storage).size;
-    if (base->now_ns >= postponing->until_ns || log_bytes / LOG_TIMES >= size || base->health.told_full) {
+    if (base->now_ns >= postponing->until_ns || log_bytes / LOG_TIMES >= size || base->health.reported_full) {
         return false;
     }
     if (base->now_ns >= postponing->look_at_ns) {
         if (dgraft_storage_free_bytes(snapshotter->log->storage) / FREE_TIMES < size) {
-            *postponing = (struct driver_postponing){0};
+            *postponing = (struct snapshot_postponing){0};
             return false;
         }
         postponing->look_at_ns = base->now_ns + LOOK_EVERY_NS;

@@ -12,14 +12,14 @@ void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct
                                    const struct log_records *chunk)
 {
     struct snapshot_receiving *receiving = &snapshotter->receiving;
-    assert(receiving->stores_count < DRIVER_STORES_MAX);
-    const uint32_t at = (receiving->stores_first + receiving->stores_count) % DRIVER_STORES_MAX;
-    receiving->stores[at] = (struct file_store){.snapshot = store->snapshot,
-                                                .offset = store->offset,
-                                                .bytes = chunk->bytes,
-                                                .size = store->bytes,
-                                                .buffer = dgraft_buffer_keep(chunk->buffer)};
-    receiving->stores_count++;
+    assert(receiving->queue_count < SNAPSHOT_QUEUE_MAX);
+    const uint32_t at = (receiving->queue_first + receiving->queue_count) % SNAPSHOT_QUEUE_MAX;
+    receiving->queue[at] = (struct queued_chunk){.snapshot = store->snapshot,
+                                                 .offset = store->offset,
+                                                 .bytes = chunk->bytes,
+                                                 .size = store->bytes,
+                                                 .buffer = dgraft_buffer_keep(chunk->buffer)};
+    receiving->queue_count++;
 }
 
 void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter)
@@ -40,11 +40,11 @@ static struct dgraft_event stored_event(const struct dgraft_snapshot *snapshot, 
 }
 
 /* Logs a problem with a leader's snapshot once. */
-static void complain(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot, const char *what,
-                     const char *why)
+static void warn_once(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot, const char *what,
+                      const char *why)
 {
-    if (snapshotter->receiving.complained != snapshot->digest) {
-        snapshotter->receiving.complained = snapshot->digest;
+    if (snapshotter->receiving.warned != snapshot->digest) {
+        snapshotter->receiving.warned = snapshot->digest;
         dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "the snapshot at index %llu that arrived %s: %s",
                         (unsigned long long)snapshot->position.index, what, why);
     }
@@ -54,7 +54,7 @@ static void complain(struct snapshotter *snapshotter, const struct dgraft_snapsh
 static struct dgraft_event begin_anew(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot,
                                       const char *why)
 {
-    complain(snapshotter, snapshot, "is to be sent again", why);
+    warn_once(snapshotter, snapshot, "is to be sent again", why);
     snapshotter->stats.failed++;
     return stored_event(snapshot, 0);
 }
@@ -63,28 +63,28 @@ void dgraft_snapshotter_chunk_stored(struct snapshotter *snapshotter, struct dgr
 {
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     struct snapshot_job *job = &snapshotter->job;
-    const struct file_store store = receiving->stores[receiving->stores_first];
-    receiving->stores_first = (receiving->stores_first + 1) % DRIVER_STORES_MAX;
-    receiving->stores_count--;
-    dgraft_buffer_release(store.buffer);
+    const struct queued_chunk chunk = receiving->queue[receiving->queue_first];
+    receiving->queue_first = (receiving->queue_first + 1) % SNAPSHOT_QUEUE_MAX;
+    receiving->queue_count--;
+    dgraft_buffer_release(chunk.buffer);
     if (job->status != DGRAFT_OK) {
-        receiving->no_room_at = job->status == DGRAFT_STATUS_FULL ? snapshotter->applier->applied + 1 : 0;
-        *event = begin_anew(snapshotter, &store.snapshot, job->why.text);
+        receiving->no_space_at = job->status == DGRAFT_STATUS_FULL ? snapshotter->applier->applied + 1 : 0;
+        *event = begin_anew(snapshotter, &chunk.snapshot, job->why.text);
         return;
     }
     snapshotter->stats.chunks_stored++;
-    if (store.offset + store.size == store.snapshot.size) {
-        receiving->snapshot = store.snapshot;
+    if (chunk.offset + chunk.size == chunk.snapshot.size) {
+        receiving->snapshot = chunk.snapshot;
         receiving->next = FILE_RECHECK;
     }
-    *event = stored_event(&store.snapshot, store.offset + store.size);
+    *event = stored_event(&chunk.snapshot, chunk.offset + chunk.size);
 }
 
 /* Loads a snapshot later that cannot be loaded now. Its file is intact, and stays. */
 static void load_later(struct snapshotter *snapshotter, const char *why)
 {
     struct snapshot_receiving *receiving = &snapshotter->receiving;
-    complain(snapshotter, &receiving->snapshot, "is to be loaded later", why);
+    warn_once(snapshotter, &receiving->snapshot, "is to be loaded later", why);
     snapshotter->stats.failed++;
     dgraft_loader_end(&receiving->loader);
     receiving->next = FILE_AWAIT;
@@ -105,11 +105,11 @@ static void begin_load(struct snapshotter *snapshotter)
 
 /* Adapts the size of pieces to the state machine's speed. With millions of small keys, 1 MiB takes tens of
  * milliseconds. */
-static void weigh_piece(struct snapshot_loader *loader, dgraft_time_ns took_ns)
+static void adapt_piece(struct snapshot_loader *loader, dgraft_time_ns took_ns)
 {
-    if (took_ns > DRIVER_PIECES_NS) {
-        dgraft_loader_limit(loader, (size_t)(loader->piece_max * DRIVER_PIECES_NS / took_ns));
-    } else if (took_ns < DRIVER_PIECES_NS / 2) {
+    if (took_ns > SNAPSHOT_PIECES_NS) {
+        dgraft_loader_limit(loader, (size_t)(loader->piece_max * SNAPSHOT_PIECES_NS / took_ns));
+    } else if (took_ns < SNAPSHOT_PIECES_NS / 2) {
         dgraft_loader_limit(loader, 2 * loader->piece_max);
     }
 }
@@ -123,7 +123,7 @@ static bool load_further(struct snapshotter *snapshotter, struct dgraft_event *e
     const enum dgraft_refusal refusal = receiving->loader.refusal;
     switch (step) {
     case LOADER_MORE:
-        weigh_piece(&receiving->loader, dgraft_base_clock_ns(snapshotter->base) - begun_ns);
+        adapt_piece(&receiving->loader, dgraft_base_clock_ns(snapshotter->base) - begun_ns);
         break;
     case LOADER_DONE:
         receiving->next = FILE_TAKE;
@@ -205,7 +205,7 @@ bool dgraft_snapshotter_end_received(struct snapshotter *snapshotter, struct dgr
 
 bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struct dgraft_why *why)
 {
-    return snapshotter->receiving.stores_count == 0 || dgraft_machine_loads(&snapshotter->base->options.machine) ||
+    return snapshotter->receiving.queue_count == 0 || dgraft_machine_loads(&snapshotter->base->options.machine) ||
            cannot_use(why, "a leader sends a snapshot, and this program's state machine cannot take one up",
                       "start this node with a program that sets `restore` or `stream`");
 }
@@ -226,11 +226,11 @@ static bool may_take(const struct snapshotter *snapshotter)
 enum file_job dgraft_snapshotter_next_received(struct snapshotter *snapshotter)
 {
     struct snapshot_receiving *receiving = &snapshotter->receiving;
-    if (receiving->stores_count > 0) {
-        if (receiving->stores[receiving->stores_first].offset == 0) {
+    if (receiving->queue_count > 0) {
+        if (receiving->queue[receiving->queue_first].offset == 0) {
             dgraft_snapshotter_drop_received(snapshotter);
         }
-        return FILE_STORE;
+        return FILE_WRITE_CHUNK;
     }
     if (receiving->next == FILE_AWAIT && snapshotter->base->now_ns >= receiving->load_at_ns) {
         begin_load(snapshotter);

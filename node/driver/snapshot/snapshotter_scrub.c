@@ -14,7 +14,7 @@ static bool scrubs(const struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
     return base->options.scrub_bytes_per_s != 0 && !base->health.poisoned && !base->closing &&
-           !base->health.damage.told && !base->health.reopen_wanted;
+           !base->health.damage.reported && !base->health.reopen_wanted;
 }
 
 bool dgraft_snapshotter_scrub_due(struct snapshotter *snapshotter)

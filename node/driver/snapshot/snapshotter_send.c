@@ -15,7 +15,7 @@ static uint64_t chunk_key(const struct dgraft_message *message)
 static void watch_receivers(struct snapshotter *snapshotter, dgraft_node_set receivers, uint64_t offset, uint32_t bytes)
 {
     if (offset == 0) {
-        snapshotter->doubted = snapshotter->doubted || (snapshotter->sent & receivers) != 0;
+        snapshotter->suspect = snapshotter->suspect || (snapshotter->sent & receivers) != 0;
         snapshotter->sent &= ~receivers;
     }
     if (offset + bytes == dgraft_storage_snapshot(snapshotter->log->storage).size) {
@@ -38,7 +38,7 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     const enum dgraft_status status =
         dgraft_storage_snapshot_read(storage, chunk->offset, snapshotter->chunk.bytes, chunk->bytes, &got, &why);
     if (status != DGRAFT_OK || got != chunk->bytes) {
-        snapshotter->doubted = true;
+        snapshotter->suspect = true;
         return;
     }
     snapshotter->stats.chunks_sent++;

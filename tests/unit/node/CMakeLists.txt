@@ -1,7 +1,7 @@
 set(NODE_PRIVATE ${DGRAFT_NODE_FOLDERS} "${PROJECT_SOURCE_DIR}/wire/flow")
 dgraft_unit_test(change_check SOURCES test_change_check.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(window SOURCES test_window.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(record_ring SOURCES test_record_ring.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
+dgraft_unit_test(log_cache SOURCES test_log_cache.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
+dgraft_unit_test(record_arena SOURCES test_record_arena.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver SOURCES test_driver.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_answers SOURCES test_driver_answers.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_questions SOURCES test_driver_questions.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
@@ -58,9 +58,9 @@ dgraft_unit_test(driver_beside SOURCES test_driver_beside.c driver_rig.c LINKS d
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_apart SOURCES test_driver_apart.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_changes SOURCES test_driver_changes.c driver_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(pending_changes SOURCES test_driver_changes.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_corrections SOURCES test_driver_corrections.c driver_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_configured SOURCES test_driver_configured.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_ahead SOURCES test_driver_ahead.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
@@ -71,9 +71,9 @@ dgraft_unit_test(driver_turns SOURCES test_driver_turns.c driver_rig.c LINKS dgr
 dgraft_unit_test(snapshot_pieces SOURCES test_snapshot_pieces.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(snapshot_loader SOURCES test_snapshot_loader.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_room SOURCES test_driver_room.c driver_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_disk_full SOURCES test_driver_disk_full.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
-dgraft_unit_test(driver_acquaint SOURCES test_driver_acquaint.c driver_rig.c LINKS dgraft::node storage_rig
+dgraft_unit_test(driver_admission SOURCES test_driver_admission.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_origin SOURCES test_driver_origin.c driver_rig.c LINKS dgraft::node storage_rig
                  INCLUDES ${NODE_PRIVATE})

@@ -607,8 +607,8 @@ Test(driver, reads_back_once_for_all_frames_of_a_send)
 {
     static struct spied spied;
     open_spied(&spied, 600);
-    dgraft_window_evict(&spied.alone.driver->log.window, spied.send.last.index, 0);
-    cr_assert_null(dgraft_window_at(&spied.alone.driver->log.window, 3), "only the segments have it");
+    dgraft_log_cache_evict(&spied.alone.driver->log.cache, spied.send.last.index, 0);
+    cr_assert_null(dgraft_log_cache_at(&spied.alone.driver->log.cache, 3), "only the segments have it");
     struct dgraft_event_sent sent = send_and_answer(&spied);
     dgraft_sender_flush(&spied.alone.driver->sender);
     cr_assert_gt(sent.bytes, 60000);

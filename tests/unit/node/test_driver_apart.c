@@ -168,7 +168,7 @@ static void leave(void *context)
     *runs = true;
 }
 
-static void come_back(void *context)
+static void reenter(void *context)
 {
     bool *runs = context;
     *runs = false;
@@ -193,9 +193,8 @@ static void run_with(uint64_t seed)
     }
     rig_start_all(&cluster);
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
-        dgraft_driver_let_in(
-            cluster.nodes[id].driver,
-            &(struct driver_threads){.leave = leave, .come_back = come_back, .context = &applying[id]});
+        dgraft_driver_let_in(cluster.nodes[id].driver,
+                             &(struct driver_threads){.leave = leave, .reenter = reenter, .context = &applying[id]});
     }
     pass(STEPS);
     cluster.cut = 0;

@@ -62,7 +62,7 @@ static dgraft_node_id begin(void)
     }
     rig_start_all(&cluster);
     for (dgraft_node_id id = 1; id <= 3; id++) {
-        dgraft_driver_let_in(cluster.nodes[id].driver, &(struct driver_threads){.leave = pass, .come_back = pass});
+        dgraft_driver_let_in(cluster.nodes[id].driver, &(struct driver_threads){.leave = pass, .reenter = pass});
     }
     rig_commit(&cluster, 5);
     cr_assert(rig_settled(&cluster, 1000));
@@ -243,7 +243,7 @@ static void on_answer(void *context, const struct dgraft_proposal_answer *answer
     }
 }
 
-static void make_way(void *context)
+static void yield_to_proposers(void *context)
 {
     (void)context;
     made_way++;
@@ -254,8 +254,8 @@ Test(driver_beside, threads_can_propose_again_before_the_next_write)
     static char bytes[8];
     static struct iovec payload = {bytes, sizeof bytes};
     struct rig_node *node = &cluster.nodes[begin()];
-    dgraft_driver_let_in(node->driver,
-                         &(struct driver_threads){.leave = pass, .come_back = pass, .make_way = make_way});
+    dgraft_driver_let_in(node->driver, &(struct driver_threads){
+                                           .leave = pass, .reenter = pass, .yield_to_proposers = yield_to_proposers});
     for (int again = 0; again < 2; again++) {
         made_way = 0;
         proposes_again = again != 0 ? node : NULL;

@@ -93,16 +93,16 @@ Test(driver_order, entries_that_replace_others_are_taken_into_a_full_window)
 {
     dgraft_time_ns now_ns = MS;
     open_driver("1=127.0.0.1:7001,2=127.0.0.1:7002");
-    driver->log.window.capacity_max = SLOTS;
+    driver->log.cache.capacity_max = SLOTS;
     for (dgraft_index index = 1; index < 2 * SLOTS; index++) { /* none becomes durable */
         append(TERM, (struct dgraft_position){index, index == 1 ? 1 : TERM}, 1);
         dgraft_driver_turn(driver, ++now_ns, 0);
     }
-    const dgraft_index end = driver->log.window.end;
-    cr_assert_leq(end - driver->log.window.first, SLOTS);
+    const dgraft_index end = driver->log.cache.end;
+    cr_assert_leq(end - driver->log.cache.first, SLOTS);
     append(TERM + 1, (struct dgraft_position){end - 2, TERM}, 1);
     dgraft_driver_turn(driver, ++now_ns, 0);
-    cr_assert_eq(driver->log.window.end, end);
+    cr_assert_eq(driver->log.cache.end, end);
     cr_assert_eq(dgraft_core_term_at(driver->core, end - 1), TERM + 1);
 }
 

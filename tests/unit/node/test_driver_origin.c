@@ -11,7 +11,7 @@ static void start(dgraft_node_id id, uint64_t origin)
 {
     struct dgraft_why why = {.text = ""};
     cr_assert_eq(rig_start(&cluster, id, &why), DGRAFT_OK, "%s", why.text);
-    cluster.nodes[id].driver->peers.acquaint.origin = origin;
+    cluster.nodes[id].driver->peers.admission.origin = origin;
 }
 
 static void expect_apart(dgraft_node_id id)

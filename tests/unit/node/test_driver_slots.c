@@ -3,7 +3,7 @@
 
 #include <criterion/criterion.h>
 
-#define SLOTS    1024u /* instead of WINDOW_SLOTS_MAX */
+#define SLOTS    1024u /* instead of LOG_CACHE_SLOTS_MAX */
 #define COMMANDS (3u * SLOTS)
 #define OTHERS   50u
 
@@ -34,7 +34,7 @@ static dgraft_node_id begin(void)
     }
     rig_start_all(&cluster);
     for (dgraft_node_id id = 1; id <= 3; id++) {
-        cluster.nodes[id].driver->log.window.capacity_max = SLOTS;
+        cluster.nodes[id].driver->log.cache.capacity_max = SLOTS;
     }
     return rig_lead(&cluster);
 }

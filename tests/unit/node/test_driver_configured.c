@@ -44,7 +44,7 @@ static void end(void)
     rig_close(&cluster);
 }
 
-TestSuite(driver_corrections, .init = begin, .fini = end);
+TestSuite(driver_configured, .init = begin, .fini = end);
 
 /* Returns the address that the log has for a member, as a node has applied it. */
 static const char *logged(dgraft_node_id at, dgraft_node_id id)
@@ -52,7 +52,7 @@ static const char *logged(dgraft_node_id at, dgraft_node_id id)
     return dgraft_members_find(&cluster.nodes[at].driver->peers.members.applied, id)->address;
 }
 
-Test(driver_corrections, let_all_members_move_at_once)
+Test(driver_configured, let_all_members_move_at_once)
 {
     const struct dgraft_members moved = list("1=away:1,2=away:2,3=away:3");
     for (dgraft_node_id id = 1; id <= 3; id++) {
@@ -74,7 +74,7 @@ Test(driver_corrections, let_all_members_move_at_once)
     rig_commit(&cluster, 3);
 }
 
-Test(driver_corrections, are_written_when_the_member_answers_there)
+Test(driver_configured, are_written_when_the_member_answers_there)
 {
     const struct dgraft_members moved = list("2=away:2,3=away:3");
     rig_kill(&cluster, 3, NULL, NULL);
@@ -91,7 +91,7 @@ Test(driver_corrections, are_written_when_the_member_answers_there)
 }
 
 /* The programs of two members give wrong addresses for each other, and the third member is down. */
-Test(driver_corrections, that_are_wrong_lose_no_leader_and_stay_out_of_the_log)
+Test(driver_configured, that_are_wrong_lose_no_leader_and_stay_out_of_the_log)
 {
     const struct dgraft_members lists[] = {list("1=node:1,2=old:2,3=old:3"), list("1=old:1,2=node:2,3=node:3"),
                                            list("1=old:1,2=old:2,3=node:3")};
@@ -114,7 +114,7 @@ Test(driver_corrections, that_are_wrong_lose_no_leader_and_stay_out_of_the_log)
 }
 
 /* What the log says later is newer than what the program said at the start. */
-Test(driver_corrections, end_when_the_log_gets_another_address)
+Test(driver_configured, end_when_the_log_gets_another_address)
 {
     const struct dgraft_members old = list("3=old:3");
     const struct dgraft_members moved = list("3=away:3");

@@ -76,7 +76,7 @@ Test(new_founders, do_not_outvote_a_member_that_remembers_other_disks)
     rig_run(&cluster, 5000);
     for (dgraft_node_id id = 1; id <= 2; id++) {
         cr_assert_eq(rig_status(&cluster, id).core.term, 1u, "no election was held");
-        cr_assert_eq(cluster.nodes[id].driver->peers.acquaint.remembered_by, 3u);
+        cr_assert_eq(cluster.nodes[id].driver->peers.admission.remembered_by, 3u);
     }
     cr_assert_eq(rig_status(&cluster, 3).core.commit, commit);
     /* The operator gives the old disk up. */
@@ -99,7 +99,7 @@ Test(new_founders, give_no_vote_before_a_member_that_joined_later_has_answered)
                                            .from = 2,
                                            .term = 2,
                                            .store = cluster.nodes[2].driver->base.identity.store};
-    const struct dgraft_address second = driver->peers.of[2].acquaintance.source;
+    const struct dgraft_address second = driver->peers.of[2].handshake.source;
     cr_assert_eq(dgraft_peers_admit(&driver->peers, &founder, &second), ADMISSION_GRANTED);
     cr_assert_eq(dgraft_peers_admit(&driver->peers, &joined, &source), ADMISSION_WAITS);
     cr_assert_eq(dgraft_peers_admit(&driver->peers, &founder, &second), ADMISSION_WAITS);
@@ -160,8 +160,8 @@ Test(founders, that_led_alone_for_a_moment_are_known_again)
     rig_run(&cluster, 500);
     cluster.cut = 0;
     cr_assert(rig_settled(&cluster, 3000), "it installs a snapshot in place of its own entries");
-    const uint64_t birth = cluster.nodes[first].driver->peers.acquaint.birth;
-    cr_assert(birth == 0 || birth == cluster.nodes[rig_lead(&cluster)].driver->peers.acquaint.birth);
+    const uint64_t birth = cluster.nodes[first].driver->peers.admission.fingerprint;
+    cr_assert(birth == 0 || birth == cluster.nodes[rig_lead(&cluster)].driver->peers.admission.fingerprint);
     rig_close(&cluster);
 }
 
@@ -179,7 +179,7 @@ Test(members, that_know_each_other_stop_asking)
         cr_assert(rig_settled(&cluster, 3000));
         rig_run(&cluster, 1000);
         for (dgraft_node_id id = 1; id <= 3; id++) {
-            cr_expect_eq(cluster.nodes[id].driver->peers.acquaint.introduce_at_ns, UINT64_MAX, "node %u", id);
+            cr_expect_eq(cluster.nodes[id].driver->peers.admission.handshake_at_ns, UINT64_MAX, "node %u", id);
         }
         rig_close(&cluster);
     }
@@ -255,7 +255,7 @@ static void replace_all(void)
     rig_kill(&cluster, 3, NULL, NULL);
     start(3);
     rig_commit(&cluster, 1);
-    cr_assert_eq(cluster.nodes[3].driver->peers.acquaint.birth, 0u);
+    cr_assert_eq(cluster.nodes[3].driver->peers.admission.fingerprint, 0u);
 }
 
 /* Its store is not given, and neither node knows whether the other belongs to its cluster. */

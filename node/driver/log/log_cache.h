@@ -5,8 +5,8 @@
  * and applied. Durable records may be freed at any time, oldest first, because storage has them. A proposal that waits
  * for its answer keeps a slot, but not the memory of its record. Otherwise a deposed leader could free nothing after
  * its oldest proposal, and would have no room for the entries that it must receive to answer that proposal. */
-#ifndef DGRAFT_NODE_WINDOW_H
-#define DGRAFT_NODE_WINDOW_H
+#ifndef DGRAFT_NODE_LOG_CACHE_H
+#define DGRAFT_NODE_LOG_CACHE_H
 
 #include "base_bytes.h"
 
@@ -15,10 +15,10 @@
 #include <dgraft/driver.h>
 
 /* How many slots ahead to prefetch, so that a slot is in the cache in time. */
-#define WINDOW_SLOTS_AHEAD 16u
+#define LOG_CACHE_SLOTS_AHEAD 16u
 
 /* The slot of every command is used about five times, so it fits into one line of the processor's cache. */
-struct window_slot {
+struct log_cache_slot {
     struct dgraft_entry entry;
     /* The header, and the payload with padding. For a gathered payload, only the head of a session's command follows
      * the header. NULL: no longer in memory. */
@@ -29,8 +29,8 @@ struct window_slot {
         *gathered; /* its pieces are the payload, or the rest of it; NULL: all of it follows the header */
 };
 
-struct window {
-    struct window_slot *slots; /* a ring of `capacity`, a power of two; index i is at i modulo capacity */
+struct log_cache {
+    struct log_cache_slot *slots; /* a ring of `capacity`, a power of two; index i is at i modulo capacity */
     size_t capacity;
     size_t capacity_max;
     dgraft_index first; /* index of the first slot; first == end: none */
@@ -41,29 +41,30 @@ struct window {
 };
 
 /* Makes an empty window whose next record has index `next`. Returns false if there is no memory. */
-bool dgraft_window_open(struct window *window, dgraft_index next, size_t capacity_max);
+bool dgraft_log_cache_open(struct log_cache *cache, dgraft_index next, size_t capacity_max);
 
 /* Releases every buffer. The caller must handle the proposals. */
-void dgraft_window_close(struct window *window);
+void dgraft_log_cache_close(struct log_cache *cache);
 
 /* Makes room for `count` more slots. Returns false if this exceeds capacity_max, or there is no memory. */
-bool dgraft_window_reserve(struct window *window, size_t count);
+bool dgraft_log_cache_reserve(struct log_cache *cache, size_t count);
 
 /* The same, but capacity_max does not count: for entries without which a full window would stay full. */
-bool dgraft_window_reserve_beyond(struct window *window, size_t count);
+bool dgraft_log_cache_reserve_beyond(struct log_cache *cache, size_t count);
 
 /* Returns the slot of an index; NULL if it is not in the window. It is in the header because every command is looked up
  * about five times. */
-static inline struct window_slot *dgraft_window_at(const struct window *window, dgraft_index index)
+static inline struct log_cache_slot *dgraft_log_cache_at(const struct log_cache *cache, dgraft_index index)
 {
-    if (index < window->first || index >= window->end) {
+    if (index < cache->first || index >= cache->end) {
         return NULL;
     }
-    return &window->slots[index & (window->capacity - 1)];
+    return &cache->slots[index & (cache->capacity - 1)];
 }
 
 /* Returns how much memory a slot adds, if its neighbour may share its buffer. */
-static inline size_t dgraft_window_weight(const struct window_slot *slot, const struct window_slot *neighbour)
+static inline size_t dgraft_log_cache_slot_bytes(const struct log_cache_slot *slot,
+                                                 const struct log_cache_slot *neighbour)
 {
     size_t bytes = slot->gathered != NULL ? slot->entry.payload_bytes : 0;
     if (slot->buffer != NULL && (neighbour == NULL || neighbour->buffer != slot->buffer)) {
@@ -74,46 +75,46 @@ static inline size_t dgraft_window_weight(const struct window_slot *slot, const 
 
 /* Appends a slot, for which room was reserved; entry.index must be window->end. Takes over slot.buffer's reference. It
  * is in the header so that the compiler can write the slot directly to its place. */
-static inline void dgraft_window_push(struct window *window, const struct window_slot *slot)
+static inline void dgraft_log_cache_push(struct log_cache *cache, const struct log_cache_slot *slot)
 {
-    assert(slot->entry.index == window->end);
-    assert((size_t)(window->end - window->first) < window->capacity);
-    window->bytes += dgraft_window_weight(slot, dgraft_window_at(window, window->end - 1));
-    window->gathered += slot->gathered != NULL;
-    window->slots[window->end & (window->capacity - 1)] = *slot;
-    window->end++;
+    assert(slot->entry.index == cache->end);
+    assert((size_t)(cache->end - cache->first) < cache->capacity);
+    cache->bytes += dgraft_log_cache_slot_bytes(slot, dgraft_log_cache_at(cache, cache->end - 1));
+    cache->gathered += slot->gathered != NULL;
+    cache->slots[cache->end & (cache->capacity - 1)] = *slot;
+    cache->end++;
     /* The slots used one round ago are no longer in the processor's cache. */
-    __builtin_prefetch(&window->slots[(window->end + WINDOW_SLOTS_AHEAD) & (window->capacity - 1)], 1);
+    __builtin_prefetch(&cache->slots[(cache->end + LOG_CACHE_SLOTS_AHEAD) & (cache->capacity - 1)], 1);
 }
 
 /* Appends `count` slots, at least one, that the caller has filled in at their places, with records in one buffer. Takes
  * over one reference to it, and adds the others. Room must have been reserved. */
-void dgraft_window_pushed(struct window *window, uint32_t count, struct dgraft_buffer *buffer);
+void dgraft_log_cache_pushed(struct log_cache *cache, uint32_t count, struct dgraft_buffer *buffer);
 
 /* Appends the slots of `count` records that follow each other in a buffer, and takes a reference for each. Room must have
  * been reserved. Returns the latest of their log times. */
-uint64_t dgraft_window_push_records(struct window *window, const struct dgraft_entry *entries, uint32_t count,
-                                    const uint8_t *records, struct dgraft_buffer *buffer);
+uint64_t dgraft_log_cache_push_records(struct log_cache *cache, const struct dgraft_entry *entries, uint32_t count,
+                                       const uint8_t *records, struct dgraft_buffer *buffer);
 
 /* Removes the newest slot and returns it: its buffer's reference and its proposal pass to the caller. */
-struct window_slot dgraft_window_pop(struct window *window);
+struct log_cache_slot dgraft_log_cache_pop(struct log_cache *cache);
 
 /* Restarts an empty window, whose next record has index `next`. */
-void dgraft_window_restart(struct window *window, dgraft_index next);
+void dgraft_log_cache_restart(struct log_cache *cache, dgraft_index next);
 
 /* Returns a gathered payload to its caller: from then on only storage has the record. */
-struct dgraft_proposal *dgraft_window_forget_payload(struct window *window, struct window_slot *slot);
+struct dgraft_proposal *dgraft_log_cache_forget_payload(struct log_cache *cache, struct log_cache_slot *slot);
 
 /* Frees records up to `durable`, oldest first, until at most bytes_max are in use. A slot whose proposal still waits
  * stays, without its record. A payload in its caller's memory stays there. */
-void dgraft_window_evict(struct window *window, dgraft_index durable, size_t bytes_max);
+void dgraft_log_cache_evict(struct log_cache *cache, dgraft_index durable, size_t bytes_max);
 
 /* Frees slots up to `durable`, oldest first, until at most slots_max are in use or a proposal still waits. Small records
  * fill the slots before they fill the memory. */
-void dgraft_window_evict_slots(struct window *window, dgraft_index durable, size_t slots_max);
+void dgraft_log_cache_evict_slots(struct log_cache *cache, dgraft_index durable, size_t slots_max);
 
 /* The records of consecutive slots that share a buffer. */
-struct window_run {
+struct log_cache_run {
     uint32_t count;
     uint64_t bytes;
 };
@@ -121,7 +122,7 @@ struct window_run {
 /* Adds the records from `first` on, which must be in memory, as far as they follow each other in one buffer. It adds no
  * more than `most` allows, except that the first record may have any size. Returns what was added; nothing if there is
  * no memory. */
-struct window_run dgraft_pieces_add_run(struct pieces *pieces, const struct window *window, dgraft_index first,
-                                        struct window_run most);
+struct log_cache_run dgraft_pieces_add_run(struct pieces *pieces, const struct log_cache *cache, dgraft_index first,
+                                           struct log_cache_run most);
 
 #endif

@@ -268,7 +268,7 @@ Test(full_disks, do_not_keep_the_loop_busy_while_files_are_worked_on)
     rig_commit(&cluster, 30);
     cr_assert(rig_status(&cluster, NODE).waits_for_room);
     struct dgraft_driver *driver = cluster.nodes[NODE].driver;
-    const dgraft_time_ns later = driver->base.now_ns + 2 * DRIVER_COME_BACK_NS;
+    const dgraft_time_ns later = driver->base.now_ns + 2 * DRIVER_RESUME_NS;
     atomic_store(&driver->snapshotter.job.state, FILE_READY);
     dgraft_driver_turn(driver, later, 0);
     cr_assert_gt(dgraft_driver_wake_at(driver), later);

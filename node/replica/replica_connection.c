@@ -33,60 +33,61 @@ static struct dgraft_transport *socket_open(const struct dgraft_replica *replica
     return sealed;
 }
 
-static bool line_open(const struct dgraft_replica *replica, struct replica_line *line)
+static bool connection_open(const struct dgraft_replica *replica, struct replica_connection *connection)
 {
     const size_t most = DGRAFT_REPLICA_COMMAND_BYTES_MAX + 4096;
     struct dgraft_fragments_options options = {
         .message_bytes_max = most, .incoming_bytes_max = most, .outgoing_bytes_max = 4 * most};
-    if (line->transport != NULL) {
+    if (connection->transport != NULL) {
         return true;
     }
-    struct dgraft_transport *transport = socket_open(replica, line->obstacle, sizeof line->obstacle);
+    struct dgraft_transport *transport = socket_open(replica, connection->obstacle, sizeof connection->obstacle);
     if (transport == NULL) {
         return false;
     }
     if (getrandom(&options.seed, sizeof options.seed, 0) != (ssize_t)sizeof options.seed ||
-        dgraft_fragments_open(&options, transport, &line->fragments) != DGRAFT_OK) {
+        dgraft_fragments_open(&options, transport, &connection->fragments) != DGRAFT_OK) {
         transport->ops->close(transport);
         return false;
     }
-    line->transport = transport;
-    line->obstacle[0] = 0;
+    connection->transport = transport;
+    connection->obstacle[0] = 0;
     return true;
 }
 
-struct replica_line *dgraft_replica_line_new(void)
+struct replica_connection *dgraft_replica_connection_new(void)
 {
     uint64_t drawn = 0;
     if (getrandom(&drawn, sizeof drawn, 0) != (ssize_t)sizeof drawn) {
         return NULL;
     }
-    struct replica_line *line = calloc(1, sizeof *line);
-    if (line != NULL) {
-        line->sequence = dgraft_session_random_block(drawn);
+    struct replica_connection *connection = calloc(1, sizeof *connection);
+    if (connection != NULL) {
+        connection->sequence = dgraft_session_random_block(drawn);
     }
-    return line;
+    return connection;
 }
 
-void dgraft_replica_line_hang_up(struct replica_line *line)
+void dgraft_replica_connection_close_socket(struct replica_connection *connection)
 {
-    if (line->transport != NULL) {
-        dgraft_fragments_close(line->fragments);
-        line->transport->ops->close(line->transport);
-        line->transport = NULL;
+    if (connection->transport != NULL) {
+        dgraft_fragments_close(connection->fragments);
+        connection->transport->ops->close(connection->transport);
+        connection->transport = NULL;
     }
 }
 
-void dgraft_replica_line_close(struct replica_line *line)
+void dgraft_replica_connection_close(struct replica_connection *connection)
 {
-    dgraft_replica_line_hang_up(line);
-    if (line->opening != NULL) {
-        dgraft_replica_here_free(line->opening);
+    dgraft_replica_connection_close_socket(connection);
+    if (connection->opening != NULL) {
+        dgraft_replica_here_free(connection->opening);
     }
-    free(line);
+    free(connection);
 }
 
-static void send_ask(struct replica_line *line, const struct dgraft_address *to, const struct replica_ask *ask)
+static void send_ask(struct replica_connection *connection, const struct dgraft_address *to,
+                     const struct replica_ask *ask)
 {
     static const uint8_t zeros[8];
     const struct dgraft_frame_header header = {.cluster = 0};
@@ -104,8 +105,9 @@ static void send_ask(struct replica_line *line, const struct dgraft_address *to,
     /* If sending fails, the datagram counts as lost, and is sent again. */
     const struct dgraft_outgoing frame = {
         .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 3};
-    (void)dgraft_frame_send(line->transport, line->fragments, dgraft_replica_now_ns(), &frame, ask->sequence);
-    line->transport->ops->flush(line->transport);
+    (void)dgraft_frame_send(connection->transport, connection->fragments, dgraft_replica_now_ns(), &frame,
+                            ask->sequence);
+    connection->transport->ops->flush(connection->transport);
 }
 
 static enum replica_verdict verdict_of(const struct dgraft_client_answer *answer, struct replica_ask *ask)
@@ -157,7 +159,7 @@ static enum replica_verdict take_frames(const struct dgraft_datagram *message, s
     return REPLICA_VERDICT_NONE;
 }
 
-static enum replica_verdict take_datagram(struct replica_line *line, const struct dgraft_datagram *datagram,
+static enum replica_verdict take_datagram(struct replica_connection *connection, const struct dgraft_datagram *datagram,
                                           struct replica_ask *ask)
 {
     struct dgraft_datagram message;
@@ -168,22 +170,22 @@ static enum replica_verdict take_datagram(struct replica_line *line, const struc
     if (!dgraft_fragments_claims(datagram->bytes, datagram->size)) {
         return take_frames(datagram, ask);
     }
-    if (dgraft_fragments_receive(line->fragments, dgraft_replica_now_ns(), datagram, &message, NULL)) {
+    if (dgraft_fragments_receive(connection->fragments, dgraft_replica_now_ns(), datagram, &message, NULL)) {
         verdict = take_frames(&message, ask);
         dgraft_buffer_release(message.buffer);
     }
     return verdict;
 }
 
-static enum replica_verdict receive(struct replica_line *line, struct replica_ask *ask)
+static enum replica_verdict receive(struct replica_connection *connection, struct replica_ask *ask)
 {
     struct dgraft_datagram batch[BATCH];
     enum replica_verdict verdict = REPLICA_VERDICT_NONE;
     size_t count;
     do {
-        count = line->transport->ops->receive(line->transport, batch, BATCH);
+        count = connection->transport->ops->receive(connection->transport, batch, BATCH);
         for (size_t i = 0; i < count; i++) {
-            verdict = verdict == REPLICA_VERDICT_NONE ? take_datagram(line, &batch[i], ask) : verdict;
+            verdict = verdict == REPLICA_VERDICT_NONE ? take_datagram(connection, &batch[i], ask) : verdict;
             dgraft_buffer_release(batch[i].buffer);
         }
     } while (count == BATCH);
@@ -198,13 +200,13 @@ static bool closes(struct dgraft_replica *replica)
     return closing;
 }
 
-enum replica_verdict dgraft_replica_try_there(struct dgraft_replica *replica, struct replica_line *line,
+enum replica_verdict dgraft_replica_try_there(struct dgraft_replica *replica, struct replica_connection *connection,
                                               const struct dgraft_address *to, struct replica_ask *ask)
 {
-    if (!line_open(replica, line)) {
+    if (!connection_open(replica, connection)) {
         return REPLICA_VERDICT_AGAIN;
     }
-    if (ask->kind == REPLICA_SESSION && receive(line, ask) == REPLICA_VERDICT_DONE) {
+    if (ask->kind == REPLICA_SESSION && receive(connection, ask) == REPLICA_VERDICT_DONE) {
         return REPLICA_VERDICT_DONE; /* the answer to an earlier request, which came too late for it */
     }
     ask->wait_ns = ask->wait_ns == 0 ? WAIT_FIRST_NS : ask->wait_ns;
@@ -212,17 +214,17 @@ enum replica_verdict dgraft_replica_try_there(struct dgraft_replica *replica, st
     dgraft_time_ns until = now + ask->wait_ns + ask->size * WAIT_PER_BYTE_NS;
     until = until < ask->deadline_ns ? until : ask->deadline_ns;
     ask->wait_ns = 2 * ask->wait_ns < WAIT_MAX_NS ? 2 * ask->wait_ns : WAIT_MAX_NS;
-    send_ask(line, to, ask);
+    send_ask(connection, to, ask);
     ask->maybe_done = true;
     enum replica_verdict verdict = REPLICA_VERDICT_NONE;
     while (verdict == REPLICA_VERDICT_NONE && now < until && !closes(replica)) {
-        const dgraft_time_ns wake = dgraft_fragments_wake(line->fragments, now);
-        line->transport->ops->flush(line->transport);
+        const dgraft_time_ns wake = dgraft_fragments_wake(connection->fragments, now);
+        connection->transport->ops->flush(connection->transport);
         dgraft_time_ns next = until < now + SLICE_NS ? until : now + SLICE_NS;
         next = wake < next ? wake : next;
-        struct pollfd ready = {.fd = line->transport->ops->descriptor(line->transport), .events = POLLIN};
+        struct pollfd ready = {.fd = connection->transport->ops->descriptor(connection->transport), .events = POLLIN};
         (void)poll(&ready, 1, next > now ? (int)((next - now + REPLICA_MS - 1) / REPLICA_MS) : 0);
-        verdict = receive(line, ask);
+        verdict = receive(connection, ask);
         now = dgraft_replica_now_ns();
     }
     return verdict != REPLICA_VERDICT_NONE ? verdict : REPLICA_VERDICT_SILENT;

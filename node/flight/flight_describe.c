@@ -9,7 +9,7 @@
 
 struct words {
     char *text;
-    size_t room;
+    size_t capacity;
     size_t used;
 };
 
@@ -17,17 +17,17 @@ __attribute__((format(printf, 2, 3))) static void add(struct words *words, const
 {
     va_list arguments;
     va_start(arguments, format);
-    const int more = vsnprintf(words->text + words->used, words->room - words->used, format, arguments);
+    const int more = vsnprintf(words->text + words->used, words->capacity - words->used, format, arguments);
     va_end(arguments);
     if (more > 0) {
         words->used += (size_t)more;
-        words->used = words->used < words->room ? words->used : words->room - 1;
+        words->used = words->used < words->capacity ? words->used : words->capacity - 1;
     }
 }
 
 static struct words begin(struct replay *replay)
 {
-    return (struct words){.text = replay->summary->text, .room = sizeof replay->summary->text};
+    return (struct words){.text = replay->summary->text, .capacity = sizeof replay->summary->text};
 }
 
 static void add_event(struct words *words, const struct replay *replay)
@@ -53,22 +53,22 @@ static void add_kinds(struct words *words, uint64_t count, uint64_t kinds)
     }
 }
 
-void dgraft_flight_tell_actions(struct replay *replay, const struct flight_told *told)
+void dgraft_flight_describe_actions(struct replay *replay, const struct flight_recorded_actions *recorded)
 {
     struct words words = begin(replay);
     const uint64_t kinds = dgraft_flight_action_kinds(replay->actions);
     add_event(&words, replay);
-    if (told->status != (uint64_t)replay->status) {
-        add(&words, ": recorded was the status %llu, this core returns %u (%s)", (unsigned long long)told->status,
+    if (recorded->status != (uint64_t)replay->status) {
+        add(&words, ": recorded was the status %llu, this core returns %u (%s)", (unsigned long long)recorded->status,
             (unsigned)replay->status, dgraft_status_name(replay->status));
-    } else if (told->count != replay->actions->count || told->kinds != kinds) {
+    } else if (recorded->count != replay->actions->count || recorded->kinds != kinds) {
         add(&words, ": recorded were ");
-        add_kinds(&words, told->count, told->kinds);
+        add_kinds(&words, recorded->count, recorded->kinds);
         add(&words, "; this core gives ");
         add_kinds(&words, replay->actions->count, kinds);
     } else {
         add(&words, ": the actions are of the kinds that were recorded (");
-        add_kinds(&words, told->count, told->kinds);
+        add_kinds(&words, recorded->count, recorded->kinds);
         add(&words, "), but their numbers, their order or the time to wake at differ");
     }
 }
@@ -80,7 +80,7 @@ static void add_pair(struct words *words, const char *name, uint64_t recorded, u
     }
 }
 
-void dgraft_flight_tell_state(struct replay *replay)
+void dgraft_flight_describe_state(struct replay *replay)
 {
     struct words words = begin(replay);
     const unsigned char *here = replay->core_memory;
@@ -110,7 +110,7 @@ void dgraft_flight_tell_state(struct replay *replay)
     add_pair(&words, "round", before.round, after.round);
 }
 
-void dgraft_flight_tell_rule(struct replay *replay, const char *rule)
+void dgraft_flight_describe_rule(struct replay *replay, const char *rule)
 {
     struct words words = begin(replay);
     add_event(&words, replay);

@@ -2,15 +2,15 @@
  * the next segment at once, and the pool only while the node is quiet, because these writes compete with the log's
  * syncs. It also does the work on snapshot files. Owner and deputy never do this themselves: a disk that stalls would
  * keep them from sending heartbeats. */
-#ifndef DGRAFT_NODE_PREPARER_H
-#define DGRAFT_NODE_PREPARER_H
+#ifndef DGRAFT_NODE_BACKGROUND_THREAD_H
+#define DGRAFT_NODE_BACKGROUND_THREAD_H
 
 #include <dgraft/driver.h>
 
 #include <pthread.h>
 #include <stdatomic.h>
 
-struct preparer {
+struct background_thread {
     struct dgraft_driver *driver;
     const _Atomic uint64_t *writes; /* grows with every write of the log */
     pthread_t thread;
@@ -22,16 +22,17 @@ struct preparer {
     void *worked_context;
 };
 
-void dgraft_preparer_init(struct preparer *preparer);
-void dgraft_preparer_free(struct preparer *preparer);
+void dgraft_background_init(struct background_thread *background);
+void dgraft_background_free(struct background_thread *background);
 
 /* Starts the thread. Returns false if that fails. */
-bool dgraft_preparer_start(struct preparer *preparer, struct dgraft_driver *driver, const _Atomic uint64_t *writes);
+bool dgraft_background_start(struct background_thread *background, struct dgraft_driver *driver,
+                             const _Atomic uint64_t *writes);
 
 /* Ends the thread, after its current step. */
-void dgraft_preparer_stop(struct preparer *preparer);
+void dgraft_background_stop(struct background_thread *background);
 
 /* Called when a segment has begun and the next one must be prepared, or when there is work on snapshot files. */
-void dgraft_preparer_wake(struct preparer *preparer);
+void dgraft_background_wake(struct background_thread *background);
 
 #endif

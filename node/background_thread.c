@@ -1,0 +1,120 @@
+/* The thread that prepares segments and works on snapshot files (background_thread.h). */
+#include "background_thread.h"
+
+#include <errno.h>
+#include <time.h>
+
+/* After this time without a write a node counts as quiet. */
+#define QUIET_NS UINT64_C(50000000)
+
+/* How often a full disk is checked for space. */
+#define SPACE_CHECK_NS UINT64_C(1000000000)
+
+#define NS_PER_S UINT64_C(1000000000)
+
+/* Waits for a request. Returns true if there was none for this long. */
+static bool wait_for(struct background_thread *background, uint64_t wait_ns)
+{
+    struct timespec until;
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    const uint64_t nanoseconds = (uint64_t)until.tv_nsec + wait_ns;
+    until.tv_sec += (time_t)(nanoseconds / NS_PER_S);
+    until.tv_nsec = (long)(nanoseconds % NS_PER_S);
+    return pthread_cond_timedwait(&background->wanted, &background->lock, &until) == ETIMEDOUT;
+}
+
+/* Waits until there is work, until a full disk must be checked again, or until the node is quiet and the pool lacks
+ * segments. Returns with the lock held. */
+static void wait_for_work(struct background_thread *background, uint64_t *seen)
+{
+    if (dgraft_driver_lacks_room(background->driver)) {
+        if (wait_for(background, SPACE_CHECK_NS)) {
+            atomic_store(&background->woken, true);
+        }
+    } else if (dgraft_driver_wants_fill(background->driver)) {
+        *seen = atomic_load(background->writes);
+        (void)wait_for(background, QUIET_NS);
+    } else {
+        (void)pthread_cond_wait(&background->wanted, &background->lock);
+    }
+}
+
+/* Fills the pool in slices, as long as there are no writes. */
+static void fill(struct background_thread *background, uint64_t seen)
+{
+    bool more = true;
+    while (more && !atomic_load(&background->woken) && !atomic_load(&background->stopping) &&
+           atomic_load(background->writes) == seen) {
+        more = dgraft_driver_fill(background->driver);
+    }
+}
+
+static void *prepare(void *context)
+{
+    struct background_thread *background = context;
+    uint64_t seen = UINT64_MAX;
+    (void)pthread_mutex_lock(&background->lock);
+    while (!atomic_load(&background->stopping)) {
+        bool wanted = atomic_load(&background->woken);
+        atomic_store(&background->woken, false);
+        (void)pthread_mutex_unlock(&background->lock);
+        if (wanted) {
+            dgraft_driver_spare(background->driver);
+            if (dgraft_driver_file_work(background->driver)) {
+                background->worked(background->worked_context);
+            }
+        } else {
+            fill(background, seen);
+        }
+        (void)pthread_mutex_lock(&background->lock);
+        if (!atomic_load(&background->woken) && !atomic_load(&background->stopping)) {
+            wait_for_work(background, &seen);
+        }
+    }
+    (void)pthread_mutex_unlock(&background->lock);
+    return NULL;
+}
+
+void dgraft_background_init(struct background_thread *background)
+{
+    pthread_condattr_t monotonic;
+    /* With these attributes they can fail only for lack of memory, which Linux does not need for them. */
+    (void)pthread_mutex_init(&background->lock, NULL);
+    (void)pthread_condattr_init(&monotonic);
+    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    (void)pthread_cond_init(&background->wanted, &monotonic);
+    (void)pthread_condattr_destroy(&monotonic);
+}
+
+void dgraft_background_free(struct background_thread *background)
+{
+    (void)pthread_cond_destroy(&background->wanted);
+    (void)pthread_mutex_destroy(&background->lock);
+}
+
+bool dgraft_background_start(struct background_thread *background, struct dgraft_driver *driver,
+                             const _Atomic uint64_t *writes)
+{
+    background->driver = driver;
+    background->writes = writes;
+    return pthread_create(&background->thread, NULL, prepare, background) == 0;
+}
+
+static void set(struct background_thread *background, atomic_bool *what)
+{
+    (void)pthread_mutex_lock(&background->lock);
+    atomic_store(what, true);
+    (void)pthread_cond_signal(&background->wanted);
+    (void)pthread_mutex_unlock(&background->lock);
+}
+
+void dgraft_background_stop(struct background_thread *background)
+{
+    set(background, &background->stopping);
+    (void)pthread_join(background->thread, NULL);
+}
+
+void dgraft_background_wake(struct background_thread *background)
+{
+    set(background, &background->woken);
+}

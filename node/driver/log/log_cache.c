@@ -1,0 +1,251 @@
+/* The newest records of the log in memory (log_cache.h). */
+#include "log_cache.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CACHE_LINE_BYTES 64u
+
+static const uint8_t zeros[8];
+
+_Static_assert(sizeof(struct log_cache_slot) <= CACHE_LINE_BYTES, "a slot is one line of the cache");
+
+static struct log_cache_slot *make_slots(size_t count)
+{
+    const size_t bytes = count * sizeof(struct log_cache_slot);
+    struct log_cache_slot *slots = aligned_alloc(CACHE_LINE_BYTES, bytes);
+    if (slots != NULL) {
+        memset(slots, 0, bytes);
+    }
+    return slots;
+}
+
+bool dgraft_log_cache_open(struct log_cache *cache, dgraft_index next, size_t capacity_max)
+{
+    *cache =
+        (struct log_cache){.capacity = 256, .capacity_max = capacity_max, .first = next, .end = next, .kept = next};
+    cache->slots = make_slots(cache->capacity);
+    return cache->slots != NULL;
+}
+
+void dgraft_log_cache_close(struct log_cache *cache)
+{
+    while (cache->first != cache->end) {
+        struct log_cache_slot slot = dgraft_log_cache_pop(cache);
+        dgraft_buffer_release(slot.buffer);
+    }
+    free(cache->slots);
+    *cache = (struct log_cache){0};
+}
+
+bool dgraft_log_cache_reserve(struct log_cache *cache, size_t count)
+{
+    const size_t held = (size_t)(cache->end - cache->first);
+    return held <= cache->capacity_max && count <= cache->capacity_max - held &&
+           dgraft_log_cache_reserve_beyond(cache, count);
+}
+
+bool dgraft_log_cache_reserve_beyond(struct log_cache *cache, size_t count)
+{
+    const size_t held = (size_t)(cache->end - cache->first);
+    if (count <= cache->capacity - held) {
+        return true;
+    }
+    size_t capacity = cache->capacity;
+    while (capacity - held < count) {
+        capacity *= 2;
+    }
+    struct log_cache_slot *slots = make_slots(capacity);
+    if (slots == NULL) {
+        return false;
+    }
+    for (dgraft_index index = cache->first; index != cache->end; index++) {
+        slots[index & (capacity - 1)] = cache->slots[index & (cache->capacity - 1)];
+    }
+    free(cache->slots);
+    cache->slots = slots;
+    cache->capacity = capacity;
+    return true;
+}
+
+void dgraft_log_cache_pushed(struct log_cache *cache, uint32_t count, struct dgraft_buffer *buffer)
+{
+    assert(count > 0 && count <= cache->capacity - (size_t)(cache->end - cache->first));
+    cache->bytes += dgraft_log_cache_slot_bytes(&(struct log_cache_slot){.buffer = buffer},
+                                                dgraft_log_cache_at(cache, cache->end - 1));
+    buffer->references += count - 1;
+    cache->end += count;
+}
+
+uint64_t dgraft_log_cache_push_records(struct log_cache *cache, const struct dgraft_entry *entries, uint32_t count,
+                                       const uint8_t *records, struct dgraft_buffer *buffer)
+{
+    struct log_cache_slot *const slots = cache->slots;
+    const size_t mask = cache->capacity - 1;
+    const dgraft_index first = cache->end;
+    uint64_t log_time_ns = 0;
+    if (count == 0) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        assert(entries[i].index == first + i);
+        __builtin_prefetch(&slots[(first + i + LOG_CACHE_SLOTS_AHEAD) & mask], 1);
+        slots[(first + i) & mask] = (struct log_cache_slot){.entry = entries[i], .record = records, .buffer = buffer};
+        const uint64_t time_ns = dgraft_record_log_time_ns(records);
+        log_time_ns = time_ns > log_time_ns ? time_ns : log_time_ns;
+        records += dgraft_record_bytes(entries[i].payload_bytes);
+    }
+    dgraft_log_cache_pushed(cache, count, dgraft_buffer_keep(buffer));
+    return log_time_ns;
+}
+
+struct log_cache_slot dgraft_log_cache_pop(struct log_cache *cache)
+{
+    assert(cache->first != cache->end);
+    const struct log_cache_slot *newest = dgraft_log_cache_at(cache, cache->end - 1);
+    assert(newest != NULL);
+    const struct log_cache_slot slot = *newest;
+    cache->end--;
+    cache->kept = cache->kept < cache->end ? cache->kept : cache->end;
+    cache->gathered -= slot.gathered != NULL;
+    cache->bytes -= dgraft_log_cache_slot_bytes(&slot, dgraft_log_cache_at(cache, cache->end - 1));
+    return slot;
+}
+
+void dgraft_log_cache_restart(struct log_cache *cache, dgraft_index next)
+{
+    assert(cache->first == cache->end);
+    cache->first = next;
+    cache->end = next;
+    cache->kept = next;
+}
+
+struct dgraft_proposal *dgraft_log_cache_forget_payload(struct log_cache *cache, struct log_cache_slot *slot)
+{
+    struct dgraft_proposal *gathered = slot->gathered;
+    assert(gathered != NULL);
+    cache->bytes -= slot->entry.payload_bytes;
+    cache->gathered--;
+    slot->gathered = NULL;
+    slot->record = NULL;
+    return gathered;
+}
+
+/* Frees a record between others. Its buffer is counted once for each run of neighbours that share it. */
+static void forget_record(struct log_cache *cache, struct log_cache_slot *slot)
+{
+    const struct log_cache_slot *before = dgraft_log_cache_at(cache, slot->entry.index - 1);
+    const struct log_cache_slot *behind = dgraft_log_cache_at(cache, slot->entry.index + 1);
+    struct dgraft_buffer *buffer = slot->buffer;
+    slot->record = NULL;
+    slot->buffer = NULL;
+    if (buffer == NULL) {
+        return;
+    }
+    cache->bytes -= buffer->capacity;
+    cache->bytes += before != NULL && before->buffer == buffer ? buffer->capacity : 0;
+    cache->bytes += behind != NULL && behind->buffer == buffer ? buffer->capacity : 0;
+    dgraft_buffer_release(buffer);
+}
+
+/* Continues after a proposal that waits: frees records, but keeps their slots. */
+static void forget_behind(struct log_cache *cache, dgraft_index durable, size_t bytes_max)
+{
+    dgraft_index index = cache->kept > cache->first ? cache->kept : cache->first;
+    for (; index != cache->end && index <= durable && cache->bytes > bytes_max; index++) {
+        struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
+        assert(slot != NULL);
+        forget_record(cache, slot);
+    }
+    cache->kept = index;
+}
+
+/* Frees the first slots up to `last`, as far as they share a buffer and no proposal needs them. Returns false if a
+ * proposal needs the first slot. */
+static bool free_run(struct log_cache *cache, dgraft_index last)
+{
+    const struct log_cache_slot *const slots = cache->slots;
+    const size_t mask = cache->capacity - 1;
+    const struct log_cache_slot *first = &slots[cache->first & mask];
+    struct dgraft_buffer *buffer = first->buffer;
+    dgraft_index index = cache->first;
+    for (last = last < cache->end ? last : cache->end - 1; index <= last; index++) {
+        const struct log_cache_slot *slot = &slots[index & mask];
+        if (slot->buffer != buffer || slot->proposal != NULL || slot->gathered != NULL) {
+            break;
+        }
+    }
+    const uint32_t count = (uint32_t)(index - cache->first);
+    if (count == 0) {
+        return false;
+    }
+    cache->first = index;
+    cache->bytes -= dgraft_log_cache_slot_bytes(first, dgraft_log_cache_at(cache, index));
+    if (buffer != NULL) {
+        assert(buffer->references >= count);
+        buffer->references -= count - 1;
+        dgraft_buffer_release(buffer);
+    }
+    return true;
+}
+
+void dgraft_log_cache_evict(struct log_cache *cache, dgraft_index durable, size_t bytes_max)
+{
+    while (cache->first != cache->end && cache->first <= durable &&
+           (cache->bytes > bytes_max || cache->first < cache->kept)) {
+        if (!free_run(cache, cache->bytes > bytes_max || durable < cache->kept ? durable : cache->kept - 1)) {
+            forget_behind(cache, durable, bytes_max);
+            break;
+        }
+    }
+}
+
+void dgraft_log_cache_evict_slots(struct log_cache *cache, dgraft_index durable, size_t slots_max)
+{
+    while (cache->end - cache->first > slots_max && cache->first <= durable) {
+        const dgraft_index surplus = cache->end - slots_max - 1;
+        if (!free_run(cache, surplus < durable ? surplus : durable)) {
+            break;
+        }
+    }
+}
+
+/* Adds a slot's record with the pieces of its gathered payload. */
+static bool add_gathered(struct pieces *pieces, const struct log_cache_slot *slot)
+{
+    const size_t front = (dgraft_record_flags(slot->record) & DGRAFT_RECORD_IN_SESSION) != 0 ? DGRAFT_SESSION_BYTES : 0;
+    if (!dgraft_pieces_add(pieces, slot->record, DGRAFT_RECORD_HEADER_BYTES + front)) {
+        return false;
+    }
+    for (size_t i = 0; i < slot->gathered->piece_count; i++) {
+        const struct iovec *piece = &slot->gathered->pieces[i];
+        if (!dgraft_pieces_add(pieces, piece->iov_base, piece->iov_len)) {
+            return false;
+        }
+    }
+    return dgraft_pieces_add(pieces, zeros, dgraft_record_padding(slot->entry.payload_bytes));
+}
+
+struct log_cache_run dgraft_pieces_add_run(struct pieces *pieces, const struct log_cache *cache, dgraft_index first,
+                                           struct log_cache_run most)
+{
+    const struct log_cache_slot *head = dgraft_log_cache_at(cache, first);
+    assert(head != NULL && head->record != NULL && most.count > 0);
+    const uint64_t there = cache->end - first;
+    const uint32_t count_max = there < most.count ? (uint32_t)there : most.count;
+    struct log_cache_run run = {.count = 1, .bytes = dgraft_record_bytes(head->entry.payload_bytes)};
+    if (head->gathered != NULL) {
+        return add_gathered(pieces, head) ? run : (struct log_cache_run){0};
+    }
+    for (; run.count < count_max; run.count++) {
+        const struct log_cache_slot *slot = &cache->slots[(first + run.count) & (cache->capacity - 1)];
+        const uint64_t bytes = run.bytes + dgraft_record_bytes(slot->entry.payload_bytes);
+        if (slot->record != head->record + run.bytes || slot->buffer != head->buffer || slot->gathered != NULL ||
+            bytes > most.bytes) {
+            break;
+        }
+        run.bytes = bytes;
+    }
+    return dgraft_pieces_add(pieces, head->record, run.bytes) ? run : (struct log_cache_run){0};
+}
