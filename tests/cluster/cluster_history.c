@@ -49,7 +49,7 @@ static bool was_got(const struct line *lines, size_t count, const struct line *p
     return false;
 }
 
-/* A put in doubt that was done, was done before a later change of the same client was: its session does not take it up
+/* A put in doubt that was done, was done before a later change of the same client was: its session does not accept it
  * any more (kv_client.h). */
 static void settle_doubts(struct line *lines, size_t count)
 {

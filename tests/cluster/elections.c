@@ -1,9 +1,9 @@
-/* elections COUNT SEED [udp|bus|survey...]: how long a cluster of three is without a leader, over each carrier.
+/* elections COUNT SEED [udp|bus|survey...]: how long a cluster of three is without a leader, over each transport.
  *
  * Every node is a process with the library's defaults and files in the working directory. In turns, one cluster's
  * leader is killed with SIGKILL, at a moment drawn from the seed; the time runs until another node has led and
  * committed a command of its own. The dead node is started again while the other clusters have their turns. Prints the
- * median, the 99th percentile and the extremes of COUNT elections (1 to 10,000) for each carrier. */
+ * median, the 99th percentile and the extremes of COUNT elections (1 to 10,000) for each transport. */
 #include "plain_check.h"
 
 #include <dgraft/node.h>
@@ -22,9 +22,9 @@
 #define PAUSE_MS   50 /* at most, before a leader is killed: a heartbeat */
 #define PATIENCE_S 30
 
-static const char *const carriers[] = {
+static const char *const transports[] = {
     [DGRAFT_CARRIER_UDP] = "udp", [DGRAFT_CARRIER_BUS] = "bus", [DGRAFT_CARRIER_SURVEY] = "survey"};
-#define CARRIERS (sizeof carriers / sizeof carriers[0])
+#define TRANSPORTS (sizeof transports / sizeof transports[0])
 
 /* What a node tells the parent. */
 struct word {
@@ -42,7 +42,7 @@ struct cluster {
     uint64_t took_ns[COUNT_MAX];
 };
 
-static struct cluster clusters[CARRIERS];
+static struct cluster clusters[TRANSPORTS];
 static char base[] = "elections-XXXXXX";
 static uint64_t random_state;
 
@@ -98,7 +98,7 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
 
 static void directory_of(const struct cluster *cluster, int number, char out[64])
 {
-    (void)snprintf(out, 64, "%s/%s%d", base, carriers[cluster->carrier], number + 1);
+    (void)snprintf(out, 64, "%s/%s%d", base, transports[cluster->carrier], number + 1);
 }
 
 static void start(struct cluster *cluster, int number)
@@ -128,7 +128,7 @@ static struct word next_word(const struct cluster *cluster)
 {
     struct word word;
     struct pollfd ready = {.fd = cluster->words[0], .events = POLLIN};
-    CHECK(poll(&ready, 1, PATIENCE_S * 1000) == 1, "over %s nobody leads within %d s", carriers[cluster->carrier],
+    CHECK(poll(&ready, 1, PATIENCE_S * 1000) == 1, "over %s nobody leads within %d s", transports[cluster->carrier],
           PATIENCE_S);
     CHECK(read(cluster->words[0], &word, sizeof word) == sizeof word, "half a word");
     return word;
@@ -200,7 +200,7 @@ static void report(struct cluster *cluster, size_t count)
 {
     qsort(cluster->took_ns, count, sizeof cluster->took_ns[0], compare);
     const size_t last = (count * 99 + 99) / 100 - 1;
-    printf("%-8s %9.0f %9.0f %9.0f %9.0f\n", carriers[cluster->carrier], (double)cluster->took_ns[0] / 1e6,
+    printf("%-8s %9.0f %9.0f %9.0f %9.0f\n", transports[cluster->carrier], (double)cluster->took_ns[0] / 1e6,
            (double)cluster->took_ns[(count - 1) / 2] / 1e6, (double)cluster->took_ns[last] / 1e6,
            (double)cluster->took_ns[count - 1] / 1e6);
 }
@@ -213,10 +213,10 @@ int main(int argc, char **argv)
     CHECK(count >= 1 && count <= COUNT_MAX, "elections COUNT SEED [udp|bus|survey...]");
     random_state = strtoull(argv[2], NULL, 10);
     CHECK(mkdtemp(base) != NULL, "no directory can be made here");
-    for (size_t i = 0; i < CARRIERS; i++) {
+    for (size_t i = 0; i < TRANSPORTS; i++) {
         bool wanted = argc == 3;
         for (int j = 3; j < argc; j++) {
-            wanted = wanted || strcmp(argv[j], carriers[i]) == 0;
+            wanted = wanted || strcmp(argv[j], transports[i]) == 0;
         }
         if (wanted) {
             open_cluster(&clusters[open++], (enum dgraft_carrier)i);

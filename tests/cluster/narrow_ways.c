@@ -1,5 +1,5 @@
 /* narrow_ways: datagrams to a peer are as large as the links between carry, and follow when a link in the middle
- * carries less or loses what is large without a word. Two udp carriers in network namespaces of their own, with a
+ * carries less or loses what is large without a word. Two udp transports in network namespaces of their own, with a
  * router between them, over IPv4 and IPv6; and three that share a multicast group, over one link. What the router says
  * of one peer costs another nothing. Ends with 77 where namespaces are not permitted. */
 #include "plain_check.h"
@@ -133,10 +133,10 @@ static dgraft_time_ns now_ns(void)
     return (dgraft_time_ns)now.tv_sec * 1000000000u + (dgraft_time_ns)now.tv_nsec;
 }
 
-/* One carrier, and the messages that came whole. */
+/* One transport, and the messages that came whole. */
 struct end {
     enum place place;
-    struct dgraft_transport *carrier;
+    struct dgraft_transport *transport;
     struct dgraft_fragments *fragments;
     unsigned datagrams; /* that were no fragments */
     unsigned messages;
@@ -155,14 +155,14 @@ static void end_open(struct end *end, enum place place, const char *listen, cons
     char why[200];
     enter(place);
     *end = (struct end){.place = place};
-    CHECK(dgraft_udp_open(&udp, &end->carrier, why, sizeof why) == DGRAFT_OK, "%s", why);
-    CHECK(dgraft_fragments_open(&fragments, end->carrier, &end->fragments) == DGRAFT_OK, "no fragments");
+    CHECK(dgraft_udp_open(&udp, &end->transport, why, sizeof why) == DGRAFT_OK, "%s", why);
+    CHECK(dgraft_fragments_open(&fragments, end->transport, &end->fragments) == DGRAFT_OK, "no fragments");
 }
 
 static void end_close(struct end *end)
 {
     dgraft_fragments_close(end->fragments);
-    end->carrier->ops->close(end->carrier);
+    end->transport->ops->close(end->transport);
 }
 
 static void turn(struct end *end)
@@ -170,7 +170,7 @@ static void turn(struct end *end)
     struct dgraft_datagram datagram;
     struct dgraft_datagram message;
     enter(end->place);
-    while (end->carrier->ops->receive(end->carrier, &datagram, 1) == 1) {
+    while (end->transport->ops->receive(end->transport, &datagram, 1) == 1) {
         if (!dgraft_fragments_claims(datagram.bytes, datagram.size)) {
             end->datagrams++;
         } else if (dgraft_fragments_receive(end->fragments, now_ns(), &datagram, &message, NULL)) {
@@ -180,7 +180,7 @@ static void turn(struct end *end)
         dgraft_buffer_release(datagram.buffer);
     }
     (void)dgraft_fragments_wake(end->fragments, now_ns());
-    end->carrier->ops->flush(end->carrier);
+    end->transport->ops->flush(end->transport);
 }
 
 static void turns(struct end ends[2])
@@ -194,14 +194,15 @@ static void turns(struct end ends[2])
 static void expect_size(struct end ends[2], size_t bytes, const char *when)
 {
     const dgraft_time_ns limit = now_ns() + PATIENCE_NS;
-    while ((ends[0].carrier->peer_bytes_max != bytes || ends[1].carrier->peer_bytes_max != bytes) && now_ns() < limit) {
+    while ((ends[0].transport->peer_bytes_max != bytes || ends[1].transport->peer_bytes_max != bytes) &&
+           now_ns() < limit) {
         turns(ends);
     }
-    CHECK(ends[0].carrier->peer_bytes_max == bytes && ends[1].carrier->peer_bytes_max == bytes,
-          "%s: datagrams of %zu and %zu bytes, and not of %zu", when, ends[0].carrier->peer_bytes_max,
-          ends[1].carrier->peer_bytes_max, bytes);
+    CHECK(ends[0].transport->peer_bytes_max == bytes && ends[1].transport->peer_bytes_max == bytes,
+          "%s: datagrams of %zu and %zu bytes, and not of %zu", when, ends[0].transport->peer_bytes_max,
+          ends[1].transport->peer_bytes_max, bytes);
     struct dgraft_transport_stats stats;
-    ends[0].carrier->ops->stats(ends[0].carrier, &stats);
+    ends[0].transport->ops->stats(ends[0].transport, &stats);
     CHECK(stats.unreachable == 0, "%s: who cannot be sent large datagrams is taken for unreachable", when);
 }
 
@@ -210,14 +211,14 @@ static void expect_size(struct end ends[2], size_t bytes, const char *when)
 static void expect_datagram(struct end ends[2], const char *when)
 {
     static uint8_t bytes[JUMBO];
-    const struct iovec piece = {.iov_base = bytes, .iov_len = ends[0].carrier->peer_bytes_max};
+    const struct iovec piece = {.iov_base = bytes, .iov_len = ends[0].transport->peer_bytes_max};
     const struct dgraft_outgoing outgoing = {
         .to = 2, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
     const dgraft_time_ns limit = now_ns() + PATIENCE_NS;
     const unsigned long cut = cut_count();
     ends[1].datagrams = 0;
     while (ends[1].datagrams == 0 && now_ns() < limit) {
-        CHECK(ends[0].carrier->ops->send(ends[0].carrier, &outgoing) == DGRAFT_OK, "%s: refused", when);
+        CHECK(ends[0].transport->ops->send(ends[0].transport, &outgoing) == DGRAFT_OK, "%s: refused", when);
         turns(ends);
     }
     CHECK(ends[1].datagrams > 0, "%s: a datagram of %zu bytes never arrives", when, piece.iov_len);
@@ -233,7 +234,7 @@ static void expect_message(struct end ends[2], const char *when)
     const unsigned long cut = cut_count();
     struct dgraft_address address;
     ends[1].messages = 0;
-    CHECK(ends[0].carrier->ops->peer_address(ends[0].carrier, 2, &address), "no peer");
+    CHECK(ends[0].transport->ops->peer_address(ends[0].transport, 2, &address), "no peer");
     CHECK(dgraft_fragments_send(ends[0].fragments, now_ns(), &address, 0, &piece, 1) == DGRAFT_OK, "not sent");
     while (ends[1].messages == 0 && now_ns() < limit) {
         turns(ends);
@@ -248,8 +249,8 @@ static void check_family(const char *near, const char *far, size_t head, size_t 
     struct end ends[2];
     end_open(&ends[0], NEAR, near, NULL, 0);
     end_open(&ends[1], FAR, far, NULL, 0);
-    CHECK(ends[0].carrier->ops->peer_add(ends[0].carrier, 2, far) == DGRAFT_OK, "%s", far);
-    CHECK(ends[1].carrier->ops->peer_add(ends[1].carrier, 1, near) == DGRAFT_OK, "%s", near);
+    CHECK(ends[0].transport->ops->peer_add(ends[0].transport, 2, far) == DGRAFT_OK, "%s", far);
+    CHECK(ends[1].transport->ops->peer_add(ends[1].transport, 1, near) == DGRAFT_OK, "%s", near);
     expect_size(ends, JUMBO - head, "jumbo frames");
     expect_message(ends, "jumbo frames");
 
@@ -291,17 +292,17 @@ static void check_group(const char *group, const char *near, const char *const f
     for (dgraft_node_id id = 2; id <= 3; id++) {
         struct end *end = &ends[id - 1];
         end_open(end, MIDDLE, far[id - 2], group, datagram_bytes);
-        CHECK(end->carrier->ops->peer_add(end->carrier, 1, near) == DGRAFT_OK, "%s", near);
-        CHECK(ends[0].carrier->ops->peer_add(ends[0].carrier, id, far[id - 2]) == DGRAFT_OK, "%s", far[id - 2]);
+        CHECK(end->transport->ops->peer_add(end->transport, 1, near) == DGRAFT_OK, "%s", near);
+        CHECK(ends[0].transport->ops->peer_add(ends[0].transport, id, far[id - 2]) == DGRAFT_OK, "%s", far[id - 2]);
     }
     do {
         ends[1].datagrams = 0;
         ends[2].datagrams = 0;
-        ends[0].carrier->ops->stats(ends[0].carrier, &before);
-        CHECK(ends[0].carrier->ops->send(ends[0].carrier, &outgoing) == DGRAFT_OK, "%s: refused", group);
+        ends[0].transport->ops->stats(ends[0].transport, &before);
+        CHECK(ends[0].transport->ops->send(ends[0].transport, &outgoing) == DGRAFT_OK, "%s: refused", group);
         turns(ends);
         turn(&ends[2]);
-        ends[0].carrier->ops->stats(ends[0].carrier, &after);
+        ends[0].transport->ops->stats(ends[0].transport, &after);
     } while ((after.sent_datagrams - before.sent_datagrams != 1 || ends[1].datagrams != 1 || ends[2].datagrams != 1) &&
              now_ns() < limit);
     CHECK(now_ns() < limit, "%s: %d datagrams for two, of whom one got %u and one %u", group,
@@ -311,8 +312,8 @@ static void check_group(const char *group, const char *near, const char *const f
     }
 }
 
-/* The route from the carrier's address is narrower than that from others. What the system says of a datagram that is
- * too large for it would keep the carrier's owner awake. */
+/* The route from the transport's address is narrower than that from others. What the system says of a datagram that is
+ * too large for it would keep the transport's owner awake. */
 static void check_source_route(void)
 {
     struct end ends[2];
@@ -321,13 +322,13 @@ static void check_source_route(void)
     ip(NEAR, "route add default via 10.78.1.2 mtu %d table 100", NARROW);
     end_open(&ends[0], NEAR, "10.78.1.3:7001", NULL, 0);
     end_open(&ends[1], FAR, "10.78.2.1:7001", NULL, 0);
-    CHECK(ends[0].carrier->ops->peer_add(ends[0].carrier, 2, "10.78.2.1:7001") == DGRAFT_OK, "no peer");
-    CHECK(ends[1].carrier->ops->peer_add(ends[1].carrier, 1, "10.78.1.3:7001") == DGRAFT_OK, "no peer");
+    CHECK(ends[0].transport->ops->peer_add(ends[0].transport, 2, "10.78.2.1:7001") == DGRAFT_OK, "no peer");
+    CHECK(ends[1].transport->ops->peer_add(ends[1].transport, 1, "10.78.1.3:7001") == DGRAFT_OK, "no peer");
     const dgraft_time_ns limit = now_ns() + PATIENCE_NS;
-    while (ends[0].carrier->peer_bytes_max != NARROW - 28 && now_ns() < limit) {
+    while (ends[0].transport->peer_bytes_max != NARROW - 28 && now_ns() < limit) {
         turns(ends);
     }
-    CHECK(now_ns() < limit, "a route of its own: datagrams of %zu bytes", ends[0].carrier->peer_bytes_max);
+    CHECK(now_ns() < limit, "a route of its own: datagrams of %zu bytes", ends[0].transport->peer_bytes_max);
     end_close(&ends[0]);
     end_close(&ends[1]);
     ip(NEAR, "rule delete from 10.78.1.3 lookup 100");
@@ -348,11 +349,11 @@ static void check_rejected(const char *near, const char *far, const char *reject
     ip(MIDDLE, "route add prohibit %s", network);
     end_open(&ends[0], NEAR, near, NULL, sizeof bytes + DGRAFT_FRAGMENT_HEADER_BYTES + 512);
     end_open(&ends[1], FAR, far, NULL, 0);
-    CHECK(ends[0].carrier->ops->peer_add(ends[0].carrier, 2, far) == DGRAFT_OK, "%s", far);
-    CHECK(ends[0].carrier->ops->peer_add(ends[0].carrier, 3, rejected) == DGRAFT_OK, "%s", rejected);
+    CHECK(ends[0].transport->ops->peer_add(ends[0].transport, 2, far) == DGRAFT_OK, "%s", far);
+    CHECK(ends[0].transport->ops->peer_add(ends[0].transport, 3, rejected) == DGRAFT_OK, "%s", rejected);
     for (int i = 0; i < COUNT; i++) {
-        CHECK(ends[0].carrier->ops->send(ends[0].carrier, &outgoing) == DGRAFT_OK, "refused");
-        ends[0].carrier->ops->flush(ends[0].carrier); /* and nothing is received, which would take the error, too */
+        CHECK(ends[0].transport->ops->send(ends[0].transport, &outgoing) == DGRAFT_OK, "refused");
+        ends[0].transport->ops->flush(ends[0].transport); /* and nothing is received, which would take the error, too */
         (void)nanosleep(&moment, NULL);
     }
     turn(&ends[1]);

@@ -56,7 +56,7 @@ servers() {
     echo "${list#,}"
 }
 
-# members COUNT: the list that founders are formatted with.
+# members COUNT: the list that initial members are formatted with.
 members() {
     seq "$1" | sed 's/.*/&=127.83.0.&:7001/' | paste -sd ,
 }

@@ -4,10 +4,11 @@
 #
 #   one      a cluster of one: a snapshot, and a log that begins behind it
 #   three    node 1 ended well; 2 was killed within a write; 3 has a damaged entry; 4 was made to join, and never started
-#   five     nodes 1 to 3 ended well; 4 has a new disk, and 5 is a founder: neither was ever started
+#   five     nodes 1 to 3 ended well; 4 has a new disk, and 5 is an initial member: neither was ever started
 #   copy     the backup of 0.1.0, which has no command for it: a copy of the stopped only voter's directory
 # From 0.1.1:
-#   joined   nodes 1, 2 and 4 ended well, and 4 had joined; 3 is a founder that was never started. `state` has version 3
+#   joined   nodes 1, 2 and 4 ended well, and 4 had joined; 3 is an initial member that was never started.
+#            `state` has version 3
 #   moved    a cluster of one, whose log and snapshot name a member by an address of more than 63 characters (member list
 #            version 2); a file `moved` replaces that
 #   reused   a cluster of one that was killed while it wrote over old segments, with one as its next segment and one as a spare

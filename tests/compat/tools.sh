@@ -118,7 +118,7 @@ if [ $# -eq 2 ]; then
 fi
 { raftctl list --json && raftctl list --json --sizes; } >"list" 2>/dev/null || true
 stop TERM 1 2 3
-# A byte in the middle of node 1's log changes; node 1 alone cannot mend it.
+# A byte in the middle of node 1's log changes; node 1 alone cannot repair it.
 read -r file offset < <(raftctl inspect --json n1 | jq -r 'select(.type == "record" and .kind == "COMMAND") | "\(.path) \(.offset)"' | tail -n 1)
 printf '\xff' | dd of="$file" bs=1 seek=$((offset + 41)) conv=notrunc status=none
 start 1 "$servers"

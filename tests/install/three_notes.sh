@@ -64,7 +64,7 @@ if grep -E 'one|two' said-*; then
     echo 'these were stored already' && exit 1
 fi
 
-# A lost directory is not replaced by a founder's, and the database is kept until somebody moves it away.
+# A lost directory is not replaced by an initial member's, and the database is kept until somebody moves it away.
 number=$(sed -n "s/^the cluster's number is //p" said-1)
 kill -9 "${processes[1]}"
 wait "${processes[1]}" 2>/dev/null || true

@@ -23,7 +23,7 @@ begin() {
     patiently grep -q ready "n$node.out"
 }
 
-# found_by_name: founders alpha, beta and gamma, who run.
+# found_by_name: initial members alpha, beta and gamma, who run.
 found_by_name() {
     local n
     own_names '127.83.0.1 alpha' '127.83.0.2 beta' '127.83.0.3 gamma'
@@ -43,7 +43,7 @@ case_a_name_is_gone() {
     raftctl put second 2 --timeout 20
 }
 
-# Names are as long as DNS permits: for founders, for a member that is added, and for clients.
+# Names are as long as DNS permits: for initial members, for a member that is added, and for clients.
 case_names_are_long() {
     local n label name=()
     for n in 1 2 3; do

@@ -61,9 +61,9 @@ case_a_client_is_behind_a_tunnel() {
     done
 }
 
-# With the other carriers nodes name the election timeout, too, that a long way takes.
+# With the other transports nodes name the election timeout, too, that a long way takes.
 case_other_carriers_on_a_slow_network() {
-    local n carrier ways=()
+    local n transport ways=()
     own_names
     mount -t tmpfs tmpfs /run
     for n in 1 2 3; do
@@ -76,20 +76,20 @@ case_other_carriers_on_a_slow_network() {
     exec 3>orders
     echo '* * delay=175' >&3
     patiently grep -q ok answers
-    for carrier in bus survey; do
+    for transport in bus survey; do
         for n in 1 2 3; do
-            raftctl format $carrier$n --cluster far --node $n --members 1=10.9.0.1:7001,2=10.9.0.2:7001,3=10.9.0.3:7001
-            nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" $carrier$n --carrier $carrier >n$n.out 2>$carrier$n.err &
+            raftctl format $transport$n --cluster far --node $n --members 1=10.9.0.1:7001,2=10.9.0.2:7001,3=10.9.0.3:7001
+            nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" $transport$n --carrier $transport >n$n.out 2>$transport$n.err &
             pids[$n]=$!
         done
-        patiently grep -hE -- '--election-timeout (1[5-9]|2[0-9])00$' "$carrier"{1,2,3}.err
+        patiently grep -hE -- '--election-timeout (1[5-9]|2[0-9])00$' "$transport"{1,2,3}.err
         kill "${pids[@]}"
         wait "${pids[@]}" || true
     done
 }
 
-# With the other carriers, too, a node starts although the name of another member leads nowhere, and that member is found
-# when its name has an address again.
+# With the other transports, too, a node starts although the name of another member leads nowhere, and that member is
+# found when its name has an address again.
 case_other_carriers_find_names() {
     local n
     own_names '127.83.0.1 alpha' '127.83.0.2 beta' '127.83.0.3 gamma'
@@ -107,7 +107,7 @@ case_other_carriers_find_names() {
     DGRAFT_SERVERS=alpha:7001,beta:7001,gamma:7001 patiently raftctl status
 }
 
-# hosts_move CARRIER: hosts get other addresses while their nodes run, and the names follow.
+# hosts_move TRANSPORT: hosts get other addresses while their nodes run, and the names follow.
 hosts_move() {
     local n name=([1]=alpha beta gamma)
     own_names '10.9.0.1 alpha' '10.9.0.2 beta' '10.9.0.3 gamma'

@@ -41,7 +41,7 @@ until_true() {
 }
 
 listening() {
-    [ -s "$carrier.pcapng" ]
+    [ -s "$transport.pcapng" ]
 }
 
 # Wireshark 4.4 loads no scripts for root: tshark runs as nobody, or in a namespace without root.
@@ -51,19 +51,19 @@ nobody=(env HOME="$room" setpriv --reuid 65534 --regid 65534 --clear-groups)
 
 # shark OPTION...: what tshark says of the capture.
 shark() {
-    "${nobody[@]}" tshark -X lua_script:dgraft.lua -r - "$@" <"$carrier.pcapng" 2>shark.err
+    "${nobody[@]}" tshark -X lua_script:dgraft.lua -r - "$@" <"$transport.pcapng" 2>shark.err
 }
 
 record() {
     local members=1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 node
     rm -rf n1 n2 n3
-    dumpcap -q -i lo -w "$carrier.pcapng" 2>dumpcap.err &
+    dumpcap -q -i lo -w "$transport.pcapng" 2>dumpcap.err &
     local listener=$!
     pids=("$listener")
     until_true listening
     for node in 1 2 3; do
         "$raftctl" format n$node --cluster shark --node $node --members $members >out || die 'format'
-        "$raftd" n$node --carrier "${carrier%-*}" "${key[@]}" >n$node.out 2>n$node.err &
+        "$raftd" n$node --carrier "${transport%-*}" "${key[@]}" >n$node.out 2>n$node.err &
         pids+=($!)
     done
     export DGRAFT_SERVERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
@@ -78,24 +78,25 @@ record() {
 
 frames=0
 key=()
-for carrier in udp bus; do
+for transport in udp bus; do
     record
     odd=$(shark -Y 'dgraft.malformed || _ws.malformed || _ws.lua.error || (udp && !dgraft)' | head -n 5)
-    [ -z "$odd" ] || die "the dissector finds fault, over $carrier: $odd"
-    # Frames of the carrier over nng are in TCP streams, which `raftctl decode` does not read: it has the clients' there.
+    [ -z "$odd" ] || die "the dissector finds fault, over $transport: $odd"
+    # Frames of the transports over nng are in TCP streams, which `raftctl decode` does not read: it has the
+    # clients' there.
     # Nor does it read what a message of ICMP quotes: clients ask before the servers listen.
-    shark -Y 'udp && !icmp' -T fields -E 'aggregator=|' -e dgraft.text | tr '|' '\n' | grep . >"$carrier.shark"
-    "$raftctl" decode --json "$carrier.pcapng" 2>decode.err >decode.json || die "raftctl decode: $(tail -n 1 decode.err)"
-    sed -E '/"type":"PIECE/d; s/^.*"type":"([A-Z_]+)"/\1/; s/,"([a-z_]+)":/ \1=/g; s/["}]//g' decode.json >"$carrier.raftctl"
-    cmp "$carrier.shark" "$carrier.raftctl" || { diff "$carrier.shark" "$carrier.raftctl" | head && die 'the two differ'; }
-    [ "$(grep -c ^CLIENT_ "$carrier.shark")" -ge 6 ] || die 'clients were not heard'
+    shark -Y 'udp && !icmp' -T fields -E 'aggregator=|' -e dgraft.text | tr '|' '\n' | grep . >"$transport.shark"
+    "$raftctl" decode --json "$transport.pcapng" 2>decode.err >decode.json || die "raftctl decode: $(tail -n 1 decode.err)"
+    sed -E '/"type":"PIECE/d; s/^.*"type":"([A-Z_]+)"/\1/; s/,"([a-z_]+)":/ \1=/g; s/["}]//g' decode.json >"$transport.raftctl"
+    cmp "$transport.shark" "$transport.raftctl" || { diff "$transport.shark" "$transport.raftctl" | head && die 'the two differ'; }
+    [ "$(grep -c ^CLIENT_ "$transport.shark")" -ge 6 ] || die 'clients were not heard'
     # What the run did must be there: an election, the small and the large command.
     for wanted in 'dgraft.type == 4' 'dgraft.type == 7 && dgraft.record.kind == 1 && dgraft.record.payload_bytes > 200000' \
         'dgraft.type == 7 && dgraft.record.kind == 1 && dgraft.record.payload_bytes < 100' 'dgraft.type == 8'; do
-        [ -n "$(shark -Y "$wanted" | head -n 1)" ] || die "no packet over $carrier has $wanted"
+        [ -n "$(shark -Y "$wanted" | head -n 1)" ] || die "no packet over $transport has $wanted"
     done
     here_frames=$(shark -T fields -E 'aggregator=|' -e dgraft.text | tr '|' '\n' | grep -c .)
-    echo "$carrier: $here_frames frames, $(wc -l <"$carrier.raftctl") of them compared"
+    echo "$transport: $here_frames frames, $(wc -l <"$transport.raftctl") of them compared"
     frames=$((frames + here_frames))
 done
 
@@ -103,16 +104,16 @@ done
 "$raftctl" key new cluster.key >out || die 'key'
 export DGRAFT_KEY=$room/cluster.key
 key=(--key cluster.key)
-carrier=udp-sealed
+transport=udp-sealed
 record
 [ -z "$(shark -Y 'dgraft.frame || dgraft.malformed || (udp && !dgraft.sealed && !dgraft.probe)' | head -n 5)" ] || die 'sealed datagrams say more than they should'
 for version in 1 2; do # nodes change to the faster cipher once they have heard each other
     [ -n "$(shark -Y "dgraft.sealed.version == $version" | head -n 1)" ] || ! grep -qw pclmulqdq /proc/cpuinfo ||
         die "nothing is sealed as version $version"
 done
-"$raftctl" decode $carrier.pcapng >out 2>decode.err && ! grep -v SEALED out || die 'decoded without a key'
+"$raftctl" decode $transport.pcapng >out 2>decode.err && ! grep -v SEALED out || die 'decoded without a key'
 id=$("$raftctl" inspect n1 | sed -nE 's/^ *cluster id ([0-9a-f]{16}).*/\1/p')
-"$raftctl" decode --key cluster.key --cluster-id "$id" $carrier.pcapng >out 2>decode.err || die "sealed: $(tail -n 1 decode.err)"
+"$raftctl" decode --key cluster.key --cluster-id "$id" $transport.pcapng >out 2>decode.err || die "sealed: $(tail -n 1 decode.err)"
 for wanted in VOTE_REQUEST APPEND APPEND_ACK CLIENT_REQUEST CLIENT_ANSWER; do
     grep -q " $wanted " out || die "no $wanted under the seals"
 done

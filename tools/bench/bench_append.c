@@ -19,7 +19,7 @@
 #define BATCH_HEAD_BYTES 128u /* as in storage */
 #define SEGMENT_BYTES    (UINT64_C(8) << 20)
 #define PREPARED_MOST    (UINT64_C(256) << 20)
-#define BATCHES_PER_S    20000u /* upper bound, for how much room to prepare */
+#define BATCHES_PER_S    20000u /* upper bound, for how much space to prepare */
 #define ZEROS_BYTES      (1u << 20)
 #define WARM_SHARE       4u /* a quarter of the time is for warming up */
 #define SPARE_LOOKS_NS   100000

@@ -70,8 +70,8 @@ bool bench_process_start(struct bench_process *process, const struct bench_child
 
 bool bench_process_order(const struct bench_process *process, const struct bench_order *order);
 
-/* Waits for a message from one of the BENCH_NODES_MAX processes. Returns its number; -1 after timeout_ms or a signal; -2
- * if one has ended (*news says which). */
+/* Waits for a message from one of the BENCH_NODES_MAX processes. Returns its number; -1 after timeout_ms or a signal;
+ * -2 if one has ended (*message says which). */
 int bench_process_wait(const struct bench_process *processes, int timeout_ms, struct bench_message *message);
 
 /* Tells a process to end, waits some seconds, and then kills it. */

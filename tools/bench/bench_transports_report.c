@@ -26,11 +26,11 @@ static double median(const struct bench_transport_row *row, enum bench_dress dre
 
 void bench_transport_report_text(const struct bench_transport_row *rows, uint32_t count, uint32_t rounds)
 {
-    (void)printf("%-8s %-10s %9s %7s %11s %11s %11s %11s %12s %14s\n", "carrier", "messages", "under way", "bytes",
-                 "bare/s", "carrier/s", "sealed/s", "carrier/bare", "sealed/bare", "sealed/carrier");
+    (void)printf("%-9s %-10s %9s %7s %11s %11s %11s %14s %11s %16s\n", "transport", "messages", "under way", "bytes",
+                 "bare/s", "transport/s", "sealed/s", "transport/bare", "sealed/bare", "sealed/transport");
     for (uint32_t i = 0; i < count; i++) {
         const struct bench_transport_row *row = &rows[i];
-        (void)printf("%-8s %-10s %9u %7zu %11.0f %11.0f %11.0f %12.2f %11.2f %14.2f\n", transports[row->kind],
+        (void)printf("%-9s %-10s %9u %7zu %11.0f %11.0f %11.0f %14.2f %11.2f %16.2f\n", transports[row->kind],
                      row->outstanding == 1 ? "there+back" : "one way", row->outstanding, row->bytes,
                      median(row, BENCH_BARE, BENCH_DRESS_COUNT, rounds),
                      median(row, BENCH_PLAIN, BENCH_DRESS_COUNT, rounds),

@@ -30,7 +30,7 @@ const char *explore_options_check(const struct explore_options *options)
         return "there are 1 to 5 nodes";
     }
     if (options->initial_members > options->nodes) {
-        return "founders are nodes";
+        return "there cannot be more initial members than nodes";
     }
     if (explore_members_change(options) && options->budgets[EXPLORE_BUDGET_DAMAGES] > 0) {
         return "damage is explored where members do not change";

@@ -110,7 +110,8 @@ struct explore {
 /* Sets bounds that can be searched in a minute: 3 nodes, 2 commands. */
 void explore_options_defaults(struct explore_options *options);
 
-/* Returns whether nodes may join, leave, or return with another disk. Leaders must then record the members' stores. */
+/* Returns whether nodes may join, leave, or return with another disk. Leaders must then record the members' disk
+ * ids. */
 bool explore_members_change(const struct explore_options *options);
 
 /* Returns NULL, or what is wrong with the options. */

@@ -32,7 +32,7 @@ void explore_canon(struct dgraft_core *core);
 /* Sets the tokens of a core's READ_REQUESTs after its start: small numbers, different from those of earlier starts. */
 void explore_canon_tokens(struct dgraft_core *core, uint32_t starts);
 
-/* At a leader: makes a member's known store silent for long. Returns false if this core does not lead. */
+/* At a leader: makes a member's known disk silent for long. Returns false if this core does not lead. */
 bool explore_canon_silence(struct dgraft_core *core, dgraft_node_id id);
 
 /* Before a start that finds damage: sets which node the core asks first. Its own order is by id, which a permutation of

@@ -47,7 +47,8 @@ static const char doc[] =
 
 static const struct argp_option options[] = {
     {"nodes", KEY_NODES, "N", 0, "Nodes, 1 to 5 (3)", 0},
-    {"founders", KEY_INITIAL_MEMBERS, "N", 0, "How many nodes found the cluster; the others have empty disks (all)", 0},
+    {"founders", KEY_INITIAL_MEMBERS, "N", 0, "How many nodes are initial members; the others have empty disks (all)",
+     0},
     {"commands", KEY_BUDGET + EXPLORE_BUDGET_COMMANDS, "N", 0, "Commands that clients propose (2)", 1},
     {"reads", KEY_BUDGET + EXPLORE_BUDGET_READS, "N", 0, "Reads that clients make (0)", 1},
     {"timeouts", KEY_BUDGET + EXPLORE_BUDGET_TIMEOUTS, "N", 0,

@@ -128,7 +128,7 @@ static bool log_has(const struct explore_log *log, uint32_t index, uint16_t entr
     return log->last >= index && log->entries[index - 1] == entry;
 }
 
-/* Returns whether a disk with this store (0: any) has the entry: the node's present disk, or a replaced one. */
+/* Returns whether a disk with this disk id (0: any) has the entry: the node's present disk, or a replaced one. */
 static bool disk_has(const struct scene *scene, uint32_t node, uint8_t store, uint32_t index, uint16_t entry)
 {
     const struct explore_disk *disk = &scene->views[node]->disk;

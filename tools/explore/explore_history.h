@@ -37,7 +37,7 @@ struct explore_history {
     uint8_t voted_term[EXPLORE_NODES_MAX + 1];
     uint8_t voted_for[EXPLORE_NODES_MAX + 1]; /* by id: the newest vote that the node has sent */
     uint8_t committed_in[EXPLORE_LOG_MAX];    /* by index - 1: the term of the leader that committed it */
-    uint8_t reformatted;                      /* 1: a founder has begun again */
+    uint8_t reformatted;                      /* 1: an initial member has begun again */
     uint8_t read_floor[EXPLORE_READS_MAX];    /* 1 + what was committed when the read began; 0: no read waits */
     struct explore_log committed;
 };
@@ -54,8 +54,9 @@ bool explore_history_follow(struct explore *explore, struct explore_state *state
 void explore_history_format(struct explore *explore, struct explore_state *state, uint32_t node,
                             enum explore_origin origin);
 
-/* Returns whether a node may begin again as a founder without founding another cluster: all nodes are founders, at
- * least three; the logs of all others name the store that it loses; and no other founder has begun again. */
+/* Returns whether a node may begin again as an initial member without creating another cluster: all nodes are initial
+ * members, at least three; the logs of all others name the disk that it loses; and no other initial member has begun
+ * again. */
 bool explore_history_may_found(const struct explore *explore, const struct explore_state *state, uint32_t node);
 
 /* Call it when a read begins. */

@@ -99,7 +99,8 @@ static bool take_repair(struct turn *turn, const struct dgraft_action_mend *mend
 {
     struct explore_host *host = turn->host;
     if (host->write_count == EXPLORE_WRITES_MAX || mend->first + mend->count - 1 > host->disk.log.last) {
-        return explore_nodes_fail(turn->nodes, "I-MEND: %u entries are mended from %llu on, the disk has entries to %u",
+        return explore_nodes_fail(turn->nodes,
+                                  "I-MEND: %u entries are repaired from %llu on, the disk has entries to %u",
                                   mend->count, (unsigned long long)mend->first, host->disk.log.last);
     }
     struct explore_write *noted = &host->writes[host->write_count++];
@@ -109,14 +110,14 @@ static bool take_repair(struct turn *turn, const struct dgraft_action_mend *mend
         if (host->disk.log.entries[i] != turn->entries[i - noted->keep] ||
             (host->disk.damaged & explore_entry_bit(i + 1)) == 0) {
             return explore_nodes_fail(turn->nodes,
-                                      "I-MEND: entry %u is mended as one of term %u, and was another or is whole",
+                                      "I-MEND: entry %u is repaired as one of term %u, and was another or is whole",
                                       i + 1, explore_entry_term(turn->entries[i - noted->keep]));
         }
     }
     return true;
 }
 
-/* The store is opened again when all WRITEs are done. A core that requests this during a MEND has forgotten the
+/* The storage is opened again when all WRITEs are done. A core that requests this during a MEND has forgotten the
  * MEND. */
 static bool take_reopen(struct turn *turn)
 {
@@ -124,7 +125,8 @@ static bool take_reopen(struct turn *turn)
     host->reopen = 1;
     for (uint32_t i = 0; i < host->write_count; i++) {
         if (host->writes[i].repairs != 0) {
-            return explore_nodes_fail(turn->nodes, "I-MEND: a store is to be opened again while a MEND is under way");
+            return explore_nodes_fail(turn->nodes,
+                                      "I-MEND: the storage is to be opened again while a MEND is under way");
         }
     }
     return true;

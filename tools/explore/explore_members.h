@@ -15,7 +15,7 @@ struct explore_members {
     uint8_t stores[EXPLORE_NODES_MAX + 1]; /* by id; 0: unknown, or not a member */
 };
 
-/* The argument of a CHANGE: the kind of change, the member, and the member's store. */
+/* The argument of a CHANGE: the kind of change, the member, and the member's disk id. */
 enum explore_ask {
     EXPLORE_ASK_LEARNER = 0, /* adds one */
     EXPLORE_ASK_VOTER = 1,   /* adds one, first as a learner */
@@ -59,7 +59,7 @@ static inline uint32_t explore_members_newest(const struct explore_log *log, uin
     return last;
 }
 
-/* Makes the founders number 0. Part of explore_nodes_open. */
+/* Gives the initial membership the number 0. Part of explore_nodes_open. */
 void explore_members_found(struct explore_nodes *nodes);
 
 /* Returns the contents of an entry with this membership. */
@@ -83,7 +83,7 @@ void explore_members_widen(const struct explore_members *members, struct dgraft_
 /* Returns whether the set contains a majority of the voters and, in a joint membership, of the outgoing ones. */
 bool explore_members_decide(const struct explore_members *members, uint32_t set);
 
-/* Prints {1,2'} for voters, 2' with its second store, 2? with one that is not recorded; +3 for a learner, +3^ for one
+/* Prints {1,2'} for voters, 2' with its second disk, 2? with one that is not recorded; +3 for a learner, +3^ for one
  * that will become a voter; /1,2 for the outgoing voters of a joint membership. */
 void explore_members_print(const struct explore_members *members, const uint8_t *names, FILE *out);
 

@@ -78,7 +78,7 @@ struct explore_write {
 
 /* How a disk was formatted. */
 enum explore_origin {
-    EXPLORE_ORIGIN_INITIAL = 0, /* with the founders' entry */
+    EXPLORE_ORIGIN_INITIAL = 0, /* with the initial membership entry */
     EXPLORE_ORIGIN_JOINS = 1,   /* empty */
     EXPLORE_ORIGIN_REPLACES = 2 /* empty, with the note that it replaces a disk whose promises are lost */
 };
@@ -129,7 +129,7 @@ struct explore_host {
     struct explore_disk disk;
     struct explore_log log; /* the disk's log with the WRITEs under way */
     uint8_t starts;         /* after the first */
-    uint8_t reopen;         /* 1: the core wants the store to be opened again */
+    uint8_t reopen;         /* 1: the core wants the storage to be opened again */
     uint16_t told;          /* disk.damaged at the start; the core does not know the position of later damage */
     uint8_t write_count;
     struct explore_write writes[EXPLORE_WRITES_MAX];
@@ -157,7 +157,7 @@ struct explore_message {
     uint8_t anchor;
     uint8_t anchor_term;
     uint8_t store;  /* of the sender */
-    uint8_t forgot; /* 1: it says that it replaces a store whose promises are lost */
+    uint8_t forgot; /* 1: it says that it replaces a disk whose promises are lost */
     uint8_t count;
     uint8_t reserved; /* 0 */
     uint16_t entries[EXPLORE_LOG_MAX];
@@ -171,11 +171,11 @@ struct explore_view {
     uint8_t commit;
     uint8_t write_count;
     uint8_t hears_leader;                 /* 1: it heard a leader within the election timeout; not if it leads */
-    uint8_t reopen;                       /* 1: its store is to be opened again */
+    uint8_t reopen;                       /* 1: its storage is to be opened again */
     uint16_t clocks;                      /* bit of enum explore_clock: it runs */
     uint8_t write_parts;                  /* bit i: WRITE i saves term and vote, and changes the log */
     uint8_t match[EXPLORE_NODES_MAX + 1]; /* of a leader; by id */
-    uint8_t store[EXPLORE_NODES_MAX + 1]; /* the store that each match belongs to, by id; 0: not known yet */
+    uint8_t store[EXPLORE_NODES_MAX + 1]; /* the disk id that each match belongs to, by id; 0: not known yet */
     struct explore_log log;
     struct explore_disk disk;
 };

@@ -368,7 +368,8 @@ static bool make_crash(struct explore *explore, struct explore_state *state, uin
 }
 
 /* Lists the entries that can become damaged. They must be durable, and known to be: writes under way during a crash may
- * be torn, which is different. The founders' entry is excluded, because a disk that loses it knows no members. */
+ * be torn, which is different. The initial membership entry is excluded, because a disk that loses it knows no
+ * members. */
 static uint32_t list_rotten(const struct explore_disk *disk, uint32_t *arguments)
 {
     uint32_t count = 0;
@@ -531,9 +532,9 @@ static const struct explore_row rows[] = {
     {"receives", EXPLORE_BUDGET_FREE, list_next, make_next, print_next},
     {"receives", EXPLORE_BUDGET_FREE, list_arrivals, make_arrival, print_arrival},
     {"has written", EXPLORE_BUDGET_FREE, list_durables, make_durable, print_durable},
-    {"tells news of the commit index", EXPLORE_BUDGET_FREE, list_notifications, make_clock, print_nothing},
+    {"sends a commit notification", EXPLORE_BUDGET_FREE, list_notifications, make_clock, print_nothing},
     {"asks for what is damaged", EXPLORE_BUDGET_FREE, list_fetches, make_clock, print_nothing},
-    {"opens its store again", EXPLORE_BUDGET_FREE, list_reopens, make_reopen, print_reopen},
+    {"opens its storage again", EXPLORE_BUDGET_FREE, list_reopens, make_reopen, print_reopen},
     {"takes a command", EXPLORE_BUDGET_COMMANDS, list_leaders, make_proposal, print_nothing},
     {"takes a read", EXPLORE_BUDGET_READS, list_readers, make_read, print_nothing},
     {"times out", EXPLORE_BUDGET_TIMEOUTS, list_elections, make_election, print_asking},

@@ -86,7 +86,7 @@ bool explore_format_make(struct explore *explore, struct explore_state *state, u
 void explore_format_print(const struct explore *explore, const struct explore_state *state,
                           const struct explore_move *move, const struct explore_print *print)
 {
-    static const char *const names[] = {[EXPLORE_ORIGIN_INITIAL] = "of a founder",
+    static const char *const names[] = {[EXPLORE_ORIGIN_INITIAL] = "of an initial member",
                                         [EXPLORE_ORIGIN_JOINS] = "that is to join",
                                         [EXPLORE_ORIGIN_REPLACES] = "that replaces the old one"};
     (void)explore;

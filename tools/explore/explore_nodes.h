@@ -68,7 +68,7 @@ struct explore_memo; /* one remembered step */
 struct explore_cluster {
     uint32_t nodes;
     uint32_t initial_members; /* the first ones; the others have empty disks, and will join */
-    bool disk_ids_named;      /* the founders' entry names their stores; otherwise leaders record them, as in reality */
+    bool disk_ids_named;      /* entry 1 names the members' disk ids; otherwise leaders record them, as in reality */
 };
 
 struct explore_nodes {
@@ -80,7 +80,7 @@ struct explore_nodes {
     struct explore_pool nodes;
     struct explore_pool messages;
     struct explore_pool effects;
-    struct explore_pool members; /* struct explore_members; the first are the founders */
+    struct explore_pool members; /* struct explore_members; the first is the initial membership */
     struct explore_view *views;  /* by node */
     uint64_t view_capacity;
     struct explore_memo *memos;

@@ -1,4 +1,4 @@
-/* Starts a core with what a store would find on the model's disk. */
+/* Starts a core with what the storage would find on the model's disk. */
 #include "explore_canon.h"
 #include "explore_members.h"
 
@@ -25,7 +25,7 @@ static uint32_t damage_find(const struct explore_disk *disk, struct dgraft_damag
     return count;
 }
 
-/* The term of the last of several damaged entries is known, as it is to a store if the next batch says it. */
+/* The term of the last of several damaged entries is known, as it is to the storage if the next batch says it. */
 static uint32_t runs_find(const struct explore_disk *disk, struct dgraft_term_run *runs)
 {
     uint32_t count = 0;
@@ -86,7 +86,7 @@ bool explore_host_start(struct explore_nodes *nodes, const struct explore_start 
                                                 .vote = disk->vote,
                                                 .last = last,
                                                 .floor = last,
-                                                /* the founders' entry; disks need not know what else is committed */
+                                                /* entry 1; disks need not know what else is committed */
                                                 .commit = start->applied > 1 ? start->applied : last.index > 0,
                                                 .applied = start->applied,
                                                 .runs = runs,

@@ -129,7 +129,7 @@ static json_t *poisoned_json(const struct kv_status *status)
                        "--node %u --replace SERVERS`; keep the old one until nothing in it is missed",
                        driver->poisoned_why.text, driver->identity.node);
     } else {
-        (void)snprintf(why, sizeof(why), "%s; mend the disk and start the node again", driver->poisoned_why.text);
+        (void)snprintf(why, sizeof(why), "%s; repair the disk and start the node again", driver->poisoned_why.text);
     }
     return text(why);
 }
@@ -244,7 +244,7 @@ static json_t *since(const struct kv_status *status, dgraft_time_ns at_ns)
     return at_ns == 0 || status->now_ns < at_ns ? json_null() : number((status->now_ns - at_ns) / 1000000);
 }
 
-/* Adds whether the disk has room and is fast enough, and for how long the state has been the same. */
+/* Adds whether the disk has free space and is fast enough, and for how long the state has been the same. */
 static void add_disk(json_t *root, const struct kv_status *status)
 {
     const struct dgraft_driver_status *driver = status->driver;

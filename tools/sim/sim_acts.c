@@ -104,7 +104,8 @@ bool sim_does(const struct sim_run *run, enum sim_act act)
     return (run->plan.acts >> act & 1u) != 0;
 }
 
-/* Founders are started one after the other; the last one may start when the others have been running for long. */
+/* Initial members are started one after the other; the last one may start when the others have been running for
+ * long. */
 dgraft_node_id sim_late_initial_member(struct sim_run *run)
 {
     if (!sim_does(run, SIM_ACT_LATE) || run->plan.initial_members < 3) {

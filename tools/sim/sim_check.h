@@ -61,14 +61,14 @@ struct sim_ghost {
     dgraft_index unsynced_keep; /* the least that a batch under way then would have kept */
     uint32_t unsynced_count;
     bool running;
-    uint64_t initial_disk_id; /* of the disk with which it founded the cluster; 0: it did not, or unknown */
+    uint64_t initial_disk_id; /* of the disk that it had as an initial member; 0: it was none, or unknown */
     uint64_t store;           /* of its present disk; 0: unknown */
     uint64_t lost_disk_id;    /* of its previous disk, whose entries follow: it may have acknowledged them */
     dgraft_term *lost_terms;
     dgraft_index lost_last;
     dgraft_index may_keep;          /* where the log ended before its end was lost, until a batch is written again */
     struct dgraft_core_status seen; /* after its last turn */
-    dgraft_index applied;           /* newest command applied since the start, or in the snapshot taken up */
+    dgraft_index applied;           /* newest command applied since the start, or in the installed snapshot */
     dgraft_index lagged;            /* a leader's snapshot was installed, and no entry after it is committed yet */
 };
 
@@ -168,7 +168,7 @@ void sim_check_unsynced(struct sim_check *check, dgraft_node_id node, const uint
 /* Call it between sim_check_down and opening, if a node's disk was replaced by an empty one. */
 void sim_check_wiped(struct sim_check *check, dgraft_node_id node, uint64_t store);
 
-/* The same, if a node's disk has lost term and vote: it holds the same entries, but is another store. */
+/* The same, if a node's disk has lost term and vote: it holds the same entries, but has another disk id. */
 void sim_check_forgot(struct sim_check *check, dgraft_node_id node, uint64_t store);
 
 /* The same, if also its log now ends with `last`. */
@@ -189,7 +189,7 @@ void sim_check_opened(struct sim_check *check, dgraft_node_id node, const struct
 /* Call it after each turn. */
 void sim_check_turned(struct sim_check *check, dgraft_node_id node, const struct dgraft_core_status *status);
 
-/* Call it if the store was opened again in this turn: its oldest segment may be another one. */
+/* Call it if the storage was opened again in this turn: its oldest segment may be another one. */
 void sim_check_reopened(struct sim_check *check, dgraft_node_id node);
 
 /* Call it when a node continues with what is on its disk. No promise may be lost, but it may have to apply entries

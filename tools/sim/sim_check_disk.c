@@ -208,7 +208,7 @@ static bool repaired(struct sim_check *check, dgraft_node_id node, const struct 
     }
     free(terms);
     return good ||
-           sim_check_fail(check, "I-MEND: node %u mends entries %llu to %llu with others", node,
+           sim_check_fail(check, "I-MEND: node %u repairs entries %llu to %llu with others", node,
                           (unsigned long long)batch->first, (unsigned long long)(batch->first + batch->count - 1));
 }
 

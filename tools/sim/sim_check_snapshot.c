@@ -162,7 +162,7 @@ void sim_check_restored(struct sim_check *check, dgraft_node_id node, const stru
         return;
     }
     if (index > check->committed_last || !as_replayed(check, index, machine)) {
-        sim_check_fail(check, "I-SNAP: node %u takes up a state behind %llu that no replay gives", node,
+        sim_check_fail(check, "I-SNAP: node %u installs a state behind %llu that no replay gives", node,
                        (unsigned long long)index);
     } else if (index < ghost->applied) {
         sim_check_fail(check, "I-SNAP: node %u falls from %llu applied to %llu", node,
@@ -192,7 +192,7 @@ void sim_check_installed(struct sim_check *check, dgraft_node_id node, const str
     counts[SIM_COUNT_SNAPSHOT_MEMBERS] += status->membership.index != before->index;
     counts[SIM_COUNT_SNAPSHOT_JOINER] += ghost->seen.last.index == 0;
     ghost->lagged = status->snapshot.position.index;
-    sim_trace_line(check->trace, node, "has taken up the snapshot of (%llu, %llu)",
+    sim_trace_line(check->trace, node, "has installed the snapshot of (%llu, %llu)",
                    (unsigned long long)status->snapshot.position.index,
                    (unsigned long long)status->snapshot.position.term);
 }

@@ -39,7 +39,7 @@ static dgraft_node_id wiped_member(const struct sim_run *run)
     return 0;
 }
 
-/* Returns whether the leader will accept the node's new store by itself. */
+/* Returns whether the leader will accept the node's new disk id by itself. */
 static bool comes_back(const struct sim_node *node)
 {
     return node->successor != 0 || node->replaced;
@@ -121,7 +121,7 @@ void sim_change(struct sim_run *run, struct sim_node *node)
 
     const bool careless = wiped != 0 && sim_does(run, SIM_ACT_CARELESS) && sim_random_chance(&run->acts_random, 500000);
     if (wiped != 0 && comes_back(&run->nodes[wiped]) && drawn < 80 && !careless) {
-        return; /* the leader accepts such a store by itself; now and then an operator is faster */
+        return; /* the leader accepts such a disk by itself; now and then an operator is faster */
     }
     if (wiped != 0 && !careless) {
         member = wiped;
@@ -182,7 +182,7 @@ bool sim_members_stable_without(const struct sim_run *run, dgraft_node_id node)
 }
 
 /* Chooses how to format a disk: usually as one that replaces a lost one; now and then as on the first day. But two of
- * three founders that begin again are a cluster of their own, which nothing distinguishes from the first one;
+ * three initial members that begin again are a cluster of their own, which nothing distinguishes from the first one;
  * sim_recreate.c tries that. */
 static enum sim_disk_use draw_use(struct sim_run *run, const struct sim_node *node, const struct sim_membership *now)
 {

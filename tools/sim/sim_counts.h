@@ -36,7 +36,7 @@
     X(DISK_DIRECT, "writes past the page cache")                                                                       \
     X(DISK_EINTR, "reads and writes interrupted")                                                                      \
     X(DISK_SYNC_FAILED, "syncs failed")                                                                                \
-    X(DISK_FULL, "writes refused for want of room")                                                                    \
+    X(DISK_FULL, "writes refused for lack of space")                                                                   \
     X(DISK_STALL, "writes longer than an election timeout")                                                            \
     X(POISONED, "nodes that stopped because their disk failed")                                                        \
     X(ELECTION, "leaders")                                                                                             \
@@ -79,7 +79,7 @@
     X(TRANSFER_REFUSED, "transfers refused")                                                                           \
     X(TRANSFERRING, "proposals refused during a transfer")                                                             \
     X(DISK_ALARM, "disks that were too slow or too full to lead")                                                      \
-    X(LOW_SPACE, "disks without room for another segment")                                                             \
+    X(LOW_SPACE, "disks without space for another segment")                                                            \
     X(PEER_LAG, "followers told to lag")                                                                               \
     X(JOINT_ENTERED, "joint memberships entered")                                                                      \
     X(JOINT_LEFT, "joint memberships left")                                                                            \
@@ -88,11 +88,11 @@
     X(DEMOTED, "voters demoted")                                                                                       \
     X(REMOVED, "members removed")                                                                                      \
     X(LEADER_REMOVED, "leaders that removed themselves and went")                                                      \
-    X(MEMBERSHIP_BACK, "memberships taken back by a truncation")                                                       \
+    X(MEMBERSHIP_BACK, "memberships undone by a truncation")                                                           \
     X(REMOVAL_HEARD, "removed nodes that heard of it")                                                                 \
-    X(DISK_IDS_WRITTEN, "memberships that only write stores down")                                                     \
+    X(DISK_IDS_WRITTEN, "memberships that only record disk ids")                                                       \
     X(WIPED, "disks wiped under an old id")                                                                            \
-    X(FOREIGN_DISK, "foreign stores refused and named")                                                                \
+    X(FOREIGN_DISK, "foreign disks refused and named")                                                                 \
     X(CHANGE_DONE, "changes answered COMMITTED")                                                                       \
     X(CHANGE_REFUSED, "changes answered REFUSED")                                                                      \
     X(CHANGE_UNKNOWN, "changes answered UNKNOWN")                                                                      \
@@ -107,10 +107,10 @@
     X(LOG_ROTTED, "logs that rotted")                                                                                  \
     X(FORGOT, "nodes that lost term and vote")                                                                         \
     X(END_LOST, "nodes that lost the end of their log")                                                                \
-    X(READMITTED, "of those, that were taken up again, and vote")                                                      \
-    X(REOPENED, "stores opened again because of damage")                                                               \
-    X(RAN_FULL, "nodes that take no part for want of room")                                                            \
-    X(RESUMED, "of those, that came back by themselves when there was room")                                           \
+    X(READMITTED, "of those, that were added again, and vote")                                                         \
+    X(REOPENED, "times the storage was opened again because of damage")                                                \
+    X(RAN_FULL, "nodes that take no part for lack of space")                                                           \
+    X(RESUMED, "of those, that resumed by themselves when there was free space")                                       \
     X(SCRUB_FOUND, "damage found in the background")                                                                   \
     X(REPAIRED, "nodes whose damaged entries were had from others")                                                    \
     X(FETCH, "damaged entries asked for")                                                                              \
@@ -137,7 +137,7 @@
     X(DATA_KEPT, "starts of state machines that had their state")                                                      \
     X(DATA_REFUSED, "of those, refused because the node's directory was another one")                                  \
     X(CRASH_IN_FILES, "power failures within work on snapshots' files")                                                \
-    X(ACT_LATE, "founders first started late")                                                                         \
+    X(ACT_LATE, "initial members first started late")                                                                  \
     X(ACT_AWAY, "nodes down for long")                                                                                 \
     X(ACT_REJOIN, "removed nodes that came back with an empty disk")                                                   \
     X(ACT_REPLACE, "lost disks replaced")                                                                              \
@@ -148,7 +148,7 @@
     X(ACT_STORM, "long times in which most datagrams are lost")                                                        \
     X(ACT_SLOW, "callbacks that took about as long as an election timeout")                                            \
     X(ACT_LOOP, "nodes that died of a command")                                                                        \
-    X(ACT_SHORT, "clusters whose disks are all short of room")                                                         \
+    X(ACT_SHORT, "clusters whose disks are all low on space")                                                          \
     X(ACT_NAT, "datagrams from a translated address")                                                                  \
     X(ACT_LINK, "transfers over slow links")                                                                           \
     X(ACT_SWAP, "nodes started at each other's address")                                                               \

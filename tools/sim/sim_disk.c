@@ -323,7 +323,7 @@ static void mark_dirty(struct sim_inode *inode, uint64_t begin, uint64_t end)
     widen(&inode->unsure_begin, &inode->unsure_end, begin, end);
 }
 
-/* Returns how much of a write of `size` at `offset` the disk has room for. */
+/* Returns how much of a write of `size` at `offset` the disk has space for. */
 static size_t bytes_that_fit(struct sim_disk *disk, const struct sim_inode *inode, uint64_t offset, size_t size)
 {
     const uint64_t end = offset + size;

@@ -28,8 +28,8 @@ bool sim_members_note(struct sim_check *check, struct dgraft_position position, 
 /* Returns the newest membership at or before `tip` in the log that ends there, or NULL. */
 const struct sim_membership *sim_members_at(const struct sim_check *check, struct dgraft_position tip);
 
-/* Returns the store of a member: the one that the membership names or, if it names none for a founder, the disk that
- * founded the cluster. 0: unknown. */
+/* Returns the disk id of a member: the one that the membership names or, if it names none for an initial member, that
+ * of its first disk. 0: unknown. */
 uint64_t sim_members_disk_id(const struct sim_check *check, const struct dgraft_membership *membership,
                              dgraft_node_id id);
 
@@ -41,8 +41,8 @@ bool sim_members_majority(const struct dgraft_membership *membership, dgraft_nod
 bool sim_members_may_commit(const struct sim_check *check, struct dgraft_position position, dgraft_node_set set,
                             const struct dgraft_membership *claimed);
 
-/* I-CFG: checks new memberships. Each may differ from the previous one in learners, promotions and stores, or begin or
- * end a joint membership; and the previous one must have been committed when it was made. */
+/* I-CFG: checks new memberships. Each may differ from the previous one in learners, promotions and disk ids, or begin
+ * or end a joint membership; and the previous one must have been committed when it was made. */
 bool sim_members_judge(struct sim_check *check);
 
 /* Returns whether a node is a voter of the membership before `newest` in the log that ends with `last`. */

@@ -122,7 +122,7 @@ const char *sim_address(uint32_t address)
     return texts[address % SIM_ADDRESSES];
 }
 
-/* Formats a disk. A founder's log names the members, the others' logs are empty. */
+/* Formats a disk. An initial member's log names the members, the others' logs are empty. */
 static bool format_disk(struct sim_node *node, enum sim_disk_use use)
 {
     struct sim_run *run = node->run;
@@ -403,7 +403,7 @@ void sim_node_plan_turn(struct sim_node *node, uint64_t at_ns)
     sim_later(run, at_ns - run->now_ns, SIM_PLAN_TURN, node->id, ++node->turn_number, NULL);
 }
 
-/* Returns whether the store is opened again only because of a snapshot whose last entry is before the terms that the
+/* Returns whether the storage is opened again only because of a snapshot whose last entry is before the terms that the
  * core remembers: the start shows whether the log continues after it. */
 static bool compares_snapshot(struct sim_node *node, const struct dgraft_driver_status *status)
 {
@@ -478,7 +478,7 @@ static void check_leases(struct sim_run *run)
     }
 }
 
-/* Makes the next segment ready, and counts when there is no room for it. */
+/* Makes the next segment ready, and counts when there is no space for it. */
 static void prepare(struct sim_node *node)
 {
     const bool lacked = dgraft_driver_lacks_room(node->driver);
@@ -487,8 +487,8 @@ static void prepare(struct sim_node *node)
     node->space_checked_at_ns = node->run->now_ns;
 }
 
-/* Returns whether a disk that ran full will get room again, so that its node continues. An operator may end the node
- * before that. */
+/* Returns whether a disk that ran full will get free space again, so that its node continues. An operator may end the
+ * node before that. */
 static bool waits_for_space(struct sim_node *node, const struct dgraft_driver_status *status)
 {
     struct sim_run *run = node->run;
@@ -498,7 +498,7 @@ static bool waits_for_space(struct sim_node *node, const struct dgraft_driver_st
     }
     if (node->space_at_ns == 0) {
         run->counts.of[SIM_COUNT_RAN_FULL]++;
-        sim_trace_line(&run->trace, node->id, "waits for room: %s", status->poisoned_why.text);
+        sim_trace_line(&run->trace, node->id, "waits for free space: %s", status->poisoned_why.text);
         node->space_at_ns = run->now_ns + sim_random_between(&run->random, 1, 3000) * SIM_MS;
         node->space_awaited = sim_random_chance(&run->random, 700000);
     }
@@ -543,7 +543,7 @@ void sim_node_turn(struct sim_node *node)
     if (status.came_back != node->came_back_seen) {
         node->came_back_seen = status.came_back;
         run->counts.of[SIM_COUNT_RESUMED]++;
-        sim_trace_line(&run->trace, node->id, "comes back: there is room");
+        sim_trace_line(&run->trace, node->id, "resumes: there is free space");
         sim_check_came_back(node->check, node->id, status.core.commit);
     }
     sim_check_turned(node->check, node->id, &status.core);
@@ -565,7 +565,7 @@ void sim_node_turn(struct sim_node *node)
         return;
     }
     if (dgraft_driver_lacks_room(node->driver) && run->now_ns - node->space_checked_at_ns >= run->election_timeout_ns) {
-        prepare(node); /* now and then, as a node's preparer thread does */
+        prepare(node); /* now and then, as a node's background thread does */
         sim_node_plan_turn(node, run->now_ns + 1000);
     }
     plan_perform(node);

@@ -3,8 +3,8 @@
  * each disk belongs to one of them. Any entry that passes between the two breaks the rules of both. Clients use the new
  * cluster, and no node may answer them for the old one.
  *
- * Two cases are avoided: that the old disks could continue as a cluster, and that there are too few new founders to
- * form one. */
+ * Two cases are avoided: that the old disks could continue as a cluster, and that there are too few new initial members
+ * to form one. */
 #include "sim_run.h"
 
 #include <dgraft/inspect.h>
@@ -163,8 +163,8 @@ void sim_served(struct sim_run *run, const struct sim_operation *operation)
     }
 }
 
-/* Returns whether the new disks that a node of the old cluster does not remember are a majority of the founders. They
- * may elect a leader: their predecessors were removed from the old cluster, or never belonged to it. */
+/* Returns whether the new disks that a node of the old cluster does not remember are a majority of the initial members.
+ * They may elect a leader: their predecessors were removed from the old cluster, or never belonged to it. */
 static bool others_elect(const struct sim_run *run, dgraft_node_id old)
 {
     const struct dgraft_membership *known = &run->before->ghosts[old].seen.membership;

@@ -91,8 +91,8 @@ static void lose_state(struct sim_node *node)
 }
 
 /* Damages all four slots of `state`, or the log's end. The others are always a majority without this node, and accept
- * it as another store. Until they have, it does not forget again, because the checker remembers only one lost store per
- * node. */
+ * it under another disk id. Until they have, it does not forget again, because the checker remembers only one lost disk
+ * id per node. */
 void sim_forget(struct sim_node *node)
 {
     struct sim_run *run = node->run;

@@ -268,7 +268,7 @@ struct sim_node *sim_only_leader(struct sim_run *run)
 }
 
 /* Returns whether every member has applied an operation, and all of them know the same membership, which no change is
- * modifying, and which has the new identities of stores that forgot their promises. */
+ * modifying, and which has the new disk ids of nodes that forgot their promises. */
 static bool all_have(const struct sim_run *run, const struct sim_node *leader, const struct sim_operation *operation)
 {
     const struct dgraft_membership *members = &run->check.ghosts[leader->id].seen.membership;

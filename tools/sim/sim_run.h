@@ -9,7 +9,7 @@
  *   sim_acts.c      additional events, and which of them a seed has
  *   sim_nat.c       address translation
  *   sim_program.c   a program whose callbacks take long, or end it
- *   sim_short.c     disks that all run out of room together
+ *   sim_short.c     disks that all run out of space together
  *   sim_transfers.c bulk data on slow links
  *   sim_copies.c    a directory that is replaced by an older copy
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
@@ -38,7 +38,7 @@
 
 struct sim_options {
     uint64_t seed;
-    uint32_t nodes;               /* founders; 0: drawn from 1 to 7 */
+    uint32_t nodes;               /* initial members; 0: drawn from 1 to 7 */
     bool bare;                    /* skip the core's own checks: only the checker's rules are left */
     uint64_t steps_max;           /* stop after this many events, without healing; 0: no limit */
     FILE *trace;                  /* NULL: none */
@@ -188,7 +188,7 @@ struct sim_node {
     bool performing;      /* a perform is planned */
     uint64_t paused_until_ns;
     bool deaf;                    /* datagrams that arrive during the pause are lost */
-    uint64_t space_checked_at_ns; /* when a spare segment was made, or was not for want of room */
+    uint64_t space_checked_at_ns; /* when a spare segment was made, or was not for lack of space */
     uint64_t slept_at_ns;         /* the clock as a turn read it just before the pause; 0: no turn was under way */
     uint64_t lease_until_ns;      /* on the node's clock */
     struct dgraft_transfer transfer;
@@ -200,10 +200,10 @@ struct sim_node {
     uint64_t reopened_seen;
     uint64_t came_back_seen;
     uint64_t scrub_found_seen;
-    uint64_t space_at_ns; /* its disk ran full, and has room again then; 0: it did not */
-    bool space_awaited;   /* it is left to come back by itself */
+    uint64_t space_at_ns; /* its disk ran full, and has free space again then; 0: it did not */
+    bool space_awaited;   /* it is left to resume by itself */
     bool rotted;          /* its log */
-    uint64_t successor;   /* the new identity of its store, after it lost term and vote; 0: never */
+    uint64_t successor;   /* its new disk id, after it lost term and vote; 0: never */
     bool readmitted;      /* accepted as a voter with that identity */
     bool replaced;        /* its disk replaces a lost one, and the leader should accept it by itself */
     bool end_lost;        /* since it was last opened */
@@ -276,9 +276,9 @@ struct sim_run {
     uint64_t moments; /* the history's clock */
     struct sim_actor actors[SIM_ACTORS];
     struct sim_try *tries;
-    bool reformatted; /* a founder was formatted as a founder again */
-    /* Parts of snapshots that were sent to an address where a node is. Fragments that wait for an address which a member
-     * has left are still sent there, for as long as the quiet phase lasts. */
+    bool reformatted; /* an initial member was formatted as one again */
+    /* Parts of snapshots that were sent to an address where a node is. Fragments that wait for an address which a
+     * member has left are still sent there, for as long as the quiet phase lasts. */
     uint64_t chunks_to_nodes;
 };
 
@@ -338,8 +338,8 @@ bool sim_later(struct sim_run *run, uint64_t delay_ns, uint32_t kind, dgraft_nod
 
 /* sim_node.c */
 bool sim_node_format(struct sim_run *run, dgraft_node_id id);
-/* Puts an empty disk with a new identity into a node that is down. It is formatted for a founder, for a node that
- * joins, or to replace a member's lost disk. */
+/* Puts an empty disk with a new identity into a node that is down. It is formatted for an initial member, for a node
+ * that joins, or to replace a member's lost disk. */
 enum sim_disk_use {
     SIM_DISK_FIRST = 1, /* as on the cluster's first day */
     SIM_DISK_INITIAL,
@@ -389,7 +389,7 @@ bool sim_members_stable_without(const struct sim_run *run, dgraft_node_id node);
 /* sim_acts.c */
 void sim_acts_draw(struct sim_plan *plan, const struct sim_manner *manner, struct sim_random *random);
 bool sim_does(const struct sim_run *run, enum sim_act act);
-/* Returns a founder that is planned to be started later than the others; 0: none. */
+/* Returns an initial member that is planned to be started later than the others; 0: none. */
 dgraft_node_id sim_late_initial_member(struct sim_run *run);
 /* Begins or ends a time in which most datagrams are lost. */
 void sim_storm(struct sim_run *run);
@@ -413,7 +413,8 @@ void sim_nat_draw(struct sim_run *run);
 void sim_nat_expire(struct sim_run *run);
 /* Returns the node that a sender reaches at a translated address; 0: none, or the address is not a translated one. */
 dgraft_node_id sim_nat_owner(const struct sim_run *run, dgraft_node_id sender, const struct dgraft_address *to);
-/* Returns the translated port from which a datagram to this address arrives; 0: it arrives from the sender's address. */
+/* Returns the translated port from which a datagram to this address arrives; 0: it arrives from the sender's
+ * address. */
 uint32_t sim_nat_port(struct sim_run *run, dgraft_node_id sender, dgraft_node_id receiver,
                       const struct dgraft_address *to);
 /* Writes the source address for such a port. */
@@ -426,7 +427,7 @@ bool sim_program_survives(struct sim_node *node, uint64_t operation);
 void sim_program_takes_time(struct sim_node *node);
 
 /* sim_short.c */
-/* L-ROOM: while all disks are short of room, there is a leader, and commands that fit are committed. */
+/* L-ROOM: while all disks are low on space, there is a leader, and commands that fit are committed. */
 bool sim_low_on_space(struct sim_run *run);
 
 /* sim_transfers.c */
@@ -441,8 +442,8 @@ void sim_copy_free(struct sim_run *run);
 /* sim_recreate.c */
 /* Creates the cluster again, while one old disk is left. */
 void sim_recreate(struct sim_run *run);
-/* Returns whether a founder that is formatted again could begin a cluster of its own, with founders that are no longer
- * members and remember nothing of this one. */
+/* Returns whether an initial member that is formatted again could begin a cluster of its own, with initial members that
+ * are no longer members and remember nothing of this one. */
 bool sim_initial_members_could_begin(const struct sim_run *run, const struct dgraft_membership *members);
 /* Does what an operator does about such a disk. `since_ns`: when everything healed. */
 void sim_give_up_old(struct sim_run *run, bool led, uint64_t since_ns);

@@ -2,7 +2,7 @@
  * segments, there must be a leader that commits, even if a new one has to be elected. */
 #include "sim_run.h"
 
-#define WRITES_MAX     4000u /* until no node has room for another segment */
+#define WRITES_MAX     4000u /* until no node has space for another segment */
 #define WRITE_BYTES    400u
 #define APART_TIMEOUTS 4u
 #define LEAD_TIMEOUTS  40u
@@ -17,7 +17,7 @@ static bool all_short(const struct sim_run *run)
     return true;
 }
 
-/* Returns whether a disk is full already: the others' segments have slightly different amounts of room left. */
+/* Returns whether a disk is full already: the others' segments have slightly different amounts of space left. */
 static bool any_full(const struct sim_run *run)
 {
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
@@ -60,7 +60,7 @@ static bool commits(struct sim_run *run)
             return false;
         }
     }
-    return any_full(run) || sim_check_fail(&run->check, "L-ROOM: all disks are short of room, and nobody %s",
+    return any_full(run) || sim_check_fail(&run->check, "L-ROOM: all disks are low on space, and nobody %s",
                                            operation == NULL ? "leads" : "commits what would fit");
 }
 
@@ -81,7 +81,7 @@ bool sim_low_on_space(struct sim_run *run)
         return true;
     }
     run->counts.of[SIM_COUNT_ACT_SHORT]++;
-    sim_trace_line(&run->trace, 0, "no disk has room for another segment");
+    sim_trace_line(&run->trace, 0, "no disk has space for another segment");
     if (leader != NULL && run->plan.nodes > 1) {
         sim_network_isolate(&run->network, run->plan.nodes, leader->id);
     }

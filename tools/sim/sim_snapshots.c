@@ -4,7 +4,7 @@
 
 #define PART_PATH "data/snapshot.part"
 
-/* Snapshots of what is committed since everything has healed that a node may have to take up, besides one for each that
+/* Snapshots of what is committed since everything has healed that a node may have to install, besides one for each that
  * this gives reason to make: the one that its leader was just making, and the one due after it. Whole ones of what was
  * committed before may still be on the way, in any number. */
 #define INSTALLS_MAX 2u
@@ -55,7 +55,7 @@ static bool restore(void *context, const uint8_t *bytes, size_t size)
     struct sim_node *node = context;
 
     if (!sim_machine_load(&node->machine, bytes, size)) {
-        return sim_check_fail(node->check, "I-SNAP: node %u is to take up a state that nobody wrote", node->id);
+        return sim_check_fail(node->check, "I-SNAP: node %u is to install a state that nobody wrote", node->id);
     }
     sim_node_hear(node, &(struct sim_heard){.kind = SIM_HEARD_RESTORED, .machine = node->machine});
     return true;
@@ -108,7 +108,7 @@ void sim_snapshots_installed(struct sim_node *node, const struct dgraft_driver_s
         const dgraft_index since = run->check.committed_last - run->committed_healed;
         if (node->installs_healed > INSTALLS_MAX + since / run->plan.snapshots.every) {
             sim_check_fail(node->check,
-                           "L-PROGRESS: node %u takes up one snapshot after the other: %u since all healed", node->id,
+                           "L-PROGRESS: node %u installs one snapshot after the other: %u since all healed", node->id,
                            node->installs_healed);
         }
     }

@@ -3,9 +3,9 @@
 --     wireshark -X lua_script:tools/wireshark/dgraft.lua        or copy it into ~/.local/lib/wireshark/plugins/
 --     tshark -X lua_script:tools/wireshark/dgraft.lua -i lo -Y 'dgraft.type == 4'
 --
--- Datagrams are known by their first four bytes, whatever their ports; so are the TCP connections of the carrier over
--- nng, when the capture has their beginning. Checksums are not computed here: `raftctl decode FILE` does that, and
--- prints each frame as the field dgraft.text has it.
+-- Datagrams are known by their first four bytes, whatever their ports; so are the TCP connections of the transports
+-- over nng, when the capture has their beginning. Checksums are not computed here: `raftctl decode FILE` does that,
+-- and prints each frame as the field dgraft.text has it.
 
 -- Types of messages, and their bodies in the order of the wire: name, width; "-" is reserved. Made from
 -- wire/messages.def: the test unit/messages_table says what must stand between the marks.
@@ -34,7 +34,7 @@ local MESSAGES = {
 -- messages.def: end
 
 local CIPHERS = {"XChaCha20-Poly1305", "AES-256-GCM"}
-local WAYS = {"node to node", "client to node", "node to client"}
+local DIRECTIONS = {"node to node", "client to node", "node to client"}
 local KINDS = {[1] = "command", [2] = "no-op", [3] = "membership", [4] = "session"}
 local WORDS = { -- what numbers of some fields mean
     reason = {"term", "log", "voted", "leader alive", "mismatch", "recovering", "full"},
@@ -102,7 +102,7 @@ local f_fragment_bits = field(ProtoField.uint64, "fragment.received", "received"
 local f_sealed = field(ProtoField.none, "sealed", "Sealed datagram")
 local f_probe = field(ProtoField.none, "probe", "Probe of how large a datagram may be")
 local f_sealed_version = field(ProtoField.uint8, "sealed.version", "cipher", base.DEC, CIPHERS)
-local f_sealed_way = field(ProtoField.uint8, "sealed.way", "way", base.DEC, WAYS)
+local f_sealed_direction = field(ProtoField.uint8, "sealed.way", "direction", base.DEC, DIRECTIONS)
 local f_sealed_key = field(ProtoField.uint16, "sealed.key", "which key", base.HEX)
 local f_sealed_nonce = field(ProtoField.bytes, "sealed.nonce", "nonce")
 
@@ -301,10 +301,10 @@ end
 local function add_sealed(buffer, tree)
     local sealed = tree:add(f_sealed, buffer())
     sealed:add(f_sealed_version, buffer(4, 1))
-    sealed:add(f_sealed_way, buffer(5, 1))
+    sealed:add(f_sealed_direction, buffer(5, 1))
     sealed:add_le(f_sealed_key, buffer(6, 2))
     sealed:add(f_sealed_nonce, buffer(8, 24))
-    return "sealed, " .. (WAYS[buffer(5, 1):uint()] or "?")
+    return "sealed, " .. (DIRECTIONS[buffer(5, 1):uint()] or "?")
 end
 
 -- Frames, one behind the other, or one fragment.

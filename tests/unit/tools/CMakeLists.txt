@@ -44,8 +44,8 @@ add_test(NAME bench/seconds COMMAND raftctl bench --sustained --quick --seconds 
 set_tests_properties(bench/seconds PROPERTIES LABELS bench TIMEOUT 120 RUN_SERIAL ON PASS_REGULAR_EXPRESSION "max us\n +1 +[1-9]"
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 if(DGRAFT_BUS)
-    add_test(NAME bench/carriers COMMAND bench_smoke $<TARGET_FILE:raftctl> --carriers --quick --bytes 1024 --seconds 0.1)
-    set_tests_properties(bench/carriers PROPERTIES LABELS bench TIMEOUT 120 RUN_SERIAL ON
+    add_test(NAME bench/transports COMMAND bench_smoke $<TARGET_FILE:raftctl> --carriers --quick --bytes 1024 --seconds 0.1)
+    set_tests_properties(bench/transports PROPERTIES LABELS bench TIMEOUT 120 RUN_SERIAL ON
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endif()
 set_tests_properties(bench/cluster bench/core bench/storage bench/sustained PROPERTIES LABELS bench TIMEOUT 120 RUN_SERIAL ON
@@ -73,10 +73,10 @@ endforeach()
 add_test(NAME unit/manual_check COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_check.py" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
 set_tests_properties(unit/manual_check PROPERTIES LABELS unit TIMEOUT 120)
 if(DGRAFT_BUS)
-    foreach(carrier bus survey)
-        add_test(NAME unit/transport_session_${carrier} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/transport_session.sh"
-                 $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> ${carrier})
-        set_tests_properties(unit/transport_session_${carrier} PROPERTIES LABELS unit TIMEOUT 120
+    foreach(transport bus survey)
+        add_test(NAME unit/transport_session_${transport} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/transport_session.sh"
+                 $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> ${transport})
+        set_tests_properties(unit/transport_session_${transport} PROPERTIES LABELS unit TIMEOUT 120
                              FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
     endforeach()
 endif()

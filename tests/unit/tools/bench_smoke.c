@@ -103,7 +103,7 @@ static int check_storage(const json_t *root)
     return failures;
 }
 
-static int check_carriers(const json_t *rows)
+static int check_transports(const json_t *rows)
 {
     int failures = check(json_array_size(rows) == 5, "two rows for udp and bus, one for survey");
     for (size_t i = 0; i < json_array_size(rows); i++) {
@@ -169,7 +169,7 @@ int main(int argc, char **argv)
     }
     int failures = 0;
     if (json_object_get(root, "carriers") != NULL) {
-        failures += check_carriers(json_object_get(root, "carriers"));
+        failures += check_transports(json_object_get(root, "carriers"));
     } else if (storage) {
         failures += check_storage(root);
     } else if (core) {

@@ -55,7 +55,7 @@ static void make(const char *key_file, uint8_t datagrams[KINDS][DATAGRAM_BYTES])
 int main(int argc, char **argv)
 {
     struct dgraft_udp_options options = {.listen = NULL};
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     static uint8_t datagrams[KINDS][DATAGRAM_BYTES];
     char why[400];
     if (argc != 5) {
@@ -64,8 +64,8 @@ int main(int argc, char **argv)
     const double rate = strtod(argv[3], NULL);
     const double duration = strtod(argv[4], NULL);
     make(argv[2], datagrams);
-    if (dgraft_udp_open(&options, &carrier, why, sizeof why) != DGRAFT_OK ||
-        carrier->ops->peer_add(carrier, 1, argv[1]) != DGRAFT_OK) {
+    if (dgraft_udp_open(&options, &transport, why, sizeof why) != DGRAFT_OK ||
+        transport->ops->peer_add(transport, 1, argv[1]) != DGRAFT_OK) {
         die("no socket, or no such address");
     }
     const double begun = seconds();
@@ -80,11 +80,11 @@ int main(int argc, char **argv)
                                                          .pieces = &piece,
                                                          .piece_count = 1,
                                                          .life = DGRAFT_PIECES_UNTIL_FLUSH};
-                if (carrier->ops->send(carrier, &outgoing) != DGRAFT_OK) {
+                if (transport->ops->send(transport, &outgoing) != DGRAFT_OK) {
                     die("a datagram is too large");
                 }
             }
-            carrier->ops->flush(carrier);
+            transport->ops->flush(transport);
             sent += BATCH;
             now = seconds();
             if (now - begun >= duration) {
@@ -96,8 +96,8 @@ int main(int argc, char **argv)
         now = seconds();
     }
     struct dgraft_transport_stats stats;
-    carrier->ops->stats(carrier, &stats);
+    transport->ops->stats(transport, &stats);
     (void)printf("%.0f datagrams a second\n", (double)stats.sent_datagrams / (now - begun));
-    carrier->ops->close(carrier);
+    transport->ops->close(transport);
     return EXIT_SUCCESS;
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A cluster of three whose leader is flooded with strange datagrams: it goes on leading the same term, does what clients
-# ask, and answers none of the strangers.
+# ask, and answers none of the unknown senders.
 #
 #   flood_session.sh RAFTCTL RAFTD FLOOD [PER_SECOND [SECONDS [sealed|plain [ELECTION_TIMEOUT_MS]]]]
 set -u

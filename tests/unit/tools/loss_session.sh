@@ -129,7 +129,7 @@ format_from x 0 --accept-loss
 says out '^4 keys'
 says out 'end of its log is lost'
 
-# A part of `state` is lost, and a start mends it.
+# A part of `state` is lost, and a start repairs it.
 fresh
 zeros x/state 0 8192
 "$raftctl" inspect -q x >out

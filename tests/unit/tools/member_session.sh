@@ -153,7 +153,7 @@ until_says '^healthy: node [234] leads.*3 of 3 reachable$' "$raftctl" status
 "$raftctl" member list >out 2>err
 [ "$(grep -c ' voter' out)" -eq 3 ] || die "node 4 is no voter again"
 
-# A node leads from an address that no member's list has: that is a fault, and can be mended from where clients are.
+# A node leads from an address that no member's list has: that is a fault, and can be corrected from where clients are.
 expect 0 "$raftctl" transfer 2
 stop 3
 start 3 --listen "$(at 10)"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# `raftctl format --from` names what its source may lack, and founders with different keys refuse each other.
+# `raftctl format --from` names what its source may lack, and initial members with different keys refuse each other.
 #
 #   origin_session.sh RAFTCTL RAFTD
 set -u

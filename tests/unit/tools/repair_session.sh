@@ -42,10 +42,10 @@ damage() {
     die "node $1 has no segment written up to $2"
 }
 
-# mended N: its log says what was damaged, and that it is not any more.
-mended() {
+# repaired N: its log says what was damaged, and that it is not any more.
+repaired() {
     grep -q 'are damaged: the other members are asked' "log.$1" || die "node $1 says nothing of damage"
-    grep -q 'opened again: nothing is damaged' "log.$1" || die "node $1 does not say that it is mended"
+    grep -q 'opened again: nothing is damaged' "log.$1" || die "node $1 does not say that it is repaired"
     : >"log.$1"
 }
 
@@ -77,8 +77,8 @@ begin 2
 ready 1
 ready 2
 same
-mended 1
-mended 2
+repaired 1
+repaired 2
 
 # All three at once, each at another place.
 for node in 1 2 3; do
@@ -95,7 +95,7 @@ for node in 1 2 3; do
 done
 same
 for node in 1 2 3; do
-    mended $node
+    repaired $node
 done
 "$raftctl" put last y >out 2>err || die "put after repair"
 
@@ -118,7 +118,7 @@ same
 grep -q 'the snapshot is damaged' log.3 || die "node 3 says nothing of its snapshot"
 
 # A node loses `state`, and with it what it had promised. While nobody can be elected without it, it is recovering; then the
-# leader takes it up again.
+# leader adds it again.
 stop 2
 stop 3
 rm n3/state

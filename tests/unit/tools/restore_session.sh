@@ -75,18 +75,19 @@ for wrong in nothing large; do
     [ ! -e new ] || die "a directory was made of $wrong"
 done
 
-# Three founders begin with the same keys, each made by itself. One that begins with others belongs to another cluster.
+# Three initial members begin with the same keys, each made by itself. One that begins with others belongs to another
+# cluster.
 stop 3
 rm -rf n3
-founders="1=$(at 1),2=$(at 2),3=$(at 3)"
+initial_members="1=$(at 1),2=$(at 2),3=$(at 3)"
 for n in 1 2 3; do
-    expect 0 "$raftctl" format n$n --from old --accept-loss --cluster again --node $n --members "$founders"
+    expect 0 "$raftctl" format n$n --from old --accept-loss --cluster again --node $n --members "$initial_members"
     says out 'same --cluster, --members and --from'
 done
 grep 'cluster id' out >same
 expect 0 "$raftctl" inspect n3
 says out 'healthy: a whole snapshot'
-expect 0 "$raftctl" format other --from n1 --accept-loss --cluster again --node 3 --members "$founders"
+expect 0 "$raftctl" format other --from n1 --accept-loss --cluster again --node 3 --members "$initial_members"
 grep 'cluster id' out | cmp -s - same && die 'two states, and one cluster'
 for n in 1 2 3; do start $n; done
 until_says healthy "$raftctl" status

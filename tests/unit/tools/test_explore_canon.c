@@ -18,7 +18,7 @@ static struct explore explore;
 static _Alignas(16) uint8_t first[16384];
 static _Alignas(16) uint8_t second[16384];
 static uint8_t actions_room[2][65536];
-static uint32_t mends_seen;
+static uint32_t repairs_seen;
 static uint32_t reopens_seen;
 
 static void run(const struct explore_options *options)
@@ -273,7 +273,7 @@ static void assert_same_actions(const struct dgraft_actions *a, const struct dgr
             cr_assert_eq(left->u.mend.seq + SHIFT_SEQ, right->u.mend.seq);
             cr_assert_eq(left->u.mend.first, right->u.mend.first);
             cr_assert_eq(left->u.mend.count, right->u.mend.count);
-            mends_seen++;
+            repairs_seen++;
         } else if (left->kind == DGRAFT_ACTION_REOPEN) {
             reopens_seen++;
         }
@@ -391,7 +391,7 @@ Test(explore_canon, forgets_nothing_of_damage)
 {
     search(0, 0, 1);
     compare_all();
-    cr_assert_gt(mends_seen, 100);
+    cr_assert_gt(repairs_seen, 100);
     cr_assert_gt(reopens_seen, 10);
 }
 

@@ -82,7 +82,7 @@ Test(explore_members, decide_by_both_halves_of_a_joint_membership)
     cr_assert_not(explore_members_decide(&joint, 1 | 2 | 4));
 }
 
-/* One that founds a cluster adds the other, which then may be alone. */
+/* The only initial member adds the other, which then may be alone. */
 Test(explore_members, come_and_go_in_a_search)
 {
     run(2, 1, 2, 0, 0);
@@ -94,7 +94,7 @@ Test(explore_members, come_and_go_in_a_search)
     explore_close(&explore);
 }
 
-/* Its next disk says that it replaces the one before, and the leader takes it up. */
+/* Its next disk says that it replaces the one before, and the leader adds it again. */
 Test(explore_members, whose_disk_was_replaced_vote_again)
 {
     run(3, 3, 0, 1, 2);

@@ -1,8 +1,8 @@
 #!/bin/bash
-# Nodes that know nobody, over a carrier whose connections somebody has to open: one with the smallest id joins, and one
-# with the largest; disks are lost, and replaced.
+# Nodes that know nobody, over a transport whose connections somebody has to open: one with the smallest id joins, and
+# one with the largest; disks are lost, and replaced.
 #
-#   transport_session.sh RAFTCTL RAFTD CARRIER
+#   transport_session.sh RAFTCTL RAFTD TRANSPORT
 set -u
 # shellcheck source=tests/unit/tools/session.sh
 . "$(dirname "$0")/session.sh"

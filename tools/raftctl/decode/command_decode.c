@@ -80,7 +80,7 @@ static void print_left_out(const struct decode *decode, const struct decode_pack
         uint64_t count;
         const char *text;
     } rows[] = {
-        {packets->others, "packets are no UDP: Wireshark shows those of the carrier over nng (tools/wireshark)"},
+        {packets->others, "packets are no UDP: Wireshark shows those of the transports over nng (tools/wireshark)"},
         {packets->ip_fragments, "packets are parts of datagrams that IP had cut: they are not put together"},
         {decode->counts.sealed, "packets are sealed: --key opens them, and --cluster-id those between nodes"},
         {decode->counts.probes, "datagrams ask how large one may be, or answer that"},

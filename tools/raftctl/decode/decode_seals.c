@@ -7,7 +7,7 @@
 
 bool decode_seals_begin(struct decode_seals *seals, const char *key_file, uint64_t cluster, char *why, size_t why_bytes)
 {
-    static const enum dgraft_seal_way ways[] = {DGRAFT_SEAL_REQUESTS, DGRAFT_SEAL_ANSWERS, DGRAFT_SEAL_PEERS};
+    static const enum dgraft_seal_way directions[] = {DGRAFT_SEAL_REQUESTS, DGRAFT_SEAL_ANSWERS, DGRAFT_SEAL_PEERS};
     struct dgraft_key keys[2];
     seals->count = 0;
     if (dgraft_keys_read(key_file, &keys[0], &keys[1], why, why_bytes) != DGRAFT_OK) {
@@ -15,8 +15,9 @@ bool decode_seals_begin(struct decode_seals *seals, const char *key_file, uint64
     }
     for (size_t i = 0; i < 2 && keys[i].kind != 0; i++) {
         const size_t wanted = keys[i].kind == DGRAFT_KEY_CLUSTER && cluster != 0 ? 3 : 2;
-        for (size_t way = 0; way < wanted; way++) {
-            if (dgraft_sealer_init(&seals->sealers[seals->count++], &keys[i], ways[way], cluster) != DGRAFT_OK) {
+        for (size_t direction = 0; direction < wanted; direction++) {
+            if (dgraft_sealer_init(&seals->sealers[seals->count++], &keys[i], directions[direction], cluster) !=
+                DGRAFT_OK) {
                 (void)snprintf(why, why_bytes, "the system gives no random numbers");
                 return false;
             }

@@ -33,11 +33,11 @@ static const struct argp_option options[] = {
     {"cluster", 'c', "NAME", 0, "The cluster's name: the same for all its nodes", 0},
     {"node", 'n', "N", 0, "This node's number in the members' list", 0},
     {"members", 'm', "LIST", 0,
-     "All founders as ID=HOST:PORT,... (IPv6 as ID=[ADDRESS]:PORT; ID=HOST:PORT/learner for one that only receives): "
-     "the same list for all nodes",
+     "All initial members as ID=HOST:PORT,... (IPv6 as ID=[ADDRESS]:PORT; ID=HOST:PORT/learner for one that only "
+     "receives): the same list for all nodes",
      0},
     {"from", 'f', "PATH", 0,
-     "Begin with the keys of a backup, or of another node's directory, running or not. Every founder gets the "
+     "Begin with the keys of a backup, or of another node's directory, running or not. Every initial member gets the "
      "same",
      0},
     {"accept-loss", OPTION_ACCEPT_LOSS, NULL, 0,
@@ -102,7 +102,7 @@ static void check(struct arguments *arguments, const struct argp_state *state)
         argp_error(state, "%s", name_wrong(arguments->cluster));
     }
     if (arguments->members_text == NULL) {
-        argp_error(state, "--members 1=HOST:PORT,... is missing: list all founders, this node included");
+        argp_error(state, "--members 1=HOST:PORT,... is missing: list all initial members, this node included");
     }
     if (dgraft_members_parse(arguments->members_text, &arguments->members, why, sizeof(why)) != DGRAFT_OK) {
         argp_error(state, "%s", cli_escape_text(why, escaped, sizeof(escaped)));
@@ -189,7 +189,7 @@ static int print_made(const struct arguments *arguments, const struct format_joi
                      member->id == summary.identity.node ? " (this node)" : "");
     }
     if (arguments->replace) {
-        (void)printf("next: start it with `raftd %s --listen %s%s`; the leader takes it up again by itself: "
+        (void)printf("next: start it with `raftd %s --listen %s%s`; the leader adds it again by itself: "
                      "`raftctl member list`\n",
                      escaped, cli_escape_text(join->address, address, sizeof(address)), key);
         return EXIT_SUCCESS;

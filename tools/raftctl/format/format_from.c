@@ -34,7 +34,7 @@ static void on_snapshot(void *context, const char *path, const struct dgraft_sna
     (void)snprintf(old->snapshot, sizeof old->snapshot, "%s", path);
 }
 
-/* Founders that begin with other keys than these must not take each other for members of one cluster. */
+/* Initial members that begin with other keys than these must not take each other for members of one cluster. */
 static uint64_t mix_missing(uint64_t origin, const struct format_damaged *damaged)
 {
     const uint64_t prime = UINT64_C(0x9e3779b97f4a7c15);

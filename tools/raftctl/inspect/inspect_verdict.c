@@ -116,7 +116,8 @@ static const char *way_to_save(void)
                          "`raftctl format NEWDIR --from DIR --accept-loss`");
 }
 
-/* Describes a damaged store that can be opened: the damaged entries can still be read, or other members have them. */
+/* Describes a damaged directory that can be opened: the damaged entries can still be read, or other members have
+ * them. */
 static void verdict_damaged(const struct dgraft_inspect_summary *summary, const char *end, char *text,
                             size_t text_bytes)
 {
@@ -185,7 +186,7 @@ char *inspect_verdict(const struct inspect_result *result, char *text, size_t te
     } else if (summary->recovering) {
         (void)snprintf(text, text_bytes,
                        "damaged: %u finding%s%s; recovering: what this node had promised is lost, and it will say so; "
-                       "check the disk, and start the node: the leader takes it up again as a new member; if it is the "
+                       "check the disk, and start the node: the leader adds it again as a new member; if it is the "
                        "cluster's only voter, keep the directory, and use a backup or save what is left: %s",
                        summary->damages, summary->damages == 1 ? "" : "s", end, way_to_save());
     } else if (!summary->refused) {

@@ -103,10 +103,9 @@ int command_key(int argc, char **argv)
     }
     (void)cli_escape_text(file, escaped, sizeof(escaped));
     if (arguments.count == 2) {
-        (void)printf(
-            "%s: a new cluster's key; copy it to every node by a safe way, and start each with `raftd DIR --key "
-            "%s`\n",
-            escaped, escaped);
+        (void)printf("%s: a new cluster's key; copy it to every node over a secure channel, and start each with "
+                     "`raftd DIR --key %s`\n",
+                     escaped, escaped);
     } else {
         (void)printf("%s: the key of clients; they ask with `raftctl COMMAND --key %s`\n", escaped, escaped);
     }

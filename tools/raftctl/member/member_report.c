@@ -51,7 +51,7 @@ static void print_member(const json_t *member, uint64_t leader, uint64_t last)
         (void)printf(" unreachable");
     }
     if (json_is_true(json_object_get(member, "recovering"))) {
-        (void)printf(" RECOVERING: the leader takes it up again by itself\n");
+        (void)printf(" RECOVERING: the leader adds it again by itself\n");
     } else {
         (void)printf("%s\n", foreign ? " ANOTHER DISK speaks for it: see `raftctl status`" : "");
     }

@@ -126,7 +126,7 @@ struct looks {
     struct status_view last; /* empty if the servers were asked only once */
 };
 
-/* Asks repeatedly until the judgement is settled, or patience has ended. Returns the last answers. */
+/* Asks repeatedly until the judgement is stable, or patience has ended. Returns the last answers. */
 static const struct status_view *look_and_judge(struct kv_client *client, struct looks *looks,
                                                 struct status_judgement *judged)
 {

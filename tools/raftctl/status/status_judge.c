@@ -91,7 +91,7 @@ static bool leader_has_data_of(const struct look *look, const struct status_row 
         lost_ms < NOTICE_LOSS_MS) {
         return false;
     }
-    /* Founders that were formatted again have the cluster's number, but know neither this disk nor its data. */
+    /* Initial members that were formatted again have the cluster's number, but know neither this disk nor its data. */
     return (member == NULL || status_has_own_disk(row, member)) &&
            !status_set_has(json_object_get(leader->json, "strangers"), row->node) && leader->term >= row->term &&
            leader->commit >= row->commit &&

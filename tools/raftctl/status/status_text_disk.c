@@ -117,7 +117,7 @@ static bool holds_last_copy(const struct status_judgement *judged, uint64_t node
     return false;
 }
 
-/* Adds that a founder was formatted again, although another node remembers its old disk. */
+/* Adds that an initial member was formatted again, although another node remembers its old disk. */
 static void add_new_disk(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     line_add(line,
@@ -142,7 +142,7 @@ void status_text_data(struct line *line, const struct status_judgement *judged, 
         line_add(line,
                  "; node %" PRIu64
                  " is recovering: it forgot what it had promised, and counts for nothing until the leader "
-                 "has taken it up again, which it does by itself; check the disk of node %" PRIu64,
+                 "has added it again, which it does by itself; check the disk of node %" PRIu64,
                  cause->node, cause->node);
     } else if (cause->kind == STATUS_CAUSE_DAMAGED) {
         line_add(line,

@@ -183,7 +183,7 @@ static void judge_one(struct verify_report *report, unsigned number)
                                   "`directory_lost` or dgraft_node_format_replacement",
                                   "start the node with its newest directory, or keep this one and make a new one: "
                                   "`raftctl format NEWDIR --replace`"),
-                    "%.200s: the members know node %u by its store %016" PRIx64 ", and this is store %016" PRIx64
+                    "%.200s: the members know node %u by its disk id %016" PRIx64 ", and this is disk id %016" PRIx64
                     ": what it holds counts for nothing",
                     replica->path, node, store, replica->summary.identity.store);
     } else if (report->members_known && !is_member(&report->members, node) && !is_member(&report->members_next, node)) {
