@@ -67,7 +67,7 @@ if(DGRAFT_TESTS OR DGRAFT_FUZZ)
     add_subdirectory(tests)
 endif()
 
-# All rooms in one archive.
+# All components in one archive.
 add_library(dgraft STATIC)
 target_sources(dgraft PRIVATE $<TARGET_OBJECTS:dgraft_core_objects> $<TARGET_OBJECTS:dgraft_record_objects>
                               $<TARGET_OBJECTS:dgraft_wire_objects> $<TARGET_OBJECTS:dgraft_storage_objects>

@@ -1,4 +1,4 @@
-dgraft_room(core INCLUDE include SOURCES
+dgraft_component(core INCLUDE include SOURCES
     config.c core_status.c emit.c finish.c layout.c receive.c start.c status.c step.c timer.c
     log/commit.c log/log_match.c log/term_runs.c log/uncommitted.c log/write_queue.c
     election/campaign.c election/deadlines.c election/quorum.c election/recv_timeout_now.c election/recv_vote_reply.c

@@ -1,4 +1,4 @@
-dgraft_room(node INCLUDE include SHARED common state flight SOURCES
+dgraft_component(node INCLUDE include SHARED common state flight SOURCES
     common/frame_send.c common/only_voter.c common/options_check.c
     state/file_read.c state/machine_stream.c state/marks.c state/moved_members.c state/sessions.c
     state/sessions_encode.c state/snapshot_loader.c state/snapshot_members.c state/snapshot_state.c state/stored_state.c

@@ -1,4 +1,4 @@
-dgraft_room(storage INCLUDE include
+dgraft_component(storage INCLUDE include
             SOURCES
     format_leftovers.c fs_posix.c lock_files.c storage_format.c storage_repair.c storage_open.c storage_prefix.c storage_read.c
     storage_scrub.c storage_why.c storage_write.c

@@ -1,9 +1,9 @@
 #!/bin/bash
 # headers.sh [HEADER...]: every public header compiles alone, twice in a row, as C11 and as C++17, and sees no more than
-# its room may see. Headers named on the command line are compiled with every room in sight.
+# its folder may see. Headers named on the command line are compiled with every folder in sight.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-source tests/checks/rooms.sh
+source tests/checks/folders.sh
 # -Wshadow is for C alone: in C++ it objects to a function named as a struct, which both languages allow.
 common=(-Wall -Wextra -Wpedantic -Werror -Wconversion -fsyntax-only)
 status=0
@@ -27,12 +27,12 @@ if [ $# -gt 0 ]; then
         alone "$header" -Icore/include -Iwire/record/include -Iwire/include -Istorage/include -Inode/include
     done
 else
-    for room in "${ROOMS[@]}"; do
+    for folder in "${FOLDERS[@]}"; do
         options=()
-        for seen in $(room_sees "$room"); do
-            options+=("-I$(room_include "$seen")")
+        for seen in $(folder_sees "$folder"); do
+            options+=("-I$(folder_include "$seen")")
         done
-        for header in "$(room_include "$room")"/dgraft/*.h; do
+        for header in "$(folder_include "$folder")"/dgraft/*.h; do
             alone "$PWD/$header" "${options[@]}"
         done
     done

@@ -3,14 +3,14 @@
 # each field's place, type and name. --write puts it there. replica.h stands alone, and has a number for its own structs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-source tests/checks/rooms.sh
+source tests/checks/folders.sh
 export LC_ALL=C
 options=(-std=c11 -D_POSIX_C_SOURCE=200809L)
-for room in "${ROOMS[@]}"; do options+=("-I$(room_include "$room")"); done
+for folder in "${FOLDERS[@]}"; do options+=("-I$(folder_include "$folder")"); done
 
 # Names of files, which clang gives to unions without a name, are no part of it.
-layouts=$(for room in "${ROOMS[@]}"; do
-    for file in "$(room_include "$room")"/dgraft/*.h; do echo "#include <dgraft/${file##*/}>"; done
+layouts=$(for folder in "${FOLDERS[@]}"; do
+    for file in "$(folder_include "$folder")"/dgraft/*.h; do echo "#include <dgraft/${file##*/}>"; done
 done | clang "${options[@]}" -fsyntax-only -Xclang -fdump-record-layouts-complete -x c - |
     awk '/^\*\*\*/ { ours = "" } / 0 \| (struct|union) dgraft_/ { ours = / dgraft_replica_/ ? "replica" : "node" } ours != "" && NF { print ours "\t" $0 }' |
     sed -E 's/ \((unnamed|anonymous)[^)]*\)//; s/_Bool/bool/')

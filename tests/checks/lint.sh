@@ -53,12 +53,12 @@ verdict() {
     if [ "$2" = "$3" ]; then status=1; else echo "$1 is version $2, not $3: this does not count"; fi
 }
 
-# Each room is read with the folders that it may see; uthash's macros and Criterion are not looked into.
-rooms=(-Icore/include -Iwire/record/include -Iwire/include -Istorage/include -Inode/include)
+# Each file is read with the folders that it may see; uthash's macros and Criterion are not looked into.
+public=(-Icore/include -Iwire/record/include -Iwire/include -Istorage/include -Inode/include)
 mapfile -t folders < <(dirname "${shipped[@]}" | sort -u | sed 's/^/-I/')
 cut -f 1 "$work/shipped" >"$work/names"
 cppcheck --quiet -j "$jobs" --enable=warning,performance,portability --std=c11 --inline-suppr -D_GNU_SOURCE \
-    --suppress=missingIncludeSystem --error-exitcode=1 "${rooms[@]}" "${folders[@]}" \
+    --suppress=missingIncludeSystem --error-exitcode=1 "${public[@]}" "${folders[@]}" \
     --file-list="$work/names" || verdict cppcheck "$(cppcheck --version)" 'Cppcheck 2.10'
 
 # Leaks are LeakSanitizer's: this analyzer takes what a function hands out through a pointer for lost.
@@ -70,7 +70,7 @@ echo "cppcheck and gcc -fanalyzer: $known files, $((SECONDS - begun)) s"
 
 # BUILD has no command for the fuzz targets, and for programs that scripts compile: they get every folder.
 includes=(--extra-arg=-D_GNU_SOURCE)
-for folder in "${rooms[@]}" "${folders[@]}" -Itests/unit/storage; do includes+=("--extra-arg=-I$PWD/${folder#-I}"); done
+for folder in "${public[@]}" "${folders[@]}" -Itests/unit/storage; do includes+=("--extra-arg=-I$PWD/${folder#-I}"); done
 
 case ${1:-} in
 --all) cat "$work/names" >"$work/chosen" ;;

@@ -48,7 +48,7 @@ expect refuse 'a header that needs another' $here/headers.sh "$work/needs.h"
 expect refuse 'a header that is not C++' $here/headers.sh "$work/only_c.h"
 expect refuse 'a header without a guard' $here/headers.sh "$work/once.h"
 
-expect pass 'the rooms as they are' $here/arrows.sh "$build"
+expect pass 'the folders as they are' $here/arrows.sh "$build"
 expect refuse 'a core that sees records' $here/arrows.sh "$build" -Iwire/record/include
 
 archive upwards <<<'void dgraft_sender_flush(void); void dgraft_e(void); void dgraft_e(void) { dgraft_sender_flush(); }'
@@ -107,11 +107,11 @@ expect refuse 'an include that climbs' $here/tree.sh "$work/climbs"
 expect refuse 'a link to nothing' $here/tree.sh "$work/link"
 expect refuse 'a broken script' $here/tree.sh "$work/script"
 expect refuse 'a script that cannot be executed' $here/tree.sh "$work/mode"
-expect refuse 'a folder that is no room' $here/tree.sh "$work/stray"
+expect refuse 'an unknown folder at the top' $here/tree.sh "$work/stray"
 expect refuse 'a message of the library with a command' $here/tree.sh "$work/command"
 
 mkdir "$work/layout"
-cp --parents $here/{layout,rooms}.sh {core,wire,wire/record,storage,node}/include/dgraft/*.h "$work/layout"
+cp --parents $here/{layout,folders}.sh {core,wire,wire/record,storage,node}/include/dgraft/*.h "$work/layout"
 expect pass 'the public structs as they are' "$work/layout/$here/layout.sh"
 sed -i 's/^struct dgraft_applied {$/&\n    uint64_t one_more;/' "$work/layout/node/include/dgraft/driver.h"
 expect refuse 'a struct with one more field' "$work/layout/$here/layout.sh"

@@ -19,11 +19,11 @@ mapfile -t texts < <(tracked '*.c' '*.h' '*.cmake' '*.sh' '*CMakeLists.txt' '*.l
 [ ${#sources[@]} -gt 0 ] || { echo 'no sources' && exit 1; }
 
 complain 'a name that two files have' < <(printf '%s\n' "${sources[@]##*/}" | grep -vx 'main\.c' | sort | uniq -d)
-complain 'a folder at the top that is no room' < <(tracked | sed -n 's,/.*,,p' | sort -u |
+complain 'an unknown folder at the top' < <(tracked | sed -n 's,/.*,,p' | sort -u |
     grep -vxE '\.[a-z]+|core|wire|storage|node|tools|tests|docs')
 complain 'longer than 800 lines' < <(awk 'FNR == 801 { print FILENAME }' "${texts[@]}")
 complain 'left for later' < <(grep -nE '\b(TODO|FIXME|XXX)\b' "${texts[@]}" | grep -v '^tests/checks/')
-complain 'an include that climbs out of its room' < <(grep -nE '^#include "\.\./' "${sources[@]}")
+complain 'an include that climbs out of its folder' < <(grep -nE '^#include "\.\./' "${sources[@]}")
 complain "a name that belongs to Debian's libraft" < <(grep -nE '\braft_[a-z]+\(|#include <raft' "${sources[@]}" |
     grep -v '^tools/compare/cowsql')
 # Programs that embed the library cannot follow such messages: dgraft_advice chooses the words.

@@ -1,4 +1,4 @@
-# Compares unreached.txt (first file) with what the run left unreached: "room/file.c: text", in sections that say why.
+# Compares unreached.txt (first file) with what the run left unreached: "folder/file.c: text", in sections that say why.
 # A "~ " before it: some runs reach it.
 FNR == NR {
     if ($0 ~ /^#/ || $0 == "") next

@@ -12,11 +12,11 @@ function add(of) {
 }
 {
     if (!($3 in lines)) names[++count] = $3
-    room = $3
-    sub(/\/.*/, "/", room)
+    folder = $3
+    sub(/\/.*/, "/", folder)
     add($3)
-    add(room)
-    if ($1 == "broken") { broken[room] += $5; broken_missed[room] += $6 }
+    add(folder)
+    if ($1 == "broken") { broken[folder] += $5; broken_missed[folder] += $6 }
     else if ($6 > 0) list[++listed] = sprintf("%s:%d: %d of %d: %s", $3, $4, $6, $5, $7)
 }
 END {

@@ -62,7 +62,7 @@ case_a_client_is_behind_a_tunnel() {
 }
 
 # With the other transports nodes name the election timeout, too, that a long way takes.
-case_other_carriers_on_a_slow_network() {
+case_other_transports_on_a_slow_network() {
     local n transport ways=()
     own_names
     mount -t tmpfs tmpfs /run
@@ -90,7 +90,7 @@ case_other_carriers_on_a_slow_network() {
 
 # With the other transports, too, a node starts although the name of another member leads nowhere, and that member is
 # found when its name has an address again.
-case_other_carriers_find_names() {
+case_other_transports_find_names() {
     local n
     own_names '127.83.0.1 alpha' '127.83.0.2 beta' '127.83.0.3 gamma'
     for n in 1 2 3; do

@@ -4,16 +4,16 @@
 # The archives carry no flags of ours: warnings are the objects' own affair, and sanitizers stay in the build tree.
 include(CMakePackageConfigHelpers)
 
-set(rooms core)
+set(components core)
 set(sets dgraftCoreTargets)
 set(pcs libdgraft_core)
 if(NOT DGRAFT_CORE_ONLY)
-    list(APPEND rooms wire/record wire storage node)
+    list(APPEND components wire/record wire storage node)
     list(APPEND sets dgraftTargets)
     list(APPEND pcs libdgraft)
 endif()
-foreach(room IN LISTS rooms)
-    install(DIRECTORY "${PROJECT_SOURCE_DIR}/${room}/include/dgraft" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
+foreach(component IN LISTS components)
+    install(DIRECTORY "${PROJECT_SOURCE_DIR}/${component}/include/dgraft" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
             FILES_MATCHING PATTERN "*.h")
 endforeach()
 

@@ -1,9 +1,11 @@
-# dgraft_room(NAME SOURCES ... SEES rooms... LINKS libraries... INCLUDE dir): one room of the house.
+# dgraft_component(NAME SOURCES ... SEES components... LINKS libraries... INCLUDE dir): one part of the library, such as
+# core or wire.
 #
-# A room is a set of objects (they go into libdgraft.a), a static library dgraft_NAME for whoever wants the room alone,
-# and the alias dgraft::NAME. It sees its own headers and those of the rooms named, so that a wrong include does not
-# compile. DGRAFT_NAME_FOLDERS lists its folders, for tests that look inside. With SHARED folders..., its files find only
-# the headers of those folders, of their own, and of those that dgraft_folder_sees names.
+# A component is a set of objects (they go into libdgraft.a), a static library dgraft_NAME for whoever wants the
+# component alone, and the alias dgraft::NAME. It sees its own headers and those of the components named, so that a
+# wrong include does not compile. DGRAFT_NAME_FOLDERS lists its folders, for tests that look inside. With SHARED
+# folders..., its files find only the headers of those folders, of their own, and of those that dgraft_folder_sees
+# names.
 set(DGRAFT_WARNINGS
     -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wcast-align -Wcast-qual -Wstrict-prototypes
     -Wmissing-prototypes -Wundef -Wvla -Wformat=2 -Wswitch-enum -Wimplicit-fallthrough -Wnull-dereference)
@@ -28,30 +30,30 @@ function(dgraft_compile_options target)
     endif()
 endfunction()
 
-function(dgraft_room name)
-    cmake_parse_arguments(ROOM "" "INCLUDE" "SOURCES;SEES;LINKS;SHARED" ${ARGN})
+function(dgraft_component name)
+    cmake_parse_arguments(COMPONENT "" "INCLUDE" "SOURCES;SEES;LINKS;SHARED" ${ARGN})
     set(objects dgraft_${name}_objects)
-    add_library(${objects} OBJECT ${ROOM_SOURCES})
+    add_library(${objects} OBJECT ${COMPONENT_SOURCES})
     dgraft_compile_options(${objects})
     # A shared library that links the archive does not export its functions, unless dgraft is built to be exported.
     if(NOT CMAKE_C_VISIBILITY_PRESET)
         set_target_properties(${objects} PROPERTIES C_VISIBILITY_PRESET hidden)
     endif()
     set(folders "${CMAKE_CURRENT_SOURCE_DIR}")
-    foreach(source IN LISTS ROOM_SOURCES)
+    foreach(source IN LISTS COMPONENT_SOURCES)
         cmake_path(GET source PARENT_PATH folder)
         list(APPEND folders "${CMAKE_CURRENT_SOURCE_DIR}/${folder}")
     endforeach()
     list(TRANSFORM folders REPLACE "/$" "")
     list(REMOVE_DUPLICATES folders)
     string(TOUPPER ${name} upper)
-    set(DGRAFT_${upper}_FOLDERS ${folders} CACHE INTERNAL "folders of the room ${name}")
-    if(ROOM_SHARED)
-        list(TRANSFORM ROOM_SHARED PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/" OUTPUT_VARIABLE folders)
+    set(DGRAFT_${upper}_FOLDERS ${folders} CACHE INTERNAL "folders of the component ${name}")
+    if(COMPONENT_SHARED)
+        list(TRANSFORM COMPONENT_SHARED PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/" OUTPUT_VARIABLE folders)
     endif()
     target_include_directories(${objects} PRIVATE ${folders}
-                               PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/${ROOM_INCLUDE}")
-    foreach(seen IN LISTS ROOM_SEES)
+                               PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/${COMPONENT_INCLUDE}")
+    foreach(seen IN LISTS COMPONENT_SEES)
         target_include_directories(${objects} PUBLIC
             $<TARGET_PROPERTY:dgraft_${seen}_objects,INTERFACE_INCLUDE_DIRECTORIES>)
     endforeach()
@@ -62,10 +64,10 @@ function(dgraft_room name)
     set_target_properties(dgraft_${name} PROPERTIES LINKER_LANGUAGE C)
     target_include_directories(dgraft_${name} INTERFACE
         $<BUILD_INTERFACE:$<TARGET_PROPERTY:${objects},INTERFACE_INCLUDE_DIRECTORIES>>)
-    foreach(seen IN LISTS ROOM_SEES)
+    foreach(seen IN LISTS COMPONENT_SEES)
         target_link_libraries(dgraft_${name} PUBLIC dgraft_${seen})
     endforeach()
-    foreach(link IN LISTS ROOM_LINKS)
+    foreach(link IN LISTS COMPONENT_LINKS)
         target_link_libraries(${objects} PRIVATE ${link})
         target_link_libraries(dgraft_${name} PUBLIC ${link})
     endforeach()
@@ -75,18 +77,19 @@ function(dgraft_room name)
     add_library(dgraft::${name} ALIAS dgraft_${name})
 endfunction()
 
-# dgraft_folder_sees(ROOM FOLDER OTHERS...): lets the sources in one folder of a room find the headers in others.
-function(dgraft_folder_sees room folder)
-    get_target_property(sources dgraft_${room}_objects SOURCES)
+# dgraft_folder_sees(COMPONENT FOLDER OTHERS...): lets the sources in one folder of a component find the headers in
+# others.
+function(dgraft_folder_sees component folder)
+    get_target_property(sources dgraft_${component}_objects SOURCES)
     list(FILTER sources INCLUDE REGEX "^${folder}/[^/]+$")
     list(TRANSFORM ARGN PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
     set_property(SOURCE ${sources} APPEND PROPERTY INCLUDE_DIRECTORIES ${ARGN})
 endfunction()
 
-# dgraft_optimize(ROOM): for a room that runs through many small functions for each command. Inlining more of them, and
-# copying fields one by one instead of in vectors, saves the core 8 % of its instructions (`raftctl bench --core`).
-# The other rooms gain up to a tenth, and nothing under some loads.
-function(dgraft_optimize room)
-    target_compile_options(dgraft_${room}_objects PRIVATE
+# dgraft_optimize(COMPONENT): for a component that runs through many small functions for each command. Inlining more of
+# them, and copying fields one by one instead of in vectors, saves the core 8 % of its instructions (`raftctl bench
+# --core`). The other components gain up to a tenth, and nothing under some loads.
+function(dgraft_optimize component)
+    target_compile_options(dgraft_${component}_objects PRIVATE
         $<$<AND:$<C_COMPILER_ID:GNU,Clang>,$<NOT:$<CONFIG:Debug>>>:-O3;-fno-tree-slp-vectorize>)
 endfunction()
