@@ -388,8 +388,8 @@ Test(status_verdict, a_node_that_lacks_entries_is_not_well)
 #define RECOVERS(id, term, leader)                                                                                     \
     "{\"node\":" #id ",\"role\":\"FOLLOWER\",\"term\":" #term ",\"leader\":" #leader ",\"recovering\":true," MEMBERS "}"
 #define RECOVERING(id)                                                                                                 \
-    "; node " #id " is recovering: it forgot what it had promised, and counts for nothing until the leader has taken " \
-    "it up again, which it does by itself; check the disk of node " #id
+    "; node " #id " is recovering: it forgot what it had promised, and counts for nothing until the leader has added " \
+    "it again, which it does by itself; check the disk of node " #id
 
 Test(status_verdict, a_node_that_forgot_is_recovering)
 {
