@@ -1,7 +1,7 @@
 /* The thread that prepares segments, so that neither a turn nor a write must wait for zeros to be written. It prepares
  * the next segment at once, and the pool only while the node is quiet, because these writes compete with the log's
- * syncs. It also does the work on snapshot files. Owner and deputy never do this themselves: a disk that stalls would
- * keep them from sending heartbeats. */
+ * syncs. It also does the work on snapshot files. The loop and standby threads never do this themselves: a disk that
+ * stalls would keep them from sending heartbeats. */
 #ifndef DGRAFT_NODE_BACKGROUND_THREAD_H
 #define DGRAFT_NODE_BACKGROUND_THREAD_H
 
@@ -18,7 +18,7 @@ struct background_thread {
     pthread_cond_t wanted;
     atomic_bool woken; /* set with the lock held */
     atomic_bool stopping;
-    void (*worked)(void *context); /* some work on snapshot files is done: the owner should run a turn */
+    void (*worked)(void *context); /* some work on snapshot files is done: the loop thread should run a turn */
     void *worked_context;
 };
 

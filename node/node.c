@@ -58,8 +58,8 @@ static void log_repairs(const struct dgraft_node_options *options, const struct 
     }
 }
 
-/* Opens the directory. If the node's promises were lost, the store continues with a new identity. If this is the only
- * voter, no other node knows what is missing: then the directory is refused, and nothing is changed. */
+/* Opens the directory. If the node's promises were lost, it continues with a new disk id. If this is the only voter, no
+ * other node knows what is missing: then the directory is refused, and nothing is changed. */
 static enum dgraft_status open_directory(const struct dgraft_node_options *options, struct dgraft_storage **storage,
                                          struct dgraft_why *why)
 {
@@ -94,7 +94,7 @@ static enum dgraft_status open_directory(const struct dgraft_node_options *optio
                           "NEWDIR --from DIR --accept-loss`"));
         return status;
     }
-    /* Without random numbers there is no new identity, and such a store is refused. */
+    /* Without random numbers there is no new disk id, and such a directory is refused. */
     const ssize_t drawn = getrandom(&defaults.successor, sizeof defaults.successor, 0);
     (void)drawn;
     return dgraft_storage_open(files(options), options->directory, &defaults, storage, why);
@@ -260,7 +260,7 @@ static enum dgraft_status open_transports(struct node_loop *loop, const struct d
                               listen);
     }
     if (options->carrier != DGRAFT_CARRIER_UDP && options->multicast != NULL) {
-        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "a multicast group is for the udp carrier");
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "a multicast group is for the udp transport");
     }
     if (options->carrier == DGRAFT_CARRIER_UDP) {
         udp.multicast = options->multicast;

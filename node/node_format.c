@@ -1,5 +1,5 @@
-/* Makes the directory of a founder, whose log begins with the list of members, the same in all founders' logs; or of a
- * node that joins later, whose log is empty, so that the leader fills it. */
+/* Makes the directory of an initial member, whose log begins with the list of members, the same in each of their logs;
+ * or of a node that joins later, whose log is empty, so that the leader fills it. */
 #include "node_format.h"
 
 #include <stdio.h>
@@ -27,7 +27,7 @@ static enum dgraft_status check_name(const char *cluster, struct dgraft_why *why
 static enum dgraft_status draw_disk_id(uint64_t *disk_id, struct dgraft_why *why)
 {
     if (getrandom(disk_id, sizeof *disk_id, 0) != (ssize_t)sizeof *disk_id) {
-        return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the system has no randomness to name this store with");
+        return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the system has no randomness to draw a disk id from");
     }
     *disk_id |= 1; /* 0 means unknown */
     return DGRAFT_OK;

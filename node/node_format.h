@@ -1,4 +1,4 @@
-/* The part of making a directory that all founders have in common. */
+/* The part of making a directory that all initial members have in common. */
 #ifndef DGRAFT_NODE_FORMAT_H
 #define DGRAFT_NODE_FORMAT_H
 

@@ -14,17 +14,18 @@
 
 #define NS_PER_S UINT64_C(1000000000)
 
-/* How long an owner's sync may last before the deputy takes over. The deputy notices after one to two times this. */
+/* How long the loop thread's sync may last before the standby thread takes over. The standby thread notices after one
+ * to two times this. */
 #define STANDBY_TIMEOUT_NS UINT64_C(4000000)
 
-/* How many checks without a new sync the deputy makes before it sleeps without a limit. */
+/* How many checks without a new sync the standby thread makes before it sleeps without a limit. */
 #define STANDBY_IDLE_LOOKS 50u
 
 /* How often the flight record is written. The recorder has enough memory for the events in between. */
 #define RECORD_EVERY_NS UINT64_C(50000000)
 
-/* How long an owner polls for work before it sleeps, at least: two round trips over loopback. An idle one, which only
- * wakes for heartbeats, spends some thousandths of its time like that. */
+/* How long the loop thread polls for work before it sleeps, at least: two round trips over loopback. An idle one, which
+ * only wakes for heartbeats, spends some thousandths of its time like that. */
 #define LOOK_NS UINT64_C(30000)
 
 /* How long a thread may be without the processor after it yielded, and how long it does not yield again. */
@@ -105,7 +106,8 @@ static void yield(void)
 }
 
 /* An answer often wakes a thread that proposes once more, and then waits for the next answer. If that thread takes the
- * owner's processor each time, the answers take much longer. If it yields, it finds many of them when it goes on. */
+ * loop thread's processor each time, the answers take much longer. If it yields, it finds many of them when it goes
+ * on. */
 void dgraft_loop_proposed(struct node_loop *loop)
 {
     dgraft_loop_wake(loop);
@@ -134,8 +136,8 @@ static bool look(struct pollfd *files, nfds_t count, dgraft_time_ns until)
     return false;
 }
 
-/* Polls for a peer's datagram. A write waits meanwhile, so on a machine that is too busy for that, it is not tried again
- * for a hundred times as long as it took. */
+/* Polls for a peer's datagram. A write waits meanwhile, so on a machine that is too busy for that, it is not tried
+ * again for a hundred times as long as it took. */
 static bool await_peers(void *context, dgraft_time_ns until)
 {
     static _Thread_local dgraft_time_ns not_before_ns;
@@ -150,7 +152,7 @@ static bool await_peers(void *context, dgraft_time_ns until)
     return arrived;
 }
 
-/* Waits for work. Sleeping and waking cost more than many waits last, so the owner polls for a while first. */
+/* Waits for work. Sleeping and waking cost more than many waits last, so the loop thread polls for a while first. */
 static void wait_for_work(struct pollfd *files, nfds_t count, dgraft_time_ns busy_until, dgraft_time_ns until)
 {
     const dgraft_time_ns least = dgraft_loop_now_ns() + LOOK_NS;
@@ -183,7 +185,7 @@ static void sleep_until(struct node_loop *loop, dgraft_time_ns busy_until, dgraf
     }
 }
 
-/* Makes sure that the deputy watches this thread's syncs. */
+/* Makes sure that the standby thread watches this thread's syncs. */
 static void be_watched(struct node_loop *loop)
 {
     if (atomic_load(&loop->dozing)) {
@@ -202,7 +204,7 @@ static void perform(struct node_loop *loop)
     }
 }
 
-/* Syncs on the owner's own thread. Returns whether it still owns the loop afterwards. */
+/* Syncs on the loop thread itself. Returns whether it still owns the loop afterwards. */
 static bool sync_here(struct node_loop *loop, uint32_t self)
 {
     atomic_fetch_add(&loop->sync_count, 1);
@@ -217,8 +219,8 @@ static bool sync_here(struct node_loop *loop, uint32_t self)
     return false;
 }
 
-/* Called before the state machine applies commands on this thread. If that takes long, the deputy takes over the loop,
- * as if the owner were syncing. */
+/* Called before the state machine applies commands on this thread. If that takes long, the standby thread takes over
+ * the loop, as if the loop thread were syncing. */
 static void leave(void *context)
 {
     struct node_loop *loop = context;
@@ -270,7 +272,7 @@ void dgraft_loop_hurry_keys(struct node_loop *loop)
     }
 }
 
-/* Runs one turn of the owner, then its sync or its sleep. */
+/* Runs one turn of the loop thread, then its sync or its sleep. */
 static void run_loop(struct node_loop *loop, uint32_t self)
 {
     (void)pthread_mutex_lock(&loop->turn);
@@ -284,7 +286,8 @@ static void run_loop(struct node_loop *loop, uint32_t self)
     }
     dgraft_driver_turn(loop->driver, now_ns, dgraft_loop_wall_clock_ns());
     if (atomic_load(&loop->role) != OWNS(self)) {
-        /* The state machine took long, and the deputy owns the loop: it must continue what this turn left. */
+        /* The state machine took long, and the standby thread has taken over the loop: it must continue what this turn
+         * left. */
         (void)pthread_mutex_unlock(&loop->turn);
         dgraft_loop_wake(loop);
         return;
@@ -315,9 +318,9 @@ static void wait_for(pthread_cond_t *wanted, pthread_mutex_t *lock, uint64_t dur
     (void)pthread_cond_timedwait(wanted, lock, &until);
 }
 
-/* Sleeps until it is time to check the owner again. If a deputy has seen no sync for long, it sleeps without a limit.
- * The owner stores its role before it checks whether the deputy dozes, and the deputy stores that it dozes before it
- * checks the role. So at least one of them notices the other. */
+/* Sleeps until it is time to check the loop thread again. If the standby thread has seen no sync for long, it sleeps
+ * without a limit. The loop thread stores its role before it checks whether the standby thread dozes, and the standby
+ * thread stores that it dozes before it checks the role. So at least one of them notices the other. */
 static void wait_as_standby(struct node_loop *loop, bool doze, uint32_t idle_role)
 {
     atomic_store(&loop->dozing, doze);
@@ -329,7 +332,7 @@ static void wait_as_standby(struct node_loop *loop, bool doze, uint32_t idle_rol
     atomic_store(&loop->dozing, false);
 }
 
-/* Waits until there is no other deputy. */
+/* Waits until there is no other standby thread. */
 static void become_standby(struct node_loop *loop)
 {
     while (loop->has_standby && !atomic_load(&loop->stopping)) {
@@ -338,13 +341,14 @@ static void become_standby(struct node_loop *loop)
     loop->has_standby = true;
 }
 
-/* Watches the owner until it syncs for too long. Returns when this thread owns the loop, or all threads must end. */
+/* Watches the loop thread until it syncs for too long. Returns when this thread owns the loop, or all threads must
+ * end. */
 static void stand_by(struct node_loop *loop, uint32_t self)
 {
     uint32_t idle_looks = 0;
     (void)pthread_mutex_lock(&loop->standby_lock);
     become_standby(loop);
-    const uint32_t other = atomic_load(&loop->role) / 2; /* only the deputy can change this */
+    const uint32_t other = atomic_load(&loop->role) / 2; /* only the standby thread can change this */
     uint64_t seen = atomic_load(&loop->sync_count);
     while (!atomic_load(&loop->stopping)) {
         bool doze = idle_looks >= STANDBY_IDLE_LOOKS;
@@ -462,7 +466,7 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
         dgraft_background_stop(&loop->background);
         return DGRAFT_STATUS_NO_MEMORY;
     }
-    for (uint32_t count = 0; count < LOOP_THREADS; count++) { /* the owner last */
+    for (uint32_t count = 0; count < LOOP_THREADS; count++) { /* the loop thread last */
         struct loop_thread *thread = &loop->threads[LOOP_THREADS - 1 - count];
         *thread = (struct loop_thread){.loop = loop, .number = LOOP_THREADS - 1 - count};
         if (pthread_create(&thread->id, NULL, run, thread) != 0) {

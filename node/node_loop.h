@@ -1,19 +1,20 @@
-/* A node has three threads that can run the driver's loop. One of them is the owner, another its deputy, and only one
- * sync runs at a time. (A fourth thread prepares segments: background_thread.h; a fifth writes the flight record, if there is
- * one.)
+/* A node has three threads that can run the driver's loop. One of them is the loop thread, another the standby thread,
+ * and only one sync runs at a time. (A fourth thread prepares segments: background_thread.h; a fifth writes the flight
+ * record, if there is one.)
  *
- *   owner:  turn (receive, step, send) --- something to write: sync --------+--- next turn
+ *   loop:   turn (receive, step, send) --- something to write: sync --------+--- next turn
  *                                      \-- nothing: sleep until there is ---/
  *
  * Everything that arrives during a sync becomes one batch afterwards: passing writes to another thread would cost more
- * than this wait. The deputy watches the owner's syncs, and its calls of the state machine. If one lasts longer than
- * STANDBY_TIMEOUT_NS, the deputy takes over the loop, so that heartbeats are sent while a disk stalls or a database
- * works. The third thread, which slept until then, becomes the new deputy, and the old owner sleeps when it returns.
- * Three threads suffice: one may be syncing and one may be in the state machine, as when both use the same disk, and
- * the driver never does more than one of each. The roles change by one compare-and-swap of `role`:
+ * than this wait. The standby thread watches the loop thread's syncs, and its calls of the state machine. If one lasts
+ * longer than STANDBY_TIMEOUT_NS, the standby thread takes over the loop, so that heartbeats are sent while a disk
+ * stalls or a database works. The third thread, which slept until then, becomes the new standby thread, and the old
+ * loop thread sleeps when it returns. Three threads suffice: one may be syncing and one may be in the state machine, as
+ * when both use the same disk, and the driver never does more than one of each. The roles change by one
+ * compare-and-swap of `role`:
  *
- *   OWNS(i) --- owner i begins a sync ---> SYNCS(i) --- i is back in time -----------> OWNS(i)
- *                                             \-------- deputy j loses patience -----> OWNS(j) */
+ *   OWNS(i) --- thread i begins a sync --> SYNCS(i) --- i is back in time -----------> OWNS(i)
+ *                                             \-------- standby j times out ---------> OWNS(j) */
 #ifndef DGRAFT_NODE_LOOP_H
 #define DGRAFT_NODE_LOOP_H
 
@@ -49,18 +50,18 @@ struct node_loop {
     uint64_t cluster;              /* the cluster's number */
 
     atomic_bool stopping;
-    atomic_bool asleep; /* the owner is in ppoll, or about to be: the first thread with new work clears this, and
+    atomic_bool asleep; /* the loop thread is in ppoll, or about to be: the first thread with new work clears this, and
                            wakes it */
     struct loop_thread threads[LOOP_THREADS];
 
     _Atomic uint32_t role;       /* which thread owns the loop, and whether it is syncing */
-    _Atomic uint64_t sync_count; /* grows with every sync of an owner, so that the deputy can tell a long one from the
-                                    next */
+    _Atomic uint64_t sync_count; /* grows with every sync of a loop thread, so that the standby thread can tell a long
+                                    one from the next */
     pthread_mutex_t standby_lock;
     pthread_cond_t standby_wanted;
-    atomic_bool dozing;            /* the deputy sleeps without a limit */
-    bool has_standby;              /* protected by deputy_lock */
-    pthread_cond_t standby_leaves; /* it has taken over the loop: the next thread is the deputy */
+    atomic_bool dozing;            /* the standby thread sleeps without a limit */
+    bool has_standby;              /* protected by standby_lock */
+    pthread_cond_t standby_leaves; /* it has taken over the loop: the next thread is the standby thread */
 
     _Atomic uint64_t writes; /* number of writes, by any thread */
     struct background_thread background;
@@ -68,7 +69,7 @@ struct node_loop {
     /* For the thread that writes the flight record, if there is one. */
     bool records;
     pthread_t recorder;
-    pthread_cond_t recorder_ends; /* protected by deputy_lock */
+    pthread_cond_t recorder_ends; /* protected by standby_lock */
 
     struct node_loop *next_open; /* this and the next field belong to forks.c */
     bool in_child;               /* this process is a child of the one that opened the node */
@@ -98,10 +99,11 @@ void dgraft_loop_status(struct node_loop *loop, struct dgraft_driver_status *sta
 /* Makes the loop use new keys at once, unless a turn is under way: then the next one does. */
 void dgraft_loop_hurry_keys(struct node_loop *loop);
 
-/* Makes the owner handle queued requests. */
+/* Makes the loop thread handle queued requests. */
 void dgraft_loop_wake(struct node_loop *loop);
 
-/* Called by a thread that has proposed: wakes the owner, and yields the processor if that is giving many answers. */
+/* Called by a thread that has proposed: wakes the loop thread, and yields the processor if that is giving many
+ * answers. */
 void dgraft_loop_proposed(struct node_loop *loop);
 
 dgraft_time_ns dgraft_loop_now_ns(void);

@@ -1,4 +1,4 @@
-/* Makes the directory of a new cluster's founder from a saved state (restore.h). */
+/* Makes the directory of an initial member of a new cluster from a saved state (restore.h). */
 #include <dgraft/restore.h>
 
 #include "last_load.h"
@@ -19,7 +19,7 @@
 #define PATH_BYTES  4096u
 #define NAME_BYTES  256u
 
-/* The position after the founders' first entry, from which the log continues like that of any new cluster. */
+/* The position after the initial membership, from which the log continues like that of any new cluster. */
 static const struct dgraft_position beginning = {1, 1};
 
 /* Makes the state machine write the next piece. Returns false if it fails. */
@@ -137,7 +137,7 @@ static int pick_file(void *context, const char *name)
     return 1;
 }
 
-/* The same, only for names that a store gives to its files. */
+/* The same, only for names that the storage gives to its files. */
 static int pick_stored(void *context, const char *name)
 {
     static const char *const begins[] = {"log-", "snapshot-", "spare", DGRAFT_PROGRAM_FILE, DGRAFT_ORIGIN_FILE};
@@ -177,7 +177,8 @@ static void remove_made(const char *directory)
     (void)rmdir(directory);
 }
 
-/* Moves the files to their final place. `lock` is moved first, and `state` last: without it a directory is not valid. */
+/* Moves the files to their final place. `lock` is moved first, and `state` last: without it a directory is not
+ * valid. */
 static enum dgraft_status appear(const char *partial, const char *directory, struct dgraft_why *why)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
@@ -292,7 +293,7 @@ static enum dgraft_status write_marks(const struct dgraft_restore *what, const c
     return status;
 }
 
-/* Makes the founder's files in `partial`, and moves them when they are complete. */
+/* Makes the initial member's files in `partial`, and moves them when they are complete. */
 static enum dgraft_status make_initial_member(const struct dgraft_restore *what, const char *partial, bool made,
                                               struct dgraft_why *why)
 {

@@ -10,8 +10,8 @@ struct frame_sent {
     dgraft_node_set taken; /* the receivers in `to`, except those for which fragments could not be queued */
 };
 
-/* `key` identifies the frame, so that its fragments are not queued again while they are under way. A frame that cannot be
- * sent counts as lost. */
+/* `key` identifies the frame, so that its fragments are not queued again while they are under way. A frame that cannot
+ * be sent counts as lost. */
 struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct dgraft_fragments *fragments,
                                     dgraft_time_ns now_ns, const struct dgraft_outgoing *frame, uint64_t key);
 

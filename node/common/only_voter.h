@@ -26,7 +26,7 @@ bool dgraft_votes_alone(const struct dgraft_inspect_summary *summary, const stru
 DGRAFT_MUST_USE enum dgraft_status dgraft_only_voter(struct dgraft_fs *fs, const char *directory, bool *only_voter,
                                                      bool *alone, struct dgraft_why *why);
 
-/* Returns whether a membership in a store's log can refer to this store. While the log of a joining node, or of a
+/* Returns whether a membership in a directory's log can refer to this disk. While the log of a joining node, or of a
  * replaced disk, is being filled, its memberships are old ones, in which the node's id referred to an earlier disk. */
 static inline bool dgraft_found_means(const struct dgraft_found *found, const struct dgraft_membership *membership)
 {

@@ -139,7 +139,7 @@ static void carry_out(struct dgraft_driver *driver, const struct dgraft_action *
         dgraft_applier_take_apply(&driver->applier, &action->u.apply);
         break;
     case DGRAFT_ACTION_ACCEPTED:
-        /* The WRITE in the same step has framed them. */
+        /* The WRITE in the same step has encoded them. */
         break;
     case DGRAFT_ACTION_OUTCOME:
         dgraft_requests_take_outcome(&driver->requests, &action->u.outcome);

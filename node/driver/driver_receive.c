@@ -25,7 +25,7 @@ static void refuse_frame(struct dgraft_driver *driver, enum dgraft_refusal refus
     driver->counts.refused_last = *source;
 }
 
-/* Returns whether an append contradicts the log: the entries after the conflict will then leave the window. */
+/* Returns whether an append contradicts the log: the entries after the conflict will then leave the log cache. */
 static bool overwrites(const struct dgraft_driver *driver, const struct dgraft_append *append)
 {
     for (uint32_t i = 0; i < append->count; i++) {
@@ -37,8 +37,8 @@ static bool overwrites(const struct dgraft_driver *driver, const struct dgraft_a
     return false;
 }
 
-/* Returns whether the window has room for an append. Records stay in memory until they are durable, so an append that
- * does not fit is dropped, and sent again later. An append that overwrites entries is accepted, because it frees
+/* Returns whether the log cache has space for an append. Records stay in memory until they are durable, so an append
+ * that does not fit is dropped, and sent again later. An append that overwrites entries is accepted, because it frees
  * memory and slots. Otherwise a deposed leader would keep its own uncommitted proposals for ever. */
 static bool reserve_slots(struct dgraft_driver *driver, const struct dgraft_append *append)
 {
@@ -49,8 +49,8 @@ static bool reserve_slots(struct dgraft_driver *driver, const struct dgraft_appe
 }
 
 /* Removes the entries from an append, but keeps the rest: it shows that the leader lives, and how much before the
- * entries is committed. Applying that frees memory. Otherwise a deposed leader whose window is full of its own
- * proposals would never learn that they were committed, and the window would stay full. */
+ * entries is committed. Applying that frees memory. Otherwise a deposed leader whose log cache is full of its own
+ * proposals would never learn that they were committed, and the cache would stay full. */
 static void leave_entries(struct dgraft_append *append)
 {
     append->entries = NULL;
@@ -154,7 +154,7 @@ static void take_frame(struct dgraft_driver *driver, const struct endpoint *endp
     }
 }
 
-/* Makes room for the descriptors of all records that this many bytes can hold. */
+/* Allocates space for the descriptors of all records that this many bytes can hold. */
 static bool reserve_entries(struct dgraft_driver *driver, size_t bytes)
 {
     const size_t wanted = bytes / DGRAFT_RECORD_HEADER_BYTES;

@@ -1,14 +1,14 @@
-/* Opens the store again: after damage, after the state machine has lost its state, or when a full disk has room again.
- * The only member of a cluster first makes a snapshot that replaces the damaged entries. The lines that report success
- * are warnings, too: a log that has only warnings and errors would otherwise end with the fault. */
+/* Opens the storage again: after damage, after the state machine has lost its state, or when a full disk has free space
+ * again. The only member of a cluster first makes a snapshot that replaces the damaged entries. The lines that report
+ * success are warnings, too: a log that has only warnings and errors would otherwise end with the fault. */
 #include "driver_top.h"
 #include "only_voter.h"
 
 #include <stdio.h>
 
-/* How often a store may report damage when it is read, and have none when it is opened, before it counts as unreliable;
- * and how often it may be opened again for any reason. A wrong bit now and then does not mean that the disk is bad, so
- * counting begins again after a quiet minute. */
+/* How often the storage may report damage when it is read, and have none when it is opened, before it counts as
+ * unreliable; and how often it may be opened again for any reason. A wrong bit now and then does not mean that the disk
+ * is bad, so counting begins again after a quiet minute. */
 #define REOPENED_FOR_NOTHING_MAX 3u
 #define REOPENED_MAX             32u
 
@@ -62,7 +62,7 @@ static void reset_modules(struct dgraft_driver *driver)
     dgraft_base_reset(&driver->base);
 }
 
-/* Opens the store again and restarts the core. The state machine keeps what it has applied, unless it has lost that.
+/* Opens the storage again and restarts the core. The state machine keeps what it has applied, unless it has lost that.
  * Nothing may be under way. Everything unanswered is answered or forgotten. */
 static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct dgraft_why *why)
 {
@@ -102,15 +102,15 @@ static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft
 static const char *distrusted(const struct dgraft_driver *driver)
 {
     if (driver->reopening.for_nothing > REOPENED_FOR_NOTHING_MAX) {
-        return "the store reports damage when it is read, and none when it is opened, again and again: its disk, or "
+        return "the storage reports damage when it is read, and none when it is opened, again and again: its disk, or "
                "this machine's memory, fails";
     }
     return driver->reopening.in_a_row > REOPENED_MAX
-               ? "the store is damaged again as soon as it is mended: its disk, or this machine's memory, fails"
+               ? "the storage is damaged again as soon as it is repaired: its disk, or this machine's memory, fails"
                : NULL;
 }
 
-/* Opens the store again, and reports the result. */
+/* Opens the storage again, and reports the result. */
 static void look_through(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};

@@ -1,4 +1,4 @@
-/* Starts the core with the contents of the store, when the node starts and each time the store was opened again. */
+/* Starts the core with the contents of the storage, when the node starts and each time the storage was opened again. */
 #include "driver_top.h"
 #include "only_voter.h"
 
@@ -12,8 +12,8 @@ static bool log_was_replaced(const struct dgraft_driver *driver, const struct dg
            dgraft_core_term_at(driver->core, index) != found->snapshot.position.term;
 }
 
-/* Checks what a store still has after it was opened again. *known is the last entry that was committed and durable here
- * before (0 at a start). Entries that were only known to be committed may not have replaced the old ones yet.
+/* Checks what the storage still has after it was opened again. *known is the last entry that was committed and durable
+ * here before (0 at a start). Entries that were only known to be committed may not have replaced the old ones yet.
  * Acknowledged entries may be missing if a leader has made the core truncate them since. */
 static enum dgraft_status keep_known(const struct dgraft_driver *driver, const struct dgraft_found *found,
                                      dgraft_index *known, struct dgraft_why *why)
@@ -59,7 +59,7 @@ static void log_damage(struct dgraft_driver *driver, const struct dgraft_found *
     }
 }
 
-/* Logs that the store has forgotten its promises, as long as no leader has accepted it again. Returns DAMAGED if none
+/* Logs that the disk has forgotten its promises, as long as no leader has accepted it again. Returns DAMAGED if none
  * can, because there is no other voter. */
 static enum dgraft_status report_forgotten(struct dgraft_driver *driver, const struct dgraft_found *found,
                                            const struct dgraft_membership *membership, struct dgraft_why *why)
@@ -90,7 +90,7 @@ static enum dgraft_status report_forgotten(struct dgraft_driver *driver, const s
     }
     dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR,
                     "this node has forgotten what it had promised, and counts for nothing until the leader accepts "
-                    "its new store %016llx, as a learner first. No action is needed except to check the disk. If no "
+                    "its new disk id %016llx, as a learner first. No action is needed except to check the disk. If no "
                     "leader can be elected, start the other voters",
                     (unsigned long long)found->identity.store);
     return DGRAFT_OK;

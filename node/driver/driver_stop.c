@@ -2,18 +2,18 @@
  *
  *   takes part --a write fails--> poisoned, for good
  *       |   ^
- *       |   +------------------- the store is opened again: START, with what is applied kept
+ *       |   +------------------- the storage is opened again: START, with what is applied kept
  *       |                                          ^
- *       +--a write finds no room--> ran full ------+ once a second, when there is room
+ *       +--a write finds no space--> ran full -----+ once a second, when there is space
  *
- * A write that found no room may have succeeded partly. Its proposals are answered UNKNOWN, and the node continues with
- * what is on the disk, as after a crash. Other nodes may have the entries. */
+ * A write that found no space may have succeeded partly. Its proposals are answered UNKNOWN, and the node continues
+ * with what is on the disk, as after a crash. Other nodes may have the entries. */
 #include "driver_top.h"
 
 #include <dgraft/advice.h>
 #include <string.h>
 
-#define CAUSE_BYTES_MAX 350u /* leaves room for DGRAFT_ADVICE_LAST_COPY */
+#define CAUSE_BYTES_MAX 350u /* leaves space for DGRAFT_ADVICE_LAST_COPY */
 
 /* Stops if somebody deleted the directory: everything acknowledged would be lost when the process ends. A node
  * that is poisoned already checks, too, because it has advised a restart. */
@@ -58,7 +58,7 @@ static void stop_taking_part(struct dgraft_driver *driver, const struct dgraft_w
                                              "until nothing in it is missed",
                                              "; to follow that leader, give this node a new directory with `raftctl "
                                              "format --replace`; keep the old one until nothing in it is missed")
-                             : "; mend the disk and start it again";
+                             : "; repair the disk and start it again";
     dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR, "this node stops taking part, and acknowledges nothing more: %s%s",
                     why->text, remedy);
     if (!again) {

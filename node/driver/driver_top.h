@@ -1,12 +1,13 @@
-/* The driver: a core, and the modules that carry out its actions. Only the files of this folder see this struct, and only
- * they step the core. A module returns its events and failures to them. docs/architecture.md has the table of modules.
+/* The driver: a core, and the modules that carry out its actions. Only the files of this folder see this struct, and
+ * only they step the core. A module returns its events and failures to them. docs/architecture.md has the table of
+ * modules.
  *
  *   driver.c          open and close
  *   driver_calls.c    the functions of driver.h that one module answers
  *   driver_turn.c     the order of a turn, and when the next one is due
  *   driver_receive.c  turns datagrams into events and clients' requests
  *   driver_start.c    starts the core with the contents of the storage
- *   driver_reopen.c   opens the storage again, after damage or when a full disk has room
+ *   driver_reopen.c   opens the storage again, after damage or when a full disk has free space
  *   driver_stop.c     stops a node whose disk fails or is full
  *   driver_step.c     passes one event through the core
  *   driver_actions.c  hands each action to its module
@@ -54,7 +55,7 @@ struct driver_reopening {
     uint64_t count;
     uint32_t for_nothing;          /* openings in close succession that found no damage */
     uint32_t in_a_row;             /* openings in close succession, for any reason */
-    dgraft_time_ns quiet_since_ns; /* time of the first turn after the store was opened; 0: not yet */
+    dgraft_time_ns quiet_since_ns; /* time of the first turn after the storage was opened; 0: not yet */
 };
 
 struct driver_stop {
@@ -110,16 +111,16 @@ void dgraft_driver_receive(struct dgraft_driver *driver);
 
 /* driver_start.c */
 
-/* Starts the core with the contents of the store. */
+/* Starts the core with the contents of the storage. */
 enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgraft_why *why);
 
 /* driver_reopen.c */
 
 /* Handles an entry that is damaged. */
 void dgraft_driver_damaged(struct dgraft_driver *driver, const struct dgraft_why *why);
-/* Opens the store again if that is needed and nothing is under way. */
+/* Opens the storage again if that is needed and nothing is under way. */
 void dgraft_driver_reopen(struct dgraft_driver *driver);
-/* Continues after the disk was full, if it has room again. */
+/* Resumes after the disk was full, if it has free space again. */
 void dgraft_driver_resume(struct dgraft_driver *driver);
 
 /* driver_stop.c */

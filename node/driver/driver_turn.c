@@ -62,7 +62,7 @@ static void begin_file_work(struct dgraft_driver *driver)
     }
 }
 
-/* Steps the next `count` proposals, as far as *room lasts. */
+/* Steps the next `count` proposals, as far as *budget lasts. */
 static void step_next_proposals(struct dgraft_driver *driver, uint32_t count, size_t *budget)
 {
     struct proposal_round round = {.left = count,

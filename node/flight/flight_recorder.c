@@ -10,7 +10,7 @@
 
 #define DEFAULT_BYTES (UINT64_C(8) * 1024 * 1024)
 
-/* Room in a block for events, in addition to the image. A larger event is lost, and the record says so. */
+/* Space in a block for events, in addition to the image. A larger event is lost, and the record says so. */
 #define EVENTS_BYTES (128u * 1024)
 
 /* Size of a run of terms in a START. */

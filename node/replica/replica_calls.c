@@ -1,8 +1,8 @@
 /* Counts the calls that are under way, so that closing can wait for them (replica_state.h).
  *
- * Counting is not enough: a thread may enter a function just before dgraft_replica_close returns, and be suspended there
- * before it is counted. So the struct of a closed replica, which is small, stays in memory. Such a call finds the lock
- * as it was, and that the replica is closed. */
+ * Counting is not enough: a thread may enter a function just before dgraft_replica_close returns, and be suspended
+ * there before it is counted. So the struct of a closed replica, which is small, stays in memory. Such a call finds the
+ * lock as it was, and that the replica is closed. */
 #include "replica_state.h"
 
 /* How many calls of this thread are under way. More than one: one of the program's functions made the others. */

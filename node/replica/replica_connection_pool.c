@@ -1,9 +1,9 @@
-/* Lends lines to calls (replica_state.h). There are at most REPLICA_CONNECTIONS_MAX, so that a program with more threads keeps
- * files for itself, and the members of a cluster together need fewer sessions than the state can hold. Further calls
- * wait, and get their lines in the order in which they came. */
+/* Lends connections to calls (replica_state.h). There are at most REPLICA_CONNECTIONS_MAX, so that a program with more
+ * threads keeps files for itself, and the members of a cluster together need fewer sessions than the state can hold.
+ * Further calls wait, and get their connections in the order in which they came. */
 #include "replica_state.h"
 
-/* Idle lines beyond this number close their sockets, unless as many calls are under way. */
+/* Idle connections beyond this number close their sockets, unless as many calls are under way. */
 #define IDLE_SOCKETS 8u
 
 struct replica_waiter {
@@ -22,8 +22,8 @@ static void stop_waiting(struct dgraft_replica *replica, const struct replica_wa
     replica->newest_waiter = waiter->next == NULL ? before : replica->newest_waiter;
 }
 
-/* Waits for a line that another call gives back. `self` is in the queue only during this call. Called with the lock
- * held. */
+/* Waits for a connection that another call gives back. `self` is in the queue only during this call. Called with the
+ * lock held. */
 static struct replica_connection *wait_for_connection(struct dgraft_replica *replica, struct replica_waiter *self,
                                                       dgraft_time_ns deadline_ns)
 {
@@ -58,7 +58,7 @@ struct replica_connection *dgraft_replica_connection_take(struct dgraft_replica 
     return connection;
 }
 
-/* Called with the lock held. The lines used last are the first ones in the list. */
+/* Called with the lock held. The connections used last are the first ones in the list. */
 static void close_idle_sockets(struct dgraft_replica *replica)
 {
     const unsigned kept = replica->calls > IDLE_SOCKETS ? replica->calls : IDLE_SOCKETS;

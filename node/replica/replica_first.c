@@ -1,16 +1,17 @@
 /* The first start of a member, which has no directory yet. It asks the other members of its list:
  *
- *   - one of them belongs to a cluster that expects this member, and has not heard it yet: it is a founder, like the
- *     others. If the list has been corrected since, it must get the founders' list, which is in all their logs
+ *   - one of them belongs to a cluster that expects this member, and has not heard it yet: it is an initial member,
+ *     like the others. If the list has been corrected since, it must get the initial list of members, which is in all
+ *     their logs
  *   - one belongs to a cluster that does not know this member: it joins
  *   - one belongs to a cluster that knows a disk of this member: that is lost, or the directory is the wrong one
- *   - all of them are as new as this one: together they found a cluster
+ *   - all of them are as new as this one: together they form a new cluster
  *
- * A majority would be enough to found one. But suppose that the only member with data is down while its list grows from
+ * A majority would be enough to form one. But suppose that the only member with data is down while its list grows from
  * one to three. The two new ones would be a majority, and would begin with an empty state.
  *
- * A cluster with a corrected list gets another founder only if all other members answer, and none has voted or has
- * entries. Otherwise this member may have had a disk that did so, and was lost: it joins, and does not vote until a
+ * A cluster with a corrected list gets another initial member only if all other members answer, and none has voted or
+ * has entries. Otherwise this member may have had a disk that did so, and was lost: it joins, and does not vote until a
  * leader accepts its disk. */
 #include "forks.h"
 #include "replica_state.h"
@@ -144,7 +145,7 @@ static enum replica_verdict try_listed(struct dgraft_replica *replica, struct re
                : REPLICA_VERDICT_AGAIN;
 }
 
-/* Asks a member that expects this one for its founders. Returns false if this member can only join. */
+/* Asks a member that expects this one for the initial members. Returns false if this member can only join. */
 static bool ask_initial_members(struct first *first, struct other *other, uint64_t cluster)
 {
     struct dgraft_members initial;

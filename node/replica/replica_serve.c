@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The position of the founders' list, with which each log begins. It is never superseded. The first election has a
- * later term. */
+/* The position of the initial list of members, with which each log begins. It is never superseded. The first election
+ * has a later term. */
 #define INITIAL_INDEX 1u
 #define INITIAL_TERM  1u
 
@@ -121,7 +121,7 @@ static void change_answered(void *context, const struct dgraft_change_answer *re
     served_end(served, reply->fate == DGRAFT_PROPOSAL_COMMITTED ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_NOT_LEADER);
 }
 
-/* Returns whether this member has neither voted in an election nor any entry after the founders' list. */
+/* Returns whether this member has neither voted in an election nor any entry after the initial list of members. */
 static bool never_led(const struct dgraft_driver *driver)
 {
     struct dgraft_driver_status status;
@@ -201,8 +201,8 @@ static void answer_who(const struct dgraft_replica *replica, struct dgraft_drive
     dgraft_driver_answer(driver, &request->source, &answer);
 }
 
-/* Answers with the founders' list if there has been no leader yet, as far as this member knows. Otherwise the answer is
- * empty: the member that asks may have had another disk, which voted or acknowledged entries. */
+/* Answers with the initial list of members if there has been no leader yet, as far as this member knows. Otherwise the
+ * answer is empty: the member that asks may have had another disk, which voted or acknowledged entries. */
 static void answer_initial_members(struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     char list[REPLICA_LIST_BYTES] = "";

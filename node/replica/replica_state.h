@@ -2,15 +2,15 @@
  *
  * A replica is a node, and also a client of the member that leads:
  *
- *   replica.c         opening and closing; the program's state machine
- *   replica_calls.c   which calls are under way, for closing
- *   replica_first.c   the first start: is this a new cluster, or one to join?
- *   replica_submit.c  a command from its submission to its result, with as many tries as necessary
- *   replica_here.c    one try at this node; reads
- *   replica_connection.c    one try at another member, by datagrams
- *   replica_connection_pool.c   which call uses which line
- *   replica_serve.c   requests of other members to this one
- *   replica_status.c  whether commands can be done, and what prevents it */
+ *   replica.c                  opening and closing; the program's state machine
+ *   replica_calls.c            which calls are under way, for closing
+ *   replica_first.c            the first start: is this a new cluster, or one to join?
+ *   replica_submit.c           a command from its submission to its result, with as many tries as necessary
+ *   replica_here.c             one try at this node; reads
+ *   replica_connection.c       one try at another member, by datagrams
+ *   replica_connection_pool.c  which call uses which connection
+ *   replica_serve.c            requests of other members to this one
+ *   replica_status.c           whether commands can be done, and what prevents it */
 #ifndef REPLICA_STATE_H
 #define REPLICA_STATE_H
 
@@ -34,7 +34,7 @@
 
 #define REPLICA_MARKS 3u
 
-/* Room for a list of members as text. */
+/* Space for a list of members as text. */
 #define REPLICA_LIST_BYTES (DGRAFT_MEMBERS_MAX * (sizeof "64=," + DGRAFT_ADDRESS_TEXT_BYTES))
 
 /* Requests between members: `kind` of a client's request. They differ from raftd's, in case an address is wrong. */
@@ -43,7 +43,7 @@ enum replica_kind {
     REPLICA_JOIN = 0x64670002,           /* add the sender as a member */
     REPLICA_SESSION = 0x64670003,        /* open a session */
     REPLICA_COMMAND = 0x64670004,        /* client and sequence are those of a session */
-    REPLICA_INITIAL_MEMBERS = 0x64670005 /* with which members was a cluster founded that has not begun yet? */
+    REPLICA_INITIAL_MEMBERS = 0x64670005 /* who are the initial members of a cluster that has not begun yet? */
 };
 
 /* The result of one try. */
@@ -65,10 +65,10 @@ struct replica_connection {
     struct dgraft_fragments *fragments;
     uint64_t session;  /* 0: no session is open */
     uint64_t token;    /* of the session */
-    uint64_t sequence; /* of the last request. It begins at random, so that no answer to another line fits */
+    uint64_t sequence; /* of the last request. It begins at random, so that no answer to another connection fits */
     uint64_t unsure;   /* of the first command in it whose end is unknown; 0: none */
     dgraft_time_ns used_at_ns;
-    struct here *opening; /* a session that this node may still open for the line; NULL: none */
+    struct here *opening; /* a session that this node may still open for the connection; NULL: none */
     char obstacle[256];   /* why the last try could not open a socket; empty: it could, or needed none */
 };
 
@@ -83,8 +83,8 @@ struct replica_ask {
     dgraft_time_ns deadline_ns;
     dgraft_time_ns wait_ns; /* how long to wait for another member's answer before the next try */
 
-    /* A try may have done it, or may still. That holds for every datagram that was sent, whatever the answer: the network
-     * may deliver a second copy at any time. */
+    /* A try may have done it, or may still. That holds for every datagram that was sent, whatever the answer: the
+     * network may deliver a second copy at any time. */
     bool maybe_done;
     uint64_t index;  /* DONE: index of the entry that did it */
     size_t got_size; /* size of the answer: a result, or a zero-terminated text */
@@ -125,7 +125,7 @@ struct dgraft_replica {
     bool handing_over;
     struct replica_connection *free_connections;
     unsigned connections;           /* how many there are, free or not */
-    struct replica_waiter *waiters; /* calls that wait for a line, from the oldest */
+    struct replica_waiter *waiters; /* calls that wait for a connection, from the oldest */
     struct replica_waiter *newest_waiter;
 };
 
@@ -176,11 +176,11 @@ bool dgraft_replica_first_start(struct dgraft_replica *replica, const struct dgr
 /* Asks the leader to add this member, and waits until the members have accepted it. */
 bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why);
 
-/* Makes one try at this node. If a session is not open in time, the line's next request for one gets it. */
+/* Makes one try at this node. If a session is not open in time, the connection's next request for one gets it. */
 enum replica_verdict dgraft_replica_try_here(struct dgraft_replica *replica, struct replica_connection *connection,
                                              struct replica_ask *ask);
 
-/* Frees `opening` of a line, after the node has closed. */
+/* Frees `opening` of a connection, after the node has closed. */
 void dgraft_replica_here_free(struct here *here);
 
 /* Makes one try to read the state. SILENT: the time is up, or the replica closes, and `look` will not be called. */
@@ -191,19 +191,19 @@ enum replica_verdict dgraft_replica_look_here(struct dgraft_replica *replica, vo
 enum replica_verdict dgraft_replica_try_there(struct dgraft_replica *replica, struct replica_connection *connection,
                                               const struct dgraft_address *to, struct replica_ask *ask);
 
-/* Makes a line. Returns NULL if there is no memory, or no random number. */
+/* Makes a connection. Returns NULL if there is no memory, or no random number. */
 struct replica_connection *dgraft_replica_connection_new(void);
 
-/* Closes a line's socket. The next try opens another one. */
+/* Closes a connection's socket. The next try opens another one. */
 void dgraft_replica_connection_close_socket(struct replica_connection *connection);
 void dgraft_replica_connection_close(struct replica_connection *connection);
 
-/* Takes a line, which must be given back. Waits if all are in use. Returns NULL if none was free until the deadline, or
- * if the replica closes. */
+/* Takes a connection, which must be given back. Waits if all are in use. Returns NULL if none was free until the
+ * deadline, or if the replica closes. */
 struct replica_connection *dgraft_replica_connection_take(struct dgraft_replica *replica, dgraft_time_ns deadline_ns);
 void dgraft_replica_connection_give(struct dgraft_replica *replica, struct replica_connection *connection);
 
-/* Ends the waiting for lines, because the replica closes. Called with the lock held. */
+/* Ends the waiting for connections, because the replica closes. Called with the lock held. */
 void dgraft_replica_connections_stop(struct dgraft_replica *replica);
 
 /* Hands over leadership, if this member leads and another one can: the others then need no election timeout. Takes an

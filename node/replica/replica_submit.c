@@ -110,7 +110,7 @@ static enum replica_verdict carry_out(struct dgraft_replica *replica, struct rep
     return verdict;
 }
 
-/* Ends a call whose time was up, or which was interrupted by closing. `line` is NULL if it had none. */
+/* Ends a call whose time was up, or which was interrupted by closing. `connection` is NULL if it had none. */
 static enum dgraft_replica_end end_timed_out(struct dgraft_replica *replica,
                                              const struct replica_connection *connection,
                                              struct dgraft_replica_result *result, bool maybe)
@@ -162,8 +162,8 @@ static enum dgraft_replica_end end_command(struct dgraft_replica *replica, const
     return end_timed_out(replica, connection, result, ask->maybe_done);
 }
 
-/* Returns whether the line's session will last long enough, has a sequence left, and still remembers a command whose
- * end is unknown if it gets one more. */
+/* Returns whether the connection's session will last long enough, has a sequence left, and still remembers a command
+ * whose end is unknown if it gets one more. */
 static bool session_usable(const struct replica_connection *connection)
 {
     return connection->session != 0 && dgraft_replica_now_ns() - connection->used_at_ns < REPLICA_SESSION_NS / 2 &&
@@ -171,7 +171,7 @@ static bool session_usable(const struct replica_connection *connection)
            (connection->unsure == 0 || connection->sequence + 1 - connection->unsure < SESSION_WINDOW);
 }
 
-/* Opens a session, unless the line has a usable one. */
+/* Opens a session, unless the connection has a usable one. */
 static bool session_open(struct dgraft_replica *replica, struct replica_connection *connection,
                          dgraft_time_ns deadline_ns)
 {
@@ -191,8 +191,8 @@ static bool session_open(struct dgraft_replica *replica, struct replica_connecti
     return true;
 }
 
-/* Submits a command in the line's session. A session that has ended is replaced, unless the command may have been done
- * in it. */
+/* Submits a command in the connection's session. A session that has ended is replaced, unless the command may have been
+ * done in it. */
 static enum dgraft_replica_end submit(struct dgraft_replica *replica, struct replica_connection *connection,
                                       struct replica_ask *ask, struct dgraft_replica_result *result)
 {

@@ -1,5 +1,5 @@
 /* Two small files that describe a directory's data, and that versions before 0.2.0 ignore: the program that it belongs
- * to, and the fingerprint of the state that a restored founder began with (docs/log-format.md, "Marks"). */
+ * to, and the fingerprint of the state that a restored initial member began with (docs/log-format.md, "Marks"). */
 #ifndef DGRAFT_NODE_MARKS_H
 #define DGRAFT_NODE_MARKS_H
 
@@ -29,7 +29,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, co
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, const char *directory, const char *name,
                                                         struct dgraft_why *why);
 
-/* Writes a restored founder's fingerprint durably. Returns OK, FULL or IO. */
+/* Writes a restored initial member's fingerprint durably. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory,
                                                        uint64_t fingerprint, struct dgraft_why *why);
 

@@ -164,8 +164,8 @@ static enum dgraft_status put_addresses(const char *directory, const struct dgra
     return DGRAFT_OK;
 }
 
-/* Reads the members without opening the store, which could write to the log: the node must still be able to write there
- * if another user runs it. */
+/* Reads the members without opening the storage, which could write to the log: the node must still be able to write
+ * there if another user runs it. */
 static enum dgraft_status read_stopped(struct dgraft_fs *fs, const char *directory, struct dgraft_members *members,
                                        dgraft_index *index, struct dgraft_why *why)
 {

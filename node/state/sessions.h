@@ -8,7 +8,7 @@
  *   ends            when a SESSION entry closes it; when it was unused for longer than its timeout; or, if there are
  *                   SESSIONS_MAX, when it is the one unused longest and a new one needs its place
  *
- * The time is that of the log: every entry contains it, set by the leader that framed the entry, and it never falls.
+ * The time is that of the log: every entry contains it, set by the leader that encoded the entry, and it never falls.
  * Between two entries at most SESSION_GAP_MAX_NS counts. Otherwise all sessions could end at once after the cluster was
  * down, or because of a leader whose clock is days ahead. */
 #ifndef DGRAFT_NODE_SESSIONS_H

@@ -26,7 +26,7 @@
 #define AT_SESSIONS 20u
 #define AT_MACHINE  24u
 
-/* Makes room for more bytes. Returns where they begin, or NULL. */
+/* Reserves space for more bytes. Returns where they begin, or NULL. */
 static uint8_t *extend(struct dgraft_snapshot_writer *writer, size_t size)
 {
     if (writer->failed || size > SIZE_MAX / 4 - writer->size) {

@@ -57,7 +57,7 @@ enum dgraft_refusal dgraft_snapshot_members_decode(const uint8_t *bytes, size_t 
 int dgraft_snapshot_members_find(struct dgraft_fs *fs, const char *path, dgraft_index last,
                                  struct dgraft_members *members, dgraft_index *index);
 
-/* Reads the members of a store's newest snapshot; *index 0: there is none. Returns OK, DAMAGED, IO. */
+/* Reads the members of the storage's newest snapshot; *index 0: there is none. Returns OK, DAMAGED, IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_snapshot_members_read(struct dgraft_storage *storage,
                                                                 struct dgraft_members *members, dgraft_index *index,
                                                                 struct dgraft_why *why);

@@ -250,8 +250,8 @@ static enum dgraft_status load(struct stored *stored, struct dgraft_inspect_summ
     return status;
 }
 
-/* The time of an entry is the same on all nodes, and differs in every other cluster. A restored founder that never ran
- * has no such entry, but a fingerprint of its own. */
+/* The time of an entry is the same on all nodes, and differs in every other cluster. A restored initial member that
+ * never ran has no such entry, but a fingerprint of its own. */
 static uint64_t fingerprint_of(const struct stored *stored)
 {
     uint64_t fingerprint = stored->log_time_ns;

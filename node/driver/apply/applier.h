@@ -46,7 +46,7 @@ struct applier {
     struct dgraft_applied *batch;
     struct dgraft_remembered *remembered; /* where it writes the answers to remember */
     struct bytes scratch;
-    uint64_t disk_id;                /* the store's identity when the directory was made, for bookmarks */
+    uint64_t disk_id;                /* the disk id when the directory was made, for bookmarks */
     struct dgraft_bookmark bookmark; /* the newest one of a machine that is durable by itself; otherwise all zero */
     dgraft_time_ns again_at_ns;      /* entries could not be read: do not try before this time */
     struct apply_backpressure backpressure;
@@ -70,8 +70,8 @@ void dgraft_applier_close(struct applier *applier);
 void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply);
 /* Notes that entries have arrived from a leader. */
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count);
-/* Uses a loaded snapshot: the state machine's state, the sessions (owned from then on) and the members. Returns DONE; or
- * MACHINE or MACHINE_MEMORY if the state machine fails. */
+/* Uses a loaded snapshot: the state machine's state, the sessions (owned from then on) and the members. Returns DONE;
+ * or MACHINE or MACHINE_MEMORY if the state machine fails. */
 enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader);
 /* Notes that the state machine has lost its state. Nothing is applied until dgraft_applier_clear. */
 void dgraft_applier_lose_state(struct applier *applier);
@@ -104,7 +104,7 @@ struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier,
 bool dgraft_applier_bookmark_fits(const struct applier *applier, struct dgraft_position position, uint64_t log_time_ns);
 /* Reports that. Returns FOREIGN. */
 enum dgraft_status dgraft_applier_bookmark_differs(const struct applier *applier, struct dgraft_why *why);
-/* Checks the bookmark against the store's contents. */
+/* Checks the bookmark against the storage's contents. */
 enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const struct dgraft_found *found,
                                                  struct dgraft_why *why);
 

@@ -1,7 +1,7 @@
 /* Backpressure by a follower whose state machine is slow. If the machine needs more than LAG_NS for what is committed,
- * the follower takes new entries only as fast as it applies them, and treats the others as lost. If a majority needs it,
- * the leader commits no faster than that, and no successor begins with a backlog of minutes. Entries that are committed
- * without this node are always taken: their copies are worth more than the time. */
+ * the follower takes new entries only as fast as it applies them, and treats the others as lost. If a majority needs
+ * it, the leader commits no faster than that, and no successor begins with a backlog of minutes. Entries that are
+ * committed without this node are always taken: their copies are worth more than the time. */
 #include "applier.h"
 
 /* How long the machine may need for its backlog. */

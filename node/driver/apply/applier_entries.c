@@ -1,4 +1,5 @@
-/* Hands committed, locally durable entries to the state machine: from the window, or after a restart from segments. */
+/* Hands committed, locally durable entries to the state machine: from the log cache, or after a restart from
+ * segments. */
 #include "applier.h"
 
 #include <assert.h>
@@ -19,7 +20,7 @@
 /* When to try again after entries could not be read. */
 #define READ_AGAIN_NS UINT64_C(200000000)
 
-/* An entry to apply, from the window or a segment. */
+/* An entry to apply, from the log cache or a segment. */
 struct to_apply {
     struct dgraft_applied applied; /* payload and its size are the record's */
     enum dgraft_entry_kind kind;
@@ -339,7 +340,8 @@ static bool is_plain(const struct log_cache_slot *slot)
 }
 
 /* Fetches later slots and the headers of their records, which sending and writing have pushed out of the processor's
- * cache. A header may span two of its lines. Slots beyond the window's end have any address, which does no harm. */
+ * cache. A header may span two of the processor's cache lines. Slots beyond the log cache's end have any address, which
+ * does no harm. */
 __attribute__((always_inline)) static inline void prefetch(const struct log_cache_slot *slots, size_t mask,
                                                            dgraft_index index)
 {
@@ -379,7 +381,7 @@ static size_t take_plain(struct applier *applier, size_t commands, dgraft_index 
     return (size_t)(index - first);
 }
 
-/* Applies one batch from the window, up to `last`. Returns false if it could not take an entry. */
+/* Applies one batch from the log cache, up to `last`. Returns false if it could not take an entry. */
 static bool apply_from_cache(struct applier *applier, struct apply_pass *pass, dgraft_index last)
 {
     pass->commands = 0;

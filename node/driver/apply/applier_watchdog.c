@@ -1,6 +1,7 @@
-/* Steps aside while the state machine hangs. A node whose machine does not return from a call keeps its place in the
- * cluster (driver_turn.c), but as the leader it answers nobody. If a call takes longer than write_stall_ns, the leader
- * therefore asks one voter after the other to take over, until one does or the call ends.
+/* The apply watchdog: hands over the leadership while the state machine hangs. A node whose machine does not return
+ * from a call keeps its place in the cluster (driver_turn.c), but as the leader it answers nobody. If a call takes
+ * longer than write_stall_ns, the leader therefore asks one voter after the other to take over, until one does or the
+ * call ends.
  *
  * If all machines are slow, another leader is no better, and each change of leaders delays the clients. So a node whose
  * machine has taken half as long refuses: it is most likely applying the same command. It still refuses for a while

@@ -40,7 +40,7 @@ static void defaults(struct base *base, dgraft_time_ns now_ns)
     options->small_bytes = options->small_bytes != 0 ? options->small_bytes : 1024;
     options->fragment_seed = options->fragment_seed != 0 ? options->fragment_seed : draw_seed(now_ns);
     options->proposals_max = options->proposals_max != 0 ? options->proposals_max : 65536;
-    /* A small payload and its header must fit into a chunk of the ring. */
+    /* A small payload and its header must fit into a chunk of the record arena. */
     const size_t small_max = dgraft_base_chunk_bytes(base) / 4;
     if (options->small_bytes > small_max) {
         options->small_bytes = small_max;

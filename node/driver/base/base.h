@@ -30,7 +30,7 @@ struct health_unread {
 struct health_damage {
     bool noticed;     /* an entry could not be read: the core must be told */
     bool saves_first; /* before that, a snapshot should be made that includes the damaged entries */
-    bool reported;    /* the core was told: nothing more is read before the store is opened again */
+    bool reported;    /* the core was told: nothing more is read before the storage is opened again */
     bool fatal;       /* the damage cannot be repaired: this node must stop taking part */
     struct dgraft_why why;
     struct health_unread unread;

@@ -11,7 +11,7 @@ struct bytes {
     size_t capacity;
 };
 
-/* Makes room for `wanted` bytes. Returns false if there is no memory. */
+/* Reserves space for `wanted` bytes. Returns false if there is no memory. */
 bool dgraft_bytes_reserve(struct bytes *buffer, size_t wanted);
 
 /* Returns a copy in a buffer of its own; NULL if there is no memory. */

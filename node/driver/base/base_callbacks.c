@@ -196,8 +196,8 @@ void dgraft_base_call_request(struct base *base, const struct dgraft_request *re
         base->options.requests.request(base->options.requests.context, base->driver, request);
         return;
     }
-    /* If there is no room, it is as if the request were lost: its client repeats it. The payload is copied, because the
-     * transport has only so much memory for what it receives. */
+    /* If there is no space, it is as if the request were lost: its client repeats it. The payload is copied, because
+     * the transport has only so much memory for what it receives. */
     struct deferred_call deferred = {.call = call_request, .u.request = *request};
     const size_t bytes = request->request.payload_bytes;
     if (base->calls.requests >= REQUESTS_MAX || bytes > REQUESTS_BYTES_MAX - base->calls.request_bytes) {

@@ -118,8 +118,8 @@ static dgraft_index everywhere(const struct log *log)
     return least;
 }
 
-/* Returns up to which index a leader's log grows while it takes another `bytes`, if its entries are as large as those in
- * the window. */
+/* Returns up to which index a leader's log grows while it takes another `bytes`, if its entries are as large as those
+ * in the log cache. */
 static dgraft_index grown_by(const struct log_cache *cache, size_t bytes)
 {
     const uint64_t entries = (cache->end - cache->first) * bytes / (cache->bytes + 1);
@@ -127,7 +127,7 @@ static dgraft_index grown_by(const struct log_cache *cache, size_t bytes)
 }
 
 /* A follower keeps only a few records, because no node requests them. A leader keeps them until every member has them,
- * as far as the cache and half of the window's slots reach, for followers that lag. Records that are durable but not
+ * within the cache's memory limit and half of its slots, for followers that lag. Records that are durable but not
  * applied are freed last, because they would have to be read back. */
 void dgraft_log_evict(struct log *log, dgraft_index applied)
 {

@@ -7,7 +7,7 @@
 #include "log_cache.h"
 #include "record_arena.h"
 
-/* Size in the ring of an entry that the core makes itself; room for two is kept free. */
+/* Size in the record arena of an entry that the core makes itself; space for two is kept free. */
 #define LOG_CORE_ENTRY_BYTES (DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8u)
 #define LOG_RESERVED_BYTES   (2u * LOG_CORE_ENTRY_BYTES)
 
@@ -74,7 +74,7 @@ struct log {
     struct record_arena arena;
     dgraft_index durable;     /* last index that storage reported as durable */
     dgraft_index forget;      /* the log may lose entries up to here; 0: done */
-    dgraft_index evict_after; /* a leader checks its window again when the log is longer */
+    dgraft_index evict_after; /* a leader checks its log cache again when the log is longer */
     uint64_t log_time_ns;     /* no entry here has a later time */
     struct log_pending_write pending;
     struct log_running_write writing;
@@ -99,13 +99,13 @@ enum dgraft_status dgraft_log_reopen_storage(struct log *log, const struct dgraf
 enum dgraft_status dgraft_log_close_storage(struct log *log, struct dgraft_why *why);
 /* Notes where the log of a storage that was just opened ends. */
 void dgraft_log_load(struct log *log, const struct dgraft_found *found);
-/* Begins an empty window after that end. Returns false if there is no memory. */
+/* Begins an empty log cache after that end. Returns false if there is no memory. */
 bool dgraft_log_start(struct log *log);
 /* Forgets all that was to be written, before the storage is opened again. */
 void dgraft_log_reset(struct log *log);
 void dgraft_log_close(struct log *log);
-/* Make room for entries that the core makes itself: one, or the two that a turn may need. Return false if there is no
- * memory; then nothing may be stepped. */
+/* Reserve space for entries that the core makes itself: one, or the two that a turn may need. Return false if there is
+ * no memory; then nothing may be stepped. */
 bool dgraft_log_reserve_entry(struct log *log);
 bool dgraft_log_reserve_turn(struct log *log);
 /* Frees records that are written and applied. No append may refer to them any more. */
@@ -118,14 +118,14 @@ bool dgraft_log_forget_compacted(struct log *log);
 
 /* log_append.c */
 
-/* Returns the log time for an entry that is framed now. */
+/* Returns the log time for an entry that is encoded now. */
 uint64_t dgraft_log_stamp(struct log *log);
 /* Notes the log time of an entry from another node. */
 void dgraft_log_see_time(struct log *log, uint64_t log_time_ns);
-/* Adds a frame's entries, from write->skip on, to the window, without copying them. */
+/* Adds a frame's entries, from write->skip on, to the log cache, without copying them. */
 void dgraft_log_append_received(struct log *log, const struct dgraft_action_write *write,
                                 const struct log_records *records);
-/* Encodes an entry that was not proposed here, and adds it to the window. */
+/* Encodes an entry that was not proposed here, and adds it to the log cache. */
 void dgraft_log_append_record(struct log *log, const struct dgraft_record *record);
 void dgraft_log_append_noop(struct log *log, const struct dgraft_action_write *write);
 
@@ -155,9 +155,9 @@ dgraft_term dgraft_log_term_at(const struct log *log, dgraft_index index);
 /* log_write.c */
 
 /* Adds a WRITE to the pending write. Returns whether it changes entries: then the caller must remove those after
- * write->keep from the window, and add the new ones. */
+ * write->keep from the log cache, and add the new ones. */
 bool dgraft_log_take_write(struct log *log, const struct dgraft_action_write *write);
-/* Restarts the log after a snapshot. The window must be empty. */
+/* Restarts the log after a snapshot. The log cache must be empty. */
 void dgraft_log_take_install(struct log *log, const struct dgraft_action_install *install);
 /* Makes sure that the storage is written to soon, even if nothing is appended. */
 void dgraft_log_write_soon(struct log *log);
@@ -178,7 +178,7 @@ static inline enum write_state dgraft_log_write_state(const struct log *log)
 
 /* log_repair.c */
 
-/* Copies the records of a frame that a MEND should write. */
+/* Copies the records of a frame that a repair (the action MEND) should write. */
 void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *mend, const struct log_records *records);
 /* Adds them to a write, if there are any. */
 void dgraft_log_plan_repair(struct log *log, struct dgraft_storage_write *write);

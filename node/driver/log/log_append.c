@@ -1,4 +1,4 @@
-/* Adds entries to the window, and keeps the log's time, which never falls from one entry to the next. */
+/* Adds entries to the log cache, and keeps the log's time, which never falls from one entry to the next. */
 #include "log.h"
 
 void dgraft_log_see_time(struct log *log, uint64_t log_time_ns)

@@ -4,7 +4,7 @@
 #include <dgraft/advice.h>
 #include <stdlib.h>
 
-/* Room for any entry but a command. */
+/* Space for any entry but a command. */
 #define SMALL_RECORD_BYTES LOG_CORE_ENTRY_BYTES
 
 enum dgraft_status dgraft_log_read(const struct log *log, dgraft_index first, dgraft_index last, size_t room,

@@ -17,7 +17,7 @@ void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *me
     uint8_t *bytes = malloc(size);
     struct dgraft_entry *entries = malloc(mend->count * sizeof *entries);
     if (bytes == NULL || entries == NULL) {
-        const struct dgraft_why why = {.text = "out of memory while entries are mended"};
+        const struct dgraft_why why = {.text = "out of memory while entries are repaired"};
         free(bytes);
         free(entries);
         dgraft_health_notice_fatal(log->base, &why);

@@ -1,7 +1,9 @@
-/* Prepares disk space ahead of the log. Any thread may do it, while the driver runs a turn or opens its store again. */
+/* Prepares disk space ahead of the log. Any thread may do it, while the driver runs a turn or opens its storage
+ * again. */
 #include "log.h"
 
-/* Protects the store from being replaced: threads that prepare segments use it while the owner may open it again. */
+/* Protects the storage from being replaced: threads that prepare segments use it while the loop thread may open it
+ * again. */
 static void hold_storage(const struct log *log)
 {
     (void)pthread_rwlock_rdlock((pthread_rwlock_t *)(uintptr_t)&log->storage_lock);

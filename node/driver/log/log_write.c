@@ -170,7 +170,7 @@ bool dgraft_log_plan_write(struct log *log, dgraft_index membership, struct dgra
             (void)dgraft_why_set(why, status, "out of memory while planning a write");
             dgraft_why_remedy(why, "; ", "give this process more memory, and start it again");
         } else {
-            (void)dgraft_why_set(why, status, "the store refused a write");
+            (void)dgraft_why_set(why, status, "the storage refused a write");
         }
         release_write(log);
         return false;

@@ -1,6 +1,6 @@
-/* The memory in which this node frames the records of its own proposals: chunks that are filled from the front, and
- * reused when their last record is no longer needed. Small commands are copied once, into this memory, without further
- * allocations. */
+/* The record arena: the memory in which this node encodes the records of its own proposals: chunks that are filled from
+ * the front, and reused when their last record is no longer needed. Small commands are copied once, into this memory,
+ * without further allocations. */
 #ifndef DGRAFT_NODE_RECORD_ARENA_H
 #define DGRAFT_NODE_RECORD_ARENA_H
 
@@ -20,7 +20,7 @@ struct record_arena {
     size_t chunk_bytes;
 };
 
-/* Makes a ring without memory. At most `free_max` unused chunks are kept; others are returned to the heap. */
+/* Makes an arena without memory. At most `free_max` unused chunks are kept; others are returned to the heap. */
 void dgraft_record_arena_open(struct record_arena *arena, size_t chunk_bytes, size_t free_max);
 
 /* Frees all chunks. No record may be in use. */

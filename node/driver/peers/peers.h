@@ -15,7 +15,7 @@
 
 /* What the handshake has shown about a node. */
 struct peer_handshake {
-    uint64_t disk_id;             /* the store that uses this id; the following fields are about it */
+    uint64_t disk_id;             /* of the disk that uses this node id; the following fields are about that disk */
     struct dgraft_address source; /* of its newest datagram: the address in the members' list may be older */
     bool heard;
     bool admitted;  /* it belongs to this cluster, which never changes */
@@ -58,7 +58,7 @@ struct peer_route {
     dgraft_time_ns asked_elsewhere_at_ns;
 };
 
-/* An address that the program gives for a member. */
+/* A configured address: one that the program gives for a member. */
 struct configured_address {
     char given[DGRAFT_ADDRESS_TEXT_BYTES];
     char in_log[DGRAFT_ADDRESS_TEXT_BYTES]; /* empty: the log has not named the member yet */
@@ -88,11 +88,11 @@ struct peers_members {
 
 struct admission_state {
     uint64_t fingerprint;         /* 0: unknown */
-    dgraft_index kept_for;        /* the members' list for which the store keeps `birth`, or need not */
-    uint64_t kept;                /* what the store keeps as `birth` */
-    uint64_t origin;              /* fingerprint of the state that this founder was restored with; 0: none */
+    dgraft_index kept_for;        /* the members' list for which the storage keeps `fingerprint`, or need not */
+    uint64_t kept;                /* what the storage keeps as `fingerprint` */
+    uint64_t origin;              /* fingerprint of the state that this node was restored with; 0: none */
     bool joined;                  /* the disk was made to join, or to replace a lost one */
-    bool commit_seen;             /* this node knows of committed entries after the founders' */
+    bool commit_seen;             /* this node knows of committed entries after the initial membership */
     dgraft_node_id remembered_by; /* a member that remembers another disk under this node's id; 0: none */
     dgraft_time_ns handshake_at_ns;
 };
@@ -152,7 +152,7 @@ enum dgraft_status dgraft_peers_load_members(struct peers *peers, const struct d
 /* Decodes the memberships in an APPEND into `named`, and adds them to its message. */
 enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *frame, struct frame_memberships *named,
                                                   struct dgraft_message *message);
-/* Uses the members that the log names after this write, whose entries are in the window. */
+/* Uses the members that the log names after this write, whose entries are in the log cache. */
 void dgraft_peers_follow_members(struct peers *peers, const struct dgraft_action_write *write,
                                  const struct frame_memberships *named);
 /* Uses the members of an installed snapshot. */
@@ -195,7 +195,7 @@ void dgraft_peers_probe_routes(struct peers *peers);
 
 /* Returns whether the log has another address than this node uses for some member. */
 bool dgraft_peers_has_configured(const struct peers *peers);
-/* Returns whether a leader should write a correction into the log: the member has answered at the given address. */
+/* Returns whether a leader should write a configured address into the log: the member has answered there. */
 bool dgraft_peers_configured_due(const struct peers *peers);
 /* Returns the address to write into the log for a member in force. */
 const char *dgraft_peers_address_to_log(const struct peers *peers, const struct dgraft_member *member);

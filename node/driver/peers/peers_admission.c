@@ -1,28 +1,30 @@
-/* Prevents two clusters from exchanging entries, even if they have the same name and members, and their logs the same
- * terms.
+/* Admission: prevents two clusters from exchanging entries, even if they have the same name and members, and their logs
+ * the same terms.
  *
- * Founders are formatted one by one, so nothing in their directories distinguishes a new cluster from an older one with
- * the same members. If one of the old disks is still in use, Log Matching takes its entries for those of the new
- * cluster:
+ * Initial members are formatted one by one, so nothing in their directories distinguishes a new cluster from an older
+ * one with the same members. If one of the old disks is still in use, Log Matching takes its entries for those of the
+ * new cluster:
  *   1. 1, 2 and 3 run a cluster, and are stopped. The disks of 1 and 2 are formatted again; that of 3 is forgotten.
  *   2. 1 and 2 elect a leader and commit entries, by chance in the same terms as the old cluster.
- *   3. 3 comes back. Its log holds an entry of the same index and term as the leader's last one, so it acknowledges all
- *      before it: the leader commits what is on its own disk alone, and 3 serves the values of the old cluster.
+ *   3. 3 is started again. Its log holds an entry of the same index and term as the leader's last one, so it
+ *      acknowledges all before it: the leader commits what is on its own disk alone, and 3 serves the values of the old
+ *      cluster.
  *
- * So a node that knows of committed entries accepts messages only from stores that belong to its cluster. A store does
- *   - if this node's members' list names it, or that store's list names this node's store: stores are drawn at random;
- *   - or if both logs began with the same entry after the founders' (its `birth`): that covers the first moments, when
- *     no list names any store yet;
+ * So a node that knows of committed entries accepts messages only from disks that belong to its cluster. A disk does
+ *   - if this node's members' list names it, or that disk's list names this node's disk: disk ids are drawn at random;
+ *   - or if both logs began with the same entry after the initial membership (its hash is the cluster fingerprint):
+ *     that covers the first moments, when no list names any disk yet;
  *   - or if it knows of no committed entries, and only answers: a new node contradicts nothing.
- * A store that no list names is asked for an ABOUT. If it does not answer, it runs version 0.1.0 as it was first
+ * A disk that no list names is asked for an ABOUT. If it does not answer, it runs version 0.1.0 as it was first
  * released, and its messages are accepted.
  *
- * A founder without committed entries may be a new disk that replaces a lost one. While a member answers that remembers
- * another disk under this node's id, the node takes no part in elections. Otherwise two new disks of three could
- * outvote the one that has the data.
+ * An initial member without committed entries may be a new disk that replaces a lost one. While a member answers that
+ * remembers another disk under this node's id, the node takes no part in elections. Otherwise two new disks of three
+ * could outvote the one that has the data.
  *
- * Restored founders begin with a state that no entry describes, so Log Matching cannot tell whether it is the same.
- * They compare its fingerprint before they accept any message from a store that no list names. */
+ * Restored initial members begin with a state that no entry describes, so Log Matching cannot tell whether it is the
+ * same. They compare that state's fingerprint (`origin`) before they accept any message from a disk that no list
+ * names. */
 #include "marks.h"
 #include "peers_parts.h"
 
@@ -36,11 +38,11 @@
 /* After this many unanswered requests a node is assumed to run a version that does not know ABOUT. */
 #define ASKS_MAX 8u
 
-/* The same for a store that sends requests under an id for which this node's list names another disk. It may belong to
+/* The same for a disk that sends requests under an id for which this node's list names another disk. It may belong to
  * another cluster and not receive the requests, because the network fails in one direction. */
 #define ASKS_OF_ANOTHER_DISK 256u
 
-/* An ABOUT carries a restored founder's fingerprint in these bits of `understands`, which version 0.1.1 ignores. */
+/* An ABOUT carries a restored initial member's origin in these bits of `understands`, which version 0.1.1 ignores. */
 #define ORIGIN_SHIFT 8u
 #define ORIGIN_MAX   UINT64_C(0xffffff)
 
@@ -57,7 +59,7 @@ static dgraft_time_ns timeout_ns(const struct peers *peers)
     return peers->base->options.core.election_timeout_ns;
 }
 
-/* Return the fingerprint of the state that a founder began with, as an ABOUT has it; 0: unknown. */
+/* Return the origin of an initial member, as an ABOUT has it; 0: unknown. */
 static uint64_t own_origin(const struct peers *peers)
 {
     return peers->admission.origin != 0 ? peers->admission.origin % ORIGIN_MAX + 1 : 0;
@@ -74,9 +76,9 @@ static bool lately(const struct peers *peers, dgraft_time_ns at_ns)
     return at_ns != 0 && peers->base->now_ns - at_ns < HOLDS_TIMEOUTS * timeout_ns(peers);
 }
 
-/* Returns the mark of the entry after the founders'; 0 if the log does not have it. It is the no-op of the first
- * leader: the time in it, in nanoseconds, distinguishes the clusters. While a snapshot replaces the log, the files
- * still hold the old log, whose first entries may never have been committed. */
+/* Returns the cluster fingerprint, a hash of the entry after the initial membership; 0 if the log does not have it.
+ * That entry is the no-op of the first leader: the time in it, in nanoseconds, distinguishes the clusters. While a
+ * snapshot replaces the log, the files still hold the old log, whose first entries may never have been committed. */
 static uint64_t fingerprint_in_log(const struct peers *peers)
 {
     struct bytes buffer = {.bytes = NULL};
@@ -106,7 +108,7 @@ static void admit_at_first_commit(struct peers *peers)
     }
 }
 
-/* Returns the store that this node's list of members names for an id; 0: none. */
+/* Returns the disk id that this node's list of members has for a node; 0: none. */
 static uint64_t disk_id_of(const struct peers *peers, dgraft_node_id id)
 {
     const uint64_t disk_id = dgraft_membership_store(dgraft_core_membership(peers->base->core), id);
@@ -120,8 +122,8 @@ static bool named(const struct peers *peers, dgraft_node_id id, uint64_t disk_id
 }
 
 /* Returns whether this disk replaces a lost one, which the members' list still names. It contradicts nobody then, even
- * if it has installed a snapshot already: otherwise a new leader that the list in there does not name could not take it
- * up. A member that was removed is not in the list, and keeps to its cluster. */
+ * if it has installed a snapshot already: otherwise a new leader that the list in there does not name could not add it
+ * again. A member that was removed is not in the list, and keeps to its cluster. */
 static bool waits_to_be_named(const struct peers *peers)
 {
     const uint64_t named_disk_id = disk_id_of(peers, peers->base->identity.node);
@@ -129,9 +131,9 @@ static bool waits_to_be_named(const struct peers *peers)
            !dgraft_store_related(named_disk_id, peers->base->identity.store);
 }
 
-/* Makes the store keep the mark as long as a founder may be recognized only by it, because the log will lose its first
- * entries. A disk that replaces a lost one keeps it until it is named: until then the mark alone says where its entries
- * come from. */
+/* Makes the storage keep the cluster fingerprint as long as an initial member may be recognized only by it, because the
+ * log will lose its first entries. A disk that replaces a lost one keeps it until it is named: until then the
+ * fingerprint alone says where its entries come from. */
 static void keep_fingerprint(struct peers *peers)
 {
     struct peers_members *members = &peers->members;
@@ -150,12 +152,13 @@ static void keep_fingerprint(struct peers *peers)
     admission->kept_for = sure ? members->index : UINT64_MAX;
     dgraft_storage_keep_birth(peers->log->storage, admission->kept);
     if (admission->kept != 0 && admission->kept != before) {
-        /* It is saved with the next write: soon, because the entry that has the mark may be damaged until then. */
+        /* It is saved with the next write: soon, because the entry from which it is computed may be damaged until
+         * then. */
         dgraft_log_write_soon(peers->log);
     }
 }
 
-/* Returns whether both know their cluster's mark, and it is not the same. */
+/* Returns whether both know their cluster fingerprint, and it is not the same. */
 static bool of_another_cluster(const struct peers *peers, const struct peer_handshake *peer)
 {
     const uint64_t fingerprint = peers->admission.fingerprint;
@@ -164,8 +167,8 @@ static bool of_another_cluster(const struct peers *peers, const struct peer_hand
            fingerprint != about->birth;
 }
 
-/* From when this node knows of committed entries, another cluster could contradict them. The cluster's mark is then
- * saved, before the log loses its entry. */
+/* From when this node knows of committed entries, another cluster could contradict them. The cluster fingerprint is
+ * then saved, before the log loses its entry. */
 static void watch_beginning(struct peers *peers)
 {
     const struct base *base = peers->base;
@@ -181,8 +184,8 @@ static void watch_beginning(struct peers *peers)
     }
 }
 
-/* Returns the cluster's mark. The entry that has it may have been damaged when the first commit was known, and readable
- * again since. */
+/* Returns the cluster fingerprint. The entry from which it is computed may have been damaged when the first commit was
+ * known, and readable again since. */
 static uint64_t known_fingerprint(struct peers *peers)
 {
     struct admission_state *admission = &peers->admission;
@@ -235,7 +238,8 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
     (void)status; /* a failure counts as lost: it asks again */
 }
 
-/* Requests an ABOUT at the address from which a node was heard, because it may not be the member that the list means. */
+/* Requests an ABOUT at the address from which a node was heard, because it may not be the member that the list
+ * means. */
 static void send_question(struct peers *peers, dgraft_node_id id)
 {
     const struct peer_handshake *peer = &peers->of[id].handshake;
@@ -265,7 +269,7 @@ static void ask_slowly(struct peers *peers, dgraft_node_id id)
     }
 }
 
-/* Returns the record of the store that uses this id, and begins a new one if the store has changed. */
+/* Returns the handshake with the disk that uses this id, and begins a new one if the disk has changed. */
 static struct peer_handshake *load_handshake(struct peers *peers, dgraft_node_id id, uint64_t disk_id,
                                              const struct dgraft_address *source)
 {
@@ -288,7 +292,7 @@ static bool of_this_cluster(const struct peers *peers, const struct peer_handsha
            (fingerprint != 0 && fingerprint == peer->about.birth);
 }
 
-/* Returns whether the store that uses an id is known to belong to this node's cluster. */
+/* Returns whether the disk that uses an id is known to belong to this node's cluster. */
 static bool belongs(const struct peers *peers, dgraft_node_id id)
 {
     const struct peer_handshake *peer = &peers->of[id].handshake;
@@ -297,7 +301,7 @@ static bool belongs(const struct peers *peers, dgraft_node_id id)
                                   (peer->has_about && of_this_cluster(peers, peer)));
 }
 
-/* Writes how to make a new directory for a member. Returns `way`. */
+/* Writes how to make a new directory for a member. Returns `advice`. */
 static const char *replacement_advice(dgraft_node_id id, char advice[ADVICE_BYTES])
 {
     (void)snprintf(advice, ADVICE_BYTES,
@@ -317,7 +321,7 @@ static void warn_other_cluster(struct peers *peers, dgraft_node_id id)
     if (dgraft_members_find(&peers->members.now, id) == NULL ||
         dgraft_members_find(&peers->members.now, self) == NULL) {
         dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
-                        "node %u's disk (store %016llx) belongs to another cluster of the same name, or this node was "
+                        "node %u's disk (id %016llx) belongs to another cluster of the same name, or this node was "
                         "removed from its cluster long ago: the two exchange nothing. If this node is to take part in "
                         "node %u's cluster, stop it, move %.200s aside, and make a new directory with %s",
                         id, (unsigned long long)peer->disk_id, id, peers->base->options.directory,
@@ -325,7 +329,7 @@ static void warn_other_cluster(struct peers *peers, dgraft_node_id id)
     } else {
         dgraft_base_log(
             peers->base, DGRAFT_LOG_ERROR,
-            "node %u's disk (store %016llx) belongs to another cluster of the same name and members: the "
+            "node %u's disk (id %016llx) belongs to another cluster of the same name and members: the "
             "two exchange nothing. If node %u is to take part in this one, stop it, move its directory aside, "
             "which may hold that cluster's only data, and make a new one with %s",
             id, (unsigned long long)peer->disk_id, id, replacement_advice(id, advice));
@@ -336,7 +340,7 @@ static void refuse_other_cluster(struct peers *peers, dgraft_node_id id)
 {
     struct peer_handshake *peer = &peers->of[id].handshake;
     peer->refused_at_ns = peers->base->now_ns;
-    ask(peers, id); /* it may learn of this node's store meanwhile */
+    ask(peers, id); /* it may learn of this node's disk meanwhile */
     if (!peer->warned && peer->asked > 2) {
         peer->warned = true;
         warn_other_cluster(peers, id);
@@ -382,16 +386,16 @@ static bool claims(enum dgraft_message_type type)
     return true;
 }
 
-/* Returns whether this disk may be a founder's: no log contradicts it yet. */
+/* Returns whether this disk may belong to an initial member: no log contradicts it yet. */
 static bool may_be_initial_member(const struct peers *peers)
 {
-    /* A store that joins, or replaces a lost disk, does not vote before a membership names it. */
+    /* A disk that joins, or replaces a lost disk, does not vote before a membership names it. */
     return !peers->admission.commit_seen && peers->base->generation == 0 &&
            dgraft_core_membership(peers->base->core)->voters != 0;
 }
 
 /* Returns whether a node was heard whose ABOUT is still to come. It may remember another disk of this node, even if it
- * is not among the founders, because it was added later. */
+ * is not among the initial members, because it was added later. */
 static bool awaits_about(struct peers *peers)
 {
     bool awaits = false;
@@ -410,7 +414,8 @@ static bool has_other_origin(const struct peers *peers, const struct peer_handsh
     return origin_of(peer) != 0 && origin_of(peer) != own_origin(peers);
 }
 
-/* Refuses node `id`, because `founder` began with another state than this node. Which of them is right is unknown. */
+/* Refuses node `id`, because `initial_member` began with another state than this node. Which of them is right is
+ * unknown. */
 static enum admission refuse_origin(struct peers *peers, dgraft_node_id id, dgraft_node_id initial_member)
 {
     struct peer_handshake *other = &peers->of[initial_member].handshake;
@@ -419,15 +424,15 @@ static enum admission refuse_origin(struct peers *peers, dgraft_node_id id, dgra
         other->warned = true;
         dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
                         "node %u and this node were restored from different data: the two exchange nothing. Keep both "
-                        "directories, decide which data is right, and make the other founder a new directory from "
+                        "directories, decide which data is right, and make a new directory for the other node from "
                         "the same files",
                         initial_member);
     }
     return ADMISSION_REFUSED;
 }
 
-/* Checks that a peer began with the same state as this restored founder. A peer that joined later has no fingerprint:
- * before this node takes its first entries from such a one, it asks the other founders. */
+/* Checks that a peer began with the same state as this restored initial member. A peer that joined later has no origin:
+ * before this node takes its first entries from such a one, it asks the other initial members. */
 static enum admission compare_origins(struct peers *peers, dgraft_node_id id)
 {
     const struct admission_state *admission = &peers->admission;
@@ -534,8 +539,9 @@ static void look_back(struct peers *peers)
     }
 }
 
-/* Lets a founder that was started late, and received a snapshot instead of the first entries, learn the cluster's mark
- * from a member that its list names. Otherwise only the leader that sent the snapshot would recognize it. */
+/* Lets an initial member that was started late, and received a snapshot instead of the first entries, learn the cluster
+ * fingerprint from a member that its list names. Otherwise only the leader that sent the snapshot would recognize
+ * it. */
 static void learn_fingerprint(struct peers *peers, dgraft_node_id id)
 {
     struct admission_state *admission = &peers->admission;

@@ -12,7 +12,8 @@
 
 #include <string.h>
 
-/* Returns the correction of a member, or NULL if its address in the log is used, or the log does not name it. */
+/* Returns the configured address of a member, or NULL if its address in the log is used, or the log does not name
+ * it. */
 static const struct configured_address *find(const struct peers *peers, dgraft_node_id id)
 {
     const struct configured_address *configured = &peers->of[id].configured;

@@ -1,7 +1,7 @@
 /* Keeps track of the members, their addresses, and which of them the transport reaches.
  *
  * The members in force are those that the newest MEMBERSHIP entry of the log names, committed or not [§4.1]. The core
- * uses their ids, roles and stores; their addresses are in the entries, which only the driver reads. So the driver
+ * uses their ids, roles and disk ids; their addresses are in the entries, which only the driver reads. So the driver
  * follows the log in the same way: a WRITE that truncates a MEMBERSHIP entry puts the previous one in force again, and
  * one that appends such an entry puts that in force. The index alone does not identify a membership: after a truncation
  * another one may have the same index.

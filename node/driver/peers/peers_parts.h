@@ -43,12 +43,12 @@ void dgraft_peers_asked_elsewhere(struct peers *peers, dgraft_node_id id);
 
 /* peers_configured.c */
 
-/* Compares the newest members in the log, as the log has them, with the given addresses. A correction ends when the log
- * has the given address, or another one than it had at first: that is newer. */
+/* Compares the newest members in the log, as the log has them, with the given addresses. A configured address stops
+ * overriding the log when the log has that address, or another one than it had at first: that is newer. */
 void dgraft_peers_follow_configured(struct peers *peers, const struct dgraft_members *in_log);
-/* Replaces the addresses to which a correction applies. */
+/* Replaces the addresses that a configured address overrides. */
 void dgraft_peers_use_configured(const struct peers *peers, struct dgraft_members *members);
-/* Returns the address that the log has instead of the given one; NULL: there is no correction. */
+/* Returns the address that the log has instead of the given one; NULL: no configured address overrides it. */
 const char *dgraft_peers_address_in_log(const struct peers *peers, dgraft_node_id id);
 
 #endif

@@ -1,4 +1,5 @@
-/* The records of the peers: opens them, decides whether a message counts, and logs what the core reports about a peer. */
+/* The records of the peers: opens them, decides whether a message counts, and logs what the core reports about a
+ * peer. */
 #include "peers_parts.h"
 
 #include <dgraft/advice.h>
@@ -66,7 +67,7 @@ void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_
 {
     if (recovers(peers, id)) {
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
-                        "node %u has a new disk, store %016llx, or its disk forgot what it had promised. The leader "
+                        "node %u has a new disk, id %016llx, or its disk forgot what it had promised. The leader "
                         "brings it up to date by itself, as a learner first. If another node %u runs, stop the one "
                         "with the wrong disk%s",
                         id, (unsigned long long)disk_id, id, where_it_is());
@@ -74,9 +75,8 @@ void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_
     }
     dgraft_base_log(
         peers->base, DGRAFT_LOG_ERROR,
-        "node %u speaks for store %016llx, which is not the one known of it, and counts for nothing. If another node "
+        "node %u has the disk id %016llx, which is not the one known of it, and counts for nothing. If another node "
         "%u runs, one of them has the wrong disk: stop that one%s. Otherwise its disk was wiped or exchanged: remove "
-        "node "
-        "%u and add it again",
+        "node %u and add it again",
         id, (unsigned long long)disk_id, id, where_it_is(), id);
 }

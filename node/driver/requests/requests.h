@@ -1,5 +1,5 @@
-/* The inbox, through which any thread passes requests to the driver, and all that waits for an answer: proposals, reads,
- * changes of the members, and transfers. Each is answered exactly once. */
+/* The inbox, through which any thread passes requests to the driver, and all that waits for an answer: proposals,
+ * reads, changes of the members, and transfers. Each is answered exactly once. */
 #ifndef DGRAFT_NODE_REQUESTS_H
 #define DGRAFT_NODE_REQUESTS_H
 
@@ -58,12 +58,12 @@ struct inbox {
 
 struct pending_proposals {
     struct proposal_queue queue; /* not stepped yet */
-    _Atomic uint32_t unanswered; /* queued or in the window; written in turns, read by any thread */
+    _Atomic uint32_t unanswered; /* queued or in the log cache; written in turns, read by any thread */
     struct dgraft_proposal *group[PROPOSAL_GROUP_MAX]; /* the proposals of the PROPOSE being stepped */
     struct dgraft_buffer *copies[PROPOSAL_GROUP_MAX];  /* copies of their payloads, except small ones */
     struct dgraft_entry entries[PROPOSAL_GROUP_MAX];
     uint32_t group_count;
-    uint32_t plain_count; /* plain proposals at the front of the group, which get their checksums when framed */
+    uint32_t plain_count; /* plain proposals at the front of the group, which get their checksums when encoded */
     uint64_t total;
     struct proposal_queue zombies; /* answered and overwritten, but their bytes are still being written */
 };
@@ -145,7 +145,7 @@ uint32_t dgraft_proposals_take_in(struct requests *requests);
 uint32_t dgraft_proposals_ahead(const struct requests *requests);
 /* Returns the next PROPOSE, as far as the round allows, and subtracts from it. */
 bool dgraft_proposals_next_event(struct requests *requests, struct proposal_round *round, struct dgraft_event *event);
-/* Removes the entries after `keep` from the window, and answers their proposals. */
+/* Removes the entries after `keep` from the log cache, and answers their proposals. */
 void dgraft_proposals_overwrite_after(struct requests *requests, dgraft_index keep);
 /* The same for all entries. */
 void dgraft_proposals_drop(struct requests *requests);
@@ -188,7 +188,7 @@ static inline void dgraft_proposals_answer_slot(struct requests *requests, struc
 
 /* requests_encode.c */
 
-/* Encodes the proposals of the PROPOSE being stepped, and adds them to the window. */
+/* Encodes the proposals of the PROPOSE being stepped, and adds them to the log cache. */
 void dgraft_proposals_encode(struct requests *requests, const struct dgraft_action_write *write);
 /* Returns a payload to the program. */
 void dgraft_proposals_release(struct requests *requests, const struct dgraft_proposal *proposal);
@@ -225,7 +225,7 @@ struct dgraft_change *dgraft_changes_take_in(struct requests *requests);
 bool dgraft_changes_next_event(struct requests *requests, struct dgraft_change **list, struct dgraft_event *event);
 /* Returns a CHANGE that only writes addresses into the log, if one is due. */
 bool dgraft_changes_address_event(struct requests *requests, struct dgraft_event *event);
-/* Encodes the membership that the core made, adds it to the window, and writes it to `named`. */
+/* Encodes the membership that the core made, adds it to the log cache, and writes it to `named`. */
 void dgraft_changes_encode(struct requests *requests, const struct dgraft_action_write *write,
                            struct frame_memberships *named);
 

@@ -1,4 +1,4 @@
-/* Encodes the records of this node's proposals, and adds them to the window. */
+/* Encodes the records of this node's proposals, and adds them to the log cache. */
 #include "requests_encode.h"
 
 #include <assert.h>
@@ -27,7 +27,7 @@ static void copy_payload(const struct dgraft_proposal *proposal, uint32_t payloa
     }
 }
 
-/* `copy` holds the record if it is not in the ring; its reference passes to the window. */
+/* `copy` holds the record if it is not in the record arena; its reference passes to the log cache. */
 static void encode_proposal(struct requests *requests, const struct dgraft_entry *entry,
                             struct dgraft_proposal *proposal, struct dgraft_buffer *copy, uint64_t log_time_ns)
 {
@@ -55,7 +55,7 @@ static void encode_proposal(struct requests *requests, const struct dgraft_entry
     dgraft_proposals_release(requests, proposal); /* the caller gets the payload back before the answer */
 }
 
-/* Frames the first `count` proposals of the group, which are plain, and releases their payloads. */
+/* Encodes the first `count` proposals of the group, which are plain, and releases their payloads. */
 static void encode_plain(struct requests *requests, const struct dgraft_action_write *write, uint32_t count,
                          uint64_t log_time_ns)
 {

@@ -1,4 +1,5 @@
-/* Where the record of a proposal is kept: in the ring, in a buffer of its own, or partly in the caller's memory. */
+/* Where the record of a proposal is kept: in the record arena, in a buffer of its own, or partly in the caller's
+ * memory. */
 #ifndef DGRAFT_NODE_REQUESTS_ENCODE_H
 #define DGRAFT_NODE_REQUESTS_ENCODE_H
 
@@ -10,7 +11,7 @@ static inline size_t piece_count(const struct dgraft_proposal *proposal)
     return proposal->kind == DGRAFT_ENTRY_SESSION ? 0 : proposal->piece_count;
 }
 
-/* Returns whether a payload is copied into the ring. */
+/* Returns whether a payload is copied into the record arena. */
 static inline bool is_small(const struct requests *requests, const struct dgraft_proposal *proposal, size_t bytes)
 {
     return bytes <= requests->base->options.small_bytes || proposal->kind == DGRAFT_ENTRY_SESSION;

@@ -1,4 +1,4 @@
-/* Proposals: queued by the user, stepped together in the next turn, framed when the core has given them their
+/* Proposals: queued by the user, stepped together in the next turn, encoded when the core has given them their
  * positions (requests_encode.c), and answered exactly once. */
 #include "requests_encode.h"
 
@@ -186,7 +186,7 @@ static bool answer_early(struct requests *requests, const struct proposal_round 
     return true;
 }
 
-/* Returns whether a proposal is a small command in one piece and in no session. Runs of those are framed together. */
+/* Returns whether a proposal is a small command in one piece and in no session. Runs of those are encoded together. */
 static bool is_plain(const struct dgraft_proposal *proposal, size_t small_bytes)
 {
     return proposal->kind == DGRAFT_ENTRY_COMMAND && proposal->made_bytes == 0 && proposal->piece_count == 1 &&
@@ -194,7 +194,7 @@ static bool is_plain(const struct dgraft_proposal *proposal, size_t small_bytes)
 }
 
 /* Begins a group with the plain proposals at the front of the queue: at most `most`, until their records take
- * bytes_max. Their checksums are computed when they are framed. Returns the size of their records. */
+ * bytes_max. Their checksums are computed when they are encoded. Returns the size of their records. */
 static size_t take_plain(struct requests *requests, uint32_t most, size_t bytes_max)
 {
     struct pending_proposals *proposals = &requests->proposals;
@@ -218,8 +218,8 @@ static size_t take_plain(struct requests *requests, uint32_t most, size_t bytes_
     return bytes;
 }
 
-/* Takes the next group, all of one kind, from the queue, and subtracts its size from the round. Returns how many
- * bytes its records need in the ring. */
+/* Takes the next group, all of one kind, from the queue, and subtracts its size from the round. Returns how many bytes
+ * its records need in the record arena. */
 static size_t take_group(struct requests *requests, struct proposal_round *round)
 {
     struct pending_proposals *proposals = &requests->proposals;

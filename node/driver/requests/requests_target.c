@@ -33,7 +33,7 @@ static bool address_understood(const struct requests *requests, const char *addr
     return id == 0;
 }
 
-/* Checks the id and address of an added or moved member, like those of a founder. */
+/* Checks the id and address of an added or moved member, like those of an initial member. */
 static bool address_valid(const struct dgraft_change *change, char *why, size_t why_bytes)
 {
     struct dgraft_members members;
@@ -94,7 +94,7 @@ static bool address_usable(const struct requests *requests, const struct dgraft_
            address_understood(requests, change->address, why, why_bytes);
 }
 
-/* Inserts the store of a new member; the others keep theirs. */
+/* Inserts the disk id of a new member; the others keep theirs. */
 static void insert_disk_id(const struct dgraft_membership *old, const struct dgraft_change *change,
                            struct dgraft_membership *target)
 {

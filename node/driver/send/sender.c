@@ -12,8 +12,8 @@ static size_t message_bytes_max(const struct dgraft_config *config)
     return DGRAFT_FRAME_HEAD_MAX + (append > chunk ? append : chunk);
 }
 
-/* Messages of the largest size for which there is always room. Clients get half of it, and each sends four at once. If
- * a client's later messages took the room of its oldest, it would keep repeating that one, and finish none. */
+/* Messages of the largest size for which there is always space. Clients get half of it, and each sends four at once. If
+ * a client's later messages took the space of its oldest, it would keep repeating that one, and finish none. */
 enum { INCOMING_MESSAGES_MIN = 32, OUTGOING_MESSAGES_MIN = 6 };
 
 static size_t fragmented_bytes_max(const struct dgraft_driver_options *options, size_t messages_min)

@@ -5,7 +5,8 @@
 #include "peers.h"
 #include "sender_flow.h"
 
-/* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any path. */
+/* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any
+ * path. */
 #define SENDER_FRAGMENTED_BYTES (64u * 1024)
 
 /* How many appends may wait for a flush, because their heads are kept until then. */

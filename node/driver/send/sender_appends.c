@@ -1,11 +1,11 @@
-/* Turns an APPEND into frames, each encoded once for all its receivers. Records are sent from the window without copying;
- * for a follower that lags further behind, they are read from the segments. A SEND consists of as many frames as the
- * kernel accepts in one message, each in a datagram that can be used alone, so the core learns only once how far the
- * SEND got. Frames larger than a datagram are sent as fragments; so is a backlog, as sender_flow.c decides. */
+/* Turns an APPEND into frames, each encoded once for all its receivers. Records are sent from the log cache without
+ * copying; for a follower that lags further behind, they are read from the segments. A SEND consists of as many frames
+ * as the kernel accepts in one message, each in a datagram that can be used alone, so the core learns only once how far
+ * the SEND got. Frames larger than a datagram are sent as fragments; so is a backlog, as sender_flow.c decides. */
 #include "sender_parts.h"
 
-/* A follower must find room for all entries of a frame at once, so a frame in fragments takes only this share of the
- * window's slots. */
+/* A follower must find space for all entries of a frame at once, so a frame in fragments takes only this share of the
+ * log cache's slots. */
 #define SLOTS_SHARE 64u
 
 static void report_sent(struct sender *sender, const struct dgraft_action_send *send, dgraft_node_set receivers,
@@ -32,8 +32,8 @@ struct packing {
     const struct dgraft_action_send *send;
     struct dgraft_message message; /* of the next frame */
     uint64_t bytes;                /* bytes of records sent so far; 0: the next frame is the first */
-    size_t frame_capacity;         /* room for records in a frame */
-    size_t send_capacity;          /* room in all frames; if too little for two datagrams, there is one frame */
+    size_t frame_capacity;         /* bytes of records in a frame */
+    size_t send_capacity;          /* bytes in all frames; if too little for two datagrams, there is one frame */
     uint32_t entries_max;          /* in a frame */
     const uint8_t *stored;         /* records read from the segments and not sent yet */
     size_t stored_bytes;
@@ -105,7 +105,7 @@ static void gather_from_cache(struct sender *sender, const struct packing *packi
     }
 }
 
-/* Reads records that are no longer in the window, for all frames of the SEND at once. */
+/* Reads records that are no longer in the log cache, for all frames of the SEND at once. */
 static void read_back(struct sender *sender, struct packing *packing)
 {
     dgraft_index first = packing->message.u.append.prev.index + 1;

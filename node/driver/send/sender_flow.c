@@ -130,7 +130,7 @@ struct flow_choice dgraft_sender_flow_choose(struct sender *sender, const struct
     for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         struct peer_flow *peer = &sender->flow.peers[id];
-        if (peer->count > 0 && peer->newest.last != send->message.u.append.prev.index) { /* the core went back */
+        if (peer->count > 0 && peer->newest.last != send->message.u.append.prev.index) { /* the core resends */
             be_cautious(peer, peer->in_flight_bytes);
             dgraft_sender_flow_cancel(sender, id);
         }

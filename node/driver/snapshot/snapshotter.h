@@ -2,12 +2,12 @@
  * does it (or whichever calls dgraft_driver_file_work), and a later turn takes the result.
  *
  *   made here      begin -> write ... -> seal -> check ... -> publish -> the core hears SNAPSHOT
- *   a leader's     store ... -> recheck ... -> load ... -> take -> the core hears SNAPSHOT_RECEIVED
+ *   a leader's     write chunk ... -> recheck ... -> load ... -> take -> the core hears SNAPSHOT_RECEIVED
  *
  * Between two writes the state machine fills the buffer again; after each load it receives the bytes that were read.
  *
  *   compaction     forget (memory) -> drop ... (files)
- *   prove          the newest snapshot is read again, because a peer refused it or a read failed; if it is damaged,
+ *   verify         the newest snapshot is read again, because a peer refused it or a read failed; if it is damaged,
  *                  another one replaces it
  *   scrub          now and then, if there is nothing else to do */
 #ifndef DGRAFT_NODE_SNAPSHOTTER_H
@@ -169,8 +169,8 @@ void dgraft_snapshotter_replace(struct snapshotter *snapshotter, const struct dg
 
 /* snapshotter_send.c */
 
-/* Sends a part of the newest snapshot. If the core meant an earlier one, or the snapshot cannot be read, the part counts
- * as lost. */
+/* Sends a part of the newest snapshot. If the core meant an earlier one, or the snapshot cannot be read, the part
+ * counts as lost. */
 void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct dgraft_action_send *send);
 
 /* snapshotter_receive.c */
@@ -182,7 +182,7 @@ void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dg
 
 /* snapshotter_load.c */
 
-/* Restores the state machine from the store's snapshot, if there is one. */
+/* Restores the state machine from the stored snapshot, if there is one. */
 enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                   struct dgraft_why *why);
 

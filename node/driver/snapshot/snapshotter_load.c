@@ -15,7 +15,7 @@ enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, str
     return step;
 }
 
-/* Reads the store's snapshot until the state machine has all of it, or an error occurs. Returns OK or IO; *step has the
+/* Reads the stored snapshot until the state machine has all of it, or an error occurs. Returns OK or IO; *step has the
  * details. */
 static enum dgraft_status load_all(struct snapshotter *snapshotter, struct snapshot_loader *loader,
                                    enum loader_step *step, struct dgraft_why *why)
@@ -33,7 +33,7 @@ static enum dgraft_status load_all(struct snapshotter *snapshotter, struct snaps
     return DGRAFT_OK;
 }
 
-/* Explains why the store's snapshot could not be loaded. */
+/* Explains why the stored snapshot could not be loaded. */
 static enum dgraft_status not_loaded(const struct snapshotter *snapshotter, const struct snapshot_loader *loader,
                                      enum loader_step step, struct dgraft_why *why)
 {
@@ -56,8 +56,8 @@ static enum dgraft_status not_loaded(const struct snapshotter *snapshotter, cons
         dgraft_why_remedy(why, "; ", "start again when it can");
         return DGRAFT_STATUS_BUSY;
     }
-    (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
-                         "%s: the state machine cannot take up the snapshot at index %llu", directory, index);
+    (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "%s: the state machine cannot load the snapshot at index %llu",
+                         directory, index);
     dgraft_why_remedy(why, "; ", "if another program made it, such as a newer one, start that one");
     return DGRAFT_STATUS_UNSUPPORTED;
 }

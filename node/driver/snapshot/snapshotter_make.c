@@ -279,7 +279,7 @@ void dgraft_snapshotter_replace(struct snapshotter *snapshotter, const struct dg
     }
 }
 
-/* Returns the index up to which the log before an entry takes more room than it may; 0: it does not. */
+/* Returns the index up to which the log before an entry takes more space than it may; 0: it does not. */
 static dgraft_index tail_begins(const struct snapshotter *snapshotter, dgraft_index last)
 {
     const uint64_t behind = dgraft_storage_bytes_after(snapshotter->log->storage, last);

@@ -11,12 +11,13 @@ void dgraft_snapshotter_make(struct snapshotter *snapshotter);
 /* Takes the result of a job for this node's snapshot. Returns an event if it is complete. */
 bool dgraft_snapshotter_made_further(struct snapshotter *snapshotter, struct dgraft_event *event);
 void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter);
-/* Resets the doubts about the newest snapshot, because it is a new one, or the storage is opened again. */
+/* Stops treating the newest snapshot as suspect, because it is a new one, or the storage is opened again. */
 void dgraft_snapshotter_trust(struct snapshotter *snapshotter);
 
 /* snapshotter_receive.c */
 
-/* Take the results of STORE; and of RECHECK, LOAD and TAKE. The first always has an event, the second may have one. */
+/* Take the results of WRITE_CHUNK; and of RECHECK, LOAD and TAKE. The first always has an event, the second may have
+ * one. */
 void dgraft_snapshotter_chunk_stored(struct snapshotter *snapshotter, struct dgraft_event *event);
 bool dgraft_snapshotter_received_further(struct snapshotter *snapshotter, struct dgraft_event *event);
 /* Follows the second. Returns false if the state machine has refused the snapshot. */

@@ -1,9 +1,9 @@
 /* Postpones snapshots while the log grows quickly.
  *
  * A snapshot is due when the log has grown by the size of the last one. A node that is written to at full speed would
- * then always be making one, and have less than half of its disk's bandwidth for the log. So the next snapshot may wait,
- * which costs disk space and makes a restart slower. It waits only for a limited time, while the log is not too long,
- * and while the disk has plenty of room. */
+ * then always be making one, and have less than half of its disk's bandwidth for the log. So the next snapshot may
+ * wait, which costs disk space and makes a restart slower. It waits only for a limited time, while the log is not too
+ * long, and while the disk has plenty of free space. */
 #include "snapshotter_parts.h"
 
 /* After a snapshot, the next one waits at most this many times as long as that one took. */

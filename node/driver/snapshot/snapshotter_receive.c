@@ -199,14 +199,14 @@ bool dgraft_snapshotter_end_received(struct snapshotter *snapshotter, struct dgr
                           "give this process more memory, and start it again");
     }
     return restored == LOADER_DONE ||
-           cannot_use(why, "the state machine cannot take up the snapshot that arrived",
+           cannot_use(why, "the state machine cannot load the snapshot that arrived",
                       "if the others run another program, such as a newer one, start this node with it");
 }
 
 bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struct dgraft_why *why)
 {
     return snapshotter->receiving.queue_count == 0 || dgraft_machine_loads(&snapshotter->base->options.machine) ||
-           cannot_use(why, "a leader sends a snapshot, and this program's state machine cannot take one up",
+           cannot_use(why, "a leader sends a snapshot, and this program's state machine cannot load one",
                       "start this node with a program that sets `restore` or `stream`");
 }
 

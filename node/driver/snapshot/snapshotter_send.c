@@ -1,8 +1,8 @@
 /* Sends parts of the newest snapshot, and notices when a peer has refused it. */
 #include "snapshotter.h"
 
-/* Returns a key for the fragments of a snapshot's part, so that one which is still under way is not sent again. The term
- * is in it because a receiver ignores what arrives from an earlier one. */
+/* Returns a key for the fragments of a snapshot's part, so that one which is still under way is not sent again. The
+ * term is in it because a receiver ignores what arrives from an earlier one. */
 static uint64_t chunk_key(const struct dgraft_message *message)
 {
     const struct dgraft_snapshot_chunk *chunk = &message->u.snapshot_chunk;

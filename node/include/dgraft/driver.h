@@ -94,9 +94,9 @@ struct dgraft_state_stream {
     /* Returns whether the copies kept for save_piece take too much memory. While it returns true, the node goes on
      * writing the snapshot, but applies no commands. */
     bool (*save_is_urgent)(void *context, void *saving);
-    /* Called after a reading has ended. Returns true if the machine freed a part of its own state to make room, and
-     * that state was not replaced. The node then applies no commands until it has called state_clear and rebuilt the
-     * state from its own snapshot and log, as a start does. */
+    /* Called after a reading has ended. Returns true if the machine freed a part of its own state to make space for
+     * the snapshot, and that state was not replaced. The node then applies no commands until it has called state_clear
+     * and rebuilt the state from its own snapshot and log, as a start does. */
     bool (*state_is_lost)(void *context);
     /* Returns the machine to its state before the first command. Required with state_is_lost. */
     void (*state_clear)(void *context);
@@ -106,7 +106,7 @@ struct dgraft_state_stream {
  * applied yet. */
 struct dgraft_bookmark {
     uint64_t cluster;
-    uint64_t store; /* the identity of the node's disk */
+    uint64_t store; /* the node's disk id */
     struct dgraft_position position;
     uint64_t log_time_ns; /* of the entry there: tells this cluster from one that was created again under the same
                              name */
@@ -251,8 +251,8 @@ struct dgraft_change {
     enum dgraft_change_kind kind;
     dgraft_node_id member;
     const char *address; /* of an added or moved member: "HOST:PORT"; borrowed until `answered` */
-    uint64_t store;      /* of an added member: its store's identity; 0: the leader records it when it first hears the
-                            member. Needed for the disk of a removed member, which may not be recognized otherwise */
+    uint64_t store;      /* of an added member: its disk id; 0: the leader records it when it first hears the member.
+                            Needed for the disk of a removed member, which may not be recognized otherwise */
     void *context;
     void (*answered)(void *context, const struct dgraft_change_answer *answer);
     uint64_t id;                /* belongs to the driver */
@@ -299,7 +299,7 @@ struct dgraft_driver_options {
     struct dgraft_fs *fs;
     const char *directory;
     struct dgraft_storage_options storage;
-    /* The directory's store, if it is already open. It is transferred, even if opening the driver fails. NULL: the
+    /* The directory's storage, if it is already open. It is transferred, even if opening the driver fails. NULL: the
      * driver opens it. */
     struct dgraft_storage *opened;
     struct dgraft_transport *transport; /* retained until close; the driver adds the peers from the membership */
@@ -316,14 +316,14 @@ struct dgraft_driver_options {
     void *clock_context;
     size_t cache_bytes_max; /* size of the memory for recent records; 0: 16 MiB. Up to core.uncommitted_bytes_max of
                                uncommitted commands are held in addition */
-    size_t small_bytes;     /* payloads up to this size are copied into the ring, larger ones are copied apart, or read
-                               in place if `released` is set; 0: 1,024. Limited to 16 to 64 KiB, depending on
+    size_t small_bytes;     /* payloads up to this size are copied into the record arena, larger ones are copied apart,
+                               or read in place if `released` is set; 0: 1,024. Limited to 16 to 64 KiB, depending on
                                cache_bytes_max */
     uint32_t proposals_max; /* waiting or unanswered at once; 0: 65,536 */
     /* When to make a snapshot: after this many entries, or when they take this many bytes of the log and at least as
-     * many as the last snapshot. While the log grows quickly and the disk has plenty of room, they may take four times
-     * as many as the last snapshot. 0 in both: only on request. core.compact_tail says how much of the log before it is
-     * kept. */
+     * many as the last snapshot. While the log grows quickly and the disk has plenty of free space, they may take four
+     * times as many as the last snapshot. 0 in both: only on request. core.compact_tail says how much of the log before
+     * it is kept. */
     uint64_t snapshot_every;
     uint64_t snapshot_log_bytes;
     /* How much stored data to read in the background, so that damage is found while other nodes have the data; 0:
@@ -459,7 +459,7 @@ struct dgraft_snapshots_stats {
     uint64_t installed; /* of the received ones: those that replaced the log */
     uint64_t chunks_sent;
     uint64_t chunks_stored;
-    uint64_t failed; /* attempts that failed: no memory, no room, or damaged in transit */
+    uint64_t failed; /* attempts that failed: no memory, no space, or damaged in transit */
 };
 
 /* Why frames or datagrams were dropped, by enum dgraft_refusal. */
@@ -484,25 +484,25 @@ struct dgraft_driver_status {
     uint64_t proposals;        /* accepted since the start */
     uint64_t proposals_waiting;
     uint64_t cache_bytes;
-    bool damage_found; /* the store was damaged when it was last opened, even if that is repaired now */
-    uint64_t reopened; /* how often the store was opened again because of damage */
+    bool damage_found; /* the storage was damaged when it was last opened, even if that is repaired now */
+    uint64_t reopened; /* how often the storage was opened again because of damage */
     uint64_t turns;
     uint64_t steps;
     uint64_t scrub_found; /* damage that was found in the background */
     bool poisoned;
     struct dgraft_why poisoned_why;
-    bool waits_for_room; /* poisoned only because the disk is full: the node continues when there is room */
+    bool waits_for_room; /* poisoned only because the disk is full: the node continues when there is space */
     uint64_t came_back;  /* how often it continued after that */
     bool records;        /* there is a flight recorder */
     struct dgraft_flight_stats flight;
     dgraft_time_ns poisoned_at_ns; /* when the node was poisoned; 0: it is not */
-    bool lacks_room; /* the disk has no room for another segment, while writes continue until the current one is full;
+    bool lacks_room; /* the disk has no space for another segment, while writes continue until the current one is full;
                         or it has none for the snapshot that the leader sends */
     /* Members whose disks belong to another cluster of the same name, heard within a few election timeouts. This node
      * ignores them. Such a member needs a new directory (dgraft_node_format_replacement). */
     dgraft_node_set strangers;
     /* A member that remembers another disk for this node's id; 0: none has reported that. This node's disk is new, and
-     * was formatted for a founder although the cluster exists already, so it does not vote.
+     * was formatted for an initial member although the cluster exists already, so it does not vote.
      * dgraft_node_format_replacement makes a disk that can. */
     dgraft_node_id remembered_by;
     uint64_t understood; /* features that every member understands: bits of enum dgraft_understands (frame.h) */

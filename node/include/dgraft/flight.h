@@ -8,7 +8,7 @@
  *     dgraft_flight_actions(flight, core, status, actions);
  *
  * and from another thread, several times a second, dgraft_flight_write. Recording never blocks and never fails a step:
- * if there is no room, events are lost, and the record says how many. docs/flight-format.md describes the format. */
+ * if there is no space, events are lost, and the record says how many. docs/flight-format.md describes the format. */
 #ifndef DGRAFT_FLIGHT_H
 #define DGRAFT_FLIGHT_H
 
@@ -62,8 +62,8 @@ void dgraft_flight_save(const struct dgraft_flight *flight);
 
 struct dgraft_flight_stats {
     uint64_t events;        /* noted since the recorder was opened */
-    uint64_t lost;          /* of these, lost because there was no room in memory: events came faster than the disk took
-                               them */
+    uint64_t lost;          /* of these, lost because there was no space in memory: events came faster than the disk
+                               took them */
     uint64_t bytes_written; /* to the file */
     int error;              /* errno of a failed write, after which nothing is recorded; 0: none */
 };

@@ -49,7 +49,7 @@ struct dgraft_node_options {
     uint32_t entry_bytes_max;    /* largest command, up to 16 MiB, the same on all nodes; 0: 1 MiB and 4 KiB */
     uint32_t lease_drift_ppm;    /* 0: no reads under a lease; see struct dgraft_config */
     uint32_t lag_notice_entries; /* 0: 10,000 */
-    /* A leader steps aside if a write to its log, or one call of its state machine's `apply`, takes longer; 0: 10 s. A
+    /* A leader steps down if a write to its log, or one call of its state machine's `apply`, takes longer; 0: 10 s. A
      * voter whose own `apply` has taken half as long refuses to take over. So if a command is slow on all nodes, their
      * leader stays. If `apply` often takes that long, set more. */
     dgraft_time_ns write_stall_ns;
@@ -96,8 +96,7 @@ struct dgraft_node_options {
 };
 
 /* Makes a directory for node `id` of a new cluster: parses `members` ("1=HOST:PORT,2=HOST:PORT,..."), draws a random
- * identity for the store, and writes the state and the first segment. Returns OK, CONFIG, or as
- * dgraft_storage_format. */
+ * disk id, and writes the state and the first segment. Returns OK, CONFIG, or as dgraft_storage_format. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_node_format(const char *directory, const char *cluster, dgraft_node_id id,
                                                       const char *members, struct dgraft_why *why);
 

@@ -26,7 +26,7 @@ struct dgraft_program {
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_read(struct dgraft_fs *fs, const char *directory,
                                                        struct dgraft_program *program, struct dgraft_why *why);
 
-/* Reads the fingerprint of the state that a founder was restored with (restore.h); 0 if the directory has none.
+/* Reads the fingerprint of the state that an initial member was restored with (restore.h); 0 if the directory has none.
  * Otherwise as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *directory,
                                                       uint64_t *fingerprint, struct dgraft_why *why);

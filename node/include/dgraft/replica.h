@@ -84,7 +84,7 @@ extern "C" {
 
 #define DGRAFT_REPLICA_COMMAND_BYTES_MAX 1048576u /* largest size of a command */
 #define DGRAFT_REPLICA_RESULT_BYTES_MAX  64u      /* most bytes that `apply` may return */
-#define DGRAFT_REPLICA_WHY_BYTES         512u     /* room for the longest sentence */
+#define DGRAFT_REPLICA_WHY_BYTES         512u     /* space for the longest sentence */
 
 struct dgraft_replica;        /* one member, as its own program sees it */
 struct dgraft_replica_writer; /* receives the bytes that `save` writes */
@@ -164,7 +164,7 @@ struct dgraft_replica_options {
 };
 
 /* Opens this member, and creates its directory at the first start. Returns NULL on failure, and writes a sentence with
- * the cause and the remedy to `why`, which has room for `why_bytes` (DGRAFT_REPLICA_WHY_BYTES is enough).
+ * the cause and the remedy to `why`, which has space for `why_bytes` (DGRAFT_REPLICA_WHY_BYTES is enough).
  *
  * It returns before the members have found each other: dgraft_replica_submit and _read wait for that. Only the first
  * start waits for the others, and a new member waits until it has been accepted. */

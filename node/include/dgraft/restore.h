@@ -32,15 +32,15 @@ extern "C" {
 struct dgraft_restore {
     const char *directory;                      /* the directory to make: it must not exist, or be empty */
     const char *cluster;                        /* the new cluster's name */
-    const char *members;                        /* the new cluster's founders, as for dgraft_node_format: the same list
-                                                   for each of them */
-    dgraft_node_id node;                        /* the founder whose directory this is */
+    const char *members;                        /* the new cluster's initial members, as for dgraft_node_format: the
+                                                   same list for each of them */
+    dgraft_node_id node;                        /* the initial member whose directory this is */
     const struct dgraft_state_machine *machine; /* holds the state, and can save it; borrowed for the call */
-    /* A number that says where the state comes from. Each founder's directory is made separately. Directories made with
-     * different numbers belong to different clusters and refuse each other. */
+    /* A number that says where the state comes from. Each initial member's directory is made separately. Directories
+     * made with different numbers belong to different clusters and refuse each other. */
     uint64_t origin;
-    /* A hash of the state: equal for equal states. Founders with different fingerprints refuse each other even if their
-     * origin is the same, as for two clusters that one script has set up. 0: if this thread's last
+    /* A hash of the state: equal for equal states. Initial members with different fingerprints refuse each other even
+     * if their origin is the same, as for two clusters that one script has set up. 0: if this thread's last
      * dgraft_stored_state_load filled the machine and gave this origin, the log that it read is the fingerprint;
      * otherwise only origins are compared. */
     uint64_t fingerprint;
@@ -59,13 +59,13 @@ DGRAFT_MUST_USE bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char
  * which the same entries were applied. */
 uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, const struct dgraft_position *applied);
 
-/* Makes the directory of a founder whose log begins after a snapshot of the machine's state. The directory is valid
- * only when it is complete and synced. Until then its files are in DIRECTORY/partial, and finally some of them beside
- * it: they are removed after a failure, or by the next call if the process was killed. The new cluster has identities
- * of its own, and no client sessions. Its log counts entries from the beginning again: if the state holds indexes, it
- * must tell those of the old cluster from new ones, for example by the cluster's number. Returns OK; CONFIG, also if a
- * call that was killed had just finished the directory; UNSUPPORTED: the machine cannot save its state, or failed to;
- * or as dgraft_node_format. Takes the time to write the state and read it back. */
+/* Makes the directory of an initial member whose log begins after a snapshot of the machine's state. The directory is
+ * valid only when it is complete and synced. Until then its files are in DIRECTORY/partial, and finally some of them
+ * beside it: they are removed after a failure, or by the next call if the process was killed. The new cluster has
+ * identities of its own, and no client sessions. Its log counts entries from the beginning again: if the state holds
+ * indexes, it must tell those of the old cluster from new ones, for example by the cluster's number. Returns OK;
+ * CONFIG, also if a call that was killed had just finished the directory; UNSUPPORTED: the machine cannot save its
+ * state, or failed to; or as dgraft_node_format. Takes the time to write the state and read it back. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgraft_why *why);
 
 #ifdef __cplusplus

@@ -582,7 +582,7 @@ Test(snapshots, that_the_machine_cannot_take_up_end_its_part)
     cr_assert(rig_status(&cluster, 3).poisoned);
     rig_kill(&cluster, 3, NULL, NULL);
     cr_assert_eq(rig_start(&cluster, 3, &why), DGRAFT_STATUS_UNSUPPORTED);
-    cr_assert_not_null(strstr(why.text, "cannot take up the snapshot"), "%s", why.text);
+    cr_assert_not_null(strstr(why.text, "cannot load the snapshot"), "%s", why.text);
     cluster.nodes[3].machine.refuses = false;
     cr_assert_eq(rig_start(&cluster, 3, &why), DGRAFT_OK, "%s", why.text);
     cr_assert(rig_settled(&cluster, 3000));
