@@ -255,8 +255,8 @@ static void move_back(const char *partial, const char *directory)
 
 /* Makes the directory, or checks that it is empty, and locks it. It may be a mount point, so it cannot be replaced by a
  * rename. */
-static enum dgraft_status clear_directory(const char *directory, const char *partial, bool *made, int *lock,
-                                          struct dgraft_why *why)
+static enum dgraft_status prepare_directory(const char *directory, const char *partial, bool *made, int *lock,
+                                            struct dgraft_why *why)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     const int result = fs->ops->make_directory(fs, directory);
@@ -329,7 +329,7 @@ enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgra
     }
     enum dgraft_status status = dgraft_program_check_name(what->program, why);
     if (status == DGRAFT_OK) {
-        status = clear_directory(what->directory, partial, &made, &lock, why);
+        status = prepare_directory(what->directory, partial, &made, &lock, why);
     }
     if (status == DGRAFT_OK) {
         status = make_initial_member(what, partial, made, why);

@@ -17,38 +17,38 @@
 enum { TRIES_MAX = 5 }; /* to read the members of a running node, which replaces its snapshot meanwhile */
 
 /* The reasons why writes may be missing. */
-struct doubts {
+struct warnings {
     char text[DGRAFT_WHY_BYTES];
 };
 
-__attribute__((format(printf, 2, 3))) static void add_warning(struct doubts *doubts, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void add_warning(struct warnings *warnings, const char *format, ...)
 {
     char doubt[DGRAFT_WHY_BYTES];
-    const size_t used = strlen(doubts->text);
+    const size_t used = strlen(warnings->text);
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(doubt, sizeof doubt, format, arguments);
     va_end(arguments);
-    (void)snprintf(doubts->text + used, sizeof doubts->text - used, "%s%.300s", used > 0 ? "; " : "", doubt);
+    (void)snprintf(warnings->text + used, sizeof warnings->text - used, "%s%.300s", used > 0 ? "; " : "", doubt);
 }
 
-static void check_log(const struct dgraft_inspect_summary *summary, dgraft_index applied, struct doubts *doubts)
+static void check_log(const struct dgraft_inspect_summary *summary, dgraft_index applied, struct warnings *warnings)
 {
     if (applied < summary->last.index) {
-        add_warning(doubts, "entries %" PRIu64 " to %" PRIu64 " are missing", applied + 1, summary->last.index);
+        add_warning(warnings, "entries %" PRIu64 " to %" PRIu64 " are missing", applied + 1, summary->last.index);
     }
     if (summary->torn_bytes != 0 && !summary->running) {
         add_warning(
-            doubts,
+            warnings,
             "its last write is unreadable. If a crash interrupted it, it was never confirmed; if the disk damaged it "
             "later, confirmed writes after entry %" PRIu64 " may be missing",
             applied);
     }
     if (summary->end_lost) {
-        add_warning(doubts, "the end of its log is lost: confirmed writes after entry %" PRIu64 " may be missing",
+        add_warning(warnings, "the end of its log is lost: confirmed writes after entry %" PRIu64 " may be missing",
                     applied);
     } else if (summary->recovering) { /* an interrupted copy lacks `state` and the newest segments */
-        add_warning(doubts,
+        add_warning(warnings,
                     "its `state` is lost, which says where the log ends: confirmed writes after entry %" PRIu64
                     " may be missing",
                     applied);
@@ -57,7 +57,7 @@ static void check_log(const struct dgraft_inspect_summary *summary, dgraft_index
 
 /* Fills in *now, the directory's present summary. */
 static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_index applied,
-                         struct dgraft_inspect_summary *now, struct doubts *doubts)
+                         struct dgraft_inspect_summary *now, struct warnings *warnings)
 {
     struct dgraft_members members;
     dgraft_index index;
@@ -67,7 +67,7 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
         status = dgraft_directory_members(fs, directory, now, &members, &index, &unread);
     }
     if (status != DGRAFT_OK || members.count == 0) {
-        add_warning(doubts,
+        add_warning(warnings,
                     "it has no readable list of members: what other nodes confirmed after entry %" PRIu64
                     " may be missing",
                     applied);
@@ -79,7 +79,7 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
     dgraft_index known = now->commit > now->snapshot.index ? now->commit : now->snapshot.index;
     known = known < applied ? known : applied;
     add_warning(
-        doubts,
+        warnings,
         "node %u is not its cluster's only voter: what the voters confirmed after entry %" PRIu64 " may be missing%s",
         now->identity.node, known, known < applied ? ", and its later entries may never have been confirmed" : "");
 }
@@ -107,23 +107,23 @@ static bool is_nodes_snapshot(struct dgraft_fs *fs, const char *path, char direc
 bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_summary *summary,
                                 const struct dgraft_position *applied, struct dgraft_why *why)
 {
-    struct doubts doubts = {.text = ""};
+    struct warnings warnings = {.text = ""};
     struct dgraft_inspect_summary now = {.running = false};
     char directory[PATH_MAX];
     if (fs->ops->list(fs, path, is_log_file, NULL) != -ENOTDIR) {
-        check_log(summary, applied->index, &doubts);
-        check_voters(fs, path, applied->index, &now, &doubts);
+        check_log(summary, applied->index, &warnings);
+        check_voters(fs, path, applied->index, &now, &warnings);
     } else if (is_nodes_snapshot(fs, path, directory)) {
-        check_voters(fs, directory, applied->index, &now, &doubts);
+        check_voters(fs, directory, applied->index, &now, &warnings);
         if (now.last.index > applied->index || now.damages != 0) {
-            add_warning(&doubts,
+            add_warning(&warnings,
                         "it is only a part of a node's directory: the writes in the log after entry %" PRIu64
                         " are missing",
                         applied->index);
         }
     }
-    if (doubts.text[0] != '\0') {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.160s: %s", path, doubts.text);
+    if (warnings.text[0] != '\0') {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.160s: %s", path, warnings.text);
     }
-    return doubts.text[0] == '\0';
+    return warnings.text[0] == '\0';
 }

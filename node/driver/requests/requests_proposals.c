@@ -171,8 +171,8 @@ enum dgraft_status dgraft_proposals_submit(struct requests *requests, struct dgr
 
 /* Answers a leader's proposal if the result is already known. Returns false if it is not. Only a leader does this:
  * another node's disk may be from an earlier cluster, whose sessions had the same numbers. */
-static bool answer_early(struct requests *requests, const struct proposal_round *round,
-                         struct dgraft_proposal *proposal)
+static bool answer_from_session(struct requests *requests, const struct proposal_round *round,
+                                struct dgraft_proposal *proposal)
 {
     if (proposal->made_bytes == 0 || !requests->base->leads) {
         return false;
@@ -239,7 +239,7 @@ static size_t take_group(struct requests *requests, struct proposal_round *round
             break;
         }
         round->left--;
-        if (answer_early(requests, round, proposal)) {
+        if (answer_from_session(requests, round, proposal)) {
             continue;
         }
         struct dgraft_buffer *copy = NULL;
