@@ -70,7 +70,9 @@ echo "cppcheck and gcc -fanalyzer: $known files, $((SECONDS - begun)) s"
 
 # BUILD has no command for the fuzz targets, and for programs that scripts compile: they get every folder.
 includes=(--extra-arg=-D_GNU_SOURCE)
-for folder in "${public[@]}" "${folders[@]}" -Itests/unit/storage; do includes+=("--extra-arg=-I$PWD/${folder#-I}"); done
+for folder in "${public[@]}" "${folders[@]}" -Itests/unit/storage -Itests/support; do
+    includes+=("--extra-arg=-I$PWD/${folder#-I}")
+done
 
 case ${1:-} in
 --all) cat "$work/names" >"$work/chosen" ;;

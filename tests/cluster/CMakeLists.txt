@@ -25,7 +25,7 @@ add_executable(large_command large_command.c)
 dgraft_compile_options(large_command)
 target_compile_definitions(large_command PRIVATE _GNU_SOURCE)
 target_include_directories(large_command PRIVATE ${PROJECT_SOURCE_DIR}/tests/threads)
-target_link_libraries(large_command PRIVATE dgraft::node)
+target_link_libraries(large_command PRIVATE dgraft::node temp_directory)
 
 # Clients that write down what they see, and whether that can be true; tests/cluster/run puts all of this together.
 add_executable(key_history_check key_history_check.c key_history.c)
@@ -58,7 +58,7 @@ add_executable(elections elections.c)
 dgraft_compile_options(elections)
 target_compile_definitions(elections PRIVATE _GNU_SOURCE)
 target_include_directories(elections PRIVATE ${PROJECT_SOURCE_DIR}/tests/threads)
-target_link_libraries(elections PRIVATE dgraft::node)
+target_link_libraries(elections PRIVATE dgraft::node temp_directory)
 if(DGRAFT_BUS)
     add_test(NAME cluster/elections COMMAND elections 2 1 WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
     set_tests_properties(cluster/elections PROPERTIES LABELS cluster TIMEOUT 100

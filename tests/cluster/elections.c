@@ -5,6 +5,7 @@
  * committed a command of its own. The dead node is started again while the other clusters have their turns. Prints the
  * median, the 99th percentile and the extremes of COUNT elections (1 to 10,000) for each transport. */
 #include "plain_check.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -207,12 +208,11 @@ static void report(struct cluster *cluster, size_t count)
 
 int main(int argc, char **argv)
 {
-    char remove[64];
     size_t open = 0;
     const size_t count = argc >= 3 ? strtoul(argv[1], NULL, 10) : 0;
     CHECK(count >= 1 && count <= COUNT_MAX, "elections COUNT SEED [udp|bus|survey...]");
     random_state = strtoull(argv[2], NULL, 10);
-    CHECK(mkdtemp(base) != NULL, "no directory can be made here");
+    temp_directory_make(base);
     for (size_t i = 0; i < TRANSPORTS; i++) {
         bool wanted = argc == 3;
         for (int j = 3; j < argc; j++) {
@@ -235,6 +235,6 @@ int main(int argc, char **argv)
             (void)waitpid(clusters[i].nodes[j], NULL, 0);
         }
     }
-    (void)snprintf(remove, sizeof remove, "rm -r %s", base);
-    return system(remove) == 0 ? 0 : 1;
+    temp_directory_remove(base);
+    return 0;
 }

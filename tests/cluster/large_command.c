@@ -2,6 +2,7 @@
  * all datagrams (1, 5 and 20 unless said otherwise), repeats and reorders 1 % and takes 0.5 ms. Says how long each
  * took, and how many bytes were sent for each byte that a follower had to get. */
 #include "relay_process.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -86,7 +87,7 @@ static void start_all(const char *program, struct relay_process *relay)
     }
     char *arguments[] = {(char *)(uintptr_t)program, ways[0], ways[1], ways[2], NULL};
     relay_start(relay, arguments);
-    CHECK(mkdtemp(base) != NULL, "mkdtemp");
+    temp_directory_make(base);
     for (int i = 0; i < NODES; i++) {
         (void)snprintf(directories[i], sizeof directories[i], "%s/%d", base, i + 1);
         CHECK(dgraft_node_format(directories[i], "large", (dgraft_node_id)(i + 1), members, &why) == DGRAFT_OK, "%s",
@@ -189,8 +190,7 @@ int main(int argc, char **argv)
         dgraft_node_close(nodes[i]);
     }
     relay_stop(&relay);
-    (void)snprintf(command, sizeof command, "rm -r %s", base);
-    CHECK(system(command) == 0, "%s", command);
+    temp_directory_remove(base);
     free(bytes);
     return 0;
 }

@@ -1,4 +1,6 @@
 /* §6.3, implementing linearizable semantics: clients' sessions, over three real drivers in one thread. */
+#include "temp_directory.h"
+
 #include <dgraft/node.h>
 
 #include <criterion/criterion.h>
@@ -82,7 +84,7 @@ static void open_cluster(struct cluster *cluster)
     struct dgraft_why why = {.text = ""};
     memset(cluster, 0, sizeof *cluster);
     (void)snprintf(cluster->directory, sizeof cluster->directory, "paper-sessions-XXXXXX");
-    cr_assert_not_null(mkdtemp(cluster->directory));
+    temp_directory_make(cluster->directory);
     cluster->hub = dgraft_memory_hub_open(NULL, NULL);
     cluster->now_ns = SECOND;
     for (dgraft_node_id id = 1; id <= 3; id++) {
@@ -98,15 +100,13 @@ static void open_cluster(struct cluster *cluster)
 
 static void close_cluster(struct cluster *cluster)
 {
-    char command[64];
     for (dgraft_node_id id = 1; id <= 3; id++) {
         if (cluster->servers[id].driver != NULL) {
             crash(&cluster->servers[id]);
         }
     }
     dgraft_memory_hub_close(cluster->hub);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", cluster->directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(cluster->directory);
 }
 
 static struct server *leader_of(struct cluster *cluster)

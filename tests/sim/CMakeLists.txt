@@ -17,6 +17,7 @@ dgraft_sim_test(sim_check_snapshot)
 target_include_directories(test_sim_check_snapshot PRIVATE ${DGRAFT_STORAGE_FOLDERS} ${DGRAFT_NODE_FOLDERS})
 dgraft_sim_test(sim_determinism)
 dgraft_sim_test(sim_flight)
+target_link_libraries(test_sim_flight PRIVATE temp_directory)
 
 add_test(NAME sim/slice COMMAND dgraft_sim --seeds 40 --slice)
 add_test(NAME sim/seeds COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/replay_seeds" $<TARGET_FILE:dgraft_sim>

@@ -1,6 +1,7 @@
 /* Flight records of simulated nodes replay to the same states. */
 #include "sim_campaign.h"
 #include "sim_run.h"
+#include "temp_directory.h"
 
 #include <dgraft/flight.h>
 
@@ -31,14 +32,12 @@ static char room[] = "/tmp/sim-flight-XXXXXX";
 
 static void make_room(void)
 {
-    cr_assert(mkdtemp(room) != NULL);
+    temp_directory_make(room);
 }
 
 static void remove_room(void)
 {
-    char command[128];
-    (void)snprintf(command, sizeof command, "rm -rf %s", room);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(room);
 }
 
 /* What was seen in records: bit (kind) for each. */

@@ -4,7 +4,7 @@ function(dgraft_threads_test name) # and its arguments
     add_executable(${name} ${name}.c)
     dgraft_compile_options(${name})
     target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
-    target_link_libraries(${name} PRIVATE dgraft::node)
+    target_link_libraries(${name} PRIVATE dgraft::node temp_directory)
     add_dependencies(threads_programs ${name})
     add_test(NAME threads/${name} COMMAND ${name} ${ARGN})
     set_tests_properties(threads/${name} PROPERTIES LABELS threads TIMEOUT 120

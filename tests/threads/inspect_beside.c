@@ -2,6 +2,7 @@
  * store again and again. Every open succeeds, and the inspector sees some of them.
  */
 #include "plain_check.h"
+#include "temp_directory.h"
 
 #include <dgraft/inspect.h>
 #include <dgraft/node.h>
@@ -37,7 +38,7 @@ int main(void)
     const struct dgraft_storage_options options = {0};
     struct dgraft_why why = {.text = ""};
     pthread_t inspector;
-    CHECK(mkdtemp(base) != NULL, "mkdtemp");
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/1", base);
     CHECK(dgraft_node_format(directory, "beside", 1, "1=127.0.0.1:7001", &why) == DGRAFT_OK, "%s", why.text);
     CHECK(pthread_create(&inspector, NULL, inspect, NULL) == 0, "pthread_create");
@@ -52,8 +53,6 @@ int main(void)
     CHECK(pthread_join(inspector, NULL) == 0, "pthread_join");
     printf("%u opens beside %u inspections, of which %u saw one\n", opens, atomic_load(&inspections),
            atomic_load(&seen_running));
-    char command[64];
-    (void)snprintf(command, sizeof command, "rm -r ./%s", base);
-    CHECK(system(command) == 0, "%s", command);
+    temp_directory_remove(base);
     return 0;
 }

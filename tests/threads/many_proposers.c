@@ -4,6 +4,7 @@
  */
 #include "own_address.h"
 #include "plain_check.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -221,7 +222,7 @@ static void start_nodes(void)
 {
     char members[256];
     struct dgraft_why why = {.text = ""};
-    CHECK(mkdtemp(base) != NULL, "mkdtemp");
+    temp_directory_make(base);
     pick_addresses(members);
     for (uint32_t i = 0; i < NODES; i++) {
         char *directory = directories[i];
@@ -324,7 +325,6 @@ static void start_workers(void)
 
 static void clean_up(void)
 {
-    char command[64];
     for (uint32_t w = 0; w < THREADS; w++) {
         for (uint32_t i = 0; i < workers[w].used; i++) {
             free(workers[w].commands[i].bytes);
@@ -335,8 +335,7 @@ static void clean_up(void)
     for (int i = 0; i < NODES; i++) {
         free(machines[i].seen);
     }
-    (void)snprintf(command, sizeof command, "rm -r ./%s", base);
-    CHECK(system(command) == 0, "%s", command);
+    temp_directory_remove(base);
 }
 
 int main(void)

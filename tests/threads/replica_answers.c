@@ -2,6 +2,7 @@
  * again. The test plays the network by wrapping the function with which members answer each other. */
 #include "plain_check.h"
 #include "replica_state.h"
+#include "temp_directory.h"
 
 #include <dgraft/frame.h>
 
@@ -367,8 +368,7 @@ static void forward_with_another_token(struct member *follower)
 
 int main(void)
 {
-    char command[64];
-    CHECK(mkdtemp(base) != NULL, "mkdtemp");
+    temp_directory_make(base);
     retry_after_read();
     retry_in_another_cluster();
     first_start_with_wrong_answers();
@@ -383,6 +383,6 @@ int main(void)
     for (unsigned i = 0; i < MEMBERS; i++) {
         dgraft_replica_close(members[i].replica);
     }
-    (void)snprintf(command, sizeof command, "rm -r %s", base);
-    return system(command) == 0 ? 0 : 1;
+    temp_directory_remove(base);
+    return 0;
 }

@@ -1,6 +1,7 @@
 /* What dgraft/replica.h promises to programs with many threads: calls beside dgraft_replica_close, and crowds of
  * them. */
 #include "plain_check.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
@@ -714,10 +715,9 @@ static void names(void)
 
 int main(void)
 {
-    char command[64];
     char directory[64];
     unsigned long count = 0;
-    CHECK(mkdtemp(base) != NULL, "mkdtemp");
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/alone", base);
     struct dgraft_replica_options options = {.directory = directory, .state = &count, .apply = apply};
     close_beside_calls(&options);
@@ -736,6 +736,6 @@ int main(void)
     lack_files();
     one_at_a_time();
     names();
-    (void)snprintf(command, sizeof command, "rm -r %s", base);
-    return system(command) == 0 ? 0 : 1;
+    temp_directory_remove(base);
+    return 0;
 }

@@ -3,6 +3,7 @@
  * happens to its call.
  */
 #include "plain_check.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
@@ -640,10 +641,9 @@ static void correct_list_later(void)
 
 int main(void)
 {
-    char command[64];
     char why[256] = "";
     struct dgraft_key key;
-    CHECK(mkdtemp(base) != NULL, "mkdtemp");
+    temp_directory_make(base);
     path_of(key_file, "key");
     CHECK(dgraft_key_draw(&key) == DGRAFT_OK && dgraft_key_write(key_file, &key, why, sizeof why) == DGRAFT_OK, "%s",
           why);
@@ -656,6 +656,6 @@ int main(void)
     correct_and_add();
     join_too_early();
     correct_list_later();
-    (void)snprintf(command, sizeof command, "rm -r %s", base);
-    return system(command) == 0 ? 0 : 1;
+    temp_directory_remove(base);
+    return 0;
 }

@@ -3,6 +3,7 @@
  */
 #include "own_address.h"
 #include "plain_check.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -85,7 +86,7 @@ static void start_nodes(void)
     size_t used = 0;
     struct dgraft_transport *sockets[NODES];
     struct dgraft_why why = {.text = ""};
-    CHECK(mkdtemp(base) != NULL, "mkdtemp");
+    temp_directory_make(base);
     for (int i = 0; i < NODES; i++) {
         char text[64];
         struct dgraft_udp_options options = {.listen = own_address()};
@@ -186,7 +187,6 @@ static void settle(void)
 
 int main(void)
 {
-    char command[64];
     start_nodes();
     commit(300);
     const int away = (leader() + 1) % NODES;
@@ -217,7 +217,6 @@ int main(void)
         CHECK(machines[i].restored >= 1, "nothing was restored");
         dgraft_node_close(nodes[i]);
     }
-    (void)snprintf(command, sizeof command, "rm -r ./%s", base);
-    CHECK(system(command) == 0, "cleaning up");
+    temp_directory_remove(base);
     return 0;
 }

@@ -9,6 +9,7 @@
  */
 #include "own_address.h"
 #include "plain_check.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -114,7 +115,7 @@ static struct dgraft_transport *start(void)
     sockets[0]->ops->close(sockets[0]);
     sockets[1]->ops->close(sockets[1]);
     (void)snprintf(members, sizeof members, "1=%s,2=%s,3=%s", text[0], text[1], text[2]);
-    CHECK(mkdtemp(base) != NULL, "mkdtemp");
+    temp_directory_make(base);
     for (uint32_t i = 0; i < 2; i++) {
         char *directory = directories[i];
         (void)snprintf(directory, sizeof directories[i], "%s/%u", base, i + 1);
@@ -231,8 +232,6 @@ int main(int argument_count, char **arguments)
     dgraft_node_close(nodes[0]);
     dgraft_node_close(nodes[1]);
     ear->ops->close(ear);
-    char command[64];
-    (void)snprintf(command, sizeof command, "rm -r ./%s", base);
-    CHECK(system(command) == 0, "%s", command);
+    temp_directory_remove(base);
     return 0;
 }

@@ -3,6 +3,7 @@
 
 #include "own_address.h"
 #include "plain_check.h"
+#include "temp_directory.h"
 
 #include <string.h>
 #include <time.h>
@@ -20,7 +21,7 @@ void three_nodes_format(struct three_nodes *three, const char *where)
     struct dgraft_transport *sockets[NODES];
     struct dgraft_why why = {.text = ""};
     (void)snprintf(three->base, sizeof three->base, "%.200s/three-nodes-XXXXXX", where);
-    CHECK(mkdtemp(three->base) != NULL, "%s", three->base);
+    temp_directory_make(three->base);
     for (int i = 0; i < NODES; i++) {
         char text[64];
         struct dgraft_udp_options options = {.listen = own_address()};
@@ -70,7 +71,5 @@ void three_nodes_close(struct three_nodes *three)
 
 void three_nodes_remove(struct three_nodes *three)
 {
-    char command[300];
-    (void)snprintf(command, sizeof command, "rm -r '%s'", three->base);
-    CHECK(system(command) == 0, "cleaning up");
+    temp_directory_remove(three->base);
 }

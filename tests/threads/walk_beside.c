@@ -2,6 +2,7 @@
  * fault in it, and does nothing to it: one thread writes, the other looks, through a file system that can only read.
  */
 #include "plain_check.h"
+#include "temp_directory.h"
 
 #include <dgraft/log_walk.h>
 #include <dgraft/node.h>
@@ -143,7 +144,7 @@ int main(void)
     struct dgraft_storage_stats stats;
     struct dgraft_why why = {.text = ""};
     pthread_t looker;
-    CHECK(mkdtemp(base) != NULL, "mkdtemp");
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/1", base);
     CHECK(dgraft_node_format(directory, "beside", 1, "1=127.0.0.1:7001", &why) == DGRAFT_OK, "%s", why.text);
     CHECK(dgraft_storage_open(dgraft_fs_posix(), directory, &options, &storage, &why) == DGRAFT_OK, "%s", why.text);
@@ -163,8 +164,6 @@ int main(void)
     CHECK(dgraft_storage_close(storage, &why) == DGRAFT_OK, "%s", why.text);
     printf("%u looks beside %llu entries and %llu segments dropped, of which %u were seen to go\n", atomic_load(&looks),
            (unsigned long long)last, (unsigned long long)stats.segments_dropped, atomic_load(&dropped_while_looking));
-    char command[64];
-    (void)snprintf(command, sizeof command, "rm -r ./%s", base);
-    CHECK(system(command) == 0, "%s", command);
+    temp_directory_remove(base);
     return 0;
 }

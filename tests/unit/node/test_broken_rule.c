@@ -1,6 +1,7 @@
 /* A core that breaks one of its own rules ends the process, and the node's log says which rule it was. */
 #include "driver_top.h"
 #include "state.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -68,12 +69,11 @@ static void lead_and_break(const char *directory, int log)
 Test(a_broken_rule, is_in_the_log_before_the_process_ends)
 {
     char directory[] = "broken-XXXXXX";
-    char command[64];
     char said[1024] = "";
     int log[2];
     int status = 0;
     struct dgraft_why why = {.text = ""};
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=[::1]:7001", &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(pipe(log), 0);
     const pid_t child = fork();
@@ -94,6 +94,5 @@ Test(a_broken_rule, is_in_the_log_before_the_process_ends)
     cr_assert_eq(waitpid(child, &status, 0), child);
     cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT, "%x: %s", (unsigned)status, said);
     cr_assert_not_null(strstr(said, "accept: core->last.term == core->term"), "%s", said);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(directory);
 }

@@ -1,5 +1,6 @@
 /* Large answers to a client that repeats its requests. */
 #include "driver_top.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -47,7 +48,7 @@ static void open_served(struct served *served)
 {
     struct dgraft_why why = {.text = ""};
     (void)snprintf(served->directory, sizeof served->directory, "driver-test-XXXXXX");
-    cr_assert_not_null(mkdtemp(served->directory));
+    temp_directory_make(served->directory);
     cr_assert_eq(dgraft_node_format(served->directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s", why.text);
     served->hub = dgraft_memory_hub_open(NULL, NULL);
     cr_assert_eq(dgraft_memory_open(served->hub, "127.0.0.1:7001", 1400, 100, &served->transport), DGRAFT_OK);
@@ -64,13 +65,11 @@ static void open_served(struct served *served)
 
 static void close_served(struct served *served)
 {
-    char command[128];
     dgraft_driver_close(served->driver);
     served->transport->ops->close(served->transport);
     served->client->ops->close(served->client);
     dgraft_memory_hub_close(served->hub);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", served->directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(served->directory);
 }
 
 /* The client sends a request, and the node answers it. Returns the memory that all answers under way use. */

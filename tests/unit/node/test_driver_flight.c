@@ -1,5 +1,6 @@
 /* Whatever happens to the flight record's disk, the node does its work: it elects itself, commits and applies. */
 #include "driver_top.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -44,7 +45,7 @@ static void prepare(struct recorded *recorded)
     struct dgraft_why why = {.text = ""};
     memset(recorded, 0, sizeof *recorded);
     (void)snprintf(recorded->directory, sizeof recorded->directory, "driver-flight-XXXXXX");
-    cr_assert_not_null(mkdtemp(recorded->directory));
+    temp_directory_make(recorded->directory);
     cr_assert_eq(dgraft_node_format(recorded->directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s",
                  why.text);
     recorded->memory = memory_fs_new();
@@ -113,10 +114,8 @@ static void end(struct recorded *recorded)
 
 static void clean_up(struct recorded *recorded)
 {
-    char command[128];
     memory_fs_free(recorded->memory);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", recorded->directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(recorded->directory);
 }
 
 /* Elects itself, works, ends; returns how many calls of the record's disk that took. */

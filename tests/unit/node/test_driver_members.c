@@ -1,6 +1,7 @@
 /* A follower goes by the members that its log names, whatever index they stand at: an index may be used again. */
 #include "driver_top.h"
 #include "moved_members.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -68,7 +69,7 @@ static void open_driver(void)
 static void make_directory(void)
 {
     (void)snprintf(directory, sizeof directory, "members-XXXXXX");
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
 }
 
 static void begin(void)
@@ -81,12 +82,10 @@ static void begin(void)
 
 static void end(void)
 {
-    char command[64];
     dgraft_driver_close(driver);
     transport->ops->close(transport);
     dgraft_memory_hub_close(hub);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(directory);
 }
 
 /* Node `from` leads in `term`, and sends the entry behind `prev`: members, or no more than a sign of life. */
@@ -192,7 +191,7 @@ Test(driver_members, of_a_newer_version_are_not_taken_for_damage)
     cr_assert_eq(dgraft_storage_format(options.fs, options.directory, &identity, &piece, 1, &why), DGRAFT_OK);
     struct dgraft_driver *other = NULL;
     const enum dgraft_status status = dgraft_driver_open(&options, now_ns, &other, &why);
-    cr_expect_eq(system("rm -r members-newer"), 0);
+    temp_directory_remove("members-newer");
     cr_assert_eq(status, DGRAFT_STATUS_TOO_NEW, "%s", why.text);
     end();
 }
@@ -317,16 +316,14 @@ static void found(void)
 {
     struct dgraft_why why;
     (void)snprintf(directory, sizeof directory, "moved-XXXXXX");
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=a:1,2=b:2,3=c:3", &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_members_parse("1=a:1,2=b:2,3=c:3", &founders, NULL, 0), DGRAFT_OK);
 }
 
 static void leave(void)
 {
-    char command[64];
-    (void)snprintf(command, sizeof command, "rm -r ./%s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(directory);
 }
 
 TestSuite(moved_members, .init = found, .fini = leave);

@@ -1,5 +1,6 @@
 /* What a node does first when there is something to write and something to apply, or when its window is full. */
 #include "driver_top.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -29,7 +30,7 @@ static void open_driver(const char *members)
 {
     struct dgraft_why why = {.text = ""};
     hub = dgraft_memory_hub_open(NULL, NULL);
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, members, &why), DGRAFT_OK);
     cr_assert_eq(dgraft_memory_open(hub, "127.0.0.1:7001", 1400, 100, &transport), DGRAFT_OK);
     struct dgraft_driver_options options = {
@@ -40,12 +41,10 @@ static void open_driver(const char *members)
 
 static void close_driver(void)
 {
-    char command[64];
     dgraft_driver_close(driver);
     transport->ops->close(transport);
     dgraft_memory_hub_close(hub);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(directory);
 }
 
 TestSuite(driver_order, .fini = close_driver);

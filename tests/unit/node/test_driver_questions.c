@@ -1,5 +1,6 @@
 /* Requests for votes leave as questions, and their answers by the token that the question came with. */
 #include "driver_top.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -66,12 +67,11 @@ static void ask_for_vote(const struct dgraft_driver *driver, struct dgraft_memor
 Test(driver_questions, votes_are_asked_for_as_questions_and_answered_by_their_token)
 {
     char directory[] = "questions-XXXXXX";
-    char command[64];
     struct dgraft_why why = {.text = ""};
     struct dgraft_transport *transport = NULL;
     struct dgraft_driver *driver = NULL;
     struct dgraft_memory_hub *hub = dgraft_memory_hub_open(NULL, NULL);
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=127.0.0.1:7001,2=127.0.0.1:7002", &why), DGRAFT_OK);
     cr_assert_eq(dgraft_memory_open(hub, "127.0.0.1:7001", 1400, 100, &transport), DGRAFT_OK);
     memory = transport->ops;
@@ -101,6 +101,5 @@ Test(driver_questions, votes_are_asked_for_as_questions_and_answered_by_their_to
     dgraft_driver_close(driver);
     transport->ops->close(transport);
     dgraft_memory_hub_close(hub);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(directory);
 }

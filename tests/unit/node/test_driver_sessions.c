@@ -1,6 +1,7 @@
 /* Sessions through a driver: a retry applies once and gets the same answer, whatever happened in between. One node, a
  * real directory and no network. */
 #include "driver_top.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -74,7 +75,7 @@ static void open_alone(struct alone *alone)
     struct dgraft_why why = {.text = ""};
     memset(alone, 0, sizeof *alone);
     (void)snprintf(alone->directory, sizeof alone->directory, "driver-test-XXXXXX");
-    cr_assert_not_null(mkdtemp(alone->directory));
+    temp_directory_make(alone->directory);
     cr_assert_eq(dgraft_node_format(alone->directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s", why.text);
     alone->hub = dgraft_memory_hub_open(NULL, NULL);
     cr_assert_eq(dgraft_memory_open(alone->hub, "127.0.0.1:7001", 1400, 100, &alone->transport), DGRAFT_OK);
@@ -86,12 +87,10 @@ static void open_alone(struct alone *alone)
 
 static void close_alone(struct alone *alone)
 {
-    char command[128];
     dgraft_driver_close(alone->driver);
     alone->transport->ops->close(alone->transport);
     dgraft_memory_hub_close(alone->hub);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", alone->directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(alone->directory);
 }
 
 struct call {

@@ -1,11 +1,12 @@
 /* An IPv4 address that is typed has four decimal numbers. A directory that holds another form still opens. */
+#include "temp_directory.h"
+
 #include <dgraft/node.h>
 #include <dgraft/record.h>
 #include <dgraft/replica.h>
 #include <dgraft/storage.h>
 
 #include <criterion/criterion.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,22 +23,16 @@ static char members[48];
 static void make_folder(void)
 {
     const unsigned pid = (unsigned)getpid();
-    cr_assert_not_null(mkdtemp(folder));
+    temp_directory_make(folder);
     (void)snprintf(directory, sizeof directory, "%s/node", folder);
     (void)snprintf(octal, sizeof octal, "127.%u.%u.0%o:7001", 1 + pid / 62500, pid / 250 % 250, 1 + pid % 250);
     (void)snprintf(decimal, sizeof decimal, "127.%u.%u.%u:7001", 1 + pid / 62500, pid / 250 % 250, 1 + pid % 250);
     (void)snprintf(members, sizeof members, "1=%s", octal);
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-    (void)status, (void)kind, (void)place;
-    return remove(path);
-}
-
 static void remove_folder(void)
 {
-    (void)nftw(folder, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    temp_directory_remove(folder);
 }
 
 TestSuite(ipv4, .init = make_folder, .fini = remove_folder);

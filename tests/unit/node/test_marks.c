@@ -1,5 +1,6 @@
 /* A directory says which program it belongs to. */
 #include "marks.h"
+#include "temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
@@ -14,16 +15,14 @@ static struct dgraft_why why;
 
 static void enter(void)
 {
-    cr_assert_not_null(mkdtemp(room));
+    temp_directory_make(room);
     cr_assert_eq(chdir(room), 0);
     cr_assert_eq(dgraft_node_format("n1", "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
 }
 
 static void leave(void)
 {
-    char command[64];
-    (void)snprintf(command, sizeof command, "rm -rf %s", room);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(room);
 }
 
 TestSuite(marks, .init = enter, .fini = leave);

@@ -1,4 +1,6 @@
 /* Three nodes with threads, sockets and real files, in one process. */
+#include "temp_directory.h"
+
 #include <dgraft/node.h>
 
 #include <criterion/criterion.h>
@@ -125,7 +127,7 @@ static void start(struct member *member)
 static void setup(void)
 {
     struct dgraft_why why = {.text = ""};
-    cr_assert_not_null(mkdtemp(base));
+    temp_directory_make(base);
     choose_addresses();
     for (int i = 0; i < NODES; i++) {
         struct member *member = &members[i];
@@ -139,12 +141,10 @@ static void setup(void)
 
 static void teardown(void)
 {
-    char command[64];
     for (int i = 0; i < NODES; i++) {
         dgraft_node_close(members[i].node);
     }
-    (void)snprintf(command, sizeof command, "rm -r ./%s", base);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(base);
 }
 
 static void nap(void)
@@ -321,7 +321,7 @@ static void expect_refusal(const char *member, enum dgraft_carrier carrier, cons
     struct dgraft_node *node = NULL;
     struct dgraft_why why = {.text = ""};
     (void)snprintf(room, sizeof room, "node-test-XXXXXX");
-    cr_assert_not_null(mkdtemp(room));
+    temp_directory_make(room);
     (void)snprintf(directory, sizeof directory, "%s/1", room);
     (void)snprintf(text, sizeof text, "1=%s", member);
     cr_assert_eq(dgraft_node_format(directory, "one", 1, text, &why), DGRAFT_OK, "%s", why.text);
@@ -332,8 +332,7 @@ static void expect_refusal(const char *member, enum dgraft_carrier carrier, cons
     cr_assert_neq(dgraft_node_open(&options, &node, &why), DGRAFT_OK);
     cr_assert_null(node);
     cr_assert_not_null(strstr(why.text, words), "%s", why.text);
-    (void)snprintf(text, sizeof text, "rm -r ./%s", room);
-    cr_assert_eq(system(text), 0);
+    temp_directory_remove(room);
 }
 
 Test(node, says_which_addresses_a_carrier_cannot_use)

@@ -1,4 +1,6 @@
 /* What a program may do while its callbacks run: ask for the status at any time, change keys, fork. */
+#include "temp_directory.h"
+
 #include <dgraft/node.h>
 #include <dgraft/sealing.h>
 
@@ -25,16 +27,14 @@ static void setup(void)
 {
     struct dgraft_why why = {.text = ""};
     cr_assert(sem_init(&called, 0, 0) == 0 && sem_init(&go_on, 0, 0) == 0);
-    cr_assert_not_null(mkdtemp(base));
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/node", base);
     cr_assert_eq(dgraft_node_format(directory, "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
 }
 
 static void teardown(void)
 {
-    char remove[sizeof base + 8];
-    (void)snprintf(remove, sizeof remove, "rm -r %s", base);
-    cr_expect_eq(system(remove), 0);
+    temp_directory_remove(base);
 }
 
 TestSuite(callbacks, .init = setup, .fini = teardown);

@@ -1,4 +1,6 @@
 /* A running node keeps to its directory: whatever becomes of the name, and whatever the program prints. */
+#include "temp_directory.h"
+
 #include <dgraft/node.h>
 
 #include <criterion/criterion.h>
@@ -43,7 +45,7 @@ static void setup(void)
     char name[] = "node-test-XXXXXX";
     struct dgraft_why why = {.text = ""};
     cr_assert(sem_init(&answered, 0, 0) == 0);
-    cr_assert_not_null(mkdtemp(name));
+    temp_directory_make(name);
     cr_assert_eq(chdir(name), 0);
     cr_assert_not_null(getcwd(base, sizeof base));
     cr_assert_eq(dgraft_node_format("node", "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
@@ -51,9 +53,7 @@ static void setup(void)
 
 static void teardown(void)
 {
-    char remove[PATH_MAX + 16];
-    (void)snprintf(remove, sizeof remove, "rm -r '%s'", base);
-    cr_expect_eq(system(remove), 0);
+    temp_directory_remove(base);
 }
 
 static struct dgraft_node *open_node(const char *directory)

@@ -1,4 +1,6 @@
 /* Options that node.h hands on to the driver and the store take effect. */
+#include "temp_directory.h"
+
 #include <dgraft/node.h>
 
 #include <criterion/criterion.h>
@@ -50,7 +52,6 @@ Test(node_options, bound_proposals_and_the_size_of_segments)
     static uint8_t bytes[LARGE_BYTES];
     char base[] = "node-test-XXXXXX";
     char directory[sizeof base + 8];
-    char remove[sizeof base + 8];
     struct dgraft_why why = {.text = ""};
     struct dgraft_node *node = NULL;
     static struct dgraft_driver_status status;
@@ -58,9 +59,8 @@ Test(node_options, bound_proposals_and_the_size_of_segments)
     struct dgraft_proposal first = {.pieces = &piece, .piece_count = 1, .answered = on_answer};
     struct dgraft_proposal second = first;
     cr_assert(sem_init(&applying, 0, 0) == 0 && sem_init(&answered, 0, 0) == 0);
-    cr_assert_not_null(mkdtemp(base));
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/node", base);
-    (void)snprintf(remove, sizeof remove, "rm -r %s", base);
     const struct dgraft_node_options options = {.directory = directory,
                                                 .listen = "127.0.0.1:0",
                                                 .machine.apply = apply,
@@ -83,7 +83,7 @@ Test(node_options, bound_proposals_and_the_size_of_segments)
     dgraft_node_status(node, &status);
     cr_expect_geq(status.storage.segments, 5u);
     dgraft_node_close(node);
-    cr_expect_eq(system(remove), 0);
+    temp_directory_remove(base);
 }
 
 static struct dgraft_node *asked;
@@ -112,14 +112,12 @@ Test(node_options, bound_what_is_uncommitted)
     static uint8_t bytes[LARGE_BYTES];
     char base[] = "node-test-XXXXXX";
     char directory[sizeof base + 8];
-    char remove[sizeof base + 8];
     struct dgraft_why why = {.text = ""};
     const struct iovec piece = {.iov_base = bytes, .iov_len = sizeof bytes};
     struct dgraft_proposal first = {.answered = propose_two};
     cr_assert(sem_init(&applying, 0, 1000) == 0 && sem_init(&answered, 0, 0) == 0);
-    cr_assert_not_null(mkdtemp(base));
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/node", base);
-    (void)snprintf(remove, sizeof remove, "rm -r %s", base);
     cr_assert_eq(dgraft_node_format(directory, "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
     for (int bounded = 0; bounded < 2; bounded++) {
         const struct dgraft_node_options options = {.directory = directory,
@@ -139,7 +137,7 @@ Test(node_options, bound_what_is_uncommitted)
         cr_expect(bounded == 0 || said[1].reason == DGRAFT_OUTCOME_BUSY);
         dgraft_node_close(asked);
     }
-    cr_expect_eq(system(remove), 0);
+    temp_directory_remove(base);
 }
 
 static struct dgraft_node *closed_within;
@@ -161,14 +159,12 @@ Test(node, is_not_closed_from_a_callback)
 {
     char base[] = "node-test-XXXXXX";
     char directory[sizeof base + 8];
-    char remove[sizeof base + 8];
     struct dgraft_why why = {.text = ""};
     struct iovec piece = {.iov_base = "x", .iov_len = 1};
     struct dgraft_proposal proposal = {.pieces = &piece, .piece_count = 1, .answered = close_within};
     cr_assert(sem_init(&applying, 0, 1000) == 0 && sem_init(&answered, 0, 0) == 0);
-    cr_assert_not_null(mkdtemp(base));
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/node", base);
-    (void)snprintf(remove, sizeof remove, "rm -r %s", base);
     const struct dgraft_node_options options = {
         .directory = directory, .listen = "127.0.0.1:0", .machine.apply = apply, .sink.log = count_refusals};
     cr_assert_eq(dgraft_node_format(directory, "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
@@ -179,5 +175,5 @@ Test(node, is_not_closed_from_a_callback)
     cr_assert_eq(dgraft_node_propose(closed_within, &proposal), DGRAFT_OK); /* closing answers it, or the node has */
     dgraft_node_close(closed_within);
     cr_expect_gt(refusals, before);
-    cr_expect_eq(system(remove), 0);
+    temp_directory_remove(base);
 }

@@ -1,5 +1,7 @@
 /* The directory of a cluster's only voter: a start that finds its log damaged refuses it and changes nothing, whatever
  * the file system does meanwhile. */
+#include "temp_directory.h"
+
 #include <dgraft/fs.h>
 #include <dgraft/node.h>
 
@@ -70,7 +72,8 @@ Test(only_voter, is_refused_and_left_as_it_is)
     disk.ops = *dgraft_fs_posix()->ops;
     disk.ops.open = failing_open;
     disk.fs.ops = &disk.ops;
-    cr_assert(mkdtemp(name) != NULL && chdir(name) == 0);
+    temp_directory_make(name);
+    cr_assert_eq(chdir(name), 0);
     cr_assert_eq(dgraft_node_format("node", "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(open_node(&node, &why), DGRAFT_OK, "%s", why.text);
     for (int waited = 0; access(files[2], F_OK) != 0 && waited < 10000; waited++) {
@@ -95,7 +98,5 @@ Test(only_voter, is_refused_and_left_as_it_is)
     }
     cr_assert_gt(disk.fails_at, 10);
     cr_expect(chdir("/") == 0);
-    char remove[64];
-    (void)snprintf(remove, sizeof remove, "rm -r '%s'", name);
-    cr_expect_eq(system(remove), 0);
+    temp_directory_remove(name);
 }

@@ -1,5 +1,6 @@
 /* Options that cannot work are refused when a node or a driver is opened, with a sentence that names the option. */
 #include "driver_top.h"
+#include "temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
@@ -152,13 +153,11 @@ Test(options_check, a_driver_draws_a_seed_at_each_start_if_it_is_given_none)
 {
     char base[] = "driver-test-XXXXXX";
     char directory[sizeof base + 8];
-    char remove[sizeof base + 8];
     struct dgraft_why why = {.text = ""};
     struct dgraft_memory_hub *hub = dgraft_memory_hub_open(NULL, NULL);
     struct dgraft_driver_options options = {.fs = dgraft_fs_posix(), .directory = directory, .machine.apply = apply};
-    cr_assert_not_null(mkdtemp(base));
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/node", base);
-    (void)snprintf(remove, sizeof remove, "rm -r %s", base);
     dgraft_config_defaults(&options.core, 1);
     cr_assert_eq(dgraft_node_format(directory, "seeds", 1, "1=here:1", &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_memory_open(hub, "here:1", 1400, 10, &options.transport), DGRAFT_OK);
@@ -168,5 +167,5 @@ Test(options_check, a_driver_draws_a_seed_at_each_start_if_it_is_given_none)
     cr_expect_eq(seed_used(&options, 7), 7u);
     options.transport->ops->close(options.transport);
     dgraft_memory_hub_close(hub);
-    cr_expect_eq(system(remove), 0);
+    temp_directory_remove(base);
 }

@@ -1,5 +1,6 @@
 /* A disk that fails: the node says so, answers everything, acknowledges nothing more. */
 #include "driver_top.h"
+#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -88,7 +89,6 @@ static void count_applied(void *context, const struct dgraft_applied *entries, s
 Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_once)
 {
     char directory[] = "poison-test-XXXXXX";
-    char command[64];
     struct dgraft_why why = {.text = ""};
     struct dgraft_transport *transport = NULL;
     struct dgraft_driver *driver = NULL;
@@ -99,7 +99,7 @@ Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_o
     struct failing_fs failing = {.ops = *dgraft_fs_posix()->ops};
     failing.ops.sync = failing_sync;
     failing.fs.ops = &failing.ops;
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s", why.text);
     struct dgraft_memory_hub *hub = dgraft_memory_hub_open(NULL, NULL);
     cr_assert_eq(dgraft_memory_open(hub, "127.0.0.1:7001", 1400, 100, &transport), DGRAFT_OK);
@@ -160,14 +160,12 @@ Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_o
     }
     transport->ops->close(transport);
     dgraft_memory_hub_close(hub);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(directory);
 }
 
 Test(poison, a_disk_without_room_for_another_segment_is_told_before_it_is_full_and_when_it_has_room)
 {
     char directory[] = "full-test-XXXXXX";
-    char command[64];
     struct dgraft_why why = {.text = ""};
     struct dgraft_transport *transport = NULL;
     struct dgraft_driver *driver = NULL;
@@ -178,7 +176,7 @@ Test(poison, a_disk_without_room_for_another_segment_is_told_before_it_is_full_a
     struct failing_fs failing = {.ops = *dgraft_fs_posix()->ops};
     failing.ops.open = failing_open;
     failing.fs.ops = &failing.ops;
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s", why.text);
     struct dgraft_memory_hub *hub = dgraft_memory_hub_open(NULL, NULL);
     cr_assert_eq(dgraft_memory_open(hub, "127.0.0.1:7001", 1400, 100, &transport), DGRAFT_OK);
@@ -213,8 +211,7 @@ Test(poison, a_disk_without_room_for_another_segment_is_told_before_it_is_full_a
     dgraft_driver_close(driver);
     transport->ops->close(transport);
     dgraft_memory_hub_close(hub);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(directory);
 }
 
 /* A proposal of one byte to a node with threads. */
@@ -281,7 +278,6 @@ static void ignore(void *context, const struct dgraft_applied *entries, size_t c
 Test(poison, a_node_with_threads_comes_back_from_a_full_disk_by_itself, .timeout = 40)
 {
     char directory[] = "comeback-test-XXXXXX";
-    char command[64];
     char members[64];
     struct dgraft_why why = {.text = ""};
     struct dgraft_node *node = NULL;
@@ -291,7 +287,7 @@ Test(poison, a_node_with_threads_comes_back_from_a_full_disk_by_itself, .timeout
     failing.ops.open = failing_open;
     failing.ops.pwritev = failing_write;
     failing.fs.ops = &failing.ops;
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
     (void)snprintf(members, sizeof members, "1=127.0.0.1:%u", 20000 + (unsigned)getpid() % 1000 * 12 + 11);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, members, &why), DGRAFT_OK, "%s", why.text);
     const struct dgraft_node_options options = {
@@ -310,6 +306,5 @@ Test(poison, a_node_with_threads_comes_back_from_a_full_disk_by_itself, .timeout
     cr_assert_eq(status.came_back, 1u);
     cr_assert_not(status.poisoned);
     dgraft_node_close(node);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(directory);
 }

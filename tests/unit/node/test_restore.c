@@ -1,4 +1,6 @@
 /* A new cluster's directory that begins with a state machine's state. */
+#include "temp_directory.h"
+
 #include <dgraft/node.h>
 #include <dgraft/restore.h>
 #include <dgraft/stored_state.h>
@@ -43,15 +45,13 @@ static bool load(void *context, const uint8_t *bytes, size_t size)
 
 static void enter(void)
 {
-    cr_assert_not_null(mkdtemp(room));
+    temp_directory_make(room);
     cr_assert_eq(chdir(room), 0);
 }
 
 static void leave(void)
 {
-    char command[64];
-    (void)snprintf(command, sizeof command, "rm -rf %s", room);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(room);
 }
 
 TestSuite(restore, .init = enter, .fini = leave);
@@ -139,7 +139,7 @@ Test(restore, begins_again_where_another_was_killed_while_it_moved_its_files)
         cr_assert_eq(restore("n1", 1, &state, 7), DGRAFT_OK, "%zu moved: %s", moved, why.text);
         (void)read_back("n1", &got);
         cr_assert_neq(access("n1/partial", F_OK), 0);
-        cr_assert_eq(system("rm -r n1"), 0);
+        temp_directory_remove("n1");
     }
 }
 

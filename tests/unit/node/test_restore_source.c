@@ -1,5 +1,6 @@
 /* What a restore knows of the files that its state was loaded from: whether they are complete, and their fingerprint. */
 #include "marks.h"
+#include "temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
@@ -41,15 +42,13 @@ static const struct dgraft_state_machine machine = {.apply = apply, .snapshot = 
 
 static void enter(void)
 {
-    cr_assert_not_null(mkdtemp(room));
+    temp_directory_make(room);
     cr_assert_eq(chdir(room), 0);
 }
 
 static void leave(void)
 {
-    char command[64];
-    (void)snprintf(command, sizeof command, "rm -rf %s", room);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(room);
 }
 
 TestSuite(restore_source, .init = enter, .fini = leave);

@@ -1,5 +1,7 @@
 /* A status never says less than an answer that the program has had, even if it asks while a callback holds up the node.
  */
+#include "temp_directory.h"
+
 #include <dgraft/node.h>
 
 #include <criterion/criterion.h>
@@ -31,7 +33,6 @@ Test(node, has_a_status_that_follows_answers)
 {
     char base[] = "node-test-XXXXXX";
     char directory[sizeof base + 8];
-    char remove[sizeof base + 8];
     struct dgraft_why why = {.text = ""};
     struct dgraft_node *node = NULL;
     static struct dgraft_driver_status status;
@@ -39,9 +40,8 @@ Test(node, has_a_status_that_follows_answers)
     struct iovec piece = {.iov_base = "x", .iov_len = 1};
     struct dgraft_proposal proposal = {.pieces = &piece, .piece_count = 1, .answered = on_answer};
     cr_assert(sem_init(&asked, 0, 0) == 0 && sem_init(&answered, 0, 0) == 0);
-    cr_assert_not_null(mkdtemp(base));
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/node", base);
-    (void)snprintf(remove, sizeof remove, "rm -r %s", base);
     const struct dgraft_node_options options = {
         .directory = directory, .listen = "127.0.0.1:0", .machine.apply = apply};
     cr_assert_eq(dgraft_node_format(directory, "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
@@ -62,5 +62,5 @@ Test(node, has_a_status_that_follows_answers)
         cr_expect_geq(status.core.commit, answer.position.index);
     }
     dgraft_node_close(node);
-    cr_expect_eq(system(remove), 0);
+    temp_directory_remove(base);
 }

@@ -1,4 +1,6 @@
 /* Reading the state of a running node, which makes a newer snapshot and removes the old log meanwhile. */
+#include "temp_directory.h"
+
 #include <dgraft/node.h>
 #include <dgraft/stored_state.h>
 
@@ -108,16 +110,14 @@ static bool restore(void *context, const uint8_t *bytes, size_t size)
 static void enter(void)
 {
     cr_assert_eq(sem_init(&answered, 0, 0), 0);
-    cr_assert_not_null(mkdtemp(base));
+    temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/node", base);
 }
 
 static void leave(void)
 {
-    char command[64];
     dgraft_node_close(node);
-    (void)snprintf(command, sizeof command, "rm -r %s", base);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(base);
 }
 
 TestSuite(stored_state, .init = enter, .fini = leave);

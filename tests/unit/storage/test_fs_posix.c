@@ -1,4 +1,6 @@
 /* The operating system's files, in a directory that is held open. */
+#include "temp_directory.h"
+
 #include <dgraft/fs.h>
 
 #include <criterion/criterion.h>
@@ -20,17 +22,15 @@ static struct dgraft_fs *fs;
 static void setup(void)
 {
     fs = dgraft_fs_posix();
-    cr_assert_not_null(mkdtemp(room));
+    temp_directory_make(room);
     holder = fs->ops->hold(fs, room, held, sizeof held);
     cr_assert_geq(holder, 0);
 }
 
 static void teardown(void)
 {
-    char command[64];
     (void)fs->ops->close(fs, holder);
-    (void)snprintf(command, sizeof command, "rm -r %s", room);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(room);
 }
 
 TestSuite(fs_posix, .init = setup, .fini = teardown);

@@ -1,6 +1,7 @@
 /* The real file system behind the seam: whole reads and writes, also beyond 4 GiB; errors as errno says. */
 #include "full_io.h"
 #include "memory_fs.h"
+#include "temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -14,15 +15,13 @@ static struct dgraft_disk disk;
 
 static void setup(void)
 {
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
     dgraft_disk_init(&disk, dgraft_fs_posix(), directory);
 }
 
 static void teardown(void)
 {
-    (void)dgraft_disk_unlink(&disk, "file");
-    (void)dgraft_disk_unlink(&disk, "other");
-    (void)rmdir(directory);
+    temp_directory_remove(directory);
 }
 
 TestSuite(full_io, .init = setup, .fini = teardown);

@@ -1,5 +1,6 @@
 /* Large snapshots on the system's files: they bypass the page cache, and an old one is freed in steps. */
 #include "storage_rig.h"
+#include "temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -76,7 +77,7 @@ static void setup(void)
     ops.pread = read_file;
     ops.truncate = truncate_file;
     ops.close = close_file;
-    cr_assert_not_null(mkdtemp(room));
+    temp_directory_make(room);
     cr_assert_eq(chdir(room), 0);
     cr_assert_eq(rig_format(&fs, &rig, NULL), DGRAFT_OK);
     open_storage();
@@ -85,10 +86,8 @@ static void setup(void)
 
 static void teardown(void)
 {
-    char command[64];
     dgraft_storage_abandon(storage);
-    (void)snprintf(command, sizeof command, "rm -r %s", room);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(room);
 }
 
 TestSuite(large_snapshots, .init = setup, .fini = teardown);

@@ -2,6 +2,8 @@
  * while logs of different lengths are opened, and while they are read. (The index doubles: at its worst it holds twice
  * of 40 bytes for each 64 KiB.)
  */
+#include "temp_directory.h"
+
 #include <dgraft/storage.h>
 
 #include <criterion/criterion.h>
@@ -134,7 +136,6 @@ static struct held hold(uint32_t entries)
 {
     char base[] = "log-memory-XXXXXX";
     char path[64];
-    char command[80];
     const struct dgraft_storage_options options = {.segment_bytes = 0};
     struct dgraft_storage *storage = NULL;
     struct dgraft_storage_stats stats;
@@ -143,7 +144,7 @@ static struct held hold(uint32_t entries)
     struct held held;
     ops = *dgraft_fs_posix()->ops;
     ops.sync = no_sync;
-    cr_assert_not_null(mkdtemp(base));
+    temp_directory_make(base);
     (void)snprintf(path, sizeof path, "%s/node", base);
     cr_assert_eq(dgraft_storage_format(&fs, path, &identity, NULL, 0, &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_storage_open(&fs, path, &options, &storage, &why), DGRAFT_OK, "%s", why.text);
@@ -163,8 +164,7 @@ static struct held hold(uint32_t entries)
     held.stated = stats.index_bytes;
     dgraft_storage_abandon(storage);
     cr_assert_eq(live, before, "an open log that is let go leaves %zu bytes", live - before);
-    (void)snprintf(command, sizeof command, "rm -r ./%s", base);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(base);
     return held;
 }
 

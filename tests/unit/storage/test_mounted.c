@@ -1,4 +1,6 @@
 /* A directory that is a volume mounted on a file system which cannot sync (squashfs), or belongs to somebody else. */
+#include "temp_directory.h"
+
 #include <dgraft/storage.h>
 
 #include <criterion/criterion.h>
@@ -27,10 +29,10 @@ Test(mounted, a_store_opens_although_the_directory_above_cannot_be_synced)
     struct dgraft_fs fs = {&ops};
     struct dgraft_why why = {.text = ""};
     char room[] = "/tmp/dgraft-mounted-XXXXXX";
-    char command[64];
     ops = *dgraft_fs_posix()->ops;
     ops.sync_directory = sync_directory;
-    cr_assert(mkdtemp(room) != NULL && chdir(room) == 0);
+    temp_directory_make(room);
+    cr_assert_eq(chdir(room), 0);
     cr_assert_eq(dgraft_storage_format(dgraft_fs_posix(), "node", &identity, NULL, 0, &why), DGRAFT_OK, "%s", why.text);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dgraft_storage *storage = NULL;
@@ -41,8 +43,7 @@ Test(mounted, a_store_opens_although_the_directory_above_cannot_be_synced)
             cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
         }
     }
-    (void)snprintf(command, sizeof command, "rm -rf %s", room);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(room);
 }
 
 /* Has no room for larger files. */
@@ -65,10 +66,10 @@ Test(mounted, a_young_store_on_a_full_disk_is_opened_again_from_another_working_
     struct dgraft_storage *storage = NULL;
     struct dgraft_why why = {.text = ""};
     char room[] = "/tmp/dgraft-mounted-XXXXXX";
-    char command[64];
     char path[64];
     ops = *dgraft_fs_posix()->ops;
-    cr_assert(mkdtemp(room) != NULL && chdir("/tmp") == 0);
+    temp_directory_make(room);
+    cr_assert_eq(chdir("/tmp"), 0);
     (void)snprintf(path, sizeof path, "%s/node", room + strlen("/tmp/"));
     cr_assert_eq(dgraft_storage_format(&fs, path, &identity, NULL, 0, &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_storage_open(&fs, path, &options, &storage, &why), DGRAFT_OK, "%s", why.text);
@@ -82,6 +83,5 @@ Test(mounted, a_young_store_on_a_full_disk_is_opened_again_from_another_working_
     cr_assert(dgraft_storage_room_again(storage));
     cr_assert_eq(dgraft_storage_reopen(&options, &storage, &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK, "%s", why.text);
-    (void)snprintf(command, sizeof command, "rm -rf %s", room);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(room);
 }

@@ -1,4 +1,6 @@
 /* A file keeps its old content until the new one is whole. */
+#include "temp_directory.h"
+
 #include <cli_file.h>
 
 #include <criterion/criterion.h>
@@ -31,7 +33,7 @@ int fsync(int file)
 
 static void enter(void)
 {
-    cr_assert_not_null(mkdtemp(folder));
+    temp_directory_make(folder);
     cr_assert_eq(chdir(folder), 0);
     cr_assert(cli_file_write("file", "old", 3));
 }
@@ -39,9 +41,7 @@ static void enter(void)
 static void leave(void)
 {
     cr_assert_eq(chdir("/"), 0);
-    char command[100];
-    (void)snprintf(command, sizeof command, "rm -r %s", folder);
-    cr_assert_eq(system(command), 0);
+    temp_directory_remove(folder);
 }
 
 static void expect(const char *path, const char *content)

@@ -1,8 +1,8 @@
 /* The limits on raftd's memory, read from a /proc and a /sys that the test makes. */
 #include "raftd_memory.h"
+#include "temp_directory.h"
 
 #include <criterion/criterion.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,21 +26,13 @@ static void put(const char *name, const char *text)
 
 static void make_root(void)
 {
-    cr_assert_not_null(mkdtemp(root));
+    temp_directory_make(root);
     put("proc/meminfo", "MemTotal:  1000 kB\nCommitLimit:  900 kB\nCommitted_AS:  250 kB\n");
-}
-
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-    (void)status;
-    (void)kind;
-    (void)place;
-    return remove(path);
 }
 
 static void remove_root(void)
 {
-    (void)nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    temp_directory_remove(root);
 }
 
 TestSuite(limits, .init = make_root, .fini = remove_root);

@@ -1,4 +1,6 @@
 /* The bus carrier over loopback tcp and ipc. */
+#include "temp_directory.h"
+
 #include <dgraft/transport.h>
 
 #include <arpa/inet.h>
@@ -26,7 +28,7 @@ static char folder[] = "bus-test-XXXXXX";
 
 static void make_folder(void)
 {
-    cr_assert_not_null(mkdtemp(folder));
+    temp_directory_make(folder);
 }
 
 static void remove_folder(void)

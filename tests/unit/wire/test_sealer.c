@@ -1,4 +1,6 @@
 /* Keys, and single datagrams sealed with them. */
+#include "temp_directory.h"
+
 #include <dgraft/sealing.h>
 
 #include <criterion/criterion.h>
@@ -165,14 +167,13 @@ static char why[400];
 
 static void open_directory(void)
 {
-    cr_assert_not_null(mkdtemp(directory));
+    temp_directory_make(directory);
     (void)snprintf(path, sizeof path, "%s/key", directory);
 }
 
 static void close_directory(void)
 {
-    (void)unlink(path);
-    (void)rmdir(directory);
+    temp_directory_remove(directory);
 }
 
 TestSuite(key_files, .init = open_directory, .fini = close_directory);

@@ -1,5 +1,7 @@
 #include "transport_kinds.h"
 
+#include "temp_directory.h"
+
 #include <dgraft/sealing.h>
 
 #include <criterion/criterion.h>
@@ -127,7 +129,7 @@ const int transport_kind_count = sizeof transport_kinds / sizeof transport_kinds
 
 void transport_kinds_begin(void)
 {
-    cr_assert_not_null(mkdtemp(folder));
+    temp_directory_make(folder);
     hub = dgraft_memory_hub_open(NULL, NULL);
     cr_assert_not_null(hub);
 }
