@@ -1,5 +1,5 @@
-/* A cluster for tests of snapshots: drivers over disks in memory and a hub that can lose and cut, and a state machine
- * whose state is a chain over all that it applied. */
+/* A cluster for tests of the driver: drivers over disks in memory, a hub that can drop datagrams and isolate nodes, and
+ * a state machine whose state is a chain over all that it applied. For a single driver, see lone_driver.h. */
 #ifndef DRIVER_RIG_H
 #define DRIVER_RIG_H
 

@@ -1,167 +1,96 @@
 /* The driver's promises to whoever proposes and reads, over one node, a real directory and no network. */
-#include "driver_top.h"
-#include "temp_directory.h"
-
-#include <dgraft/node.h>
+#include "lone_driver.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#define MS UINT64_C(1000000)
-
-struct alone {
-    char directory[64];
-    struct dgraft_memory_hub *hub;
-    struct dgraft_transport *transport;
-    struct dgraft_driver *driver;
-    dgraft_time_ns now_ns;
-    uint8_t applied[1 << 16]; /* payloads, one behind the other */
+static struct {
+    uint8_t applied[1 << 16]; /* payloads, one after the other */
     size_t applied_bytes;
     uint64_t applied_count;
     void *last_proposal;
-    uint32_t lease_drift_ppm;
+} machine;
+
+static struct {
     dgraft_time_ns slept_ns; /* the clock is so far ahead of what a turn was given */
     uint32_t looks;          /* at the clock */
     uint32_t awake;          /* so many looks before it sleeps */
-};
+} sleeper;
 
 static dgraft_time_ns look_at_clock(void *context)
 {
-    struct alone *alone = context;
-    alone->looks++;
-    return alone->now_ns + (alone->looks > alone->awake ? alone->slept_ns : 0);
+    struct lone_driver *alone = context;
+    sleeper.looks++;
+    return alone->now_ns + (sleeper.looks > sleeper.awake ? sleeper.slept_ns : 0);
 }
 
 static void apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
-    struct alone *alone = context;
+    (void)context;
     for (size_t i = 0; i < count; i++) {
-        if (alone->applied_bytes + entries[i].payload_bytes <= sizeof alone->applied) {
-            memcpy(alone->applied + alone->applied_bytes, entries[i].payload, entries[i].payload_bytes);
-            alone->applied_bytes += entries[i].payload_bytes;
+        if (machine.applied_bytes + entries[i].payload_bytes <= sizeof machine.applied) {
+            memcpy(machine.applied + machine.applied_bytes, entries[i].payload, entries[i].payload_bytes);
+            machine.applied_bytes += entries[i].payload_bytes;
         }
-        alone->applied_count++;
-        alone->last_proposal = entries[i].proposal;
+        machine.applied_count++;
+        machine.last_proposal = entries[i].proposal;
     }
 }
 
-static void start(struct alone *alone)
+static void open_alone(struct lone_driver *alone)
 {
-    struct dgraft_why why = {.text = ""};
-    struct dgraft_driver_options options = {.fs = dgraft_fs_posix(),
-                                            .directory = alone->directory,
-                                            .transport = alone->transport,
-                                            .machine = {.context = alone, .apply = apply},
-                                            .clock = look_at_clock,
-                                            .clock_context = alone,
-                                            .check_invariants = true};
-    dgraft_config_defaults(&options.core, 1);
-    options.core.lease_drift_ppm = alone->lease_drift_ppm;
-    cr_assert_eq(dgraft_driver_open(&options, alone->now_ns, &alone->driver, &why), DGRAFT_OK, "%s", why.text);
-}
-
-static void run(struct alone *alone, uint64_t ms)
-{
-    for (uint64_t i = 0; i < ms; i++) {
-        alone->now_ns += MS;
-        dgraft_driver_turn(alone->driver, alone->now_ns, 0);
-        dgraft_driver_perform(alone->driver);
-    }
-}
-
-static void open_alone(struct alone *alone)
-{
-    struct dgraft_why why = {.text = ""};
-    memset(alone, 0, sizeof *alone);
-    (void)snprintf(alone->directory, sizeof alone->directory, "driver-test-XXXXXX");
-    temp_directory_make(alone->directory);
-    cr_assert_eq(dgraft_node_format(alone->directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s", why.text);
-    alone->hub = dgraft_memory_hub_open(NULL, NULL);
-    cr_assert_eq(dgraft_memory_open(alone->hub, "127.0.0.1:7001", 1400, 100, &alone->transport), DGRAFT_OK);
-    alone->now_ns = MS;
-    start(alone);
-}
-
-static void close_alone(struct alone *alone)
-{
-    dgraft_driver_close(alone->driver);
-    alone->transport->ops->close(alone->transport);
-    dgraft_memory_hub_close(alone->hub);
-    temp_directory_remove(alone->directory);
-}
-
-struct call {
-    struct dgraft_proposal proposal;
-    struct iovec pieces[3];
-    int answered;
-    int released;
-    struct dgraft_proposal_answer answer;
-};
-
-static void on_answered(void *context, const struct dgraft_proposal_answer *answer)
-{
-    struct call *call = context;
-    call->answered++;
-    call->answer = *answer;
-}
-
-static void on_released(void *context)
-{
-    struct call *call = context;
-    call->released++;
+    lone_prepare(alone, "127.0.0.1:7001", "1=127.0.0.1:7001");
+    alone->options.machine.apply = apply;
+    alone->options.clock = look_at_clock;
+    alone->options.clock_context = alone;
+    lone_start(alone);
 }
 
 static void prepare(struct call *call, char *bytes, size_t size)
 {
-    memset(call, 0, sizeof *call);
+    call_init(call, 3);
     size_t third = size / 3;
     call->pieces[0] = (struct iovec){bytes, third};
     call->pieces[1] = (struct iovec){bytes + third, third};
     call->pieces[2] = (struct iovec){bytes + 2 * third, size - 2 * third};
-    call->proposal = (struct dgraft_proposal){.pieces = call->pieces,
-                                              .piece_count = 3,
-                                              .tag = 7,
-                                              .context = call,
-                                              .answered = on_answered,
-                                              .released = on_released};
+    call->proposal.tag = 7;
 }
 
 Test(driver, forgets_what_every_member_has_and_still_applies_it_all)
 {
     enum { COMMANDS = 6000 };
-    static struct alone alone;
+    static struct lone_driver alone;
     static struct call calls[COMMANDS];
     static char bytes[1000];
     struct dgraft_driver_status status;
     size_t most = 0;
     open_alone(&alone);
-    run(&alone, 1000);
+    lone_run(&alone, 1000);
     for (size_t i = 0; i < COMMANDS; i++) {
         prepare(&calls[i], bytes, sizeof bytes);
         cr_assert_eq(dgraft_driver_propose(alone.driver, &calls[i].proposal), DGRAFT_OK);
         if (i % 100 == 99) {
-            run(&alone, 3);
+            lone_run(&alone, 3);
             dgraft_driver_status(alone.driver, &status);
             most = status.cache_bytes > most ? status.cache_bytes : most;
         }
     }
-    run(&alone, 10);
-    cr_assert_eq(alone.applied_count, COMMANDS);
+    lone_run(&alone, 10);
+    cr_assert_eq(machine.applied_count, COMMANDS);
     cr_assert_gt(most, 250 * sizeof bytes, "something is kept");
     cr_assert_lt(most, 1000 * sizeof bytes, "but not all that the cache would hold");
-    close_alone(&alone);
+    lone_close(&alone);
 }
 
 Test(driver, commits_and_applies_a_small_and_a_large_proposal_once)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     static char large[9000];
     struct call calls[2];
     char small[] = "a small command";
     open_alone(&alone);
-    run(&alone, 1000);
+    lone_run(&alone, 1000);
     for (size_t i = 0; i < sizeof large; i++) {
         large[i] = (char)(i % 251);
     }
@@ -170,65 +99,65 @@ Test(driver, commits_and_applies_a_small_and_a_large_proposal_once)
     for (int i = 0; i < 2; i++) {
         cr_assert_eq(dgraft_driver_propose(alone.driver, &calls[i].proposal), DGRAFT_OK);
     }
-    run(&alone, 100);
+    lone_run(&alone, 100);
     for (int i = 0; i < 2; i++) {
         cr_assert_eq(calls[i].answered, 1);
         cr_assert_eq(calls[i].released, 1);
         cr_assert_eq(calls[i].answer.fate, DGRAFT_PROPOSAL_COMMITTED);
     }
-    cr_assert_eq(alone.applied_count, 2);
-    cr_assert_eq(alone.last_proposal, &calls[1], "apply is told whose proposal it was");
-    cr_assert_eq(alone.applied_bytes, sizeof small + sizeof large);
-    cr_assert_eq(memcmp(alone.applied, small, sizeof small), 0);
-    cr_assert_eq(memcmp(alone.applied + sizeof small, large, sizeof large), 0);
-    close_alone(&alone);
+    cr_assert_eq(machine.applied_count, 2);
+    cr_assert_eq(machine.last_proposal, &calls[1], "apply is told whose proposal it was");
+    cr_assert_eq(machine.applied_bytes, sizeof small + sizeof large);
+    cr_assert_eq(memcmp(machine.applied, small, sizeof small), 0);
+    cr_assert_eq(memcmp(machine.applied + sizeof small, large, sizeof large), 0);
+    lone_close(&alone);
 }
 
 Test(driver, applies_everything_again_after_a_restart)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[40];
     char bytes[40][64];
     open_alone(&alone);
-    run(&alone, 1000);
+    lone_run(&alone, 1000);
     for (int i = 0; i < 40; i++) {
         (void)snprintf(bytes[i], sizeof bytes[i], "command %d", i);
         prepare(&calls[i], bytes[i], sizeof bytes[i]);
         cr_assert_eq(dgraft_driver_propose(alone.driver, &calls[i].proposal), DGRAFT_OK);
-        run(&alone, i % 3 == 0 ? 5 : 0);
+        lone_run(&alone, i % 3 == 0 ? 5 : 0);
     }
-    run(&alone, 100);
+    lone_run(&alone, 100);
     for (int i = 4; i < 40; i++) {
         cr_assert_eq(calls[i].answer.more, i % 3 != 0, "three were answered together, but for the first few");
     }
     static uint8_t before[1 << 16];
-    size_t before_bytes = alone.applied_bytes;
-    memcpy(before, alone.applied, before_bytes);
+    size_t before_bytes = machine.applied_bytes;
+    memcpy(before, machine.applied, before_bytes);
     cr_assert_eq(before_bytes, sizeof bytes);
-    dgraft_driver_close(alone.driver);
-    alone.applied_bytes = 0;
-    alone.applied_count = 0;
-    start(&alone);
-    run(&alone, 1000);
-    cr_assert_eq(alone.applied_bytes, before_bytes);
-    cr_assert_eq(memcmp(alone.applied, before, before_bytes), 0);
-    cr_assert_null(alone.last_proposal, "what was proposed before the restart has no context any more");
-    close_alone(&alone);
+    lone_stop(&alone);
+    machine.applied_bytes = 0;
+    machine.applied_count = 0;
+    lone_start(&alone);
+    lone_run(&alone, 1000);
+    cr_assert_eq(machine.applied_bytes, before_bytes);
+    cr_assert_eq(memcmp(machine.applied, before, before_bytes), 0);
+    cr_assert_null(machine.last_proposal, "what was proposed before the restart has no context any more");
+    lone_close(&alone);
 }
 
 Test(driver, answers_unknown_for_what_it_appended_and_refused_for_what_it_did_not_when_it_closes)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[2];
     char bytes[] = "0123456789";
     open_alone(&alone);
-    run(&alone, 1000);
+    lone_run(&alone, 1000);
     prepare(&calls[0], bytes, sizeof bytes);
     prepare(&calls[1], bytes, sizeof bytes);
     cr_assert_eq(dgraft_driver_propose(alone.driver, &calls[0].proposal), DGRAFT_OK);
     dgraft_driver_turn(alone.driver, ++alone.now_ns, 0);
     cr_assert_eq(dgraft_driver_propose(alone.driver, &calls[1].proposal), DGRAFT_OK);
-    close_alone(&alone);
+    lone_close(&alone);
     cr_assert_eq(calls[0].answered, 1);
     cr_assert_eq(calls[0].released, 1);
     cr_assert_neq(calls[0].answer.fate, DGRAFT_PROPOSAL_REFUSED, "it is in the log: it may take effect");
@@ -239,7 +168,7 @@ Test(driver, answers_unknown_for_what_it_appended_and_refused_for_what_it_did_no
 
 Test(driver, refuses_what_is_too_large_or_too_much_and_retains_nothing)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call call;
     struct iovec huge = {&call, (size_t)1 << 40};
     open_alone(&alone);
@@ -247,7 +176,7 @@ Test(driver, refuses_what_is_too_large_or_too_much_and_retains_nothing)
     call.proposal.pieces = &huge;
     call.proposal.piece_count = 1;
     cr_assert_eq(dgraft_driver_propose(alone.driver, &call.proposal), DGRAFT_STATUS_TOO_LARGE);
-    close_alone(&alone);
+    lone_close(&alone);
     cr_assert_eq(call.answered, 0);
     cr_assert_eq(call.released, 0);
 }
@@ -257,7 +186,6 @@ struct read_call {
     int count;
     enum dgraft_status status;
     uint64_t applied_then;
-    struct alone *alone;
 };
 
 static void on_ready(void *context, enum dgraft_status status, dgraft_node_id leader)
@@ -266,28 +194,28 @@ static void on_ready(void *context, enum dgraft_status status, dgraft_node_id le
     (void)leader;
     call->count++;
     call->status = status;
-    call->applied_then = call->alone->applied_count;
+    call->applied_then = machine.applied_count;
 }
 
 Test(driver, answers_a_read_only_after_what_was_committed_before_it_is_applied)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call call;
     char bytes[] = "written before the read";
-    struct read_call read = {.alone = &alone};
+    struct read_call read = {.count = 0};
     open_alone(&alone);
-    run(&alone, 1000);
+    lone_run(&alone, 1000);
     prepare(&call, bytes, sizeof bytes);
     cr_assert_eq(dgraft_driver_propose(alone.driver, &call.proposal), DGRAFT_OK);
-    run(&alone, 100);
+    lone_run(&alone, 100);
     read.read = (struct dgraft_read){.context = &read, .ready = on_ready};
     cr_assert_eq(dgraft_driver_read(alone.driver, &read.read), DGRAFT_OK);
-    run(&alone, 10);
+    lone_run(&alone, 10);
     cr_assert_eq(read.count, 1);
     cr_assert_eq(read.status, DGRAFT_OK);
     cr_assert_eq(read.applied_then, 1);
     cr_assert_eq(dgraft_driver_read(alone.driver, &read.read), DGRAFT_OK);
-    close_alone(&alone);
+    lone_close(&alone);
     cr_assert_eq(read.count, 2, "closing answers what waits");
     cr_assert_eq(read.status, DGRAFT_STATUS_CLOSED);
 }
@@ -297,63 +225,63 @@ Test(driver, answers_a_read_only_after_what_was_committed_before_it_is_applied)
  * show what was true before (3) to a reader who may have come after it. */
 Test(driver, looks_at_the_clock_again_before_it_answers_a_read_under_a_lease)
 {
-    static struct alone alone;
-    struct read_call read = {.alone = &alone};
+    static struct lone_driver alone;
+    struct read_call read = {.count = 0};
     open_alone(&alone);
-    dgraft_driver_close(alone.driver);
-    alone.lease_drift_ppm = 1000;
-    start(&alone);
-    run(&alone, 1000);
-    alone.looks = 0; /* writes are timed by it, too: there are none from here on */
+    lone_stop(&alone);
+    alone.options.core.lease_drift_ppm = 1000;
+    lone_start(&alone);
+    lone_run(&alone, 1000);
+    sleeper.looks = 0; /* writes are timed by it, too: there are none from here on */
     read.read = (struct dgraft_read){.context = &read, .ready = on_ready};
     cr_assert_eq(dgraft_driver_read(alone.driver, &read.read), DGRAFT_OK);
-    run(&alone, 2);
+    lone_run(&alone, 2);
     cr_assert_eq(read.count, 1);
-    cr_assert_eq(alone.looks, 1u, "the first read took a round");
-    alone.looks = 0;
+    cr_assert_eq(sleeper.looks, 1u, "the first read took a round");
+    sleeper.looks = 0;
     cr_assert_eq(dgraft_driver_read(alone.driver, &read.read), DGRAFT_OK);
-    run(&alone, 1);
+    lone_run(&alone, 1);
     cr_assert_eq(read.count, 2);
-    cr_assert_eq(alone.looks, 2u, "the second one went under the lease");
-    alone.looks = 0;
-    alone.awake = 1;
-    alone.slept_ns = 1000 * MS;
+    cr_assert_eq(sleeper.looks, 2u, "the second one went under the lease");
+    sleeper.looks = 0;
+    sleeper.awake = 1;
+    sleeper.slept_ns = 1000 * MS;
     cr_assert_eq(dgraft_driver_read(alone.driver, &read.read), DGRAFT_OK);
-    run(&alone, 1);
+    lone_run(&alone, 1);
     cr_assert_eq(read.count, 2, "the lease was over when the thread woke");
-    alone.now_ns += alone.slept_ns;
-    alone.slept_ns = 0;
-    run(&alone, 2);
+    alone.now_ns += sleeper.slept_ns;
+    sleeper.slept_ns = 0;
+    lone_run(&alone, 2);
     cr_assert_eq(read.count, 3, "it is asked again, and answered");
     cr_assert_eq(read.status, DGRAFT_OK);
-    close_alone(&alone);
+    lone_close(&alone);
 }
 
 /* A promise to a leader, and the lease that a leader takes from it, count from when a thread that was held up within
  * its turn goes on, and not from the beginning of the turn. */
 Test(driver, times_events_by_the_clock_under_leases)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     static struct dgraft_driver_status status;
-    struct read_call read = {.alone = &alone};
+    struct read_call read = {.count = 0};
     open_alone(&alone);
-    dgraft_driver_close(alone.driver);
-    alone.lease_drift_ppm = 1000;
-    start(&alone);
-    run(&alone, 1000);
-    alone.slept_ns = 1000 * MS;
+    lone_stop(&alone);
+    alone.options.core.lease_drift_ppm = 1000;
+    lone_start(&alone);
+    lone_run(&alone, 1000);
+    sleeper.slept_ns = 1000 * MS;
     read.read = (struct dgraft_read){.context = &read, .ready = on_ready};
     cr_assert_eq(dgraft_driver_read(alone.driver, &read.read), DGRAFT_OK);
-    run(&alone, 1);
+    lone_run(&alone, 1);
     cr_assert_eq(read.count, 1);
     dgraft_driver_status(alone.driver, &status);
-    cr_assert_gt(status.core.lease_until_ns, alone.now_ns + alone.slept_ns);
-    close_alone(&alone);
+    cr_assert_gt(status.core.lease_until_ns, alone.now_ns + sleeper.slept_ns);
+    lone_close(&alone);
 }
 
 Test(driver, wants_a_clock_for_leases)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct dgraft_why why = {.text = ""};
     struct dgraft_driver *other = NULL;
     open_alone(&alone);
@@ -363,7 +291,7 @@ Test(driver, wants_a_clock_for_leases)
     options.core.lease_drift_ppm = 1;
     cr_assert_eq(dgraft_driver_open(&options, MS, &other, &why), DGRAFT_STATUS_CONFIG);
     cr_assert_not_null(strstr(why.text, "clock"), "%s", why.text);
-    close_alone(&alone);
+    lone_close(&alone);
 }
 
 struct transfer_call {
@@ -381,40 +309,40 @@ static void on_ended(void *context, enum dgraft_outcome how, dgraft_node_id lead
 
 Test(driver, ends_each_transfer_once)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct transfer_call calls[2] = {{0}};
     struct dgraft_transfer first = {.context = &calls[0], .target = 2, .ended = on_ended};
     struct dgraft_transfer second = {.context = &calls[1], .target = 1, .ended = on_ended};
     open_alone(&alone);
-    run(&alone, 1000);
+    lone_run(&alone, 1000);
     cr_assert_eq(dgraft_driver_transfer(alone.driver, &first), DGRAFT_OK);
     cr_assert_eq(dgraft_driver_wake_at(alone.driver), 0u);
     cr_assert_eq(dgraft_driver_transfer(alone.driver, &second), DGRAFT_STATUS_BUSY);
-    run(&alone, 1);
+    lone_run(&alone, 1);
     cr_assert(calls[0].count == 1 && calls[0].how == DGRAFT_OUTCOME_INVALID);
     cr_assert_eq(dgraft_driver_transfer(alone.driver, &second), DGRAFT_OK);
-    run(&alone, 1);
+    lone_run(&alone, 1);
     cr_assert(calls[1].count == 1 && calls[1].how == DGRAFT_OUTCOME_DONE);
     cr_assert_eq(dgraft_driver_transfer(alone.driver, &first), DGRAFT_OK);
-    close_alone(&alone);
+    lone_close(&alone);
     cr_assert(calls[0].count == 2 && calls[0].how == DGRAFT_OUTCOME_UNKNOWN, "closing ends what waits");
 }
 
 Test(driver, refuses_a_directory_of_another_node)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct dgraft_why why = {.text = ""};
     struct dgraft_driver *other = NULL;
     open_alone(&alone);
-    dgraft_driver_close(alone.driver);
+    lone_stop(&alone);
     struct dgraft_driver_options options = {
         .fs = dgraft_fs_posix(), .directory = alone.directory, .transport = alone.transport, .machine.apply = apply};
     dgraft_config_defaults(&options.core, 2);
     cr_assert_eq(dgraft_driver_open(&options, MS, &other, &why), DGRAFT_STATUS_FOREIGN);
     cr_assert_not_null(strstr(why.text, "node 1"), "%s", why.text);
     cr_assert_not_null(strstr(why.text, "node 2"), "%s", why.text);
-    start(&alone);
-    close_alone(&alone);
+    lone_start(&alone);
+    lone_close(&alone);
 }
 
 static void count_sent(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
@@ -431,17 +359,17 @@ static void count_sent(void *context, const struct dgraft_address *from, const s
  * host encodes. Sending now would claim that the new entries are of the old term's prefix. */
 Test(driver, drops_a_send_whose_entries_were_overwritten)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[3];
     char bytes[] = "entry";
     int sent = 0;
     open_alone(&alone);
-    run(&alone, 1000);
+    lone_run(&alone, 1000);
     for (int i = 0; i < 3; i++) {
         prepare(&calls[i], bytes, sizeof bytes);
         cr_assert_eq(dgraft_driver_propose(alone.driver, &calls[i].proposal), DGRAFT_OK);
     }
-    run(&alone, 100);
+    lone_run(&alone, 100);
     struct dgraft_memory_hub *hub = dgraft_memory_hub_open(count_sent, &sent);
     struct dgraft_transport *spy = NULL;
     cr_assert_eq(dgraft_memory_open(hub, "spy", 1400, 10, &spy), DGRAFT_OK);
@@ -480,7 +408,7 @@ Test(driver, drops_a_send_whose_entries_were_overwritten)
     alone.driver->base.options.transport = alone.transport;
     spy->ops->close(spy);
     dgraft_memory_hub_close(hub);
-    close_alone(&alone);
+    lone_close(&alone);
 }
 
 /* The frames that left, one behind the other, and where each begins. */
@@ -522,7 +450,7 @@ static dgraft_index expect_entries(const struct seen *seen, dgraft_index next)
 
 /* A leader of one with `count` commands of 100 bytes committed, and a spy who stands for node 2. */
 struct spied {
-    struct alone alone;
+    struct lone_driver alone;
     struct call calls[600];
     struct seen seen;
     struct dgraft_memory_hub *hub;
@@ -534,12 +462,12 @@ static void open_spied(struct spied *spied, unsigned count)
 {
     static char bytes[100];
     open_alone(&spied->alone);
-    run(&spied->alone, 1000);
+    lone_run(&spied->alone, 1000);
     for (unsigned i = 0; i < count; i++) {
         prepare(&spied->calls[i], bytes, sizeof bytes);
         cr_assert_eq(dgraft_driver_propose(spied->alone.driver, &spied->calls[i].proposal), DGRAFT_OK);
     }
-    run(&spied->alone, 100);
+    lone_run(&spied->alone, 100);
     spied->seen.count = 0;
     spied->hub = dgraft_memory_hub_open(see, &spied->seen);
     cr_assert_eq(dgraft_memory_open(spied->hub, "spy", 1400, 10, &spied->spy), DGRAFT_OK);
@@ -561,7 +489,7 @@ static void close_spied(struct spied *spied)
     spied->alone.driver->base.options.transport = spied->alone.transport;
     spied->spy->ops->close(spied->spy);
     dgraft_memory_hub_close(spied->hub);
-    close_alone(&spied->alone);
+    lone_close(&spied->alone);
 }
 
 /* Sends, and returns what the core is told: how far it got. */
@@ -641,7 +569,7 @@ Test(driver, lets_an_append_leave_before_its_entries_are_overwritten)
 
 /* A node of two with a carrier for peers (127.0.0.1:7001) and one for clients, and somebody who knocks at both. */
 struct doors {
-    struct alone alone;
+    struct lone_driver alone;
     struct dgraft_transport *clients;
     struct dgraft_transport *stranger;
     int requests;
@@ -660,36 +588,24 @@ static void on_request(void *context, struct dgraft_driver *driver, const struct
 
 static void open_doors(struct doors *doors)
 {
-    struct dgraft_why why = {.text = ""};
-    struct alone *alone = &doors->alone;
+    struct lone_driver *alone = &doors->alone;
     memset(doors, 0, sizeof *doors);
-    (void)snprintf(alone->directory, sizeof alone->directory, "driver-test-XXXXXX");
-    temp_directory_make(alone->directory);
-    cr_assert_eq(dgraft_node_format(alone->directory, "test", 1, "1=127.0.0.1:7001,2=127.0.0.1:7002", &why), DGRAFT_OK,
-                 "%s", why.text);
-    alone->hub = dgraft_memory_hub_open(NULL, NULL);
-    alone->now_ns = MS;
-    cr_assert_eq(dgraft_memory_open(alone->hub, "127.0.0.1:7001", 1400, 100, &alone->transport), DGRAFT_OK);
+    lone_prepare(alone, "127.0.0.1:7001", "1=127.0.0.1:7001,2=127.0.0.1:7002");
     cr_assert_eq(dgraft_memory_open(alone->hub, "clients", 1400, 100, &doors->clients), DGRAFT_OK);
     cr_assert_eq(dgraft_memory_open(alone->hub, "stranger", 1400, 100, &doors->stranger), DGRAFT_OK);
     alone->transport->on_way_max = 16;
-    struct dgraft_driver_options options = {.fs = dgraft_fs_posix(),
-                                            .directory = alone->directory,
-                                            .transport = alone->transport,
-                                            .client_transport = doors->clients,
-                                            .requests = {.context = doors, .request = on_request},
-                                            .machine = {.context = alone, .apply = apply}};
-    dgraft_config_defaults(&options.core, 1);
-    cr_assert_eq(dgraft_driver_open(&options, alone->now_ns, &alone->driver, &why), DGRAFT_OK, "%s", why.text);
+    alone->options.client_transport = doors->clients;
+    alone->options.requests.context = doors;
+    alone->options.requests.request = on_request;
+    lone_start(alone);
 }
 
 static void close_doors(struct doors *doors)
 {
-    dgraft_driver_close(doors->alone.driver);
-    doors->alone.driver = NULL;
+    lone_stop(&doors->alone);
     doors->clients->ops->close(doors->clients);
     doors->stranger->ops->close(doors->stranger);
-    close_alone(&doors->alone);
+    lone_close(&doors->alone);
 }
 
 /* The stranger sends a datagram to a door, and the driver takes it. Returns whether an answer came back from there. */
@@ -703,7 +619,7 @@ static bool knock(struct doors *doors, const char *door, const uint8_t *bytes, s
     to = outgoing.address;
     cr_assert_eq(doors->stranger->ops->send(doors->stranger, &outgoing), DGRAFT_OK);
     doors->stranger->ops->flush(doors->stranger);
-    run(&doors->alone, 1);
+    lone_run(&doors->alone, 1);
     if (doors->stranger->ops->receive(doors->stranger, &back, 1) == 0) {
         return false;
     }

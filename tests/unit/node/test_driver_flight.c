@@ -1,38 +1,22 @@
 /* Whatever happens to the flight record's disk, the node does its work: it elects itself, commits and applies. */
-#include "driver_top.h"
-#include "temp_directory.h"
-
-#include <dgraft/node.h>
+#include "lone_driver.h"
 
 #include <memory_fs.h>
 
 #include <criterion/criterion.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define MS   UINT64_C(1000000)
 #define PATH "records/flight"
 
 struct recorded {
-    char directory[64];
-    struct dgraft_memory_hub *hub;
-    struct dgraft_transport *transport;
-    struct dgraft_driver *driver;
+    struct lone_driver node;
     struct memory_fs *memory; /* the record's disk */
-    dgraft_time_ns now_ns;
-    uint64_t applied;
+    size_t applied;
     uint32_t warnings; /* about the record */
     bool released;
 };
-
-static void apply(void *context, const struct dgraft_applied *entries, size_t count)
-{
-    struct recorded *recorded = context;
-    (void)entries;
-    recorded->applied += count;
-}
 
 static void take_log(void *context, enum dgraft_log_level level, const char *text)
 {
@@ -42,41 +26,29 @@ static void take_log(void *context, enum dgraft_log_level level, const char *tex
 
 static void prepare(struct recorded *recorded)
 {
-    struct dgraft_why why = {.text = ""};
     memset(recorded, 0, sizeof *recorded);
-    (void)snprintf(recorded->directory, sizeof recorded->directory, "driver-flight-XXXXXX");
-    temp_directory_make(recorded->directory);
-    cr_assert_eq(dgraft_node_format(recorded->directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s",
-                 why.text);
+    lone_prepare(&recorded->node, "127.0.0.1:7001", "1=127.0.0.1:7001");
     recorded->memory = memory_fs_new();
     memory_fs_put(recorded->memory, "records", "records/other", NULL, 0);
-    recorded->now_ns = MS;
 }
 
 static void start(struct recorded *recorded)
 {
-    struct dgraft_why why = {.text = ""};
-    recorded->hub = dgraft_memory_hub_open(NULL, NULL);
-    cr_assert_eq(dgraft_memory_open(recorded->hub, "127.0.0.1:7001", 1400, 100, &recorded->transport), DGRAFT_OK);
-    struct dgraft_driver_options options = {
-        .fs = dgraft_fs_posix(),
-        .directory = recorded->directory,
-        .transport = recorded->transport,
-        .machine = {.context = recorded, .apply = apply},
-        .sink = {.context = recorded, .log = take_log},
-        .flight = {.fs = memory_fs_seam(recorded->memory), .path = PATH, .bytes = 2u * 1024 * 1024},
-        .check_invariants = true};
-    dgraft_config_defaults(&options.core, 1);
-    cr_assert_eq(dgraft_driver_open(&options, recorded->now_ns, &recorded->driver, &why), DGRAFT_OK, "%s", why.text);
+    struct dgraft_driver_options *options = &recorded->node.options;
+    options->machine.context = &recorded->applied;
+    options->sink.context = recorded;
+    options->sink.log = take_log;
+    options->flight.fs = memory_fs_seam(recorded->memory);
+    options->flight.path = PATH;
+    options->flight.bytes = 2u * 1024 * 1024;
+    lone_start(&recorded->node);
 }
 
 static void run(struct recorded *recorded, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms; i++) {
-        recorded->now_ns += MS;
-        dgraft_driver_turn(recorded->driver, recorded->now_ns, 0);
-        dgraft_driver_perform(recorded->driver);
-        dgraft_driver_flight_write(recorded->driver);
+        lone_run(&recorded->node, 1);
+        dgraft_driver_flight_write(recorded->node.driver);
     }
 }
 
@@ -98,24 +70,17 @@ static void work(struct recorded *recorded)
     struct iovec piece = {bytes, sizeof bytes};
     struct dgraft_proposal proposal = {
         .pieces = &piece, .piece_count = 1, .context = recorded, .answered = on_answered, .released = on_released};
-    const uint64_t before = recorded->applied;
+    const size_t before = recorded->applied;
     recorded->released = false;
-    cr_assert_eq(dgraft_driver_propose(recorded->driver, &proposal), DGRAFT_OK);
+    cr_assert_eq(dgraft_driver_propose(recorded->node.driver, &proposal), DGRAFT_OK);
     run(recorded, 20);
     cr_assert(recorded->released && recorded->applied == before + 1);
-}
-
-static void end(struct recorded *recorded)
-{
-    dgraft_driver_close(recorded->driver);
-    recorded->transport->ops->close(recorded->transport);
-    dgraft_memory_hub_close(recorded->hub);
 }
 
 static void clean_up(struct recorded *recorded)
 {
     memory_fs_free(recorded->memory);
-    temp_directory_remove(recorded->directory);
+    lone_close(&recorded->node);
 }
 
 /* Elects itself, works, ends; returns how many calls of the record's disk that took. */
@@ -125,7 +90,7 @@ static uint64_t live(struct recorded *recorded)
     run(recorded, 400);
     work(recorded);
     work(recorded);
-    end(recorded);
+    lone_stop(&recorded->node);
     return memory_fs_calls(recorded->memory);
 }
 
@@ -168,10 +133,10 @@ Test(driver_flight, a_full_disk_ends_the_record_and_the_next_start_is_without_on
     start(&recorded);
     run(&recorded, 3000);
     work(&recorded);
-    dgraft_driver_status(recorded.driver, &status);
+    dgraft_driver_status(recorded.node.driver, &status);
     cr_assert(status.records && status.flight.error == ENOSPC);
     cr_assert_eq(recorded.warnings, 1);
-    end(&recorded);
+    lone_stop(&recorded.node);
 
     memory_fs_free(recorded.memory);
     recorded.memory = memory_fs_new();
@@ -180,9 +145,9 @@ Test(driver_flight, a_full_disk_ends_the_record_and_the_next_start_is_without_on
     start(&recorded);
     run(&recorded, 400);
     work(&recorded);
-    dgraft_driver_status(recorded.driver, &status);
+    dgraft_driver_status(recorded.node.driver, &status);
     cr_assert_not(status.records);
     cr_assert_eq(recorded.warnings, 2);
-    end(&recorded);
+    lone_stop(&recorded.node);
     clean_up(&recorded);
 }

@@ -1,5 +1,5 @@
 /* A follower goes by the members that its log names, whatever index they stand at: an index may be used again. */
-#include "driver_top.h"
+#include "lone_driver.h"
 #include "moved_members.h"
 #include "temp_directory.h"
 
@@ -7,28 +7,14 @@
 
 #include <criterion/criterion.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MS UINT64_C(1000000)
-
-static char directory[32];
-static struct dgraft_memory_hub *hub;
-static struct dgraft_transport *transport;
-static struct dgraft_driver *driver;
-static dgraft_time_ns now_ns;
+static struct lone_driver lone;
 static unsigned port;          /* base of the ports that the others send from */
 static bool newer;             /* memberships have a version that is not known yet */
 static dgraft_index committed; /* as the leader says */
-
-static void apply(void *context, const struct dgraft_applied *entries, size_t count)
-{
-    (void)context;
-    (void)entries;
-    (void)count;
-}
 
 static unsigned warnings;
 
@@ -38,54 +24,19 @@ static void count_warnings(void *context, enum dgraft_log_level level, const cha
     warnings += level == DGRAFT_LOG_WARNING;
 }
 
-static void turn(void)
-{
-    for (int i = 0; i < 3; i++) {
-        now_ns += MS;
-        dgraft_driver_turn(driver, now_ns, 0);
-        dgraft_driver_perform(driver);
-    }
-}
-
 static void open_driver(void)
 {
-    struct dgraft_why why = {.text = ""};
-    hub = dgraft_memory_hub_open(NULL, NULL);
-    cr_assert_eq(dgraft_memory_open(hub, "[::1]:7001", 1400, 100, &transport), DGRAFT_OK);
-    struct dgraft_driver_options options = {.fs = dgraft_fs_posix(),
-                                            .directory = directory,
-                                            .transport = transport,
-                                            .machine = {.apply = apply},
-                                            .sink = {.log = count_warnings},
-                                            .check_invariants = true};
-    dgraft_config_defaults(&options.core, 1);
-    now_ns = MS;
+    lone.options.sink.log = count_warnings;
     port = 7000;
     committed = 1;
     warnings = 0;
-    cr_assert_eq(dgraft_driver_open(&options, now_ns, &driver, &why), DGRAFT_OK, "%s", why.text);
-}
-
-static void make_directory(void)
-{
-    (void)snprintf(directory, sizeof directory, "members-XXXXXX");
-    temp_directory_make(directory);
+    lone_start(&lone);
 }
 
 static void begin(void)
 {
-    struct dgraft_why why = {.text = ""};
-    make_directory();
-    cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=[::1]:7001,2=[::1]:7002,3=[::1]:7003", &why), DGRAFT_OK);
+    lone_prepare(&lone, "[::1]:7001", "1=[::1]:7001,2=[::1]:7002,3=[::1]:7003");
     open_driver();
-}
-
-static void end(void)
-{
-    dgraft_driver_close(driver);
-    transport->ops->close(transport);
-    dgraft_memory_hub_close(hub);
-    temp_directory_remove(directory);
 }
 
 /* Node `from` leads in `term`, and sends the entry behind `prev`: members, or no more than a sign of life. */
@@ -93,10 +44,7 @@ static void append(dgraft_node_id from, dgraft_term term, struct dgraft_position
 {
     char why[256];
     char name[32];
-    struct dgraft_address source;
-    struct dgraft_address own;
     struct dgraft_members members;
-    uint8_t frame[DGRAFT_FRAME_HEAD_MAX + DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8];
     uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8] = {0};
     uint8_t *payload = bytes + DGRAFT_RECORD_HEADER_BYTES;
     struct dgraft_record record = {.entry = {.index = prev.index + 1, .term = term, .kind = DGRAFT_ENTRY_NOOP}};
@@ -110,16 +58,11 @@ static void append(dgraft_node_id from, dgraft_term term, struct dgraft_position
     record.entry.checksum = dgraft_crc32c(0, payload, record.entry.payload_bytes);
     dgraft_record_encode_header(&record, bytes);
     const struct iovec tail = {bytes, dgraft_record_bytes(record.entry.payload_bytes)};
-    const struct dgraft_frame_header header = {.cluster = driver->base.identity.cluster, .to = dgraft_node_set_of(1)};
     struct dgraft_message message = {.type = DGRAFT_MESSAGE_APPEND, .from = from, .term = term};
     message.u.append = (struct dgraft_append){.prev = prev, .commit = committed, .round = 1, .count = 1};
-    const size_t head = dgraft_frame_encode(&header, &message, &tail, 1, frame);
-    memcpy(frame + head, bytes, tail.iov_len);
     (void)snprintf(name, sizeof name, "[::1]:%u", port + from);
-    dgraft_memory_address(name, &source);
-    dgraft_memory_address("[::1]:7001", &own);
-    dgraft_memory_hub_inject(hub, &source, &own, frame, head + tail.iov_len);
-    turn();
+    lone_deliver(&lone, name, &message, &tail);
+    lone_run(&lone, 3);
 }
 
 /* Says where the transport sends what is for a node; empty: nowhere. */
@@ -128,7 +71,7 @@ static const char *way_to(dgraft_node_id id)
     static char text[DGRAFT_ADDRESS_TEXT_BYTES];
     struct dgraft_address address;
     text[0] = '\0';
-    if (transport->ops->peer_address(transport, id, &address)) {
+    if (lone.transport->ops->peer_address(lone.transport, id, &address)) {
         dgraft_address_text(&address, text, sizeof text);
     }
     return text;
@@ -136,7 +79,7 @@ static const char *way_to(dgraft_node_id id)
 
 static const char *listed(dgraft_node_id id)
 {
-    const struct dgraft_member *member = dgraft_members_find(&driver->peers.members.now, id);
+    const struct dgraft_member *member = dgraft_members_find(&lone.driver->peers.members.now, id);
     return member == NULL ? "" : member->address;
 }
 
@@ -155,7 +98,7 @@ Test(driver_members, take_the_place_of_others_at_the_same_index)
     cr_assert_str_eq(listed(5), "[::1]:7005");
     cr_assert_str_eq(way_to(4), "");
     cr_assert_str_neq(way_to(5), "");
-    end();
+    lone_close(&lone);
 }
 
 Test(driver_members, of_a_newer_version_wait_until_this_node_is_upgraded)
@@ -163,12 +106,12 @@ Test(driver_members, of_a_newer_version_wait_until_this_node_is_upgraded)
     begin();
     newer = true;
     append(2, 5, first, FOUNDERS ",4=[::1]:7004");
-    cr_assert_eq(driver->counts.refused[DGRAFT_REFUSAL_VERSION], 1u);
-    cr_assert_eq(driver->peers.members.now.count, 3u);
+    cr_assert_eq(lone.driver->counts.refused[DGRAFT_REFUSAL_VERSION], 1u);
+    cr_assert_eq(lone.driver->peers.members.now.count, 3u);
     newer = false;
     append(2, 5, first, FOUNDERS ",4=[::1]:7004");
     cr_assert_str_eq(listed(4), "[::1]:7004", "nothing was left behind");
-    end();
+    lone_close(&lone);
 }
 
 Test(driver_members, of_a_newer_version_are_not_taken_for_damage)
@@ -180,7 +123,7 @@ Test(driver_members, of_a_newer_version_are_not_taken_for_damage)
     struct dgraft_members members;
     struct dgraft_why why = {.text = ""};
     begin();
-    struct dgraft_driver_options options = driver->base.options;
+    struct dgraft_driver_options options = lone.driver->base.options;
     options.directory = "members-newer";
     cr_assert_eq(dgraft_members_parse(FOUNDERS, &members, NULL, 0), DGRAFT_OK);
     record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(&members, payload);
@@ -190,10 +133,10 @@ Test(driver_members, of_a_newer_version_are_not_taken_for_damage)
     const struct iovec piece = {bytes, dgraft_record_bytes(record.entry.payload_bytes)};
     cr_assert_eq(dgraft_storage_format(options.fs, options.directory, &identity, &piece, 1, &why), DGRAFT_OK);
     struct dgraft_driver *other = NULL;
-    const enum dgraft_status status = dgraft_driver_open(&options, now_ns, &other, &why);
+    const enum dgraft_status status = dgraft_driver_open(&options, lone.now_ns, &other, &why);
     temp_directory_remove("members-newer");
     cr_assert_eq(status, DGRAFT_STATUS_TOO_NEW, "%s", why.text);
-    end();
+    lone_close(&lone);
 }
 
 Test(driver_members, may_differ_from_those_before_by_an_address_alone)
@@ -205,7 +148,7 @@ Test(driver_members, may_differ_from_those_before_by_an_address_alone)
     append(3, 6, first, FOUNDERS ",4=[::1]:7044");
     cr_assert_str_eq(listed(4), "[::1]:7044");
     cr_assert_str_neq(way_to(4), before);
-    end();
+    lone_close(&lone);
 }
 
 Test(driver_members, are_those_before_when_their_entry_is_truncated)
@@ -215,45 +158,45 @@ Test(driver_members, are_those_before_when_their_entry_is_truncated)
     append(3, 6, first, NULL);
     cr_assert_str_eq(listed(4), "");
     cr_assert_str_eq(way_to(4), "");
-    cr_assert_eq(driver->peers.members.index, 1u);
+    cr_assert_eq(lone.driver->peers.members.index, 1u);
     append(3, 6, (struct dgraft_position){2, 6}, FOUNDERS ",5=[::1]:7005");
     append(3, 6, (struct dgraft_position){3, 6}, FOUNDERS ",6=[::1]:7006");
     cr_assert_str_neq(way_to(5), "", "a node that is removed is still to be told");
     cr_assert_str_neq(way_to(6), "");
-    end();
+    lone_close(&lone);
 }
 
 /* The only disk that has the list may never return. */
 Test(driver_members, have_accepted_another_when_its_list_is_committed)
 {
     begin();
-    cr_assert(dgraft_driver_has_member(driver, 1), "a founder");
-    cr_assert_not(dgraft_driver_has_member(driver, 4));
+    cr_assert(dgraft_driver_has_member(lone.driver, 1), "a founder");
+    cr_assert_not(dgraft_driver_has_member(lone.driver, 4));
     append(2, 5, first, FOUNDERS ",4=[::1]:7004");
     cr_assert_str_eq(listed(4), "[::1]:7004");
-    cr_assert_not(dgraft_driver_has_member(driver, 4));
-    cr_assert(dgraft_driver_has_member(driver, 1), "the list before names it, too");
+    cr_assert_not(dgraft_driver_has_member(lone.driver, 4));
+    cr_assert(dgraft_driver_has_member(lone.driver, 1), "the list before names it, too");
     committed = 2;
     append(2, 5, (struct dgraft_position){2, 5}, NULL);
-    cr_assert(dgraft_driver_has_member(driver, 4));
+    cr_assert(dgraft_driver_has_member(lone.driver, 4));
     append(2, 5, (struct dgraft_position){3, 5}, FOUNDERS ",4=[::1]:7044");
-    cr_assert(dgraft_driver_has_member(driver, 4), "only its address is new");
-    end();
+    cr_assert(dgraft_driver_has_member(lone.driver, 4), "only its address is new");
+    lone_close(&lone);
 }
 
 /* Node 1 joins a cluster whose log names an earlier disk of a node 1, which was removed. */
 Test(driver_members, of_the_past_are_no_reason_for_a_new_one_to_warn)
 {
     struct dgraft_why why;
-    make_directory();
-    cr_assert_eq(dgraft_node_format_joiner(directory, "test", 77, 1, &why), DGRAFT_OK, "%s", why.text);
+    lone_prepare(&lone, "[::1]:7001", NULL);
+    cr_assert_eq(dgraft_node_format_joiner(lone.directory, "test", 77, 1, &why), DGRAFT_OK, "%s", why.text);
     open_driver();
     append(2, 5, (struct dgraft_position){0, 0}, FOUNDERS);
     append(2, 5, (struct dgraft_position){1, 5}, "2=[::1]:7002,3=[::1]:7003");
     append(2, 5, (struct dgraft_position){2, 5}, "2=[::1]:7002,3=[::1]:7003,4=[::1]:7004");
-    cr_assert_eq(driver->peers.members.index, 3u);
+    cr_assert_eq(lone.driver->peers.members.index, 3u);
     cr_assert_eq(warnings, 0u);
-    end();
+    lone_close(&lone);
 }
 
 Test(driver_members, warn_a_node_once_that_they_have_removed)
@@ -262,15 +205,15 @@ Test(driver_members, warn_a_node_once_that_they_have_removed)
     append(2, 5, first, "2=[::1]:7002,3=[::1]:7003");
     cr_assert_eq(warnings, 1u);
     append(2, 5, (struct dgraft_position){2, 5}, "2=[::1]:7002,3=[::1]:7003,4=[::1]:7004");
-    cr_assert_eq(driver->peers.members.index, 3u);
+    cr_assert_eq(lone.driver->peers.members.index, 3u);
     cr_assert_eq(warnings, 1u);
-    end();
+    lone_close(&lone);
 }
 
 /* Has node 2 lead in term 5 and show a sign of life, after `silence` election timeouts. */
 static void hear_leader_from(unsigned base, unsigned silence)
 {
-    now_ns += silence * driver->base.options.core.election_timeout_ns;
+    lone.now_ns += silence * lone.driver->base.options.core.election_timeout_ns;
     port = base;
     append(2, 5, first, NULL);
 }
@@ -288,7 +231,7 @@ Test(driver_members, that_have_moved_are_answered_where_they_speak_from)
     cr_assert_str_eq(listed(2), "[::1]:7002");
     hear_leader_from(7000, 0);
     cr_assert_str_eq(way_to(2), "[::1]:7002", "the members' list is right again");
-    end();
+    lone_close(&lone);
 }
 
 Test(driver_members, that_fall_silent_are_tried_at_both_addresses)
@@ -299,23 +242,23 @@ Test(driver_members, that_fall_silent_are_tried_at_both_addresses)
     hear_leader_from(7100, 3);
     hear_leader_from(7100, 3);
     for (int i = 0; i < 8; i++) {
-        now_ns += 2 * driver->base.options.core.election_timeout_ns;
-        turn();
+        lone.now_ns += 2 * lone.driver->base.options.core.election_timeout_ns;
+        lone_run(&lone, 3);
         there += strcmp(way_to(2), "[::1]:7102") == 0;
         listed_again += strcmp(way_to(2), "[::1]:7002") == 0;
     }
     cr_assert_geq(there, 3);
     cr_assert_geq(listed_again, 3);
-    end();
+    lone_close(&lone);
 }
 
 /* Addresses that members were given while their nodes were stopped. */
 static struct dgraft_members founders;
+static char directory[] = "moved-XXXXXX";
 
 static void found(void)
 {
     struct dgraft_why why;
-    (void)snprintf(directory, sizeof directory, "moved-XXXXXX");
     temp_directory_make(directory);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=a:1,2=b:2,3=c:3", &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_members_parse("1=a:1,2=b:2,3=c:3", &founders, NULL, 0), DGRAFT_OK);
@@ -434,7 +377,7 @@ Test(moved_members, that_cannot_be_read_end_a_start)
     struct dgraft_why why = {.text = ""};
     struct dgraft_node *node = NULL;
     const struct dgraft_node_options options = {
-        .directory = directory, .listen = "127.0.0.1:0", .machine.apply = apply};
+        .directory = directory, .listen = "127.0.0.1:0", .machine.apply = lone_apply};
     (void)snprintf(path, sizeof path, "%s/moved", directory);
     cr_assert_eq(mkdir(path, 0700), 0);
     cr_expect_eq(dgraft_node_open(&options, &node, &why), DGRAFT_STATUS_IO);

@@ -1,15 +1,8 @@
 /* Requests for votes leave as questions, and their answers by the token that the question came with. */
-#include "driver_top.h"
-#include "temp_directory.h"
-
-#include <dgraft/node.h>
+#include "lone_driver.h"
 
 #include <criterion/criterion.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
-#define MS    UINT64_C(1000000)
 #define TOKEN 77
 
 /* A carrier in memory that notes the newest question and answer, and gives a token to what comes. */
@@ -17,11 +10,6 @@ static struct dgraft_transport_ops watched;
 static const struct dgraft_transport_ops *memory;
 static struct dgraft_outgoing question;
 static struct dgraft_outgoing answer;
-
-static void apply(void *context, const struct dgraft_applied *entries, size_t count)
-{
-    (void)context, (void)entries, (void)count;
-}
 
 static enum dgraft_status watch_send(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
 {
@@ -51,55 +39,38 @@ static void turn(struct dgraft_driver *driver, dgraft_time_ns now_ns)
     }
 }
 
-static void ask_for_vote(const struct dgraft_driver *driver, struct dgraft_memory_hub *hub, dgraft_term term)
+static void ask_for_vote(struct lone_driver *lone, dgraft_term term)
 {
-    struct dgraft_address from;
-    struct dgraft_address to;
-    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
-    const struct dgraft_frame_header header = {.cluster = driver->base.identity.cluster, .to = dgraft_node_set_of(1)};
     struct dgraft_message message = {.type = DGRAFT_MESSAGE_VOTE_REQUEST, .from = 2, .term = term};
     message.u.vote_request = (struct dgraft_vote_request){.term = term, .last = {.index = 1000, .term = term - 1}};
-    dgraft_memory_address("127.0.0.1:7002", &from);
-    dgraft_memory_address("127.0.0.1:7001", &to);
-    dgraft_memory_hub_inject(hub, &from, &to, head, dgraft_frame_encode(&header, &message, NULL, 0, head));
+    lone_deliver(lone, "127.0.0.1:7002", &message, NULL);
 }
 
 Test(driver_questions, votes_are_asked_for_as_questions_and_answered_by_their_token)
 {
-    char directory[] = "questions-XXXXXX";
-    struct dgraft_why why = {.text = ""};
-    struct dgraft_transport *transport = NULL;
-    struct dgraft_driver *driver = NULL;
-    struct dgraft_memory_hub *hub = dgraft_memory_hub_open(NULL, NULL);
-    temp_directory_make(directory);
-    cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=127.0.0.1:7001,2=127.0.0.1:7002", &why), DGRAFT_OK);
-    cr_assert_eq(dgraft_memory_open(hub, "127.0.0.1:7001", 1400, 100, &transport), DGRAFT_OK);
-    memory = transport->ops;
+    static struct lone_driver lone;
+    lone_prepare(&lone, "127.0.0.1:7001", "1=127.0.0.1:7001,2=127.0.0.1:7002");
+    memory = lone.transport->ops;
     watched = *memory;
     watched.send = watch_send;
     watched.receive = watch_receive;
-    transport->ops = &watched;
-    struct dgraft_driver_options options = {
-        .fs = dgraft_fs_posix(), .directory = directory, .transport = transport, .machine = {.apply = apply}};
-    dgraft_config_defaults(&options.core, 1);
-    cr_assert_eq(dgraft_driver_open(&options, MS, &driver, &why), DGRAFT_OK, "%s", why.text);
+    lone.transport->ops = &watched;
+    lone_start(&lone);
 
     dgraft_time_ns now_ns = MS;
     for (; question.to == 0 && now_ns < 2000 * MS; now_ns += 10 * MS) {
-        turn(driver, now_ns);
+        turn(lone.driver, now_ns);
     }
     cr_assert_eq(question.to, dgraft_node_set_of(2));
     cr_assert_gt(question.answers_within_ns, 0);
-    cr_assert_lt(question.answers_within_ns, 2 * options.core.election_timeout_ns, "until it asks again, or gives up");
+    cr_assert_lt(question.answers_within_ns, 2 * lone.options.core.election_timeout_ns,
+                 "until it asks again, or gives up");
 
     cr_assert_eq(answer.to, 0);
-    ask_for_vote(driver, hub, 9);
-    turn(driver, now_ns);
+    ask_for_vote(&lone, 9);
+    turn(lone.driver, now_ns);
     cr_assert_eq(answer.to, dgraft_node_set_of(2));
     cr_assert_eq(answer.token, TOKEN);
 
-    dgraft_driver_close(driver);
-    transport->ops->close(transport);
-    dgraft_memory_hub_close(hub);
-    temp_directory_remove(directory);
+    lone_close(&lone);
 }

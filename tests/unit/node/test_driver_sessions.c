@@ -1,152 +1,78 @@
 /* Sessions through a driver: a retry applies once and gets the same answer, whatever happened in between. One node, a
  * real directory and no network. */
-#include "driver_top.h"
-#include "temp_directory.h"
-
-#include <dgraft/node.h>
+#include "lone_driver.h"
 
 #include <criterion/criterion.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
-#define MS     UINT64_C(1000000)
 #define SECOND (1000 * MS)
 
-struct alone {
-    char directory[64];
-    struct dgraft_memory_hub *hub;
-    struct dgraft_transport *transport;
-    struct dgraft_driver *driver;
-    dgraft_time_ns now_ns;
-    uint64_t wall_ns;
+static struct {
     unsigned counter; /* what the machine counts: it answers with it */
     uint64_t log_time_ns;
     dgraft_index session;
     uint64_t sequence;
-};
+} machine;
 
 /* Adds the first byte of each command, and has the sum remembered. */
 static void apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
-    struct alone *alone = context;
+    (void)context;
     for (size_t i = 0; i < count; i++) {
-        alone->counter += entries[i].payload[0];
-        cr_assert(entries[i].log_time_ns >= alone->log_time_ns);
-        alone->log_time_ns = entries[i].log_time_ns;
-        alone->session = entries[i].session;
-        alone->sequence = entries[i].sequence;
+        machine.counter += entries[i].payload[0];
+        cr_assert(entries[i].log_time_ns >= machine.log_time_ns);
+        machine.log_time_ns = entries[i].log_time_ns;
+        machine.session = entries[i].session;
+        machine.sequence = entries[i].sequence;
         cr_assert_eq(entries[i].remembered != NULL, entries[i].session != 0);
         if (entries[i].remembered != NULL) {
             cr_assert_eq((uintptr_t)entries[i].remembered->bytes % _Alignof(max_align_t), 0);
             entries[i].remembered->size = 1;
-            entries[i].remembered->bytes[0] = (uint8_t)alone->counter;
+            entries[i].remembered->bytes[0] = (uint8_t)machine.counter;
         }
     }
 }
 
-static void start(struct alone *alone)
+/* Starts the driver with a state machine that has applied nothing. */
+static void start_empty(struct lone_driver *alone)
 {
-    struct dgraft_why why = {.text = ""};
-    struct dgraft_driver_options options = {.fs = dgraft_fs_posix(),
-                                            .directory = alone->directory,
-                                            .transport = alone->transport,
-                                            .machine = {.context = alone, .apply = apply},
-                                            .small_bytes = 100,
-                                            .check_invariants = true};
-    alone->counter = 0;
-    alone->log_time_ns = 0;
-    dgraft_config_defaults(&options.core, 1);
-    cr_assert_eq(dgraft_driver_open(&options, alone->now_ns, &alone->driver, &why), DGRAFT_OK, "%s", why.text);
+    machine.counter = 0;
+    machine.log_time_ns = 0;
+    lone_start(alone);
 }
 
-static void run(struct alone *alone, uint64_t ms)
+static void open_alone(struct lone_driver *alone)
 {
-    for (uint64_t i = 0; i < ms; i++) {
-        alone->now_ns += MS;
-        alone->wall_ns += MS;
-        dgraft_driver_turn(alone->driver, alone->now_ns, alone->wall_ns);
-        dgraft_driver_perform(alone->driver);
-    }
-}
-
-static void open_alone(struct alone *alone)
-{
-    struct dgraft_why why = {.text = ""};
-    memset(alone, 0, sizeof *alone);
-    (void)snprintf(alone->directory, sizeof alone->directory, "driver-test-XXXXXX");
-    temp_directory_make(alone->directory);
-    cr_assert_eq(dgraft_node_format(alone->directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s", why.text);
-    alone->hub = dgraft_memory_hub_open(NULL, NULL);
-    cr_assert_eq(dgraft_memory_open(alone->hub, "127.0.0.1:7001", 1400, 100, &alone->transport), DGRAFT_OK);
-    alone->now_ns = MS;
+    lone_prepare(alone, "127.0.0.1:7001", "1=127.0.0.1:7001");
+    alone->options.machine.apply = apply;
+    alone->options.small_bytes = 100;
     alone->wall_ns = 1000000 * SECOND;
-    start(alone);
-    run(alone, 1000);
-}
-
-static void close_alone(struct alone *alone)
-{
-    dgraft_driver_close(alone->driver);
-    alone->transport->ops->close(alone->transport);
-    dgraft_memory_hub_close(alone->hub);
-    temp_directory_remove(alone->directory);
-}
-
-struct call {
-    struct dgraft_proposal proposal;
-    struct iovec pieces[2];
-    char bytes[300];
-    int answered;
-    int released;
-    struct dgraft_proposal_answer answer;
-    struct dgraft_remembered remembered;
-};
-
-static void on_answered(void *context, const struct dgraft_proposal_answer *answer)
-{
-    struct call *call = context;
-    call->answered++;
-    call->answer = *answer;
-    if (answer->remembered != NULL) {
-        call->remembered = *answer->remembered;
-    }
-}
-
-static void on_released(void *context)
-{
-    struct call *call = context;
-    call->released++;
+    start_empty(alone);
+    lone_run(alone, 1000);
 }
 
 /* A command that adds `number`; bytes above 100 are gathered. */
 static void prepare(struct call *call, dgraft_index session, uint64_t sequence, int number, size_t bytes)
 {
-    memset(call, 0, sizeof *call);
+    call_init(call, 2);
     call->bytes[0] = (char)number;
     call->pieces[0] = (struct iovec){call->bytes, bytes / 2};
     call->pieces[1] = (struct iovec){call->bytes + bytes / 2, bytes - bytes / 2};
-    call->proposal = (struct dgraft_proposal){.pieces = call->pieces,
-                                              .piece_count = 2,
-                                              .context = call,
-                                              .session = session,
-                                              .sequence = sequence,
-                                              .answered = on_answered,
-                                              .released = on_released};
+    call->proposal.session = session;
+    call->proposal.sequence = sequence;
 }
 
-static void propose(struct alone *alone, struct call *call, dgraft_index session, uint64_t sequence, int number)
+static void propose(struct lone_driver *alone, struct call *call, dgraft_index session, uint64_t sequence, int number)
 {
     prepare(call, session, sequence, number, 10);
     cr_assert_eq(dgraft_driver_propose(alone->driver, &call->proposal), DGRAFT_OK);
 }
 
-static dgraft_index open_session(struct alone *alone, uint64_t timeout_ns)
+static dgraft_index open_session(struct lone_driver *alone, uint64_t timeout_ns)
 {
     struct call call;
     prepare(&call, 99, 99, 1, 10); /* none of this is looked at */
     cr_assert_eq(dgraft_driver_session_open(alone->driver, &call.proposal, timeout_ns), DGRAFT_OK);
-    run(alone, 20);
+    lone_run(alone, 20);
     cr_assert_eq(call.answered, 1);
     cr_assert_eq(call.released, 1);
     cr_assert_eq(call.answer.fate, DGRAFT_PROPOSAL_COMMITTED);
@@ -167,7 +93,7 @@ static void assert_answered(const struct call *call, enum dgraft_proposal_fate f
 /* [bug: retries applied twice] Here all tries are in the log at once, in one batch of applying. */
 Test(driver_sessions, apply_retries_that_are_under_way_together_once)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[4];
     open_alone(&alone);
     const dgraft_index session = open_session(&alone, SECOND);
@@ -176,8 +102,8 @@ Test(driver_sessions, apply_retries_that_are_under_way_together_once)
     propose(&alone, &calls[1], session, 1, 5);
     propose(&alone, &calls[2], session, 2, 7);
     propose(&alone, &calls[3], session, 1, 5);
-    run(&alone, 20);
-    cr_assert_eq(alone.counter, 12);
+    lone_run(&alone, 20);
+    cr_assert_eq(machine.counter, 12);
     assert_answered(&calls[0], DGRAFT_PROPOSAL_COMMITTED, 5);
     assert_answered(&calls[1], DGRAFT_PROPOSAL_COMMITTED, 5);
     assert_answered(&calls[2], DGRAFT_PROPOSAL_COMMITTED, 12);
@@ -185,59 +111,59 @@ Test(driver_sessions, apply_retries_that_are_under_way_together_once)
     cr_assert(!calls[0].answer.repeated && calls[1].answer.repeated && calls[3].answer.repeated);
     cr_assert_eq(calls[1].answer.position.index, calls[0].answer.position.index);
     cr_assert_eq(calls[3].answer.position.term, calls[0].answer.position.term);
-    close_alone(&alone);
+    lone_close(&alone);
 }
 
 Test(driver_sessions, answer_a_late_retry_the_same_without_the_log)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[2];
     struct dgraft_driver_status status;
     open_alone(&alone);
     const dgraft_index session = open_session(&alone, SECOND);
     propose(&alone, &calls[0], session, 1, 5);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     dgraft_driver_status(alone.driver, &status);
     const dgraft_index last = status.core.last.index;
     propose(&alone, &calls[1], session, 1, 5);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     assert_answered(&calls[1], DGRAFT_PROPOSAL_COMMITTED, 5);
     cr_assert(calls[1].answer.repeated);
-    cr_assert_eq(alone.counter, 5);
+    cr_assert_eq(machine.counter, 5);
     dgraft_driver_status(alone.driver, &status);
     cr_assert_eq(status.core.last.index, last, "nothing was appended");
-    close_alone(&alone);
+    lone_close(&alone);
 }
 
 Test(driver_sessions, survive_a_restart_with_what_they_remember)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[3];
     open_alone(&alone);
     const dgraft_index session = open_session(&alone, 60 * SECOND);
     propose(&alone, &calls[0], session, 1, 5);
     propose(&alone, &calls[1], session, 2, 6);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     const uint64_t digest = dgraft_driver_sessions_digest(alone.driver);
-    dgraft_driver_close(alone.driver);
-    start(&alone);
+    lone_stop(&alone);
+    start_empty(&alone);
     alone.wall_ns -= 3 * 86400 * SECOND; /* the clock was set back: the log's time stands still */
-    run(&alone, 1000);
+    lone_run(&alone, 1000);
     cr_assert_eq(dgraft_driver_sessions_digest(alone.driver), digest);
     propose(&alone, &calls[2], session, 1, 5);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     assert_answered(&calls[2], DGRAFT_PROPOSAL_COMMITTED, 5);
     cr_assert(calls[2].answer.repeated);
-    cr_assert_eq(alone.counter, 11);
+    cr_assert_eq(machine.counter, 11);
     propose(&alone, &calls[2], session, 3, 1); /* apply sees that the log's time has not fallen */
-    run(&alone, 20);
+    lone_run(&alone, 20);
     assert_answered(&calls[2], DGRAFT_PROPOSAL_COMMITTED, 12);
-    close_alone(&alone);
+    lone_close(&alone);
 }
 
 Test(driver_sessions, take_payloads_that_stay_where_they_are)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[3];
     open_alone(&alone);
     const dgraft_index session = open_session(&alone, SECOND);
@@ -245,22 +171,22 @@ Test(driver_sessions, take_payloads_that_stay_where_they_are)
         prepare(&calls[i], session, 1 + (uint64_t)(i == 2), 3, i == 0 ? 85 : 250); /* 85 + 16 are more than 100 */
         cr_assert_eq(dgraft_driver_propose(alone.driver, &calls[i].proposal), DGRAFT_OK);
     }
-    run(&alone, 30);
-    cr_assert_eq(alone.counter, 6);
+    lone_run(&alone, 30);
+    cr_assert_eq(machine.counter, 6);
     assert_answered(&calls[0], DGRAFT_PROPOSAL_COMMITTED, 3);
     assert_answered(&calls[1], DGRAFT_PROPOSAL_COMMITTED, 3);
     assert_answered(&calls[2], DGRAFT_PROPOSAL_COMMITTED, 6);
-    dgraft_driver_close(alone.driver);
-    start(&alone);
-    run(&alone, 1000);
-    cr_assert_eq(alone.counter, 6, "read back from disk");
-    cr_assert(alone.session == session && alone.sequence == 2);
-    close_alone(&alone);
+    lone_stop(&alone);
+    start_empty(&alone);
+    lone_run(&alone, 1000);
+    cr_assert_eq(machine.counter, 6, "read back from disk");
+    cr_assert(machine.session == session && machine.sequence == 2);
+    lone_close(&alone);
 }
 
 Test(driver_sessions, that_are_closed_expired_or_never_opened_take_nothing)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[5];
     struct call close;
     open_alone(&alone);
@@ -271,23 +197,23 @@ Test(driver_sessions, that_are_closed_expired_or_never_opened_take_nothing)
     prepare(&close, 0, 0, 0, 0);
     cr_assert_eq(dgraft_driver_session_close(alone.driver, &close.proposal, first), DGRAFT_OK);
     propose(&alone, &calls[2], first, 1, 1); /* behind the closing in the log */
-    run(&alone, 20);
+    lone_run(&alone, 20);
     cr_assert_eq(close.answer.fate, DGRAFT_PROPOSAL_COMMITTED);
     alone.wall_ns += 2 * SECOND;
     propose(&alone, &calls[3], 0, 0, 2); /* the entry whose time ends the second */
-    run(&alone, 20);
+    lone_run(&alone, 20);
     propose(&alone, &calls[4], second, 1, 1);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     assert_answered(&calls[0], DGRAFT_PROPOSAL_NO_SESSION, 0);
     assert_answered(&calls[1], DGRAFT_PROPOSAL_NO_SESSION, 0);
     assert_answered(&calls[2], DGRAFT_PROPOSAL_NO_SESSION, 0);
     cr_assert_eq(calls[3].answer.fate, DGRAFT_PROPOSAL_COMMITTED);
     cr_assert_null(calls[3].answer.remembered);
     assert_answered(&calls[4], DGRAFT_PROPOSAL_NO_SESSION, 0);
-    cr_assert_eq(alone.counter, 2);
+    cr_assert_eq(machine.counter, 2);
     prepare(&close, 0, 0, 0, 0);
     cr_assert_eq(dgraft_driver_session_close(alone.driver, &close.proposal, first), DGRAFT_OK);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     cr_assert_eq(close.answer.fate, DGRAFT_PROPOSAL_COMMITTED, "closing again is no harm");
     struct dgraft_driver_status status;
     dgraft_driver_status(alone.driver, &status);
@@ -295,30 +221,30 @@ Test(driver_sessions, that_are_closed_expired_or_never_opened_take_nothing)
     cr_assert_eq(status.sessions.closed, 1);
     cr_assert_eq(status.sessions.expired, 1);
     cr_assert_eq(status.sessions.open, 0);
-    close_alone(&alone);
+    lone_close(&alone);
 }
 
 Test(driver_sessions, apply_no_sequence_that_is_too_old_to_tell)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[3];
     open_alone(&alone);
     const dgraft_index session = open_session(&alone, SECOND);
     propose(&alone, &calls[0], session, 100, 1);
     propose(&alone, &calls[1], session, 36, 1); /* through the log */
-    run(&alone, 20);
+    lone_run(&alone, 20);
     propose(&alone, &calls[2], session, 35, 1); /* at once */
-    run(&alone, 20);
+    lone_run(&alone, 20);
     assert_answered(&calls[0], DGRAFT_PROPOSAL_COMMITTED, 1);
     assert_answered(&calls[1], DGRAFT_PROPOSAL_FORGOTTEN, 0);
     assert_answered(&calls[2], DGRAFT_PROPOSAL_FORGOTTEN, 0);
-    cr_assert_eq(alone.counter, 1);
-    close_alone(&alone);
+    cr_assert_eq(machine.counter, 1);
+    lone_close(&alone);
 }
 
 Test(driver_sessions, refuse_numbers_that_cannot_be)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call call;
     open_alone(&alone);
     prepare(&call, 5, 0, 1, 10);
@@ -329,34 +255,34 @@ Test(driver_sessions, refuse_numbers_that_cannot_be)
     cr_assert_eq(dgraft_driver_session_open(alone.driver, &call.proposal, DGRAFT_SESSION_TIMEOUT_MAX_NS + 1),
                  DGRAFT_STATUS_MISUSE);
     cr_assert_eq(dgraft_driver_session_close(alone.driver, &call.proposal, 0), DGRAFT_STATUS_MISUSE);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     cr_assert_eq(call.answered + call.released, 0);
-    close_alone(&alone);
+    lone_close(&alone);
 }
 
 Test(driver_sessions, leave_a_proposal_alone_that_is_under_way)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call call;
     open_alone(&alone);
     const dgraft_index session = open_session(&alone, SECOND);
     propose(&alone, &call, session, 1, 5);
     cr_assert_eq(dgraft_driver_session_close(alone.driver, &call.proposal, session), DGRAFT_STATUS_MISUSE);
     cr_assert_eq(dgraft_driver_session_open(alone.driver, &call.proposal, SECOND), DGRAFT_STATUS_MISUSE);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     assert_answered(&call, DGRAFT_PROPOSAL_COMMITTED, 5);
-    cr_assert(alone.session == session && alone.sequence == 1);
-    close_alone(&alone);
+    cr_assert(machine.session == session && machine.sequence == 1);
+    lone_close(&alone);
 }
 
-static void begin_open_with_token(struct alone *alone, struct call *call, uint64_t timeout_ns, uint64_t token)
+static void begin_open_with_token(struct lone_driver *alone, struct call *call, uint64_t timeout_ns, uint64_t token)
 {
     prepare(call, 0, 0, 0, 10);
     call->proposal.session_token = token;
     cr_assert_eq(dgraft_driver_session_open(alone->driver, &call->proposal, timeout_ns), DGRAFT_OK);
 }
 
-static void propose_with_token(struct alone *alone, struct call *call, dgraft_index session, uint64_t token)
+static void propose_with_token(struct lone_driver *alone, struct call *call, dgraft_index session, uint64_t token)
 {
     prepare(call, session, 1, 5, 10);
     call->proposal.session_token = token;
@@ -367,34 +293,34 @@ static void propose_with_token(struct alone *alone, struct call *call, dgraft_in
 Test(driver_sessions, are_neither_used_nor_closed_with_another_token)
 {
     static const uint64_t timeouts_ns[] = {60 * SECOND + 1, DGRAFT_SESSION_TIMEOUT_MAX_NS};
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call call;
     for (size_t i = 0; i < 2; i++) {
         open_alone(&alone);
         begin_open_with_token(&alone, &call, timeouts_ns[i], UINT64_MAX);
-        run(&alone, 20);
+        lone_run(&alone, 20);
         const dgraft_index session = call.answer.position.index;
-        dgraft_driver_close(alone.driver);
-        start(&alone);
-        run(&alone, 1000);
+        lone_stop(&alone);
+        start_empty(&alone);
+        lone_run(&alone, 1000);
         prepare(&call, 0, 0, 0, 10);
         call.proposal.session_token = 7;
         cr_assert_eq(dgraft_driver_session_close(alone.driver, &call.proposal, session), DGRAFT_OK);
-        run(&alone, 20);
+        lone_run(&alone, 20);
         assert_answered(&call, DGRAFT_PROPOSAL_NO_SESSION, 0);
         for (int try = 0; try < 3; try++) { /* before and after the sequence is applied */
             propose_with_token(&alone, &call, session, try == 1 ? UINT64_MAX : 7);
-            run(&alone, 20);
+            lone_run(&alone, 20);
             assert_answered(&call, try == 1 ? DGRAFT_PROPOSAL_COMMITTED : DGRAFT_PROPOSAL_NO_SESSION, 5);
-            cr_assert_eq(alone.counter, try == 0 ? 0 : 5);
+            cr_assert_eq(machine.counter, try == 0 ? 0 : 5);
         }
-        close_alone(&alone);
+        lone_close(&alone);
     }
 }
 
 Test(driver_sessions, take_no_token_that_cannot_be_checked_yet)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call calls[4];
     open_alone(&alone);
     const dgraft_index next = open_session(&alone, SECOND) + 1;
@@ -404,25 +330,25 @@ Test(driver_sessions, take_no_token_that_cannot_be_checked_yet)
     cr_assert_eq(dgraft_driver_session_close(alone.driver, &calls[1].proposal, next), DGRAFT_OK);
     propose_with_token(&alone, &calls[2], next, 7);
     propose_with_token(&alone, &calls[3], next + 100, 7);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     cr_assert_eq(calls[0].answer.position.index, next);
     for (size_t i = 1; i <= 2; i++) {
         assert_answered(&calls[i], DGRAFT_PROPOSAL_REFUSED, 0);
         cr_assert_eq(calls[i].answer.reason, DGRAFT_OUTCOME_BUSY);
     }
     assert_answered(&calls[3], DGRAFT_PROPOSAL_NO_SESSION, 0);
-    cr_assert_eq(alone.counter, 0);
-    close_alone(&alone);
+    cr_assert_eq(machine.counter, 0);
+    lone_close(&alone);
 }
 
 /* A leader of an older version has opened it, and the client goes on with this one. */
 Test(driver_sessions, without_a_token_accept_any)
 {
-    static struct alone alone;
+    static struct lone_driver alone;
     struct call call;
     open_alone(&alone);
     propose_with_token(&alone, &call, open_session(&alone, 600 * SECOND), 7);
-    run(&alone, 20);
+    lone_run(&alone, 20);
     assert_answered(&call, DGRAFT_PROPOSAL_COMMITTED, 5);
-    close_alone(&alone);
+    lone_close(&alone);
 }

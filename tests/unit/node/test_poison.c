@@ -1,5 +1,5 @@
 /* A disk that fails: the node says so, answers everything, acknowledges nothing more. */
-#include "driver_top.h"
+#include "lone_driver.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -8,12 +8,9 @@
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
-
-#define MS UINT64_C(1000000)
 
 /* The operating system's files, until a sync is to fail. */
 struct failing_fs {
@@ -50,99 +47,44 @@ static void note_disk(void *context, const struct dgraft_action_notice *notice)
     }
 }
 
-struct call {
-    struct dgraft_proposal proposal;
-    struct iovec piece;
-    char bytes[2000];
-    int answered;
-    int released;
-    struct dgraft_proposal_answer answer;
-};
-
-static void on_answered(void *context, const struct dgraft_proposal_answer *answer)
-{
-    struct call *call = context;
-    call->answered++;
-    call->answer = *answer;
-}
-
-static void on_released(void *context)
-{
-    ((struct call *)context)->released++;
-}
-
 static void propose(struct dgraft_driver *driver, struct call *call, size_t bytes)
 {
-    memset(call, 0, sizeof *call);
-    call->piece = (struct iovec){call->bytes, bytes};
-    call->proposal = (struct dgraft_proposal){
-        .pieces = &call->piece, .piece_count = 1, .context = call, .answered = on_answered, .released = on_released};
+    static char payload[2000];
+    call_init(call, 1);
+    call->pieces[0] = (struct iovec){payload, bytes};
     cr_assert_eq(dgraft_driver_propose(driver, &call->proposal), DGRAFT_OK);
-}
-
-static void count_applied(void *context, const struct dgraft_applied *entries, size_t count)
-{
-    (void)entries;
-    *(size_t *)context += count;
 }
 
 Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_once)
 {
-    char directory[] = "poison-test-XXXXXX";
-    struct dgraft_why why = {.text = ""};
-    struct dgraft_transport *transport = NULL;
-    struct dgraft_driver *driver = NULL;
+    static struct lone_driver lone;
     struct dgraft_driver_status status;
     static struct call calls[4];
     size_t applied = 0;
-    dgraft_time_ns now = MS;
     struct failing_fs failing = {.ops = *dgraft_fs_posix()->ops};
     failing.ops.sync = failing_sync;
     failing.fs.ops = &failing.ops;
-    temp_directory_make(directory);
-    cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s", why.text);
-    struct dgraft_memory_hub *hub = dgraft_memory_hub_open(NULL, NULL);
-    cr_assert_eq(dgraft_memory_open(hub, "127.0.0.1:7001", 1400, 100, &transport), DGRAFT_OK);
-    struct dgraft_driver_options options = {.fs = &failing.fs,
-                                            .directory = directory,
-                                            .transport = transport,
-                                            .machine = {.context = &applied, .apply = count_applied},
-                                            .check_invariants = true};
-    dgraft_config_defaults(&options.core, 1);
-    cr_assert_eq(dgraft_driver_open(&options, now, &driver, &why), DGRAFT_OK, "%s", why.text);
-    for (int i = 0; i < 1000; i++) {
-        now += MS;
-        dgraft_driver_turn(driver, now, 0);
-        dgraft_driver_perform(driver);
-    }
-    propose(driver, &calls[0], 10);
-    for (int i = 0; i < 10; i++) {
-        now += MS;
-        dgraft_driver_turn(driver, now, 0);
-        dgraft_driver_perform(driver);
-    }
+    lone_prepare(&lone, "127.0.0.1:7001", "1=127.0.0.1:7001");
+    lone.options.fs = &failing.fs;
+    lone.options.machine.context = &applied;
+    lone_start(&lone);
+    lone_run(&lone, 1000);
+    propose(lone.driver, &calls[0], 10);
+    lone_run(&lone, 10);
     cr_assert_eq(calls[0].answer.fate, DGRAFT_PROPOSAL_COMMITTED);
 
     failing.fails = true;
-    propose(driver, &calls[1], 10);
-    propose(driver, &calls[2], 2000);
-    for (int i = 0; i < 10; i++) {
-        now += MS;
-        dgraft_driver_turn(driver, now, 0);
-        dgraft_driver_perform(driver);
-    }
+    propose(lone.driver, &calls[1], 10);
+    propose(lone.driver, &calls[2], 2000);
+    lone_run(&lone, 10);
     failing.fails = false;
-    driver->snapshotter.drop =
+    lone.driver->snapshotter.drop =
         true; /* an old snapshot was being freed: that must end, because its room may be needed */
-    dgraft_driver_turn(driver, now, 0);
-    cr_assert(dgraft_driver_file_work(driver));
-    propose(driver, &calls[3], 10);
-    for (int i = 0; i < 1000; i++) {
-        now += MS;
-        dgraft_driver_turn(driver, now, 0);
-        dgraft_driver_perform(driver);
-    }
-    dgraft_driver_status(driver, &status);
+    dgraft_driver_turn(lone.driver, lone.now_ns, 0);
+    cr_assert(dgraft_driver_file_work(lone.driver));
+    propose(lone.driver, &calls[3], 10);
+    lone_run(&lone, 1000);
+    dgraft_driver_status(lone.driver, &status);
     cr_assert(status.poisoned);
     cr_assert_not_null(strstr(status.poisoned_why.text, "sync"), "%s", status.poisoned_why.text);
     cr_assert_neq(status.core.role, DGRAFT_ROLE_LEADER, "it leads no more, though the disk works again");
@@ -153,65 +95,42 @@ Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_o
     cr_assert_eq(calls[3].answered, 1);
     cr_assert_eq(calls[3].answer.fate, DGRAFT_PROPOSAL_REFUSED);
     cr_assert_eq(applied, 1);
-    dgraft_driver_close(driver);
+    lone_stop(&lone);
     for (int i = 0; i < 4; i++) {
         cr_assert_eq(calls[i].answered, 1, "call %d", i);
         cr_assert_eq(calls[i].released, 1, "call %d", i);
     }
-    transport->ops->close(transport);
-    dgraft_memory_hub_close(hub);
-    temp_directory_remove(directory);
+    lone_close(&lone);
 }
 
 Test(poison, a_disk_without_room_for_another_segment_is_told_before_it_is_full_and_when_it_has_room)
 {
-    char directory[] = "full-test-XXXXXX";
-    struct dgraft_why why = {.text = ""};
-    struct dgraft_transport *transport = NULL;
-    struct dgraft_driver *driver = NULL;
+    static struct lone_driver lone;
     static struct call call;
     size_t applied = 0;
     int told = 0;
-    dgraft_time_ns now = MS;
     struct failing_fs failing = {.ops = *dgraft_fs_posix()->ops};
     failing.ops.open = failing_open;
     failing.fs.ops = &failing.ops;
-    temp_directory_make(directory);
-    cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=127.0.0.1:7001", &why), DGRAFT_OK, "%s", why.text);
-    struct dgraft_memory_hub *hub = dgraft_memory_hub_open(NULL, NULL);
-    cr_assert_eq(dgraft_memory_open(hub, "127.0.0.1:7001", 1400, 100, &transport), DGRAFT_OK);
-    struct dgraft_driver_options options = {.fs = &failing.fs,
-                                            .directory = directory,
-                                            .transport = transport,
-                                            .listener = {.context = &told, .notice = note_disk},
-                                            .machine = {.context = &applied, .apply = count_applied},
-                                            .check_invariants = true};
-    dgraft_config_defaults(&options.core, 1);
-    cr_assert_eq(dgraft_driver_open(&options, now, &driver, &why), DGRAFT_OK, "%s", why.text);
-    for (int i = 0; i < 1000; i++) {
-        now += MS;
-        dgraft_driver_turn(driver, now, 0);
-        dgraft_driver_perform(driver);
-    }
+    lone_prepare(&lone, "127.0.0.1:7001", "1=127.0.0.1:7001");
+    lone.options.fs = &failing.fs;
+    lone.options.machine.context = &applied;
+    lone.options.listener.context = &told;
+    lone.options.listener.notice = note_disk;
+    lone_start(&lone);
+    lone_run(&lone, 1000);
     failing.full = true;
-    dgraft_driver_spare(driver);
+    dgraft_driver_spare(lone.driver);
     cr_assert_eq(told, 0);
-    propose(driver, &call, 10);
-    for (int i = 0; i < 10; i++) {
-        now += MS;
-        dgraft_driver_turn(driver, now, 0);
-        dgraft_driver_perform(driver);
-    }
+    propose(lone.driver, &call, 10);
+    lone_run(&lone, 10);
     cr_assert_eq(told, 1);
     cr_assert_eq(call.answer.fate, DGRAFT_PROPOSAL_COMMITTED, "the only voter leads on in the room that is left");
     failing.full = false;
-    dgraft_driver_spare(driver);
-    dgraft_driver_turn(driver, now + MS, 0);
+    dgraft_driver_spare(lone.driver);
+    dgraft_driver_turn(lone.driver, lone.now_ns + MS, 0);
     cr_assert_eq(told, 2);
-    dgraft_driver_close(driver);
-    transport->ops->close(transport);
-    dgraft_memory_hub_close(hub);
-    temp_directory_remove(directory);
+    lone_close(&lone);
 }
 
 /* A proposal of one byte to a node with threads. */
@@ -268,13 +187,6 @@ static bool commits(struct dgraft_node *node)
     return false;
 }
 
-static void ignore(void *context, const struct dgraft_applied *entries, size_t count)
-{
-    (void)context;
-    (void)entries;
-    (void)count;
-}
-
 Test(poison, a_node_with_threads_comes_back_from_a_full_disk_by_itself, .timeout = 40)
 {
     char directory[] = "comeback-test-XXXXXX";
@@ -291,7 +203,7 @@ Test(poison, a_node_with_threads_comes_back_from_a_full_disk_by_itself, .timeout
     (void)snprintf(members, sizeof members, "1=127.0.0.1:%u", 20000 + (unsigned)getpid() % 1000 * 12 + 11);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, members, &why), DGRAFT_OK, "%s", why.text);
     const struct dgraft_node_options options = {
-        .directory = directory, .fs = &failing.fs, .machine = {.apply = ignore}, .check_invariants = true};
+        .directory = directory, .fs = &failing.fs, .machine = {.apply = lone_apply}, .check_invariants = true};
     cr_assert_eq(dgraft_node_open(&options, &node, &why), DGRAFT_OK, "%s", why.text);
     cr_assert(commits(node));
     failing.full = true;
