@@ -52,7 +52,7 @@ static void end(void)
     rig_close(&cluster);
 }
 
-TestSuite(pending_changes, .init = begin, .fini = end);
+TestSuite(driver_changes, .init = begin, .fini = end);
 
 static dgraft_node_id other(dgraft_node_id but)
 {
@@ -64,7 +64,7 @@ static dgraft_node_id other(dgraft_node_id but)
 }
 
 /* One of three has just died: nobody has missed it yet. */
-Test(pending_changes, keep_the_voters_that_are_needed)
+Test(driver_changes, keep_the_voters_that_are_needed)
 {
     const dgraft_node_id dead = other(0);
     const dgraft_node_id healthy = other(dead);
@@ -93,7 +93,7 @@ Test(pending_changes, keep_the_voters_that_are_needed)
 }
 
 /* One of three answers, but its disk has not kept up. */
-Test(pending_changes, keep_the_voters_that_keep_up)
+Test(driver_changes, keep_the_voters_that_keep_up)
 {
     const dgraft_node_id behind = other(0);
     const dgraft_node_id healthy = other(behind);
@@ -112,7 +112,7 @@ Test(pending_changes, keep_the_voters_that_keep_up)
 }
 
 /* One of three has died, and another one catches up: nothing is committed meanwhile, with the dead one or without. */
-Test(pending_changes, let_a_dead_voter_go_while_another_one_catches_up)
+Test(driver_changes, let_a_dead_voter_go_while_another_one_catches_up)
 {
     const dgraft_node_id behind = other(0);
     const dgraft_node_id dead = other(behind);
@@ -131,7 +131,7 @@ Test(pending_changes, let_a_dead_voter_go_while_another_one_catches_up)
     cr_assert_eq(call.answer.fate, DGRAFT_PROPOSAL_COMMITTED, "%s", call.why);
 }
 
-Test(pending_changes, are_made_without_them_when_they_are_forced)
+Test(driver_changes, are_made_without_them_when_they_are_forced)
 {
     const dgraft_node_id dead = other(0);
     struct call call = {.change = {.kind = DGRAFT_CHANGE_REMOVE, .member = other(dead), .force = true}};
@@ -152,7 +152,7 @@ static void mean(struct call *call)
     call->change.membership_checksum = dgraft_members_checksum(&status.members);
 }
 
-Test(pending_changes, that_come_again_are_not_made_again)
+Test(driver_changes, that_come_again_are_not_made_again)
 {
     const dgraft_node_id member = other(0);
     struct call demote = {.change = {.kind = DGRAFT_CHANGE_DEMOTE, .member = member}};
@@ -188,7 +188,7 @@ static const char *address_of(dgraft_node_id member, dgraft_node_id as_seen_by)
 }
 
 /* The node itself is where it was, and is still reached there. */
-Test(pending_changes, give_a_member_another_address)
+Test(driver_changes, give_a_member_another_address)
 {
     const dgraft_node_id members[] = {other(0), leader};
     for (size_t i = 0; i < 2; i++) {
@@ -210,7 +210,7 @@ Test(pending_changes, give_a_member_another_address)
     cr_assert(rig_settled(&cluster, 1000));
 }
 
-Test(pending_changes, refuse_addresses_that_cannot_be)
+Test(driver_changes, refuse_addresses_that_cannot_be)
 {
     const dgraft_node_id member = other(0);
     char taken[32];
@@ -239,7 +239,7 @@ Test(pending_changes, refuse_addresses_that_cannot_be)
     cr_expect_not_null(strstr(add.why, "is the address of node"), "%s", add.why);
 }
 
-Test(pending_changes, write_long_names_once_all_members_read_them)
+Test(driver_changes, write_long_names_once_all_members_read_them)
 {
     const dgraft_node_id member = other(0);
     struct peer_handshake *known = &cluster.nodes[leader].driver->peers.of[member].handshake;
@@ -267,7 +267,7 @@ Test(pending_changes, write_long_names_once_all_members_read_them)
     rig_commit(&cluster, 10);
 }
 
-Test(pending_changes, of_an_unknown_kind_are_misuse)
+Test(driver_changes, of_an_unknown_kind_are_misuse)
 {
     struct dgraft_change change = {.member = 3, .answered = on_answered};
     cr_assert_eq(dgraft_driver_change(cluster.nodes[leader].driver, &change), DGRAFT_STATUS_MISUSE);
@@ -316,7 +316,7 @@ static void count_answer(void *context, const struct dgraft_change_answer *answe
     ++*(uint32_t *)context;
 }
 
-Test(pending_changes, are_refused_at_once_if_too_many_wait)
+Test(driver_changes, are_refused_at_once_if_too_many_wait)
 {
     static struct dgraft_change changes[2000];
     struct dgraft_driver *driver = cluster.nodes[leader].driver;
