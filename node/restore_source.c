@@ -23,13 +23,13 @@ struct warnings {
 
 __attribute__((format(printf, 2, 3))) static void add_warning(struct warnings *warnings, const char *format, ...)
 {
-    char doubt[DGRAFT_WHY_BYTES];
+    char warning[DGRAFT_WHY_BYTES];
     const size_t used = strlen(warnings->text);
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(doubt, sizeof doubt, format, arguments);
+    (void)vsnprintf(warning, sizeof warning, format, arguments);
     va_end(arguments);
-    (void)snprintf(warnings->text + used, sizeof warnings->text - used, "%s%.300s", used > 0 ? "; " : "", doubt);
+    (void)snprintf(warnings->text + used, sizeof warnings->text - used, "%s%.300s", used > 0 ? "; " : "", warning);
 }
 
 static void check_log(const struct dgraft_inspect_summary *summary, dgraft_index applied, struct warnings *warnings)

@@ -1,6 +1,6 @@
 /* While a follower's state machine applies a command for long, another thread runs the node's loop. What the node logs
  * meanwhile must wait until the state machine has returned, and nothing may be lost: neither what a transport reports,
- * nor the complaints about dgraft_node_close, which the state machine calls here again and again. */
+ * nor the warnings about dgraft_node_close, which the state machine calls here again and again. */
 #include "plain_check.h"
 #include "three_nodes.h"
 
@@ -16,7 +16,7 @@ struct program {
     atomic_bool applying;
     atomic_bool may_return;
     atomic_uint closes;
-    atomic_uint complaints;
+    atomic_uint warnings;
     atomic_uint reports;
 };
 
@@ -43,7 +43,7 @@ static void hear_line(void *context, enum dgraft_log_level level, const char *te
     struct program *program = context;
     (void)level;
     CHECK(!atomic_load(&program->applying), "logged while the state machine works: %s", text);
-    atomic_fetch_add(&program->complaints, strstr(text, "dgraft_node_close") != NULL);
+    atomic_fetch_add(&program->warnings, strstr(text, "dgraft_node_close") != NULL);
     atomic_fetch_add(&program->reports, strstr(text, "IPv6") != NULL);
 }
 
@@ -118,14 +118,14 @@ int main(void)
     CHECK(atomic_load(&program->applying), "the state machine was too quick for this test");
     atomic_store(&program->may_return, true);
     for (int tries = 0; tries < 5000 && (atomic_load(&program->reports) == 0 ||
-                                         atomic_load(&program->complaints) < atomic_load(&program->closes));
+                                         atomic_load(&program->warnings) < atomic_load(&program->closes));
          tries++) {
         nap_ms(1);
     }
     CHECK(atomic_load(&program->reports) == 1, "%u reports of the transport", atomic_load(&program->reports));
     three_nodes_close(&three);
-    CHECK(atomic_load(&program->complaints) == atomic_load(&program->closes), "%u complaints about %u calls",
-          atomic_load(&program->complaints), atomic_load(&program->closes));
+    CHECK(atomic_load(&program->warnings) == atomic_load(&program->closes), "%u warnings about %u calls",
+          atomic_load(&program->warnings), atomic_load(&program->closes));
     three_nodes_remove(&three);
     return 0;
 }

@@ -175,7 +175,7 @@ static uint64_t start_with_answers(struct member *member, struct dgraft_transpor
     return last;
 }
 
-/* A member that has lost its directory must not found a cluster because of an old answer, or another member's. */
+/* A member that has lost its directory must not form a cluster because of an old answer, or another member's. */
 static void first_start_with_wrong_answers(void)
 {
     static struct member member;
@@ -335,7 +335,7 @@ static void close_session(dgraft_index session)
     }
 }
 
-/* A session that has ended while its line was idle is replaced, unless the follower's node is too busy to tell. */
+/* A session that has ended while its connection was idle is replaced, unless the follower is too busy to tell. */
 static void lose_session_before_sending(struct member *follower)
 {
     unsigned tries = 0;

@@ -520,7 +520,7 @@ static void list_all(struct member members[MEMBERS], const char *list)
     }
 }
 
-/* The first start failed after one member had founded the cluster. All start again with a corrected list. */
+/* The first start failed after one member had formed the cluster. All start again with a corrected list. */
 static void correct_first_list(void)
 {
     static struct member members[MEMBERS];
@@ -549,15 +549,15 @@ static void correct_and_add(void)
     static struct member members[MEMBERS];
     char wrong[256];
     char right[256];
-    struct dgraft_members founders;
+    struct dgraft_members initial_members;
     struct dgraft_why why;
     pick_members(wrong);
     pick_members(right);
     *strrchr(wrong, ',') = 0;
     prepare(members, "added", right);
     found(&members[0], wrong);
-    CHECK(dgraft_members_parse(wrong, &founders, NULL, 0) == DGRAFT_OK, "%s", wrong);
-    CHECK(dgraft_node_format_joiner(members[2].directory, "replica", dgraft_cluster_id("replica", &founders), 3,
+    CHECK(dgraft_members_parse(wrong, &initial_members, NULL, 0) == DGRAFT_OK, "%s", wrong);
+    CHECK(dgraft_node_format_joiner(members[2].directory, "replica", dgraft_cluster_id("replica", &initial_members), 3,
                                     &why) == DGRAFT_OK,
           "%s", why.text);
     open_all(members, 0);
@@ -582,13 +582,13 @@ static void join_too_early(void)
     static struct member members[MEMBERS];
     char list[256];
     char others[MEMBERS][64];
-    struct dgraft_members founders;
+    struct dgraft_members initial_members;
     struct dgraft_why why;
     pick_members(list);
     prepare(members, "early", list);
     found(&members[0], list);
-    CHECK(dgraft_members_parse(list, &founders, NULL, 0) == DGRAFT_OK, "%s", list);
-    const uint64_t cluster = dgraft_cluster_id("replica", &founders);
+    CHECK(dgraft_members_parse(list, &initial_members, NULL, 0) == DGRAFT_OK, "%s", list);
+    const uint64_t cluster = dgraft_cluster_id("replica", &initial_members);
     (void)open_one(&members[0]);
     for (unsigned i = 1; i < MEMBERS; i++) {
         CHECK(dgraft_node_format_joiner(members[i].directory, "replica", cluster, i + 1, &why) == DGRAFT_OK, "%s",
@@ -631,7 +631,7 @@ static void correct_list_later(void)
     (void)open_one(&members[0]);
     (void)open_one(&members[2]);
     dgraft_replica_get_status(members[2].replica, &status);
-    CHECK(status.members == 0, "it is a founder");
+    CHECK(status.members == 0, "it is an initial member");
     (void)open_one(&members[1]);
     CHECK(submit(members[2].replica, 1, 4) == 2, "all three");
     for (int i = 0; i < MEMBERS; i++) {

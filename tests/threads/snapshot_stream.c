@@ -1,4 +1,4 @@
-/* snapshot_stream [MIB [DIR]]: a state of so many MiB (64) is written down by a leader, sent, received, taken up, and
+/* snapshot_stream [MIB [DIR]]: a state of so many MiB (64) is written down by a leader, sent, received, installed, and
  * read at a start, in pieces, while commands are committed: all three nodes together, which live in this process, may
  * take no more memory for it than BOUND_BYTES above what they take when they are idle. Every allocation is counted, and
  * so is the largest resident set. Prints what it took.
@@ -237,18 +237,18 @@ static int make(void)
     return at;
 }
 
-/* Who was away is sent it, and takes it up. */
+/* Who was away is sent it, and installs it. */
 static void send(int away)
 {
     const struct memory_phase phase = memory_phase_begin();
     open_node(away);
     while (atomic_load(&machines[away].loaded) == 0 || three_nodes_status(&three, away).snapshots.installed == 0) {
         CHECK(three_nodes_status(&three, away).snapshots.failed == 0 && memory_seconds() - phase.begun < 600,
-              "it is not taken up");
+              "it is not installed");
         commit_some();
         nap_ms(20);
     }
-    end_phase(&phase, "sent, received, and taken up");
+    end_phase(&phase, "sent, received, and installed");
 }
 
 /* Waits until all have applied what is committed. */
@@ -282,7 +282,7 @@ int main(int argc, char **argv)
     const int maker = make();
     CHECK(atomic_load(&machines[maker].during) > 0, "nothing was applied while it was written");
     send(away);
-    CHECK(atomic_load(&machines[away].loaded) == 1, "taken up %u times", atomic_load(&machines[away].loaded));
+    CHECK(atomic_load(&machines[away].loaded) == 1, "installed %u times", atomic_load(&machines[away].loaded));
     commit(50);
     settle();
     three_nodes_close(&three);

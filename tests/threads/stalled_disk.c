@@ -1,7 +1,7 @@
 /* stalled_disk [MACHINE_MS [both]]: a leader whose disk stalls for 300 ms in one sync must go on with its heartbeats:
- * the deputy takes the loop over. With MACHINE_MS it is the state machine that takes so long to apply one command; then
- * the program can also propose and ask for a status meanwhile, and hears one thing at a time. With `both`, the leader's
- * disk stalls as long as its state machine, as if both used the same one.
+ * the standby thread takes over the loop. With MACHINE_MS it is the state machine that takes so long to apply one
+ * command; then the program can also propose and ask for a status meanwhile, and hears one thing at a time. With
+ * `both`, the leader's disk stalls as long as its state machine, as if both used the same one.
  *
  * Node 3 is this program's own socket, which writes down when datagrams of the leader arrive; nodes 1 and 2 are real.
  * Fails when two heartbeats of the leader are more than two intervals (and some milliseconds of scheduling) apart

@@ -1,6 +1,6 @@
 /* store_under_load [MIB [DIR [ELECTION_MS]]]: raftd's store, with so many MiB (32) of keys and values in each of three
  * nodes, while values are overwritten as fast as they are committed. The leader writes a snapshot, a node that was away
- * is sent it and takes it up, and reads it again at a start. Nobody may take the lead from it (with an election timeout
+ * is sent it and installs it, and reads it again at a start. Nobody may take the lead from it (with an election timeout
  * of 2000 ms), what is kept beside the keys is bounded, files of the log go, and all end up with the same. Prints what
  * each part took, and the longest time in which nothing left the leader for the third node.
  */
@@ -231,7 +231,7 @@ static void bring_back(int away, long long state)
     end(&read, state, "read at a start");
     const struct memory_phase phase = begin();
     while (three_nodes_status(&three, away).snapshots.installed == 0) {
-        CHECK(memory_seconds() - phase.begun < 600, "it is not taken up");
+        CHECK(memory_seconds() - phase.begun < 600, "it is not installed");
         put_some();
     }
     end(&phase, state, "sent, received beside the old one");

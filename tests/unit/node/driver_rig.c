@@ -336,7 +336,7 @@ struct dgraft_driver_status rig_status(struct rig_cluster *cluster, dgraft_node_
     return status;
 }
 
-bool rig_taken_up(struct rig_cluster *cluster, dgraft_node_id id)
+bool rig_installed(struct rig_cluster *cluster, dgraft_node_id id)
 {
     const uint64_t installed = rig_status(cluster, id).snapshots.installed;
     return installed == 1 || installed == 2;

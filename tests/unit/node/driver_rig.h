@@ -86,7 +86,7 @@ bool rig_right(const struct rig_cluster *cluster, const struct rig_machine *mach
 
 /* Returns whether a node has taken up the leader's snapshot, by itself or after the one before it, which may still have
  * been on its way. */
-bool rig_taken_up(struct rig_cluster *cluster, dgraft_node_id id);
+bool rig_installed(struct rig_cluster *cluster, dgraft_node_id id);
 
 struct dgraft_driver_status rig_status(struct rig_cluster *cluster, dgraft_node_id id);
 

@@ -568,48 +568,48 @@ Test(driver, lets_an_append_leave_before_its_entries_are_overwritten)
 }
 
 /* A node of two with a carrier for peers (127.0.0.1:7001) and one for clients, and somebody who knocks at both. */
-struct doors {
+struct endpoints {
     struct lone_driver alone;
     struct dgraft_transport *clients;
-    struct dgraft_transport *stranger;
+    struct dgraft_transport *outsider;
     int requests;
 };
 
 static void on_request(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
-    struct doors *doors = context;
+    struct endpoints *endpoints = context;
     struct dgraft_client_answer answer = {.client = request->request.client,
                                           .sequence = request->request.sequence,
                                           .kind = request->request.kind,
                                           .result = DGRAFT_CLIENT_OK};
-    doors->requests++;
+    endpoints->requests++;
     dgraft_driver_answer(driver, &request->source, &answer);
 }
 
-static void open_doors(struct doors *doors)
+static void open_endpoints(struct endpoints *endpoints)
 {
-    struct lone_driver *alone = &doors->alone;
-    memset(doors, 0, sizeof *doors);
+    struct lone_driver *alone = &endpoints->alone;
+    memset(endpoints, 0, sizeof *endpoints);
     lone_prepare(alone, "127.0.0.1:7001", "1=127.0.0.1:7001,2=127.0.0.1:7002");
-    cr_assert_eq(dgraft_memory_open(alone->hub, "clients", 1400, 100, &doors->clients), DGRAFT_OK);
-    cr_assert_eq(dgraft_memory_open(alone->hub, "stranger", 1400, 100, &doors->stranger), DGRAFT_OK);
+    cr_assert_eq(dgraft_memory_open(alone->hub, "clients", 1400, 100, &endpoints->clients), DGRAFT_OK);
+    cr_assert_eq(dgraft_memory_open(alone->hub, "stranger", 1400, 100, &endpoints->outsider), DGRAFT_OK);
     alone->transport->on_way_max = 16;
-    alone->options.client_transport = doors->clients;
-    alone->options.requests.context = doors;
+    alone->options.client_transport = endpoints->clients;
+    alone->options.requests.context = endpoints;
     alone->options.requests.request = on_request;
     lone_start(alone);
 }
 
-static void close_doors(struct doors *doors)
+static void close_endpoints(struct endpoints *endpoints)
 {
-    lone_stop(&doors->alone);
-    doors->clients->ops->close(doors->clients);
-    doors->stranger->ops->close(doors->stranger);
-    lone_close(&doors->alone);
+    lone_stop(&endpoints->alone);
+    endpoints->clients->ops->close(endpoints->clients);
+    endpoints->outsider->ops->close(endpoints->outsider);
+    lone_close(&endpoints->alone);
 }
 
 /* The stranger sends a datagram to a door, and the driver takes it. Returns whether an answer came back from there. */
-static bool knock(struct doors *doors, const char *door, const uint8_t *bytes, size_t size)
+static bool knock(struct endpoints *endpoints, const char *door, const uint8_t *bytes, size_t size)
 {
     struct dgraft_datagram back;
     struct dgraft_address to;
@@ -617,10 +617,10 @@ static bool knock(struct doors *doors, const char *door, const uint8_t *bytes, s
     struct dgraft_outgoing outgoing = {.class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
     dgraft_memory_address(door, &outgoing.address);
     to = outgoing.address;
-    cr_assert_eq(doors->stranger->ops->send(doors->stranger, &outgoing), DGRAFT_OK);
-    doors->stranger->ops->flush(doors->stranger);
-    lone_run(&doors->alone, 1);
-    if (doors->stranger->ops->receive(doors->stranger, &back, 1) == 0) {
+    cr_assert_eq(endpoints->outsider->ops->send(endpoints->outsider, &outgoing), DGRAFT_OK);
+    endpoints->outsider->ops->flush(endpoints->outsider);
+    lone_run(&endpoints->alone, 1);
+    if (endpoints->outsider->ops->receive(endpoints->outsider, &back, 1) == 0) {
         return false;
     }
     cr_assert(dgraft_address_equal(&back.source, &to), "the answer comes from the other door");
@@ -628,16 +628,16 @@ static bool knock(struct doors *doors, const char *door, const uint8_t *bytes, s
     return true;
 }
 
-static uint64_t refused_senders(const struct doors *doors)
+static uint64_t refused_senders(const struct endpoints *endpoints)
 {
     struct dgraft_driver_status status;
-    dgraft_driver_status(doors->alone.driver, &status);
+    dgraft_driver_status(endpoints->alone.driver, &status);
     return status.refused[DGRAFT_REFUSAL_SENDER];
 }
 
-static size_t peer_frame(const struct doors *doors, dgraft_node_id to, uint8_t head[DGRAFT_FRAME_HEAD_MAX])
+static size_t peer_frame(const struct endpoints *endpoints, dgraft_node_id to, uint8_t head[DGRAFT_FRAME_HEAD_MAX])
 {
-    struct dgraft_frame_header header = {.cluster = doors->alone.driver->base.identity.cluster,
+    struct dgraft_frame_header header = {.cluster = endpoints->alone.driver->base.identity.cluster,
                                          .to = dgraft_node_set_of(to)};
     struct dgraft_message message = {.type = DGRAFT_MESSAGE_VOTE_REQUEST, .from = 2, .term = 1};
     message.u.vote_request.term = 1;
@@ -646,63 +646,63 @@ static size_t peer_frame(const struct doors *doors, dgraft_node_id to, uint8_t h
     return size;
 }
 
-Test(driver, lets_clients_in_by_their_own_door_only_and_peers_by_theirs)
+Test(driver, accepts_clients_and_peers_only_at_their_own_endpoints)
 {
-    static struct doors doors;
+    static struct endpoints endpoints;
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
     struct dgraft_driver_status status;
-    open_doors(&doors);
-    struct dgraft_frame_header header = {.cluster = doors.alone.driver->base.identity.cluster, .to = 1};
+    open_endpoints(&endpoints);
+    struct dgraft_frame_header header = {.cluster = endpoints.alone.driver->base.identity.cluster, .to = 1};
     struct dgraft_client_request request = {.client = 5, .sequence = 1, .kind = 1};
     size_t size = dgraft_frame_encode_request(&header, &request, head, &padding);
     cr_assert_eq(padding, 0);
 
-    cr_assert(knock(&doors, "clients", head, size));
-    cr_assert_eq(doors.requests, 1);
-    cr_assert_eq(refused_senders(&doors), 0);
-    cr_assert_not(knock(&doors, "127.0.0.1:7001", head, size));
-    cr_assert_eq(doors.requests, 1);
-    cr_assert_eq(refused_senders(&doors), 1);
+    cr_assert(knock(&endpoints, "clients", head, size));
+    cr_assert_eq(endpoints.requests, 1);
+    cr_assert_eq(refused_senders(&endpoints), 0);
+    cr_assert_not(knock(&endpoints, "127.0.0.1:7001", head, size));
+    cr_assert_eq(endpoints.requests, 1);
+    cr_assert_eq(refused_senders(&endpoints), 1);
 
-    size = peer_frame(&doors, 1, head);
-    uint64_t received = doors.alone.driver->counts.frames_received;
-    cr_assert_not(knock(&doors, "clients", head, size));
-    cr_assert_eq(refused_senders(&doors), 2);
-    cr_assert_eq(doors.alone.driver->counts.frames_received, received);
-    (void)knock(&doors, "127.0.0.1:7001", head, size);
-    cr_assert_eq(refused_senders(&doors), 2);
-    cr_assert_eq(doors.alone.driver->counts.frames_received, received + 1);
-    dgraft_driver_status(doors.alone.driver, &status);
+    size = peer_frame(&endpoints, 1, head);
+    uint64_t received = endpoints.alone.driver->counts.frames_received;
+    cr_assert_not(knock(&endpoints, "clients", head, size));
+    cr_assert_eq(refused_senders(&endpoints), 2);
+    cr_assert_eq(endpoints.alone.driver->counts.frames_received, received);
+    (void)knock(&endpoints, "127.0.0.1:7001", head, size);
+    cr_assert_eq(refused_senders(&endpoints), 2);
+    cr_assert_eq(endpoints.alone.driver->counts.frames_received, received + 1);
+    dgraft_driver_status(endpoints.alone.driver, &status);
     cr_assert_eq(status.client_transport.received_datagrams, 2);
     cr_assert_eq(status.transport.received_datagrams, 2);
-    close_doors(&doors);
+    close_endpoints(&endpoints);
 }
 
 Test(driver, counts_what_it_overhears_apart_where_all_hear_everything)
 {
-    static struct doors doors;
+    static struct endpoints endpoints;
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     struct dgraft_driver_status status;
-    open_doors(&doors);
-    size_t size = peer_frame(&doors, 2, head);
-    (void)knock(&doors, "127.0.0.1:7001", head, size);
-    dgraft_driver_status(doors.alone.driver, &status);
+    open_endpoints(&endpoints);
+    size_t size = peer_frame(&endpoints, 2, head);
+    (void)knock(&endpoints, "127.0.0.1:7001", head, size);
+    dgraft_driver_status(endpoints.alone.driver, &status);
     cr_assert_eq(status.refused[DGRAFT_REFUSAL_RECEIVER], 1, "on a carrier with an address for each");
     cr_assert_eq(status.frames_overheard, 0);
-    doors.alone.transport->overhears = true;
-    (void)knock(&doors, "127.0.0.1:7001", head, size);
-    (void)knock(&doors, "clients", head, size); /* which is no such carrier */
-    dgraft_driver_status(doors.alone.driver, &status);
+    endpoints.alone.transport->overhears = true;
+    (void)knock(&endpoints, "127.0.0.1:7001", head, size);
+    (void)knock(&endpoints, "clients", head, size); /* which is no such carrier */
+    dgraft_driver_status(endpoints.alone.driver, &status);
     cr_assert_eq(status.refused[DGRAFT_REFUSAL_RECEIVER], 2);
     cr_assert_eq(status.frames_overheard, 1);
-    close_doors(&doors);
+    close_endpoints(&endpoints);
 }
 
-Test(driver, has_half_of_what_a_carrier_holds_for_a_peer_taken_by_appends)
+Test(driver, has_half_of_what_a_transport_holds_for_a_peer_taken_by_appends)
 {
-    static struct doors doors;
-    open_doors(&doors);
-    cr_assert_eq(doors.alone.driver->base.options.core.inflight_max, 8);
-    close_doors(&doors);
+    static struct endpoints endpoints;
+    open_endpoints(&endpoints);
+    cr_assert_eq(endpoints.alone.driver->base.options.core.inflight_max, 8);
+    close_endpoints(&endpoints);
 }

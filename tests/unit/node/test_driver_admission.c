@@ -65,7 +65,7 @@ Test(clusters, of_the_same_name_exchange_nothing)
     }
 }
 
-Test(new_founders, do_not_outvote_a_member_that_remembers_other_disks)
+Test(new_initial_members, do_not_outvote_a_member_that_remembers_other_disks)
 {
     found_again(false);
     start(3);
@@ -86,7 +86,7 @@ Test(new_founders, do_not_outvote_a_member_that_remembers_other_disks)
     rig_close(&cluster);
 }
 
-Test(new_founders, give_no_vote_before_a_member_that_joined_later_has_answered)
+Test(new_initial_members, give_no_vote_before_a_member_that_joined_later_has_answered)
 {
     const struct dgraft_address source = {.size = 6, .bytes = "node:6"};
     const struct dgraft_message joined = {.type = DGRAFT_MESSAGE_PRE_VOTE_REQUEST, .from = 6, .term = 36, .store = 66};
@@ -108,7 +108,7 @@ Test(new_founders, give_no_vote_before_a_member_that_joined_later_has_answered)
     rig_close(&cluster);
 }
 
-Test(new_founders, of_a_new_cluster_wait_for_nobody)
+Test(new_initial_members, of_a_new_cluster_wait_for_nobody)
 {
     rig_open(&cluster, 3, 0, 0, 700);
     start(1);
@@ -142,7 +142,7 @@ static void cut_leader(void *context, const struct dgraft_address *from, const s
     }
 }
 
-Test(founders, that_led_alone_for_a_moment_are_known_again)
+Test(initial_members, that_led_alone_for_a_moment_are_known_again)
 {
     dgraft_node_id first = 0;
     rig_open(&cluster, 3, 10, 0, 700);
@@ -185,13 +185,13 @@ Test(members, that_know_each_other_stop_asking)
     }
 }
 
-static char complaint[2000]; /* the last error that node 1 logged */
+static char warning[2000]; /* the last error that node 1 logged */
 
 static void on_line(void *context, enum dgraft_log_level level, const char *text)
 {
     (void)context;
     if (level == DGRAFT_LOG_ERROR) {
-        (void)snprintf(complaint, sizeof complaint, "%s", text);
+        (void)snprintf(warning, sizeof warning, "%s", text);
     }
 }
 
@@ -268,7 +268,7 @@ Test(removed_members, never_advise_to_give_up_the_cluster)
     start(3);
     start(1);
     rig_run(&cluster, 2000);
-    cr_assert_not_null(strstr(complaint, "for node 1"), "%s", complaint);
-    cr_assert_null(strstr(complaint, "for node 3"), "%s", complaint);
+    cr_assert_not_null(strstr(warning, "for node 1"), "%s", warning);
+    cr_assert_null(strstr(warning, "for node 3"), "%s", warning);
     rig_close(&cluster);
 }

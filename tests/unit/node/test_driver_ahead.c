@@ -8,8 +8,8 @@
 
 static struct rig_cluster cluster;
 static dgraft_time_ns write_ns; /* how long a write seems to take */
-static uint32_t framed;
-static uint32_t framed_at_first; /* when the first append left; 0: none did */
+static uint32_t encoded;
+static uint32_t encoded_at_first; /* when the first append left; 0: none did */
 
 static dgraft_time_ns look_at_clock(void *context)
 {
@@ -28,7 +28,7 @@ static void on_answered(void *context, const struct dgraft_proposal_answer *answ
 static void on_released(void *context)
 {
     (void)context;
-    framed++;
+    encoded++;
 }
 
 static void overhear(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
@@ -40,8 +40,8 @@ static void overhear(void *context, const struct dgraft_address *from, const str
     (void)from;
     (void)to;
     cr_assert_eq(dgraft_frame_decode(bytes, size, entries, DGRAFT_FRAME_ENTRIES_MAX, &frame), DGRAFT_ACCEPT);
-    if (framed_at_first == 0 && frame.header.type == DGRAFT_MESSAGE_APPEND && frame.message.u.append.count > 0) {
-        framed_at_first = framed;
+    if (encoded_at_first == 0 && frame.header.type == DGRAFT_MESSAGE_APPEND && frame.message.u.append.count > 0) {
+        encoded_at_first = encoded;
     }
 }
 
@@ -52,8 +52,8 @@ static uint32_t commit_together(dgraft_node_id leader)
     static uint8_t byte = 1;
     struct iovec piece = {&byte, 1};
     uint32_t committed = 0;
-    framed = 0;
-    framed_at_first = 0;
+    encoded = 0;
+    encoded_at_first = 0;
     for (uint32_t i = 0; i < COMMANDS; i++) {
         proposals[i] = (struct dgraft_proposal){.pieces = &piece,
                                                 .piece_count = 1,
@@ -64,7 +64,7 @@ static uint32_t commit_together(dgraft_node_id leader)
     }
     rig_run(&cluster, 20);
     cr_assert_eq(committed, COMMANDS);
-    return framed_at_first;
+    return encoded_at_first;
 }
 
 static void ignore(void *context, const struct dgraft_applied *entries, size_t count)

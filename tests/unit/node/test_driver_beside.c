@@ -93,7 +93,7 @@ static void commit_slowly(dgraft_node_set nodes, uint64_t ms)
     cr_assert_eq(hanging, 0u);
 }
 
-Test(driver_beside, the_leader_steps_aside_if_its_machine_hangs)
+Test(driver_beside, the_leader_steps_down_if_its_machine_hangs)
 {
     const dgraft_node_id leader = begin();
     commit_slowly(dgraft_node_set_of(leader), STALL_MS * 3 / 4);
@@ -214,7 +214,7 @@ static void commit_others(struct rig_node *node)
     cr_assert_eq(notices, before);
 }
 
-Test(driver_beside, one_notice_tells_all_commits_that_happened_meanwhile)
+Test(driver_beside, one_notice_reports_all_commits_that_happened_meanwhile)
 {
     const dgraft_node_id leader = begin();
     const dgraft_node_id follower = leader % 3 + 1;
@@ -233,7 +233,7 @@ Test(driver_beside, one_notice_tells_all_commits_that_happened_meanwhile)
 
 static struct dgraft_proposal proposals[COMMANDS];
 static struct rig_node *proposes_again; /* the node to which each answer proposes once more; NULL: none */
-static uint32_t made_way;
+static uint32_t yielded;
 
 static void on_answer(void *context, const struct dgraft_proposal_answer *answer)
 {
@@ -246,7 +246,7 @@ static void on_answer(void *context, const struct dgraft_proposal_answer *answer
 static void yield_to_proposers(void *context)
 {
     (void)context;
-    made_way++;
+    yielded++;
 }
 
 Test(driver_beside, threads_can_propose_again_before_the_next_write)
@@ -257,7 +257,7 @@ Test(driver_beside, threads_can_propose_again_before_the_next_write)
     dgraft_driver_let_in(node->driver, &(struct driver_threads){
                                            .leave = pass, .reenter = pass, .yield_to_proposers = yield_to_proposers});
     for (int again = 0; again < 2; again++) {
-        made_way = 0;
+        yielded = 0;
         proposes_again = again != 0 ? node : NULL;
         for (uint32_t i = 0; i < COMMANDS; i++) {
             proposals[i] = (struct dgraft_proposal){
@@ -265,7 +265,7 @@ Test(driver_beside, threads_can_propose_again_before_the_next_write)
             cr_assert_eq(dgraft_driver_propose(node->driver, &proposals[i]), DGRAFT_OK);
         }
         rig_run(&cluster, 20);
-        cr_assert_eq(made_way, again != 0 ? 0u : 1u, "callbacks need no time for it");
+        cr_assert_eq(yielded, again != 0 ? 0u : 1u, "callbacks need no time for it");
         proposes_again = NULL;
         rig_run(&cluster, 20);
     }

@@ -73,7 +73,7 @@ static void have_lead(dgraft_node_id id)
     cr_assert_eq(rig_lead(&cluster), id);
 }
 
-Test(full_disks, of_a_follower_end_its_part_until_there_is_room)
+Test(full_disks, of_a_follower_end_its_part_until_there_is_free_space)
 {
     begin();
     have_lead(1);
@@ -199,7 +199,7 @@ static bool fail_one(uint64_t call, int error, char what[32])
     return count > 0;
 }
 
-Test(full_disks, are_come_back_from_and_failed_syncs_and_other_errors_are_not)
+Test(full_disks, let_a_node_resume_and_failed_syncs_and_other_errors_do_not)
 {
     unsigned came_back = 0;
     unsigned syncs = 0;
@@ -315,7 +315,7 @@ static bool half(void *context, size_t which)
 
 /* Every call of the way back is refused for want of room once: it is tried again, and what the node then acknowledges
  * outlasts a loss of power. */
-Test(full_disks, that_fill_up_again_on_the_way_back_are_tried_again, .timeout = 60)
+Test(full_disks, that_fill_up_again_while_the_node_resumes_are_tried_again, .timeout = 60)
 {
     uint64_t call = 0;
     uint64_t final = 0;

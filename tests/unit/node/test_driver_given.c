@@ -37,7 +37,7 @@ static void leave_first_alone(uint64_t rotten_at)
     cr_assert_eq(rig_status(&cluster, 1).core.damage_count, 1u);
 }
 
-Test(given_snapshots, mend_a_node_that_nobody_can_lead_without)
+Test(given_snapshots, repair_a_node_that_nobody_can_lead_without)
 {
     for (uint64_t at = 4200; at < 8000; at += 900) {
         leave_first_alone(at);
@@ -60,17 +60,17 @@ Test(given_snapshots, are_made_again_when_they_rotted)
     char path[96];
     uint64_t size = 0;
     leave_first_alone(5000);
-    const dgraft_node_id giver = cluster.nodes[2].driver != NULL ? 2 : 3;
-    const struct dgraft_position at = rig_status(&cluster, giver).core.snapshot.position;
+    const dgraft_node_id donor = cluster.nodes[2].driver != NULL ? 2 : 3;
+    const struct dgraft_position at = rig_status(&cluster, donor).core.snapshot.position;
     (void)snprintf(path, sizeof path, "node/snapshot-%016llu-%016llu", (unsigned long long)at.index,
                    (unsigned long long)at.term);
-    uint8_t *bytes = memory_fs_bytes(cluster.nodes[giver].disk, path, &size);
+    uint8_t *bytes = memory_fs_bytes(cluster.nodes[donor].disk, path, &size);
     cr_assert_not_null(bytes, "%s", path);
     bytes[size - 100] ^= 1;
     cr_assert(rig_settled(&cluster, 20000));
     cr_assert_gt(rig_status(&cluster, 1).snapshots.failed, 0u);
     cr_assert_not(rig_status(&cluster, 1).core.repairing);
-    cr_assert_eq(rig_status(&cluster, giver).reopened, 0u);
+    cr_assert_eq(rig_status(&cluster, donor).reopened, 0u);
     rig_close(&cluster);
 }
 

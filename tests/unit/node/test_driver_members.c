@@ -66,7 +66,7 @@ static void append(dgraft_node_id from, dgraft_term term, struct dgraft_position
 }
 
 /* Says where the transport sends what is for a node; empty: nowhere. */
-static const char *way_to(dgraft_node_id id)
+static const char *route_to(dgraft_node_id id)
 {
     static char text[DGRAFT_ADDRESS_TEXT_BYTES];
     struct dgraft_address address;
@@ -83,21 +83,21 @@ static const char *listed(dgraft_node_id id)
     return member == NULL ? "" : member->address;
 }
 
-#define FOUNDERS "1=[::1]:7001,2=[::1]:7002,3=[::1]:7003"
+#define INITIAL_MEMBERS "1=[::1]:7001,2=[::1]:7002,3=[::1]:7003"
 
 static const struct dgraft_position first = {1, 1};
 
 Test(driver_members, take_the_place_of_others_at_the_same_index)
 {
     begin();
-    append(2, 5, first, FOUNDERS ",4=[::1]:7004");
+    append(2, 5, first, INITIAL_MEMBERS ",4=[::1]:7004");
     cr_assert_str_eq(listed(4), "[::1]:7004");
-    cr_assert_str_neq(way_to(4), "");
-    append(3, 6, first, FOUNDERS ",5=[::1]:7005");
+    cr_assert_str_neq(route_to(4), "");
+    append(3, 6, first, INITIAL_MEMBERS ",5=[::1]:7005");
     cr_assert_str_eq(listed(4), "");
     cr_assert_str_eq(listed(5), "[::1]:7005");
-    cr_assert_str_eq(way_to(4), "");
-    cr_assert_str_neq(way_to(5), "");
+    cr_assert_str_eq(route_to(4), "");
+    cr_assert_str_neq(route_to(5), "");
     lone_close(&lone);
 }
 
@@ -105,11 +105,11 @@ Test(driver_members, of_a_newer_version_wait_until_this_node_is_upgraded)
 {
     begin();
     newer = true;
-    append(2, 5, first, FOUNDERS ",4=[::1]:7004");
+    append(2, 5, first, INITIAL_MEMBERS ",4=[::1]:7004");
     cr_assert_eq(lone.driver->counts.refused[DGRAFT_REFUSAL_VERSION], 1u);
     cr_assert_eq(lone.driver->peers.members.now.count, 3u);
     newer = false;
-    append(2, 5, first, FOUNDERS ",4=[::1]:7004");
+    append(2, 5, first, INITIAL_MEMBERS ",4=[::1]:7004");
     cr_assert_str_eq(listed(4), "[::1]:7004", "nothing was left behind");
     lone_close(&lone);
 }
@@ -125,7 +125,7 @@ Test(driver_members, of_a_newer_version_are_not_taken_for_damage)
     begin();
     struct dgraft_driver_options options = lone.driver->base.options;
     options.directory = "members-newer";
-    cr_assert_eq(dgraft_members_parse(FOUNDERS, &members, NULL, 0), DGRAFT_OK);
+    cr_assert_eq(dgraft_members_parse(INITIAL_MEMBERS, &members, NULL, 0), DGRAFT_OK);
     record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(&members, payload);
     payload[0] = 3;
     record.entry.checksum = dgraft_crc32c(0, payload, record.entry.payload_bytes);
@@ -143,26 +143,26 @@ Test(driver_members, may_differ_from_those_before_by_an_address_alone)
 {
     char before[DGRAFT_ADDRESS_TEXT_BYTES];
     begin();
-    append(2, 5, first, FOUNDERS ",4=[::1]:7004");
-    (void)snprintf(before, sizeof before, "%s", way_to(4));
-    append(3, 6, first, FOUNDERS ",4=[::1]:7044");
+    append(2, 5, first, INITIAL_MEMBERS ",4=[::1]:7004");
+    (void)snprintf(before, sizeof before, "%s", route_to(4));
+    append(3, 6, first, INITIAL_MEMBERS ",4=[::1]:7044");
     cr_assert_str_eq(listed(4), "[::1]:7044");
-    cr_assert_str_neq(way_to(4), before);
+    cr_assert_str_neq(route_to(4), before);
     lone_close(&lone);
 }
 
 Test(driver_members, are_those_before_when_their_entry_is_truncated)
 {
     begin();
-    append(2, 5, first, FOUNDERS ",4=[::1]:7004");
+    append(2, 5, first, INITIAL_MEMBERS ",4=[::1]:7004");
     append(3, 6, first, NULL);
     cr_assert_str_eq(listed(4), "");
-    cr_assert_str_eq(way_to(4), "");
+    cr_assert_str_eq(route_to(4), "");
     cr_assert_eq(lone.driver->peers.members.index, 1u);
-    append(3, 6, (struct dgraft_position){2, 6}, FOUNDERS ",5=[::1]:7005");
-    append(3, 6, (struct dgraft_position){3, 6}, FOUNDERS ",6=[::1]:7006");
-    cr_assert_str_neq(way_to(5), "", "a node that is removed is still to be told");
-    cr_assert_str_neq(way_to(6), "");
+    append(3, 6, (struct dgraft_position){2, 6}, INITIAL_MEMBERS ",5=[::1]:7005");
+    append(3, 6, (struct dgraft_position){3, 6}, INITIAL_MEMBERS ",6=[::1]:7006");
+    cr_assert_str_neq(route_to(5), "", "a node that is removed is still to be told");
+    cr_assert_str_neq(route_to(6), "");
     lone_close(&lone);
 }
 
@@ -172,14 +172,14 @@ Test(driver_members, have_accepted_another_when_its_list_is_committed)
     begin();
     cr_assert(dgraft_driver_has_member(lone.driver, 1), "a founder");
     cr_assert_not(dgraft_driver_has_member(lone.driver, 4));
-    append(2, 5, first, FOUNDERS ",4=[::1]:7004");
+    append(2, 5, first, INITIAL_MEMBERS ",4=[::1]:7004");
     cr_assert_str_eq(listed(4), "[::1]:7004");
     cr_assert_not(dgraft_driver_has_member(lone.driver, 4));
     cr_assert(dgraft_driver_has_member(lone.driver, 1), "the list before names it, too");
     committed = 2;
     append(2, 5, (struct dgraft_position){2, 5}, NULL);
     cr_assert(dgraft_driver_has_member(lone.driver, 4));
-    append(2, 5, (struct dgraft_position){3, 5}, FOUNDERS ",4=[::1]:7044");
+    append(2, 5, (struct dgraft_position){3, 5}, INITIAL_MEMBERS ",4=[::1]:7044");
     cr_assert(dgraft_driver_has_member(lone.driver, 4), "only its address is new");
     lone_close(&lone);
 }
@@ -191,7 +191,7 @@ Test(driver_members, of_the_past_are_no_reason_for_a_new_one_to_warn)
     lone_prepare(&lone, "[::1]:7001", NULL);
     cr_assert_eq(dgraft_node_format_joiner(lone.directory, "test", 77, 1, &why), DGRAFT_OK, "%s", why.text);
     open_driver();
-    append(2, 5, (struct dgraft_position){0, 0}, FOUNDERS);
+    append(2, 5, (struct dgraft_position){0, 0}, INITIAL_MEMBERS);
     append(2, 5, (struct dgraft_position){1, 5}, "2=[::1]:7002,3=[::1]:7003");
     append(2, 5, (struct dgraft_position){2, 5}, "2=[::1]:7002,3=[::1]:7003,4=[::1]:7004");
     cr_assert_eq(lone.driver->peers.members.index, 3u);
@@ -223,14 +223,14 @@ Test(driver_members, that_have_moved_are_answered_where_they_speak_from)
     begin();
     hear_leader_from(7000, 0);
     hear_leader_from(7100, 1);
-    cr_assert_str_eq(way_to(2), "[::1]:7002", "it was heard from there a moment ago");
+    cr_assert_str_eq(route_to(2), "[::1]:7002", "it was heard from there a moment ago");
     hear_leader_from(7100, 2);
-    cr_assert_str_eq(way_to(2), "[::1]:7002", "it may have had no reason to speak, and is asked");
+    cr_assert_str_eq(route_to(2), "[::1]:7002", "it may have had no reason to speak, and is asked");
     hear_leader_from(7100, 3);
-    cr_assert_str_eq(way_to(2), "[::1]:7102");
+    cr_assert_str_eq(route_to(2), "[::1]:7102");
     cr_assert_str_eq(listed(2), "[::1]:7002");
     hear_leader_from(7000, 0);
-    cr_assert_str_eq(way_to(2), "[::1]:7002", "the members' list is right again");
+    cr_assert_str_eq(route_to(2), "[::1]:7002", "the members' list is right again");
     lone_close(&lone);
 }
 
@@ -244,8 +244,8 @@ Test(driver_members, that_fall_silent_are_tried_at_both_addresses)
     for (int i = 0; i < 8; i++) {
         lone.now_ns += 2 * lone.driver->base.options.core.election_timeout_ns;
         lone_run(&lone, 3);
-        there += strcmp(way_to(2), "[::1]:7102") == 0;
-        listed_again += strcmp(way_to(2), "[::1]:7002") == 0;
+        there += strcmp(route_to(2), "[::1]:7102") == 0;
+        listed_again += strcmp(route_to(2), "[::1]:7002") == 0;
     }
     cr_assert_geq(there, 3);
     cr_assert_geq(listed_again, 3);
@@ -253,7 +253,7 @@ Test(driver_members, that_fall_silent_are_tried_at_both_addresses)
 }
 
 /* Addresses that members were given while their nodes were stopped. */
-static struct dgraft_members founders;
+static struct dgraft_members initial_members;
 static char directory[] = "moved-XXXXXX";
 
 static void found(void)
@@ -261,7 +261,7 @@ static void found(void)
     struct dgraft_why why;
     temp_directory_make(directory);
     cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=a:1,2=b:2,3=c:3", &why), DGRAFT_OK, "%s", why.text);
-    cr_assert_eq(dgraft_members_parse("1=a:1,2=b:2,3=c:3", &founders, NULL, 0), DGRAFT_OK);
+    cr_assert_eq(dgraft_members_parse("1=a:1,2=b:2,3=c:3", &initial_members, NULL, 0), DGRAFT_OK);
 }
 
 static void leave(void)
@@ -282,7 +282,7 @@ static enum dgraft_status move(const char *addresses)
 static const char *addresses(dgraft_index index)
 {
     static char text[800];
-    struct dgraft_members members = founders;
+    struct dgraft_members members = initial_members;
     struct dgraft_why why;
     bool moved;
     cr_assert_eq(dgraft_moved_members(dgraft_fs_posix(), directory, index, &members, &moved, &why), DGRAFT_OK);
@@ -304,7 +304,7 @@ Test(moved_members, mean_no_other_membership)
 {
     cr_assert_eq(move("3=d:3"), DGRAFT_OK);
     cr_assert_str_eq(addresses(2), "a:1 b:2 c:3");
-    founders.items[0].store = 7;
+    initial_members.items[0].store = 7;
     cr_assert_str_eq(addresses(1), "a:1 b:2 c:3");
 }
 

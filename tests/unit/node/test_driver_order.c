@@ -54,7 +54,7 @@ Test(driver_order, a_follower_writes_before_it_applies_but_not_for_ever)
     cr_assert_eq(applied, 1u, "whoever always has something to write applies all the same");
 }
 
-Test(driver_order, entries_that_replace_others_are_taken_into_a_full_window)
+Test(driver_order, entries_that_replace_others_are_taken_into_a_full_log_cache)
 {
     dgraft_time_ns now_ns = MS;
     open_driver("1=127.0.0.1:7001,2=127.0.0.1:7002");

@@ -23,7 +23,7 @@ static void expect_apart(dgraft_node_id id)
     cr_assert_neq(dgraft_peers_foreign(&cluster.nodes[id].driver->peers), 0u, "it names whom it refuses");
 }
 
-Test(restored_founders, with_different_data_elect_nobody)
+Test(restored_members, with_different_data_elect_nobody)
 {
     rig_open(&cluster, 2, 0, 0, 700);
     start(1, 11);
@@ -33,7 +33,7 @@ Test(restored_founders, with_different_data_elect_nobody)
     rig_close(&cluster);
 }
 
-Test(restored_founders, go_on_without_one_that_has_other_data)
+Test(restored_members, go_on_without_one_that_has_other_data)
 {
     rig_open(&cluster, 3, 0, 0, 700);
     start(1, 11);
@@ -56,7 +56,7 @@ static void lead_without_fingerprint(void)
     cr_assert_eq(rig_lead(&cluster), 1u);
 }
 
-Test(restored_founders, follow_a_leader_without_a_fingerprint)
+Test(restored_members, follow_a_leader_without_a_fingerprint)
 {
     lead_without_fingerprint();
     start(3, 11);
@@ -64,7 +64,7 @@ Test(restored_founders, follow_a_leader_without_a_fingerprint)
     rig_close(&cluster);
 }
 
-Test(restored_founders, do_not_follow_it_if_another_founder_has_other_data)
+Test(restored_members, do_not_follow_it_if_another_initial_member_has_other_data)
 {
     lead_without_fingerprint();
     start(3, 22);

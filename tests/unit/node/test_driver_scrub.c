@@ -71,7 +71,7 @@ static void check_whole(void)
     cr_assert(rig_settled(&cluster, 2000));
 }
 
-Test(scrub, finds_a_bit_that_rotted_in_an_old_segment_and_the_others_mend_it)
+Test(scrub, finds_a_damaged_bit_in_an_old_segment_and_the_others_repair_it)
 {
     for (uint64_t offset = 4096; offset < 7300; offset += 397) { /* heads and payloads */
         begin(0);

@@ -226,7 +226,7 @@ Test(snapshots, bring_back_who_lags_behind_the_log)
         cr_assert(rig_settled(&cluster, 5000));
         const struct dgraft_driver_status status = rig_status(&cluster, 3);
         const uint64_t installed = status.snapshots.installed;
-        cr_assert(rig_taken_up(&cluster, 3), "%llu were installed", (unsigned long long)installed);
+        cr_assert(rig_installed(&cluster, 3), "%llu were installed", (unsigned long long)installed);
         cr_assert_eq(cluster.nodes[3].machine.restored, installed);
         if (chunk_bytes[i] == 1000) { /* fragments of older ones may still be under way */
             cr_assert_eq(status.snapshots.chunks_stored, 6u);
@@ -386,7 +386,7 @@ static void rot(dgraft_node_id id)
 }
 
 /* A node's disk has a good snapshot, and starts from it. */
-static void check_renewed(dgraft_node_id id)
+static void check_replaced(dgraft_node_id id)
 {
     struct dgraft_why why = {.text = ""};
     const struct dgraft_driver_status status = rig_status(&cluster, id);
@@ -409,10 +409,10 @@ Test(snapshots, that_rotted_at_the_leader_are_made_again)
         cluster.cut = 0;
         cr_assert(rig_settled(&cluster, 5000), "nobody has to write anything for it");
         cr_assert_lt(rig_status(&cluster, 3).snapshots.failed, 5u);
-        cr_assert(rig_taken_up(&cluster, 3));
+        cr_assert(rig_installed(&cluster, 3));
         cr_assert_eq(rig_status(&cluster, leader).snapshots.made, made + 1);
         cr_assert_eq(rig_lead(&cluster), leader);
-        check_renewed(leader);
+        check_replaced(leader);
         rig_close(&cluster);
     }
 }
@@ -433,7 +433,7 @@ Test(snapshots, that_rotted_are_made_again_at_the_same_place)
     const struct dgraft_core_status after = rig_status(&cluster, leader).core;
     cr_assert(dgraft_position_equal(after.snapshot.position, before.snapshot.position));
     cr_assert_neq(after.snapshot.digest, before.snapshot.digest);
-    check_renewed(leader);
+    check_replaced(leader);
     rig_close(&cluster);
 }
 
@@ -446,7 +446,7 @@ Test(snapshots, whose_file_is_gone_are_made_again)
     cr_assert_eq(fs->ops->unlink(fs, path), 0);
     cluster.nodes[leader].driver->base.options.scrub_bytes_per_s = UINT64_C(1) << 30;
     rig_run(&cluster, 500);
-    check_renewed(leader);
+    check_replaced(leader);
     rig_close(&cluster);
 }
 
@@ -462,7 +462,7 @@ Test(snapshots, that_rotted_are_made_again_when_the_machine_can)
     cr_assert_lt(rig_status(&cluster, leader).snapshots.failed, 5u, "in peace");
     cluster.nodes[leader].machine.refuses = false;
     cr_assert(rig_settled(&cluster, 12000));
-    check_renewed(leader);
+    check_replaced(leader);
     rig_close(&cluster);
 }
 
@@ -572,7 +572,7 @@ Test(snapshots, that_are_being_made_survive_a_crash_at_any_step)
     rig_close(&cluster);
 }
 
-Test(snapshots, that_the_machine_cannot_take_up_end_its_part)
+Test(snapshots, that_the_machine_cannot_load_end_its_part)
 {
     struct dgraft_why why = {.text = ""};
     (void)leave_third_behind(50, 1000);
@@ -608,7 +608,7 @@ Test(snapshots, for_which_the_machine_has_no_memory_say_so)
     rig_close(&cluster);
 }
 
-Test(snapshots, are_not_for_a_machine_that_never_takes_one_up)
+Test(snapshots, are_not_for_a_machine_that_never_loads_one)
 {
     (void)leave_third_behind(50, 1000);
     cluster.nodes[3].driver->base.options.machine.restore = NULL;

@@ -192,7 +192,7 @@ Test(flight, another_state_than_recorded_is_found_though_all_actions_are_the_sam
     pilot_free(&pilot);
 }
 
-Test(flight, what_finds_no_room_is_lost_and_counted_and_the_rest_is_replayed)
+Test(flight, events_that_do_not_fit_are_lost_and_counted_and_the_rest_is_replayed)
 {
     struct pilot pilot = {0};
     struct dgraft_flight_summary summary;

@@ -190,7 +190,7 @@ Test(flight_core, a_leader_that_asks_for_a_term_which_it_has_forgotten)
     cr_assert(seen.events & BIT(DGRAFT_EVENT_TERM));
 }
 
-Test(flight_core, a_leader_whose_disk_is_short_of_room_and_then_fails)
+Test(flight_core, a_leader_whose_disk_is_short_of_space_and_then_fails)
 {
     struct pilot pilot = {.write_every = 7};
     struct dgraft_event event = {.kind = DGRAFT_EVENT_DISK};
@@ -211,7 +211,7 @@ Test(flight_core, a_leader_whose_disk_is_short_of_room_and_then_fails)
     cr_assert(seen.outcomes & BIT(DGRAFT_OUTCOME_DISK));
 }
 
-Test(flight_core, a_leader_that_answers_under_a_lease_and_tells_who_lags)
+Test(flight_core, a_leader_that_answers_under_a_lease_and_reports_lagging_peers)
 {
     struct pilot pilot = {.write_every = 7, .lease_drift_ppm = 1000};
     struct dgraft_event event = {.kind = DGRAFT_EVENT_READ};
@@ -233,7 +233,7 @@ Test(flight_core, a_leader_that_answers_under_a_lease_and_tells_who_lags)
     cr_assert(seen.notices & BIT(DGRAFT_NOTICE_PEER_LAG));
 }
 
-Test(flight_core, a_peer_with_another_store_than_is_written_down)
+Test(flight_core, a_peer_with_another_disk_id_than_the_recorded_one)
 {
     struct pilot pilot = {.write_every = 7};
     static const struct dgraft_term_run run = {.first = 1, .term = 1};

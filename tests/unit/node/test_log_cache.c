@@ -109,7 +109,7 @@ Test(log_cache, keeps_every_record_when_it_grows)
     dgraft_buffer_release(buffer);
 }
 
-Test(log_cache, refuses_room_beyond_its_bound)
+Test(log_cache, refuses_slots_beyond_its_bound)
 {
     struct log_cache cache;
     cr_assert(dgraft_log_cache_open(&cache, 1, 1024));

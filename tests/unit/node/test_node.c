@@ -335,7 +335,7 @@ static void expect_refusal(const char *member, enum dgraft_carrier carrier, cons
     temp_directory_remove(room);
 }
 
-Test(node, says_which_addresses_a_carrier_cannot_use)
+Test(node, says_which_addresses_a_transport_cannot_use)
 {
     expect_refusal("ipc:///tmp/nobody", DGRAFT_CARRIER_UDP, NULL, "ipc is for the bus");
     expect_refusal("ipc:///tmp/nobody", DGRAFT_CARRIER_BUS, NULL, "listen_clients");

@@ -103,7 +103,7 @@ Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_o
     lone_close(&lone);
 }
 
-Test(poison, a_disk_without_room_for_another_segment_is_told_before_it_is_full_and_when_it_has_room)
+Test(poison, a_disk_is_reported_when_it_lacks_space_for_another_segment_and_when_it_has_it_again)
 {
     static struct lone_driver lone;
     static struct call call;
@@ -187,7 +187,7 @@ static bool commits(struct dgraft_node *node)
     return false;
 }
 
-Test(poison, a_node_with_threads_comes_back_from_a_full_disk_by_itself, .timeout = 40)
+Test(poison, a_node_with_threads_resumes_after_a_full_disk_by_itself, .timeout = 40)
 {
     char directory[] = "comeback-test-XXXXXX";
     char members[64];

@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FOUNDERS "1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003"
+#define INITIAL_MEMBERS "1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003"
 
 /* A state that is a text. */
 struct state {
@@ -61,7 +61,7 @@ static enum dgraft_status restore(const char *directory, dgraft_node_id node, st
     const struct dgraft_state_machine machine = {.context = state, .apply = apply, .snapshot = save, .restore = load};
     const struct dgraft_restore what = {.directory = directory,
                                         .cluster = "again",
-                                        .members = FOUNDERS,
+                                        .members = INITIAL_MEMBERS,
                                         .node = node,
                                         .machine = &machine,
                                         .origin = origin,
@@ -83,7 +83,7 @@ static struct dgraft_inspect_summary read_back(const char *directory, struct sta
     return summary;
 }
 
-Test(restore, founders_have_the_state_and_one_cluster_if_it_is_the_same)
+Test(restore, initial_members_have_the_state_and_one_cluster_if_it_is_the_same)
 {
     struct state state = {.text = "all there is"};
     struct state got = {.text = ""};

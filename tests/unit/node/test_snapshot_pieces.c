@@ -389,7 +389,7 @@ static void leave_third_behind(uint32_t padding)
     cr_assert_gt(rig_status(&cluster, rig_lead(&cluster)).core.compacted.index, 40u);
 }
 
-Test(pieces, of_a_leader_are_taken_up)
+Test(pieces, of_a_leader_are_installed)
 {
     struct dgraft_why why = {.text = ""};
     leave_third_behind(3u << 20);
@@ -405,7 +405,7 @@ Test(pieces, of_a_leader_are_taken_up)
     rig_close(&cluster);
 }
 
-Test(pieces, being_written_end_when_a_leaders_snapshot_is_taken_up)
+Test(pieces, being_written_end_when_a_leaders_snapshot_is_installed)
 {
     leave_third_behind(5000);
     sides[3].endless = true;
@@ -413,7 +413,7 @@ Test(pieces, being_written_end_when_a_leaders_snapshot_is_taken_up)
     cr_assert_eq(sides[3].save_ended, 0u);
     cluster.cut = 0;
     cr_assert(rig_settled(&cluster, 5000));
-    cr_assert(rig_taken_up(&cluster, 3));
+    cr_assert(rig_installed(&cluster, 3));
     cr_assert_eq(sides[3].save_ended, 1u);
     cr_assert_eq(rig_status(&cluster, 3).snapshots.made, 0u);
     sides[3].endless = false;
@@ -523,7 +523,7 @@ static void interrupt_load(void)
         &driver->snapshotter); /* as after a read error, or when a newer snapshot begins to arrive */
 }
 
-Test(pieces, that_are_discarded_after_the_state_made_room_make_the_node_rebuild_it)
+Test(pieces, that_are_discarded_after_the_state_was_freed_make_the_node_rebuild_it)
 {
     for (int has_snapshot = 0; has_snapshot < 2; has_snapshot++) {
         leave_third_behind(6u << 20);
