@@ -55,7 +55,7 @@ bool dgraft_core_offsets_valid(const struct dgraft_core *core)
  *   - To each peer: an empty append, a SEND of entries, a LOOKUP and chunks of a snapshot (5 leaves room for a stale
  *     reply to each), a READ_ANSWER and a notice that it lags.
  *   - Once: grant, refusal, acknowledgement, requests, WRITE, APPLY, ACCEPTED.
- *   - For snapshots: an acknowledgement, a STORE, an INSTALL, a COMPACT.
+ *   - For snapshots: an acknowledgement, a SNAPSHOT_STORE, an INSTALL, a COMPACT.
  *   - For requests: two refusals of one proposal and one UNKNOWN; an answer to every read, and one refusal; a
  *     TIMEOUT_NOW or a READ_REQUEST, the outcomes of two transfers and of two changes.
  *   - Nine notices.

@@ -183,7 +183,7 @@ bool dgraft_core_answer_counts(struct step *step, struct peer *peer, const struc
 void dgraft_core_recv_ack(struct step *step, struct peer *peer, const struct dgraft_message *message);
 void dgraft_core_recv_refuse(struct step *step, struct peer *peer, const struct dgraft_message *message);
 
-/* rolled_back.c: checks whether a refusal proves that the peer's disk is an older copy, and acts on it. */
+/* rolled_back.c: checks whether a refusal shows that the peer's disk is an older copy, and acts on it. */
 void dgraft_core_check_rollback(struct step *step, struct peer *peer, const struct dgraft_append_refuse *refuse);
 
 /* transfer.c, recv_timeout_now.c */
@@ -240,7 +240,7 @@ void dgraft_core_recv_snapshot_ack(struct step *step, struct peer *peer, const s
 bool dgraft_core_chunk_valid(const struct dgraft_message *message);
 /* Begins to receive this snapshot, and discards what was received of another one. */
 void dgraft_core_receiving_begin(struct dgraft_core *core, const struct dgraft_snapshot *snapshot);
-/* Stores the next part of the snapshot being received. For any other part, replies how much is stored. */
+/* Writes the next part of the snapshot being received. For any other part, replies how much is stored. */
 void dgraft_core_chunk_write(struct step *step, const struct dgraft_snapshot_chunk *chunk);
 void dgraft_core_recv_snapshot_chunk(struct step *step, const struct dgraft_message *message);
 enum dgraft_status dgraft_core_snapshot_stored(struct step *step);
@@ -275,10 +275,10 @@ bool dgraft_core_repair_admits(struct step *step, const struct dgraft_append *ap
 /* Uses fetched entries of the leader to replace damaged ones that the leader's log contradicts. Returns false if the
  * answer has another purpose. */
 bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_message *message);
-/* Handles the reply of this term's leader that it does not have the entry after the damage, which proves a conflict as
+/* Handles the reply of this term's leader that it does not have the entry after the damage, which shows a conflict as
  * well. */
 void dgraft_core_repair_not_held(struct dgraft_core *core, const struct dgraft_fetch_answer *answer);
-/* Reopens the store after a snapshot that covers damaged entries has become durable. */
+/* Reopens the storage after a snapshot that covers damaged entries has become durable. */
 void dgraft_core_repair_snapshot(struct dgraft_core *core);
 /* Continues the repair. Called at the end of a step, after its WRITE was emitted. */
 void dgraft_core_repair_progress(struct step *step);

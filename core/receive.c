@@ -5,7 +5,7 @@
  *   1. 1, 2 and 3 are the voters. While 3 is down, 4 takes the place of 2.
  *   2. 1 fails for good, an old entry gets damaged on 4, and 3 starts again. It does not know 4.
  *   3. If 3 did not supply the entry, no node could lead, although two of the voters 1, 3 and 4 run.
- * All other messages count only if they come from a member, and from its known store. */
+ * All other messages count only if they come from a member, and from its known disk. */
 #include "parts.h"
 
 /* Terms that are further above this node's own are ignored. No election can have produced one: at a thousand elections
@@ -98,7 +98,7 @@ void dgraft_core_receive(struct step *step)
         break;
     case DGRAFT_MESSAGE_FETCH_ANSWER:
         /* Entries are valid whichever node sends them (Log Matching). A reply without entries counts only from a
-         * member's store, or from the leader, which is a member even if the entry that says so is damaged here. */
+         * member's disk, or from the leader, which is a member even if the entry that says so is damaged here. */
         if (counts || core->membership.voters == 0 || (peer == NULL && message->from == core->leader) ||
             message->u.fetch_answer.verdict == DGRAFT_FETCH_HAVE) {
             dgraft_core_recv_fetch_answer(step, message);

@@ -34,7 +34,7 @@
 /* Bytes that an uncommitted entry counts besides its payload, so that empty ones are limited, too. */
 #define DGRAFT_CORE_ENTRY_OVERHEAD 64u
 
-/* How many chunks of a snapshot may be in flight to a peer, and how many STOREs under way at the receiver. */
+/* How many chunks of a snapshot may be in flight to a peer, and how many SNAPSHOT_STOREs under way at the receiver. */
 #define DGRAFT_CORE_CHUNKS 4u
 
 /* A WRITE under way, and what becomes durable with it. */
@@ -121,11 +121,11 @@ struct peer {
     dgraft_index catch_up_target;
     dgraft_time_ns catch_up_began_ns;
     uint64_t disk_id;             /* recorded in the membership, or else first heard in this leadership; 0: unknown */
-    uint64_t foreign;             /* another store that used this id; 0 again after it was silent for long */
-    dgraft_time_ns foreign_at_ns; /* when that store was heard last */
-    bool forgot;                  /* that store reports that it forgot its promises, and the known one was not heard
+    uint64_t foreign;             /* another disk that used this node id; 0 again after it was silent for long */
+    dgraft_time_ns foreign_at_ns; /* when that disk was heard last */
+    bool forgot;                  /* that disk reports that it forgot its promises, and the known one was not heard
                                      since */
-    bool rolled_back;             /* the known store is an older copy of its disk (rolled_back.c) */
+    bool rolled_back;             /* the known disk was replaced by an older copy (rolled_back.c) */
     uint64_t match_round;         /* the newest round when match grew */
     dgraft_time_ns lacks_ns;      /* since when its log ends below match; 0: it does not */
     dgraft_index snapshot_index;  /* of the snapshot that the next six fields are about; 0: none was sent */

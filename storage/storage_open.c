@@ -1,6 +1,6 @@
-/* Opens and closes a store. A start locks the directory, recovers it (recovery.c), makes log and snapshot consistent,
- * writes again what may not be durable, and marks the log's end. docs/log-format.md, "What a start writes", has the
- * order. */
+/* Opens and closes the storage. A start locks the directory, recovers it (recovery.c), makes log and snapshot
+ * consistent, writes again what may not be durable, and marks the log's end. docs/log-format.md, "What a start writes",
+ * has the order. */
 #include "inspect_start.h"
 #include "stateless.h"
 #include "storage_private.h"
@@ -112,8 +112,9 @@ static enum dgraft_status open_files(struct dgraft_storage *storage, const struc
     return DGRAFT_OK;
 }
 
-/* Writes the unproven batch again, to a new segment whose header says that the log continues after the previous batch.
- * The old copy is in force until that write is complete. After that it is not, even if it can still be read. */
+/* Writes the batch that may not have been synced again, to a new segment whose header says that the log continues after
+ * the previous batch. The old copy is in force until that write is complete. After that it is not, even if it can still
+ * be read. */
 static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dgraft_recovery *recovery,
                                        struct dgraft_why *why)
 {
@@ -357,7 +358,7 @@ static enum dgraft_status rewrite_headers(struct dgraft_storage *storage, const 
 }
 
 /* The same applies to a mark that is the newest batch. Nothing depends on it yet, but the next batch will follow it,
- * and seem to prove that it was synced. */
+ * and seem to show that it was synced. */
 static enum dgraft_status rewrite_mark(struct dgraft_storage *storage, const struct dgraft_recovery *recovery,
                                        struct dgraft_why *why)
 {
@@ -643,7 +644,7 @@ static enum dgraft_status mark_end(struct dgraft_storage *storage, bool state, s
 }
 
 /* Writes again what the next start needs, from memory: term and vote, the header of the newest segment, and the log's
- * end. Otherwise a start could conclude that the store has forgotten its promises. */
+ * end. Otherwise a start could conclude that the node has forgotten its promises. */
 static enum dgraft_status rewrite_end(struct dgraft_storage *storage, struct dgraft_why *why)
 {
     struct dgraft_writer *writer = &storage->writer;
@@ -698,7 +699,7 @@ enum dgraft_status dgraft_storage_reopen(const struct dgraft_storage_options *op
     struct dgraft_storage *old = *storage;
     struct dgraft_storage *opened = NULL;
     if (old->planned) {
-        return dgraft_why_set(why, DGRAFT_STATUS_MISUSE, "a store is not opened again while a write is under way");
+        return dgraft_why_set(why, DGRAFT_STATUS_MISUSE, "the storage is not opened again while a write is under way");
     }
     /* The damage may be in the newest batch. Without a mark, a start would take it for an unfinished write, and
      * truncate it. */
@@ -716,7 +717,7 @@ enum dgraft_status dgraft_storage_reopen(const struct dgraft_storage_options *op
         open_directory(old->disk.fs, old->directory, old->disk.place, options, DGRAFT_RECORDS_SUMMED, &opened, why);
     if (status == DGRAFT_STATUS_FULL) {
         struct dgraft_why locked = {.text = ""};
-        const enum dgraft_status held = lock_directory(old, &locked); /* keeps others out until there is room */
+        const enum dgraft_status held = lock_directory(old, &locked); /* keeps others out until there is free space */
         if (held == DGRAFT_OK) {
             dgraft_writer_lack(&old->writer);
         } else {

@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-/* The most segments that are kept for a log that goes on growing, unless the disk has plenty of room. */
+/* The most segments that are kept for a log that goes on growing, unless the disk has plenty of free space. */
 enum { REUSED_MAX = 64 };
 
 /* How much of an old snapshot is freed in one step. The log's syncs wait while the file system frees blocks. */
@@ -74,8 +74,8 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
     dropping->segments = true;
 }
 
-/* Returns how many of the segments that are being removed the pool may keep. A large pool must leave room for the
- * next snapshot, which may be much larger than the last one. */
+/* Returns how many of the segments that are being removed the pool may keep. A large pool must leave space for the next
+ * snapshot, which may be much larger than the last one. */
 static size_t most_reused(struct dgraft_storage *storage)
 {
     const size_t count = storage->dropping.count < DGRAFT_SPARES_MAX ? storage->dropping.count : DGRAFT_SPARES_MAX;
@@ -131,7 +131,7 @@ static void retire_snapshot(struct dgraft_storage *storage)
     }
 }
 
-/* Frees the next part of an old snapshot; all of it if the room is needed, or if another snapshot waits. */
+/* Frees the next part of an old snapshot; all of it if the space is needed, or if another snapshot waits. */
 static void shorten_snapshot(struct dgraft_storage *storage)
 {
     struct dgraft_dropping *dropping = &storage->dropping;
@@ -149,7 +149,7 @@ bool dgraft_storage_drop(struct dgraft_storage *storage)
     struct dgraft_dropping *dropping = &storage->dropping;
     int result = 0;
     if (atomic_load(&storage->writer.failed)) {
-        dgraft_dropping_close(storage); /* it has no name, so an operator could not free its room */
+        dgraft_dropping_close(storage); /* it has no name, so an operator could not free its space */
         return false;
     }
     if (dropping->file_bytes > 0) {

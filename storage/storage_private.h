@@ -146,7 +146,7 @@ struct dgraft_storage {
 struct dgraft_state_slot dgraft_storage_slot(const struct dgraft_storage *storage, uint64_t version, dgraft_term term,
                                              dgraft_node_id vote);
 
-/* Poisons the store after a failure of the writer, and describes the failure in `why`. */
+/* Poisons the storage after a failure of the writer, and describes the failure in `why`. */
 enum dgraft_status dgraft_storage_poison(struct dgraft_storage *storage, struct dgraft_why *why);
 
 /* Syncs the directory's own name, and the names that formatting made. If formatting ended between renaming `state` and
@@ -161,9 +161,9 @@ dgraft_storage_salvage(struct dgraft_storage *storage, const struct dgraft_recov
 /* Returns whether there are such records. */
 bool dgraft_storage_salvages(const struct dgraft_log_index *log, const struct dgraft_recovery *recovery);
 
-/* Finds an entry's term while the store is being opened. *term 0: the entry is known to be damaged, or not in the log.
- * Returns OK; or IO or NO_MEMORY if the entry, which recovery has read, cannot be read again: then nothing is known of
- * it, and the start must fail. */
+/* Finds an entry's term while the storage is being opened. *term 0: the entry is known to be damaged, or not in the
+ * log. Returns OK; or IO or NO_MEMORY if the entry, which recovery has read, cannot be read again: then nothing is
+ * known of it, and the start must fail. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_start_term(struct dgraft_storage *storage, dgraft_index index,
                                                              dgraft_term *term, struct dgraft_why *why);
 

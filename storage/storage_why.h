@@ -15,9 +15,10 @@
     "keep this directory as it is. If the other voters have a leader, make the node a new one with " command           \
     ". An older copy of it would lose what was acknowledged since"
 
-/* The same for damaged entries that do not prevent a start. If no other node has them, what can be read can be saved. */
+/* The same for damaged entries that do not prevent a start. If no other node has them, what can be read can be
+ * saved. */
 #define DGRAFT_REMEDY_FORGET                                                                                           \
-    DGRAFT_REMEDY_START("the others take it up again as a new member. If it is the cluster's only voter")
+    DGRAFT_REMEDY_START("the others accept it again as a new member. If it is the cluster's only voter")
 #define DGRAFT_REMEDY_FETCH                                                                                            \
     DGRAFT_REMEDY_START("it fetches what it lacks from the other members. If it is the cluster's only member")
 #define DGRAFT_REMEDY_START(then)                                                                                      \
@@ -50,11 +51,11 @@ enum dgraft_status dgraft_why_foreign(struct dgraft_why *why, const char *path, 
 enum dgraft_status dgraft_why_errno(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
                                     const char *name, int64_t error);
 
-/* The same, if a full disk does not end the node: it continues when there is room, without a restart. */
+/* The same, if a full disk does not end the node: it continues when there is free space, without a restart. */
 enum dgraft_status dgraft_why_running(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
                                       const char *name, int64_t error);
 
-/* Describes a failure of the writer before the store is open. */
+/* Describes a failure of the writer before the storage is open. */
 enum dgraft_status dgraft_storage_failed(struct dgraft_storage *storage, struct dgraft_why *why);
 
 #endif

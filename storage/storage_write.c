@@ -1,5 +1,5 @@
-/* Writes to a store in three steps: prepare plans in memory, perform writes and syncs on any thread, and complete makes
- * the entries readable. */
+/* Writes to the storage in three steps: prepare plans in memory, perform writes and syncs on any thread, and complete
+ * makes the entries readable. */
 #include "storage_private.h"
 
 #include <assert.h>

@@ -82,9 +82,9 @@ void dgraft_flow_timed_out(struct dgraft_flow *flow, const struct dgraft_flow_bo
  * the round trip takes longer than known, and the window gets its earlier size back (RFC 4015). */
 void dgraft_flow_found(struct dgraft_flow *flow, uint64_t order);
 
-/* Handles the acknowledgement, after this time, of a datagram that was regarded as lost because later ones had overtaken
- * it. From now on overtaken datagrams have so much time (RFC 8985 §6.2). If all losses for which the window shrank were
- * such mistakes, it gets its earlier size back. */
+/* Handles the acknowledgement, after this time, of a datagram that was regarded as lost because later ones had
+ * overtaken it. From now on overtaken datagrams have so much time (RFC 8985 §6.2). If all losses for which the window
+ * shrank were such mistakes, it gets its earlier size back. */
 void dgraft_flow_reordered(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order,
                            dgraft_time_ns trip_ns);
 

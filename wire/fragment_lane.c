@@ -1,5 +1,5 @@
 /* Keeps the lanes of the fragment layer's sending part (fragment_lane.h): finds and adds them, and frees their messages
- * when these end or must give way. */
+ * when these end or are evicted. */
 #include "fragment_lane.h"
 
 #include <sodium.h>
@@ -97,7 +97,7 @@ void dgraft_fragments_cancel(struct dgraft_fragments *fragments, const struct dg
     }
 }
 
-/* Returns whether a stranger has acknowledged nothing for so long that its messages give way to others. */
+/* Returns whether a non-peer has acknowledged nothing for so long that its messages may be evicted for others. */
 static bool seems_gone(const struct dgraft_lane *lane)
 {
     return !lane->peer && lane->first != NULL && lane->flow.silences >= SILENCES_GONE;
@@ -115,8 +115,8 @@ bool dgraft_lane_evict_gone(struct dgraft_fragments *fragments)
     return lane != NULL;
 }
 
-/* Makes room for a new lane by forgetting the one that has been idle longest, or a stranger's that seems gone. If all
- * are in use, a lane for a peer replaces the stranger's that was used least recently, so that many clients which send
+/* Makes space for a new lane by forgetting the one that has been idle longest, or a non-peer's that seems gone. If all
+ * are in use, a lane for a peer replaces the non-peer's that was used least recently, so that many clients which send
  * requests and acknowledge nothing cannot block messages between nodes. Returns false if there is no such lane. */
 static bool forget_lane(struct dgraft_fragments *fragments, bool for_peer)
 {

@@ -90,7 +90,7 @@ void dgraft_lane_end_message(struct dgraft_fragments *fragments, struct dgraft_l
 /* Drops all messages of a lane. */
 void dgraft_lane_give_up(struct dgraft_fragments *fragments, struct dgraft_lane *lane);
 
-/* Drops the messages to a stranger that seems gone. Returns false if no stranger does. */
+/* Drops the messages to a non-peer that seems gone. Returns false if no non-peer does. */
 bool dgraft_lane_evict_gone(struct dgraft_fragments *fragments);
 
 /* Adds a lane for an address. Returns OK, BUSY or NO_MEMORY. */

@@ -2,7 +2,7 @@
  *
  * Anyone can announce a message, so a new message may only take memory that is no longer used: from other messages of
  * the same source, and from messages that have been silent for longer than a sender waits before it repeats something.
- * A peer's message may also replace any stranger's. Strangers, including clients, share half of the memory. */
+ * A peer's message may also replace any non-peer's. Non-peers, including clients, share half of the memory. */
 #include "fragment_parts.h"
 
 #include <dgraft/record.h>
@@ -83,7 +83,7 @@ static bool finished(const struct dgraft_source *source, uint64_t number)
     return false;
 }
 
-/* Forgets the stranger that was silent longest, or if there is none, a peer; but never a source with a message under
+/* Forgets the non-peer that was silent longest, or if there is none, a peer; but never a source with a message under
  * way. */
 static bool forget_source(struct dgraft_fragments *fragments)
 {
@@ -123,7 +123,7 @@ static void remove_incoming(struct dgraft_fragments *fragments, struct dgraft_in
     free(incoming);
 }
 
-/* Whose message may be dropped to make room for a new one. */
+/* Whose message may be dropped to make space for a new one. */
 enum eviction { SAME_ADDRESS, ANY_NON_PEER, SILENT_NON_PEER, SILENT };
 
 static bool may_evict(const struct dgraft_fragments *fragments, const struct dgraft_incoming *incoming,
@@ -159,7 +159,7 @@ static bool evict(struct dgraft_fragments *fragments, enum eviction rule, const 
     return victim != NULL;
 }
 
-/* Drops a message to make room for one from another address: any stranger's for a peer's, otherwise a silent one. */
+/* Drops a message to make space for one from another address: any non-peer's for a peer's, otherwise a silent one. */
 static bool evict_another(struct dgraft_fragments *fragments, const struct dgraft_address *address, bool peer,
                           dgraft_time_ns now_ns)
 {
@@ -176,12 +176,12 @@ static uint32_t count_of(const struct dgraft_fragments *fragments, const struct 
     return count;
 }
 
-/* Makes room for a message of this size. Returns false if no other message may be dropped. */
+/* Makes space for a message of this size. Returns false if no other message may be dropped. */
 static bool make_space(struct dgraft_fragments *fragments, const struct dgraft_address *address, bool peer,
                        size_t need_bytes, dgraft_time_ns now_ns)
 {
     const size_t all = fragments->options.incoming_bytes_max;
-    const size_t share = all / 2 > need_bytes ? all / 2 : need_bytes; /* one message of a stranger always fits */
+    const size_t share = all / 2 > need_bytes ? all / 2 : need_bytes; /* one message of a non-peer always fits */
     if (need_bytes > all) {
         return false;
     }
@@ -203,7 +203,7 @@ static bool make_space(struct dgraft_fragments *fragments, const struct dgraft_a
     return true;
 }
 
-/* Adds a source, and forgets another one if there are too many. Otherwise a stranger with a few bytes under way could
+/* Adds a source, and forgets another one if there are too many. Otherwise a non-peer with a few bytes under way could
  * block the others as much as one with many. */
 static struct dgraft_source *add_source(struct dgraft_fragments *fragments, const struct dgraft_address *address,
                                         uint64_t stream, bool peer, dgraft_time_ns now_ns)
@@ -237,7 +237,7 @@ static struct dgraft_incoming *find_incoming(const struct dgraft_fragments *frag
     return NULL;
 }
 
-/* Begins to reassemble a message, of which this is the first piece to arrive. Returns NULL if there is no room. */
+/* Begins to reassemble a message, of which this is the first piece to arrive. Returns NULL if there is no space. */
 static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
                                      const struct dgraft_address *address, const struct dgraft_fragment *piece)
 {

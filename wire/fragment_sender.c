@@ -261,7 +261,7 @@ static void fill_image(const struct dgraft_lane *lane, struct outgoing *message,
     }
 }
 
-/* Returns whether there is memory for a message of this size. All strangers together get half. */
+/* Returns whether there is memory for a message of this size. All non-peers together get half. */
 static bool has_space(const struct dgraft_fragments *fragments, bool peer, size_t memory_bytes)
 {
     const size_t most = fragments->options.outgoing_bytes_max;
@@ -588,7 +588,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     if (message->acknowledged_count == message->count) {
         complete(fragments, lane, message, now_ns);
     }
-    lane->timer_ns = DGRAFT_FRAGMENT_NEVER; /* pump starts it again */
+    lane->timer_ns = DGRAFT_FRAGMENT_NEVER; /* send_window starts it again */
     lane->used_ns = now_ns;
     send_window(fragments, lane, now_ns);
     return DGRAFT_ACCEPT;

@@ -1,6 +1,6 @@
 /* Key files: a line of text, "dgraft cluster key 1 " or "dgraft clients key 1 " and 64 hexadecimal digits; or two such
- * lines, while one key takes the other's place. Editors and secret stores add or take away what is invisible: line ends,
- * spaces, a byte-order mark, a second byte for each letter. All of that is ignored. */
+ * lines, while one key takes the other's place. Editors and secret stores add or take away what is invisible: line
+ * ends, spaces, a byte-order mark, a second byte for each letter. All of that is ignored. */
 #include <dgraft/sealing.h>
 
 #include <errno.h>
@@ -176,8 +176,8 @@ static ssize_t read_all(int file, char *bytes, size_t capacity)
     return (ssize_t)size;
 }
 
-/* Returns whether somebody may read the key who should not: others than its owner. Secret stores give a service's key to
- * root, and let the service's group read it. */
+/* Returns whether somebody may read the key who should not: others than its owner. Secret stores give a service's key
+ * to root, and let the service's group read it. */
 static bool is_open(const struct stat *about)
 {
     const mode_t others = about->st_uid == 0 ? S_IWGRP | S_IXGRP | S_IRWXO : S_IRWXG | S_IRWXO;

@@ -272,7 +272,7 @@ enum dgraft_status dgraft_members_parse(const char *text, struct dgraft_members 
 
 uint64_t dgraft_cluster_id(const char *name, const struct dgraft_members *founders)
 {
-    /* The identities of the stores are drawn separately for each founder, so the number cannot depend on them. */
+    /* The disk ids are drawn separately for each initial member, so the number cannot depend on them. */
     struct dgraft_members known = *founders;
     for (uint32_t i = 0; i < known.count; i++) {
         known.items[i].store = 0;

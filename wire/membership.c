@@ -20,7 +20,7 @@ static size_t address_bytes(uint32_t version)
     return version == SHORT ? DGRAFT_ADDRESS_SHORT_BYTES : DGRAFT_ADDRESS_TEXT_BYTES;
 }
 
-/* Returns the oldest version that has room for all addresses. */
+/* Returns the oldest version that has space for all addresses. */
 static uint32_t version_of(const struct dgraft_members *members)
 {
     uint32_t version = SHORT;

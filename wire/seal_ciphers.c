@@ -71,7 +71,7 @@ static struct seal_sender *known_sender(struct seal_senders *senders, const uint
     return NULL;
 }
 
-/* Makes the last stranger known, in place of the sender in its set that was silent longest. */
+/* Remembers the last unknown sender, in place of the sender in its set that was silent longest. */
 static void remember_sender(struct seal_senders *senders)
 {
     struct seal_sender *set = senders->known[senders->unknown.start[0] % SEAL_SETS];

@@ -73,7 +73,7 @@ const char *dgraft_core_check_install(const struct dgraft_core *before, const st
         return "an install is the next write";
     }
     if (position.index <= before->commit || before->role == DGRAFT_ROLE_LEADER) {
-        return "a log gives way only to what it does not hold";
+        return "a log is replaced only by a snapshot that it does not hold";
     }
     return dgraft_position_equal(after->last, position) && dgraft_position_equal(after->compacted, position) &&
                    after->applied == position.index && after->runs_count == 0

@@ -268,7 +268,7 @@ static const char *check_action(const struct dgraft_core *before, const struct d
                    ? NULL
                    : "one MEND is under way at a time, and the log's last position stays";
     case DGRAFT_ACTION_REOPEN:
-        return after->repairing ? NULL : "a store is opened again because something is damaged";
+        return after->repairing ? NULL : "the storage is opened again because something is damaged";
     case DGRAFT_ACTION_OUTCOME:
     case DGRAFT_ACTION_LOOKUP:
     case DGRAFT_ACTION_NOTICE:

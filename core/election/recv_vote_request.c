@@ -41,7 +41,7 @@ static bool log_behind(const struct dgraft_core *core, const struct dgraft_messa
  * has the entry that says so. A node that has lost only that entry still knows the last position that it acknowledged,
  * and can vote.
  *
- * The same applies if the membership names another store for this node: what that store promised is unknown here. */
+ * The same applies if the membership names another disk id for this node: what that disk promised is unknown here. */
 static bool recovering(const struct dgraft_core *core)
 {
     return (core->membership.voters == 0 && !core->repairing) || dgraft_core_self_foreign(core);

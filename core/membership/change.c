@@ -21,9 +21,9 @@ static bool recent(const struct dgraft_core *core, const struct peer *peer)
     return core->now_ns - peer->answered_at_ns < core->config.election_timeout_ns;
 }
 
-/* Returns whether a member's store has forgotten its promises, so that its new store should replace it. An old message
- * may only make it seem so, but then the known store still answers heartbeats. The new store must answer, too: it may
- * be a replacement disk that was removed again while the good one was down. */
+/* Returns whether a member has forgotten its promises, so that its new disk id should replace the known one. An old
+ * message may only make it seem so, but then the known disk still answers heartbeats. The new disk must answer, too: it
+ * may be a replacement disk that was removed again while the good one was down. */
 static bool to_be_replaced(const struct dgraft_core *core, const struct peer *peer)
 {
     return peer->forgot && !recent(core, peer) && core->now_ns - peer->foreign_at_ns < core->config.election_timeout_ns;
@@ -108,9 +108,9 @@ static dgraft_node_set ready(struct dgraft_core *core, dgraft_node_set learners)
     return set;
 }
 
-/* Returns the store of an existing member: the recorded one, or else the one that answered in this leadership. If it
- * has forgotten its promises, the new store replaces it only while the member is a learner. Within a membership a voter
- * has only one store, so that acknowledgements of the old and the new one are never counted together. */
+/* Returns the disk id of an existing member: the recorded one, or else the one that answered in this leadership. If it
+ * has forgotten its promises, the new disk id replaces it only while the member is a learner. Within a membership a
+ * voter has only one disk id, so that acknowledgements of the old and the new one are never counted together. */
 static uint64_t disk_id_known(struct dgraft_core *core, const struct dgraft_membership *next, dgraft_node_id id)
 {
     const struct peer *peer = dgraft_core_peer(core, id);
@@ -127,7 +127,7 @@ static uint64_t disk_id_known(struct dgraft_core *core, const struct dgraft_memb
     return peer != NULL ? peer->disk_id : 0;
 }
 
-/* Fills in the stores of the next membership: for existing members what is known, for new ones what `target` says. */
+/* Fills in the disk ids of the next membership: for existing members what is known, for new ones what `target` says. */
 static void disk_ids_fill(struct dgraft_core *core, const struct dgraft_membership *target,
                           struct dgraft_membership *next)
 {
@@ -256,9 +256,9 @@ static void leave_when_told(struct step *step)
 }
 
 /* Makes the next membership that this leader appends by itself, and returns whether one is needed. A joint membership
- * loses its old set. Learners that should become voters do so when they have caught up. Stores that were heard are
- * recorded. If a voter's store has forgotten its promises, the voter first becomes a learner, then gets the new store,
- * and later becomes a voter again (docs/decisions/0012-forgetting.md). */
+ * loses its old set. Learners that should become voters do so when they have caught up. Disk ids that were heard are
+ * recorded. If a voter has forgotten its promises, it first becomes a learner, then gets the new disk id, and later
+ * becomes a voter again (docs/decisions/0012-forgetting.md). */
 static bool next_wanted(struct dgraft_core *core, struct dgraft_membership *next)
 {
     struct dgraft_membership target = core->membership;

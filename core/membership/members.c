@@ -18,7 +18,7 @@ static void clocks_set(struct dgraft_core *core)
     }
 }
 
-/* Returns the members that this membership gives another store. */
+/* Returns the members that this membership gives another disk id. */
 static dgraft_node_set replaced(const struct dgraft_core *core, const struct dgraft_membership *membership)
 {
     dgraft_node_set set = 0;
@@ -36,7 +36,7 @@ void dgraft_core_members_set(struct dgraft_core *core, const struct dgraft_membe
     DGRAFT_CORE_ASSERT(membership->index > core->membership.index);
     core->before = core->membership;
     core->membership = *membership;
-    /* If a node is added under the id of a removed one, or with another store, it is a new node. Progress that was
+    /* If a node is added under the id of a removed one, or with another disk id, it is a new node. Progress that was
      * recorded for its predecessor must not count for it, above all the entries that it had stored. */
     const dgraft_node_set again = (core->departing & dgraft_membership_all(membership)) | replaced(core, membership);
     dgraft_core_departing_add(core);
@@ -65,8 +65,8 @@ bool dgraft_core_members_can_roll_back(const struct dgraft_core *core, dgraft_in
     return core->membership.index <= keep || (core->before.voters != 0 && core->before.index <= keep);
 }
 
-/* After this many election timeouts without a message, another store that used a member's id is forgotten, if the
- * member's own store is heard. */
+/* After this many election timeouts without a message, another disk that used a member's node id is forgotten, if the
+ * member's own disk is heard. */
 #define FOREIGN_TIMEOUTS 8u
 
 static void forget_foreign(const struct dgraft_core *core, struct peer *peer)
@@ -78,12 +78,12 @@ static void forget_foreign(const struct dgraft_core *core, struct peer *peer)
     }
 }
 
-/* Returns true if a message comes from a store that is not the member's own, and reports such a store once. The
- * membership records each member's store; if it does not, the first store that answers this leader is accepted. Another
- * store under the same id is a disk that was wiped or replaced, so it lacks what the member has acknowledged. Its vote
- * requests are still answered: this node's membership may be outdated, and the log decides who may lead [§4.1]. A store
- * that reports a loss of data (its generation is not 0) counts only after the leader has recorded it in the membership
- * (change.c). */
+/* Returns true if a message comes from a disk that is not the member's own, and reports such a disk once. The
+ * membership records each member's disk id; if it does not, the first disk that answers this leader is accepted.
+ * Another disk id under the same node id means that the disk was wiped or replaced, so it lacks what the member has
+ * acknowledged. Its vote requests are still answered: this node's membership may be outdated, and the log decides who
+ * may lead [§4.1]. A disk that reports a loss of data (its generation is not 0) counts only after the leader has
+ * recorded it in the membership (change.c). */
 bool dgraft_core_disk_foreign(struct step *step, struct peer *peer, const struct dgraft_message *message)
 {
     const bool unknown = peer->disk_id == 0 && message->generation == 0;

@@ -13,7 +13,7 @@ static void deadline_set(struct dgraft_core *core)
 }
 
 /* Adds the nodes that the newest membership has removed. Together with the members there are never more than
- * members_max: if there is no room, the removed nodes with the smallest ids are dropped. */
+ * members_max: if there is no space, the removed nodes with the smallest ids are dropped. */
 void dgraft_core_departing_add(struct dgraft_core *core)
 {
     if (core->role != DGRAFT_ROLE_LEADER) {
@@ -43,8 +43,8 @@ void dgraft_core_departing_end(struct dgraft_core *core)
 }
 
 /* Drops the removed nodes that know of their removal: they have its entry, and have answered a heartbeat that said that
- * it is committed. The first heartbeat after the commit may not say so: while entries are on their way, it refers to
- * the last acknowledged entry (replicate.c). In that case another one is sent. A node that does not learn of the commit
+ * it is committed. The first heartbeat after the commit may not say so: while entries are in flight, it refers to the
+ * last acknowledged entry (replicate.c). In that case another one is sent. A node that does not learn of the commit
  * would campaign for ever, because its removal might still be undone. */
 void dgraft_core_departing_progress(struct step *step)
 {

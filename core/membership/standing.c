@@ -1,4 +1,4 @@
-/* What a membership means for this node: whether it refers to this node's store, and whether the node may campaign. */
+/* What a membership means for this node: whether it refers to this node's disk, and whether the node may campaign. */
 #include "parts.h"
 
 bool dgraft_core_membership_valid(const struct dgraft_core *core, const struct dgraft_membership *membership)
@@ -8,10 +8,10 @@ bool dgraft_core_membership_valid(const struct dgraft_core *core, const struct d
            (membership->promote & ~membership->learners) == 0 && dgraft_node_set_count(all) <= core->config.members_max;
 }
 
-/* Returns whether a membership refers to another store than this one under this node's id. If it names no store, it
- * refers to a founder's disk. A store that joined, or that has forgotten its promises, is meant only if the membership
- * names it:
- *   1. 1, 2 and 3 found a cluster. The memberships in the log name no store for 3 before it is first heard.
+/* Returns whether a membership refers to another disk than this one under this node's id. If it names no disk id, it
+ * refers to the disk of an initial member. A disk that joined, or that has forgotten its promises, is meant only if the
+ * membership names it:
+ *   1. 1, 2 and 3 found a cluster. The memberships in the log name no disk id for 3 before it is first heard.
  *   2. 3 is removed, gets an empty disk and joins again. While it catches up, its log ends with such a membership.
  *   3. If 3 believed that it was that voter, it could vote for 2, which was away and still has the same membership. 2
  *      would have a majority of 1, 2 and 3, although the voters have changed since. */
@@ -24,8 +24,8 @@ static bool self_foreign(const struct dgraft_core *core, const struct dgraft_mem
     return store != core->disk_id && (store != 0 || core->generation != 0 || core->joined);
 }
 
-/* Returns whether this store is not the one that the members know. A membership that removes this node does not name
- * its store; until it is committed, the previous one decides. */
+/* Returns whether this disk is not the one that the members know. A membership that removes this node does not name its
+ * disk id; until it is committed, the previous one decides. */
 bool dgraft_core_self_foreign(const struct dgraft_core *core)
 {
     const bool left_out = !dgraft_node_set_has(dgraft_membership_all(&core->membership), core->config.self);

@@ -6,8 +6,8 @@
  * arrived would be wrong: a heartbeat is sent at 0 and its answer arrives after 0.9 timeouts. The lease would last
  * until 1.9, but the receiver votes again at 1.0.
  *
- * The follower's promise outlives the leader's term: a late answer from a candidate may tell the follower of a newer one,
- * while the leader still reads.
+ * The follower's promise outlives the leader's term: a late answer from a candidate may tell the follower of a newer
+ * one, while the leader still reads.
  *
  * Two events break the promise. In a transfer, votes are granted at once, so there is no lease after a TIMEOUT_NOW. A
  * restarted node has forgotten its promise, so it refuses votes for one timeout after its start. */

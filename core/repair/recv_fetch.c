@@ -52,7 +52,7 @@ static enum dgraft_fetch_verdict verdict_of(const struct dgraft_core *core, cons
     return fetch->first <= core->compacted.index ? DGRAFT_FETCH_COMPACTED : DGRAFT_FETCH_DAMAGED;
 }
 
-/* `peer` is NULL if the sender is not a member here, or not the known store of one. */
+/* `peer` is NULL if the sender is not a member here, or not the known disk of one. */
 void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;

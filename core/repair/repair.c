@@ -4,7 +4,7 @@
  *
  * It requests the damaged entries from one peer after the other, leader or not: a node that holds the last of them, or
  * the entry after it (the anchor), holds the same entries before it (Log Matching [§3.5]). They replace the damaged
- * ones (MEND), and when no damage is left the store is opened again (REOPEN).
+ * ones (MEND), and when no damage is left the storage is opened again (REOPEN).
  *
  * Entries are not discarded just because no peer has them: they may have been acknowledged, and be on a disk that is
  * absent now. Only entries that a leader's log contradicts are truncated, in one write with the leader's entries that
@@ -26,7 +26,7 @@
  * Why a contradiction counts only in the term of its leader: its entries could otherwise replace entries that a later
  * leader, elected with this node's vote, relies on.
  *
- * Why the store is opened again before repaired entries are compared with a leader's:
+ * Why the storage is opened again before repaired entries are compared with a leader's:
  *   1. Node 1 lacks entries 4 to 6 of term 2, and receives 4. The leader of term 4 has others from 4 on.
  *   2. Its entry 5 contradicts the damage. If 1 accepted its entries from 5 on, it would keep the old 4 before them,
  *      acknowledge it and apply it. The core does not know the term of a repaired entry; the next START reports it. */
@@ -94,8 +94,8 @@ void dgraft_core_repair_start(struct dgraft_core *core, const struct dgraft_even
     }
 }
 
-/* Stops taking part until the store was opened again. `behind` is the WRITE that must be durable first; 0: the WRITE of
- * this step. */
+/* Stops taking part until the storage was opened again. `behind` is the WRITE that must be durable first; 0: the WRITE
+ * of this step. */
 static void reopen(struct dgraft_core *core, uint64_t behind)
 {
     core->repairing = true;
@@ -168,7 +168,7 @@ static dgraft_index fetch_from(const struct dgraft_core *core, dgraft_index part
     return unsure < first && dgraft_core_forgotten(core, unsure) ? unsure : first;
 }
 
-/* Checks whether an append proves that the leader's log differs from this one. If so, damaged entries before that point
+/* Checks whether an append shows that the leader's log differs from this one. If so, damaged entries before that point
  * may still equal the leader's, and may have been acknowledged here. All entries up to that point must therefore be
  * replaced in one write. They may not fit into an append, so the node fetches them. */
 static void look_for_conflict(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index intact)
@@ -356,7 +356,7 @@ static void repaired(struct dgraft_core *core)
 {
     core->repair_writing = false;
     if (core->reopen_due) {
-        return; /* the store is being opened again for another reason, which will report the remaining damage */
+        return; /* the storage is being opened again for another reason, which will report the remaining damage */
     }
     shrink(core);
     core->fetch_nth = core->fetch_nth < core->damage_count ? core->fetch_nth : 0;

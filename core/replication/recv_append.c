@@ -1,5 +1,5 @@
-/* Handles APPEND, at a follower [§3.5]. The log is truncated only at a proven conflict of terms, and never at or below
- * the commit index. Entries there are the same in every leader's log (Leader Completeness [§3.6.3]). If an append
+/* Handles APPEND, at a follower [§3.5]. The log is truncated only at a verified conflict of terms, and never at or
+ * below the commit index. Entries there are the same in every leader's log (Leader Completeness [§3.6.3]). If an append
  * contradicts one of them, something is badly wrong, and this node halts. */
 #include "parts.h"
 

@@ -46,7 +46,7 @@ void dgraft_core_recv_ack(struct step *step, struct peer *peer, const struct dgr
     if (match > peer->match) {
         peer->match = match;
         peer->match_round = core->round;
-        peer->blocked = false; /* only if match grew: a follower without room refuses and acknowledges every append */
+        peer->blocked = false; /* only if match grew: a follower without space refuses and acknowledges every append */
         peer->progress_at_ns = core->now_ns;
         step->consider_commit = match > core->commit; /* an acknowledgement of committed entries commits nothing new */
     }

@@ -70,9 +70,9 @@ static void empties_emit(struct step *step, dgraft_node_set wanted, const struct
     }
 }
 
-/* Returns the position for a heartbeat to this peer. While entries are on their way, it is `match`, which the peer
- * cannot refuse: the heartbeat may overtake the entries. If there was no progress for a heartbeat interval, it is the
- * last position sent. If the last entries were lost, the peer then refuses it, and they are sent again; if an
+/* Returns the position for a heartbeat to this peer. While entries are in flight, it is `match`, which the peer cannot
+ * refuse: the heartbeat may overtake the entries. If there was no progress for a heartbeat interval, it is the last
+ * position sent. If the last entries were lost, the peer then refuses it, and they are sent again; if an
  * acknowledgement was lost, the peer repeats it. */
 static struct dgraft_position heartbeat_prev(struct step *step, struct peer *peer)
 {

@@ -3,7 +3,7 @@
  * Some entries before the snapshot stay in the log. A follower that is only a little behind then needs no snapshot, and
  * one that has just received a snapshot does not need the next one. A leader keeps more for slow followers, up to a
  * limit, but only if they have answered within the last election timeout. The host says which part of the log takes too
- * much room. When the disk is full, no entry before the snapshot is kept. */
+ * much space. When the disk is full, no entry before the snapshot is kept. */
 #include "parts.h"
 
 enum dgraft_status dgraft_core_snapshot_made(struct step *step)

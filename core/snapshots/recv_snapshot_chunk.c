@@ -150,7 +150,7 @@ enum dgraft_status dgraft_core_snapshot_stored(struct step *step)
     }
     core->received = stored->offset;
     if (core->chunk_writes == 0) {
-        core->received_next = stored->offset; /* less than expected if the host could not store a part */
+        core->received_next = stored->offset; /* less than expected if the host could not write a part */
     }
     return DGRAFT_OK;
 }

@@ -2,12 +2,12 @@
  * log is long enough to lead, the cluster has no leader, and only the snapshots of the others have what it lacks.
  *
  * A snapshot holds committed entries only, and they are valid no matter which node sends them, so no leader and no vote
- * is needed. The giver keeps no state about the taker: it adds the first part of its snapshot to a FETCH that it cannot
- * answer with entries, and answers each SNAPSHOT_ACK of round 0 with the next part. A part that is lost comes again
- * with the next FETCH.
+ * is needed. The donor keeps no state about the receiver: it adds the first part of its snapshot to a FETCH that it
+ * cannot answer with entries, and answers each SNAPSHOT_ACK of round 0 with the next part. A part that is lost comes
+ * again with the next FETCH.
  *
- * The taker accepts one giver at a time, because two snapshots would replace each other's parts. It accepts one only
- * while there is no leader, because a leader sends what is needed by itself. It also adopts the giver's term:
+ * The receiver accepts one donor at a time, because two snapshots would replace each other's parts. It accepts one only
+ * while there is no leader, because a leader sends what is needed by itself. It also adopts the donor's term:
  *   1. 1 and 2 hold an entry 5 of term 2, whose leader 2 is. 3, 4 and 5 commit another in term 3. Entry 4 gets damaged
  *      on 1.
  *   2. 3 gives 1 its snapshot, in which 5 is the committed one.
@@ -16,8 +16,8 @@
  * Other cases:
  *   - The snapshot ends before the damage, or is older than the one here: it repairs nothing, and is ignored.
  *   - It ends within the damage: the rest is fetched as before, and the log after it stays.
- *   - The giver makes a newer one meanwhile: it begins again with that one, which replaces the older one.
- *   - A leader is elected after all: its snapshot replaces the given one, unless it is the same.
+ *   - The donor makes a newer one meanwhile: it begins again with that one, which replaces the older one.
+ *   - A leader is elected after all: its snapshot replaces the donor's, unless it is the same.
  *   - A part arrives twice: only a repeated first part is answered. If every repeated part were, each answer would be
  *     repeated, too, at the network's speed.
  *   - Its members are older or newer than the log's: those in force at its last entry count, and newer entries after

@@ -32,7 +32,7 @@ struct dgraft_inspect_pass {
     struct dgraft_scan scan;
     struct dgraft_plan plan;
     bool single;
-    uint64_t required; /* batches up to this number are proven to have been synced */
+    uint64_t required; /* batches up to this number are known to have been synced */
     uint64_t number;   /* number of the newest batch in force */
     uint32_t chain;
     bool broken;   /* something earlier is damaged, so that the next batch cannot be compared with its predecessor */
@@ -49,7 +49,7 @@ struct dgraft_inspect_pass {
 
 /* Remedies for findings, besides DGRAFT_REMEDY_DAMAGE. */
 #define DGRAFT_REMEDY_NOTHING  "nothing"
-#define DGRAFT_REMEDY_REPAIRED "nothing: the next start mends it"
+#define DGRAFT_REMEDY_REPAIRED "nothing: the next start repairs it"
 #define DGRAFT_REMEDY_KEPT     "check the disk and start the node: it writes again what can still be read"
 #define DGRAFT_REMEDY_WATCH    "nothing for the log; check the disk when there are more of these"
 

@@ -280,12 +280,12 @@ static void tell_damaged(struct dgraft_inspect_pass *pass, const char *path, con
 {
     enum dgraft_severity severity = DGRAFT_SEVERITY_DAMAGE;
     const char *remedy =
-        pass->single ? "inspect the directory: a younger batch may have mended it since" : DGRAFT_REMEDY_DAMAGE;
+        pass->single ? "inspect the directory: a younger batch may have repaired it since" : DGRAFT_REMEDY_DAMAGE;
     char became[128] = "";
-    uint64_t mended[2];
+    uint64_t repaired[2];
     if (!pass->single) {
         dgraft_start_ask(&pass->start, &pass->disk, pass->summary->running);
-        switch (dgraft_start_fate(&pass->start, &pass->disk, held->first, held->last, mended)) {
+        switch (dgraft_start_fate(&pass->start, &pass->disk, held->first, held->last, repaired)) {
         case DGRAFT_FATE_REFUSED:
             break;
         case DGRAFT_FATE_FORGOTTEN:
@@ -300,9 +300,9 @@ static void tell_damaged(struct dgraft_inspect_pass *pass, const char *path, con
         case DGRAFT_FATE_REPAIRED:
             severity = DGRAFT_SEVERITY_NOTE;
             (void)snprintf(became, sizeof became,
-                           mended[0] == mended[1] ? "; mended since by batch %" PRIu64
-                                                  : "; mended since by batches %" PRIu64 " to %" PRIu64,
-                           mended[0], mended[1]);
+                           repaired[0] == repaired[1] ? "; repaired since by batch %" PRIu64
+                                                      : "; repaired since by batches %" PRIu64 " to %" PRIu64,
+                           repaired[0], repaired[1]);
             break;
         case DGRAFT_FATE_GONE:
             severity = DGRAFT_SEVERITY_NOTE;

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-/* A node has a new identity ready for a store that forgot its promises. Here any number will do. */
+/* A node has a new disk id ready in case it forgot its promises. Here any number will do. */
 enum { RUNS_MAX = 256, TRIES_MAX = 4, ANY_SUCCESSOR = 1 };
 
 void dgraft_start_free(struct dgraft_inspect_start *start)
@@ -104,7 +104,7 @@ static bool touches(const struct dgraft_holes *holes, dgraft_index first, dgraft
 
 /* Notes the number of the first batch in an extent, if it repairs older entries. */
 static void note_repair(const struct dgraft_inspect_start *start, struct dgraft_disk *disk,
-                        const struct dgraft_extent *extent, uint64_t mended[2])
+                        const struct dgraft_extent *extent, uint64_t repaired[2])
 {
     const struct dgraft_place place = {start->recovery.identity.store, extent->sequence, extent->offset};
     uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES];
@@ -115,17 +115,17 @@ static void note_repair(const struct dgraft_inspect_start *start, struct dgraft_
     const int64_t got = file < 0 ? file : dgraft_disk_read(disk, file, bytes, sizeof bytes, extent->offset);
     dgraft_disk_close(disk, file);
     if (got == (int64_t)sizeof bytes && dgraft_batch_decode(bytes, &place, &batch) == DGRAFT_ACCEPT && batch.mends) {
-        mended[0] = mended[0] == 0 || batch.number < mended[0] ? batch.number : mended[0];
-        mended[1] = batch.number > mended[1] ? batch.number : mended[1];
+        repaired[0] = repaired[0] == 0 || batch.number < repaired[0] ? batch.number : repaired[0];
+        repaired[1] = batch.number > repaired[1] ? batch.number : repaired[1];
     }
 }
 
 enum dgraft_inspect_fate dgraft_start_fate(const struct dgraft_inspect_start *start, struct dgraft_disk *disk,
-                                           dgraft_index first, dgraft_index last, uint64_t mended[2])
+                                           dgraft_index first, dgraft_index last, uint64_t repaired[2])
 {
     const struct dgraft_log_index *log = &start->recovery.log;
-    mended[0] = 0;
-    mended[1] = 0;
+    repaired[0] = 0;
+    repaired[1] = 0;
     if (start->status != DGRAFT_OK) {
         return DGRAFT_FATE_REFUSED;
     }
@@ -140,8 +140,8 @@ enum dgraft_inspect_fate dgraft_start_fate(const struct dgraft_inspect_start *st
     }
     for (size_t i = 0; i < log->extent_count; i++) {
         if (log->extents[i].last >= first && log->extents[i].first <= last) {
-            note_repair(start, disk, &log->extents[i], mended);
+            note_repair(start, disk, &log->extents[i], repaired);
         }
     }
-    return mended[0] != 0 ? DGRAFT_FATE_REPAIRED : DGRAFT_FATE_GONE;
+    return repaired[0] != 0 ? DGRAFT_FATE_REPAIRED : DGRAFT_FATE_GONE;
 }

@@ -26,7 +26,7 @@ enum dgraft_inspect_fate {
     DGRAFT_FATE_REPAIRED = 4, /* newer batches hold them */
     DGRAFT_FATE_GONE = 5,     /* none is in force any more: overwritten, truncated, or held by the snapshot */
     DGRAFT_FATE_FORGOTTEN =
-        6 /* unknown, even whether there were any: the log ends before them, and the store has forgotten its promises */
+        6 /* unknown, even whether there were any: the log ends before them, and the node has forgotten its promises */
 };
 
 /* Runs recovery, unless it has run already. `running`: a node is writing at the same time, so a refusal may be
@@ -41,9 +41,9 @@ static inline bool dgraft_start_unread(const struct dgraft_inspect_start *start)
            start->status == DGRAFT_STATUS_READ_ONLY;
 }
 
-/* Returns what became of the entries first to last, which a damaged batch held or may have held. If they are MENDED,
- * `mended` gets the numbers of the batches that hold them. dgraft_start_ask must have been called. */
+/* Returns what became of the entries first to last, which a damaged batch held or may have held. If they are REPAIRED,
+ * `repaired` gets the numbers of the batches that hold them. dgraft_start_ask must have been called. */
 enum dgraft_inspect_fate dgraft_start_fate(const struct dgraft_inspect_start *start, struct dgraft_disk *disk,
-                                           dgraft_index first, dgraft_index last, uint64_t mended[2]);
+                                           dgraft_index first, dgraft_index last, uint64_t repaired[2]);
 
 #endif

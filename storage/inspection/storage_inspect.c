@@ -26,8 +26,8 @@ static void show_slots(struct dgraft_inspect_pass *pass, const char *path,
     }
 }
 
-/* Reports that term and vote are lost. For a directory, recovery decides whether the store has forgotten its promises
- * or a start refuses it. */
+/* Reports that term and vote are lost. For a directory, recovery decides whether the node has forgotten its promises or
+ * a start refuses it. */
 static void tell_state(struct dgraft_inspect_pass *pass, const char *path, const char *text)
 {
     if (pass->single) {
@@ -122,7 +122,7 @@ struct names {
     bool lock;
 };
 
-/* Returns whether a node keeps this file beside its store: new addresses of members, or a mark. */
+/* Returns whether a node keeps this file beside its log: new addresses of members, or a mark. */
 static bool is_nodes_own(const char *name)
 {
     return strcmp(name, "moved") == 0 || strcmp(name, "moved.new") == 0 || strcmp(name, "program.mark") == 0 ||

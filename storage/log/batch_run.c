@@ -90,7 +90,7 @@ bool dgraft_scan_run(const struct dgraft_scan *scan, const struct dgraft_plan *b
     if (scan->records != DGRAFT_RECORDS_COVERED || first->length > (end - first->offset) / 8) {
         return false;
     }
-    /* A batch joins the run when the one after it has proven ordinary, too. */
+    /* A batch joins the run when the one after it has turned out to be ordinary, too. */
     for (const uint8_t *waiting = NULL; waiting == NULL || (begin + out->bytes < end && next.number <= limit);) {
         const uint8_t *header = read_ordinary(scan, first, &next);
         if (header == NULL) {

@@ -25,8 +25,8 @@ static inline bool dgraft_direct_active(const struct dgraft_direct *direct)
 }
 
 /* Puts a file into direct mode, with a buffer of `bytes`, or of DGRAFT_DIRECT_BYTES_MAX if that is less. If `direct`
- * is active, its previous file must be closed, and its buffer is reused. Stays inactive if the file system does not support
- * direct I/O, or if there is no memory. */
+ * is active, its previous file must be closed, and its buffer is reused. Stays inactive if the file system does not
+ * support direct I/O, or if there is no memory. */
 void dgraft_direct_begin(struct dgraft_direct *direct, struct dgraft_disk *disk, int file, uint64_t bytes);
 
 /* Returns the file to the page cache, and frees the buffer. Does nothing if it is inactive. */

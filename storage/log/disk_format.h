@@ -43,7 +43,7 @@ static inline uint64_t dgraft_block_end(uint64_t offset)
 }
 
 /* The place of a batch. It is part of the batch's checksum, so that bytes which were written elsewhere, for another
- * store, or which belong to a client's payload are not taken for a batch. */
+ * disk id, or which belong to a client's payload are not taken for a batch. */
 struct dgraft_place {
     uint64_t store;
     uint64_t sequence;
@@ -86,7 +86,7 @@ void dgraft_snapshot_decode(const uint8_t *bytes, size_t size, struct dgraft_sna
 
 bool dgraft_identity_equal(const struct dgraft_identity *a, const struct dgraft_identity *b);
 
-/* Room for a segment's name with its terminating zero: "log-" and 16 decimal digits. */
+/* Space for a segment's name with its terminating zero: "log-" and 16 decimal digits. */
 #define DGRAFT_SEGMENT_NAME_BYTES 24u
 #define DGRAFT_SEQUENCE_MAX       UINT64_C(9999999999999999)
 
@@ -95,7 +95,7 @@ void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES]
 /* Returns the sequence in a segment's name; 0 if it is not one. */
 uint64_t dgraft_segment_sequence(const char *name);
 
-/* Room for a snapshot's name with its terminating zero: "snapshot-", index and term in at least 16 decimal digits
+/* Space for a snapshot's name with its terminating zero: "snapshot-", index and term in at least 16 decimal digits
  * each. */
 #define DGRAFT_SNAPSHOT_NAME_BYTES 56u
 

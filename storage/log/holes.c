@@ -54,7 +54,7 @@ void dgraft_holes_add(struct dgraft_holes *holes, dgraft_index first, dgraft_ind
     }
     if (holes->count == DGRAFT_DAMAGE_MAX) {
         join_nearest(holes);
-        dgraft_holes_add(holes, first, last); /* there is room now, and the range may be inside the joined hole */
+        dgraft_holes_add(holes, first, last); /* there is space now, and the range may be inside the joined hole */
         return;
     }
     memmove(&holes->items[at + 1], &holes->items[at], (holes->count - at) * sizeof holes->items[0]);

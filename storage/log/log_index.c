@@ -85,7 +85,7 @@ uint64_t dgraft_log_index_bytes_after(const struct dgraft_log_index *log, dgraft
     return log->bytes - end + (uint64_t)((double)(end - extent->bytes_before) / (double)entries * (double)left);
 }
 
-/* Returns the array with room for `wanted` items of `item` bytes. Returns NULL if there is no memory; the old array is
+/* Returns the array with space for `wanted` items of `item` bytes. Returns NULL if there is no memory; the old array is
  * then unchanged. */
 static void *grown(void *array, size_t *capacity, size_t wanted, size_t item)
 {

@@ -95,7 +95,7 @@ static int rename_old_spares(struct dgraft_pool *pool)
         spare_name(pool->numbers[i], old);
         pool->numbers[i] = pool->next_number++;
         spare_name(pool->numbers[i], name);
-        if (dgraft_disk_rename(pool->disk, old, name) != 0) { /* a full disk may have no room for the name */
+        if (dgraft_disk_rename(pool->disk, old, name) != 0) { /* a full disk may have no space for the name */
             (void)dgraft_disk_unlink(pool->disk, old);
             pool->numbers[i] = pool->numbers[--pool->count];
         }
@@ -245,7 +245,7 @@ static bool recycle_segment(struct dgraft_pool *pool, const char *name)
     return true;
 }
 
-/* Adds the segment that was taken back to the pool. If a program still reads the file, it must not see it change; no
+/* Adds the segment that was recycled to the pool. If a program still reads the file, it must not see it change; no
  * other can open it, because its old name is gone. Returns 0 or a negative errno. */
 static int recycle(struct dgraft_pool *pool)
 {
@@ -284,7 +284,7 @@ int dgraft_pool_probe(struct dgraft_pool *pool)
         result = dgraft_disk_sync(disk, file);
     }
     dgraft_disk_close(disk, file);
-    if (file >= 0 || file == -EEXIST) { /* one that was being filled is left, and takes room */
+    if (file >= 0 || file == -EEXIST) { /* one that was being filled is left, and takes space */
         (void)dgraft_disk_unlink(disk, draft_name);
     }
     return result < 0 ? result : 0;

@@ -1,8 +1,8 @@
 /* The pool: segments that are prepared ahead of their use, as files `spare.<number>` that are complete and synced.
  *
  * A segment is filled with zeros under the name `spare.new`, in slices, and renamed when it is durable. Or it is one
- * that the log no longer needs, with its old batches. The name proves that the file is complete, so nobody needs to
- * read it. To use a segment, the log renames it. The pool is not part of the log, whatever its files contain.
+ * that the log no longer needs, with its old batches. The name shows that the file is complete, so nobody needs to read
+ * it. To use a segment, the log renames it. The pool is not part of the log, whatever its files contain.
  *
  * Version 0.1.0 requires zeros in a file `spare-<number>`, and in a segment without a header. It takes anything else
  * for a segment that lost its header. So that a node can go back to it, also after a crash, the pool does not use that
@@ -58,16 +58,16 @@ bool dgraft_pool_lacks(const struct dgraft_pool *pool);
 /* Returns how many segments are ready. */
 size_t dgraft_pool_count(const struct dgraft_pool *pool);
 
-/* Checks whether the disk has room for a segment, by writing and removing a file of that size. Removes all prepared
- * segments first, because the log may need their room for a batch that is larger than a segment. No thread may fill the
- * pool meanwhile or afterwards. Returns 0 or a negative errno. */
+/* Checks whether the disk has space for a segment, by writing and removing a file of that size. Removes all prepared
+ * segments first, because the log may need their space for a batch that is larger than a segment. No thread may fill
+ * the pool meanwhile or afterwards. Returns 0 or a negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_probe(struct dgraft_pool *pool);
 
 /* Writes this placeholder to a prepared segment, and gives it the name of the placeholder's sequence, which is not
  * durable yet. Returns the file, open for writing; -ENOENT if none is ready, or another negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_take(struct dgraft_pool *pool, const struct dgraft_segment_header *placeholder);
 
-/* Takes back an unused segment of this name. After a failure it keeps the name. */
+/* Recycles an unused segment of this name. After a failure it keeps the name. */
 void dgraft_pool_return(struct dgraft_pool *pool, const char *name);
 
 /* Returns the number in a spare's name; 0 if it is not one; UINT64_MAX for one that is being filled. */

@@ -378,7 +378,7 @@ static int walk_records(struct dgraft_scan *scan, struct dgraft_batch *batch, st
     return 0;
 }
 
-/* Checks whether other bytes follow a header of zeros, or the last bytes of a file, in which no header has room. */
+/* Checks whether other bytes follow a header of zeros, or the last bytes of a file, in which no header fits. */
 static int look_behind(struct dgraft_scan *scan, uint64_t offset, struct dgraft_scanned *out)
 {
     uint64_t nonzero_end;

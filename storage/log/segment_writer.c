@@ -29,8 +29,8 @@ static bool is_shortage(int error)
     return error == -ENOSPC || error == -EDQUOT || error == -EMFILE || error == -ENFILE || error == -ENOMEM;
 }
 
-/* Notes a failed write. If it failed for lack of space, all earlier data is unchanged, and opening the store again can
- * continue with it. */
+/* Notes a failed write. If it failed for lack of space, all earlier data is unchanged, and opening the storage again
+ * can continue with it. */
 static bool fail(struct dgraft_writer *writer, const char *verb, const char *name, int error)
 {
     note_failure(writer, verb, name, error);
@@ -40,8 +40,8 @@ static bool fail(struct dgraft_writer *writer, const char *verb, const char *nam
     return false;
 }
 
-/* Notes a failed sync, which is final, whatever the reason: the pages may be lost although reads still return them. Only
- * if the directory could not be opened to sync it, there was no sync. */
+/* Notes a failed sync, which is final, whatever the reason: the pages may be lost although reads still return them.
+ * Only if the directory could not be opened to sync it, there was no sync. */
 static bool fail_sync(struct dgraft_writer *writer, const char *verb, const char *name, int error)
 {
     if (error == -EMFILE || error == -ENFILE) {
@@ -152,7 +152,7 @@ void dgraft_writer_spare(struct dgraft_writer *writer)
 }
 
 /* Extends the prepared segment for a large batch. After a failure it has its old size again, because a full disk needs
- * the room. Returns false and sets failure. */
+ * the space. Returns false and sets failure. */
 static bool extend_spare(struct dgraft_writer *writer, uint64_t bytes, const char *name)
 {
     int result = dgraft_disk_zero(writer->disk, writer->spare_file, writer->spare_bytes, bytes);
@@ -233,8 +233,9 @@ static void next_name(const struct dgraft_writer *writer, char name[DGRAFT_SEGME
     dgraft_segment_name(writer->spare_sequence > next ? writer->spare_sequence : next, name);
 }
 
-/* Chooses how a new segment is written. If it begins with a large batch, as under heavy load, it bypasses the page cache, unless entries are being read
- * from the log, as for a follower that lags: that one will need the new entries, too. */
+/* Chooses how a new segment is written. If it begins with a large batch, as under heavy load, it bypasses the page
+ * cache, unless entries are being read from the log, as for a follower that lags: that one will need the new entries,
+ * too. */
 static void choose_access(struct dgraft_writer *writer, const struct dgraft_batch *batch)
 {
     const bool was_read = atomic_exchange(&writer->log_was_read, false);

@@ -1,5 +1,5 @@
-/* The part of a store that performs writes: saves of term and vote, batches in segments, and new segments. It does not
- * touch anything that the owner's thread reads. One thread may prepare a segment while another writes. */
+/* The part of the storage that performs writes: saves of term and vote, batches in segments, and new segments. It does
+ * not touch anything that the owner's thread reads. One thread may prepare a segment while another writes. */
 #ifndef DGRAFT_SEGMENT_WRITER_H
 #define DGRAFT_SEGMENT_WRITER_H
 
@@ -43,7 +43,7 @@ struct dgraft_writer {
     _Atomic uint64_t spares_late;
     struct dgraft_failure failure;
     atomic_bool failed;
-    atomic_bool ran_full;    /* failed for lack of space: opening the store again may help once there is some */
+    atomic_bool ran_full;    /* failed for lack of space: opening the storage again may help once there is some */
     atomic_bool space_freed; /* the last check found enough space */
 };
 
@@ -51,7 +51,8 @@ struct dgraft_writer {
 DGRAFT_MUST_USE bool dgraft_writer_save(struct dgraft_writer *writer, const struct dgraft_state_slot *slot);
 
 /* Writes a batch and syncs it. The first and the last piece are reserved, and the records are between them; the call
- * changes the array. Sets the batch's length, number, previous, checksums and offset. Returns false and sets failure. */
+ * changes the array. Sets the batch's length, number, previous, checksums and offset. Returns false and sets
+ * failure. */
 DGRAFT_MUST_USE bool dgraft_writer_append(struct dgraft_writer *writer, struct dgraft_batch *batch,
                                           struct iovec *pieces, size_t piece_count);
 

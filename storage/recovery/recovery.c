@@ -254,7 +254,7 @@ static enum dgraft_status refuse(struct dgraft_pass *pass, const struct dgraft_j
 }
 
 /* Ends the log before a newest segment that is missing or cannot be read, or not to its end. That is possible only if a
- * new identity is available for the store. Returns false if not: the directory is then refused. */
+ * new disk id is available. Returns false if not: the directory is then refused. */
 static bool lose_end(struct dgraft_pass *pass, const struct dgraft_segment *segment)
 {
     const bool gone = segment->use == DGRAFT_USE_SPARE;
@@ -347,7 +347,7 @@ static enum dgraft_status find_top(struct dgraft_pass *pass, size_t *top)
                                "no segment holds a batch, but every log begins with one");
 }
 
-/* Adds the batch that was read last to the index, because a later one proves it durable. */
+/* Adds the batch that was read last to the index, because a later one shows that it is durable. */
 static enum dgraft_status index_last_batch(struct dgraft_pass *pass)
 {
     struct dgraft_recovery *out = pass->out;

@@ -38,7 +38,7 @@ struct dgraft_recovery {
     bool state_whole;
     struct dgraft_state_choice choice;
     uint64_t successor; /* as passed to dgraft_recover */
-    bool forgot;        /* the store forgot its promises, and `slot` begins anew with the new identity */
+    bool forgot;        /* the node forgot its promises, and `slot` begins anew with the new disk id */
 
     struct dgraft_snapshot_header snapshot;  /* the newest intact snapshot; refusal EMPTY if there is none */
     struct dgraft_position damaged_snapshot; /* the newest damaged one, if it is newer than that; {0,0}: none */
@@ -46,7 +46,7 @@ struct dgraft_recovery {
     struct dgraft_segment *segments; /* ascending */
     size_t segment_count;
 
-    /* The log. If its last batch contains anything that is not proven durable, it is not included here. */
+    /* The log. If its last batch contains anything that is not known to be durable, it is not included here. */
     struct dgraft_log_index log;
     bool maybe_unsynced; /* `last` must be written again */
     struct dgraft_plan last;

@@ -10,8 +10,8 @@
  *     lost       S begins after f              the same: the entries before are removed, and a snapshot has them
  *     lost       a snapshot holds f, and none  the log begins again after f: what it had before was replaced
  *                of the next two
- *     lost       f > s and t = u               entries s + 1 to f are lost: one leader made (s, u) and (f, t), and in one
- *                                              leader's log no earlier entry is ever replaced
+ *     lost       f > s and t = u               entries s + 1 to f are lost: one leader made (s, u) and (f, t), and in
+ *                                              one leader's log no earlier entry is ever replaced
  *     lost       otherwise                     the log may have been truncated down to the commit index: all entries
  *                                              after that, up to f, are lost
  *

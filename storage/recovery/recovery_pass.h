@@ -25,7 +25,7 @@ struct dgraft_pass {
     bool has_last;   /* `last` holds a batch that is not in the index yet */
     uint64_t number; /* number of the newest batch in force */
     uint32_t chain;
-    uint64_t required; /* batches up to this number are proven to have been synced */
+    uint64_t required; /* batches up to this number are known to have been synced */
     bool end_lost;     /* the newest segment cannot be read, or not to its end: its contents are unknown */
 };
 
@@ -56,14 +56,14 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_gap_close(struct dgraft_pass *pass, co
  * it mentions are known. Returns as dgraft_gap_close. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_gap_end(struct dgraft_pass *pass);
 
-/* Ends a gap if nothing says what the log was: the log ends with the entries read so far, and the store has forgotten
+/* Ends a gap if nothing says what the log was: the log ends with the entries read so far, and the node has forgotten
  * its promises. Returns false, and changes nothing, if too little was read for that. */
 bool dgraft_gap_forget(struct dgraft_pass *pass);
 
 /* recovery_state.c: sets out->identity and out->slot. Returns OK, NOT_FOUND, DAMAGED, TOO_NEW, IO, READ_ONLY. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_pass_state(struct dgraft_pass *pass);
 
-/* Gives the store its new identity. */
+/* Assigns the new disk id. */
 void dgraft_pass_forget(struct dgraft_pass *pass);
 
 /* Begins a log whose first segments were removed, at the first batch that is left. The entries between the newest

@@ -75,7 +75,7 @@ static uint64_t newest_save(const struct dgraft_state_slot slots[DGRAFT_STATE_SL
 }
 
 /* Handles the loss of term and vote, which `why` describes. If the log says which node the directory belongs to, the
- * store continues with a new identity. Its saves get a higher version than any in `slots`. */
+ * node continues with a new disk id. Its saves get a higher version than any in `slots`. */
 static enum dgraft_status forget_state(struct dgraft_pass *pass,
                                        const struct dgraft_state_slot slots[DGRAFT_STATE_SLOTS],
                                        enum dgraft_status status)

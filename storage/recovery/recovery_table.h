@@ -17,7 +17,7 @@ enum dgraft_batch_look {
 struct dgraft_batch_facts {
     enum dgraft_batch_look look;
     bool fenced;   /* a later segment says that the log continues without a batch of this number */
-    bool required; /* a later segment's header proves that a batch of this number was synced */
+    bool required; /* a later segment's header shows that a batch of this number was synced */
     bool later;    /* the valid header of a later batch follows in this segment */
 };
 
@@ -51,7 +51,7 @@ enum dgraft_gap_verdict {
     DGRAFT_GAP_COMMITTED = 5, /* everything after the known commit index, up to F, is lost */
     DGRAFT_GAP_REFUSE = 6,    /* the facts contradict each other */
     DGRAFT_GAP_BEGIN = 8,     /* the log begins again after F: what it had before was replaced */
-    DGRAFT_GAP_UNKNOWN = 7    /* the log's last position is lost: the store has forgotten its promises */
+    DGRAFT_GAP_UNKNOWN = 7    /* the log's last position is lost: the node has forgotten its promises */
 };
 
 enum dgraft_gap_verdict dgraft_decide_gap(const struct dgraft_gap_facts *facts);
@@ -97,10 +97,10 @@ struct dgraft_state_choice {
     uint64_t version; /* the lowest version for the next save */
     dgraft_term term;
     dgraft_node_id vote;
-    bool lost; /* the log proves that a newer save was durable: the node must not vote again in that term */
+    bool lost; /* the log shows that a newer save was durable: the node must not vote again in that term */
 };
 
-/* Compares the slot in force with what the log proves: `saves` and `term` are the newest that a batch contains,
+/* Compares the slot in force with what the log shows: `saves` and `term` are the newest that a batch contains,
  * last_term is the term of its last entry. If only the log knows a term, the node adopts it with a vote for itself,
  * which prevents any other vote in that term. */
 void dgraft_decide_term(const struct dgraft_state_slot *slot, uint64_t saves, dgraft_term term, dgraft_term last_term,

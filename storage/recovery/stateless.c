@@ -44,8 +44,8 @@ static int see_name(void *context, const char *name)
     return 0;
 }
 
-/* Founders that are formatted again can form an empty cluster. */
-#define FIRST_MEMBERS_ONCE "but never format a member that has run before as a founder again"
+/* Initial members that are formatted again can form an empty cluster. */
+#define INITIAL_MEMBERS_ONCE "but never format a member that has run before as an initial member again"
 
 enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_disk *disk)
 {
@@ -54,7 +54,8 @@ enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_di
     if (error < 0) {
         const enum dgraft_status status = dgraft_why_errno(why, disk, "open", "", error);
         if (error == -ENOENT) {
-            dgraft_why_remedy(why, "; ", "check the path; `raftctl format` makes a new directory, " FIRST_MEMBERS_ONCE);
+            dgraft_why_remedy(why, "; ",
+                              "check the path; `raftctl format` makes a new directory, " INITIAL_MEMBERS_ONCE);
         }
         return status;
     }
@@ -76,7 +77,7 @@ enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_di
     if (!seen.ours) {
         return dgraft_why_set(
             why, DGRAFT_STATUS_NOT_FOUND,
-            "%.200s is empty: check the path, or prepare it for a node with `raftctl format`, " FIRST_MEMBERS_ONCE,
+            "%.200s is empty: check the path, or prepare it for a node with `raftctl format`, " INITIAL_MEMBERS_ONCE,
             disk->directory);
     }
     return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,

@@ -518,7 +518,7 @@ enum dgraft_status dgraft_recover_snapshot(struct dgraft_disk *disk, const struc
 }
 
 /* Continues with a partly received snapshot that a crash left. Each write was synced before the next began, and none
- * was larger than the header says. So only the last chunk_bytes bytes are in doubt: they stay in the file, and are
+ * was larger than the header says. So only the last chunk_bytes bytes are suspect: they stay in the file, and are
  * overwritten. */
 static void take_part(struct dgraft_storage *storage)
 {

@@ -20,7 +20,7 @@ struct dgraft_delivery {
     dgraft_time_ns base_ns; /* round trip time without a queue; set by the owner. 0: unknown */
 };
 
-/* How much room a window leaves beyond the rate that was measured. */
+/* How much headroom a window leaves beyond the rate that was measured. */
 enum dgraft_delivery_gain { DGRAFT_DELIVERY_STEADY = 1, DGRAFT_DELIVERY_GROWING };
 
 /* Returns bounds with which `paths` paths that share a link of 1 Mbit/s delay other datagrams by about delay_ns at

@@ -31,7 +31,7 @@
 #define LOOK_MS   DGRAFT_NNG_LOOK_MS
 
 /* How many received messages may wait. Up to nng 1.5 further ones wait in the connections (see bus_close). From 1.6 on
- * nng drops them, so there is room for everything that 16 peers may have in flight. */
+ * nng drops them, so there is space for everything that 16 peers may have in flight. */
 #define BUS_RECEIVE_WAITING  1
 #define BUS_RECEIVE_DROPPING (16 * (int)BUS_QUEUE_MESSAGES)
 
@@ -376,7 +376,7 @@ static enum dgraft_status bus_send(struct dgraft_transport *transport, const str
 
 static void bus_flush(struct dgraft_transport *transport)
 {
-    struct dgraft_bus *bus = bus_of(transport); /* messages are already on their way */
+    struct dgraft_bus *bus = bus_of(transport); /* messages are already in flight */
     names_take(bus);
     look_at_peers(bus);
 }

@@ -9,7 +9,7 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
     (void)options;
     *out = NULL;
     (void)snprintf(why, why_bytes,
-                   "this program was built without the carriers bus and survey: build it with DGRAFT_BUS=ON");
+                   "this program was built without the transports bus and survey: build it with DGRAFT_BUS=ON");
     return DGRAFT_STATUS_UNSUPPORTED;
 }
 

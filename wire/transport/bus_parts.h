@@ -9,8 +9,8 @@
 
 #define BUS_URL_BYTES DGRAFT_NNG_URL_BYTES
 
-/* Writes an address to listen at as a URL for nng, with tcp if no scheme is given. Names are resolved in the same way as
- * for udp, so that a name with an IPv4 and an IPv6 address means the same for listening and for dialing. */
+/* Writes an address to listen at as a URL for nng, with tcp if no scheme is given. Names are resolved in the same way
+ * as for udp, so that a name with an IPv4 and an IPv6 address means the same for listening and for dialing. */
 enum dgraft_status dgraft_bus_url(const char *text, enum dgraft_udp_port port, char url[BUS_URL_BYTES], char *why,
                                   size_t why_bytes);
 

@@ -24,7 +24,7 @@
 #define HANG_UP_PAUSE_NS 1000000
 
 /* In looks, as in dgraft_nng_peer_tend. Connecting takes a few round trips, and perhaps a packet is repeated. An answer
- * may take longer if a large message is on its way over a slow network, so the patience doubles each time. */
+ * may take longer if a large message is in flight over a slow network, so the patience doubles each time. */
 #define DIAL_LOOKS         5u
 #define PATIENCE_LOOKS_MAX 80u
 

@@ -48,8 +48,8 @@ struct dgraft_nng_peer {
     char url[DGRAFT_NNG_URL_BYTES];
 };
 
-/* Sets a peer's address, without dialing it. A connection to the previous address stays open until the peer is connected
- * at this one (see dgraft_nng_peer_tend). */
+/* Sets a peer's address, without dialing it. A connection to the previous address stays open until the peer is
+ * connected at this one (see dgraft_nng_peer_tend). */
 void dgraft_nng_peer_set(struct dgraft_nng_peer *peer, const char *url,
                          const struct dgraft_nng_connections *connections);
 void dgraft_nng_peer_clear(struct dgraft_nng_peer *peer);
@@ -61,8 +61,8 @@ void dgraft_nng_peer_hang_up(struct dgraft_nng_peer *peer);
 
 /* Looks after a connection. To be called about every DGRAFT_NNG_LOOK_MS; time is counted in these looks, because the
  * clock also goes on while this process is stopped. `unanswered`: for how many looks the peer has got messages and said
- * nothing. A peer that does not answer, or cannot be connected, is dialed again. TCP by itself repeats lost packets after
- * ever longer pauses: once the network was interrupted, it would take as long again until the peer is heard. */
+ * nothing. A peer that does not answer, or cannot be connected, is dialed again. TCP by itself repeats lost packets
+ * after ever longer pauses: once the network was interrupted, it would take as long again until the peer is heard. */
 #define DGRAFT_NNG_LOOK_MS 500u
 void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const struct dgraft_nng_tls *tls,
                           const struct dgraft_nng_connections *connections, uint32_t unanswered);

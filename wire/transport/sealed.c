@@ -1,4 +1,4 @@
-/* A transport that seals datagrams before it passes them to another transport (its carrier), and opens those that it
+/* A transport that seals datagrams before it passes them to another transport (the inner one), and opens those that it
  * receives from there. */
 #include "aes.h"
 #include "pieces.h"
@@ -41,7 +41,7 @@ struct sealed {
     struct end ends[2];
     struct seal_peers peers;
     bool fast_aes;  /* the processor has instructions for it */
-    uint8_t *arena; /* datagrams sealed since the last flush: the carrier reads them here */
+    uint8_t *arena; /* datagrams sealed since the last flush: the inner transport reads them here */
     size_t arena_bytes;
     size_t arena_used;
     struct dgraft_datagram waiting[WAITING_MAX]; /* opened datagrams for the second side; a ring */
@@ -126,8 +126,8 @@ static struct keyed *key_of(struct end *end, const uint8_t *bytes, size_t size)
     return claims[0] ? &keys[0] : claims[1] ? &keys[1] : NULL;
 }
 
-/* Seals each datagram separately. Datagrams of the same size stay equal in size and contiguous, as the carrier needs
- * them. */
+/* Seals each datagram separately. Datagrams of the same size stay equal in size and contiguous, as the inner transport
+ * needs them. */
 static enum dgraft_status sealed_send(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
 {
     struct end *end = end_of(transport);
@@ -136,7 +136,7 @@ static enum dgraft_status sealed_send(struct dgraft_transport *transport, const 
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     size_t left = dgraft_pieces_bytes(outgoing->pieces, outgoing->piece_count);
     const size_t unit = outgoing->segment_bytes != 0 ? outgoing->segment_bytes : left;
-    if (unit + DGRAFT_SEAL_BYTES > sealed->arena_bytes) { /* the carrier would refuse such a datagram */
+    if (unit + DGRAFT_SEAL_BYTES > sealed->arena_bytes) { /* the inner transport would refuse such a datagram */
         return DGRAFT_STATUS_TOO_LARGE;
     }
     const bool aes = sealed->fast_aes && key->cipher.aes != NULL &&
@@ -335,7 +335,7 @@ static enum dgraft_status end_take_keys(struct end *end, const struct dgraft_sea
     return status;
 }
 
-/* Lets the carrier mark its own datagrams with the peers' keys. */
+/* Lets the inner transport mark its own datagrams with the peers' keys. */
 static void lend_keys(struct sealed *sealed, enum dgraft_seal_side side)
 {
     const struct keyed *keys = sealed->ends[0].keys;

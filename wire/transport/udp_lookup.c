@@ -14,7 +14,7 @@ static bool split(const char *text, char host[HOST_BYTES_MAX + 1], const char **
     const char *begin = text;
     const char *end = colon;
     if (strncmp(text, "ipc://", 6) == 0) {
-        snprintf(why, why_bytes, "%.80s is not an address for udp: ipc is for the bus carrier", text);
+        snprintf(why, why_bytes, "%.80s is not an address for udp: ipc is for the bus transport", text);
         return false;
     }
     if (strstr(text, "://") != NULL) {

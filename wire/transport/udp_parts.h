@@ -37,7 +37,7 @@
 #define UDP_CONTROL_BYTES 64u
 #define UDP_SEGMENTS_MAX  64u /* the kernel's limit per message */
 
-/* Room for the option that tells the kernel the size of a message's segments. */
+/* Space for the option that tells the kernel the size of a message's segments. */
 struct dgraft_udp_width {
     _Alignas(struct cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(uint16_t))];
 };
@@ -60,7 +60,7 @@ struct dgraft_udp_outbox {
     uint8_t *arena; /* copies of bytes that were borrowed for a call */
     size_t arena_bytes;
     size_t arena_used;
-    bool was_full; /* the socket has refused a message for lack of room */
+    bool was_full; /* the socket has refused a message for lack of buffer space */
 };
 
 /* The memory for received messages. It exists until the transport is closed and all references are released. */

@@ -9,7 +9,7 @@
  *   - If a peer answers only small probes, its path loses larger ones, and it is sent datagrams of the size that always
  *     arrives.
  *   - If a peer answers none, it is away, which says nothing about its path. It is then sent only small probes: the
- *     address may have been named by a stranger, and its owner has not requested anything.
+ *     address may have been named by an untrusted host, and its owner has not requested anything.
  *
  * The small probes also show whether a peer answers at the address in use, if its name has several (udp_names.h). So
  * peers with names are sent them even if a size is configured.
@@ -291,8 +291,8 @@ static bool comes_from_peer(const struct dgraft_udp *udp, const struct dgraft_da
                                                  dgraft_address_equal(&udp->paths[id - 1].source, &probe->source));
 }
 
-/* Answers a probe, with a mark by the same key. Strangers get no answer. Nor does a probe for the group that arrived
- * directly: another node forwarded it, to make it seem that this node receives the group's datagrams. */
+/* Answers a probe, with a mark by the same key. Hosts that are not peers get no answer. Nor does a probe for the group
+ * that arrived directly: another node forwarded it, to make it seem that this node receives the group's datagrams. */
 static void answer(struct dgraft_udp *udp, const struct dgraft_datagram *asked, const struct dgraft_sealer *sealer,
                    bool to_group)
 {

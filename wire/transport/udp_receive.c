@@ -140,7 +140,7 @@ static void arrive(struct dgraft_udp *udp, struct intake *intake, unsigned at, s
     dgraft_buffer_release(buffer);
 }
 
-/* Receives into the pool. Returns how many messages arrived; *asked is how many there was room for. */
+/* Receives into the pool. Returns how many messages arrived; *asked is how many there was space for. */
 static unsigned fill_from_pool(struct dgraft_udp *udp, unsigned *asked)
 {
     struct intake intake;

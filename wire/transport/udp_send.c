@@ -216,8 +216,8 @@ static void sort_by_receiver(struct dgraft_udp_outbox *out)
     }
 }
 
-/* With a multicast group, a peer has two addresses, and sorting would change the order of its datagrams. If the socket's
- * buffer fills up, the last receiver would lose all of them. */
+/* With a multicast group, a peer has two addresses, and sorting would change the order of its datagrams. If the
+ * socket's buffer fills up, the last receiver would lose all of them. */
 static bool may_sort(const struct dgraft_udp *udp)
 {
     return udp->group.descriptor < 0 && !udp->out.was_full;

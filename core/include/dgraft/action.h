@@ -19,11 +19,11 @@ enum dgraft_action_kind {
     DGRAFT_ACTION_READ_READY = 6,      /* a read may be answered once `index` is applied */
     DGRAFT_ACTION_LOOKUP = 7,          /* the core no longer knows the term of an entry; answer with TERM */
     DGRAFT_ACTION_NOTICE = 8,          /* a change to report to listeners */
-    DGRAFT_ACTION_SNAPSHOT_STORE = 10, /* store this part of a leader's snapshot; answer with SNAPSHOT_STORED */
+    DGRAFT_ACTION_SNAPSHOT_STORE = 10, /* write this part of a leader's snapshot; answer with SNAPSHOT_STORED */
     DGRAFT_ACTION_INSTALL = 11,        /* a snapshot replaces the log; answer with DURABLE */
     DGRAFT_ACTION_COMPACT = 12,        /* entries at the log's beginning are no longer needed */
     DGRAFT_ACTION_MEND = 13,           /* received entries replace damaged ones; answer with DURABLE */
-    DGRAFT_ACTION_REOPEN = 14          /* close the store, open it again, and start a new core */
+    DGRAFT_ACTION_REOPEN = 14          /* close the storage, open it again, and start a new core */
 };
 
 /* One write stream (rule C5). The host performs writes in the order of seq. */
@@ -52,11 +52,11 @@ struct dgraft_action_send {
     dgraft_node_set receivers;
     struct dgraft_position last; /* the newest entry that may be sent. APPEND without entries: equals prev.
                                     FETCH_ANSWER: the term is 0; without entries, the index is 0, too */
-    uint64_t max_bytes;          /* APPEND: room left in the window of the slowest receiver */
+    uint64_t max_bytes;          /* APPEND: space left in the window of the slowest receiver */
     struct dgraft_message message;
 };
 
-/* Store the bytes of the SNAPSHOT_CHUNK being stepped. Offset 0 begins a snapshot and discards any other unfinished
+/* Write the bytes of the SNAPSHOT_CHUNK being stepped. Offset 0 begins a snapshot and discards any other unfinished
  * one. When all bytes are stored, the host checks the digest of the whole, makes the snapshot durable and reports
  * SNAPSHOT_RECEIVED; if that fails, it reports SNAPSHOT_STORED with offset 0. */
 struct dgraft_action_snapshot_store {
@@ -85,9 +85,9 @@ struct dgraft_action_mend {
     uint32_t count;
 };
 
-/* REOPEN has no fields. Once every WRITE is durable, the host closes the store and opens it again, makes a new core in
- * the same memory (dgraft_core_init), and steps START with what the store found. The state machine keeps what it has
- * applied, and START says how far that is. Until then the host may step other events, but the core only votes. */
+/* REOPEN has no fields. Once every WRITE is durable, the host closes the storage and opens it again, makes a new core
+ * in the same memory (dgraft_core_init), and steps START with what the storage found. The state machine keeps what it
+ * has applied, and START says how far that is. Until then the host may step other events, but the core only votes. */
 
 struct dgraft_action_apply {
     dgraft_index first;
@@ -157,7 +157,8 @@ enum dgraft_notice_kind {
     DGRAFT_NOTICE_PEER_LAG = 6,      /* leader only: how many entries `peer` lacks; reported when this passes
                                         lag_notice_entries, and when it falls below half of that */
     DGRAFT_NOTICE_DISK = 7,          /* 1: the disk is short of space, or a write takes too long; 0: neither */
-    DGRAFT_NOTICE_FOREIGN_STORE = 8, /* before: the known store of `peer`; after: another store that uses its id */
+    DGRAFT_NOTICE_FOREIGN_STORE = 8, /* before: the known disk id of `peer`; after: that of another disk that uses its
+                                      * node id */
     DGRAFT_NOTICE_CONTRADICTED = 9,  /* the leader `peer` has `there` where `here` is committed: the core has halted */
     DGRAFT_NOTICE_WENT_BACK = 10     /* leader only: `peer` acknowledged `before`, but ends at `after`: its disk is an
                                         older copy. It becomes a learner, and a voter again once it has caught up */

@@ -125,12 +125,12 @@ struct dgraft_peer_status {
     bool snapshot;              /* it needs a snapshot: the entries it lacks are compacted */
     uint64_t snapshot_offset;   /* bytes of the snapshot that are stored there */
     dgraft_time_ns heard_at_ns; /* time of its last message; 0: never */
-    uint64_t store;             /* its store, as the membership records it or as it was first heard in this leadership;
+    uint64_t store;          /* its disk id, as the membership records it or as it was first heard in this leadership;
                                    0: unknown */
-    uint64_t foreign_store;     /* another store that uses this id; its votes and acknowledgements do not count; 0:
+    uint64_t foreign_store;  /* another disk that uses this node id; its votes and acknowledgements do not count; 0:
                                    none */
-    bool recovering;            /* that store forgot its promises, and a leader will accept it by itself */
-    uint64_t answered_round;    /* the newest round of heartbeats that it answered */
+    bool recovering;         /* that disk forgot its promises, and a leader will accept it by itself */
+    uint64_t answered_round; /* the newest round of heartbeats that it answered */
 };
 
 /* Entries that are damaged here, and what other nodes reported about them. */
@@ -165,14 +165,14 @@ struct dgraft_core_status {
     bool disk_alarm; /* the disk is short of space, or a write takes too long */
     dgraft_node_id transfer_target; /* the node that is to become the leader; 0: no transfer is under way */
     dgraft_time_ns lease_until_ns;  /* of a leader; 0 none */
-    bool recovering; /* this store forgot its promises; its votes and acknowledgements do not count until the membership
+    bool recovering; /* this disk forgot its promises; its votes and acknowledgements do not count until the membership
                         names it again */
     bool repairing;  /* entries are damaged, or were: until REOPEN is done, the node neither leads nor accepts
                         entries */
     uint32_t damage_count;
     struct dgraft_damage_status damage[DGRAFT_DAMAGE_MAX];
     uint32_t peer_count;                                 /* followers and learners, at most members_max */
-    struct dgraft_peer_status peers[DGRAFT_MEMBERS_MAX]; /* ascending by id. Only a leader knows more than the stores
+    struct dgraft_peer_status peers[DGRAFT_MEMBERS_MAX]; /* ascending by id. Only a leader knows more than the disk ids
                                                             and heard_at_ns */
 };
 

@@ -50,7 +50,8 @@ struct dgraft_event_start {
     bool recovering;                     /* must be false: `generation` replaces it */
     struct dgraft_membership membership; /* the newest in the log or the snapshot; voters 0: this node is joining */
     struct dgraft_membership before;     /* the previous one, in force again if that is truncated; voters 0: none */
-    /* The store was made to join a cluster, or to replace a lost disk. It is a member only if a membership names it. */
+    /* The directory was formatted to join a cluster, or to replace a lost disk. It is a member only if a membership
+     * names it. */
     bool joined;
 };
 
@@ -93,7 +94,8 @@ struct dgraft_event_term {
  * when its last entry is committed, or UNKNOWN if leadership is lost before that. */
 struct dgraft_event_change {
     uint64_t id;
-    struct dgraft_membership target; /* `outgoing` must be empty; `index` is ignored; new members' stores, 0: unknown */
+    struct dgraft_membership target; /* `outgoing` must be empty; `index` is ignored; new members' disk ids, 0:
+                                      * unknown */
 };
 
 /* Ends in one OUTCOME of DGRAFT_OUTCOME_OF_TRANSFER: DONE when the target leads; at once NOT_LEADER, DISK, TRANSFERRING
@@ -113,10 +115,10 @@ struct dgraft_event_disk {
 /* SNAPSHOT. All its entries must be applied. The core ignores it if it is older than the last one. */
 struct dgraft_event_snapshot {
     struct dgraft_snapshot snapshot;
-    dgraft_index tail_begins; /* up to here the log takes too much room to be kept for any follower; 0: no limit */
+    dgraft_index tail_begins; /* up to here the log takes too much space to be kept for any follower; 0: no limit */
 };
 
-/* After a restart the host reports only a snapshot that was received and that the store has not adopted yet. */
+/* After a restart the host reports only a snapshot that was received and that the storage has not adopted yet. */
 struct dgraft_event_snapshot_received {
     struct dgraft_snapshot snapshot;
     struct dgraft_membership membership; /* in force at its position; it is sent with the snapshot [§5.1] */

@@ -40,8 +40,8 @@ enum dgraft_refuse_reason {
     DGRAFT_REFUSE_VOTED = 3,        /* vote: given to another candidate in this term */
     DGRAFT_REFUSE_LEADER_ALIVE = 4, /* vote: a leader was heard within the election timeout [§4.2.3] */
     DGRAFT_REFUSE_MISMATCH = 5,     /* append: no entry at prev, or an entry of another term; see the hint */
-    DGRAFT_REFUSE_RECOVERING = 6,   /* this store is new, or forgot its promises, and does not vote */
-    DGRAFT_REFUSE_FULL = 7          /* append: no room at the moment; try again later */
+    DGRAFT_REFUSE_RECOVERING = 6,   /* this disk is new, or forgot its promises, and does not vote */
+    DGRAFT_REFUSE_FULL = 7          /* append: no space at the moment; try again later */
 };
 
 /* PRE_VOTE_REQUEST and VOTE_REQUEST. */
@@ -62,7 +62,7 @@ struct dgraft_vote_reply {
 struct dgraft_append {
     struct dgraft_position prev;        /* the entry before the first one sent; {0,0}: the log's beginning */
     dgraft_index commit;                /* the leader's; the receiver takes min(commit, prev.index + count) */
-    uint64_t round;                     /* repeated in the reply, to prove that the leader was heard after this */
+    uint64_t round;                     /* repeated in the reply, to show that the leader was heard after this */
     const struct dgraft_entry *entries; /* borrowed for the call */
     uint32_t count;
     uint32_t membership_count;
@@ -102,7 +102,7 @@ struct dgraft_read_answer {
 /* The largest part of a snapshot in one message, in bytes. */
 #define DGRAFT_SNAPSHOT_CHUNK_MAX (1024u * 1024)
 
-/* SNAPSHOT_CHUNK: `bytes` bytes of the sender's snapshot, from `offset` on. The host reads and stores them. */
+/* SNAPSHOT_CHUNK: `bytes` bytes of the sender's snapshot, from `offset` on. The host reads and writes them. */
 struct dgraft_snapshot_chunk {
     struct dgraft_snapshot snapshot;
     uint64_t offset;
@@ -152,8 +152,8 @@ struct dgraft_message {
     enum dgraft_message_type type;
     dgraft_node_id from;
     dgraft_term term;    /* exactly the sender's durable term */
-    uint64_t store;      /* identity of the sender's store; 0 unknown */
-    uint32_t generation; /* of the sender's store: how often it forgot its promises */
+    uint64_t store;      /* the sender's disk id; 0 unknown */
+    uint32_t generation; /* of the sender's disk: how often it forgot its promises */
     uint32_t reserved;   /* 0 */
     union {
         struct dgraft_vote_request vote_request; /* PRE_VOTE_REQUEST, VOTE_REQUEST */

@@ -80,7 +80,7 @@ struct dgraft_membership {
     dgraft_node_set outgoing;
     dgraft_node_set learners;            /* never voters; a learner in `outgoing` is a voter that is being demoted */
     dgraft_node_set promote;             /* learners that become voters once they have caught up */
-    uint64_t stores[DGRAFT_MEMBERS_MAX]; /* each member's store, in the order of ids; 0: unknown */
+    uint64_t stores[DGRAFT_MEMBERS_MAX]; /* each member's disk id, in the order of ids; 0: unknown */
 };
 
 /* A snapshot: the state machine's state after all entries up to `position`, as bytes. Snapshots of the same position on
@@ -151,7 +151,7 @@ static inline dgraft_node_set dgraft_membership_all(const struct dgraft_membersh
     return membership->voters | membership->outgoing | membership->learners;
 }
 
-/* Returns the place of a member's store in `stores`; DGRAFT_MEMBERS_MAX if `id` is not a member. */
+/* Returns the place of a member's disk id in `stores`; DGRAFT_MEMBERS_MAX if `id` is not a member. */
 static inline uint32_t dgraft_membership_slot(const struct dgraft_membership *membership, dgraft_node_id id)
 {
     const dgraft_node_set all = dgraft_membership_all(membership);
@@ -161,7 +161,7 @@ static inline uint32_t dgraft_membership_slot(const struct dgraft_membership *me
     return dgraft_node_set_count(all & (dgraft_node_set_of(id) - 1));
 }
 
-/* Returns the store that the membership names for id; 0 if it names no store, or if id is not a member. */
+/* Returns the disk id that the membership names for `id`; 0 if it names none, or if id is not a member. */
 static inline uint64_t dgraft_membership_store(const struct dgraft_membership *membership, dgraft_node_id id)
 {
     const uint32_t slot = dgraft_membership_slot(membership, id);

@@ -11,7 +11,7 @@
 #define DGRAFT_VERSION_NUMBER (DGRAFT_VERSION_MAJOR * 1000000 + DGRAFT_VERSION_MINOR * 1000 + DGRAFT_VERSION_PATCH)
 
 /* A checksum of the sizes and fields of all public structs. It is part of each function's name for the linker
- * (link_names.h). `tests/checks/layout.sh --write` renews it when a struct has changed. */
+ * (link_names.h). `tests/checks/layout.sh --write` updates it when a struct has changed. */
 #define DGRAFT_LAYOUT 4222762765
 
 #endif

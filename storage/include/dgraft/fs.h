@@ -72,8 +72,8 @@ struct dgraft_fs_ops {
      * snapshots are never postponed. */
     int64_t (*free_bytes)(struct dgraft_fs *fs, int file);
     /* Sets how an open file is read and written; fails if direct access is unsupported or gains nothing. If a direct
-     * read or write fails with -EINVAL, storage repeats it through the cache. NULL: all access is cached. The same holds
-     * for a copy of the system's functions that replaces `open`, `pread` or `pwritev`. */
+     * read or write fails with -EINVAL, storage repeats it through the cache. NULL: all access is cached. The same
+     * holds for a copy of the system's functions that replaces `open`, `pread` or `pwritev`. */
     int (*set_access)(struct dgraft_fs *fs, int file, enum dgraft_fs_access access);
 };
 

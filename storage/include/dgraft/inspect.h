@@ -39,10 +39,10 @@ struct dgraft_state_slot {
     struct dgraft_identity identity;
     uint64_t batch;               /* number of the newest batch that was durable before this save; 0: not recorded */
     struct dgraft_position floor; /* the log's last position after that batch */
-    uint64_t successor; /* the store's new identity in the membership, since it forgot its promises; 0: still that of
+    uint64_t successor; /* the new disk id in the membership, since the node forgot its promises; 0: still that of
                            `identity` */
     bool joined;        /* the directory was made with an empty log, for a node that joins or replaces a lost disk */
-    uint64_t birth;     /* the cluster's mark, which is kept while the members' list does not name every store; 0:
+    uint64_t birth; /* the cluster fingerprint, which is kept while the members' list does not name every disk id; 0:
                            none */
 };
 
@@ -140,7 +140,7 @@ struct dgraft_inspect_summary {
     uint32_t missing_count;
     uint64_t salvaged; /* readable entries in force from damaged batches: a start writes them again */
     bool refused;      /* a start refuses the directory, because it is damaged or was written by a newer version */
-    bool recovering;   /* the store has lost its promises: a start gives it a new identity, unless this node is the only
+    bool recovering;   /* the node has lost its promises: a start gives it a new disk id, unless it is the only
                           voter */
     bool joined;       /* see struct dgraft_state_slot */
     bool end_lost;     /* the log's end is damaged, and nothing says what it held: entries after `last` are missing if

@@ -7,9 +7,9 @@
  *     DIR/spare.0000000000000001 future segments, prepared while the node was idle
  *     DIR/snapshot-<index>-<term>  the state machine's state after that entry; the log may begin after it
  *
- * One thread, the owner, uses a store. dgraft_storage_perform may run on another thread, one call at a time; meanwhile
- * the owner may only call dgraft_storage_read, _found, _term_at and _stats. _spare, _fill and _scrub may run on a third
- * thread. */
+ * One thread, the owner, uses the storage. dgraft_storage_perform may run on another thread, one call at a time;
+ * meanwhile the owner may only call dgraft_storage_read, _found, _term_at and _stats. _spare, _fill and _scrub may run
+ * on a third thread. */
 #ifndef DGRAFT_STORAGE_H
 #define DGRAFT_STORAGE_H
 
@@ -36,8 +36,8 @@ struct dgraft_identity {
 
 #define DGRAFT_SPARES_MAX 4096u
 
-/* A store is identified by a random number. If it forgets its promises, it gets another number, which differs only in
- * the last 24 bits. Members that know the old number still recognize the disk. */
+/* A directory is identified by a random number, its disk id. If it forgets its promises, it gets another number, which
+ * differs only in the last 24 bits. Members that know the old number still recognize the disk. */
 #define DGRAFT_STORE_NAME_BITS 24u
 
 static inline uint64_t dgraft_store_successor(uint64_t store, uint64_t drawn)
@@ -57,9 +57,9 @@ struct dgraft_storage_options {
     uint64_t segment_bytes; /* size of a segment; a larger batch gets a segment of its own size; 0: 8 MiB */
     uint32_t runs_max;      /* how many of the newest runs of terms `found` reports; 0: 256 */
     uint32_t spares;        /* how many segments to keep prepared besides the next one, at most DGRAFT_SPARES_MAX */
-    /* A new random number for each call. If term and vote, or the end of the log, are lost, the store derives a new
-     * identity from it (dgraft_store_successor), which has promised nothing (docs/decisions/0012-forgetting.md). 0:
-     * such a store is refused as damaged. */
+    /* A new random number for each call. If term and vote, or the end of the log, are lost, the storage derives a new
+     * disk id from it (dgraft_store_successor), which has promised nothing (docs/decisions/0012-forgetting.md). 0: such
+     * a directory is refused as damaged. */
     uint64_t successor;
     /* Refuse a log in which entries are missing (DAMAGED) before anything is written. For a cluster's only member,
      * because no other node can supply them. */
@@ -67,7 +67,7 @@ struct dgraft_storage_options {
 };
 
 /* Makes a directory for a node. It contains only its identity and `first`: the records (framed, contiguous from index
- * 1, all of term 1) with which every founder's log begins. The term is 1, without a vote. Returns OK, NOT_EMPTY,
+ * 1, all of term 1) with which every initial member's log begins. The term is 1, without a vote. Returns OK, NOT_EMPTY,
  * NOT_FOUND (the parent), LOCKED (another process is formatting it), READ_ONLY, FULL, IO; `why` names the path and the
  * remedy. An incomplete directory is never mistaken for a complete one, and can be formatted again. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_format(struct dgraft_fs *fs, const char *directory,
@@ -75,7 +75,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_storage_format(struct dgraft_fs *fs, c
                                                          const struct iovec *first, size_t first_count,
                                                          struct dgraft_why *why);
 
-/* Makes a directory with an empty log, to replace a member's lost disk. The store records that it does not know the
+/* Makes a directory with an empty log, to replace a member's lost disk. The directory records that it does not know the
  * lost disk's promises (docs/decisions/0012-forgetting.md). */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_format_replacement(struct dgraft_fs *fs, const char *directory,
                                                                      const struct dgraft_identity *identity,
@@ -84,7 +84,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_storage_format_replacement(struct dgra
 struct dgraft_storage; /* opaque */
 
 /* Opens a formatted directory: locks it, reads all of it, decides by the table in docs/log-format.md, truncates a torn
- * last batch, writes all entries after the proven floor again into a new segment and syncs it. dgraft_storage_found
+ * last batch, writes all entries after the verified floor again into a new segment and syncs it. dgraft_storage_found
  * reports damaged entries if the log's last position is known. Worse damage is refused. Returns OK, or LOCKED,
  * NOT_FOUND, DAMAGED, FOREIGN, TOO_NEW, READ_ONLY, FULL, IO, NO_MEMORY; `why` says what is wrong, where, and what to
  * do. After an error nothing has been written, but intact files may have been synced. */
@@ -92,17 +92,17 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_storage_open(struct dgraft_fs *fs, con
                                                        const struct dgraft_storage_options *options,
                                                        struct dgraft_storage **out, struct dgraft_why *why);
 
-/* Marks the log's end as durable, closes the store and opens it again, to find out what is damaged, or because the disk
- * has room again. No other call may be running. Returns OK, and *storage is a new store. Otherwise returns as
- * dgraft_storage_open, and *storage is the old one: poisoned and without open files, so that it can only be queried and
- * closed. After FULL it still holds the lock, and may be opened again later. */
+/* Marks the log's end as durable, closes the storage and opens it again, to find out what is damaged, or because the
+ * disk has free space again. No other call may be running. Returns OK, and *storage is a new handle. Otherwise returns
+ * as dgraft_storage_open, and *storage is the old one: poisoned and without open files, so that it can only be queried
+ * and closed. After FULL it still holds the lock, and may be opened again later. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_reopen(const struct dgraft_storage_options *options,
                                                          struct dgraft_storage **storage, struct dgraft_why *why);
 
 /* What dgraft_storage_open found. Views are valid until the next perform. */
 struct dgraft_found {
     struct dgraft_identity identity; /* its `store` is the identity that the membership has, or should have */
-    uint32_t generation;             /* how often the store forgot its promises, as far as it knows */
+    uint32_t generation;             /* how often the node forgot its promises, as far as it knows */
     bool forgot;                     /* it forgot them when it was opened this time */
     dgraft_term term;
     dgraft_node_id vote;
@@ -121,14 +121,14 @@ struct dgraft_found {
     uint32_t damage_count;
     bool membership_damaged; /* the newest MEMBERSHIP entry is one of them */
     const char
-        *damage_found;   /* describes the first damage found when the store was opened, even if it was repaired; empty:
+        *damage_found; /* describes the first damage found when the storage was opened, even if it was repaired; empty:
                             none */
     uint64_t torn_bytes; /* size of the torn tail that was truncated */
     bool save_lost;      /* the newest save of term and vote was lost: `vote` is set so that this node does not vote in
                             `term` */
     uint64_t rewritten;  /* how many entries were written again */
     bool joined;         /* the directory was made with an empty log */
-    uint64_t made_store; /* the store's identity when the directory was made; `identity` has the valid one */
+    uint64_t made_store; /* the disk id when the directory was made; `identity` has the valid one */
     uint64_t birth;      /* see dgraft_storage_keep_birth */
 };
 void dgraft_storage_found(const struct dgraft_storage *storage, struct dgraft_found *found);
@@ -158,8 +158,8 @@ struct dgraft_storage_write {
     const struct dgraft_entry *entries;
 };
 
-/* Stores the mark by which a cluster recognizes its founders; 0 removes it. It becomes durable with the next write to
- * the log. */
+/* Writes the cluster fingerprint, by which a cluster recognizes its initial members; 0 removes it. It becomes durable
+ * with the next write to the log. */
 void dgraft_storage_keep_birth(struct dgraft_storage *storage, uint64_t birth);
 
 /* Plans a write, without any I/O. Exactly one perform and one complete must follow before the next prepare. Returns OK,
@@ -191,12 +191,12 @@ bool dgraft_storage_deleted(struct dgraft_storage *storage, struct dgraft_why *w
 uint64_t dgraft_storage_free_bytes(struct dgraft_storage *storage);
 
 /* Returns whether the last dgraft_storage_spare found the disk full, so that only the rest of the current segment can
- * be written. Call dgraft_storage_spare again every second to find out when there is room. Also true for a store that
- * ran full. Any thread. */
+ * be written. Call dgraft_storage_spare again every second to find out when there is free space. Also true if a write
+ * failed because the disk was full. Any thread. */
 bool dgraft_storage_lacks_room(const struct dgraft_storage *storage);
 
-/* Returns whether a store is poisoned only because a write failed for lack of space (ENOSPC, EDQUOT), open files or
- * memory. All that was durable still is. dgraft_storage_spare then checks whether a new segment has room. When
+/* Returns whether the storage is poisoned only because a write failed for lack of space (ENOSPC, EDQUOT), open files or
+ * memory. All that was durable still is. dgraft_storage_spare then checks whether a new segment fits. When
  * dgraft_storage_room_again returns true, dgraft_storage_reopen continues with the data on the disk. Never true after a
  * failed sync, because it is then unknown what is on the disk. */
 bool dgraft_storage_ran_full(const struct dgraft_storage *storage);
@@ -213,7 +213,7 @@ bool dgraft_storage_wants_fill(const struct dgraft_storage *storage);
 /* Copies complete framed records to `bytes`, from index `first` on and at most to index `last`, as many as fit into
  * `size` bytes, but at least one. Each is checked (both checksums, index, order). *count and *used say how much was
  * copied. Returns OK, TOO_LARGE (the first record needs *used bytes), NOT_FOUND (after the end of the durable log),
- * GONE, IO, or DAMAGED: `why` names file, offset and index, the records before it were copied, and opening the store
+ * GONE, IO, or DAMAGED: `why` names file, offset and index, the records before it were copied, and opening the storage
  * again finds all damage. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_index first,
                                                        dgraft_index last, uint8_t *bytes, size_t size, uint32_t *count,
@@ -227,9 +227,9 @@ dgraft_term dgraft_storage_term_at(struct dgraft_storage *storage, dgraft_index 
 uint64_t dgraft_storage_bytes_after(const struct dgraft_storage *storage, dgraft_index index);
 
 /* Snapshots. A snapshot that this node makes and one that it receives are written side by side, under temporary names,
- * and become part of the store when they are published. begin, write, check, publish and drop may run on any thread,
- * one at a time, also during perform; the other functions are only for the owner. A failure does not poison the store,
- * because nothing depends on an unpublished snapshot. */
+ * and become part of the storage when they are published. begin, write, check, publish and drop may run on any thread,
+ * one at a time, also during perform; the other functions are only for the owner. A failure does not poison the
+ * storage, because nothing depends on an unpublished snapshot. */
 enum dgraft_snapshot_draft { DGRAFT_SNAPSHOT_OWN = 0, DGRAFT_SNAPSHOT_RECEIVED = 1 };
 
 /* Returns the digest of a snapshot's bytes: their XXH3-64. */
@@ -274,8 +274,8 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_publish(struct dgraft
                                                                    enum dgraft_snapshot_draft which,
                                                                    struct dgraft_why *why);
 
-/* Makes the published snapshot the store's newest, unless there is a newer one. A snapshot that this node made also
- * replaces a damaged one of the same position. Only for the owner. */
+/* Makes the published snapshot the newest in the storage, unless there is a newer one. A snapshot that this node made
+ * also replaces a damaged one of the same position. Only for the owner. */
 void dgraft_storage_snapshot_adopt(struct dgraft_storage *storage, enum dgraft_snapshot_draft which);
 
 /* Copies bytes of the newest snapshot. *got says how many; it is less than `size` only at the end. Returns OK, GONE (no
@@ -315,9 +315,9 @@ bool dgraft_storage_scrubs_snapshot(const struct dgraft_storage *storage);
  * snapshots. dgraft_storage_drop deletes their files. Only for the owner. */
 void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index);
 
-/* Deletes the file of one forgotten segment or snapshot, the oldest first; a large snapshot takes several calls. Returns
- * whether there is more to do. If it fails, a later call or start deletes them. After a failed write it only frees the
- * rest of a snapshot that it has begun to delete. */
+/* Deletes the file of one forgotten segment or snapshot, the oldest first; a large snapshot takes several calls.
+ * Returns whether there is more to do. If it fails, a later call or start deletes them. After a failed write it only
+ * frees the rest of a snapshot that it has begun to delete. */
 bool dgraft_storage_drop(struct dgraft_storage *storage);
 
 /* Returns the index of the newest MEMBERSHIP entry in the log at or below `index`; 0: none. Only for the owner. */
@@ -333,17 +333,17 @@ struct dgraft_storage_stats {
     uint64_t spares_late; /* segments that had to be made on the commit path, because none was prepared */
     uint64_t segments_dropped;
     uint64_t index_bytes;  /* memory used by the sparse index */
-    uint64_t scrub_passes; /* complete passes since the store was opened */
+    uint64_t scrub_passes; /* complete passes since the storage was opened */
     uint64_t scrubbed_bytes;
     uint64_t segments_reused; /* of those dropped: kept for the log to write over */
 };
 void dgraft_storage_stats(const struct dgraft_storage *storage, struct dgraft_storage_stats *stats);
 
-/* Marks the floor with an empty batch, unless the store is poisoned or the floor is marked already, and closes
- * everything. NULL is ignored. Returns OK or the result of the last write; the store is closed in any case. */
+/* Marks the floor with an empty batch, unless the storage is poisoned or the floor is marked already, and closes
+ * everything. NULL is ignored. Returns OK or the result of the last write; the storage is closed in any case. */
 enum dgraft_status dgraft_storage_close(struct dgraft_storage *storage, struct dgraft_why *why);
 
-/* Closes the store without writing anything, as a crash would. For tests, and after POISONED. */
+/* Closes the storage without writing anything, as a crash would. For tests, and after POISONED. */
 void dgraft_storage_abandon(struct dgraft_storage *storage);
 
 #ifdef __cplusplus

@@ -169,7 +169,7 @@ Test(inspect_repaired, a_header_that_rots_takes_its_entries_until_they_are_writt
     cr_assert_gt(told.mend_count, 1, "the rig mends in parts");
     cr_assert_eq(told.severity, DGRAFT_SEVERITY_NOTE);
     char by[64];
-    (void)snprintf(by, sizeof by, "mended since by batches %llu to %llu", (unsigned long long)told.mends[0],
+    (void)snprintf(by, sizeof by, "repaired since by batches %llu to %llu", (unsigned long long)told.mends[0],
                    (unsigned long long)told.mends[told.mend_count - 1]);
     cr_assert_not_null(strstr(told.text, by), "%s, not %s", told.text, by);
     cr_assert_eq(told.summary.damages, 0);
@@ -230,7 +230,7 @@ Test(inspect_repaired, a_batch_that_mends_may_rot_as_well)
     }
     cr_assert(found);
     told = inspect(memory, "node");
-    cr_assert_eq(told.summary.damages, 2, "both copies: neither was mended since");
+    cr_assert_eq(told.summary.damages, 2, "both copies: neither was repaired since");
     cr_assert_eq(told.summary.missing_count, 1);
     cr_assert(told.summary.missing[0].first == 8 && told.summary.missing[0].last == 8);
     cr_assert_not_null(strstr(told.text, "from index 8 on"), "%s", told.text);

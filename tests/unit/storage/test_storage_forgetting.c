@@ -86,7 +86,7 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
     (void)offset;
     if (severity == DGRAFT_SEVERITY_DAMAGE) {
         (*damages)++;
-        cr_assert_not_null(strstr(remedy, "take it up again as a new member"), "%s: %s; do: %s", path, text, remedy);
+        cr_assert_not_null(strstr(remedy, "accept it again as a new member"), "%s: %s; do: %s", path, text, remedy);
     }
 }
 

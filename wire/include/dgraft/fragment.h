@@ -45,7 +45,7 @@ struct dgraft_fragments_options {
     size_t incoming_bytes_max;
     size_t outgoing_bytes_max;     /* memory for all messages being sent. One address may use a quarter of it, or more
                                      for a single message; addresses that are not peers' share half of it. If it is
-                                     full, messages to an address that is not a peer's give way after 6 timeouts in a
+                                     full, messages to an address that is not a peer's are dropped after 6 timeouts in a
                                      row; otherwise, further messages are BUSY */
     uint32_t incoming_per_source;  /* how many messages may be reassembled at once per address, and sent at once to one;
                                      the same at both ends; 0: 4 */

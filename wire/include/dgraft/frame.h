@@ -10,9 +10,9 @@
  *       20      4  from: node id; 0 for a client
  *       24      8  cluster; a client that does not know it yet may say 0
  *       32      4  group: 0 until used
- *       36      4  generation of the sender's store
+ *       36      4  generation of the sender's disk
  *       40      8  to: the set of receivers, bit (id - 1) for a node; 0 for whoever it reaches
- *       48      8  store: identity of the sender's store
+ *       48      8  store: the sender's disk id
  *       56      8  term: the sender's durable one
  *       64      -  the type's fixed body, then records (APPEND) or opaque bytes (SNAPSHOT_CHUNK and client messages),
  *                  padded to 8
@@ -49,7 +49,8 @@ enum dgraft_understands {
 };
 
 enum dgraft_settled {
-    DGRAFT_SETTLED_NOT = 0, /* the sender knows of no committed entries after the first one, which every founder has */
+    DGRAFT_SETTLED_NOT = 0, /* the sender knows of no committed entries after the first one, which every initial member
+                             * has */
     DGRAFT_SETTLED = 1,     /* it does */
     DGRAFT_SETTLED_UNNAMED = 2 /* it does, but its disk replaces one that the members list still names */
 };
@@ -57,7 +58,7 @@ enum dgraft_settled {
 struct dgraft_about {
     uint64_t birth;       /* identifies the cluster: the same for all its nodes, and different in every other cluster;
                              0: unknown */
-    uint64_t knows_store; /* the store that the sender's list of members has for the receiver; 0: none */
+    uint64_t knows_store; /* the disk id that the sender's list of members has for the receiver; 0: none */
     uint64_t understands; /* bits of enum dgraft_understands, at most 32; unknown bits are ignored */
     enum dgraft_settled settled;
     bool asks;         /* the sender requests the receiver's ABOUT */
@@ -145,7 +146,7 @@ size_t dgraft_frame_encode_answer(const struct dgraft_frame_header *header, cons
                                   uint8_t head[DGRAFT_FRAME_HEAD_MAX], size_t *padding);
 
 /* Reads the frame at the beginning of `bytes`. The descriptors of an APPEND's or FETCH_ANSWER's entries are written to
- * `entries`, which has room for `entries_max`. It checks all lengths and counts, both checksums of each record, that
+ * `entries`, which has space for `entries_max`. It checks all lengths and counts, both checksums of each record, that
  * indexes are contiguous, and that terms neither fall nor exceed the frame's. It does not check cluster, group and
  * receiver: see dgraft_frame_check. Returns DGRAFT_ACCEPT, or the reason for a refusal; then at most out->header.type
  * and from are usable, for log messages. Time is linear in size, memory constant. */

@@ -1,4 +1,4 @@
-/* The payload of an entry of kind MEMBERSHIP: who the members are, where they listen, which stores they have.
+/* The payload of an entry of kind MEMBERSHIP: who the members are, where they listen, which disk ids they have.
  *
  *   offset  width  field                                 (little-endian)
  *        0      1  version: 1; 2 when an address has more than 63 characters
@@ -9,7 +9,7 @@
  *        4      1  roles: 1 voter, 2 voter of the outgoing set, 4 learner, 8 learner that becomes a voter by itself;
  *                  2 may stand beside 1 and beside 4, 8 beside 4 only
  *        5      3  0
- *        8      8  store: 0 until known
+ *        8      8  disk id: 0 until known
  *       16      8  0
  *       24     64  address as text, filled up with zeros; the last byte is zero. In version 2 264 bytes
  */
@@ -23,7 +23,7 @@
 extern "C" {
 #endif
 
-#define DGRAFT_ADDRESS_TEXT_BYTES   264u /* room for a name of 255 characters and a port */
+#define DGRAFT_ADDRESS_TEXT_BYTES   264u /* space for a name of 255 characters and a port */
 #define DGRAFT_ADDRESS_SHORT_BYTES  64u  /* the longest address that nodes of every version can read */
 #define DGRAFT_MEMBERSHIP_BYTES_MAX (8u + DGRAFT_MEMBERS_MAX * (24u + DGRAFT_ADDRESS_TEXT_BYTES))
 
@@ -76,9 +76,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_members_parse(const char *text, struct
 DGRAFT_MUST_USE enum dgraft_status dgraft_members_parse_stored(const char *text, struct dgraft_members *out, char *why,
                                                                size_t why_bytes);
 
-/* Returns the cluster's number: the XXH3-64 of its name and founders, never 0. Founders that were formatted with
- * different lists of members belong to different clusters. They refuse each other's frames, which prevents them from
- * sharing a log while their first entries differ. */
+/* Returns the cluster's number: the XXH3-64 of its name and initial members, never 0. Initial members that were
+ * formatted with different lists of members belong to different clusters. They refuse each other's frames, which
+ * prevents them from sharing a log while their first entries differ. */
 uint64_t dgraft_cluster_id(const char *name, const struct dgraft_members *founders);
 
 #ifdef __cplusplus

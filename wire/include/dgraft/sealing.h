@@ -13,14 +13,14 @@
  *       32      n  the datagram, encrypted
  *     32+n     16  authenticator of bytes 0 to 7 and of the encrypted bytes
  *
- * A nonce must never repeat under one key. In version 1 the nonce is bytes 8 to 31. In version 2 each start has a key of
- * its own, derived from the direction's key and the start, and the nonce is bytes 20 to 31. So in both versions it is
- * enough that no two datagrams have the same start and count. A sender never uses a count twice, and draws a new start
- * after a fork and after DGRAFT_SEAL_COUNT_MAX datagrams. Two senders, or two starts of one, share a start only if they
- * draw the same 128 bits at random: after 2^40 starts the probability of that is 2^-49.
+ * A nonce must never repeat under one key. In version 1 the nonce is bytes 8 to 31. In version 2 each start has a key
+ * of its own, derived from the direction's key and the start, and the nonce is bytes 20 to 31. So in both versions it
+ * is enough that no two datagrams have the same start and count. A sender never uses a count twice, and draws a new
+ * start after a fork and after DGRAFT_SEAL_COUNT_MAX datagrams. Two senders, or two starts of one, share a start only
+ * if they draw the same 128 bits at random: after 2^40 starts the probability of that is 2^-49.
  *
- * AES-256-GCM takes a third of the time if the processor has instructions for it. Nodes use it between each other, where
- * the sender's processor has them and all receivers have shown by their count that they open it.
+ * AES-256-GCM takes a third of the time if the processor has instructions for it. Nodes use it between each other,
+ * where the sender's processor has them and all receivers have shown by their count that they open it.
  *
  * Peers' datagrams, clients' requests and the answers to them each have a key, derived from the cluster's key
  * (BLAKE2b). The peers' key also depends on the cluster's number. Clients have a key from which the last two can be
@@ -103,8 +103,8 @@ struct dgraft_sealer {
 DGRAFT_MUST_USE enum dgraft_status dgraft_sealer_init(struct dgraft_sealer *sealer, const struct dgraft_key *key,
                                                       enum dgraft_seal_way way, uint64_t cluster);
 
-/* Seals in place, with XChaCha20-Poly1305. `bytes` has room for the header, then `size` bytes of data, then room for 16
- * more. Returns the new size: size + DGRAFT_SEAL_BYTES. */
+/* Seals in place, with XChaCha20-Poly1305. `bytes` has space for the header, then `size` bytes of data, then space for
+ * 16 more. Returns the new size: size + DGRAFT_SEAL_BYTES. */
 size_t dgraft_sealer_seal(struct dgraft_sealer *sealer, uint8_t *bytes, size_t size);
 
 /* Returns whether a datagram's header has this direction, and the bytes that are derived from this key. */

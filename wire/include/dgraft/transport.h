@@ -153,7 +153,7 @@ struct dgraft_udp_options {
     dgraft_node_id self;       /* this node's id, for answers to probes of the group; 0: unknown */
     uint32_t receive_buffer_bytes; /* requested size; 0: 4 MiB */
     uint32_t send_buffer_bytes;    /* requested size; 0: 4 MiB */
-    /* Gets a sentence about a fault that only a person can mend, each once. Called on the thread that uses the
+    /* Gets a sentence about a fault that only a person can fix, each once. Called on the thread that uses the
      * transport. NULL: none */
     void (*report)(void *context, const char *text);
     void *report_context;

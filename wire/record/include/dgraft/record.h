@@ -79,7 +79,7 @@ enum dgraft_refusal dgraft_record_decode(const uint8_t *bytes, size_t size, stru
 enum dgraft_refusal dgraft_record_check(const uint8_t *bytes, size_t size, struct dgraft_entry *out, size_t *consumed);
 
 /* As dgraft_record_check, but without the payload's checksum, for bytes whose integrity another checksum has already
- * proven. */
+ * verified. */
 enum dgraft_refusal dgraft_record_check_covered(const uint8_t *bytes, size_t size, struct dgraft_entry *out,
                                                 size_t *consumed);
 
@@ -91,7 +91,7 @@ uint32_t dgraft_record_pass_covered(const uint8_t *bytes, size_t size, uint32_t 
                                     size_t *consumed);
 
 /* The same for commands that dgraft_record_check accepts, so their payloads are checked, too. Fills in one of `entries`
- * for each; there must be room for `count`. */
+ * for each; there must be space for `count`. */
 uint32_t dgraft_record_pass(const uint8_t *bytes, size_t size, uint32_t count, struct dgraft_position *last,
                             struct dgraft_entry *entries, size_t *consumed);
 

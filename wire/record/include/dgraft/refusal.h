@@ -23,7 +23,7 @@ extern "C" {
     X(GROUP, 10, "of another group")                                                                                   \
     X(SENDER, 11, "from a node that is not a member")                                                                  \
     X(RECEIVER, 12, "meant for another node")                                                                          \
-    X(STORE, 13, "from another store than this node id had before")                                                    \
+    X(STORE, 13, "from another disk than this node id had before")                                                     \
     X(ORDER, 14, "indexes or terms of entries are out of order")                                                       \
     X(MEMORY, 15, "no room to reassemble its fragments")                                                               \
     X(PADDING, 16, "bytes that must be zero are not")                                                                  \
