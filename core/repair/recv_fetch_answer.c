@@ -22,7 +22,7 @@ static bool entries_valid(const struct dgraft_core *core, const struct dgraft_fe
 }
 
 /* Writes the first `count` entries of an answer over the damaged ones. */
-static void mend(struct step *step, const struct dgraft_fetch_answer *answer, uint32_t count)
+static void write_repair(struct step *step, const struct dgraft_fetch_answer *answer, uint32_t count)
 {
     struct dgraft_core *core = step->core;
     core->repair_writing = true;
@@ -59,7 +59,7 @@ bool dgraft_core_repair_committed(struct step *step, const struct dgraft_fetch_a
     }
     if (count > 0) {
         core->fetch_nth = 0;
-        mend(step, answer, count);
+        write_repair(step, answer, count);
         core->conflict.first += count;
     }
     return true;
@@ -85,7 +85,7 @@ void dgraft_core_recv_fetch_answer(struct step *step, const struct dgraft_messag
     switch (answer->verdict) {
     case DGRAFT_FETCH_HAVE:
         if (entries_valid(core, answer, &asked->damage)) {
-            mend(step, answer, answer->count);
+            write_repair(step, answer, answer->count);
         } else {
             core->ignored++;
         }

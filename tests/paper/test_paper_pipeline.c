@@ -185,7 +185,7 @@ Test(section_10_2_2, requests_that_wait_are_written_to_the_disk_together)
     rig_close(&rig);
 }
 
-Test(section_10_2_2, what_is_on_its_way_to_a_follower_is_bounded)
+Test(section_10_2_2, what_is_in_flight_to_a_follower_is_bounded)
 {
     struct rig rig;
     open_leader(&rig, 3, 4);

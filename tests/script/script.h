@@ -7,8 +7,8 @@
  *     script_check.c     `check` lines, which people write and nothing rewrites
  *     script_cluster.c   a host: one event of a core, and its actions carried out
  *     script_disk.c      logs, disks and snapshots
- *     script_damage.c    entries that rot on a disk, and are mended
- *     script_network.c   messages on their way
+ *     script_damage.c    entries that rot on a disk, and are repaired
+ *     script_network.c   messages in flight
  *     script_print.c     the canonical text of messages and entries; script_print_action.c: of actions and states
  *     script_judge.c     the rules that hold in every run, after every event
  */
@@ -150,7 +150,7 @@ struct script {
     uint32_t carry;
     uint32_t node_count;
     struct script_node *nodes; /* by id */
-    struct dgraft_membership founders;
+    struct dgraft_membership initial_members;
     struct script_messages flying; /* in the order in which they were sent */
     struct script_messages kept;
     struct script_messages sent; /* all that ever were, without entries: for check lines */
@@ -227,8 +227,8 @@ struct dgraft_membership script_membership_at(const struct script *script, dgraf
 void script_rot(struct script *script, const struct script_words *words);
 /* Tells runs and damage. */
 void script_damage_start(struct script_node *node, struct dgraft_event_start *start, struct dgraft_term_run *runs);
-void script_mend_take(struct script *script, dgraft_node_id id, const struct dgraft_action_mend *mend,
-                      const struct script_entry *entries);
+void script_repair_take(struct script *script, dgraft_node_id id, const struct dgraft_action_mend *mend,
+                        const struct script_entry *entries);
 /* A write is on disk. */
 void script_damage_written(struct script_node *node, const struct script_write *write);
 void script_fetched_pack(const struct script *script, dgraft_node_id id, const struct dgraft_action_send *send,
@@ -243,7 +243,7 @@ void script_message_deliver(struct script *script, const struct script_message *
 void script_message_remove(struct script_messages *messages, uint32_t at);
 void script_message_copy(struct script_messages *messages, const struct script_message *message);
 void script_messages_free(struct script_messages *messages);
-/* Delivers all that is on its way, and what follows from it, until nothing is. */
+/* Delivers all that is in flight, and what follows from it, until nothing is. */
 void script_settle(struct script *script);
 /* FROM>TO, each an id or *. */
 bool script_link(struct script *script, const char *word, dgraft_node_id *from, dgraft_node_id *to);

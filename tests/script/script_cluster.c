@@ -66,7 +66,7 @@ static void carry_out(struct script *script, dgraft_node_id id, const struct dgr
     case DGRAFT_ACTION_NOTICE:
         return;
     case DGRAFT_ACTION_MEND:
-        script_mend_take(script, id, &action->u.mend, entries);
+        script_repair_take(script, id, &action->u.mend, entries);
         return;
     case DGRAFT_ACTION_REOPEN:
         node->reopen = true;

@@ -93,14 +93,14 @@ static void cluster(struct script *script, const struct script_words *words)
     script->config.compact_slow_max = 0;
     script->carry = 8;
     script->node_count = (uint32_t)count;
-    script->founders = (struct dgraft_membership){.voters = (UINT64_C(1) << count) - 1};
+    script->initial_members = (struct dgraft_membership){.voters = (UINT64_C(1) << count) - 1};
     for (uint32_t i = 2; i < words->count; i++) {
         const char *value = split(words->at[i]);
         const char *key = words->at[i];
         if (strcmp(key, "voters") == 0) {
-            (void)script_set(script, value, &script->founders.voters);
+            (void)script_set(script, value, &script->initial_members.voters);
         } else if (strcmp(key, "learners") == 0) {
-            (void)script_set(script, value, &script->founders.learners);
+            (void)script_set(script, value, &script->initial_members.learners);
         } else if (strcmp(key, "stores") == 0) {
             stores = true;
         } else if (!set_config(script, &script->config, key, value)) {
@@ -112,7 +112,7 @@ static void cluster(struct script *script, const struct script_words *words)
         node->config = script->config;
         node->now_ns = SCRIPT_START;
         node->store = stores ? 100 + id : 0;
-        node->joins = !dgraft_node_set_has(dgraft_membership_all(&script->founders), id);
+        node->joins = !dgraft_node_set_has(dgraft_membership_all(&script->initial_members), id);
     }
 }
 

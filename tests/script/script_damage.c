@@ -1,4 +1,4 @@
-/* Entries that rot on a disk that is not looked at, and are mended from peers. What was there stays known to the rules:
+/* Entries that are damaged on a disk that is not looked at, and are repaired from peers. What was there stays known to the rules:
  * a MEND must write it, and what is committed is not lost because it is damaged.
  */
 #include "script.h"
@@ -55,8 +55,8 @@ void script_damage_start(struct script_node *node, struct dgraft_event_start *st
     }
 }
 
-void script_mend_take(struct script *script, dgraft_node_id id, const struct dgraft_action_mend *mend,
-                      const struct script_entry *entries)
+void script_repair_take(struct script *script, dgraft_node_id id, const struct dgraft_action_mend *mend,
+                        const struct script_entry *entries)
 {
     struct script_node *node = &script->nodes[id];
     struct script_write *queued = &node->writes[node->write_count];
@@ -74,7 +74,7 @@ void script_mend_take(struct script *script, dgraft_node_id id, const struct dgr
     for (uint32_t i = 0; i < mend->count; i++) {
         queued->entries[i] = entries[i];
         if (!damaged(node, mend->first + i) || !script_entry_same(&entries[i], &node->disk.entries[mend->first + i])) {
-            script_fail(script, "node %u: entry %" PRIu64 " is mended as another one", id, mend->first + i);
+            script_fail(script, "node %u: entry %" PRIu64 " is repaired as another one", id, mend->first + i);
         }
     }
 }
@@ -94,8 +94,8 @@ void script_fetched_pack(const struct script *script, dgraft_node_id id, const s
     const struct script_node *node = &script->nodes[id];
     struct dgraft_fetch_answer *fetched = &message->message.u.fetch_answer;
     const dgraft_index anchor = fetched->anchor.index;
-    const bool rotten = damaged(node, anchor) && anchor != node->disk.last;
-    if (rotten || script_log_term(&node->log, anchor) != fetched->anchor.term) {
+    const bool is_damaged = damaged(node, anchor) && anchor != node->disk.last;
+    if (is_damaged || script_log_term(&node->log, anchor) != fetched->anchor.term) {
         fetched->verdict = DGRAFT_FETCH_HAVE_NOT;
         return;
     }
@@ -106,7 +106,7 @@ void script_fetched_pack(const struct script *script, dgraft_node_id id, const s
 
 void script_reopen(struct script *script, dgraft_node_id id)
 {
-    script_say(script, 0, "%u opens its store again", id);
+    script_say(script, 0, "%u opens its storage again", id);
     script_stop(script, id);
     script_start(script, id);
 }

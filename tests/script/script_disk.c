@@ -157,7 +157,7 @@ static bool received(struct script *script, dgraft_node_id id)
     return script_step(script, id, &event, NULL);
 }
 
-/* The oldest STORE of a node ends; the answer tells how much there is. */
+/* The oldest SNAPSHOT_STORE of a node ends; the answer tells how much there is. */
 bool script_store_done(struct script *script, dgraft_node_id id)
 {
     struct script_node *node = &script->nodes[id];
@@ -194,12 +194,12 @@ struct dgraft_membership script_membership_at(const struct script *script, dgraf
     if (node->snapshot.what.position.index != 0) {
         return node->snapshot.membership;
     }
-    return node->joins ? (struct dgraft_membership){.index = 0} : script->founders;
+    return node->joins ? (struct dgraft_membership){.index = 0} : script->initial_members;
 }
 
-/* A snapshot was received and a crash came before the log gave way: it gives way now. When the log holds the snapshot's
- * last entry, it begins behind it if something is damaged before. */
-static void settle_snapshot(struct script_node *node, dgraft_node_id id)
+/* A snapshot was received and a crash came before it was installed: it is installed now. When the log holds the
+ * snapshot's last entry, it begins behind it if something is damaged before. */
+static void finish_install(struct script_node *node, dgraft_node_id id)
 {
     const struct dgraft_position position = node->snapshot.what.position;
     if (position.index <= node->disk.begin.index) {
@@ -226,7 +226,7 @@ void script_start_event(struct script *script, dgraft_node_id id, struct dgraft_
                         struct dgraft_term_run *runs)
 {
     struct script_node *node = &script->nodes[id];
-    settle_snapshot(node, id);
+    finish_install(node, id);
     const struct script_log *disk = &node->disk;
     node->log = *disk;
     *start = (struct dgraft_event_start){.term = node->disk_term,

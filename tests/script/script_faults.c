@@ -38,7 +38,7 @@ static void crash(struct script *script, const struct script_words *words)
     }
 }
 
-/* The disk is exchanged for an empty one, with a store of another identity. */
+/* The disk is exchanged for an empty one, with another disk id. */
 static void wipe(struct script *script, const struct script_words *words)
 {
     dgraft_node_id id = 0;
@@ -58,14 +58,14 @@ static void wipe(struct script *script, const struct script_words *words)
     memset(script->ghost.vote_of[id], 0, sizeof script->ghost.vote_of[id]);
 }
 
-/* forget ID [INDEX]: a node that is down has lost its term and vote, and the entries after INDEX, and knows it: its
- * store is another one from now on, which has promised nothing. */
+/* forget ID [INDEX]: a node that is down has lost its term and vote, and the entries after INDEX, and knows it: it has
+ * another disk id from now on, which has promised nothing. */
 static void forget(struct script *script, const struct script_words *words)
 {
     dgraft_node_id id = 0;
     uint64_t index = 0;
     if (!script_id(script, words->at[1], &id) || script->nodes[id].up || script->nodes[id].store == 0) {
-        script_fail(script, "only a node that is down and has a store can forget");
+        script_fail(script, "only a node that is down and has a disk id can forget");
         return;
     }
     struct script_node *node = &script->nodes[id];
@@ -98,8 +98,8 @@ static void lose(struct script *script, const struct script_words *words)
     script->bare = true;
 }
 
-/* Cuts one way; what is on it is lost. */
-static void cut_way(struct script *script, dgraft_node_id from, dgraft_node_id to)
+/* Cuts one direction; what is on it is lost. */
+static void cut_link(struct script *script, dgraft_node_id from, dgraft_node_id to)
 {
     script->cut[from][to] = true;
     for (uint32_t i = script->flying.count; i > 0; i--) {
@@ -119,7 +119,7 @@ static void cut(struct script *script, const struct script_words *words)
             for (dgraft_node_id a = 1; a <= script->node_count; a++) {
                 for (dgraft_node_id b = 1; b <= script->node_count; b++) {
                     if ((from == 0 || a == from) && (to == 0 || b == to) && a != b) {
-                        cut_way(script, a, b);
+                        cut_link(script, a, b);
                     }
                 }
             }
@@ -127,7 +127,7 @@ static void cut(struct script *script, const struct script_words *words)
     }
 }
 
-/* Each word is a group; ways between groups are cut. Whoever is in no group is alone. */
+/* Each word is a group; links between groups are cut. Whoever is in no group is alone. */
 static void partition(struct script *script, const struct script_words *words)
 {
     uint32_t group[SCRIPT_NODES + 1] = {0};
@@ -143,7 +143,7 @@ static void partition(struct script *script, const struct script_words *words)
     for (dgraft_node_id a = 1; a <= script->node_count; a++) {
         for (dgraft_node_id b = 1; b <= script->node_count; b++) {
             if (a != b && (group[a] != group[b] || group[a] == 0)) {
-                cut_way(script, a, b);
+                cut_link(script, a, b);
             } else {
                 script->cut[a][b] = false;
             }
@@ -178,7 +178,7 @@ static void deliver(struct script *script, const struct script_words *words)
         some = true;
     }
     if (!some) {
-        script_fail(script, "no such message is on its way");
+        script_fail(script, "no such message is in flight");
     }
 }
 
@@ -193,7 +193,7 @@ static void drop(struct script *script, const struct script_words *words)
     }
     script_say(script, 0, "%u lost", count);
     if (count == 0) {
-        script_fail(script, "no such message is on its way");
+        script_fail(script, "no such message is in flight");
     }
 }
 
@@ -203,7 +203,7 @@ static void keep(struct script *script, const struct script_words *words)
     uint32_t at = 0;
     const struct script_message *found = script_message_find(script, words, &at);
     if (found == NULL || strcmp(words->at[words->count - 2], "as") != 0) {
-        script_fail(script, "no such message is on its way");
+        script_fail(script, "no such message is in flight");
         return;
     }
     script_message_copy(&script->kept, found);

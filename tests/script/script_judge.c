@@ -26,7 +26,7 @@ static bool held_by(const struct script_node *node, dgraft_index index, const st
            ((node->disk.last >= index || node->had >= index) && script_entry_same(&node->disk.entries[index], entry));
 }
 
-/* A newly committed entry lies on the disks of a majority of each set of voters, or did in a store that forgot. */
+/* A newly committed entry lies on the disks of a majority of each set of voters, or did on a disk that forgot. */
 void script_judge_commit(struct script *script, dgraft_node_id id)
 {
     const struct dgraft_core_status status = script_status(script, id);

@@ -1,4 +1,4 @@
-/* Messages on their way. Nothing arrives by itself: a command delivers, drops or keeps them. */
+/* Messages in flight. Nothing arrives by itself: a command delivers, drops or keeps them. */
 #include "script.h"
 
 #include <dgraft/frame.h>
@@ -149,7 +149,7 @@ void script_send(struct script *script, dgraft_node_id id, const struct dgraft_a
     script_text_free(&body);
 }
 
-/* FROM>TO [TYPE] [last]: the oldest such message on its way, or the newest. */
+/* FROM>TO [TYPE] [last]: the oldest such message in flight, or the newest. */
 struct script_message *script_message_find(struct script *script, const struct script_words *words, uint32_t *at)
 {
     dgraft_node_id from = 0;

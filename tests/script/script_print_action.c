@@ -62,7 +62,7 @@ static void print_notice(struct script *script, dgraft_node_id id, const struct 
         script_say(script, 1, "%u disk alarm %s", id, notice->after != 0 ? "on" : "off");
         return;
     case DGRAFT_NOTICE_FOREIGN_STORE:
-        script_say(script, 1, "%u sees store %" PRIu64 " speak for %u, whose store is %" PRIu64, id, notice->after,
+        script_say(script, 1, "%u sees disk %" PRIu64 " speak for %u, whose disk is %" PRIu64, id, notice->after,
                    notice->peer, notice->before);
         return;
     case DGRAFT_NOTICE_CONTRADICTED:
@@ -70,7 +70,7 @@ static void print_notice(struct script *script, dgraft_node_id id, const struct 
                    notice->here.index, notice->here.term, notice->peer, notice->there.term);
         return;
     case DGRAFT_NOTICE_WENT_BACK:
-        script_say(script, 1, "%u sees that %u went back from %" PRIu64 " to %" PRIu64, id, notice->peer,
+        script_say(script, 1, "%u sees that %u was rolled back from %" PRIu64 " to %" PRIu64, id, notice->peer,
                    notice->before, notice->after);
         return;
     }
@@ -85,7 +85,7 @@ void script_print_action(struct script *script, dgraft_node_id id, const struct 
     case DGRAFT_ACTION_REOPEN:
         return;
     case DGRAFT_ACTION_MEND:
-        script_say(script, 1, "%u mends %" PRIu64 " to %" PRIu64, id, action->u.mend.first,
+        script_say(script, 1, "%u repairs %" PRIu64 " to %" PRIu64, id, action->u.mend.first,
                    action->u.mend.first + action->u.mend.count - 1);
         return;
     case DGRAFT_ACTION_APPLY:

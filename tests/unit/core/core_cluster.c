@@ -267,8 +267,8 @@ static void step(struct cluster *cluster, dgraft_node_id id, struct dgraft_event
     free(actions);
 }
 
-/* A snapshot was received, and a crash came before the log gave way: it gives way now. */
-static void settle_snapshot(struct cluster *cluster, struct cluster_node *node, dgraft_node_id id)
+/* A snapshot was received, and a crash came before it was installed: it is installed now. */
+static void finish_install(struct cluster *cluster, struct cluster_node *node, dgraft_node_id id)
 {
     const struct dgraft_position position = node->snapshot.position;
     if (position.index == 0 ||
@@ -299,7 +299,7 @@ void cluster_start(struct cluster *cluster, dgraft_node_id id)
     config.compact_slow_max = config.compact_tail + cluster_random(cluster, 32);
     struct dgraft_term_run runs[CLUSTER_LOG];
     uint32_t run_count = 0;
-    settle_snapshot(cluster, node, id);
+    finish_install(cluster, node, id);
     for (dgraft_index i = node->disk_begin.index + 1; i <= node->disk_last; i++) {
         if (run_count == 0 || runs[run_count - 1].term != node->disk[i].term) {
             runs[run_count++] = (struct dgraft_term_run){.first = i, .term = node->disk[i].term};
@@ -441,7 +441,8 @@ static void receive_whole(struct cluster *cluster, dgraft_node_id id)
     cluster->snapshots_held += cluster->snapshots_installed == installed ? 1u : 0u;
 }
 
-/* Ends the oldest STORE of a node; now and then its disk is full, or what is whole is not what it should be. */
+/* Ends the oldest SNAPSHOT_STORE of a node; now and then its disk is full, or what is whole is not what it should
+ * be. */
 static void store(struct cluster *cluster, dgraft_node_id id)
 {
     struct cluster_node *node = node_of(cluster, id);
@@ -512,7 +513,7 @@ static void deliver(struct cluster *cluster, uint32_t at)
     step(cluster, packet.to, event, packet.values);
 }
 
-/* Stores that are to be opened again. */
+/* Nodes whose storage is to be opened again. */
 static void reopen(struct cluster *cluster)
 {
     for (dgraft_node_id id = 1; id <= cluster->count; id++) {

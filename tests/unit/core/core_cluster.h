@@ -33,7 +33,7 @@ struct disk_write {
 struct cluster_node {
     struct rig rig; /* its core */
     bool up;
-    bool reopen;                           /* the core wants its store to be opened again */
+    bool reopen;                           /* the core wants its storage to be opened again */
     struct log_entry log[CLUSTER_LOG + 1]; /* in memory, from index 1 */
     struct log_entry disk[CLUSTER_LOG + 1];
     dgraft_index disk_last;

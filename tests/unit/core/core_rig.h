@@ -75,7 +75,7 @@ struct dgraft_message rig_pre_vote_request(dgraft_node_id from, dgraft_term term
                                            dgraft_term last_term);
 struct dgraft_message rig_vote_reply(enum dgraft_message_type type, dgraft_node_id from, dgraft_term frame_term,
                                      dgraft_term term);
-/* An append of `count` entries of one term. `entries` has room for them. */
+/* An append of `count` entries of one term. `entries` has space for them. */
 struct dgraft_message rig_append(dgraft_node_id from, dgraft_term term, struct dgraft_position prev,
                                  struct dgraft_entry *entries, uint32_t count, dgraft_term entry_term);
 struct dgraft_message rig_ack(dgraft_node_id from, dgraft_term term, dgraft_index match, uint64_t round);

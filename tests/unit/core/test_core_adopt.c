@@ -13,7 +13,7 @@ struct block {
     size_t bytes;
 };
 
-/* A leader of three with appends on their way, a read that waits and proposals that are not committed. */
+/* A leader of three with appends in flight, a read that waits and proposals that are not committed. */
 static void open_block(struct block *block)
 {
     struct dgraft_event read = {.kind = DGRAFT_EVENT_READ, .u.read.id = 5};

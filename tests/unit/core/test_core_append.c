@@ -381,12 +381,12 @@ Test(messages, of_no_node_and_of_oneself_are_ignored)
 {
     struct rig rig;
     open_follower(&rig, 0);
-    const dgraft_node_id strangers[] = {0, 1, 65, UINT32_MAX};
-    for (size_t i = 0; i < sizeof strangers / sizeof strangers[0]; i++) {
+    const dgraft_node_id non_members[] = {0, 1, 65, UINT32_MAX};
+    for (size_t i = 0; i < sizeof non_members / sizeof non_members[0]; i++) {
         struct dgraft_message message = append(9, AT(5, 2), 1, 2, 6);
-        message.from = strangers[i];
+        message.from = non_members[i];
         rig_receive(&rig, message);
-        message = rig_vote_request(strangers[i], 9, 99, 9);
+        message = rig_vote_request(non_members[i], 9, 99, 9);
         rig_receive(&rig, message);
         cr_assert_eq(rig.actions->count, 0u);
     }

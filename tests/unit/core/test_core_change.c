@@ -239,7 +239,7 @@ Test(learners, that_lag_become_no_voters) /* bug 80 */
     rig_close(&rig);
 }
 
-/* 4 answers each round of heartbeats, and stores nothing more. */
+/* 4 answers each round of heartbeats, and writes nothing more. */
 Test(learners, that_have_caught_up_once_and_lag_now_become_no_voters)
 {
     struct rig rig;
@@ -361,7 +361,7 @@ Test(nodes, that_are_removed_are_told_until_they_acknowledge_it)
     rig_close(&rig);
 }
 
-/* Heartbeats stand at 8, because 9 is on its way, and 9 is committed already: they do say that 8 is. */
+/* Heartbeats stand at 8, because 9 is in flight, and 9 is committed already: they do say that 8 is. */
 Test(nodes, that_are_removed_need_not_hold_what_came_after_it)
 {
     struct rig rig;
@@ -628,13 +628,13 @@ Test(answers, count_from_members_only)
     rig_close(&rig);
 }
 
-static struct dgraft_message of_store(struct dgraft_message message, uint64_t store)
+static struct dgraft_message of_disk(struct dgraft_message message, uint64_t store)
 {
     message.store = store;
     return message;
 }
 
-/* The notice of a foreign store in the last step; peer 0: none. */
+/* The notice of a foreign disk in the last step; peer 0: none. */
 static struct dgraft_action_notice foreign_notice(const struct rig *rig)
 {
     const struct dgraft_action *notice = NULL;
@@ -646,7 +646,7 @@ static struct dgraft_action_notice foreign_notice(const struct rig *rig)
     return (struct dgraft_action_notice){.peer = 0};
 }
 
-Test(stores, are_written_down_by_the_first_leader_that_hears_them)
+Test(disk_ids, are_written_down_by_the_first_leader_that_hears_them)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1,
@@ -659,71 +659,71 @@ Test(stores, are_written_down_by_the_first_leader_that_hears_them)
                                        .store = 100});
     rig_lead(&rig);
     rig_durable(&rig);
-    rig_receive(&rig, of_store(rig_ack(2, 3, 6, 1), 200));
+    rig_receive(&rig, of_disk(rig_ack(2, 3, 6, 1), 200));
     cr_assert_eq(in_force(&rig).index, 7u, "as soon as an entry of the term is committed");
     cr_assert_eq(in_force(&rig).voters, SET(1, 2, 3));
     cr_assert_eq(in_force(&rig).stores[0], 100u);
     cr_assert_eq(in_force(&rig).stores[1], 200u);
     cr_assert_eq(in_force(&rig).stores[2], 0u);
-    rig_receive(&rig, of_store(rig_ack(3, 3, 6, 1), 300));
+    rig_receive(&rig, of_disk(rig_ack(3, 3, 6, 1), 300));
     cr_assert_eq(rig_status(&rig).last.index, 7u, "one at a time");
     rig_durable(&rig);
-    rig_receive(&rig, of_store(rig_ack(2, 3, 7, 2), 200));
+    rig_receive(&rig, of_disk(rig_ack(2, 3, 7, 2), 200));
     cr_assert_eq(in_force(&rig).index, 8u);
     cr_assert_eq(in_force(&rig).stores[2], 300u);
     rig_durable(&rig);
-    rig_receive(&rig, of_store(rig_ack(2, 3, 8, 2), 200));
+    rig_receive(&rig, of_disk(rig_ack(2, 3, 8, 2), 200));
     cr_assert_eq(rig_status(&rig).last.index, 8u, "all is written");
     rig_close(&rig);
 }
 
 /* Bug 8: 3 was wiped and started again under its old id; its acknowledgement and its vote are of somebody who forgot.
  */
-Test(stores, that_are_not_the_known_ones_count_for_nothing_and_are_named)
+Test(disk_ids, that_are_not_the_known_ones_count_for_nothing_and_are_named)
 {
     struct rig rig;
     open_leader(&rig, (struct dgraft_membership){.voters = SET(1, 2, 3), .stores = {0, 200, 300}});
     rig_propose(&rig, 1, 10);
     rig_durable(&rig);
-    rig_receive(&rig, of_store(rig_ack(3, 3, 7, 1), 333));
+    rig_receive(&rig, of_disk(rig_ack(3, 3, 7, 1), 333));
     cr_assert_eq(rig_status(&rig).commit, 6u);
     cr_assert_eq(foreign_notice(&rig).peer, 3u);
     cr_assert_eq(foreign_notice(&rig).after, 333u);
     cr_assert_eq(rig_status(&rig).peers[1].foreign_store, 333u);
-    rig_receive(&rig, of_store(rig_ack(3, 3, 7, 1), 333));
+    rig_receive(&rig, of_disk(rig_ack(3, 3, 7, 1), 333));
     cr_assert_eq(foreign_notice(&rig).peer, 0u, "said once");
-    rig_receive(&rig, of_store(rig_ack(3, 3, 7, 1), 300));
+    rig_receive(&rig, of_disk(rig_ack(3, 3, 7, 1), 300));
     cr_assert_eq(rig_status(&rig).commit, 7u);
     cr_assert_eq(rig_status(&rig).peers[1].foreign_store, 333u, "both may be there");
     for (int i = 0; i < 100; i++) { /* heartbeats */
         rig_wake_at(&rig, rig.actions->wake_at_ns);
-        rig_receive(&rig, of_store(rig_ack(2, 3, 7, 1), 200));
+        rig_receive(&rig, of_disk(rig_ack(2, 3, 7, 1), 200));
     }
-    rig_receive(&rig, of_store(rig_ack(3, 3, 7, 1), 300));
+    rig_receive(&rig, of_disk(rig_ack(3, 3, 7, 1), 300));
     cr_assert_eq(rig_status(&rig).peers[1].foreign_store, 0u, "the other disk is long gone");
     rig_close(&rig);
 
     open_follower(&rig, (struct dgraft_membership){.voters = SET(1, 2, 3), .stores = {0, 200, 300}});
     rig_wake_at(&rig, rig.actions->wake_at_ns);
-    rig_receive(&rig, of_store(rig_vote_reply(DGRAFT_MESSAGE_PRE_VOTE_GRANT, 3, 2, 3), 333));
+    rig_receive(&rig, of_disk(rig_vote_reply(DGRAFT_MESSAGE_PRE_VOTE_GRANT, 3, 2, 3), 333));
     cr_assert_eq(rig_status(&rig).role, DGRAFT_ROLE_PRE_CANDIDATE);
-    rig_receive(&rig, of_store(rig_vote_reply(DGRAFT_MESSAGE_PRE_VOTE_GRANT, 3, 2, 3), 300));
+    rig_receive(&rig, of_disk(rig_vote_reply(DGRAFT_MESSAGE_PRE_VOTE_GRANT, 3, 2, 3), 300));
     cr_assert_eq(rig_status(&rig).role, DGRAFT_ROLE_CANDIDATE);
     rig_close(&rig);
 }
 
-Test(stores, of_which_one_was_heard_in_this_leadership_are_not_exchanged_for_another)
+Test(disk_ids, of_which_one_was_heard_in_this_leadership_are_not_exchanged_for_another)
 {
     struct rig rig;
     open_leader(&rig, (struct dgraft_membership){.voters = SET(1, 2, 3)});
     rig_propose(&rig, 1, 10); /* keeps what is heard from being written down yet */
-    rig_receive(&rig, of_store(rig_ack(3, 3, 6, 1), 300));
-    rig_receive(&rig, of_store(rig_ack(3, 3, 7, 1), 333));
+    rig_receive(&rig, of_disk(rig_ack(3, 3, 6, 1), 300));
+    rig_receive(&rig, of_disk(rig_ack(3, 3, 7, 1), 333));
     cr_assert_eq(rig_status(&rig).peers[1].match, 6u);
     rig_close(&rig);
 }
 
-Test(nodes, whose_own_store_is_not_the_known_one_never_campaign)
+Test(nodes, whose_own_disk_id_is_not_the_known_one_never_campaign)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 3,

@@ -94,7 +94,7 @@ Test(full_disks, make_a_follower_campaign_after_all_others)
     rig_close(&rig);
 }
 
-Test(full_disks, that_have_room_again_make_a_node_wait_no_longer_than_others)
+Test(full_disks, that_have_space_again_make_a_node_wait_no_longer_than_others)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1, .voters = 3, .term = 2});

@@ -10,7 +10,7 @@ static dgraft_time_ns nobody_leads(struct rig *rig)
 }
 
 /* Node 1, with 1 to 9, and a snapshot of all up to 7 in two parts; all up to 5 is compacted. */
-static void open_giver(struct rig *rig)
+static void open_donor(struct rig *rig)
 {
     struct dgraft_config config;
     dgraft_config_defaults(&config, 1);
@@ -42,10 +42,10 @@ static uint64_t given(const struct rig *rig)
     return send->message.u.snapshot_chunk.offset;
 }
 
-Test(givers, give_their_snapshot_when_nobody_leads_and_it_holds_what_is_damaged)
+Test(donors, give_their_snapshot_when_nobody_leads_and_it_holds_what_is_damaged)
 {
     struct rig rig;
-    open_giver(&rig);
+    open_donor(&rig);
     rig_receive(&rig, asks_for(4, 5, 6));
     cr_assert_eq(given(&rig), 9999u, "perhaps somebody leads");
     rig_wake_at(&rig, nobody_leads(&rig));
@@ -61,10 +61,10 @@ Test(givers, give_their_snapshot_when_nobody_leads_and_it_holds_what_is_damaged)
     rig_close(&rig);
 }
 
-Test(givers, give_part_after_part_and_know_nothing_of_who_takes_them)
+Test(donors, give_part_after_part_and_know_nothing_of_who_takes_them)
 {
     struct rig rig;
-    open_giver(&rig);
+    open_donor(&rig);
     rig_wake_at(&rig, nobody_leads(&rig));
     const struct dgraft_snapshot snapshot = rig_status(&rig).snapshot;
     rig_receive(&rig, rig_chunk_ack(3, 3, snapshot, 600, 0));
@@ -79,10 +79,10 @@ Test(givers, give_part_after_part_and_know_nothing_of_who_takes_them)
     rig_close(&rig);
 }
 
-Test(givers, need_not_know_the_taker_as_a_member)
+Test(donors, need_not_know_the_taker_as_a_member)
 {
     struct rig rig;
-    open_giver(&rig);
+    open_donor(&rig);
     rig_wake_at(&rig, nobody_leads(&rig));
     struct dgraft_message message = asks_for(4, 5, 6);
     message.from = 9;
@@ -103,7 +103,7 @@ static struct dgraft_message part(dgraft_node_id from, dgraft_term term, struct 
     return message;
 }
 
-/* Whether the newest step stores a part of this snapshot. */
+/* Whether the newest step writes a part of this snapshot. */
 static bool takes(const struct rig *rig, struct dgraft_snapshot snapshot)
 {
     const struct dgraft_action *action = rig_action(rig, DGRAFT_ACTION_SNAPSHOT_STORE, 0);
@@ -116,7 +116,7 @@ static void open_taker(struct rig *rig)
     rig_wake_at(rig, nobody_leads(rig));
 }
 
-Test(takers, store_part_after_part_and_open_their_store_again)
+Test(takers, write_part_after_part_and_open_their_storage_again)
 {
     struct rig rig;
     const struct dgraft_snapshot snapshot = snapshot_at(5, 2);
@@ -146,7 +146,7 @@ Test(takers, do_not_take_what_does_not_help)
     rig_receive(&rig, part(2, 3, snapshot_at(3, 1), 0));
     cr_assert_not(takes(&rig, snapshot_at(3, 1)), "it ends before what is damaged");
     rig_receive(&rig, part(9, 3, snapshot_at(5, 2), 0));
-    cr_assert_not(takes(&rig, snapshot_at(5, 2)), "of a stranger");
+    cr_assert_not(takes(&rig, snapshot_at(5, 2)), "of a non-member");
     rig_close(&rig);
     rig_open(&rig, &(struct rig_start){
                        .self = 1, .voters = 3, .term = 3, .last = 3, .commit = 3, .runs = {{1, 1}}, .run_count = 1});
@@ -219,7 +219,7 @@ Test(takers, take_from_one_at_a_time_until_it_is_silent)
 }
 
 /* Otherwise an older leader could go on sending what contradicts the snapshot. */
-Test(takers, take_the_givers_term_as_well)
+Test(takers, take_the_donors_term_as_well)
 {
     struct rig rig;
     open_taker(&rig);
@@ -232,8 +232,8 @@ Test(takers, take_the_givers_term_as_well)
     rig_close(&rig);
 }
 
-/* 1. Of two founders 1 has the longer log, and all that says who the members are is damaged. 2. 2 asks for votes, and
- * cannot lead without that of 1. 3. If 1 asked nobody, they would wait for ever. */
+/* 1. Of two initial members, 1 has the longer log, and all that says who the members are is damaged. 2. 2 asks for
+ * votes, and cannot lead without that of 1. 3. If 1 asked nobody, they would wait for ever. */
 Test(takers, that_know_no_members_ask_who_asks_for_votes)
 {
     struct rig rig;

@@ -523,9 +523,9 @@ Test(elections, replace_a_dead_leader_within_a_few_timeouts) /* bug 20 */
     }
 }
 
-/* Every way between two of three nodes is cut in turn, both ways or one: with three nodes someone still reaches both.
+/* Every link between two of three nodes is cut in turn, in both directions or one: with three nodes someone still reaches both.
  */
-Test(elections, settle_whatever_single_link_is_cut) /* bug 16 */
+Test(elections, stabilize_whatever_single_link_is_cut) /* bug 16 */
 {
     for (uint64_t seed = 1; seed <= 36; seed++) {
         struct cluster *cluster = calloc(1, sizeof *cluster);
@@ -535,7 +535,7 @@ Test(elections, settle_whatever_single_link_is_cut) /* bug 16 */
         const dgraft_node_id to = 1 + (dgraft_node_id)((seed + 1) % 3);
         cluster->cut = UINT64_C(1) << (8 * from + to);
         cluster->cut |= seed % 2 == 0 ? UINT64_C(1) << (8 * to + from) : 0;
-        cluster_run(cluster, 1500 * MS, 80); /* room for one change of leader */
+        cluster_run(cluster, 1500 * MS, 80); /* time for one change of leader */
         const dgraft_term term = cluster->term_max;
         const uint64_t won = cluster->elections_won;
         cluster_run(cluster, 5000 * MS, 80);

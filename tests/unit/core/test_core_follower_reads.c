@@ -52,7 +52,7 @@ Test(follower_reads, that_come_while_one_is_asked_share_the_next_request) /* bug
     cr_assert_eq(asked(&rig), 0u);
     rig_receive(&rig, answer(3, 2, first, 8));
     cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 1u,
-                 "an answer is no news to reads that came after the question");
+                 "an answer says nothing to reads that came after the question");
     cr_assert_eq(rig_action(&rig, DGRAFT_ACTION_READ_READY, 0)->u.read_ready.index, 8u);
     const uint64_t second = asked(&rig);
     cr_assert_neq(second, 0u);

@@ -1,4 +1,4 @@
-/* Stores that forgot what they had promised: docs/decisions/0012-forgetting.md. Whole clusters of them are in
+/* Nodes that forgot what they had promised: docs/decisions/0012-forgetting.md. Whole clusters of them are in
  * tests/script/. */
 #include "core_rig.h"
 
@@ -22,7 +22,7 @@ static struct dgraft_message said_by(struct dgraft_message message, uint64_t sto
     return message;
 }
 
-/* Node 3 of three, whose store was 300 and is 333 since it forgot. */
+/* Node 3 of three, whose disk id was 300 and is 333 since it forgot. */
 static void open_forgetful(struct rig *rig, const struct dgraft_membership *membership)
 {
     rig_open(rig, &(struct rig_start){.self = 3,
@@ -59,17 +59,17 @@ Test(forgetting, takes_the_vote_and_the_candidacy)
     }
 }
 
-Test(joined_stores, do_not_take_a_founders_place_in_a_membership_that_names_no_store)
+Test(joined_disks, do_not_take_an_initial_members_place_in_a_membership_that_names_no_disk_id)
 {
     for (int joined = 0; joined < 2; joined++) {
         struct rig rig;
         rig_open(&rig, &(struct rig_start){.self = 3, .voters = 3, .term = 2, .store = 333, .joined = joined != 0});
-        cr_assert_eq(rig.actions->wake_at_ns == UINT64_MAX, joined != 0, "only a founder campaigns");
+        cr_assert_eq(rig.actions->wake_at_ns == UINT64_MAX, joined != 0, "only an initial member campaigns");
         rig_close(&rig);
     }
 }
 
-Test(forgetting, is_over_for_a_store_that_is_written_down)
+Test(forgetting, is_over_for_a_disk_id_that_is_written_down)
 {
     struct rig rig;
     open_forgetful(&rig, &(struct dgraft_membership){.index = 1, .voters = SET(1, 2, 3), .stores = {100, 200, 333}});
@@ -79,8 +79,8 @@ Test(forgetting, is_over_for_a_store_that_is_written_down)
     rig_close(&rig);
 }
 
-/* 1. 3, which had forgotten and was taken up again, leads {1,3} and removes itself. 2. That is not committed: 1 has
- * only the joint membership, and a shorter log. 3. Only 3 can lead, and 1 needs to be asked by the store that it knows.
+/* 1. 3, which had forgotten and was accepted again, leads {1,3} and removes itself. 2. That is not committed: 1 has
+ * only the joint membership, and a shorter log. 3. Only 3 can lead, and 1 needs to be asked by the disk that it knows.
  */
 Test(forgetting, is_over_for_who_removes_itself_until_that_is_committed)
 {
@@ -103,7 +103,7 @@ Test(forgetting, is_over_for_who_removes_itself_until_that_is_committed)
     rig_close(&rig);
 }
 
-/* Node 1 leads 2 and 3 in term 3; all of the log, 1 to 6, is committed and was acknowledged by store 300. */
+/* Node 1 leads 2 and 3 in term 3; all of the log, 1 to 6, is committed and was acknowledged by disk 300. */
 static void open_leader(struct rig *rig)
 {
     rig_open(rig, &(struct rig_start){.self = 1,
@@ -128,7 +128,7 @@ static void pass_without(struct rig *rig)
     rig_receive(rig, said_by(rig_ack(2, 3, status.last.index, status.round), 200, 0));
 }
 
-/* 30 ms pass; 2 answers, and what is left of 3 refuses. `known`: store 300 lives, and the other word is a late one. */
+/* 30 ms pass; 2 answers, and what is left of 3 refuses. `known`: disk 300 lives, and the other word is a late one. */
 static void pass(struct rig *rig, bool known)
 {
     pass_without(rig);
@@ -158,20 +158,20 @@ Test(forgetting, makes_a_voter_a_learner_whose_acknowledgements_begin_anew)
     cr_assert_eq(in_force(&rig).voters, SET(1, 2));
     cr_assert_eq(in_force(&rig).learners, SET(3));
     cr_assert_eq(in_force(&rig).promote, SET(3));
-    cr_assert_eq(in_force(&rig).stores[2], 300u, "as long as 3 is a voter of the old half, it is the old store");
+    cr_assert_eq(in_force(&rig).stores[2], 300u, "as long as 3 is a voter of the old half, it is the old disk");
     for (int i = 0; i < 20 && in_force(&rig).outgoing != 0; i++) {
         pass(&rig, false);
     }
     cr_assert_eq(in_force(&rig).outgoing, 0u);
     cr_assert_eq(in_force(&rig).voters, SET(1, 2));
     cr_assert_eq(in_force(&rig).stores[2], 333u);
-    cr_assert_eq(rig_status(&rig).peers[1].match, 0u, "what store 300 had is not what store 333 has");
+    cr_assert_eq(rig_status(&rig).peers[1].match, 0u, "what disk 300 had is not what disk 333 has");
     rig_receive(&rig, said_by(rig_ack(3, 3, 6, rig_status(&rig).round), 300, 0));
     cr_assert_eq(rig_status(&rig).peers[1].match, 0u);
     rig_close(&rig);
 }
 
-Test(forgetting, is_not_believed_while_the_known_store_answers)
+Test(forgetting, is_not_believed_while_the_known_disk_answers)
 {
     struct rig rig;
     open_leader(&rig);

@@ -182,7 +182,7 @@ static struct dgraft_message message_any(const struct rig *rig, struct dgraft_en
 }
 
 /* A host that checks no more than digests takes over whatever a leader sends. */
-static void store_part(struct rig *rig, struct dgraft_action_snapshot_store store)
+static void write_part(struct rig *rig, struct dgraft_action_snapshot_store store)
 {
     struct dgraft_event event = {.kind = DGRAFT_EVENT_SNAPSHOT_STORED};
     event.u.snapshot_stored.snapshot = store.snapshot;
@@ -202,7 +202,7 @@ static void host_answers(struct rig *rig)
     for (uint32_t rounds = 0; rounds < 8; rounds++) {
         const struct dgraft_action *store = rig_action(rig, DGRAFT_ACTION_SNAPSHOT_STORE, 0);
         if (store != NULL) {
-            store_part(rig, store->u.snapshot_store);
+            write_part(rig, store->u.snapshot_store);
         }
         const struct dgraft_action *lookup = rig_action(rig, DGRAFT_ACTION_LOOKUP, 0);
         if (below(3) != 0) {

@@ -369,9 +369,9 @@ Test(installs, bring_the_configuration_in_force_at_the_snapshot) /* bug 67: both
     rig_close(&rig);
 }
 
-/* Node 3 lost its promises, and a membership accepts its new store. Whichever way that membership arrives, the store is
- * no longer a foreign one. */
-Test(installs, and_appends_that_accept_a_store_end_its_recovery)
+/* Node 3 lost its promises, and a membership accepts its new disk id. Whichever way that membership arrives, the disk
+ * is no longer a foreign one. */
+Test(installs, and_appends_that_accept_a_disk_id_end_its_recovery)
 {
     for (int appended = 0; appended < 2; appended++) {
         struct rig rig;
@@ -491,7 +491,7 @@ Test(installs, that_contradict_what_is_committed_halt_the_node)
     rig_received(&rig, snapshot_at(3, 2)); /* here 3 is of term 1, and committed */
     cr_assert(rig_status(&rig).poisoned);
     rig_received(&rig, snapshot_at(20, 3));
-    cr_assert_eq(rig_status(&rig).last.index, 9u, "and a halted one takes nothing up");
+    cr_assert_eq(rig_status(&rig).last.index, 9u, "and a halted one accepts nothing");
     rig_close(&rig);
 }
 

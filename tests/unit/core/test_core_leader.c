@@ -30,7 +30,7 @@ static struct dgraft_peer_status peer(const struct rig *rig, dgraft_node_id id)
 }
 
 /* Lets the followers learn what is committed, so that the next thing to wake for is a heartbeat. */
-static void lead_and_settle(struct rig *rig)
+static void lead_and_commit(struct rig *rig)
 {
     rig_lead_and_commit(rig);
     rig_wake_at(rig, rig->actions->wake_at_ns);
@@ -40,7 +40,7 @@ static void lead_and_settle(struct rig *rig)
 static dgraft_index open_steady(struct rig *rig, uint32_t voters)
 {
     open_leader(rig, voters);
-    lead_and_settle(rig);
+    lead_and_commit(rig);
     return rig_status(rig).last.index;
 }
 
@@ -215,7 +215,7 @@ Test(replication, stops_at_the_window_and_goes_on_after_an_ack)
     dgraft_config_defaults(&config, 1);
     config.inflight_max = 2;
     rig_open_config(&rig, &(struct rig_start){.voters = 3, .term = 2}, &config);
-    lead_and_settle(&rig);
+    lead_and_commit(&rig);
     for (uint32_t i = 0; i < 4; i++) {
         rig_propose(&rig, 1, 10);
         rig_sent_all(&rig);
@@ -235,7 +235,7 @@ Test(replication, frees_a_full_window_though_every_ack_was_lost)
     dgraft_config_defaults(&config, 1);
     config.inflight_max = 1;
     rig_open_config(&rig, &(struct rig_start){.voters = 3, .term = 2}, &config);
-    lead_and_settle(&rig);
+    lead_and_commit(&rig);
     rig_propose(&rig, 1, 10);
     rig_sent_all(&rig);
     rig_propose(&rig, 1, 10);
@@ -253,7 +253,7 @@ Test(replication, frees_a_full_window_though_every_ack_was_lost)
     rig_close(&rig);
 }
 
-Test(heartbeats, do_not_stand_before_entries_that_are_on_their_way)
+Test(heartbeats, do_not_stand_before_entries_that_are_in_flight)
 {
     struct rig rig;
     const dgraft_index last = open_steady(&rig, 3);
@@ -419,7 +419,7 @@ Test(followers, that_have_everything_are_told_the_commit_soon_and_once)
     const struct dgraft_action_send *send = rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2);
     cr_assert_eq(send->message.u.append.commit, last + 1);
     cr_assert_eq(send->message.u.append.prev.index, last + 1);
-    cr_assert_null(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 3), "its entries may still be on their way");
+    cr_assert_null(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 3), "its entries may still be in flight");
     ack(&rig, 3, last + 1);
     rig_wake_at(&rig, rig.actions->wake_at_ns);
     cr_assert_not_null(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 3));
@@ -550,7 +550,8 @@ Test(a_full_follower, is_asked_again_with_the_next_heartbeat)
     rig_close(&rig);
 }
 
-/* It refuses what it has no room for and acknowledges what it has; if that had it asked again, it would do the same. */
+/* It refuses what it has no space for and acknowledges what it has; if that had it asked again, it would do the
+ * same. */
 Test(a_full_follower, is_not_asked_again_because_it_acknowledges_what_it_had)
 {
     struct rig rig;
@@ -564,7 +565,7 @@ Test(a_full_follower, is_not_asked_again_because_it_acknowledges_what_it_had)
     cr_assert_null(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2), "or messages would go on for ever");
     rig_receive(&rig, rig_ack(2, 3, last + 1, rig_status(&rig).round));
     const struct dgraft_action_send *rest = rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2);
-    cr_assert_not_null(rest, "it has found room");
+    cr_assert_not_null(rest, "it has found space");
     cr_assert_eq(rest->message.u.append.prev.index, last + 1);
     rig_close(&rig);
 }

@@ -129,7 +129,7 @@ Test(forgotten_terms, are_not_asked_for_where_a_later_entry_tells)
 }
 
 /* The answer may be about the entry that stood there before. */
-Test(forgotten_terms, that_are_told_late_prove_nothing)
+Test(forgotten_terms, that_are_told_late_show_nothing)
 {
     struct rig rig;
     open_forgetful(&rig);
@@ -164,8 +164,8 @@ Test(forgotten_terms, before_an_append_are_refused_with_what_is_certain)
     rig_close(&rig);
 }
 
-/* Whether the log holds the snapshot's last entry only the store can tell: if it does, what lies behind must stay. */
-Test(forgotten_terms, where_a_snapshot_ends_open_the_store_again)
+/* Whether the log holds the snapshot's last entry only the storage can tell: if it does, what lies behind must stay. */
+Test(forgotten_terms, where_a_snapshot_ends_open_the_storage_again)
 {
     struct rig rig;
     open_forgetful(&rig);

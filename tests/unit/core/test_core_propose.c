@@ -142,7 +142,7 @@ Test(reads, wait_for_a_round_that_began_after_they_came) /* bug 88 */
     cr_assert_not_null(heartbeat, "a round begins at once");
     cr_assert_eq(heartbeat->message.u.append.round, round + 1);
     rig_receive(&rig, rig_ack(2, 3, 1, round));
-    cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 0u, "an answer to an older round proves nothing");
+    cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 0u, "an answer to an older round shows nothing");
     rig_receive(&rig, rig_ack(2, 3, 1, round + 1));
     const struct dgraft_action_read_ready *ready = &rig_action(&rig, DGRAFT_ACTION_READ_READY, 0)->u.read_ready;
     cr_assert_eq(ready->id, 40u);

@@ -31,7 +31,7 @@ static dgraft_index fetched(const struct rig *rig)
     return send == NULL ? 0 : send->message.u.fetch.first;
 }
 
-static void mended(struct rig *rig, dgraft_index first, uint32_t count)
+static void repaired(struct rig *rig, dgraft_index first, uint32_t count)
 {
     const struct dgraft_action *action = rig_action(rig, DGRAFT_ACTION_MEND, 0);
     cr_assert_not_null(action);
@@ -74,7 +74,7 @@ Test(repair, asks_one_peer_after_the_other_for_what_lies_before_an_entry_that_is
 }
 
 /* Eight runs of terms are kept, none of them committed, and the first loses its middle: ten. */
-Test(repair, what_damage_divides_finds_room)
+Test(repair, what_damage_divides_finds_space)
 {
     struct rig rig;
     struct dgraft_config config;
@@ -108,17 +108,17 @@ Test(repair, a_leader_that_is_no_member_here_is_asked_as_well)
     rig_close(&rig);
 }
 
-Test(repair, what_is_given_is_written_and_then_the_store_is_opened_again)
+Test(repair, what_is_given_is_written_and_then_the_storage_is_opened_again)
 {
     struct rig rig;
     rig_open_damaged(&rig, 4, 6, 9);
     give(&rig, 4, 2, 2, (struct dgraft_position){7, 2});
-    mended(&rig, 4, 2);
+    repaired(&rig, 4, 2);
     rig_durable(&rig);
     cr_assert_null(rig_action(&rig, DGRAFT_ACTION_REOPEN, 0), "6 is damaged still");
     cr_assert_eq(fetched(&rig), 6u, "and asked for at once");
     give(&rig, 6, 1, 2, (struct dgraft_position){7, 2});
-    mended(&rig, 6, 1);
+    repaired(&rig, 6, 1);
     cr_assert_null(rig_action(&rig, DGRAFT_ACTION_REOPEN, 0), "not before it is durable");
     rig_durable(&rig);
     cr_assert_not_null(rig_action(&rig, DGRAFT_ACTION_REOPEN, 0));
@@ -136,7 +136,7 @@ Test(repair, a_leader_hears_of_it_although_another_peer_supplies_the_entries)
     leader.u.append = (struct dgraft_append){.prev = {9, 3}, .commit = 9, .round = 7};
     rig_receive(&rig, leader);
     give(&rig, 4, 1, 2, (struct dgraft_position){7, 2});
-    mended(&rig, 4, 1);
+    repaired(&rig, 4, 1);
     for (uint32_t i = 0; i < 3; i++) { /* the disk is slow */
         const dgraft_time_ns before = rig.now;
         rig_wake_at(&rig, rig.actions->wake_at_ns);
@@ -151,7 +151,7 @@ Test(repair, a_leader_hears_of_it_although_another_peer_supplies_the_entries)
         rig.now = asked + timeout_ns;
         asked = rig.now;
         give(&rig, next, 1, 2, (struct dgraft_position){7, 2});
-        mended(&rig, next, 1);
+        repaired(&rig, next, 1);
         cr_assert_not_null(rig_sent(&rig, DGRAFT_MESSAGE_FETCH, 3));
     }
     rig_close(&rig);
@@ -162,7 +162,7 @@ Test(repair, a_part_from_the_middle_leaves_two_stretches)
     struct rig rig;
     rig_open_damaged(&rig, 4, 6, 9);
     give(&rig, 5, 1, 2, (struct dgraft_position){7, 2});
-    mended(&rig, 5, 1);
+    repaired(&rig, 5, 1);
     rig_durable(&rig);
     const struct dgraft_core_status status = rig_status(&rig);
     cr_assert_eq(status.damage_count, 2u);
@@ -187,26 +187,26 @@ Test(repair, entries_that_do_not_fit_between_their_neighbours_are_not_taken)
     give(&rig, 3, 2, 2, (struct dgraft_position){7, 2});
     cr_assert_null(rig_action(&rig, DGRAFT_ACTION_MEND, 0), "3 is whole");
     give(&rig, 4, 3, 2, (struct dgraft_position){7, 2});
-    mended(&rig, 4, 3);
+    repaired(&rig, 4, 3);
     give(&rig, 4, 3, 2, (struct dgraft_position){7, 2});
     cr_assert_null(rig_action(&rig, DGRAFT_ACTION_MEND, 0), "one at a time");
     rig_close(&rig);
 }
 
 /* The last entry is known by its position alone: only that very entry is taken. */
-Test(repair, the_logs_end_is_mended_by_the_entry_of_its_own_position)
+Test(repair, the_logs_end_is_repaired_by_the_entry_of_its_own_position)
 {
     struct rig rig;
     rig_open_damaged(&rig, 9, 9, 8);
     give(&rig, 9, 1, 2, (struct dgraft_position){9, 3});
     cr_assert_null(rig_action(&rig, DGRAFT_ACTION_MEND, 0));
     give(&rig, 9, 1, 3, (struct dgraft_position){9, 3});
-    mended(&rig, 9, 1);
+    repaired(&rig, 9, 1);
     rig_close(&rig);
 }
 
-/* 1. Entry 9 is committed on 1 and 2. It rots on 1. 2. Node 3, which lacks it, asks for votes. 3. With the vote of 1,
- * it would lead, and write another entry 9. */
+/* 1. Entry 9 is committed on 1 and 2. It is damaged on 1. 2. Node 3, which lacks it, asks for votes. 3. With the vote
+ * of 1, it would lead, and write another entry 9. */
 Test(repair, the_vote_goes_by_the_last_position_although_it_is_damaged)
 {
     struct rig rig;
@@ -256,10 +256,10 @@ Test(repair, nothing_behind_the_damage_is_acknowledged_or_applied)
     rig_close(&rig);
 }
 
-/* 1. Nodes 1 and 2 hold (5, 2) to (9, 3) and it is committed; 5 and 6 rot on 1. 2. The leader sends them, from its own
+/* 1. Nodes 1 and 2 hold (5, 2) to (9, 3) and it is committed; 5 and 6 are damaged on 1. 2. The leader sends them, from its own
  * log which is the same. 3. If 1 took them as in place of what it has, it would cut off 7 to 9, which it acknowledged.
  */
-Test(repair, entries_of_a_leader_that_prove_nothing_cut_nothing_off)
+Test(repair, entries_of_a_leader_that_show_nothing_cut_nothing_off)
 {
     struct rig rig;
     rig_open_damaged(&rig, 5, 6, 4);
@@ -290,7 +290,7 @@ Test(repair, what_a_leader_contradicts_goes_when_all_that_takes_its_place_is_her
 {
     struct rig rig;
     rig_open_damaged(&rig, 5, 6, 4);
-    append(&rig, 4, (struct dgraft_position){4, 2}, 2, 2, 4); /* 5 and 6: they prove nothing */
+    append(&rig, 4, (struct dgraft_position){4, 2}, 2, 2, 4); /* 5 and 6: they show nothing */
     append(&rig, 4, (struct dgraft_position){6, 2}, 1, 4, 4);
     cr_assert_eq(rig_status(&rig).last.index, 9u, "an append by itself cuts nothing off");
     rig_wake_at(&rig, rig.actions->wake_at_ns);
@@ -345,7 +345,7 @@ Test(repair, what_is_to_take_the_place_of_damage_is_looked_into)
         cr_assert_null(rig_action(&rig, DGRAFT_ACTION_MEND, 0), "%zu", i);
     }
     give(&rig, 5, 1, 2, (struct dgraft_position){6, 2});
-    mended(&rig, 5, 1);
+    repaired(&rig, 5, 1);
     give_the_leaders(&rig, 4, 2, 3);
     cr_assert_null(rig_action(&rig, DGRAFT_ACTION_WRITE, 0), "one at a time");
     rig_close(&rig);
@@ -354,21 +354,21 @@ Test(repair, what_is_to_take_the_place_of_damage_is_looked_into)
 /* 1. 1 lacks entries 4 to 6, and is given 4 by who holds (7, 2), as it has. 2. The leader of term 4 has other entries
  * from 4 on. 3. If 1 took those from 5 on, it would have its old 4 before them, and apply it when they are committed.
  */
-Test(repair, what_was_mended_may_be_contradicted_too)
+Test(repair, what_was_repaired_may_be_contradicted_too)
 {
     struct rig rig;
     rig_open_damaged(&rig, 4, 6, 3);
     give(&rig, 4, 1, 2, (struct dgraft_position){7, 2});
-    mended(&rig, 4, 1);
+    repaired(&rig, 4, 1);
     rig_durable(&rig);
     append(&rig, 4, (struct dgraft_position){3, 1}, 3, 4, 3);
     cr_assert_eq(rig_status(&rig).last.index, 9u);
-    cr_assert_eq(rig_status(&rig).damage_count, 0u, "the store is opened again, to learn of what term 4 is");
+    cr_assert_eq(rig_status(&rig).damage_count, 0u, "the storage is opened again, to learn of what term 4 is");
     rig_close(&rig);
     rig_open_damaged(&rig, 4, 6, 3);
     append(&rig, 4, (struct dgraft_position){3, 1}, 3, 4, 3); /* the other way round */
     give(&rig, 4, 1, 2, (struct dgraft_position){7, 2});
-    mended(&rig, 4, 1);
+    repaired(&rig, 4, 1);
     rig_durable(&rig);
     cr_assert_not_null(rig_action(&rig, DGRAFT_ACTION_REOPEN, 0));
     rig_close(&rig);
@@ -400,13 +400,13 @@ Test(repair, more_than_a_message_holds_comes_in_parts_as_far_as_it_is_committed)
     give_a_part(&rig, 5, 1, 4);
     cr_assert_null(rig_action(&rig, DGRAFT_ACTION_MEND, 0), "5 is not committed");
     give_a_part(&rig, 5, 1, 5);
-    mended(&rig, 5, 1);
+    repaired(&rig, 5, 1);
     rig_durable(&rig);
     const struct dgraft_action_send *send = rig_sent(&rig, DGRAFT_MESSAGE_FETCH, 2);
     cr_assert_not_null(send);
     cr_assert_eq(send->message.u.fetch.first, 6u, "the rest is asked for");
     give_a_part(&rig, 6, 1, 6);
-    mended(&rig, 6, 1);
+    repaired(&rig, 6, 1);
     rig_durable(&rig);
     cr_assert_not_null(rig_action(&rig, DGRAFT_ACTION_REOPEN, 0),
                        "then the log is whole, and parts at 7 like any other");
@@ -449,7 +449,7 @@ Test(repair, old_terms_do_not_keep_a_leaders_entries_out)
 }
 
 /* Terms never fall: an entry of term 4 at 5 leaves no place for (7, 2) behind it. */
-Test(repair, a_later_term_within_the_damage_is_proof_enough)
+Test(repair, a_later_term_within_the_damage_shows_a_conflict)
 {
     struct rig rig;
     rig_open_damaged(&rig, 5, 6, 4);
@@ -463,7 +463,7 @@ Test(repair, a_later_term_within_the_damage_is_proof_enough)
 
 /* 1. The log here goes on to 9, what the leader wrote first lies further on than it sends. 2. It says that it does not
  * hold (6, 2). 3. What the logs have in common lies at or before what it holds instead. */
-Test(repair, a_leader_that_does_not_hold_the_entry_behind_is_proof_enough)
+Test(repair, a_leader_that_does_not_hold_the_entry_behind_shows_a_conflict)
 {
     struct rig rig;
     struct dgraft_message said = answer(2, DGRAFT_FETCH_HAVE_NOT, 5, (struct dgraft_position){6, 2});
@@ -481,7 +481,7 @@ Test(repair, a_leader_that_does_not_hold_the_entry_behind_is_proof_enough)
 
 /* 1. 2 is a candidate in term 4, and its log ends at 5. 2. It says so. 3. It is elected, and then its answer arrives:
  * by now its log goes on behind 5, which both may hold. */
-Test(repair, what_a_node_said_before_it_led_proves_nothing)
+Test(repair, what_a_node_said_before_it_led_shows_nothing)
 {
     struct rig rig;
     struct dgraft_message said = answer(2, DGRAFT_FETCH_HAVE_NOT, 5, (struct dgraft_position){6, 2});
@@ -517,7 +517,7 @@ Test(repair, what_is_committed_is_had_from_a_leader_that_contradicts_the_rest)
     given.u.fetch_answer.entries = entries;
     given.u.fetch_answer.count = 2;
     rig_receive(&rig, given);
-    mended(&rig, 5, 1);
+    repaired(&rig, 5, 1);
     rig_durable(&rig);
     const struct dgraft_action_send *send = rig_sent(&rig, DGRAFT_MESSAGE_FETCH, 2);
     cr_assert_not_null(send);
@@ -526,15 +526,15 @@ Test(repair, what_is_committed_is_had_from_a_leader_that_contradicts_the_rest)
     rig_close(&rig);
 }
 
-/* 1. 4 and 5 were mended, 6 is damaged still, and the leader parts from this log there. 2. It looks for that place and
- * asks about 5: what is acknowledged ends at 3. 3. If it stayed so, the leader would never send what proves it. */
-Test(repair, what_was_mended_is_acknowledged_before_a_leader_can_contradict_the_rest)
+/* 1. 4 and 5 were repaired, 6 is damaged still, and the leader parts from this log there. 2. It looks for that place
+ * and asks about 5: what is acknowledged ends at 3. 3. If it stayed so, the leader would never send what shows it. */
+Test(repair, what_was_repaired_is_acknowledged_before_a_leader_can_contradict_the_rest)
 {
     struct rig rig;
     struct dgraft_message said = answer(2, DGRAFT_FETCH_HAVE_NOT, 6, (struct dgraft_position){7, 2});
     rig_open_damaged(&rig, 4, 6, 3);
     give(&rig, 4, 2, 2, (struct dgraft_position){7, 2});
-    mended(&rig, 4, 2);
+    repaired(&rig, 4, 2);
     rig_durable(&rig);
     said.term = 4;
     said.u.fetch_answer.here = (struct dgraft_position){6, 4};
@@ -547,7 +547,7 @@ Test(repair, what_was_mended_is_acknowledged_before_a_leader_can_contradict_the_
 }
 
 /* Who does not lead may not know what is committed. */
-Test(repair, others_that_do_not_hold_the_entry_behind_prove_nothing)
+Test(repair, others_that_do_not_hold_the_entry_behind_show_nothing)
 {
     struct rig rig;
     struct dgraft_message said = answer(3, DGRAFT_FETCH_HAVE_NOT, 5, (struct dgraft_position){6, 2});
@@ -564,9 +564,9 @@ Test(repair, others_that_do_not_hold_the_entry_behind_prove_nothing)
     rig_close(&rig);
 }
 
-/* What one leader's log proves, nothing takes the place of in a later term: 2 led term 4, and answers in term 5, which
- * 3 leads. 3 may hold the very entries that are damaged here. */
-Test(repair, a_proof_ends_with_the_term_of_its_leader)
+/* What one leader's log shows, nothing takes the place of in a later term: 2 led term 4, and answers in term 5, which 3
+ * leads. 3 may hold the very entries that are damaged here. */
+Test(repair, a_conflict_ends_with_the_term_of_its_leader)
 {
     struct rig rig;
     rig_open_damaged(&rig, 5, 6, 4);
@@ -662,7 +662,7 @@ Test(repair, a_leader_that_has_compacted_it_sends_its_snapshot_also_when_the_log
 }
 
 /* Its log is damaged at or before the snapshot's last entry: what is behind it goes on from the snapshot. */
-Test(repair, a_snapshot_that_holds_what_is_damaged_opens_the_store_again)
+Test(repair, a_snapshot_that_holds_what_is_damaged_opens_the_storage_again)
 {
     struct rig rig;
     const struct dgraft_snapshot snapshot = snapshot_at(7, 2);
@@ -676,7 +676,7 @@ Test(repair, a_snapshot_that_holds_what_is_damaged_opens_the_store_again)
     rig_close(&rig);
 }
 
-Test(damage, found_while_reading_ends_a_leadership_and_opens_the_store_again)
+Test(damage, found_while_reading_ends_a_leadership_and_opens_the_storage_again)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){

@@ -92,7 +92,7 @@ Test(snapshots, are_of_what_is_applied)
     rig_close(&rig);
 }
 
-Test(compaction, of_the_whole_log_leaves_room_for_a_membership_entry)
+Test(compaction, of_the_whole_log_leaves_space_for_a_membership_entry)
 {
     struct rig rig;
     open_leader(&rig, 101, 0, 0);
@@ -140,7 +140,7 @@ Test(compaction, keeps_it_up_to_a_bound)
     rig_close(&rig);
 }
 
-Test(compaction, keeps_for_nobody_what_takes_too_much_room)
+Test(compaction, keeps_for_nobody_what_takes_too_much_space)
 {
     struct rig rig;
     struct dgraft_event event = {.kind = DGRAFT_EVENT_SNAPSHOT};

@@ -260,9 +260,9 @@ static ssize_t memory_pwritev(struct dgraft_fs *fs, int handle, const struct iov
         size = 1 + next_random(memory) % size;
     }
     size = cut(memory, size);
-    if (memory->room != UINT64_MAX && offset + size > file->size_now) {
+    if (memory->space != UINT64_MAX && offset + size > file->size_now) {
         const uint64_t used = used_bytes(memory);
-        const uint64_t left = used < memory->room ? memory->room - used : 0;
+        const uint64_t left = used < memory->space ? memory->space - used : 0;
         if (offset + size > file->size_now + left) {
             size = offset < file->size_now + left ? file->size_now + left - offset : 0;
         }
@@ -499,7 +499,7 @@ struct memory_fs *memory_fs_new(void)
     struct memory_fs *memory = calloc(1, sizeof *memory);
     memory_must(memory != NULL);
     memory->fs.ops = &memory_ops;
-    memory->room = UINT64_MAX;
+    memory->space = UINT64_MAX;
     for (size_t i = 0; i < HANDLES_MAX; i++) {
         memory->handles[i].file = -1;
     }
@@ -546,7 +546,7 @@ void memory_fs_clear(struct memory_fs *memory)
     memory->fail_for_ever = false;
     memory->power_off_call = 0;
     memory->random = 0;
-    memory->room = UINT64_MAX;
+    memory->space = UINT64_MAX;
 }
 
 struct dgraft_fs *memory_fs_seam(struct memory_fs *memory)
@@ -606,7 +606,7 @@ void memory_fs_short(struct memory_fs *memory, uint64_t seed)
 
 void memory_fs_free_space(struct memory_fs *memory, uint64_t bytes)
 {
-    memory->room = bytes;
+    memory->space = bytes;
     memory->failed_count = 0;
 }
 

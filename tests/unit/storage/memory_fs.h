@@ -27,8 +27,8 @@ void memory_fs_fail_at(struct memory_fs *memory, uint64_t call, int error, bool 
 /* The call of this number, a read or a write, does at most so many bytes. 0: none. */
 void memory_fs_cut_at(struct memory_fs *memory, uint64_t call, uint64_t bytes);
 
-/* Which calls it was that failed, or were cut, since fail_at, cut_at or room was called: "write" of "node/state", for
- * example; "sync shortened" of a file that was truncated. The first CALLS_MOST of them. */
+/* Which calls it was that failed, or were cut, since fail_at, cut_at or free_space was called: "write" of "node/state",
+ * for example; "sync shortened" of a file that was truncated. The first CALLS_MOST of them. */
 enum { MEMORY_CALLS_MOST = 64 };
 struct memory_fs_call {
     const char *call;

@@ -76,13 +76,13 @@ struct memory_fs {
     bool fail_for_ever;
     uint64_t power_off_call;
     uint64_t random;
-    uint64_t room;
+    uint64_t space;
 };
 
 /* Carries a change of names out. */
 void memory_names_apply(struct names *names, const struct change *change);
 
-/* Makes room for so many bytes, zeros. */
+/* Makes space for so many bytes, zeros. */
 void memory_file_grow(struct file *file, uint64_t size);
 
 /* Ends the test when a bound of this file system is reached. */

@@ -168,7 +168,7 @@ static void keep_one_snapshot(struct scene *scene)
     keep_snapshot(scene, 2);
 }
 
-/* The log has not given way. */
+/* The snapshot is not installed yet. */
 static void publish_received(struct scene *scene)
 {
     receive(scene, RIG_SNAPSHOT_BYTES);

@@ -27,7 +27,7 @@ enum rig_operation {
     RIG_SNAPSHOT = 1, /* of this node's own, at `keep` */
     RIG_FORGET = 2,   /* entries up to `keep` */
     RIG_REPAIR = 4,   /* the entries after `keep`, `count` of them, as they were: they are damaged */
-    RIG_INSTALL = 3   /* a snapshot at `keep` of `entry_term` was received; the log gives way to it */
+    RIG_INSTALL = 3   /* a snapshot at `keep` of `entry_term` was received; it replaces the log */
 };
 
 struct rig_write {
@@ -63,7 +63,7 @@ struct dgraft_snapshot rig_snapshot_of(struct dgraft_position position);
 enum dgraft_status rig_write_snapshot(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
                                       struct dgraft_position position, size_t until);
 
-/* Returns NULL when the store holds exactly this log and this term and vote, and its opening met no damage; otherwise
+/* Returns NULL when the storage holds exactly this log and this term and vote, and its opening met no damage; otherwise
  * what differs. */
 const char *rig_differs(struct dgraft_storage *storage, const struct rig_log *log);
 

@@ -5,7 +5,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-enum { BATCHES = 8, CHANGED = 4, RECORDS = 2, RECORD_BYTES = 48, STORE = 7, SEQUENCE = 3 };
+enum { BATCHES = 8, CHANGED = 4, RECORDS = 2, RECORD_BYTES = 48, DISK_ID = 7, SEQUENCE = 3 };
 enum { BATCH_BYTES = DGRAFT_BATCH_HEADER_BYTES + RECORDS * RECORD_BYTES };
 
 static uint8_t file[(BATCHES + 1) * BATCH_BYTES];
@@ -33,7 +33,7 @@ static uint32_t seal(size_t offset)
     }
     dgraft_put_u32(header + 28,
                    dgraft_crc32c(0, header + DGRAFT_BATCH_HEADER_BYTES, BATCH_BYTES - DGRAFT_BATCH_HEADER_BYTES));
-    dgraft_put_u64(place, STORE);
+    dgraft_put_u64(place, DISK_ID);
     dgraft_put_u64(place + 8, SEQUENCE);
     dgraft_put_u64(place + 16, offset);
     dgraft_put_u32(header + 4,
@@ -47,7 +47,7 @@ static void write_file(size_t bit)
     uint32_t chain = 0;
     memset(file, 0, sizeof file);
     for (size_t i = 0; i < BATCHES; i++) {
-        const struct dgraft_place place = {STORE, SEQUENCE, i * BATCH_BYTES};
+        const struct dgraft_place place = {DISK_ID, SEQUENCE, i * BATCH_BYTES};
         const dgraft_index keep = i * RECORDS;
         struct dgraft_batch batch = {.length = BATCH_BYTES,
                                      .number = i + 1,
@@ -68,7 +68,7 @@ static void write_file(size_t bit)
     }
     scan = (struct dgraft_scan){
         .window = {.file = -1, .file_bytes = sizeof file, .bytes = file, .capacity = sizeof file, .size = sizeof file},
-        .store = STORE,
+        .store = DISK_ID,
         .sequence = SEQUENCE};
 }
 

@@ -10,7 +10,7 @@
 
 enum { SEGMENT_BYTES = 4 * 1024 * 1024, HEAVY_BYTES = SEGMENT_BYTES / 1024, FILES_MAX = 64 };
 
-/* A store in memory, on a device that demands aligned writes in direct mode. */
+/* Storage in memory, on a device that demands aligned writes in direct mode. */
 static struct device {
     struct dgraft_fs_ops ops;
     const struct dgraft_fs_ops *plain;
@@ -197,7 +197,7 @@ Test(direct_writes, pause_while_the_log_is_being_read)
     end();
 }
 
-Test(direct_writes, that_fail_poison_the_store_and_lose_nothing_earlier)
+Test(direct_writes, that_fail_poison_the_storage_and_lose_nothing_earlier)
 {
     make(DGRAFT_FS_DIRECT_BYTES);
     cr_assert(roll(900000));

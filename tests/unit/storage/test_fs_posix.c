@@ -14,7 +14,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-static char room[] = "/tmp/dgraft-fs-XXXXXX";
+static char top_directory[] = "/tmp/dgraft-fs-XXXXXX";
 static char held[32];
 static int holder;
 static struct dgraft_fs *fs;
@@ -22,15 +22,15 @@ static struct dgraft_fs *fs;
 static void setup(void)
 {
     fs = dgraft_fs_posix();
-    temp_directory_make(room);
-    holder = fs->ops->hold(fs, room, held, sizeof held);
+    temp_directory_make(top_directory);
+    holder = fs->ops->hold(fs, top_directory, held, sizeof held);
     cr_assert_geq(holder, 0);
 }
 
 static void teardown(void)
 {
     (void)fs->ops->close(fs, holder);
-    temp_directory_remove(room);
+    temp_directory_remove(top_directory);
 }
 
 TestSuite(fs_posix, .init = setup, .fini = teardown);
@@ -61,7 +61,7 @@ Test(fs_posix, finds_files_in_a_held_directory)
     char path[64];
     (void)snprintf(a, sizeof a, "%s/a", held);
     (void)snprintf(b, sizeof b, "%s/b", held);
-    (void)snprintf(path, sizeof path, "%s/b", room);
+    (void)snprintf(path, sizeof path, "%s/b", top_directory);
     const int file = fs->ops->open(fs, a, DGRAFT_FS_CREATE);
     cr_assert_geq(file, 0);
     cr_assert_eq(fs->ops->close(fs, file), 0);
@@ -88,7 +88,7 @@ Test(fs_posix, opens_a_file_by_the_number_of_its_descriptor)
 Test(fs_posix, refuses_a_pipe_without_waiting, .timeout = 10)
 {
     char path[64];
-    (void)snprintf(path, sizeof path, "%s/pipe", room);
+    (void)snprintf(path, sizeof path, "%s/pipe", top_directory);
     cr_assert_eq(mkfifo(path, 0600), 0);
     cr_assert_eq(fs->ops->open(fs, path, DGRAFT_FS_READ), -ESPIPE);
     cr_assert_eq(fs->ops->open(fs, path, DGRAFT_FS_WRITE), -ESPIPE);
@@ -97,7 +97,7 @@ Test(fs_posix, refuses_a_pipe_without_waiting, .timeout = 10)
 Test(fs_posix, tells_the_free_space_in_bytes)
 {
     struct statfs facts;
-    cr_assert_eq(statfs(room, &facts), 0);
+    cr_assert_eq(statfs(top_directory, &facts), 0);
     const int64_t expected = (int64_t)facts.f_bavail * facts.f_bsize;
     const int64_t bytes = fs->ops->free_bytes(fs, holder);
     cr_assert(bytes > expected / 2 && bytes < 2 * expected, "other programs write meanwhile, but not so much");

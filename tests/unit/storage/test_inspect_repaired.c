@@ -21,8 +21,8 @@ struct told {
     enum dgraft_severity severity;
     char text[DGRAFT_WHY_BYTES];
     char remedy[DGRAFT_WHY_BYTES];
-    uint64_t mends[8]; /* numbers of the batches that mend */
-    unsigned mend_count;
+    uint64_t mends[8]; /* numbers of the batches that repair */
+    unsigned repair_count;
     uint64_t batch_at; /* the batch that holds the entries from 4 on, as it was written first */
     uint64_t batch_bytes;
 };
@@ -32,7 +32,7 @@ static void on_batch(void *context, const char *path, const struct dgraft_batch 
     struct told *told = context;
     (void)path;
     if (batch->refusal == DGRAFT_ACCEPT && batch->mends) {
-        told->mends[told->mend_count++ % 8] = batch->number;
+        told->mends[told->repair_count++ % 8] = batch->number;
     } else if (batch->refusal == DGRAFT_ACCEPT && batch->first == 4) {
         told->batch_at = batch->offset;
         told->batch_bytes = batch->length;
@@ -52,7 +52,7 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
 
 static struct told inspect(struct memory_fs *memory, const char *path)
 {
-    struct told told = {.mend_count = 0};
+    struct told told = {.repair_count = 0};
     const struct dgraft_inspect_visitor visitor = {.context = &told, .batch = on_batch, .finding = on_finding};
     cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), path, &visitor, &told.summary, &why), DGRAFT_OK);
     return told;
@@ -102,7 +102,7 @@ static void flip(struct memory_fs *memory, const char *path, uint64_t at)
     bytes[at] ^= 4;
 }
 
-/* The bit that rots: of the header of the batch of 4 to 8, or of the payload of its last record. */
+/* The bit that is damaged: of the header of the batch of 4 to 8, or of the payload of its last record. */
 static const char *file_of_batch(struct memory_fs *memory, const struct told *told)
 {
     static char name[64];
@@ -119,7 +119,7 @@ static const char *file_of_batch(struct memory_fs *memory, const struct told *to
     return NULL;
 }
 
-static void mend(struct memory_fs *memory)
+static void repair(struct memory_fs *memory)
 {
     struct dgraft_storage *storage = opened(memory);
     cr_assert_eq(rig_repair(storage, wanted), DGRAFT_OK);
@@ -164,13 +164,13 @@ Test(inspect_repaired, a_header_that_rots_takes_its_entries_until_they_are_writt
     cr_assert_not(told.summary.refused);
     cr_assert_eq(walk_all(memory, &membership), 5);
     cr_assert_eq(membership, 1);
-    mend(memory);
+    repair(memory);
     told = inspect(memory, "node");
-    cr_assert_gt(told.mend_count, 1, "the rig mends in parts");
+    cr_assert_gt(told.repair_count, 1, "the rig repairs in parts");
     cr_assert_eq(told.severity, DGRAFT_SEVERITY_NOTE);
     char by[64];
     (void)snprintf(by, sizeof by, "repaired since by batches %llu to %llu", (unsigned long long)told.mends[0],
-                   (unsigned long long)told.mends[told.mend_count - 1]);
+                   (unsigned long long)told.mends[told.repair_count - 1]);
     cr_assert_not_null(strstr(told.text, by), "%s, not %s", told.text, by);
     cr_assert_eq(told.summary.damages, 0);
     cr_assert_eq(told.summary.mended, 1);
@@ -196,24 +196,24 @@ Test(inspect_repaired, what_can_still_be_read_of_a_damaged_batch_a_start_writes_
     cr_assert_eq(walk_all(memory, &membership), 9);
     cr_assert_eq(dgraft_storage_close(opened(memory), NULL), DGRAFT_OK);
     told = inspect(memory, "node");
-    cr_assert_eq(told.mend_count, 1);
+    cr_assert_eq(told.repair_count, 1);
     cr_assert_eq(told.summary.damages, 1, "entry 8 is still missing");
     cr_assert_eq(told.summary.salvaged, 0);
     cr_assert_eq(walk_all(memory, &membership), 9);
-    mend(memory);
+    repair(memory);
     told = inspect(memory, "node");
     cr_assert_eq(told.summary.damages, 0);
     cr_assert_eq(walk_all(memory, &membership), 10);
     done(memory);
 }
 
-Test(inspect_repaired, a_batch_that_mends_may_rot_as_well)
+Test(inspect_repaired, a_batch_that_repairs_may_be_damaged_as_well)
 {
     struct memory_fs *memory = filled();
     dgraft_index membership;
     struct told told = inspect(memory, "node");
     flip(memory, file_of_batch(memory, &told), told.batch_at + told.batch_bytes - 20);
-    mend(memory);
+    repair(memory);
     uint64_t size;
     bool found = false;
     for (unsigned sequence = 9; sequence > 0 && !found; sequence--) { /* the record of 8 in the newest file */
@@ -235,7 +235,7 @@ Test(inspect_repaired, a_batch_that_mends_may_rot_as_well)
     cr_assert(told.summary.missing[0].first == 8 && told.summary.missing[0].last == 8);
     cr_assert_not_null(strstr(told.text, "from index 8 on"), "%s", told.text);
     cr_assert_eq(walk_all(memory, &membership), 9);
-    mend(memory);
+    repair(memory);
     told = inspect(memory, "node");
     cr_assert_eq(told.summary.damages, 0);
     cr_assert_eq(told.summary.mended, 2);
@@ -274,7 +274,7 @@ Test(inspect_repaired, a_segment_whose_header_rots_is_missed_until_its_entries_a
     cr_assert_eq(told.summary.missing_count, 1);
     cr_assert_eq(told.summary.missing[0].first, 1);
     cr_assert_lt(walk_all(memory, &membership), 10);
-    mend(memory);
+    repair(memory);
     told = inspect(memory, "node");
     cr_assert_eq(told.summary.damages + told.summary.missing_count, 0, "%s", told.text);
     cr_assert_gt(told.summary.mended, 0);
@@ -290,7 +290,7 @@ Test(inspect_repaired, a_directory_that_is_refused_is_walked_up_to_its_damage)
     uint64_t size;
     struct told told = inspect(memory, "node");
     flip(memory, file_of_batch(memory, &told), told.batch_at + told.batch_bytes - 20);
-    mend(memory);
+    repair(memory);
     uint8_t *state = memory_fs_bytes(memory, "node/state", &size);
     state[4] = 99; /* a newer version wrote it */
     memset(state + 8, 0, 8);
@@ -311,7 +311,7 @@ Test(inspect_repaired, of_a_single_file_nobody_knows)
     struct told told = inspect(memory, "node");
     const char *file = file_of_batch(memory, &told);
     flip(memory, file, told.batch_at + 20);
-    mend(memory);
+    repair(memory);
     told = inspect(memory, file);
     cr_assert_eq(told.summary.damages, 1);
     cr_assert_not_null(strstr(told.remedy, "inspect the directory"), "%s", told.remedy);
@@ -320,7 +320,7 @@ Test(inspect_repaired, of_a_single_file_nobody_knows)
 }
 
 /* Nothing but the batch itself says where the log ends then. */
-Test(inspect_repaired, a_file_that_ends_with_a_batch_that_mends)
+Test(inspect_repaired, a_file_that_ends_with_a_batch_that_repairs)
 {
     struct memory_fs *memory = filled();
     struct told told = inspect(memory, "node");
@@ -333,7 +333,7 @@ Test(inspect_repaired, a_file_that_ends_with_a_batch_that_mends)
         char name[64];
         uint64_t size;
         (void)snprintf(name, sizeof name, "node/log-%016u", sequence);
-        found = memory_fs_bytes(memory, name, &size) != NULL && (told = inspect(memory, name)).mend_count > 0;
+        found = memory_fs_bytes(memory, name, &size) != NULL && (told = inspect(memory, name)).repair_count > 0;
     }
     cr_assert(found);
     cr_assert_eq(told.summary.last.index, 10);

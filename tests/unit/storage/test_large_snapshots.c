@@ -14,7 +14,7 @@
 enum { MIB = 1024 * 1024, CACHED_MIB = 16, WHOLE_MIB = 20, REST_BYTES = 1234 };
 
 static const char first_name[] = "node/snapshot-0000000000000001-0000000000000001";
-static char room[] = "/tmp/dgraft-large-XXXXXX";
+static char top_directory[] = "/tmp/dgraft-large-XXXXXX";
 static struct dgraft_fs_ops ops;
 static struct dgraft_fs fs = {&ops};
 static struct dgraft_storage *storage;
@@ -77,8 +77,8 @@ static void setup(void)
     ops.pread = read_file;
     ops.truncate = truncate_file;
     ops.close = close_file;
-    temp_directory_make(room);
-    cr_assert_eq(chdir(room), 0);
+    temp_directory_make(top_directory);
+    cr_assert_eq(chdir(top_directory), 0);
     cr_assert_eq(rig_format(&fs, &rig, NULL), DGRAFT_OK);
     open_storage();
     cr_assert_eq(rig_do(storage, &rig, &write), DGRAFT_OK);
@@ -87,7 +87,7 @@ static void setup(void)
 static void teardown(void)
 {
     dgraft_storage_abandon(storage);
-    temp_directory_remove(room);
+    temp_directory_remove(top_directory);
 }
 
 TestSuite(large_snapshots, .init = setup, .fini = teardown);

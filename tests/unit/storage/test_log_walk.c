@@ -126,9 +126,9 @@ Test(log_walk, tells_what_was_written_last_at_each_index)
     done(memory);
 }
 
-/* Whichever bit rots: nothing is told that was not written, or that was overwritten; and nothing is passed over in
- * silence. (The last batch marks the floor: what is cut for torn is that mark alone.) */
-Test(log_walk, any_bit_may_rot)
+/* Whichever bit is damaged: nothing is told that was not written, or that was overwritten; and nothing is passed over
+ * in silence. (The last batch marks the floor: what is cut for torn is that mark alone.) */
+Test(log_walk, any_bit_may_be_damaged)
 {
     struct memory_fs *memory = filled();
     unsigned worst = 0;
@@ -302,7 +302,7 @@ static void expect_as_started(struct memory_fs *memory, struct dgraft_position l
     dgraft_storage_abandon(storage);
 }
 
-/* Opens a store whose node has heard of term 700, and has written an entry since that nobody has confirmed. */
+/* Opens storage whose node has heard of term 700, and has written an entry since that nobody has confirmed. */
 static struct dgraft_storage *behind(struct memory_fs *memory)
 {
     struct dgraft_storage *storage;

@@ -28,11 +28,11 @@ Test(mounted, a_store_opens_although_the_directory_above_cannot_be_synced)
     const struct dgraft_storage_options options = {.segment_bytes = 0};
     struct dgraft_fs fs = {&ops};
     struct dgraft_why why = {.text = ""};
-    char room[] = "/tmp/dgraft-mounted-XXXXXX";
+    char top_directory[] = "/tmp/dgraft-mounted-XXXXXX";
     ops = *dgraft_fs_posix()->ops;
     ops.sync_directory = sync_directory;
-    temp_directory_make(room);
-    cr_assert_eq(chdir(room), 0);
+    temp_directory_make(top_directory);
+    cr_assert_eq(chdir(top_directory), 0);
     cr_assert_eq(dgraft_storage_format(dgraft_fs_posix(), "node", &identity, NULL, 0, &why), DGRAFT_OK, "%s", why.text);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dgraft_storage *storage = NULL;
@@ -43,10 +43,10 @@ Test(mounted, a_store_opens_although_the_directory_above_cannot_be_synced)
             cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
         }
     }
-    temp_directory_remove(room);
+    temp_directory_remove(top_directory);
 }
 
-/* Has no room for larger files. */
+/* Has no space for larger files. */
 static ssize_t write_within(struct dgraft_fs *fs, int file, const struct iovec *pieces, int count, uint64_t offset)
 {
     struct dgraft_fs *posix = dgraft_fs_posix();
@@ -56,7 +56,7 @@ static ssize_t write_within(struct dgraft_fs *fs, int file, const struct iovec *
                : posix->ops->pwritev(posix, file, pieces, count, offset);
 }
 
-/* The store has one segment only, so it also syncs the directory above. */
+/* The storage has one segment only, so it also syncs the directory above. */
 Test(mounted, a_young_store_on_a_full_disk_is_opened_again_from_another_working_directory)
 {
     const struct dgraft_identity identity = {.cluster = 1, .store = 2, .node = 3, .cluster_name = "moved"};
@@ -65,12 +65,12 @@ Test(mounted, a_young_store_on_a_full_disk_is_opened_again_from_another_working_
     struct dgraft_fs fs = {&ops};
     struct dgraft_storage *storage = NULL;
     struct dgraft_why why = {.text = ""};
-    char room[] = "/tmp/dgraft-mounted-XXXXXX";
+    char top_directory[] = "/tmp/dgraft-mounted-XXXXXX";
     char path[64];
     ops = *dgraft_fs_posix()->ops;
-    temp_directory_make(room);
+    temp_directory_make(top_directory);
     cr_assert_eq(chdir("/tmp"), 0);
-    (void)snprintf(path, sizeof path, "%s/node", room + strlen("/tmp/"));
+    (void)snprintf(path, sizeof path, "%s/node", top_directory + strlen("/tmp/"));
     cr_assert_eq(dgraft_storage_format(&fs, path, &identity, NULL, 0, &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_storage_open(&fs, path, &options, &storage, &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(chdir("/"), 0);
@@ -83,5 +83,5 @@ Test(mounted, a_young_store_on_a_full_disk_is_opened_again_from_another_working_
     cr_assert(dgraft_storage_room_again(storage));
     cr_assert_eq(dgraft_storage_reopen(&options, &storage, &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK, "%s", why.text);
-    temp_directory_remove(room);
+    temp_directory_remove(top_directory);
 }

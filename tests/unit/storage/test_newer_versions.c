@@ -101,7 +101,7 @@ static uint8_t *bytes_of(const char *path)
 }
 
 /* Gives a block another version of its format, and the checksum that goes with it. */
-static void renew_block(uint8_t *block)
+static void rewrite_block(uint8_t *block)
 {
     block[4]++;
     block[5] = 1;
@@ -143,25 +143,25 @@ static void expect_newer(const char *path)
 Test(newer_versions, of_the_state)
 {
     for (size_t slot = 0; slot < DGRAFT_STATE_SLOTS; slot++) {
-        renew_block(bytes_of("node/state") + slot * DGRAFT_BLOCK_BYTES);
+        rewrite_block(bytes_of("node/state") + slot * DGRAFT_BLOCK_BYTES);
     }
     expect_newer("node/state");
 }
 
 Test(newer_versions, of_a_segment)
 {
-    renew_block(bytes_of(batch_path));
+    rewrite_block(bytes_of(batch_path));
     expect_newer(batch_path);
 }
 
 Test(newer_versions, of_a_snapshot)
 {
-    renew_block(bytes_of(snapshot_path));
+    rewrite_block(bytes_of(snapshot_path));
     expect_newer(snapshot_path);
 }
 
 /* An act that this version does not know. */
-static void renew_batch(uint64_t offset)
+static void rewrite_batch(uint64_t offset)
 {
     bytes_of(batch_path)[offset + 52] = 4;
     sum_batch(offset);
@@ -169,11 +169,11 @@ static void renew_batch(uint64_t offset)
 
 Test(newer_versions, of_a_batch)
 {
-    renew_batch(batch.offset);
+    rewrite_batch(batch.offset);
     expect_newer(batch_path);
 }
 
-static void renew_record(size_t at, uint8_t value)
+static void rewrite_record(size_t at, uint8_t value)
 {
     uint8_t *record = bytes_of(batch_path) + batch.offset + DGRAFT_BATCH_HEADER_BYTES;
     record[at] = value;
@@ -184,12 +184,12 @@ static void renew_record(size_t at, uint8_t value)
 
 Test(newer_versions, of_a_records_kind)
 {
-    renew_record(4, 77);
+    rewrite_record(4, 77);
 }
 
 Test(newer_versions, of_a_records_flags)
 {
-    renew_record(5, 0x80);
+    rewrite_record(5, 0x80);
 }
 
 /* The batch before it has lost its header, and it is the last one. */
@@ -201,7 +201,7 @@ Test(newer_versions, behind_damage_is_not_overlooked)
     const uint64_t end = next + dgraft_get_u64(bytes + next + 8);
     struct dgraft_storage *storage;
     memset(bytes + end, 0, size - end);
-    renew_batch(next);
+    rewrite_batch(next);
     bytes[batch.offset] ^= 1;
     cr_assert_eq(dgraft_storage_open(memory_fs_seam(memory), "node", &options, &storage, &why), DGRAFT_STATUS_TOO_NEW,
                  "%s", why.text);

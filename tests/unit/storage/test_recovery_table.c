@@ -255,7 +255,7 @@ Test(recovery_table, slots_that_contradict_each_other_are_refused)
     cr_assert_eq(dgraft_decide_state(slots, &best, &whole), DGRAFT_STATE_MIXED, "two votes in one save");
     slots[1] = slot_of(1, NEWEST);
     slots[3].identity.store = 9;
-    cr_assert_eq(dgraft_decide_state(slots, &best, &whole), DGRAFT_STATE_MIXED, "two stores");
+    cr_assert_eq(dgraft_decide_state(slots, &best, &whole), DGRAFT_STATE_MIXED, "two disk ids");
     slots[3] = slot_of(3, MIDDLE);
     slots[2].term = slots[3].term = 10 * NEWEST + 1;
     cr_assert_eq(dgraft_decide_state(slots, &best, &whole), DGRAFT_STATE_MIXED, "an older save of a higher term");

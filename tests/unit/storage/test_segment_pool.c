@@ -168,9 +168,9 @@ Test(pool, is_not_used_for_a_batch_larger_than_its_segments)
     cr_assert_null(differs, "%s", differs);
 }
 
-/* A batch that is larger than a segment meets a full disk. Returns whether it could be written after the store was
+/* A batch that is larger than a segment meets a full disk. Returns whether it could be written after the storage was
  * opened again, which is possible in any case. */
-static bool comes_back(uint32_t spares, uint64_t room)
+static bool comes_back(uint32_t spares, uint64_t space)
 {
     const struct rig_write large = {
         .log = true, .keep = wanted->last, .count = 6, .entry_term = 1, .payload_bytes = 3000};
@@ -179,14 +179,14 @@ static bool comes_back(uint32_t spares, uint64_t room)
     (void)fill();
     dgraft_storage_spare(storage);
     (void)fill();
-    memory_fs_free_space(memory, memory_fs_used(memory) + room);
+    memory_fs_free_space(memory, memory_fs_used(memory) + space);
     cr_assert_eq(rig_do(storage, wanted, &large), DGRAFT_STATUS_POISONED);
     cr_assert(dgraft_storage_ran_full(storage));
     dgraft_storage_spare(storage);
-    cr_assert(dgraft_storage_room_again(storage), "what it left takes the room");
+    cr_assert(dgraft_storage_room_again(storage), "what it left takes the space");
     const uint64_t used = memory_fs_used(memory);
     cr_assert_eq(dgraft_storage_reopen(&options, &storage, &why), DGRAFT_OK, "%s", why.text);
-    cr_assert_leq(memory_fs_used(memory), used, "each attempt costs room");
+    cr_assert_leq(memory_fs_used(memory), used, "each attempt costs space");
     const bool written = rig_do(storage, wanted, &large) == DGRAFT_OK;
     if (written) {
         rig_apply(wanted, &large);
@@ -201,12 +201,12 @@ static bool comes_back(uint32_t spares, uint64_t room)
     return written;
 }
 
-Test(pool, a_large_batch_does_not_keep_the_room_that_it_lacked)
+Test(pool, a_large_batch_does_not_keep_the_space_that_it_lacked)
 {
     cr_assert_not(comes_back(0, 9000));
 }
 
-Test(pool, gives_its_room_to_a_large_batch)
+Test(pool, gives_its_space_to_a_large_batch)
 {
     cr_assert(comes_back(4, 9000));
 }
@@ -285,7 +285,7 @@ Test(pool, ends_trying_on_a_full_disk_until_the_next_segment_begins)
     memory_fs_free_space(memory, 16384 * 4 + 9000);
     (void)fill();
     cr_assert_lt(stats_now().spares, 3);
-    cr_assert_not(there("node/spare.new"), "what was begun is taken back");
+    cr_assert_not(there("node/spare.new"), "what was begun is recycled");
     cr_assert_not(dgraft_storage_wants_fill(storage));
     memory_fs_free_space(memory, UINT64_MAX);
     begin_segment(100);
@@ -631,7 +631,7 @@ static int64_t tell_free_bytes(struct dgraft_fs *fs, int file)
     return disk_free_bytes;
 }
 
-/* Drops more than 64 segments from a disk with this much room. Returns how many of them are kept. */
+/* Drops more than 64 segments from a disk with this much free space. Returns how many of them are kept. */
 static uint64_t drop_many(int64_t free_bytes)
 {
     static struct dgraft_fs_ops ops;

@@ -1,4 +1,4 @@
-/* A store from the outside: what is written is there, now and after a start; what may not be is refused. */
+/* Storage from the outside: what is written is there, now and after a start; what may not be is refused. */
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>
@@ -62,7 +62,7 @@ static void print_finding(void *context, const char *path, uint64_t offset, enum
     }
 }
 
-/* Reading by the store and looking from outside must agree with the oracle. */
+/* Reading by the storage and looking from outside must agree with the oracle. */
 static void check(void)
 {
     const struct dgraft_inspect_visitor visitor = {.finding = print_finding};

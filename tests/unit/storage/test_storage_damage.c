@@ -1,4 +1,4 @@
-/* Bytes that rot after they were acknowledged: found and named, never served, never cut. */
+/* Bytes that are damaged after they were acknowledged: found and named, never served, never cut. */
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>
@@ -119,7 +119,7 @@ static bool stop_at_damage_text(const char *text)
 
 enum fate {
     UNTOUCHED = 0, /* it is exactly as it was */
-    MENDED = 1,    /* what is damaged is told, and once it is written again all is as it was */
+    REPAIRED = 1,  /* what is damaged is told, and once it is written again all is as it was */
     REFUSED = 2    /* with a remedy, and nothing was written */
 };
 
@@ -169,7 +169,7 @@ static void is_inspected(struct memory_fs *copy, const struct dgraft_found *foun
 /* What is damaged stays so, and nothing else becomes so, until it is written again. */
 static void is_repaired(struct memory_fs *copy, struct dgraft_storage *storage, const char *what, uint64_t at)
 {
-    const char *const when[] = {"opened", "opened again", "mended", "mended and opened again"};
+    const char *const when[] = {"opened", "opened again", "repaired", "repaired and opened again"};
     for (int i = 0; i < 4; i++) {
         struct dgraft_found found;
         if (i % 2 == 1) {
@@ -206,8 +206,8 @@ static enum fate fate_of(const struct memory_fs *memory, bool spared, const char
     } else {
         struct dgraft_found found;
         dgraft_storage_found(storage, &found);
-        fate = found.damage_found[0] != '\0' ? MENDED : UNTOUCHED;
-        cr_assert(fate == MENDED || found.damage_count == 0, "damage, and not a word of it");
+        fate = found.damage_found[0] != '\0' ? REPAIRED : UNTOUCHED;
+        cr_assert(fate == REPAIRED || found.damage_count == 0, "damage, and not a word of it");
         wants_something = found.damage_count > 0 || an_owner_rotted(untouched, found.last.index);
         cr_assert_eq(summary.missing_count, found.damage_count, "%s at %llu", what, (unsigned long long)at);
     }
@@ -216,7 +216,7 @@ static enum fate fate_of(const struct memory_fs *memory, bool spared, const char
                  (unsigned long long)at);
     cr_assert_eq(summary.mended > 0 || wants_something, fate != UNTOUCHED, "%s at %llu: damage, and not a word of it",
                  what, (unsigned long long)at);
-    if (fate == MENDED) {
+    if (fate == REPAIRED) {
         is_repaired(copy, storage, what, at);
     } else {
         const char *differs = fate == REFUSED ? NULL : rig_differs(storage, wanted);
@@ -259,25 +259,25 @@ static struct fates flip_all(struct memory_fs *memory, const char *name, bool sp
             memory_fs_bytes(memory, name, &size)[at] ^= mask;
         }
     }
-    cr_log_info("%s: %llu bytes; %llu harmless, %llu mended, %llu refused", name, (unsigned long long)size,
-                (unsigned long long)fates.of[UNTOUCHED], (unsigned long long)fates.of[MENDED],
+    cr_log_info("%s: %llu bytes; %llu harmless, %llu repaired, %llu refused", name, (unsigned long long)size,
+                (unsigned long long)fates.of[UNTOUCHED], (unsigned long long)fates.of[REPAIRED],
                 (unsigned long long)fates.of[REFUSED]);
     return fates;
 }
 
-Test(rot, any_bit_of_a_closed_log_is_found_or_harmless)
+Test(damage_bit, any_bit_of_a_closed_log_is_found_or_harmless)
 {
     struct memory_fs *memory = filled(true);
     for (size_t i = 1; i < 4; i++) {
         const struct fates fates = flip_all(memory, names[i], false);
-        cr_assert_gt(fates.of[MENDED] + fates.of[REFUSED], 400 / EVERY, "%s", names[i]);
+        cr_assert_gt(fates.of[REPAIRED] + fates.of[REFUSED], 400 / EVERY, "%s", names[i]);
     }
     done(memory);
 }
 
 /* The end of a file that a repair of the file system, or a person, cut off. Nothing torn looks like this: a segment has
  * its whole size before its first byte is used. */
-Test(rot, a_segment_cut_at_any_length_is_refused_unless_only_zeros_are_gone)
+Test(damage_bit, a_segment_cut_at_any_length_is_refused_unless_only_zeros_are_gone)
 {
     for (size_t i = 1; i < 4; i++) {
         struct memory_fs *memory = filled(i % 2 == 0);
@@ -298,26 +298,26 @@ Test(rot, a_segment_cut_at_any_length_is_refused_unless_only_zeros_are_gone)
     }
 }
 
-Test(rot, any_bit_of_the_state_is_mended)
+Test(damage_bit, any_bit_of_the_state_is_repaired)
 {
     struct memory_fs *memory = filled(true);
     const struct fates fates = flip_all(memory, names[0], false);
-    cr_assert_eq(fates.of[MENDED] + fates.of[REFUSED], 0);
+    cr_assert_eq(fates.of[REPAIRED] + fates.of[REFUSED], 0);
     done(memory);
 }
 
-Test(rot, only_the_newest_unmarked_batch_is_taken_for_torn)
+Test(damage_bit, only_the_newest_unmarked_batch_is_taken_for_torn)
 {
     struct memory_fs *memory = filled(false);
     uint64_t size;
     const struct fates fates = flip_all(memory, names[2], false);
-    cr_assert_gt(fates.of[MENDED] + fates.of[REFUSED], 400 / EVERY);
+    cr_assert_gt(fates.of[REPAIRED] + fates.of[REFUSED], 400 / EVERY);
     cr_assert_not_null(memory_fs_bytes(memory, names[3], &size));
     (void)flip_all(memory, names[3], true);
     done(memory);
 }
 
-Test(rot, both_copies_of_the_newest_save_lost_after_the_log_knew_of_it_block_the_vote)
+Test(damage_bit, both_copies_of_the_newest_save_lost_after_the_log_knew_of_it_block_the_vote)
 {
     struct memory_fs *memory = filled(false);
     uint64_t size;
@@ -342,7 +342,7 @@ Test(rot, both_copies_of_the_newest_save_lost_after_the_log_knew_of_it_block_the
     done(memory);
 }
 
-Test(rot, no_readable_slot_is_refused)
+Test(damage_bit, no_readable_slot_is_refused)
 {
     struct memory_fs *memory = filled(true);
     uint64_t size;
@@ -362,7 +362,7 @@ static void lacks(struct memory_fs *memory, const char *name, const char *told)
     struct dgraft_storage *storage;
     struct dgraft_found found;
     cr_assert_eq(fs->ops->unlink(fs, name), 0);
-    cr_assert_eq(fate_of(copy, false, name, 0), MENDED);
+    cr_assert_eq(fate_of(copy, false, name, 0), REPAIRED);
     cr_assert_eq(dgraft_storage_open(fs, "node", &small, &storage, &why), DGRAFT_OK);
     dgraft_storage_found(storage, &found);
     cr_assert_not_null(strstr(found.damage_found, told), "%s", found.damage_found);
@@ -370,7 +370,7 @@ static void lacks(struct memory_fs *memory, const char *name, const char *told)
     memory_fs_free(copy);
 }
 
-Test(rot, a_missing_segment_is_told_and_what_was_in_it_is_damaged)
+Test(damage_bit, a_missing_segment_is_told_and_what_was_in_it_is_damaged)
 {
     struct memory_fs *memory = filled(true);
     lacks(memory, names[1], "index 1: missing");
@@ -378,12 +378,12 @@ Test(rot, a_missing_segment_is_told_and_what_was_in_it_is_damaged)
     done(memory);
 }
 
-/* A mark lies behind what it proves, often in the same block, and rots together with it. */
-Test(rot, the_newest_batches_and_the_mark_behind_them_are_damaged_not_cut)
+/* A mark lies behind what it confirms, often in the same block, and is damaged together with it. */
+Test(damage_bit, the_newest_batches_and_the_mark_behind_them_are_damaged_not_cut)
 {
     struct memory_fs *memory = filled(true);
     uint64_t size;
-    uint64_t mended = 0;
+    uint64_t repaired = 0;
     cr_assert_not_null(memory_fs_bytes(memory, names[3], &size));
     for (uint64_t at = DGRAFT_BLOCK_BYTES; at < size; at += at % 4096 < 400 ? 8 : 104) {
         for (int fill = 0; fill < 2; fill++) {
@@ -391,22 +391,22 @@ Test(rot, the_newest_batches_and_the_mark_behind_them_are_damaged_not_cut)
             memset(memory_fs_bytes(copy, names[3], &size) + at, fill * 0x5a, (size_t)(size - at));
             const enum fate fate = fate_of(copy, false, fill == 0 ? "zeros from" : "noise from", at);
             cr_assert_neq(fate, REFUSED, "%s", why.text);
-            mended += fate == MENDED;
+            repaired += fate == REPAIRED;
             memory_fs_free(copy);
         }
     }
-    cr_assert_gt(mended, 100);
+    cr_assert_gt(repaired, 100);
     done(memory);
 }
 
-Test(rot, a_newest_segment_that_is_gone_is_missed)
+Test(damage_bit, a_newest_segment_that_is_gone_is_missed)
 {
     struct memory_fs *memory = filled(true);
     lacks(memory, names[3], "log-0000000000000002");
     done(memory);
 }
 
-Test(rot, the_index_named_is_the_first_that_is_missing)
+Test(damage_bit, the_index_named_is_the_first_that_is_missing)
 {
     struct memory_fs *memory = filled(true);
     struct dgraft_storage *storage;
@@ -425,7 +425,7 @@ Test(rot, the_index_named_is_the_first_that_is_missing)
     done(memory);
 }
 
-Test(rot, segments_in_each_others_place_are_refused)
+Test(damage_bit, segments_in_each_others_place_are_refused)
 {
     struct memory_fs *memory = filled(true);
     struct dgraft_fs *fs = memory_fs_seam(memory);
@@ -436,7 +436,7 @@ Test(rot, segments_in_each_others_place_are_refused)
     done(memory);
 }
 
-Test(rot, a_header_alone_proves_the_batches_that_it_follows)
+Test(damage_bit, a_header_alone_confirms_the_batches_that_it_follows)
 {
     struct memory_fs *memory = filled(false);
     struct dgraft_storage *storage;
@@ -453,7 +453,7 @@ Test(rot, a_header_alone_proves_the_batches_that_it_follows)
     dgraft_storage_abandon(storage);
     note_owners(memory);
     cr_assert_not(refused(memory, false, "untouched", 0));
-    /* The last acknowledged batch rots: no batch lies behind it, but the header of the next segment does. */
+    /* The last acknowledged batch is damaged: no batch lies behind it, but the header of the next segment does. */
     uint64_t size;
     uint8_t *bytes = NULL;
     for (uint64_t sequence = 9; bytes == NULL; sequence--) {
@@ -479,7 +479,7 @@ static void newest_segment(void *context, const char *path, const struct dgraft_
     *(struct dgraft_segment_header *)context = *header;
 }
 
-Test(rot, a_cut_leaves_no_batch_that_could_come_back)
+Test(damage_bit, a_cut_leaves_no_batch_that_could_come_back)
 {
     struct memory_fs *memory = filled(false);
     uint64_t size;
@@ -504,7 +504,8 @@ Test(rot, a_cut_leaves_no_batch_that_could_come_back)
     struct dgraft_inspect_summary summary;
     const struct dgraft_inspect_visitor visitor = {.context = &newest, .segment = newest_segment};
     cr_assert_eq(dgraft_inspect(memory_fs_seam(memory), "node", &visitor, &summary, &why), DGRAFT_OK);
-    /* One batch was torn, the one before it was proven by nothing and written again: neither number is used again. */
+    /* One batch was torn, the one before it was confirmed by nothing and written again: neither number is used
+     * again. */
     cr_assert_eq(newest.first_batch, newest.follows + 3);
     /* ... the log goes on with other entries at the same indexes ... */
     *wanted = *without_last;
@@ -617,7 +618,7 @@ static void damage_somewhere(struct memory_fs *memory, const struct tail *tail, 
     }
 }
 
-Test(rot, up_to_three_places_of_any_log_are_mended_or_refused, .timeout = 120)
+Test(damage_bit, up_to_three_places_of_any_log_are_repaired_or_refused, .timeout = 120)
 {
     uint64_t random = 20261128;
     struct fates fates = {{0}};
@@ -635,9 +636,9 @@ Test(rot, up_to_three_places_of_any_log_are_mended_or_refused, .timeout = 120)
         fates.of[fate_of(memory, false, "run", (uint64_t)run)]++;
         done(memory);
     }
-    cr_log_info("%llu harmless, %llu mended, %llu refused", (unsigned long long)fates.of[UNTOUCHED],
-                (unsigned long long)fates.of[MENDED], (unsigned long long)fates.of[REFUSED]);
-    cr_assert_gt(fates.of[MENDED], 1750);
+    cr_log_info("%llu harmless, %llu repaired, %llu refused", (unsigned long long)fates.of[UNTOUCHED],
+                (unsigned long long)fates.of[REPAIRED], (unsigned long long)fates.of[REFUSED]);
+    cr_assert_gt(fates.of[REPAIRED], 1750);
     cr_assert_lt(fates.of[REFUSED], 20);
 }
 
@@ -650,7 +651,7 @@ static void note_batch(void *context, const char *path, const struct dgraft_batc
 
 /* Batch 3 wrote entries 2 and 3, batch 4 cut them off and wrote others. Of batch 3 entry 2 can be read, but batch 4 has
  * lost its header: nobody can say that it did not take entry 2's place. */
-Test(rot, nothing_is_saved_from_a_batch_before_one_that_lost_its_header)
+Test(damage_bit, nothing_is_saved_from_a_batch_before_one_that_lost_its_header)
 {
     struct memory_fs *memory = memory_fs_new();
     struct dgraft_storage *storage;
@@ -690,7 +691,7 @@ Test(rot, nothing_is_saved_from_a_batch_before_one_that_lost_its_header)
     note_owners(memory);
     bytes[offsets[third + 1] - 20] ^= 1; /* in entry 3's payload */
     bytes[offsets[third + 1] + 40] ^= 1;
-    cr_assert_eq(fate_of(memory, false, "batches", third), MENDED);
+    cr_assert_eq(fate_of(memory, false, "batches", third), REPAIRED);
     done(memory);
 }
 
@@ -703,7 +704,7 @@ static void note_three(void *context, const char *path, const struct dgraft_batc
 
 /* A client's payload, entry 2's, is a whole record of entry 3. When the header before it is lost, nothing says where
  * entry 3 begins: it must not be the client who does. */
-Test(rot, nothing_is_believed_behind_a_records_bad_header)
+Test(damage_bit, nothing_is_believed_behind_a_records_bad_header)
 {
     struct memory_fs *memory = filled(true);
     struct dgraft_inspect_summary summary;
@@ -722,8 +723,8 @@ Test(rot, nothing_is_believed_behind_a_records_bad_header)
     dgraft_record_encode_header(&chosen, payload);
     struct dgraft_record read;
     cr_assert_eq(dgraft_record_decode(payload, 100, &read, NULL), DGRAFT_ACCEPT);
-    cr_assert_eq(fate_of(memory, false, "a payload", batch.offset), MENDED);
+    cr_assert_eq(fate_of(memory, false, "a payload", batch.offset), REPAIRED);
     header[3] ^= 1;
-    cr_assert_eq(fate_of(memory, false, "a header", batch.offset), MENDED);
+    cr_assert_eq(fate_of(memory, false, "a header", batch.offset), REPAIRED);
     done(memory);
 }

@@ -231,7 +231,7 @@ static void starts_well(struct fault *fault)
     memory_fs_free(cold);
 }
 
-/* Goes on with the store that the failure left: a poisoned one takes nothing, any other one does. */
+/* Goes on with the storage that the failure left: a poisoned one takes nothing, any other one does. */
 static void goes_on(struct fault *fault)
 {
     struct scene *scene = fault->scene;

@@ -161,18 +161,18 @@ Test(faults, interruptions_for_ever_end_as_a_failure)
 Test(faults, a_disk_that_fills_up_at_every_byte)
 {
     struct history *history = calloc(1, sizeof *history);
-    uint64_t room = 16384 + 4096; /* about what formatting takes */
+    uint64_t space = 16384 + 4096; /* about what formatting takes */
     bool succeeded = false;
-    for (; !succeeded; room += room % 512 < 8 || room % 512 > 500 ? 1 : 31) {
+    for (; !succeeded; space += space % 512 < 8 || space % 512 > 500 ? 1 : 31) {
         struct memory_fs *memory = formatted(history);
         struct dgraft_why why = {.text = ""};
-        memory_fs_free_space(memory, room);
+        memory_fs_free_space(memory, space);
         const enum dgraft_status status = run(memory, history, &why);
         cr_assert(status == DGRAFT_OK || status == DGRAFT_STATUS_FULL || status == DGRAFT_STATUS_POISONED);
         cr_assert(status == DGRAFT_OK || strstr(why.text, "make room") != NULL, "%s", why.text);
         succeeded = status == DGRAFT_OK && history->acknowledged == WRITE_COUNT;
         memory_fs_free_space(memory, UINT64_MAX);
-        check_both(memory, history, room);
+        check_both(memory, history, space);
         memory_fs_free(memory);
     }
     free(history);
@@ -180,11 +180,11 @@ Test(faults, a_disk_that_fills_up_at_every_byte)
 
 Test(faults, formatting_on_a_disk_that_is_full_leaves_nothing)
 {
-    for (uint64_t room = 0; room < 20000; room += 97) {
+    for (uint64_t space = 0; space < 20000; space += 97) {
         struct memory_fs *memory = memory_fs_new();
         struct rig_log *log = calloc(1, sizeof *log);
         struct dgraft_why why = {.text = ""};
-        memory_fs_free_space(memory, room);
+        memory_fs_free_space(memory, space);
         cr_assert_eq(rig_format(memory_fs_seam(memory), log, &why), DGRAFT_STATUS_FULL);
         uint64_t size;
         cr_assert_null(memory_fs_bytes(memory, "node/state", &size));

@@ -1,4 +1,4 @@
-/* Stores that have lost term and vote, or the end of their log, and go on under another name. */
+/* Nodes that have lost term and vote, or the end of their log, and go on with another disk id. */
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>
@@ -103,7 +103,7 @@ static void inspected_as_recovering(struct memory_fs *memory, bool end_lost)
     cr_assert_eq(summary.end_lost, end_lost);
 }
 
-static void rot_state(struct memory_fs *memory)
+static void damage_state(struct memory_fs *memory)
 {
     uint64_t size;
     uint8_t *state = memory_fs_bytes(memory, "node/state", &size);
@@ -112,11 +112,11 @@ static void rot_state(struct memory_fs *memory)
     }
 }
 
-Test(forgetting, a_state_that_cannot_be_read_costs_the_store_its_name)
+Test(forgetting, a_state_that_cannot_be_read_costs_the_node_its_disk_id)
 {
     struct memory_fs *memory = filled();
     struct dgraft_storage *storage;
-    rot_state(memory);
+    damage_state(memory);
     inspected_as_recovering(memory, false);
     cr_assert_eq(dgraft_storage_open(memory_fs_seam(memory), "node", &refusing, &storage, &why), DGRAFT_STATUS_DAMAGED);
     goes_on(memory, SUCCESSOR, true);
@@ -200,7 +200,8 @@ static uint8_t *newest_segment(struct memory_fs *memory, char name[64], uint64_t
     return bytes;
 }
 
-/* Without a name for it the store is refused. With one the log ends with `last`, is written on, and is found again. */
+/* Without a new disk id the directory is refused. With one the log ends with `last`, is written on, and is found
+ * again. */
 static void ends_with(struct memory_fs *memory, dgraft_index last)
 {
     struct dgraft_storage *storage;
@@ -280,7 +281,7 @@ Test(forgetting, so_does_one_whose_file_was_cut)
 }
 
 /* Two saves of one version that differ: one pair was put back from a copy, or belongs to another time. */
-Test(forgetting, slots_that_contradict_each_other_cost_the_store_its_name)
+Test(forgetting, slots_that_contradict_each_other_cost_the_node_its_disk_id)
 {
     struct memory_fs *memory = filled();
     struct dgraft_storage *storage;
@@ -300,8 +301,8 @@ Test(forgetting, slots_that_contradict_each_other_cost_the_store_its_name)
     free(wanted);
 }
 
-/* The newest batch rots. No batch lies behind it, and `state` does not know of it; but a segment was begun behind it,
- * and says that it was synced. */
+/* The newest batch is damaged. No batch lies behind it, and `state` does not know of it; but a segment was begun behind
+ * it, and says that it was synced. */
 Test(forgetting, the_end_of_a_log_that_nobody_knows_is_cut_under_another_name)
 {
     struct memory_fs *memory = filled();

@@ -108,7 +108,7 @@ static void heal(const struct misread *misread)
     }
 }
 
-/* Four segments with the entries 1, 2 to 5, 6 to 9 and 10 to 13. The newest one has room for a few small batches. */
+/* Four segments with the entries 1, 2 to 5, 6 to 9 and 10 to 13. The newest one has space for a few small batches. */
 static void fill(void)
 {
     begin();
@@ -121,7 +121,7 @@ Test(misreads, of_an_older_header_leave_the_segment_as_it_is)
 {
     uint64_t size;
     fill();
-    dgraft_storage_abandon(storage); /* the next start writes the newest batch again, and gives room back */
+    dgraft_storage_abandon(storage); /* the next start writes the newest batch again, and gives space back */
     const char *const path = "node/log-0000000000000002";
     const struct misread misread = spoil(path, 100, false);
     uint8_t *before = malloc(12288);
@@ -141,7 +141,7 @@ Test(misreads, of_an_older_header_leave_the_segment_as_it_is)
     end();
 }
 
-/* While the store is opened, all batches of the newest segment read as zeros: the log ends where `state` says. */
+/* While the storage is opened, all batches of the newest segment read as zeros: the log ends where `state` says. */
 static void open_without_end(struct misread misreads[16])
 {
     for (size_t i = 0; i < 16; i++) {
@@ -205,7 +205,7 @@ Test(misreads, of_the_logs_end_use_no_number_twice)
     end();
 }
 
-/* The store continues with what it could read, and under another name. Nothing else counts from then on. */
+/* The storage continues with what it could read, with another disk id. Nothing else counts from then on. */
 Test(misreads, of_the_newest_header_stay_forgotten)
 {
     fill();
@@ -291,7 +291,7 @@ Test(misreads, the_log_begins_after_the_entry_that_the_snapshot_holds)
     spoil_batch(5, 4);
     for (int i = 0; i < 3; i++) {
         open_storage(&refusing);
-        as_wanted(i == 0 ? "damaged" : i == 1 ? "mended" : "with a newer snapshot");
+        as_wanted(i == 0 ? "damaged" : i == 1 ? "repaired" : "with a newer snapshot");
         cr_assert_eq(rig_repair(storage, wanted), DGRAFT_OK);
         if (i == 1) {
             do_one((struct rig_write){.operation = RIG_SNAPSHOT, .keep = 8});
@@ -396,7 +396,7 @@ static void pick_segment(char path[MEMORY_PATH_BYTES], uint64_t *size)
     } while (memory_fs_bytes(memory, path, size) == NULL || *size < SECTOR);
 }
 
-/* One or two sectors of a closed log read wrong at one start, in any history. Returns whether the store forgot its
+/* One or two sectors of a closed log read wrong at one start, in any history. Returns whether the node forgot its
  * promises. */
 static bool misread_any(void)
 {

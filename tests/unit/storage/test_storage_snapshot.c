@@ -470,7 +470,7 @@ Test(inspection, shows_where_the_log_begins)
 }
 
 /* Flips a bit of an entry's payload, in whatever segment it lies. */
-static void rot_entry(struct store *store, dgraft_index index)
+static void damage_entry(struct store *store, dgraft_index index)
 {
     struct dgraft_record record;
     char path[64];
@@ -502,7 +502,7 @@ Test(a_log, damaged_where_a_snapshot_ends_goes_on_behind_it_unless_its_term_is_o
         append(&store, 6, 2);
         cr_assert_eq(rig_write_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, positions[i], 700), DGRAFT_OK);
         dgraft_storage_abandon(store.storage);
-        rot_entry(&store, 5);
+        damage_entry(&store, 5);
         start(&store);
         const struct dgraft_found found = found_in(&store);
         cr_assert_eq(found.last.index, lasts[i], "%d", i);

@@ -212,93 +212,94 @@ static void try_one(struct hunt *hunt, const struct memory_fs *memory, const uin
 }
 
 /* The uncertain things of which there is more than one way to be left. */
-struct doubts {
+struct uncertainties {
     uint8_t ways[UNCERTAIN_MOST];
     size_t which[UNCERTAIN_MOST];
     size_t count;
     uint8_t taken[UNCERTAIN_MOST];
 };
 
-static void take_all_or_none(struct doubts *doubts, bool all)
+static void take_all_or_none(struct uncertainties *uncertainties, bool all)
 {
-    for (size_t i = 0; i < doubts->count; i++) {
-        const size_t at = doubts->which[i];
-        doubts->taken[at] = all ? (uint8_t)(doubts->ways[at] - 1) : 0;
+    for (size_t i = 0; i < uncertainties->count; i++) {
+        const size_t at = uncertainties->which[i];
+        uncertainties->taken[at] = all ? (uint8_t)(uncertainties->ways[at] - 1) : 0;
     }
 }
 
-static void flip(struct doubts *doubts, size_t i)
+static void flip(struct uncertainties *uncertainties, size_t i)
 {
-    const size_t at = doubts->which[i];
-    doubts->taken[at] = (uint8_t)(doubts->ways[at] - 1 - doubts->taken[at]);
+    const size_t at = uncertainties->which[i];
+    uncertainties->taken[at] = (uint8_t)(uncertainties->ways[at] - 1 - uncertainties->taken[at]);
 }
 
-static void try_patterns(struct hunt *hunt, const struct memory_fs *memory, struct doubts *doubts, unsigned depth)
+static void try_patterns(struct hunt *hunt, const struct memory_fs *memory, struct uncertainties *uncertainties,
+                         unsigned depth)
 {
-    uint64_t random = 0x9E3779B97F4A7C15u + doubts->count;
+    uint64_t random = 0x9E3779B97F4A7C15u + uncertainties->count;
     for (int all = 0; all < 2; all++) {
-        take_all_or_none(doubts, all != 0);
-        try_one(hunt, memory, doubts->taken, depth);
+        take_all_or_none(uncertainties, all != 0);
+        try_one(hunt, memory, uncertainties->taken, depth);
         if (depth == DEPTH_MOST) {
             continue;
         }
-        for (size_t i = 0; i < doubts->count && depth == 0; i++) { /* beginnings, and ends */
-            flip(doubts, i);
-            try_one(hunt, memory, doubts->taken, depth);
+        for (size_t i = 0; i < uncertainties->count && depth == 0; i++) { /* beginnings, and ends */
+            flip(uncertainties, i);
+            try_one(hunt, memory, uncertainties->taken, depth);
         }
-        take_all_or_none(doubts, all != 0);
-        for (size_t i = 0; i < doubts->count; i++) {
-            flip(doubts, i);
-            try_one(hunt, memory, doubts->taken, depth);
-            for (size_t j = i + 1; j < doubts->count && depth == 0 && doubts->count <= PAIRS_MOST; j++) {
-                flip(doubts, j);
-                try_one(hunt, memory, doubts->taken, depth);
-                flip(doubts, j);
+        take_all_or_none(uncertainties, all != 0);
+        for (size_t i = 0; i < uncertainties->count; i++) {
+            flip(uncertainties, i);
+            try_one(hunt, memory, uncertainties->taken, depth);
+            for (size_t j = i + 1; j < uncertainties->count && depth == 0 && uncertainties->count <= PAIRS_MOST; j++) {
+                flip(uncertainties, j);
+                try_one(hunt, memory, uncertainties->taken, depth);
+                flip(uncertainties, j);
             }
-            flip(doubts, i);
+            flip(uncertainties, i);
         }
     }
     const unsigned draws = depth == 0 ? RANDOM : depth < DEPTH_MOST ? RANDOM_WITHIN : 0;
     for (unsigned n = 0; n < draws; n++) {
-        for (size_t i = 0; i < doubts->count; i++) {
-            const size_t at = doubts->which[i];
+        for (size_t i = 0; i < uncertainties->count; i++) {
+            const size_t at = uncertainties->which[i];
             random ^= random << 13;
             random ^= random >> 7;
             random ^= random << 17;
-            doubts->taken[at] = (uint8_t)((random >> 20) % doubts->ways[at]);
+            uncertainties->taken[at] = (uint8_t)((random >> 20) % uncertainties->ways[at]);
         }
-        try_one(hunt, memory, doubts->taken, depth);
+        try_one(hunt, memory, uncertainties->taken, depth);
     }
 }
 
 /* All ways in which what is not synced may have been left, within the bound. */
 static void try_all(struct hunt *hunt, const struct memory_fs *memory, unsigned depth)
 {
-    struct doubts *doubts = calloc(1, sizeof *doubts);
+    struct uncertainties *uncertainties = calloc(1, sizeof *uncertainties);
     const uint64_t most = depth == 0 ? ALL_MOST : depth < DEPTH_MOST ? ALL_MOST_WITHIN : 2;
     uint64_t product = 1;
-    cr_assert_not_null(doubts);
-    const size_t count = memory_fs_ways(memory, doubts->ways, UNCERTAIN_MOST);
+    cr_assert_not_null(uncertainties);
+    const size_t count = memory_fs_ways(memory, uncertainties->ways, UNCERTAIN_MOST);
     cr_assert_leq(count, UNCERTAIN_MOST);
     for (size_t i = 0; i < count; i++) {
-        if (doubts->ways[i] > 1) {
-            doubts->which[doubts->count++] = i;
-            product = product > most ? product : product * doubts->ways[i];
+        if (uncertainties->ways[i] > 1) {
+            uncertainties->which[uncertainties->count++] = i;
+            product = product > most ? product : product * uncertainties->ways[i];
         }
     }
     for (uint64_t number = 0; product <= most && number < product; number++) {
         uint64_t left = number;
-        for (size_t i = 0; i < doubts->count; i++) {
-            const size_t at = doubts->which[i];
-            doubts->taken[at] = (uint8_t)(left % doubts->ways[at]);
-            left /= doubts->ways[at];
+        for (size_t i = 0; i < uncertainties->count; i++) {
+            const size_t at = uncertainties->which[i];
+            uncertainties->taken[at] = (uint8_t)(left % uncertainties->ways[at]);
+            left /= uncertainties->ways[at];
         }
-        try_one(hunt, memory, doubts->taken, depth);
+        try_one(hunt, memory, uncertainties->taken, depth);
     }
     if (product > most) {
-        try_patterns(hunt, memory, doubts, depth);
+        try_patterns(hunt, memory, uncertainties, depth);
     }
-    free(doubts);
+    free(uncertainties);
 }
 
 /* The operation, with the power failing during each of its calls. */

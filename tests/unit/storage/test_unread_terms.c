@@ -1,5 +1,5 @@
-/* Terms that a store no longer has in memory. A start that cannot read one fails, and can be repeated: an error of the
- * file system says nothing about the log. */
+/* Terms that the storage no longer has in memory. A start that cannot read one fails, and can be repeated: an error of
+ * the file system says nothing about the log. */
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>
@@ -27,7 +27,7 @@ static void do_one(struct rig_write write)
     rig_apply(wanted, &write);
 }
 
-/* A log with an entry of each term, far more than the store remembers. */
+/* A log with an entry of each term, far more than the storage remembers. */
 static void setup(void)
 {
     memory = memory_fs_new();

@@ -16,8 +16,8 @@ void by_hand_u32(struct by_hand *hand, uint32_t value);
 void by_hand_u64(struct by_hand *hand, uint64_t value);
 void by_hand_bytes(struct by_hand *hand, const void *bytes, size_t size);
 
-/* Header of a frame: from node 3, cluster 0x1122334455667788, group 0, generation 5, to nodes 1 and 2, store 0xabcdef,
- * term 9; length and checksum come with by_hand_seal. */
+/* Header of a frame: from node 3, cluster 0x1122334455667788, group 0, generation 5, to nodes 1 and 2, disk id
+ * 0xabcdef, term 9; length and checksum come with by_hand_seal. */
 void by_hand_header(struct by_hand *hand, uint16_t type);
 
 /* A client's request carries zeros where it says nothing. */

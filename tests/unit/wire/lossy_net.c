@@ -69,9 +69,9 @@ static void account_ack(struct lossy_net *net, const uint8_t *bytes, size_t size
 
 static void put(struct lossy_net *net, int to, const uint8_t *bytes, size_t size)
 {
-    if (net->queued == net->room) {
-        net->room = net->room == 0 ? 256 : net->room * 2;
-        net->queue = realloc(net->queue, net->room * sizeof *net->queue);
+    if (net->queued == net->space) {
+        net->space = net->space == 0 ? 256 : net->space * 2;
+        net->queue = realloc(net->queue, net->space * sizeof *net->queue);
         cr_assert_not_null(net->queue);
     }
     struct lossy_packet *packet = &net->queue[net->queued++];
@@ -140,7 +140,7 @@ static bool lossy_peer_address(const struct dgraft_transport *transport, dgraft_
 
 static void lossy_flush(struct dgraft_transport *transport)
 {
-    (void)transport; /* what was sent is on its way */
+    (void)transport; /* what was sent is in flight */
 }
 
 static const struct dgraft_transport_ops lossy_ops = {

@@ -35,7 +35,7 @@ struct lossy_net {
     bool peers_known; /* the ends are each other's peers */
     struct lossy_packet *queue;
     size_t queued;
-    size_t room;
+    size_t space;
     uint64_t tie;
     uint64_t lost;
     uint64_t repeated;
@@ -57,7 +57,7 @@ void lossy_net_close(struct lossy_net *net);
 /* The address of an end. */
 struct dgraft_address lossy_address(int end);
 
-/* Time at which the next datagram arrives; UINT64_MAX when none is on the way. */
+/* Time at which the next datagram arrives; UINT64_MAX when none is in flight. */
 dgraft_time_ns lossy_next(const struct lossy_net *net);
 
 /* Takes the next datagram whose time has come: its receiver is *to. False when there is none. */

@@ -1,12 +1,12 @@
-/* A name service for tests: getaddrinfo of this program answers from a table, and asks the system for other hosts. And a
- * host that loses an address: bind of this program refuses it. */
+/* A name service for tests: getaddrinfo of this program answers from a table, and asks the system for other hosts. And
+ * a host that loses an address: bind of this program refuses it. */
 #ifndef DGRAFT_TEST_NAMES_BY_HAND_H
 #define DGRAFT_TEST_NAMES_BY_HAND_H
 
 #include <stddef.h>
 
-/* Gives a host these addresses: numbers with spaces between them. "": it is unknown. NULL: the name server is silent, and
- * a lookup takes 10 s. At most 8 hosts. */
+/* Gives a host these addresses: numbers with spaces between them. "": it is unknown. NULL: the name server is silent,
+ * and a lookup takes 10 s. At most 8 hosts. */
 void name_set(const char *host, const char *addresses);
 
 /* From now on this IPv4 address is not the host's. The text must stay valid. */

@@ -1,4 +1,4 @@
-/* The bus carrier over loopback tcp and ipc. */
+/* The bus transport over loopback tcp and ipc. */
 #include "temp_directory.h"
 
 #include <dgraft/transport.h>
@@ -41,7 +41,7 @@ static void remove_folder(void)
     cr_assert_eq(rmdir(folder), 0);
 }
 
-/* An ipc address has room for some 70 characters only: the path is given from the root by way of /proc. */
+/* An ipc address has space for some 70 characters only: the path is given from the root by way of /proc. */
 static void address_for(enum kind kind, int number, char text[64])
 {
     if (kind == TCP) {
@@ -60,38 +60,38 @@ static enum dgraft_status try_open(const char *listen, dgraft_node_id self, stru
 
 static struct dgraft_transport *open_at(const char *listen, dgraft_node_id self)
 {
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     char why[200] = "";
-    cr_assert_eq(try_open(listen, self, &carrier, why, sizeof why), DGRAFT_OK, "%s", why);
-    return carrier;
+    cr_assert_eq(try_open(listen, self, &transport, why, sizeof why), DGRAFT_OK, "%s", why);
+    return transport;
 }
 
-static void add_peer(struct dgraft_transport *carrier, dgraft_node_id id, const struct dgraft_transport *peer)
+static void add_peer(struct dgraft_transport *transport, dgraft_node_id id, const struct dgraft_transport *peer)
 {
     char text[80];
     peer->ops->local_address(peer, text, sizeof text);
-    cr_assert_eq(carrier->ops->peer_add(carrier, id, text), DGRAFT_OK, "%s", text);
+    cr_assert_eq(transport->ops->peer_add(transport, id, text), DGRAFT_OK, "%s", text);
 }
 
-static enum dgraft_status send_bytes(struct dgraft_transport *carrier, dgraft_node_set to, const void *bytes,
+static enum dgraft_status send_bytes(struct dgraft_transport *transport, dgraft_node_set to, const void *bytes,
                                      size_t size)
 {
     struct iovec pieces[2] = {{.iov_base = (void *)(uintptr_t)bytes, .iov_len = size / 3},
                               {.iov_base = (uint8_t *)(uintptr_t)bytes + size / 3, .iov_len = size - size / 3}};
     struct dgraft_outgoing outgoing = {.to = to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
-    enum dgraft_status status = carrier->ops->send(carrier, &outgoing);
-    carrier->ops->flush(carrier);
+    enum dgraft_status status = transport->ops->send(transport, &outgoing);
+    transport->ops->flush(transport);
     return status;
 }
 
 /* Takes a datagram if one comes in time. */
-static bool take_within(struct dgraft_transport *carrier, int wait_ms, struct dgraft_datagram *out)
+static bool take_within(struct dgraft_transport *transport, int wait_ms, struct dgraft_datagram *out)
 {
-    struct pollfd ready = {.fd = carrier->ops->descriptor(carrier), .events = POLLIN};
-    if (carrier->ops->receive(carrier, out, 1) == 1) {
+    struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
+    if (transport->ops->receive(transport, out, 1) == 1) {
         return true;
     }
-    return poll(&ready, 1, wait_ms) == 1 && carrier->ops->receive(carrier, out, 1) == 1;
+    return poll(&ready, 1, wait_ms) == 1 && transport->ops->receive(transport, out, 1) == 1;
 }
 
 static bool holds(const struct dgraft_datagram *datagram, const char *text)
@@ -99,19 +99,19 @@ static bool holds(const struct dgraft_datagram *datagram, const char *text)
     return datagram->size == strlen(text) && memcmp(datagram->bytes, text, datagram->size) == 0;
 }
 
-static void expect_text(struct dgraft_transport *carrier, const char *text)
+static void expect_text(struct dgraft_transport *transport, const char *text)
 {
     struct dgraft_datagram datagram;
-    cr_assert(take_within(carrier, TRIES * TRY_MS, &datagram), "'%s' does not arrive", text);
+    cr_assert(take_within(transport, TRIES * TRY_MS, &datagram), "'%s' does not arrive", text);
     cr_assert(holds(&datagram, text), "%.*s instead of %s", (int)datagram.size, (const char *)datagram.bytes, text);
     dgraft_buffer_release(datagram.buffer);
 }
 
-/* Forgets what is still on its way. */
-static void drain(struct dgraft_transport *carrier)
+/* Forgets what is still in flight. */
+static void drain(struct dgraft_transport *transport)
 {
     struct dgraft_datagram datagram;
-    while (take_within(carrier, QUIET_MS, &datagram)) {
+    while (take_within(transport, QUIET_MS, &datagram)) {
         dgraft_buffer_release(datagram.buffer);
     }
 }
@@ -184,7 +184,7 @@ ParameterizedTest(enum kind *kind, bus, one_send_reaches_all_once, .init = make_
         cr_assert_eq(send_bytes(trio.nodes[i], dgraft_node_set_of((dgraft_node_id)(i + 1) % 3 + 1), text, strlen(text)),
                      DGRAFT_OK);
         expect_text(trio.nodes[(i + 1) % 3], text);
-        expect_text(trio.nodes[(i + 2) % 3], text); /* not meant for it: the frame says so, the carrier does not */
+        expect_text(trio.nodes[(i + 2) % 3], text); /* not meant for it: the frame says so, the transport does not */
     }
     for (int i = 0; i < 3; i++) {
         struct dgraft_datagram datagram;
@@ -215,7 +215,7 @@ Test(bus, two_connections_between_two_peers_are_harmless)
     b->ops->close(b);
 }
 
-/* Says `text` once, and counts how often it arrives; the hearer may tell its carrier whom it heard. */
+/* Says `text` once, and counts how often it arrives; the hearer may tell its transport whom it heard. */
 static int hear(struct dgraft_transport *from, struct dgraft_transport *by, const char *text, bool tells)
 {
     struct dgraft_datagram datagram;
@@ -245,8 +245,8 @@ Test(bus, a_peer_that_should_dial_and_does_not_is_dialed_until_it_does)
     speak_until_heard(b, a, "there?");
     cr_assert_eq(hear(a, b, "an answer to somebody unknown", true), 1);
     add_peer(a, 2, b);
-    for (int tries = 0; tries < TRIES && heard < 2; tries++) { /* untold, the carrier keeps both connections */
-        heard = hear(a, b, "by both ways", false);
+    for (int tries = 0; tries < TRIES && heard < 2; tries++) { /* untold, the transport keeps both connections */
+        heard = hear(a, b, "by both routes", false);
     }
     cr_assert_eq(heard, 2);
     for (int tries = 0; tries < TRIES && heard > 1; tries++) {
@@ -259,7 +259,7 @@ Test(bus, a_peer_that_should_dial_and_does_not_is_dialed_until_it_does)
     b->ops->close(b);
 }
 
-Test(bus, a_message_outlives_the_carrier_that_it_came_by)
+Test(bus, a_message_outlives_the_transport_that_it_came_by)
 {
     struct dgraft_transport *a = open_at("127.0.0.1:0", 1);
     struct dgraft_transport *b = open_at("127.0.0.1:0", 2);
@@ -279,19 +279,19 @@ Test(bus, a_message_outlives_the_carrier_that_it_came_by)
     dgraft_buffer_release(kept.buffer);
 }
 
-/* A socket that is not ours, connected to the carrier as a peer of BUS. */
-static int stranger_to(const struct dgraft_transport *carrier)
+/* A socket that is not ours, connected to the transport as a peer of BUS. */
+static int non_peer_to(const struct dgraft_transport *transport)
 {
     static const uint8_t hello[8] = {0, 'S', 'P', 0, 0, 0x70, 0, 0};
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     char text[80];
-    carrier->ops->local_address(carrier, text, sizeof text);
+    transport->ops->local_address(transport, text, sizeof text);
     cr_assert_eq(strncmp(text, "127.0.0.1:", 10), 0);
     to.sin_port = htons((uint16_t)atoi(text + 10));
-    int stranger = socket(AF_INET, SOCK_STREAM, 0);
-    cr_assert_eq(connect(stranger, (struct sockaddr *)&to, sizeof to), 0);
-    cr_assert_eq(send(stranger, hello, sizeof hello, MSG_NOSIGNAL), (ssize_t)sizeof hello);
-    return stranger;
+    int non_peer = socket(AF_INET, SOCK_STREAM, 0);
+    cr_assert_eq(connect(non_peer, (struct sockaddr *)&to, sizeof to), 0);
+    cr_assert_eq(send(non_peer, hello, sizeof hello, MSG_NOSIGNAL), (ssize_t)sizeof hello);
+    return non_peer;
 }
 
 static void put_length(uint8_t out[8], uint64_t length)
@@ -301,42 +301,42 @@ static void put_length(uint8_t out[8], uint64_t length)
     }
 }
 
-Test(bus, hands_out_what_a_stranger_says_and_hangs_up_on_one_who_announces_too_much)
+Test(bus, hands_out_what_a_non_peer_says_and_hangs_up_on_one_who_announces_too_much)
 {
     static const uint64_t lengths[] = {LARGEST_BYTES + 1, UINT32_MAX, UINT64_C(1) << 40, UINT64_MAX};
-    struct dgraft_transport *carrier = open_at("127.0.0.1:0", 1);
+    struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
     uint8_t message[11];
     uint8_t answer[64];
-    int stranger = stranger_to(carrier);
+    int non_peer = non_peer_to(transport);
     put_length(message, 3);
     memcpy(message + 8, "odd", 3);
-    cr_assert_eq(send(stranger, message, sizeof message, MSG_NOSIGNAL), 11);
-    expect_text(carrier, "odd");
+    cr_assert_eq(send(non_peer, message, sizeof message, MSG_NOSIGNAL), 11);
+    expect_text(transport, "odd");
     put_length(message, 0);
-    cr_assert_eq(send(stranger, message, 8, MSG_NOSIGNAL), 8);
-    expect_text(carrier, "");
-    close(stranger);
+    cr_assert_eq(send(non_peer, message, 8, MSG_NOSIGNAL), 8);
+    expect_text(transport, "");
+    close(non_peer);
     for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
         struct timeval patience = {.tv_sec = 5};
         ssize_t got;
-        stranger = stranger_to(carrier);
-        cr_assert_eq(setsockopt(stranger, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
+        non_peer = non_peer_to(transport);
+        cr_assert_eq(setsockopt(non_peer, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
         put_length(message, lengths[i]);
-        cr_assert_eq(send(stranger, message, sizeof message, MSG_NOSIGNAL), 11);
+        cr_assert_eq(send(non_peer, message, sizeof message, MSG_NOSIGNAL), 11);
         do { /* its own greeting comes first */
-            got = recv(stranger, answer, sizeof answer, 0);
+            got = recv(non_peer, answer, sizeof answer, 0);
         } while (got > 0);
         cr_assert(got == 0 || errno == ECONNRESET, "not hung up on after announcing %llu bytes",
                   (unsigned long long)lengths[i]);
-        close(stranger);
+        close(non_peer);
     }
     struct dgraft_datagram datagram;
-    cr_assert_not(take_within(carrier, QUIET_MS, &datagram));
-    carrier->ops->close(carrier);
+    cr_assert_not(take_within(transport, QUIET_MS, &datagram));
+    transport->ops->close(transport);
 }
 
 /* The bound holds for whom we dial, too: an address may be somebody else's by now. */
-Test(bus, hangs_up_on_a_dialed_stranger_who_announces_too_much)
+Test(bus, hangs_up_on_a_dialed_non_peer_who_announces_too_much)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof at;
@@ -349,52 +349,52 @@ Test(bus, hangs_up_on_a_dialed_stranger_who_announces_too_much)
     cr_assert_eq(bind(listener, (struct sockaddr *)&at, size), 0);
     cr_assert(listen(listener, 1) == 0 && getsockname(listener, (struct sockaddr *)&at, &size) == 0);
     snprintf(text, sizeof text, "127.0.0.1:%u", ntohs(at.sin_port));
-    struct dgraft_transport *carrier = open_at(NULL, 1);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, text), DGRAFT_OK);
-    const int stranger = accept(listener, NULL, NULL);
-    cr_assert(stranger >= 0);
+    struct dgraft_transport *transport = open_at(NULL, 1);
+    cr_assert_eq(transport->ops->peer_add(transport, 2, text), DGRAFT_OK);
+    const int non_peer = accept(listener, NULL, NULL);
+    cr_assert(non_peer >= 0);
     put_length(message + 8, LARGEST_BYTES + 1);
-    cr_assert_eq(setsockopt(stranger, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
-    cr_assert_eq(send(stranger, message, sizeof message, MSG_NOSIGNAL), 16);
+    cr_assert_eq(setsockopt(non_peer, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
+    cr_assert_eq(send(non_peer, message, sizeof message, MSG_NOSIGNAL), 16);
     do { /* its own greeting comes first */
-        got = recv(stranger, answer, sizeof answer, 0);
+        got = recv(non_peer, answer, sizeof answer, 0);
     } while (got > 0);
     cr_assert(got == 0 || errno == ECONNRESET, "not hung up on");
-    close(stranger);
+    close(non_peer);
     close(listener);
-    carrier->ops->close(carrier);
+    transport->ops->close(transport);
 }
 
-Test(bus, lets_strangers_open_only_so_many_connections)
+Test(bus, lets_non_peers_open_only_so_many_connections)
 {
     enum { MANY = 300, AT_MOST = 256 };
-    static int strangers[MANY];
-    struct dgraft_transport *carrier = open_at("127.0.0.1:0", 1);
+    static int non_peers[MANY];
+    struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
     struct dgraft_transport *peer = open_at("127.0.0.1:0", 2);
     int open_count = 0;
     for (int i = 0; i < MANY; i++) {
-        strangers[i] = stranger_to(carrier);
+        non_peers[i] = non_peer_to(transport);
     }
     for (int i = 0; i < MANY; i++) {
         uint8_t greeting[16];
         struct timeval patience = {.tv_usec = i < AT_MOST ? 900000 : 100000};
-        cr_assert_eq(setsockopt(strangers[i], SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
-        if (recv(strangers[i], greeting, sizeof greeting, 0) != 8) {
+        cr_assert_eq(setsockopt(non_peers[i], SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
+        if (recv(non_peers[i], greeting, sizeof greeting, 0) != 8) {
             continue;
         }
         patience.tv_usec = 20000;
-        cr_assert_eq(setsockopt(strangers[i], SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
-        open_count += recv(strangers[i], greeting, sizeof greeting, 0) < 0 && errno == EAGAIN;
+        cr_assert_eq(setsockopt(non_peers[i], SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
+        open_count += recv(non_peers[i], greeting, sizeof greeting, 0) < 0 && errno == EAGAIN;
     }
     cr_assert_leq(open_count, AT_MOST);
     cr_assert_geq(open_count, AT_MOST / 2);
-    add_peer(carrier, 2, peer); /* whom we dial is let in all the same */
-    speak_until_heard(carrier, peer, "room?");
+    add_peer(transport, 2, peer); /* whom we dial is let in all the same */
+    speak_until_heard(transport, peer, "room?");
     for (int i = 0; i < MANY; i++) {
-        close(strangers[i]);
+        close(non_peers[i]);
     }
     peer->ops->close(peer);
-    carrier->ops->close(carrier);
+    transport->ops->close(transport);
 }
 
 Test(bus, takes_over_the_path_that_a_killed_process_left, .init = make_folder, .fini = remove_folder)
@@ -406,8 +406,8 @@ Test(bus, takes_over_the_path_that_a_killed_process_left, .init = make_folder, .
     int dead = socket(AF_UNIX, SOCK_STREAM, 0);
     cr_assert_eq(bind(dead, (struct sockaddr *)&left, sizeof left), 0);
     close(dead); /* the file stays */
-    struct dgraft_transport *carrier = open_at(text, 1);
-    carrier->ops->close(carrier);
+    struct dgraft_transport *transport = open_at(text, 1);
+    transport->ops->close(transport);
 }
 
 Test(bus, says_what_is_wrong_with_an_address)
@@ -427,18 +427,18 @@ Test(bus, says_what_is_wrong_with_an_address)
                  {"192.0.2.1:7001", "cannot listen"},
                  {"[fe80::1%lo]:7001", "link-local"}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct dgraft_transport *carrier = NULL;
+        struct dgraft_transport *transport = NULL;
         char why[200] = "";
-        cr_assert_neq(try_open(cases[i].text, 1, &carrier, why, sizeof why), DGRAFT_OK, "%s", cases[i].text);
-        cr_assert_null(carrier);
+        cr_assert_neq(try_open(cases[i].text, 1, &transport, why, sizeof why), DGRAFT_OK, "%s", cases[i].text);
+        cr_assert_null(transport);
         cr_assert_not_null(strstr(why, cases[i].words), "'%s' gives: %s", cases[i].text, why);
     }
-    struct dgraft_transport *carrier = open_at("127.0.0.1:0", 1);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, "nonsense"), DGRAFT_STATUS_ADDRESS);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, "ipc://relative"), DGRAFT_STATUS_ADDRESS);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, "[fe80::1%lo]:7001"), DGRAFT_STATUS_UNSUPPORTED);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 0, "127.0.0.1:7001"), DGRAFT_STATUS_MISUSE);
-    carrier->ops->close(carrier);
+    struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
+    cr_assert_eq(transport->ops->peer_add(transport, 2, "nonsense"), DGRAFT_STATUS_ADDRESS);
+    cr_assert_eq(transport->ops->peer_add(transport, 2, "ipc://relative"), DGRAFT_STATUS_ADDRESS);
+    cr_assert_eq(transport->ops->peer_add(transport, 2, "[fe80::1%lo]:7001"), DGRAFT_STATUS_UNSUPPORTED);
+    cr_assert_eq(transport->ops->peer_add(transport, 0, "127.0.0.1:7001"), DGRAFT_STATUS_MISUSE);
+    transport->ops->close(transport);
 }
 
 Test(bus, names_an_address_in_use)
@@ -569,10 +569,10 @@ static struct dgraft_transport *open_secured(const char *listen, dgraft_node_id 
 {
     const struct dgraft_bus_options options = {
         .listen = listen, .self = self, .tls_identity = file, .tls_authority = file};
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     char why[200] = "";
-    cr_assert_eq(dgraft_bus_open(&options, &carrier, why, sizeof why), DGRAFT_OK, "%s", why);
-    return carrier;
+    cr_assert_eq(dgraft_bus_open(&options, &transport, why, sizeof why), DGRAFT_OK, "%s", why);
+    return transport;
 }
 
 /* A port that was free a moment ago, after a scheme. */
@@ -610,18 +610,18 @@ Test(bus, speaks_over_tls_with_who_has_a_certificate_and_nobody_else, .init = ma
     address_over("tls+tcp://", text);
     struct dgraft_transport *a = open_secured(NULL, 1, path);
     struct dgraft_transport *b = open_secured(text, 2, path);
-    struct dgraft_transport *stranger = open_at(NULL, 1);
+    struct dgraft_transport *non_peer = open_at(NULL, 1);
     cr_assert_eq(a->ops->peer_add(a, 2, text), DGRAFT_OK);
-    cr_assert_eq(stranger->ops->peer_add(stranger, 2, text), DGRAFT_OK);
+    cr_assert_eq(non_peer->ops->peer_add(non_peer, 2, text), DGRAFT_OK);
     cr_assert_eq(b->ops->peer_add(b, 1, "127.0.0.1:1"), DGRAFT_OK); /* which dials: where it listens does not matter */
     speak_until_heard(a, b, "there?");
     speak_until_heard(b, a, "here");
     drain(b);
     for (int i = 0; i < 20; i++) {
-        cr_assert_eq(send_bytes(stranger, 2, "let me in", 9), DGRAFT_OK);
-        cr_assert_not(take_within(b, TRY_MS, &datagram), "a stranger is heard");
+        cr_assert_eq(send_bytes(non_peer, 2, "let me in", 9), DGRAFT_OK);
+        cr_assert_not(take_within(b, TRY_MS, &datagram), "a non-peer is heard");
     }
-    stranger->ops->close(stranger);
+    non_peer->ops->close(non_peer);
     a->ops->close(a);
     b->ops->close(b);
 }

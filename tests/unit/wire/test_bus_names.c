@@ -1,4 +1,4 @@
-/* Peers of the carriers bus and survey that are given by name. */
+/* Peers of the transports bus and survey that are given by name. */
 #include "names_by_hand.h"
 
 #include <dgraft/transport.h>
@@ -34,7 +34,7 @@ static void beside(const struct dgraft_transport *end, const char *host, char te
     (void)snprintf(text, 80, "%s%s", host, strrchr(local, ':'));
 }
 
-/* Asks until the question arrives: with a survey in the way of surveys, which has a token. */
+/* Asks until the question arrives: with a survey by the route of surveys, which has a token. */
 static void ask_until_heard(enum kind kind, struct dgraft_transport *end, struct dgraft_transport *other)
 {
     const struct iovec piece = {(void *)(uintptr_t) "there?", 6};

@@ -13,8 +13,8 @@
 #define LONG_MS 15000
 #define SOON_MS 8000 /* nng by itself gives up a connection without a greeting after 10 s */
 
-static struct dgraft_transport *carrier; /* of node 1 */
-static int peer;                         /* node 2 listens */
+static struct dgraft_transport *transport; /* of node 1 */
+static int peer;                           /* node 2 listens */
 
 static void open_ends(void)
 {
@@ -27,13 +27,13 @@ static void open_ends(void)
     cr_assert_eq(bind(peer, (struct sockaddr *)&at, size), 0);
     cr_assert(listen(peer, 8) == 0 && getsockname(peer, (struct sockaddr *)&at, &size) == 0);
     (void)snprintf(text, sizeof text, "127.0.0.1:%u", ntohs(at.sin_port));
-    cr_assert_eq(dgraft_bus_open(&options, &carrier, why, sizeof why), DGRAFT_OK, "%s", why);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, text), DGRAFT_OK);
+    cr_assert_eq(dgraft_bus_open(&options, &transport, why, sizeof why), DGRAFT_OK, "%s", why);
+    cr_assert_eq(transport->ops->peer_add(transport, 2, text), DGRAFT_OK);
 }
 
 static void close_ends(void)
 {
-    carrier->ops->close(carrier);
+    transport->ops->close(transport);
     (void)close(peer);
 }
 
@@ -48,8 +48,8 @@ static int accept_within(int wait_ms, bool speaks)
         .to = dgraft_node_set_of(2), .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
     struct pollfd ready = {.fd = peer, .events = POLLIN};
     for (int ms = 0; ms < wait_ms; ms += STEP_MS) {
-        cr_assert(!speaks || carrier->ops->send(carrier, &outgoing) == DGRAFT_OK);
-        carrier->ops->flush(carrier);
+        cr_assert(!speaks || transport->ops->send(transport, &outgoing) == DGRAFT_OK);
+        transport->ops->flush(transport);
         if (poll(&ready, 1, STEP_MS) == 1) {
             return accept(peer, NULL, NULL);
         }
@@ -61,11 +61,11 @@ static int accept_within(int wait_ms, bool speaks)
 static void speak(int connection)
 {
     static const uint8_t bytes[17] = {0, 'S', 'P', 0, 0, 0x70, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, '!'};
-    struct pollfd ready = {.fd = carrier->ops->descriptor(carrier), .events = POLLIN};
+    struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
     struct dgraft_datagram datagram;
     cr_assert_eq(send(connection, bytes, sizeof bytes, MSG_NOSIGNAL), (ssize_t)sizeof bytes);
-    cr_assert(poll(&ready, 1, LONG_MS) == 1 && carrier->ops->receive(carrier, &datagram, 1) == 1);
-    carrier->ops->peer_heard(carrier, 2, &datagram.source);
+    cr_assert(poll(&ready, 1, LONG_MS) == 1 && transport->ops->receive(transport, &datagram, 1) == 1);
+    transport->ops->peer_heard(transport, 2, &datagram.source);
     dgraft_buffer_release(datagram.buffer);
 }
 

@@ -36,7 +36,7 @@ static bool has_avx2(void)
 #endif
 }
 
-Test(digest, is_the_same_at_every_length_by_every_way)
+Test(digest, is_the_same_at_every_length_by_every_method)
 {
     static uint8_t bytes[DGRAFT_DIGEST_FROM + LENGTH_MAX];
     lay_out(bytes, LENGTH_MAX, UINT64_C(0x0123456789abcdef));

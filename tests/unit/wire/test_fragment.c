@@ -105,7 +105,7 @@ static struct dgraft_fragments_stats stats_of(const struct fixture *fixture)
     return stats;
 }
 
-static struct dgraft_address stranger(uint32_t number)
+static struct dgraft_address non_peer(uint32_t number)
 {
     struct dgraft_address address = {.size = 8};
     memcpy(address.bytes, "strn", 4);
@@ -135,7 +135,7 @@ static enum dgraft_status send_bytes(struct fixture *fixture, uint32_t to, uint6
     uint8_t *bytes = calloc(1, size > 0 ? size : 1);
     cr_assert_not_null(bytes);
     const struct iovec piece = {bytes, size};
-    const struct dgraft_address address = to == 0 ? lossy_address(1) : stranger(to);
+    const struct dgraft_address address = to == 0 ? lossy_address(1) : non_peer(to);
     const enum dgraft_status status =
         dgraft_fragments_send(fixture->fragments, fixture->net.now_ns, &address, key, &piece, 1);
     free(bytes);
@@ -264,7 +264,7 @@ Test(fragments, of_a_message_that_came_are_acknowledged_and_not_delivered_again)
         cr_assert_eq(dgraft_get_u64(ack.bytes + 32), message);
     }
     /* The same number of another address, or of another start of the sender, is another message. */
-    const struct dgraft_address other = stranger(1);
+    const struct dgraft_address other = non_peer(1);
     const struct forged only = forge(PIECE, 0, 64, 1, 64, 64);
     cr_assert(take(fixture, &other, &only).complete);
     struct forged restarted = only;
@@ -290,7 +290,7 @@ Test(fragments, that_announce_much_take_no_more_than_the_bound)
     close_all(fixture);
 }
 
-/* One source holds only so many at once: its own oldest gives way, and comes no further. */
+/* One source holds only so many at once: its own oldest is evicted, and comes no further. */
 Test(fragments, of_one_source_take_the_place_of_its_own_oldest)
 {
     struct fixture *fixture = open_with(1024 * KIB, 0);
@@ -312,13 +312,13 @@ Test(fragments, of_one_source_take_the_place_of_its_own_oldest)
     close_all(fixture);
 }
 
-/* However many strangers announce however much, an active message of a peer, and one of a client, go on. */
-Test(fragments, of_strangers_do_not_push_active_ones_out)
+/* However many non-peers announce however much, an active message of a peer, and one of a client, go on. */
+Test(fragments, of_non_peers_do_not_push_active_ones_out)
 {
     struct fixture *fixture = open_with(512 * KIB, 0);
     fixture->net.peers_known = true;
     const struct dgraft_address peer = lossy_address(1);
-    const struct dgraft_address client = stranger(1000000);
+    const struct dgraft_address client = non_peer(1000000);
     const uint16_t count = 100;
     uint32_t complete = 0;
     for (uint16_t number = 0; number < count; number++) {
@@ -328,7 +328,7 @@ Test(fragments, of_strangers_do_not_push_active_ones_out)
         cr_assert_eq(of_client.refusal, DGRAFT_ACCEPT, "piece %u of the client", number);
         complete += of_client.complete ? 1 : 0;
         for (uint32_t i = 0; i < SENDERS / 10; i++) {
-            const struct dgraft_address someone = stranger((uint32_t)lossy_random(&fixture->net) % SENDERS);
+            const struct dgraft_address someone = non_peer((uint32_t)lossy_random(&fixture->net) % SENDERS);
             const struct forged flood = forge(PIECE, 0, 50 * KIB, lossy_random(&fixture->net) | 1, 1024, 1024);
             (void)take(fixture, &someone, &flood);
             cr_assert(stats_of(fixture).incoming_bytes <= 512 * KIB);
@@ -340,12 +340,12 @@ Test(fragments, of_strangers_do_not_push_active_ones_out)
     close_all(fixture);
 }
 
-Test(fragments, of_a_peer_take_the_place_of_strangers)
+Test(fragments, of_a_peer_take_the_place_of_non_peers)
 {
     struct fixture *fixture = open_with(256 * KIB, 0);
     fixture->net.peers_known = true;
     for (uint32_t i = 0; i < 10; i++) {
-        const struct dgraft_address someone = stranger(i);
+        const struct dgraft_address someone = non_peer(i);
         const struct forged flood = forge(PIECE, 0, 100 * KIB, 1, 1024, 1024);
         (void)take(fixture, &someone, &flood);
     }
@@ -355,7 +355,7 @@ Test(fragments, of_a_peer_take_the_place_of_strangers)
     close_all(fixture);
 }
 
-/* The bound in all holds for peers too: what is active does not give way, and the newcomer waits. */
+/* The bound in all holds for peers too: what is active is not evicted, and the newcomer waits. */
 Test(fragments, of_peers_take_no_more_than_the_bound)
 {
     struct fixture *fixture = open_with(256 * KIB, 0);
@@ -369,13 +369,13 @@ Test(fragments, of_peers_take_no_more_than_the_bound)
     }
     fixture->net.now_ns += 320 * MS;
     const struct forged piece = forge(PIECE, 0, 100 * KIB, 5, 1024, 1024);
-    cr_assert_eq(take(fixture, &peer, &piece).refusal, DGRAFT_ACCEPT, "what is silent does give way");
+    cr_assert_eq(take(fixture, &peer, &piece).refusal, DGRAFT_ACCEPT, "what is silent is evicted");
     cr_assert(stats_of(fixture).incoming_bytes <= 256 * KIB);
     close_all(fixture);
 }
 
 /* A crowd that announces little each, and keeps on speaking, holds every place that there is for sources; and a crowd
- * that is sent something and never acknowledges every lane. Both give way to a peer. */
+ * that is sent something and never acknowledges every lane. Both are evicted for a peer. */
 Test(fragments, of_a_peer_find_a_place_in_any_crowd)
 {
     enum { CROWD = 500 };
@@ -384,7 +384,7 @@ Test(fragments, of_a_peer_find_a_place_in_any_crowd)
     const struct dgraft_address peer = lossy_address(1);
     uint32_t refused = 0;
     for (uint32_t i = 1; i <= CROWD; i++) {
-        const struct dgraft_address someone = stranger(i);
+        const struct dgraft_address someone = non_peer(i);
         const struct forged little = forge(PIECE, 0, 128, 1, 64, 64);
         refused += take(fixture, &someone, &little).refusal == DGRAFT_REFUSAL_MEMORY ? 1 : 0;
     }
@@ -396,9 +396,9 @@ Test(fragments, of_a_peer_find_a_place_in_any_crowd)
         cr_assert(take(fixture, &peer, &second).complete);
     }
     fixture->net.now_ns += 320 * MS;
-    const struct dgraft_address late = stranger(CROWD + 1);
+    const struct dgraft_address late = non_peer(CROWD + 1);
     const struct forged little = forge(PIECE, 0, 128, 1, 64, 64);
-    cr_assert_eq(take(fixture, &late, &little).refusal, DGRAFT_ACCEPT, "who is silent gives way to anybody");
+    cr_assert_eq(take(fixture, &late, &little).refusal, DGRAFT_ACCEPT, "a silent source is evicted for any other");
     refused = 0;
     for (uint32_t i = 1; i <= CROWD; i++) {
         refused += send_bytes(fixture, i, 0, 100) == DGRAFT_STATUS_BUSY ? 1 : 0;
@@ -434,10 +434,10 @@ Test(fragments, sent_are_bounded_in_size_and_memory)
     cr_assert_eq(send_bytes(fixture, 0, 0, 300 * KIB), DGRAFT_STATUS_BUSY);
     cr_assert_eq(send_bytes(fixture, 0, 0, 130 * KIB), DGRAFT_OK);
     cr_assert_eq(send_bytes(fixture, 0, 0, 1 * KIB), DGRAFT_STATUS_BUSY, "it has more than its share");
-    cr_assert_eq(send_bytes(fixture, 1, 0, 130 * KIB), DGRAFT_OK, "another address has room of its own");
+    cr_assert_eq(send_bytes(fixture, 1, 0, 130 * KIB), DGRAFT_OK, "another address has space of its own");
     cr_assert_eq(send_bytes(fixture, 2, 0, 130 * KIB), DGRAFT_STATUS_BUSY);
     cr_assert_eq(send_bytes(fixture, 2, 0, 10 * KIB), DGRAFT_OK);
-    cr_assert_eq(send_bytes(fixture, 2, 0, 10 * KIB), DGRAFT_STATUS_BUSY, "strangers share half");
+    cr_assert_eq(send_bytes(fixture, 2, 0, 10 * KIB), DGRAFT_STATUS_BUSY, "non-peers share half");
     cr_assert(stats_of(fixture).outgoing_bytes <= 300 * KIB);
     close_all(fixture);
 }
@@ -552,9 +552,9 @@ Test(fragments, sent_into_silence_are_repeated_ever_more_rarely_and_then_given_u
     close_all(fixture);
 }
 
-/* To a peer they are as large as the way carries. When it carries less all of a sudden, what was cut before is begun
+/* To a peer they are as large as the path carries. When it carries less all of a sudden, what was cut before is begun
  * anew by whoever sent it, after the first wait in vain. */
-Test(fragments, follow_the_way_to_a_peer)
+Test(fragments, follow_the_path_to_a_peer)
 {
     struct fixture *fixture = open_with(0, 1024 * KIB);
     struct dgraft_transport *transport = &fixture->net.ends[0].transport;
@@ -628,8 +628,8 @@ static uint64_t time_out(struct fixture *fixture)
     return stats_of(fixture).pieces_sent_again - before;
 }
 
-/* The acknowledgement of what a timeout sent again comes so soon that it may be for the first sending. If it were the end
- * of the silence, each timeout would bring two pieces and no more. */
+/* The acknowledgement of what a timeout sent again comes so soon that it may be for the first sending. If it were the
+ * end of the silence, each timeout would bring two pieces and no more. */
 Test(fragments, sent_again_as_a_whole_when_the_next_timeout_comes)
 {
     struct fixture *fixture = open_with(0, 1024 * KIB);
@@ -686,7 +686,7 @@ Test(fragments, name_a_time_to_come_when_they_are_woken_late)
     close_all(fixture);
 }
 
-/* Sends a message to a stranger. Returns the stream that it belongs to. */
+/* Sends a message to a non-peer. Returns the stream that it belongs to. */
 static uint64_t stream_to_another(struct fixture *fixture)
 {
     struct forged piece = {.size = 0};
@@ -703,7 +703,7 @@ Test(fragments, sent_are_acknowledged_by_no_lie)
 {
     struct fixture *fixture = open_with(0, 1024 * KIB);
     const struct dgraft_address to = lossy_address(1);
-    const struct dgraft_address other = stranger(1);
+    const struct dgraft_address other = non_peer(1);
     cr_assert_eq(send_bytes(fixture, 0, 0, 100 * KIB), DGRAFT_OK);
     struct forged piece;
     cr_assert(sent(fixture, &piece));
@@ -741,7 +741,7 @@ Test(fragments, sent_are_acknowledged_by_no_lie)
 Test(fragments, sent_are_acknowledged_from_any_address_of_the_receiver)
 {
     struct fixture *fixture = open_with(0, 1024 * KIB);
-    const struct dgraft_address another = stranger(1);
+    const struct dgraft_address another = non_peer(1);
     cr_assert_eq(send_bytes(fixture, 0, 0, 2 * KIB), DGRAFT_OK);
     struct forged ack = acknowledgement(fixture);
     ack.bytes[48] = 0x03;

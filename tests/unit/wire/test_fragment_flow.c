@@ -199,7 +199,7 @@ Test(flow, waits_longer_for_overtaken_datagrams_that_may_still_arrive)
     cr_assert_eq(dgraft_flow_late(&flow), 45 * MS);
 }
 
-Test(flow, may_hold_as_much_as_the_way_does)
+Test(flow, may_hold_as_much_as_the_path_does)
 {
     struct dgraft_flow flow;
     dgraft_flow_init(&flow, &bounds);
@@ -271,13 +271,13 @@ Test(flow, forgets_how_long_a_receiver_was_silent)
     cr_assert_eq(dgraft_flow_wait(&flow, &bounds), 24 * MS);
 }
 
-Test(flow, spreads_a_large_window_over_a_long_way)
+Test(flow, spreads_a_large_window_over_a_long_path)
 {
     struct dgraft_flow flow;
     dgraft_flow_init(&flow, &bounds);
     flow.window_bytes = 16 * 1024 * 1024;
     dgraft_flow_measured(&flow, &bounds, flow.next_order, MS);
-    cr_assert_eq(dgraft_flow_pace(&flow), SIZE_MAX, "a short way is full at once");
+    cr_assert_eq(dgraft_flow_pace(&flow), SIZE_MAX, "a short path is full at once");
     dgraft_flow_init(&flow, &bounds);
     flow.window_bytes = 16 * 1024 * 1024;
     dgraft_flow_measured(&flow, &bounds, flow.next_order, 64 * MS);

@@ -90,7 +90,7 @@ static void check_delivery(struct bench *bench, const struct dgraft_datagram *me
     bench->order[bench->delivered_total++ % LOSSY_MESSAGES] = name;
 }
 
-/* The window may be larger where the way is longer; the jitter may delay both ways. */
+/* The window may be larger where the path is longer; the jitter may delay both ways. */
 static size_t window_most(const struct lossy_net *net)
 {
     return WINDOW * (1 + 4 * 2 * (size_t)(net->latency_ns + net->jitter_ns) / MS);
@@ -177,7 +177,7 @@ Test(fragments, carry_a_mebibyte_at_20_percent_loss_exactly_once)
 }
 
 /* As many round trips as TCP needs: the first window doubles until it is as large as the message. */
-Test(fragments, cross_far_ways_in_few_round_trips)
+Test(fragments, cross_long_paths_in_few_round_trips)
 {
     static const uint32_t trips_ms[] = {1, 20, 60, 80, 200, 400};
     for (size_t i = 0; i < sizeof trips_ms / sizeof trips_ms[0]; i++) {
@@ -326,7 +326,7 @@ Test(fragments, of_messages_up_to_64_kib_arrive_in_order)
     bench_close(bench);
 }
 
-/* Carriers of any datagram: from the smallest pieces, far more than one acknowledgement can name, to four to a window.
+/* Transports of any datagram: from the smallest pieces, far more than one acknowledgement can name, to four to a window.
  */
 Test(fragments, carry_messages_over_datagrams_of_any_size)
 {

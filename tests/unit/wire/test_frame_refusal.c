@@ -296,7 +296,7 @@ Test(frame_refusals, name_a_count_that_lies)
     by_hand_record(&hand, 43, 9, "b");
     by_hand_seal(&hand);
     cr_assert_eq(decode(&hand, 2), DGRAFT_ACCEPT);
-    cr_assert_eq(decode(&hand, 1), DGRAFT_REFUSAL_COUNT, "more than the caller has room for");
+    cr_assert_eq(decode(&hand, 1), DGRAFT_REFUSAL_COUNT, "more than the caller has space for");
     cr_assert_eq(decode(&hand, 0), DGRAFT_REFUSAL_COUNT);
     hand = append(0);
     by_hand_record(&hand, 42, 7, "a");

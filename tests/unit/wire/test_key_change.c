@@ -36,10 +36,10 @@ static struct dgraft_seal_options options_of(const struct hand *hand, enum dgraf
 static struct dgraft_transport *open_end(const char *name, const struct hand *hand, enum dgraft_seal_side side)
 {
     const struct dgraft_seal_options options = options_of(hand, side);
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     struct dgraft_transport *end = NULL;
-    cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &carrier), DGRAFT_OK);
-    cr_assert_eq(dgraft_sealed_open(carrier, &options, &end), DGRAFT_OK);
+    cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &transport), DGRAFT_OK);
+    cr_assert_eq(dgraft_sealed_open(transport, &options, &end), DGRAFT_OK);
     return end;
 }
 

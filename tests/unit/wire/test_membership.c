@@ -67,7 +67,7 @@ Test(membership, is_written_and_read_as_the_table_says)
     cr_assert_eq(memcmp(&members, &in, sizeof in), 0);
 }
 
-Test(membership, has_room_for_names_of_255_characters)
+Test(membership, has_space_for_names_of_255_characters)
 {
     uint8_t bytes[DGRAFT_MEMBERSHIP_BYTES_MAX];
     struct dgraft_members members;
@@ -129,12 +129,12 @@ Test(membership, of_values_never_written_is_refused_by_name)
 
 Test(membership, has_learners_that_vote_in_the_old_half_or_are_to_be_promoted)
 {
-    cr_assert_eq(with(100, 6), DGRAFT_ACCEPT, "a voter on its way to learner");
+    cr_assert_eq(with(100, 6), DGRAFT_ACCEPT, "a voter that becomes a learner");
     cr_assert_eq(with(100, 12), DGRAFT_ACCEPT);
     cr_assert_eq(with(100, 14), DGRAFT_ACCEPT);
 }
 
-Test(membership, gives_each_node_its_roles_and_store)
+Test(membership, gives_each_node_its_roles_and_disk_id)
 {
     struct dgraft_members members = golden_members();
     struct dgraft_membership sets;
@@ -273,19 +273,19 @@ Test(members, are_at_most_sixteen)
     cr_assert_not_null(strstr(why, "too many"));
 }
 
-Test(members, sentence_is_cut_to_the_room_there_is)
+Test(members, sentence_is_cut_to_the_space_there_is)
 {
     struct dgraft_members members;
-    for (size_t room = 0; room < 60; room++) {
-        char *why = malloc(room > 0 ? room : 1);
+    for (size_t space = 0; space < 60; space++) {
+        char *why = malloc(space > 0 ? space : 1);
         cr_assert_not_null(why);
-        cr_assert_eq(dgraft_members_parse("1=a", &members, why, room), DGRAFT_STATUS_CONFIG);
-        cr_assert(room == 0 || memchr(why, 0, room) != NULL);
+        cr_assert_eq(dgraft_members_parse("1=a", &members, why, space), DGRAFT_STATUS_CONFIG);
+        cr_assert(space == 0 || memchr(why, 0, space) != NULL);
         free(why);
     }
 }
 
-Test(cluster, is_another_with_another_name_or_other_founders)
+Test(cluster, is_another_with_another_name_or_other_initial_members)
 {
     struct dgraft_members a;
     struct dgraft_members b;
@@ -296,7 +296,7 @@ Test(cluster, is_another_with_another_name_or_other_founders)
     const uint64_t id = dgraft_cluster_id("name", &a);
     b.items[0].store = 99;
     cr_assert_neq(id, 0u);
-    cr_assert_eq(id, dgraft_cluster_id("name", &b), "the order they were written in, and stores, do not matter");
+    cr_assert_eq(id, dgraft_cluster_id("name", &b), "the order they were written in, and disk ids, do not matter");
     cr_assert_neq(id, dgraft_cluster_id("name", &c));
     cr_assert_neq(id, dgraft_cluster_id("Name", &a));
 }

@@ -12,9 +12,9 @@ static struct dgraft_transport *bob;
 
 static struct dgraft_transport *open_transport(const char *name)
 {
-    struct dgraft_transport *carrier = NULL;
-    cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &carrier), DGRAFT_OK);
-    return carrier;
+    struct dgraft_transport *transport = NULL;
+    cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &transport), DGRAFT_OK);
+    return transport;
 }
 
 static void open_two(void)
@@ -34,18 +34,18 @@ static void close_two(void)
 
 TestSuite(memory, .init = open_two, .fini = close_two);
 
-static enum dgraft_status send_text(struct dgraft_transport *carrier, dgraft_node_set to, const char *text)
+static enum dgraft_status send_text(struct dgraft_transport *transport, dgraft_node_set to, const char *text)
 {
     struct iovec piece = {.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
     struct dgraft_outgoing outgoing = {.to = to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
-    return carrier->ops->send(carrier, &outgoing);
+    return transport->ops->send(transport, &outgoing);
 }
 
 /* Takes one datagram; fails unless it is `text` from `source`. */
-static void expect_text(struct dgraft_transport *carrier, const char *text, const char *source)
+static void expect_text(struct dgraft_transport *transport, const char *text, const char *source)
 {
     struct dgraft_datagram datagram;
-    cr_assert_eq(carrier->ops->receive(carrier, &datagram, 1), 1, "nothing arrived, %s was expected", text);
+    cr_assert_eq(transport->ops->receive(transport, &datagram, 1), 1, "nothing arrived, %s was expected", text);
     cr_assert_eq(datagram.size, strlen(text));
     cr_assert_eq(memcmp(datagram.bytes, text, datagram.size), 0);
     struct dgraft_address expected;
@@ -54,10 +54,10 @@ static void expect_text(struct dgraft_transport *carrier, const char *text, cons
     dgraft_buffer_release(datagram.buffer);
 }
 
-static void expect_nothing(struct dgraft_transport *carrier)
+static void expect_nothing(struct dgraft_transport *transport)
 {
     struct dgraft_datagram datagram;
-    cr_assert_eq(carrier->ops->receive(carrier, &datagram, 1), 0);
+    cr_assert_eq(transport->ops->receive(transport, &datagram, 1), 0);
 }
 
 static void queue_text(dgraft_node_set to, char *text, enum dgraft_piece_life life)
@@ -148,9 +148,9 @@ Test(memory, loses_and_counts_what_does_not_fit_into_the_inbox)
 
 Test(memory, refuses_bad_names_and_a_name_taken)
 {
-    struct dgraft_transport *carrier = NULL;
-    cr_assert_eq(dgraft_memory_open(hub, "bob", DATAGRAM_MAX, 1, &carrier), DGRAFT_STATUS_ADDRESS_IN_USE);
-    cr_assert_eq(dgraft_memory_open(hub, "", DATAGRAM_MAX, 1, &carrier), DGRAFT_STATUS_ADDRESS);
+    struct dgraft_transport *transport = NULL;
+    cr_assert_eq(dgraft_memory_open(hub, "bob", DATAGRAM_MAX, 1, &transport), DGRAFT_STATUS_ADDRESS_IN_USE);
+    cr_assert_eq(dgraft_memory_open(hub, "", DATAGRAM_MAX, 1, &transport), DGRAFT_STATUS_ADDRESS);
     cr_assert_eq(alice->ops->peer_add(alice, 3, "a name of more than thirty-one bytes"), DGRAFT_STATUS_ADDRESS);
     cr_assert_eq(alice->ops->peer_add(alice, 3, "line\n"), DGRAFT_STATUS_ADDRESS);
     cr_assert_eq(alice->ops->peer_add(alice, 0, "bob"), DGRAFT_STATUS_MISUSE);

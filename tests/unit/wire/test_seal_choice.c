@@ -27,11 +27,11 @@ static void watch(void *context, const struct dgraft_address *from, const struct
 static struct dgraft_transport *open_node(const char *name, bool one_send_for_all)
 {
     const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_PEER, .key = &key, .cluster = 7};
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     struct dgraft_transport *node = NULL;
-    cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &carrier), DGRAFT_OK);
-    carrier->one_send_for_all = one_send_for_all;
-    cr_assert_eq(dgraft_sealed_open(carrier, &options, &node), DGRAFT_OK);
+    cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &transport), DGRAFT_OK);
+    transport->one_send_for_all = one_send_for_all;
+    cr_assert_eq(dgraft_sealed_open(transport, &options, &node), DGRAFT_OK);
     return node;
 }
 
@@ -147,7 +147,7 @@ Test(seal_choice_on_a_bus, needs_all_peers)
     cr_assert_eq(call(1, dgraft_node_set_of(2)), AES);
 }
 
-/* A node that went back to the first release does not open what it gets. */
+/* A node that was rolled back to the first release does not open what it gets. */
 Test(seal_choice, goes_back_with_the_receiver)
 {
     unsigned tries = 0;

@@ -1,4 +1,4 @@
-/* Sealed transports over the memory carrier, and over udp where the kernel cuts segments. */
+/* Sealed transports over the memory transport, and over udp where the kernel cuts segments. */
 #include "udp_ends.h"
 
 #include <dgraft/sealing.h>
@@ -15,12 +15,12 @@ static struct dgraft_transport *mallory; /* not sealed */
 
 static struct dgraft_transport *transport_open(const char *name)
 {
-    struct dgraft_transport *carrier = NULL;
-    cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &carrier), DGRAFT_OK);
-    return carrier;
+    struct dgraft_transport *inner = NULL;
+    cr_assert_eq(dgraft_memory_open(hub, name, DATAGRAM_MAX, INBOX_MAX, &inner), DGRAFT_OK);
+    return inner;
 }
 
-static struct dgraft_transport *sealed_over(struct dgraft_transport *carrier, enum dgraft_seal_side side)
+static struct dgraft_transport *sealed_over(struct dgraft_transport *inner, enum dgraft_seal_side side)
 {
     struct dgraft_key key = {.kind = DGRAFT_KEY_CLUSTER, .bytes = "a key of thirty-two bytes, say."};
     if (side == DGRAFT_SIDE_CLIENT) {
@@ -30,9 +30,9 @@ static struct dgraft_transport *sealed_over(struct dgraft_transport *carrier, en
         .side = side, .key = &key, .cluster = side == DGRAFT_SIDE_CLIENT ? 0 : 7};
     struct dgraft_transport *out = NULL;
     if (side == DGRAFT_SIDE_SERVER) {
-        cr_assert_eq(dgraft_sealed_open_beside(carrier, &options, &out), DGRAFT_OK);
+        cr_assert_eq(dgraft_sealed_open_beside(inner, &options, &out), DGRAFT_OK);
     } else {
-        cr_assert_eq(dgraft_sealed_open(carrier, &options, &out), DGRAFT_OK);
+        cr_assert_eq(dgraft_sealed_open(inner, &options, &out), DGRAFT_OK);
     }
     return out;
 }
@@ -88,7 +88,7 @@ Test(sealed, carries_what_it_was_given_and_shows_none_of_it)
     expect_text(bob, "attack at dawn");
 }
 
-Test(sealed, cuts_and_joins_as_carriers_do_and_refuses_what_is_too_large)
+Test(sealed, cuts_and_joins_as_transports_do_and_refuses_what_is_too_large)
 {
     static char long_text[DATAGRAM_MAX];
     struct iovec pieces[3] = {{.iov_base = (void *)(uintptr_t)("abc"), .iov_len = 3},
@@ -115,7 +115,7 @@ Test(sealed, cuts_and_joins_as_carriers_do_and_refuses_what_is_too_large)
     expect_nothing(bob);
 }
 
-Test(sealed, parts_clients_from_peers_that_come_to_one_carrier)
+Test(sealed, parts_clients_from_peers_that_come_to_one_transport)
 {
     cr_assert_eq(send_bytes(client, dgraft_node_set_of(2), "request", 7, 0), DGRAFT_OK);
     cr_assert_eq(send_bytes(alice, dgraft_node_set_of(2), "append", 6, 0), DGRAFT_OK);
@@ -194,7 +194,7 @@ Test(sealed, takes_nothing_twice)
 }
 
 /* The second end takes nothing; the first one is not kept from receiving. */
-Test(sealed, puts_a_bounded_number_aside_and_counts_the_rest)
+Test(sealed, queues_a_bounded_number_and_counts_the_rest)
 {
     struct dgraft_transport_stats stats;
     for (unsigned i = 0; i < 1024 + 6; i++) {
@@ -211,7 +211,7 @@ Test(sealed, puts_a_bounded_number_aside_and_counts_the_rest)
     expect_nothing(bobs_clients);
 }
 
-Test(sealed, keeps_its_carrier_until_both_ends_are_closed)
+Test(sealed, keeps_its_transport_until_both_ends_are_closed)
 {
     struct dgraft_transport *carol = sealed_over(transport_open("carol"), DGRAFT_SIDE_PEER);
     struct dgraft_transport *carols_clients = sealed_over(carol, DGRAFT_SIDE_SERVER);
@@ -227,7 +227,7 @@ Test(sealed, keeps_its_carrier_until_both_ends_are_closed)
     carol->ops->close(carol);
 }
 
-Test(sealed, is_refused_a_carrier_of_too_small_datagrams_and_a_key_that_is_not_for_it)
+Test(sealed, is_refused_a_transport_of_too_small_datagrams_and_a_key_that_is_not_for_it)
 {
     struct dgraft_transport *small = NULL;
     struct dgraft_transport *out = NULL;

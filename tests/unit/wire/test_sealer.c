@@ -107,7 +107,7 @@ Test(sealer, refuses_every_bit_that_is_flipped_and_every_length_that_is_cut)
     cr_assert_eq(open_copy(&sealer, bytes, SEALED_SIZE), DGRAFT_ACCEPT);
 }
 
-Test(sealer, opens_only_what_was_sealed_for_this_way_this_cluster_and_with_this_key)
+Test(sealer, opens_only_what_was_sealed_for_this_direction_this_cluster_and_with_this_key)
 {
     static const struct {
         uint8_t key;

@@ -1,5 +1,5 @@
-/* The survey carrier beyond the contract of all: which way a message takes. Who is connected overhears what goes over
- * the bus, and every question; an answer that goes the way of its question is heard by nobody else. */
+/* The survey transport beyond the contract of all: which route a message takes. Who is connected overhears what goes
+ * over the bus, and every question; an answer that goes the route of its question is heard by nobody else. */
 #include <dgraft/transport.h>
 
 #include <criterion/criterion.h>
@@ -113,7 +113,7 @@ static void close_ends(void)
 
 TestSuite(survey, .init = open_ends, .fini = close_ends);
 
-Test(survey, an_answer_goes_the_way_of_its_question_also_after_a_while)
+Test(survey, an_answer_goes_the_route_of_its_question_also_after_a_while)
 {
     uint64_t token = 0;
     uint64_t other = 0;
@@ -163,23 +163,23 @@ Test(survey, a_question_ends_the_one_before)
     cr_assert_not(hears(ends[0], "to the first", &none));
 }
 
-/* What a stranger asks or answers is a datagram like any other: it is for who decodes it to refuse. */
-Test(survey, strangers_may_ask_and_answer_and_disturb_nobody)
+/* What a non-peer asks or answers is a datagram like any other: it is for who decodes it to refuse. */
+Test(survey, non_peers_may_ask_and_answer_and_disturb_nobody)
 {
-    nng_socket stranger;
+    nng_socket non_peer;
     nng_msg *message = NULL;
     char address[80];
     char url[100];
     uint64_t token = 0;
     ends[0]->ops->local_address(ends[0], address, sizeof address);
     (void)snprintf(url, sizeof url, "tcp://127.0.0.1:%d", atoi(strrchr(address, ':') + 1) + 1000);
-    cr_assert_eq(nng_surveyor0_open(&stranger), 0);
-    cr_assert_eq(nng_dial(stranger, url, NULL, 0), 0);
+    cr_assert_eq(nng_surveyor0_open(&non_peer), 0);
+    cr_assert_eq(nng_dial(non_peer, url, NULL, 0), 0);
     for (int i = 0; i < 100; i++) {
         struct dgraft_datagram datagram;
         cr_assert_eq(nng_msg_alloc(&message, (size_t)i), 0);
         memset(nng_msg_body(message), 0xff, (size_t)i);
-        cr_assert_eq(nng_sendmsg(stranger, message, 0), 0);
+        cr_assert_eq(nng_sendmsg(non_peer, message, 0), 0);
         if (take(ends[0], QUIET_MS, &datagram)) {
             cr_assert_neq(datagram.token, 0);
             dgraft_buffer_release(datagram.buffer);
@@ -189,7 +189,7 @@ Test(survey, strangers_may_ask_and_answer_and_disturb_nobody)
     cr_assert(hears(ends[0], "vote?", &token) && token != 0);
     say(ends[0], 2, DGRAFT_SEND_ANSWER, token, "yes");
     cr_assert(hears(ends[1], "yes", &token));
-    (void)nng_close(stranger);
+    (void)nng_close(non_peer);
 }
 
 /* Its first answer finds nobody, the second ends the connection, while further questions of it wait to be heard: there
@@ -257,7 +257,7 @@ Test(survey, names_an_address_in_use)
     cr_assert_not_null(strstr(why, "is in use"), "%s", why);
 }
 
-Test(survey, addresses_without_room_for_surveys_are_refused_by_name, .init = NULL, .fini = NULL)
+Test(survey, addresses_without_space_for_surveys_are_refused_by_name, .init = NULL, .fini = NULL)
 {
     const struct dgraft_bus_options high = {.listen = "127.0.0.1:64536", .self = 1};
     struct dgraft_transport *none = NULL;

@@ -1,5 +1,5 @@
-/* The contract of transport.h, as every carrier must keep it. What a carrier promises beyond it (order, no loss on
- * loopback, who else hears) is tested with that carrier, and not relied on here: whoever waits for a message says it
+/* The contract of transport.h, as every transport must keep it. What a transport promises beyond it (order, no loss on
+ * loopback, who else hears) is tested with that transport, and not relied on here: whoever waits for a message says it
  * again until it is heard. */
 #include "transport_kinds.h"
 
@@ -25,7 +25,7 @@
 /* A test for every row of the table. */
 #define RULE(name)                                                                                                     \
     static void rule_##name(const struct transport_kind *kind);                                                        \
-    ParameterizedTestParameters(carriers, name)                                                                        \
+    ParameterizedTestParameters(transports, name)                                                                      \
     {                                                                                                                  \
         static int rows[20];                                                                                           \
         for (int i = 0; i < transport_kind_count; i++) {                                                               \
@@ -33,7 +33,7 @@
         }                                                                                                              \
         return cr_make_param_array(int, rows, (size_t)transport_kind_count);                                           \
     }                                                                                                                  \
-    ParameterizedTest(int *row, carriers, name, .init = transport_kinds_begin, .fini = transport_kinds_end)            \
+    ParameterizedTest(int *row, transports, name, .init = transport_kinds_begin, .fini = transport_kinds_end)          \
     {                                                                                                                  \
         rule_##name(&transport_kinds[*row]);                                                                           \
     }                                                                                                                  \
@@ -41,10 +41,10 @@
 
 static struct dgraft_transport *open_at(const struct transport_kind *kind, const char *listen, dgraft_node_id self)
 {
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     char why[200] = "";
-    cr_assert_eq(kind->open(listen, self, &carrier, why, sizeof why), DGRAFT_OK, "%s: %s", kind->name, why);
-    return carrier;
+    cr_assert_eq(kind->open(listen, self, &transport, why, sizeof why), DGRAFT_OK, "%s: %s", kind->name, why);
+    return transport;
 }
 
 /* Opens the end of this number, as node number + 1. */
@@ -55,40 +55,41 @@ static struct dgraft_transport *open_end(const struct transport_kind *kind, int 
     return open_at(kind, listen, (dgraft_node_id)(number + 1));
 }
 
-static void add_peer(struct dgraft_transport *carrier, dgraft_node_id id, const struct dgraft_transport *peer)
+static void add_peer(struct dgraft_transport *transport, dgraft_node_id id, const struct dgraft_transport *peer)
 {
     char text[80];
     peer->ops->local_address(peer, text, sizeof text);
-    cr_assert_eq(carrier->ops->peer_add(carrier, id, text), DGRAFT_OK, "%s", text);
+    cr_assert_eq(transport->ops->peer_add(transport, id, text), DGRAFT_OK, "%s", text);
 }
 
-static enum dgraft_status send_to(struct dgraft_transport *carrier, dgraft_node_set to, const void *bytes, size_t size)
+static enum dgraft_status send_to(struct dgraft_transport *transport, dgraft_node_set to, const void *bytes,
+                                  size_t size)
 {
     const struct iovec pieces[2] = {{(void *)(uintptr_t)bytes, size / 3},
                                     {(uint8_t *)(uintptr_t)bytes + size / 3, size - size / 3}};
     const struct dgraft_outgoing outgoing = {
         .to = to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
-    const enum dgraft_status status = carrier->ops->send(carrier, &outgoing);
-    carrier->ops->flush(carrier);
+    const enum dgraft_status status = transport->ops->send(transport, &outgoing);
+    transport->ops->flush(transport);
     return status;
 }
 
-static void wait_for(const struct dgraft_transport *carrier, int wait_ms)
+static void wait_for(const struct dgraft_transport *transport, int wait_ms)
 {
-    struct pollfd ready = {.fd = carrier->ops->descriptor(carrier), .events = POLLIN};
+    struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
     if (ready.fd >= 0) { /* without one, what is sent has arrived */
         (void)poll(&ready, 1, wait_ms);
     }
 }
 
 /* Takes a datagram if one comes in time. */
-static bool take_within(struct dgraft_transport *carrier, int wait_ms, struct dgraft_datagram *out)
+static bool take_within(struct dgraft_transport *transport, int wait_ms, struct dgraft_datagram *out)
 {
-    if (carrier->ops->receive(carrier, out, 1) == 1) {
+    if (transport->ops->receive(transport, out, 1) == 1) {
         return true;
     }
-    wait_for(carrier, wait_ms);
-    return carrier->ops->receive(carrier, out, 1) == 1;
+    wait_for(transport, wait_ms);
+    return transport->ops->receive(transport, out, 1) == 1;
 }
 
 static bool holds(const struct dgraft_datagram *datagram, const char *text)
@@ -96,11 +97,11 @@ static bool holds(const struct dgraft_datagram *datagram, const char *text)
     return datagram->size == strlen(text) && memcmp(datagram->bytes, text, datagram->size) == 0;
 }
 
-/* Forgets what is still on its way. */
-static void drain(struct dgraft_transport *carrier)
+/* Forgets what is still in flight. */
+static void drain(struct dgraft_transport *transport)
 {
     struct dgraft_datagram datagram;
-    while (take_within(carrier, QUIET_MS, &datagram)) {
+    while (take_within(transport, QUIET_MS, &datagram)) {
         dgraft_buffer_release(datagram.buffer);
     }
 }
@@ -131,19 +132,19 @@ static void expect_heard(struct dgraft_transport *from, dgraft_node_set to, stru
     dgraft_buffer_release(say_until_heard(from, to, by, text).buffer);
 }
 
-static void expect_silence(struct dgraft_transport *carrier, const char *text)
+static void expect_silence(struct dgraft_transport *transport, const char *text)
 {
     struct dgraft_datagram datagram;
-    while (take_within(carrier, QUIET_MS, &datagram)) {
-        cr_assert_not(holds(&datagram, text), "%s: '%s' is heard", carrier->ops->name, text);
+    while (take_within(transport, QUIET_MS, &datagram)) {
+        cr_assert_not(holds(&datagram, text), "%s: '%s' is heard", transport->ops->name, text);
         dgraft_buffer_release(datagram.buffer);
     }
 }
 
-static struct dgraft_transport_stats stats_of(const struct dgraft_transport *carrier)
+static struct dgraft_transport_stats stats_of(const struct dgraft_transport *transport)
 {
     struct dgraft_transport_stats stats;
-    carrier->ops->stats(carrier, &stats);
+    transport->ops->stats(transport, &stats);
     return stats;
 }
 
@@ -206,14 +207,14 @@ RULE(reach_one_peer_and_its_answer_reaches_the_source)
     close_all(ends);
 }
 
-static void send_as(struct dgraft_transport *carrier, dgraft_node_set to, enum dgraft_send_class class_, uint64_t token,
-                    const char *text)
+static void send_as(struct dgraft_transport *transport, dgraft_node_set to, enum dgraft_send_class class_,
+                    uint64_t token, const char *text)
 {
     const struct iovec piece = {(void *)(uintptr_t)text, strlen(text)};
     const struct dgraft_outgoing outgoing = {
         .to = to, .class_ = class_, .token = token, .pieces = &piece, .piece_count = 1};
-    cr_assert_eq(carrier->ops->send(carrier, &outgoing), DGRAFT_OK);
-    carrier->ops->flush(carrier);
+    cr_assert_eq(transport->ops->send(transport, &outgoing), DGRAFT_OK);
+    transport->ops->flush(transport);
 }
 
 /* A question to all, whom they answer by what it came with, and again when that is used up. */
@@ -293,7 +294,7 @@ RULE(carry_the_largest_message_whole_and_refuse_a_larger_one)
     struct dgraft_datagram datagram = {.size = 0};
     open_all(kind, ends);
     const size_t largest = ends[0]->datagram_bytes_max;
-    /* Where the size follows the ways to the peers, only what none could carry is refused. */
+    /* Where the size follows the paths to the peers, only what none could carry is refused. */
     const size_t too_large = ends[0]->peer_bytes_max != 0 ? 65536 : largest + 1;
     uint8_t *bytes = pattern(too_large);
     cr_assert_eq(send_to(ends[0], 2, bytes, too_large), DGRAFT_STATUS_TOO_LARGE);
@@ -367,7 +368,7 @@ RULE(read_pieces_until_flush_and_not_beyond_it)
     close_all(ends);
 }
 
-/* Sends more than there is room for while nobody receives. */
+/* Sends more than there is space for while nobody receives. */
 RULE(lose_what_finds_no_room_without_waiting_and_go_on_afterwards)
 {
     enum { COUNT = 20000, SIZE = 1300 };
@@ -524,7 +525,7 @@ static bool open_speak_close(const struct transport_kind *kind, struct dgraft_tr
     add_peer(stays, 2, comes);
     add_peer(comes, 1, stays);
     expect_heard(stays, 2, comes, "there?");
-    for (int i = 0; i < 20; i++) { /* more than a bus has room for */
+    for (int i = 0; i < 20; i++) { /* more than a bus has space for */
         cr_assert_eq(send_to(stays, 2, bytes, size), DGRAFT_OK);
         cr_assert_eq(send_to(comes, 1, bytes, size), DGRAFT_OK);
     }

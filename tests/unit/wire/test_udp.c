@@ -1,4 +1,4 @@
-/* The udp carrier over loopback. */
+/* The udp transport over loopback. */
 #include "udp_ends.h"
 
 #include <errno.h>
@@ -61,15 +61,15 @@ Test(udp, sends_to_a_set_and_no_failing_receiver_keeps_the_others_from_getting_i
 }
 
 /* Waits until a peer is marked, or is not any more. */
-static bool comes_to_be(struct dgraft_transport *carrier, dgraft_node_set unreachable)
+static bool comes_to_be(struct dgraft_transport *transport, dgraft_node_set unreachable)
 {
     for (int tries = 0; tries < 200; tries++) {
         struct dgraft_datagram datagram;
-        struct pollfd ready = {.fd = carrier->ops->descriptor(carrier), .events = POLLIN};
-        if (carrier->ops->receive(carrier, &datagram, 1) == 1) {
+        struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
+        if (transport->ops->receive(transport, &datagram, 1) == 1) {
             dgraft_buffer_release(datagram.buffer);
         }
-        if (stats_of(carrier).unreachable == unreachable) {
+        if (stats_of(transport).unreachable == unreachable) {
             return poll(&ready, 1, 0) == 0; /* an error that stayed would keep the loop awake */
         }
         (void)poll(&ready, 1, 10);
@@ -126,13 +126,13 @@ Test(udp, forgets_no_error_that_a_batch_met_in_its_middle)
 static bool has_ipv6(void)
 {
     struct dgraft_udp_options options = {.listen = "[::1]:0"};
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     char why[200];
-    if (dgraft_udp_open(&options, &carrier, why, sizeof why) != DGRAFT_OK) {
+    if (dgraft_udp_open(&options, &transport, why, sizeof why) != DGRAFT_OK) {
         fprintf(stderr, "this machine has no IPv6 loopback (%s): what needs it is not tested\n", why);
         return false;
     }
-    carrier->ops->close(carrier);
+    transport->ops->close(transport);
     return true;
 }
 
@@ -193,26 +193,26 @@ Test(udp, gives_a_client_one_socket_for_both_families)
 
 Test(udp, an_ipv4_socket_has_no_ipv6_peers)
 {
-    struct dgraft_transport *carrier = open_any();
-    cr_assert_eq(carrier->ops->peer_add(carrier, 1, "[::1]:7001"), DGRAFT_STATUS_ADDRESS);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 1, "127.0.0.1:0"), DGRAFT_STATUS_ADDRESS);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 65, "127.0.0.1:1"), DGRAFT_STATUS_MISUSE);
+    struct dgraft_transport *transport = open_any();
+    cr_assert_eq(transport->ops->peer_add(transport, 1, "[::1]:7001"), DGRAFT_STATUS_ADDRESS);
+    cr_assert_eq(transport->ops->peer_add(transport, 1, "127.0.0.1:0"), DGRAFT_STATUS_ADDRESS);
+    cr_assert_eq(transport->ops->peer_add(transport, 65, "127.0.0.1:1"), DGRAFT_STATUS_MISUSE);
     struct dgraft_outgoing outgoing = {.class_ = DGRAFT_SEND_ONE_WAY};
     char why[100];
     cr_assert_eq(dgraft_udp_resolve("[::1]:7001", &outgoing.address, why, sizeof why), DGRAFT_OK);
-    cr_assert_eq(carrier->ops->send(carrier, &outgoing), DGRAFT_OK, "as good as lost");
+    cr_assert_eq(transport->ops->send(transport, &outgoing), DGRAFT_OK, "as good as lost");
     memset(&outgoing.address, 0xff, sizeof outgoing.address);
-    cr_assert_eq(carrier->ops->send(carrier, &outgoing), DGRAFT_OK, "an address that is none is as good as lost");
-    cr_assert_eq(stats_of(carrier).send_failures, 2);
-    carrier->ops->close(carrier);
+    cr_assert_eq(transport->ops->send(transport, &outgoing), DGRAFT_OK, "an address that is none is as good as lost");
+    cr_assert_eq(stats_of(transport).send_failures, 2);
+    transport->ops->close(transport);
 }
 
-static void count_of(struct dgraft_transport *carrier, unsigned expected, size_t size)
+static void count_of(struct dgraft_transport *transport, unsigned expected, size_t size)
 {
     unsigned count = 0;
     while (count < expected) {
         struct dgraft_datagram batch[50];
-        size_t taken = carrier->ops->receive(carrier, batch, 50);
+        size_t taken = transport->ops->receive(transport, batch, 50);
         for (size_t i = 0; i < taken; i++) {
             cr_assert_eq(batch[i].size, size);
             unsigned number;
@@ -221,7 +221,7 @@ static void count_of(struct dgraft_transport *carrier, unsigned expected, size_t
             count++;
             dgraft_buffer_release(batch[i].buffer);
         }
-        struct pollfd ready = {.fd = carrier->ops->descriptor(carrier), .events = POLLIN};
+        struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
         cr_assert(taken == 50 || count == expected || poll(&ready, 1, WAIT_MS) == 1, "%u of %u", count, expected);
     }
 }
@@ -311,20 +311,20 @@ static size_t queued_size(unsigned i)
 }
 
 /* Receives what queue_mixed sent: every datagram for itself, in order, whole. */
-static void expect_mixed(struct dgraft_transport *carrier)
+static void expect_mixed(struct dgraft_transport *transport)
 {
     for (unsigned i = 0; i < 200; i++) {
-        struct dgraft_datagram datagram = take_one(carrier);
+        struct dgraft_datagram datagram = take_one(transport);
         cr_assert_eq(datagram.size, queued_size(i), "datagram %u has %zu bytes", i, datagram.size);
         for (size_t at = 0; at < datagram.size; at++) {
             cr_assert_eq(datagram.bytes[at], (uint8_t)(i + at));
         }
         dgraft_buffer_release(datagram.buffer);
     }
-    expect_nothing(carrier);
+    expect_nothing(transport);
 }
 
-static void queue_mixed(struct dgraft_transport *carrier, dgraft_node_set to)
+static void queue_mixed(struct dgraft_transport *transport, dgraft_node_set to)
 {
     uint8_t bytes[300];
     for (unsigned i = 0; i < 200; i++) {
@@ -333,9 +333,9 @@ static void queue_mixed(struct dgraft_transport *carrier, dgraft_node_set to)
         }
         struct iovec piece = {bytes, queued_size(i)};
         struct dgraft_outgoing outgoing = {.to = to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
-        cr_assert_eq(carrier->ops->send(carrier, &outgoing), DGRAFT_OK);
+        cr_assert_eq(transport->ops->send(transport, &outgoing), DGRAFT_OK);
     }
-    carrier->ops->flush(carrier);
+    transport->ops->flush(transport);
 }
 
 Test(udp, joins_queued_datagrams_of_one_size_and_every_receiver_gets_each_for_itself)
@@ -379,7 +379,7 @@ Test(udp, keeps_views_of_one_buffer_apart_when_released_in_any_order)
         kept[i] = take_one(server);
     }
     client->ops->close(client);
-    server->ops->close(server); /* buffers outlive their carrier */
+    server->ops->close(server); /* buffers outlive their transport */
     for (size_t i = 0; i < 10; i += 2) {
         cr_assert_eq(memcmp(kept[i].bytes, bytes + i * 500, 500), 0);
         dgraft_buffer_release(kept[i].buffer);
@@ -488,9 +488,9 @@ Test(udp, carries_datagrams_up_to_the_configured_size_and_refuses_larger_ones)
     }
     free(bytes);
     struct dgraft_udp_options options = {.datagram_bytes_max = 65001};
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     char why[200];
-    cr_assert_eq(dgraft_udp_open(&options, &carrier, why, sizeof why), DGRAFT_STATUS_CONFIG);
+    cr_assert_eq(dgraft_udp_open(&options, &transport, why, sizeof why), DGRAFT_STATUS_CONFIG);
 }
 
 Test(udp, counts_what_a_receive_buffer_of_208_KiB_loses)
@@ -580,28 +580,28 @@ Test(udp, leaves_data_in_the_socket_when_everything_is_kept)
     server->ops->close(server);
 }
 
-/* A socket that is not ours, connected to the carrier. */
-static int stranger_to(const struct dgraft_transport *carrier)
+/* A socket that is not ours, connected to the transport. */
+static int non_peer_to(const struct dgraft_transport *transport)
 {
     char text[80];
     char why[100];
     struct dgraft_address address;
-    carrier->ops->local_address(carrier, text, sizeof text);
+    transport->ops->local_address(transport, text, sizeof text);
     cr_assert_eq(dgraft_udp_resolve(text, &address, why, sizeof why), DGRAFT_OK);
-    int stranger = socket(AF_INET, SOCK_DGRAM, 0);
+    int non_peer = socket(AF_INET, SOCK_DGRAM, 0);
     struct sockaddr_storage to;
     memcpy(&to, address.bytes, address.size);
-    cr_assert_eq(connect(stranger, (struct sockaddr *)&to, address.size), 0);
-    return stranger;
+    cr_assert_eq(connect(non_peer, (struct sockaddr *)&to, address.size), 0);
+    return non_peer;
 }
 
-Test(udp, hands_out_whatever_a_stranger_sends_and_stays_open)
+Test(udp, hands_out_whatever_a_non_peer_sends_and_stays_open)
 {
     struct dgraft_transport *server = open_any();
-    int stranger = stranger_to(server);
+    int non_peer = non_peer_to(server);
     uint8_t *bytes = pattern(65507);
     for (size_t size = 0; size <= 65507; size += 65507 / 13) { /* the largest datagram that IPv4 has, and smaller */
-        cr_assert_eq(send(stranger, bytes, size, 0), (ssize_t)size);
+        cr_assert_eq(send(non_peer, bytes, size, 0), (ssize_t)size);
         if (size > 0) {
             expect_pattern(server, size, size);
         } else {
@@ -609,7 +609,7 @@ Test(udp, hands_out_whatever_a_stranger_sends_and_stays_open)
         }
     }
     free(bytes);
-    close(stranger);
+    close(non_peer);
     server->ops->close(server);
 }
 
@@ -638,9 +638,10 @@ Test(udp, says_what_is_wrong_with_an_address)
                  {"http://127.0.0.1:7001", "URL"}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dgraft_udp_options options = {.listen = cases[i].text};
-        struct dgraft_transport *carrier = NULL;
+        struct dgraft_transport *transport = NULL;
         char why[200] = "";
-        cr_assert_eq(dgraft_udp_open(&options, &carrier, why, sizeof why), DGRAFT_STATUS_ADDRESS, "%s", cases[i].text);
+        cr_assert_eq(dgraft_udp_open(&options, &transport, why, sizeof why), DGRAFT_STATUS_ADDRESS, "%s",
+                     cases[i].text);
         cr_assert_not_null(strstr(why, cases[i].words), "'%s' gives: %s", cases[i].text, why);
         struct dgraft_address address;
         cr_assert_eq(dgraft_udp_resolve(cases[i].text, &address, why, sizeof why), DGRAFT_STATUS_ADDRESS);
@@ -691,7 +692,7 @@ Test(udp, prints_addresses_as_people_write_them)
     cr_assert_not(dgraft_address_equal(&wild, &wild), "a size beyond the address is no address");
 }
 
-/* Names are looked up on a thread of their own; the carrier takes the addresses over when it is used. */
+/* Names are looked up on a thread of their own; the transport takes the addresses over when it is used. */
 Test(udp, reaches_peers_by_name)
 {
     char why[256];

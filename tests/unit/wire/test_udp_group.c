@@ -35,10 +35,10 @@ static struct dgraft_transport *open_with(const char *multicast, size_t datagram
 {
     const struct dgraft_udp_options options = {
         .listen = listen_at, .multicast = multicast, .datagram_bytes_max = datagram_bytes};
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     char why[200] = "";
-    cr_assert_eq(dgraft_udp_open(&options, &carrier, why, sizeof why), DGRAFT_OK, "%s", why);
-    return carrier;
+    cr_assert_eq(dgraft_udp_open(&options, &transport, why, sizeof why), DGRAFT_OK, "%s", why);
+    return transport;
 }
 
 static void open_all(struct dgraft_transport *ends[ENDS], size_t datagram_bytes, int deaf)
@@ -191,13 +191,13 @@ Test(udp_group, who_listens_to_it_cannot_answer_for_a_peer)
     char text[40];
     const int peer = open_bare(text, sizeof text);
     const int listener = join_group();
-    struct dgraft_transport *carrier = open_with(group(), 0);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, text), DGRAFT_OK);
-    carrier->ops->flush(carrier);
+    struct dgraft_transport *transport = open_with(group(), 0);
+    cr_assert_eq(transport->ops->peer_add(transport, 2, text), DGRAFT_OK);
+    transport->ops->flush(transport);
     cr_assert_neq(next_drawn(listener), next_drawn(peer));
     close(listener);
     close(peer);
-    carrier->ops->close(carrier);
+    transport->ops->close(transport);
 }
 
 /* Sends the next probe (magic "dgpp") or answer ("dgpa") that comes to a socket from another one to an address. */
@@ -285,14 +285,14 @@ Test(udp_group, that_cannot_be_reached_keeps_nothing_from_its_peers)
 Test(udp_group, is_a_multicast_address)
 {
     struct dgraft_udp_options options = {.listen = "127.0.0.1:0", .multicast = "127.0.0.1:7100"};
-    struct dgraft_transport *carrier = NULL;
+    struct dgraft_transport *transport = NULL;
     char why[200] = "";
-    cr_assert_eq(dgraft_udp_open(&options, &carrier, why, sizeof why), DGRAFT_STATUS_ADDRESS);
+    cr_assert_eq(dgraft_udp_open(&options, &transport, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "is no multicast group"), "%s", why);
     options.multicast = "[ff05::77]:7100";
-    cr_assert_eq(dgraft_udp_open(&options, &carrier, why, sizeof why), DGRAFT_STATUS_ADDRESS, "of another family");
+    cr_assert_eq(dgraft_udp_open(&options, &transport, why, sizeof why), DGRAFT_STATUS_ADDRESS, "of another family");
     options = (struct dgraft_udp_options){.listen = "[::1]:0", .multicast = "[::1]:7100"};
-    cr_assert_eq(dgraft_udp_open(&options, &carrier, why, sizeof why), DGRAFT_STATUS_ADDRESS);
+    cr_assert_eq(dgraft_udp_open(&options, &transport, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "is no multicast group"), "%s", why);
 }
 
@@ -305,8 +305,9 @@ Test(udp_group, wants_a_port_that_is_free_at_all_addresses)
     everywhere->ops->local_address(everywhere, text, sizeof text);
     (void)snprintf(at, sizeof at, "239.78.0.1%s", strchr(text, ':'));
     const struct dgraft_udp_options options = {.listen = "127.0.0.1:0", .multicast = at};
-    struct dgraft_transport *carrier = NULL;
-    cr_assert_eq(dgraft_udp_open(&options, &carrier, why, sizeof why), DGRAFT_STATUS_ADDRESS_IN_USE, "%s: %s", at, why);
+    struct dgraft_transport *transport = NULL;
+    cr_assert_eq(dgraft_udp_open(&options, &transport, why, sizeof why), DGRAFT_STATUS_ADDRESS_IN_USE, "%s: %s", at,
+                 why);
     cr_assert_not_null(strstr(why, "take another one"), "%s", why);
     everywhere->ops->close(everywhere);
 }

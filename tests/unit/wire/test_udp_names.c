@@ -1,4 +1,4 @@
-/* Peers of the udp carrier whose names have several addresses, or others than before. */
+/* Peers of the udp transport whose names have several addresses, or others than before. */
 #include "names_by_hand.h"
 #include "udp_ends.h"
 

@@ -31,13 +31,13 @@ static void take_turns_until(struct dgraft_transport *end, struct dgraft_transpo
         end->ops->flush(end);
         other->ops->flush(other);
         rest();
-        cr_assert_eq(other->ops->receive(other, &datagram, 1), 0, "probes are the carrier's own");
-        cr_assert_eq(end->ops->receive(end, &datagram, 1), 0, "answers are the carrier's own");
+        cr_assert_eq(other->ops->receive(other, &datagram, 1), 0, "probes are the transport's own");
+        cr_assert_eq(end->ops->receive(end, &datagram, 1), 0, "answers are the transport's own");
     }
     cr_assert_eq(end->peer_bytes_max, peer_bytes);
 }
 
-static void follows_the_way(const char *listen, size_t before)
+static void follows_the_path(const char *listen, size_t before)
 {
     struct dgraft_transport *one = open_at(listen, 0, 0);
     struct dgraft_transport *two = open_at(listen, 0, 0);
@@ -59,14 +59,14 @@ static void follows_the_way(const char *listen, size_t before)
     two->ops->close(two);
 }
 
-Test(udp_path, datagrams_to_peers_are_as_large_as_the_way_carries)
+Test(udp_path, datagrams_to_peers_are_as_large_as_the_path_carries)
 {
-    follows_the_way("127.0.0.1:0", ALWAYS);
+    follows_the_path("127.0.0.1:0", ALWAYS);
 }
 
 Test(udp_path, that_holds_for_ipv6)
 {
-    follows_the_way("[::1]:0", ALWAYS);
+    follows_the_path("[::1]:0", ALWAYS);
 }
 
 Test(udp_path, a_configured_size_stays)
@@ -166,13 +166,13 @@ static int bare_answers(struct bare *bare, size_t largest)
 }
 
 /* Lets so many rounds of probes pass; answers come up to a size. */
-static void pass_rounds(struct dgraft_transport *carrier, struct bare *bare, int rounds, size_t largest)
+static void pass_rounds(struct dgraft_transport *transport, struct bare *bare, int rounds, size_t largest)
 {
     int passed = 0;
     for (int tries = 0; tries < TRIES && passed < rounds; tries++) {
-        carrier->ops->flush(carrier);
+        transport->ops->flush(transport);
         passed += bare_answers(bare, largest);
-        expect_nothing(carrier);
+        expect_nothing(transport);
         rest();
     }
     cr_assert_eq(passed, rounds);
@@ -180,22 +180,22 @@ static void pass_rounds(struct dgraft_transport *carrier, struct bare *bare, int
 
 Test(udp_path, what_loses_large_datagrams_silently_is_noticed_and_silence_says_nothing, .timeout = 30)
 {
-    struct dgraft_transport *carrier = open_any();
+    struct dgraft_transport *transport = open_any();
     struct bare bare = bare_open();
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, bare.text), DGRAFT_OK);
-    pass_rounds(carrier, &bare, 2, 0);
-    cr_assert_eq(carrier->peer_bytes_max, ALWAYS, "never answered");
+    cr_assert_eq(transport->ops->peer_add(transport, 2, bare.text), DGRAFT_OK);
+    pass_rounds(transport, &bare, 2, 0);
+    cr_assert_eq(transport->peer_bytes_max, ALWAYS, "never answered");
     cr_assert_eq(bare.large_count, 0, "who says nothing is not sent much");
-    pass_rounds(carrier, &bare, 2, LARGEST);
-    cr_assert_eq(carrier->peer_bytes_max, LARGEST);
-    pass_rounds(carrier, &bare, 4, 0);
-    cr_assert_eq(carrier->peer_bytes_max, LARGEST, "it is away");
-    pass_rounds(carrier, &bare, 5, 100);
-    cr_assert_eq(carrier->peer_bytes_max, ALWAYS, "it is there, and large ones are lost");
-    pass_rounds(carrier, &bare, 1, LARGEST);
-    cr_assert_eq(carrier->peer_bytes_max, LARGEST);
+    pass_rounds(transport, &bare, 2, LARGEST);
+    cr_assert_eq(transport->peer_bytes_max, LARGEST);
+    pass_rounds(transport, &bare, 4, 0);
+    cr_assert_eq(transport->peer_bytes_max, LARGEST, "it is away");
+    pass_rounds(transport, &bare, 5, 100);
+    cr_assert_eq(transport->peer_bytes_max, ALWAYS, "it is there, and large ones are lost");
+    pass_rounds(transport, &bare, 1, LARGEST);
+    cr_assert_eq(transport->peer_bytes_max, LARGEST);
     close(bare.socket);
-    carrier->ops->close(carrier);
+    transport->ops->close(transport);
 }
 
 static void send_to(const struct bare *from, const struct dgraft_transport *to, const uint8_t *bytes)
@@ -205,39 +205,39 @@ static void send_to(const struct bare *from, const struct dgraft_transport *to, 
     send_bare(from->socket, text, bytes, PROBE_BYTES);
 }
 
-Test(udp_path, strangers_get_no_answer_and_forged_answers_count_for_nothing)
+Test(udp_path, non_peers_get_no_answer_and_forged_answers_count_for_nothing)
 {
-    struct dgraft_transport *carrier = open_any();
+    struct dgraft_transport *transport = open_any();
     const struct bare peer = bare_open();
-    const struct bare stranger = bare_open();
+    const struct bare non_peer = bare_open();
     uint8_t bytes[PROBE_BYTES] = "dgpp";
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, peer.text), DGRAFT_OK);
+    cr_assert_eq(transport->ops->peer_add(transport, 2, peer.text), DGRAFT_OK);
     memcpy(bytes, "dgpa", 4); /* to nothing: all that it names is 0 */
     dgraft_put_u32(bytes + 16, 2);
-    send_to(&stranger, carrier, bytes);
+    send_to(&non_peer, transport, bytes);
     rest();
-    expect_nothing(carrier);
-    cr_assert_eq(carrier->peer_bytes_max, ALWAYS);
-    carrier->ops->flush(carrier); /* its probes have a token by now */
+    expect_nothing(transport);
+    cr_assert_eq(transport->peer_bytes_max, ALWAYS);
+    transport->ops->flush(transport); /* its probes have a token by now */
     memcpy(bytes, "dgpp", 4);
     dgraft_put_u32(bytes + 4, sizeof bytes);
-    send_to(&stranger, carrier, bytes);
+    send_to(&non_peer, transport, bytes);
     memcpy(bytes, "dgpa", 4);
     dgraft_put_u32(bytes + 4, LARGEST);
     dgraft_put_u32(bytes + 16, 2);
-    send_to(&peer, carrier, bytes);
+    send_to(&peer, transport, bytes);
     rest();
-    expect_nothing(carrier);
-    cr_assert_eq(recv(stranger.socket, bytes, sizeof bytes, 0), -1);
-    cr_assert_eq(carrier->peer_bytes_max, ALWAYS);
+    expect_nothing(transport);
+    cr_assert_eq(recv(non_peer.socket, bytes, sizeof bytes, 0), -1);
+    cr_assert_eq(transport->peer_bytes_max, ALWAYS);
     close(peer.socket);
-    close(stranger.socket);
-    carrier->ops->close(carrier);
+    close(non_peer.socket);
+    transport->ops->close(transport);
 }
 
 Test(udp_path, a_peer_is_answered_at_the_translated_source_of_its_frames)
 {
-    struct dgraft_transport *carrier = open_any();
+    struct dgraft_transport *transport = open_any();
     const struct bare peer = bare_open();
     const struct bare translated = bare_open();
     struct dgraft_address source;
@@ -246,22 +246,22 @@ Test(udp_path, a_peer_is_answered_at_the_translated_source_of_its_frames)
     dgraft_put_u32(bytes + 4, sizeof bytes);
     dgraft_put_u32(bytes + 16, 1);
     dgraft_put_u32(bytes + 20, 2);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, peer.text), DGRAFT_OK);
+    cr_assert_eq(transport->ops->peer_add(transport, 2, peer.text), DGRAFT_OK);
     cr_assert_eq(dgraft_udp_resolve(translated.text, &source, NULL, 0), DGRAFT_OK);
-    carrier->ops->peer_heard(carrier, 2, &source);
-    send_to(&translated, carrier, bytes);
+    transport->ops->peer_heard(transport, 2, &source);
+    send_to(&translated, transport, bytes);
     rest();
-    expect_nothing(carrier);
+    expect_nothing(transport);
     cr_assert_eq(poll(&ready, 1, WAIT_MS), 1);
     close(peer.socket);
     close(translated.socket);
-    carrier->ops->close(carrier);
+    transport->ops->close(transport);
 }
 
 static void expect_unsealed(struct dgraft_transport *end)
 {
     const struct dgraft_datagram refused = take_one(end);
-    cr_assert_eq(refused.refusal, DGRAFT_REFUSAL_UNSEALED, "counted as what a stranger sends");
+    cr_assert_eq(refused.refusal, DGRAFT_REFUSAL_UNSEALED, "counted as what a non-peer sends");
     cr_assert_eq(refused.size, 0);
     dgraft_buffer_release(refused.buffer);
 }
@@ -309,14 +309,14 @@ Test(udp_path, who_has_no_key_is_not_answered_and_answers_for_nobody)
 /* The second probe meets the error of the first: who does not read it is woken for ever. */
 Test(udp_path, a_dead_peer_lets_its_owner_sleep)
 {
-    struct dgraft_transport *carrier = open_any();
+    struct dgraft_transport *transport = open_any();
     const struct bare dead = bare_open();
     close(dead.socket);
-    cr_assert_eq(carrier->ops->peer_add(carrier, 2, dead.text), DGRAFT_OK);
-    carrier->ops->flush(carrier);
-    expect_nothing(carrier);
-    struct pollfd ready = {.fd = carrier->ops->descriptor(carrier), .events = POLLIN};
+    cr_assert_eq(transport->ops->peer_add(transport, 2, dead.text), DGRAFT_OK);
+    transport->ops->flush(transport);
+    expect_nothing(transport);
+    struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
     cr_assert_eq(poll(&ready, 1, 0), 0);
-    cr_assert_eq(stats_of(carrier).unreachable, dgraft_node_set_of(2));
-    carrier->ops->close(carrier);
+    cr_assert_eq(stats_of(transport).unreachable, dgraft_node_set_of(2));
+    transport->ops->close(transport);
 }

@@ -5,13 +5,13 @@
 #include <unistd.h>
 
 /* Queues a datagram of a head and a record, which lie apart. */
-static void queue_pair(struct dgraft_transport *carrier, dgraft_node_set to, enum dgraft_piece_life life,
+static void queue_pair(struct dgraft_transport *transport, dgraft_node_set to, enum dgraft_piece_life life,
                        struct iovec head, struct iovec record)
 {
     struct iovec pieces[2] = {head, record};
     struct dgraft_outgoing outgoing = {
         .to = to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2, .life = life};
-    cr_assert_eq(carrier->ops->send(carrier, &outgoing), DGRAFT_OK);
+    cr_assert_eq(transport->ops->send(transport, &outgoing), DGRAFT_OK);
     memset(pieces, 0, sizeof pieces); /* the list itself is borrowed for the call only */
 }
 
@@ -45,26 +45,27 @@ Test(udp_retained, reads_what_is_retained_until_flush_then_and_what_is_lent_for_
 }
 
 /* Takes the datagrams of gathers_datagrams: a head of 40 bytes and a record of 200 each, the last shorter. */
-static void expect_pairs(struct dgraft_transport *carrier, unsigned count, const uint8_t *heads, const uint8_t *records)
+static void expect_pairs(struct dgraft_transport *transport, unsigned count, const uint8_t *heads,
+                         const uint8_t *records)
 {
     for (unsigned i = 0; i < count; i++) {
         const size_t record = i + 1 == count ? 50 : 200;
-        struct dgraft_datagram datagram = take_one(carrier);
+        struct dgraft_datagram datagram = take_one(transport);
         cr_assert_eq(datagram.size, 40 + record, "datagram %u has %zu bytes", i, datagram.size);
         cr_assert_eq(memcmp(datagram.bytes, heads + i * 41, 40), 0, "head %u", i);
         cr_assert_eq(memcmp(datagram.bytes + 40, records + i * 211, record), 0, "record %u", i);
         dgraft_buffer_release(datagram.buffer);
     }
-    expect_nothing(carrier);
+    expect_nothing(transport);
 }
 
-static void queue_pairs(struct dgraft_transport *carrier, unsigned count, uint8_t *heads, uint8_t *records)
+static void queue_pairs(struct dgraft_transport *transport, unsigned count, uint8_t *heads, uint8_t *records)
 {
     for (unsigned i = 0; i < count; i++) {
-        queue_pair(carrier, 3, DGRAFT_PIECES_UNTIL_FLUSH, (struct iovec){heads + (size_t)i * 41, 40},
+        queue_pair(transport, 3, DGRAFT_PIECES_UNTIL_FLUSH, (struct iovec){heads + (size_t)i * 41, 40},
                    (struct iovec){records + (size_t)i * 211, i + 1 == count ? 50 : 200});
     }
-    carrier->ops->flush(carrier);
+    transport->ops->flush(transport);
 }
 
 Test(udp_retained, gathers_datagrams_of_one_size_from_all_over_memory_into_one_message_a_receiver)

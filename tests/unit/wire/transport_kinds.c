@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-static char folder[] = "carriers-XXXXXX"; /* of ipc's sockets */
+static char folder[] = "sockets-XXXXXX"; /* of ipc's sockets */
 static struct dgraft_memory_hub *hub;
 
 static void at_ipv4(int number, char text[80])
@@ -72,7 +72,7 @@ static enum dgraft_status open_memory(const char *listen, dgraft_node_id self, s
 }
 
 #ifdef DGRAFT_TEST_BUS
-/* An ipc address has room for some 70 characters only: the path is given from the root by way of /proc. */
+/* An ipc address has space for some 70 characters only: the path is given from the root by way of /proc. */
 static void at_path(int number, char text[80])
 {
     (void)snprintf(text, 80, "ipc:///proc/self/cwd/%s/%d", folder, number);

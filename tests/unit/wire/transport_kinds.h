@@ -1,4 +1,4 @@
-/* The carriers that must keep the contract of transport.h: one row each. A new carrier is a new row. */
+/* The transports that must keep the contract of transport.h: one row each. A new transport is a new row. */
 #ifndef DGRAFT_TEST_TRANSPORT_KINDS_H
 #define DGRAFT_TEST_TRANSPORT_KINDS_H
 
