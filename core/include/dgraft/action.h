@@ -157,8 +157,7 @@ enum dgraft_notice_kind {
     DGRAFT_NOTICE_PEER_LAG = 6,      /* leader only: how many entries `peer` lacks; reported when this passes
                                         lag_notice_entries, and when it falls below half of that */
     DGRAFT_NOTICE_DISK = 7,          /* 1: the disk is short of space, or a write takes too long; 0: neither */
-    DGRAFT_NOTICE_FOREIGN_STORE = 8, /* before: the known disk id of `peer`; after: that of another disk that uses its
-                                      * node id */
+    DGRAFT_NOTICE_FOREIGN_STORE = 8, /* before: the known disk id of `peer`; after: another disk with its node id */
     DGRAFT_NOTICE_CONTRADICTED = 9,  /* the leader `peer` has `there` where `here` is committed: the core has halted */
     DGRAFT_NOTICE_WENT_BACK = 10     /* leader only: `peer` acknowledged `before`, but ends at `after`: its disk is an
                                         older copy. It becomes a learner, and a voter again once it has caught up */

@@ -50,8 +50,7 @@ struct dgraft_event_start {
     bool recovering;                     /* must be false: `generation` replaces it */
     struct dgraft_membership membership; /* the newest in the log or the snapshot; voters 0: this node is joining */
     struct dgraft_membership before;     /* the previous one, in force again if that is truncated; voters 0: none */
-    /* The directory was formatted to join a cluster, or to replace a lost disk. It is a member only if a membership
-     * names it. */
+    /* Formatted to join a cluster or replace a lost disk. The node is a member only if a membership names it. */
     bool joined;
 };
 
@@ -94,8 +93,7 @@ struct dgraft_event_term {
  * when its last entry is committed, or UNKNOWN if leadership is lost before that. */
 struct dgraft_event_change {
     uint64_t id;
-    struct dgraft_membership target; /* `outgoing` must be empty; `index` is ignored; new members' disk ids, 0:
-                                      * unknown */
+    struct dgraft_membership target; /* `outgoing` must be empty; `index` is ignored; disk ids of new members or 0 */
 };
 
 /* Ends in one OUTCOME of DGRAFT_OUTCOME_OF_TRANSFER: DONE when the target leads; at once NOT_LEADER, DISK, TRANSFERRING
