@@ -55,8 +55,8 @@ static dgraft_node_set forgetful(const struct dgraft_core *core)
 /* Returns whether a learner has caught up: its last round of replication took less than an election timeout, and the
  * present one has not lasted longer either. A round ends when the learner has all entries that the log had when the
  * round began. A promotion can then delay commits by no more than that [§4.2.1]. A limit in entries would have to
- * consider how fast they are. Rounds continue as long as the node is a learner; it does not fail after a number of them.
- */
+ * consider how fast they are. Rounds continue as long as the node is a learner; it does not fail after a number of
+ * them. */
 bool dgraft_core_caught_up(const struct dgraft_core *core, const struct peer *peer)
 {
     return peer->caught_up && core->now_ns - peer->catch_up_began_ns < core->config.election_timeout_ns;
