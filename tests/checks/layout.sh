@@ -13,7 +13,7 @@ layouts=$(for folder in "${FOLDERS[@]}"; do
     for file in "$(folder_include "$folder")"/dgraft/*.h; do echo "#include <dgraft/${file##*/}>"; done
 done | clang "${options[@]}" -fsyntax-only -Xclang -fdump-record-layouts-complete -x c - |
     awk '/^\*\*\*/ { ours = "" } / 0 \| (struct|union) dgraft_/ { ours = / dgraft_replica_/ ? "replica" : "node" } ours != "" && NF { print ours "\t" $0 }' |
-    sed -E 's/ \((unnamed|anonymous)[^)]*\)//; s/_Bool/bool/')
+    sed -E 's/ ?\((unnamed|anonymous)[^)]*\)//; s/_Bool/bool/')
 
 # check WHOSE LEAST HEADER NAME
 check() {
