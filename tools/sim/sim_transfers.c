@@ -205,10 +205,10 @@ static bool restart(struct transfer *transfer)
     if (!sim_go_on(run, run->now_ns + SETTLE_NS) || (transfer->leader = sim_only_leader(run)) == NULL) {
         return false;
     }
-    const struct dgraft_core_status status = status_of(transfer->leader);
-    const dgraft_node_set others = status.membership.voters & ~dgraft_node_set_of(transfer->leader->id);
-    transfer->term = status.term;
-    transfer->members = dgraft_membership_all(&status.membership);
+    const struct dgraft_membership membership = status_of(transfer->leader).membership;
+    const dgraft_node_set others = membership.voters & ~dgraft_node_set_of(transfer->leader->id);
+    transfer->term = status_of(transfer->leader).term;
+    transfer->members = dgraft_membership_all(&membership);
     transfer->follower = others != 0 ? &run->nodes[dgraft_node_set_first(others)] : NULL;
     return dgraft_node_set_count(others) >= 2 && all_applied(transfer);
 }
