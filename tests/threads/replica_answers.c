@@ -213,8 +213,10 @@ static uint8_t copy_payload;
 static struct dgraft_client_answer session_answer = {.result = DGRAFT_CLIENT_OK};
 static _Atomic uint64_t last_session;
 
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
 void __real_dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request);
 void __wrap_dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request);
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */
 
 void __wrap_dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
