@@ -16,7 +16,7 @@ struct dgraft_path {
     dgraft_time_ns measured_ns;  /* when the last round trip was measured */
     dgraft_time_ns queued_ns;    /* when the last one was measured that had waited in a queue; 0: never */
     bool beside_queue;           /* some path of this node has recently met a queue: set by the owner */
-    bool draining;               /* one datagram is sent at a time, until the base is measured anew */
+    bool draining;               /* one datagram is sent at a time, until the base is measured again */
 };
 
 /* Lets the next datagram measure the base anew. Call it if nothing is in flight to any address. */
