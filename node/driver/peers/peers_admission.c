@@ -553,11 +553,18 @@ static void learn_fingerprint(struct peers *peers, dgraft_node_id id)
 }
 
 /* Answers a request for an ABOUT. A member gets the answer in the same way as all other messages, so that it learns
- * which source address they have. Any other node gets it at the address from which it asks. */
+ * which source address they have. Any other node gets it at the address from which it asks. A node without committed
+ * entries may be either, and gets both. */
 static void send_answer(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
 {
-    const bool member = belongs(peers, id) && dgraft_node_set_has(peers->members.reached, id);
+    const struct peer_record *peer = &peers->of[id];
+    const bool reached = dgraft_node_set_has(peers->members.reached, id);
+    const bool member = reached && belongs(peers, id);
     dgraft_peers_send_about(peers, id, member ? NULL : source, ABOUT_ANSWER);
+    if (reached && !member && peer->handshake.about.settled == DGRAFT_SETTLED_NOT &&
+        !peers->base->options.transport->one_send_for_all && !dgraft_address_equal(source, &peer->route.listed)) {
+        dgraft_peers_send_about(peers, id, NULL, ABOUT_ANSWER);
+    }
 }
 
 void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *frame, const struct dgraft_address *source)
