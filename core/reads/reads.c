@@ -117,7 +117,7 @@ void dgraft_core_reads_progress(struct step *step)
         remote_answer(step, confirmed);
     }
     const uint64_t oldest = oldest_round(core);
-    if (oldest == DGRAFT_CORE_NOT_ASKED || oldest <= core->round || step->broadcast) {
+    if (oldest == DGRAFT_CORE_NOT_ASKED || oldest <= core->round) {
         return;
     }
     if (dgraft_core_decides(core, dgraft_node_set_of(core->config.self))) {

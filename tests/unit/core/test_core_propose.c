@@ -170,6 +170,18 @@ Test(reads, need_a_majority_of_every_size) /* bug 88 */
     }
 }
 
+Test(reads, at_a_sole_voter_are_answered_in_the_step_of_a_heartbeat)
+{
+    struct rig rig;
+    const struct dgraft_membership members = {.voters = dgraft_node_set_of(1), .learners = dgraft_node_set_of(2)};
+    rig_open(&rig, &(struct rig_start){.self = 1, .membership = members, .term = 2});
+    rig_lead_and_commit(&rig);
+    rig.now += rig.config.heartbeat_interval_ns;
+    read_id(&rig, 1);
+    cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 1u);
+    rig_close(&rig);
+}
+
 Test(reads, wait_for_a_commit_in_the_own_term) /* bug 86 */
 {
     struct rig rig;
