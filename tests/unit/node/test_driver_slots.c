@@ -127,8 +127,6 @@ Test(slots, of_a_deposed_leader_are_freed_by_the_entries_that_replace_its_own)
     const dgraft_node_id leader = begin();
     cluster.cut = dgraft_node_set_of(leader);
     use_up(leader);
-    struct log_cache *cache = &cluster.nodes[leader].driver->log.cache;
-    cache->capacity_max = (size_t)(cache->end - cache->first); /* the slots kept for the core's entries are gone too */
     const dgraft_node_id next = rig_lead(&cluster);
     cr_assert_neq(next, leader);
     propose(next, COMMANDS, OTHERS);
