@@ -19,8 +19,10 @@ static void take(void *context, const struct decode_packet *packet)
     count->packets++;
     decode_packet_show(&count->decode, packet);
     const struct decode_counts *after = &count->decode.counts;
-    if (after->frames + after->fragments + after->refused + after->sealed + after->strangers + after->cut ==
-        before.frames + before.fragments + before.refused + before.sealed + before.strangers + before.cut) {
+    if (after->frames + after->fragments + after->refused + after->sealed + after->probes + after->foreign +
+            after->cut ==
+        before.frames + before.fragments + before.refused + before.sealed + before.probes + before.foreign +
+            before.cut) {
         abort(); /* a datagram about which nothing was said */
     }
 }
