@@ -82,6 +82,7 @@ Test(transfers, end_with_the_election_timeout_and_proposals_go_on)
     const dgraft_time_ns begun = rig.now;
     transfer(&rig, 7, 2);
     while (outcome_of(&rig, 7) == 0) {
+        cr_assert_lt(rig.now, begun + rig.config.election_timeout_ns, "the transfer has not ended in time");
         cr_assert_leq(rig.actions->wake_at_ns, begun + rig.config.election_timeout_ns);
         rig_wake_at(&rig, rig.actions->wake_at_ns);
         const enum dgraft_outcome how = outcome_of(&rig, 7);
