@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <xxhash.h>
 
 static const struct {
     const char *name;
@@ -91,9 +92,14 @@ void sim_acts_draw(struct sim_run *run)
     const uint32_t changing = 1u << SIM_ACT_REJOIN | 1u << SIM_ACT_CARELESS | 1u << SIM_ACT_MOVE;
 
     plan->acts = manner->told ? manner->acts : 0;
-    for (uint32_t act = 0; act < SIM_ACT_TOTAL && !manner->told; act++) {
+    for (uint32_t act = 0; act <= SIM_ACT_CLOCK && !manner->told; act++) {
         struct sim_random *stream = act < SIM_ACT_DIGEST ? random : &run->program_random;
         plan->acts |= sim_random_chance(stream, acts[act].share) ? 1u << act : 0;
+    }
+    for (uint32_t act = SIM_ACT_CLOCK + 1; act < SIM_ACT_TOTAL; act++) {
+        /* The name seeds the stream, so that the order of the table does not matter. */
+        run->act_random[act].state = XXH3_64bits_withSeed(acts[act].name, strlen(acts[act].name), run->options.seed);
+        plan->acts |= sim_random_chance(&run->act_random[act], acts[act].share) && !manner->told ? 1u << act : 0;
     }
     plan->outdated = sim_random_next(&run->program_random);
     if ((plan->acts & changing) != 0 && plan->churn == 0) {

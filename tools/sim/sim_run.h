@@ -271,6 +271,8 @@ struct sim_run {
     struct sim_random acts_random;
     struct sim_random durable_random;
     struct sim_random program_random; /* for digests, versions and clocks */
+    /* A stream for each act after SIM_ACT_CLOCK. It also decides whether the seed has that act. */
+    struct sim_random act_random[SIM_ACT_TOTAL];
     struct sim_counts counts;
     struct sim_trace trace;
     struct sim_queue queue;
