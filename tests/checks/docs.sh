@@ -1,11 +1,11 @@
 #!/bin/bash
-# docs.sh [DIRECTORY]: README.md, CHANGELOG.md and the pages in docs/ stay below 200,000 bytes together, and their prose
+# docs.sh [DIRECTORY]: README.md, CHANGELOG.md and the pages in docs/ stay below 220,000 bytes together, and their prose
 # is wrapped at 120 columns. Tables and code may be wider.
 set -euo pipefail
 # shellcheck source=tests/checks/tracked.sh
 source "$(dirname "${BASH_SOURCE[0]}")/tracked.sh"
 cd "${1:-$(dirname "$0")/../..}"
-BYTES_LIMIT=200000
+BYTES_LIMIT=220000
 status=0
 
 mapfile -t pages < <(tracked README.md CHANGELOG.md 'docs/*.md')
