@@ -32,7 +32,8 @@
     X(ICMP, "icmp", ACT_ICMP, 0)                                                                                       \
     X(DIGEST, "digest", ACT_DIGEST, 150000)                                                                            \
     X(UPGRADE, "upgrade", ACT_UPGRADE, 100000)                                                                         \
-    X(CLOCK, "clock", ACT_CLOCK, 30000)
+    X(CLOCK, "clock", ACT_CLOCK, 30000)                                                                                \
+    X(FORWARD, "forward", ACT_FORWARD, 0)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,

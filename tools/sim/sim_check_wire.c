@@ -332,7 +332,9 @@ static size_t check_frames(struct sim_check *check, dgraft_node_id from, dgraft_
             sim_check_fail(check, "I-DEC: node %u sends a frame of node %u", from, frame.header.from);
             break;
         }
-        if (frame.header.term > check->ghosts[from].state_term) {
+        /* A FORWARD promises nothing: its term only names the leader that it is meant for. */
+        check->counts->of[SIM_COUNT_ACT_FORWARD] += frame.header.type == DGRAFT_FRAME_FORWARD;
+        if (frame.header.type != DGRAFT_FRAME_FORWARD && frame.header.term > check->ghosts[from].state_term) {
             sim_check_fail(check, "I-DURVOTE: node %u sends term %llu, its disk has %llu", from,
                            (unsigned long long)frame.header.term, (unsigned long long)check->ghosts[from].state_term);
             break;

@@ -51,6 +51,7 @@ static void answered(void *context, const struct dgraft_proposal_answer *answer)
     operation->end = ++run->moments;
     operation->counts = answer->fate != DGRAFT_PROPOSAL_REFUSED;
     if (answer->fate == DGRAFT_PROPOSAL_COMMITTED) {
+        operation->done_by = answer->position.index;
         sim_served(run, operation);
     }
     run->counts.of[SIM_COUNT_TRANSFERRING] += answer->reason == DGRAFT_OUTCOME_TRANSFERRING;
@@ -211,7 +212,7 @@ struct sim_node *sim_chosen_node(struct sim_run *run)
 {
     const uint32_t drawn = (uint32_t)sim_random_between(&run->random, 1, run->plan.nodes);
 
-    if (sim_random_chance(&run->random, 150000)) {
+    if (sim_random_chance(&run->random, 150000) || sim_forward_at_any_node(run)) {
         return &run->nodes[drawn];
     }
     for (uint32_t i = 0; i < run->plan.nodes; i++) {

@@ -232,6 +232,7 @@ static void fill_options(struct sim_node *node, struct dgraft_driver_options *op
         .small_bytes = run->plan.small_bytes,
         .scrub_bytes_per_s = run->plan.scrub_bytes_per_s,
         .proposals_max = 256,
+        .forward = sim_forwards(run),
         .check_invariants = !run->options.bare,
         .listener = {.context = node, .notice = take_notice},
         .clock = read_clock,

@@ -289,7 +289,7 @@ static bool all_have(const struct sim_run *run, const struct sim_node *leader, c
     }
     for (dgraft_node_set left = dgraft_membership_all(members); left != 0; left &= left - 1) {
         const struct sim_node *node = &run->nodes[dgraft_node_set_first(left)];
-        if (node->machine.values[operation->key] != operation->number || node->machine.hash != leader->machine.hash ||
+        if (node->machine.applied < operation->done_by || node->machine.hash != leader->machine.hash ||
             run->check.ghosts[node->id].seen.membership.index != members->index ||
             ((node->successor != 0 || node->replaced) &&
              dgraft_membership_store(members, node->id) != run->check.ghosts[node->id].store)) {
@@ -354,6 +354,27 @@ static dgraft_term newest_term(const struct sim_run *run)
     return newest;
 }
 
+/* I-REPLY: no request is left unanswered. Only a node outside the cluster may keep commands that it would forward: it
+ * knows no leader, and may still be added. */
+static bool all_answered(struct sim_run *run)
+{
+    const struct sim_node *leader = sim_only_leader(run);
+    const dgraft_node_set members =
+        leader != NULL ? dgraft_membership_all(&run->check.ghosts[leader->id].seen.membership) : 0;
+    const dgraft_node_set answering = sim_forwards(run) ? members : UINT64_MAX;
+
+    for (uint64_t i = 0; i < run->operation_count; i++) {
+        const struct sim_operation *operation = run->operations[i];
+        if (!operation->ended && operation->sequence == 0 &&
+            (!operation->write || dgraft_node_set_has(answering, operation->node)) &&
+            run->nodes[operation->node].incarnation == operation->incarnation) {
+            return sim_check_fail(&run->check, "I-REPLY: operation %llu of node %u was never answered",
+                                  (unsigned long long)operation->number, operation->node);
+        }
+    }
+    return sim_sessions_answered(run, answering);
+}
+
 /* L-QUIET: no further elections; and no request was left unanswered. */
 static bool stays_quiet(struct sim_run *run)
 {
@@ -376,15 +397,7 @@ static bool stays_quiet(struct sim_run *run)
         return sim_check_fail(&run->check, "L-QUIET: the term rose from %llu to %llu in a healthy cluster",
                               (unsigned long long)before, (unsigned long long)newest_term(run));
     }
-    for (uint64_t i = 0; i < run->operation_count; i++) {
-        const struct sim_operation *operation = run->operations[i];
-        if (!operation->ended && operation->sequence == 0 &&
-            run->nodes[operation->node].incarnation == operation->incarnation) {
-            return sim_check_fail(&run->check, "I-REPLY: operation %llu of node %u was never answered",
-                                  (unsigned long long)operation->number, operation->node);
-        }
-    }
-    return true;
+    return all_answered(run);
 }
 
 static void tear_down(struct sim_run *run)
@@ -442,7 +455,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     if (make_world(run)) {
         fail_faults(run);
         if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_transfers(run) &&
-            sim_low_on_space(run) && sim_compare_flaw(run)) {
+            sim_low_on_space(run) && sim_compare_flaw(run) && sim_forward_check_order(run)) {
             sim_history_check(run);
         }
     }

@@ -19,6 +19,7 @@
  *   sim_operator.c  an operator who follows the manual, at any time
  *   sim_rot.c       damaged logs and state files
  *   sim_sessions.c  clients that retry through sessions
+ *   sim_forward.c   nodes that forward commands to their leader
  *   sim_clients.c   proposals and reads, and the history of their answers
  *   sim_run.c       the loop; then healing, and what a healthy cluster must do */
 #ifndef SIM_RUN_H
@@ -125,7 +126,7 @@ struct sim_operation {
     bool counts;  /* in the history: committed, unknown, or a read that returned */
     uint64_t value;
     uint64_t sequence;    /* in a session; 0: in none */
-    dgraft_index done_by; /* in a session: the entry that did it */
+    dgraft_index done_by; /* the entry that did it; 0: not known */
     dgraft_index must;    /* a read: command that it must see */
     bool released;
     uint8_t *payload;
@@ -543,7 +544,17 @@ void sim_operate(struct sim_run *run);
 void sim_session_client(struct sim_run *run);
 /* Opens a session for a client that has none, or else proposes a command in it. */
 void sim_session_write(struct sim_run *run, struct sim_actor *actor, struct sim_node *node);
+/* I-REPLY: these nodes have answered every try that they accepted since they last started. */
+bool sim_sessions_answered(struct sim_run *run, dgraft_node_set nodes);
 void sim_sessions_free(struct sim_run *run);
+
+/* sim_forward.c */
+/* Returns whether the nodes have the option `forward`. */
+bool sim_forwards(const struct sim_run *run);
+/* Draws whether a client ignores which node leads. */
+bool sim_forward_at_any_node(struct sim_run *run);
+/* I-ORDER: the proposals of one node took effect in the order in which it accepted them. */
+bool sim_forward_check_order(struct sim_run *run);
 
 /* sim_clients.c */
 struct sim_operation *sim_operation_new(struct sim_run *run, struct sim_node *node);

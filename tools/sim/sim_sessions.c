@@ -14,6 +14,7 @@ struct sim_try {
     struct sim_operation *operation;
     dgraft_index session;
     dgraft_node_id node;
+    uint64_t incarnation;
     bool opens;
     bool answered;
     uint8_t payload[COMMAND_BYTES];
@@ -121,6 +122,7 @@ static struct sim_try *try_make(struct sim_run *run, struct sim_actor *actor, co
     try->run = run;
     try->actor = actor;
     try->node = node->id;
+    try->incarnation = node->incarnation;
     try->session = actor->session;
     try->proposal = (struct dgraft_proposal){.context = try, .answered = answered};
     try->next = run->tries;
@@ -224,6 +226,18 @@ void sim_session_client(struct sim_run *run)
     }
     const uint64_t mean = run->plan.session_every_ns;
     sim_later(run, sim_random_between(&run->random, mean / 10, 2 * mean), SIM_PLAN_SESSION, 0, 0, NULL);
+}
+
+bool sim_sessions_answered(struct sim_run *run, dgraft_node_set nodes)
+{
+    for (const struct sim_try *try = run->tries; try != NULL; try = try->next) {
+        if (!try->answered && dgraft_node_set_has(nodes, try->node) &&
+            run->nodes[try->node].incarnation == try->incarnation) {
+            return sim_check_fail(&run->check, "I-REPLY: a try of operation %llu on node %u was never answered",
+                                  (unsigned long long)(try->operation != NULL ? try->operation->number : 0), try->node);
+        }
+    }
+    return true;
 }
 
 void sim_sessions_free(struct sim_run *run)

@@ -1,0 +1,35 @@
+/* The act "forward": nodes have the option `forward`, and clients propose at any of them. Besides the rules for all
+ * commands, those of one node must take effect in the order in which it accepted them (I-ORDER). */
+#include "sim_run.h"
+
+#define AT_ANY_NODE 550000u /* per million proposals */
+
+bool sim_forwards(const struct sim_run *run)
+{
+    return sim_does(run, SIM_ACT_FORWARD);
+}
+
+bool sim_forward_at_any_node(struct sim_run *run)
+{
+    return sim_does(run, SIM_ACT_FORWARD) && sim_random_chance(&run->act_random[SIM_ACT_FORWARD], AT_ANY_NODE);
+}
+
+/* Commands in a client's own session are exempt, because the client also tries them at other nodes. */
+bool sim_forward_check_order(struct sim_run *run)
+{
+    const struct sim_operation *newest[SIM_NODES_MAX] = {NULL};
+
+    for (uint64_t i = 0; i < run->operation_count; i++) {
+        const struct sim_operation *operation = run->operations[i];
+        const struct sim_operation *before = newest[operation->node];
+        if (operation->proposal.answered == NULL || operation->done_by == 0) {
+            continue;
+        }
+        if (before != NULL && before->incarnation == operation->incarnation && before->done_by >= operation->done_by) {
+            return sim_check_fail(&run->check, "I-ORDER: node %u accepted operation %llu before %llu", operation->node,
+                                  (unsigned long long)before->number, (unsigned long long)operation->number);
+        }
+        newest[operation->node] = operation;
+    }
+    return true;
+}
