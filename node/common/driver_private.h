@@ -82,6 +82,7 @@ struct driver_command {
     struct forward_session *session; /* NULL: the owner has chosen it */
     uint64_t offset;                 /* of its item in the stream */
     dgraft_time_ns requested_at_ns;  /* when it was last sent to a leader of version 0.1.1; 0: not to this one */
+    bool unchecked;                  /* it names a session that was not applied here when it was sent */
 };
 
 /* The layer above a node with the option `forward`, which keeps calls of its own. A driver that has one also forwards

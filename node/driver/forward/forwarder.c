@@ -128,6 +128,7 @@ static void enter_stream(struct forwarder *forwarder, struct driver_command *com
 {
     uint32_t unsent = COMMAND_UNSENT;
     command->session = session;
+    command->unchecked = session == NULL && command->head.session > *forwarder->applied;
     if (session != NULL) {
         command->head = (struct dgraft_session_head){session->id, session->next};
         command->token = session->token;
@@ -181,8 +182,14 @@ static void end_sent(struct forwarder *forwarder, struct driver_command *command
 void dgraft_forwarder_finish(struct forwarder *forwarder, struct driver_command *command,
                              const struct dgraft_proposal_answer *reply)
 {
+    const struct dgraft_session_head head = command->head;
     dgraft_forwarder_note_progress(forwarder);
     end_sent(forwarder, command, reply);
+    while ((command = dgraft_forwarder_find(forwarder, &head)) != NULL) {
+        struct dgraft_proposal_answer repeated = *reply;
+        repeated.repeated = true;
+        end_sent(forwarder, command, &repeated);
+    }
 }
 
 /* This node has seen every entry since it chose a command's sequence, or has looked the command up after a snapshot. So
@@ -190,17 +197,17 @@ void dgraft_forwarder_finish(struct forwarder *forwarder, struct driver_command 
 void dgraft_forwarder_note_filtered(struct forwarder *forwarder, const struct dgraft_session_head *head,
                                     const struct dgraft_proposal_answer *reply)
 {
-    struct driver_command *command = dgraft_forwarder_find(forwarder, head);
-    struct dgraft_proposal_answer answer = *reply;
-    if (command == NULL) {
-        return;
+    struct driver_command *command;
+    while ((command = dgraft_forwarder_find(forwarder, head)) != NULL) {
+        struct dgraft_proposal_answer answer = *reply;
+        answer.leader = forwarder->leader;
+        if (command->session != NULL && reply->fate != DGRAFT_PROPOSAL_COMMITTED) {
+            answer.fate = DGRAFT_PROPOSAL_REFUSED;
+            answer.reason = DGRAFT_OUTCOME_BUSY;
+        }
+        dgraft_forwarder_note_progress(forwarder);
+        end_sent(forwarder, command, &answer);
     }
-    answer.leader = forwarder->leader;
-    if (command->session != NULL && reply->fate != DGRAFT_PROPOSAL_COMMITTED) {
-        answer.fate = DGRAFT_PROPOSAL_REFUSED;
-        answer.reason = DGRAFT_OUTCOME_BUSY;
-    }
-    dgraft_forwarder_finish(forwarder, command, &answer);
 }
 
 static struct dgraft_proposal_answer unknown(const struct forwarder *forwarder)
@@ -209,16 +216,24 @@ static struct dgraft_proposal_answer unknown(const struct forwarder *forwarder)
         .fate = DGRAFT_PROPOSAL_UNKNOWN, .reason = DGRAFT_OUTCOME_UNKNOWN, .leader = forwarder->leader};
 }
 
+/* The snapshot may cover the entry of an unchecked command that came before its session was opened. Such an entry leaves
+ * no trace in the table, and no other one would follow. */
 void dgraft_forwarder_note_snapshot(struct forwarder *forwarder)
 {
     struct dgraft_proposal_answer reply;
     dgraft_forwarder_stop_opening(forwarder); /* the snapshot does not say which entries opened its sessions */
     for (struct driver_command *command = forwarder->first, *next; command != NULL; command = next) {
         next = command->next;
-        if (command->head.session <= *forwarder->applied && answer_from_table(forwarder, command, &reply)) {
-            reply = command->session != NULL && reply.fate != DGRAFT_PROPOSAL_COMMITTED ? unknown(forwarder) : reply;
-            dgraft_forwarder_finish(forwarder, command, &reply);
+        const bool decided =
+            command->head.session <= *forwarder->applied && answer_from_table(forwarder, command, &reply);
+        if (!decided && !command->unchecked) {
+            continue;
         }
+        if (!decided || (command->session != NULL && reply.fate != DGRAFT_PROPOSAL_COMMITTED)) {
+            reply = unknown(forwarder);
+        }
+        dgraft_forwarder_note_progress(forwarder);
+        end_sent(forwarder, command, &reply);
     }
 }
 

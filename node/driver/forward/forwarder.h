@@ -126,10 +126,10 @@ void dgraft_forwarder_take_notice(struct forwarder *forwarder, const struct dgra
 /* As dgraft_driver_submit and dgraft_driver_drop_withdrawn. */
 void dgraft_forwarder_submit(struct forwarder *forwarder, struct driver_command *command);
 void dgraft_forwarder_drop_withdrawn(struct forwarder *forwarder);
-/* Ends a command of the stream. */
+/* Ends a command of the stream that was applied, and all other tries of it. */
 void dgraft_forwarder_finish(struct forwarder *forwarder, struct driver_command *command,
                              const struct dgraft_proposal_answer *reply);
-/* Notes a committed command that was not applied, for the reason in `reply`. */
+/* Ends all tries of a committed command that was not applied, for the reason in `reply`. */
 void dgraft_forwarder_note_filtered(struct forwarder *forwarder, const struct dgraft_session_head *head,
                                     const struct dgraft_proposal_answer *reply);
 /* Ends the commands that a snapshot covers, after the session table was replaced. */
@@ -142,8 +142,8 @@ static inline struct driver_command **dgraft_forwarder_bucket(const struct forwa
     return &forwarder->buckets[(head->session * UINT64_C(0x9e3779b1) + head->sequence) % FORWARD_BUCKETS];
 }
 
-/* Returns the command of the stream that an entry carries; NULL: none. It is in the header because every command of a
- * session is looked up. */
+/* Returns the newest try in the stream of the command that an entry carries; NULL: none. It is in the header because
+ * every command of a session is looked up. */
 static inline struct driver_command *dgraft_forwarder_find(const struct forwarder *forwarder,
                                                            const struct dgraft_session_head *head)
 {

@@ -391,6 +391,104 @@ Test(forwarder, replaces_a_session_that_has_ended)
     rig_close(&cluster);
 }
 
+static void turn(dgraft_node_id id)
+{
+    dgraft_driver_turn(cluster.nodes[id].driver, cluster.now_ns, cluster.now_ns);
+}
+
+/* Proposes a command in the follower's session after an earlier try, which it returns. The leader gets only that one. */
+static const struct command *try_twice(dgraft_node_id follower, struct command *command)
+{
+    static struct command earlier;
+    command->proposal.session = own_session(follower);
+    command->proposal.sequence = 2;
+    earlier = (struct command){.proposal = command->proposal};
+    earlier.proposal.context = &earlier;
+    cr_assert_eq(dgraft_driver_propose(cluster.nodes[follower].driver, &earlier.proposal), DGRAFT_OK);
+    turn(follower);
+    cluster.lose_of_8 = 8;
+    cr_assert_eq(dgraft_driver_propose(cluster.nodes[follower].driver, &command->proposal), DGRAFT_OK);
+    turn(follower);
+    cluster.lose_of_8 = 0;
+    rig_run(&cluster, 1000);
+    return &earlier;
+}
+
+Test(forwarder, answers_every_try_of_a_command_that_is_applied)
+{
+    prepare(0);
+    const dgraft_node_id follower = start();
+    (void)propose(follower, 0);
+    check_all();
+    struct command *command = make(follower, 0);
+    const struct command *other = try_twice(follower, command);
+    check_all();
+    cr_assert_eq(other->answers, 1);
+    cr_assert_eq(other->answer.fate, DGRAFT_PROPOSAL_COMMITTED);
+    cr_assert_eq(other->answer.position.index, command->position);
+    cr_assert_eq(other->count, command->count);
+    cr_assert(other->answer.repeated && !command->answer.repeated);
+    rig_close(&cluster);
+}
+
+Test(forwarder, answers_every_try_of_a_command_whose_session_has_ended)
+{
+    prepare(0);
+    const dgraft_node_id follower = start();
+    (void)propose(follower, 0);
+    check_all();
+    close_session(own_session(follower));
+    turn(rig_status(&cluster, follower).core.leader);
+    struct command *command = make(follower, 0);
+    const struct command *other = try_twice(follower, command);
+    cr_assert_eq(command->answer.fate, DGRAFT_PROPOSAL_NO_SESSION);
+    cr_assert_eq(other->answer.fate, DGRAFT_PROPOSAL_NO_SESSION);
+    rig_close(&cluster);
+}
+
+/* The entry has no effect, and the snapshot does not say that it was committed. */
+Test(forwarder, answers_a_command_of_a_future_session_that_a_snapshot_covers)
+{
+    prepare(20);
+    const dgraft_node_id follower = start();
+    const dgraft_node_id leader = rig_lead(&cluster);
+    struct command *command = make(follower, 0);
+    command->proposal.session = 1000000;
+    command->proposal.sequence = 1;
+    cr_assert_eq(dgraft_driver_propose(cluster.nodes[follower].driver, &command->proposal), DGRAFT_OK);
+    turn(follower);
+    turn(leader);
+    cluster.cut = dgraft_node_set_of(follower);
+    for (uint32_t i = 0; i < 1200; i++) {
+        (void)propose(leader, 0);
+        rig_run(&cluster, 1);
+    }
+    cluster.cut = 0;
+    rig_run(&cluster, 2000);
+    cr_assert_gt(cluster.nodes[follower].machine.restored, 0);
+    cr_assert_eq(command->answer.fate, DGRAFT_PROPOSAL_UNKNOWN);
+    rig_close(&cluster);
+}
+
+static void ignore_change(void *context, const struct dgraft_change_answer *answer)
+{
+    (void)context, (void)answer;
+}
+
+Test(forwarder, refuses_commands_when_the_node_was_removed)
+{
+    prepare(0);
+    const dgraft_node_id follower = start();
+    struct dgraft_change removal = {.kind = DGRAFT_CHANGE_REMOVE, .member = follower, .answered = ignore_change};
+    cr_assert_eq(dgraft_driver_change(cluster.nodes[rig_lead(&cluster)].driver, &removal), DGRAFT_OK);
+    rig_run(&cluster, 1000);
+    const struct command *command = propose(follower, 0);
+    rig_run(&cluster, 1);
+    cr_assert_eq(command->answer.fate, DGRAFT_PROPOSAL_REFUSED);
+    cr_assert_eq(command->answer.reason, DGRAFT_OUTCOME_NOT_LEADER);
+    rig_close(&cluster);
+}
+
 static bool reach_nobody(struct driver_command *command, const struct dgraft_proposal_answer *answer)
 {
     (void)command, (void)answer;
