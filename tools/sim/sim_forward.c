@@ -14,6 +14,19 @@ bool sim_forward_at_any_node(struct sim_run *run)
     return sim_does(run, SIM_ACT_FORWARD) && sim_random_chance(&run->act_random[SIM_ACT_FORWARD], AT_ANY_NODE);
 }
 
+dgraft_node_set sim_forward_removed(const struct sim_run *run)
+{
+    dgraft_node_set removed = 0;
+    for (dgraft_node_id id = 1; id <= run->plan.initial_members; id++) {
+        const struct dgraft_core_status *seen = &run->check.ghosts[id].seen;
+        if (seen->membership.index != 0 && seen->applied >= seen->membership.index &&
+            !dgraft_node_set_has(dgraft_membership_all(&seen->membership), id)) {
+            removed |= dgraft_node_set_of(id);
+        }
+    }
+    return removed;
+}
+
 /* Commands in a client's own session are exempt, because the client also tries them at other nodes. */
 bool sim_forward_check_order(struct sim_run *run)
 {

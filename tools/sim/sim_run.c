@@ -299,6 +299,15 @@ static bool all_have(const struct sim_run *run, const struct sim_node *leader, c
     return true;
 }
 
+/* Returns whether an operation must be tried again: it was not answered COMMITTED, or its node is no longer a member and
+ * may never learn of that. */
+static bool has_failed(const struct sim_run *run, const struct sim_node *leader, const struct sim_operation *operation)
+{
+    const dgraft_node_set members = dgraft_membership_all(&run->check.ghosts[leader->id].seen.membership);
+    return operation->ended ? !operation->counts || operation->end == UINT64_MAX
+                            : sim_forwards(run) && !dgraft_node_set_has(members, operation->node);
+}
+
 /* Returns how many entries the member lacks that lags most. */
 static dgraft_index most_lacking(const struct sim_run *run)
 {
@@ -332,7 +341,7 @@ static bool recovers(struct sim_run *run)
             run->counts.of[SIM_COUNT_HEALED]++;
             return true;
         }
-        if (leader != NULL && (last == NULL || (last->ended && (!last->counts || last->end == UINT64_MAX)))) {
+        if (leader != NULL && (last == NULL || has_failed(run, leader, last))) {
             last = sim_propose(run, leader, 64);
         }
     }
@@ -354,14 +363,14 @@ static dgraft_term newest_term(const struct sim_run *run)
     return newest;
 }
 
-/* I-REPLY: no request is left unanswered. Only a node outside the cluster may keep commands that it would forward: it
- * knows no leader, and may still be added. */
+/* I-REPLY: no request is left unanswered. Only a node outside the cluster may keep commands that it would forward, as
+ * long as it has not applied its removal: it knows no leader, and may still be added. */
 static bool all_answered(struct sim_run *run)
 {
     const struct sim_node *leader = sim_only_leader(run);
     const dgraft_node_set members =
         leader != NULL ? dgraft_membership_all(&run->check.ghosts[leader->id].seen.membership) : 0;
-    const dgraft_node_set answering = sim_forwards(run) ? members : UINT64_MAX;
+    const dgraft_node_set answering = sim_forwards(run) ? members | sim_forward_removed(run) : UINT64_MAX;
 
     for (uint64_t i = 0; i < run->operation_count; i++) {
         const struct sim_operation *operation = run->operations[i];

@@ -553,6 +553,8 @@ void sim_sessions_free(struct sim_run *run);
 bool sim_forwards(const struct sim_run *run);
 /* Draws whether a client ignores which node leads. */
 bool sim_forward_at_any_node(struct sim_run *run);
+/* Returns the initial members that have applied their own removal. */
+dgraft_node_set sim_forward_removed(const struct sim_run *run);
 /* I-ORDER: the proposals of one node took effect in the order in which it accepted them. */
 bool sim_forward_check_order(struct sim_run *run);
 

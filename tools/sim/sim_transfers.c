@@ -3,6 +3,8 @@
  * transfer costs an election, or sends more than 1.1 times its bytes, and the link does not stand idle for long. */
 #include "sim_run.h"
 
+#include <dgraft/session_entry.h>
+
 #define ELECTION_TIMEOUT_NS (300 * SIM_MS) /* raftd's, for which a link of 1 Mbit/s must be enough */
 #define SETTLE_NS           (20 * ELECTION_TIMEOUT_NS)
 #define TRANSFER_BYTES      600000u
@@ -71,28 +73,31 @@ static bool go_on(struct transfer *transfer)
     return run->now_ns < transfer->until_ns || sim_check_fail(&run->check, "L-LINK: %s takes too long", transfer->name);
 }
 
-/* Proposes commands of one size, as fast as the leader accepts them. */
+/* Proposes commands of one size, as fast as the leader answers them. */
 static bool propose(struct transfer *transfer, uint32_t command_bytes)
 {
+    struct sim_run *run = transfer->run;
     const uint32_t outstanding_max = UNCOMMITTED_BYTES / command_bytes < 100 ? UNCOMMITTED_BYTES / command_bytes : 100;
-    const dgraft_index goal = status_of(transfer->leader).last.index + TRANSFER_BYTES / command_bytes;
-    for (;;) {
-        const struct dgraft_core_status status = status_of(transfer->leader);
-        if (status.last.index >= goal) {
-            return true;
+    const uint64_t end = run->operation_count + TRANSFER_BYTES / command_bytes;
+    for (uint64_t oldest = run->operation_count; run->operation_count < end;) {
+        while (oldest < run->operation_count && run->operations[oldest]->ended) {
+            oldest++;
         }
-        for (dgraft_index last = status.last.index; last < goal && last < status.applied + outstanding_max; last++) {
-            (void)sim_propose(transfer->run, transfer->leader, command_bytes);
+        for (uint64_t next = run->operation_count; next < end && next < oldest + outstanding_max; next++) {
+            (void)sim_propose(run, transfer->leader, command_bytes);
         }
         if (!go_on(transfer)) {
             return false;
         }
     }
+    return true;
 }
 
-static uint64_t log_bytes(uint32_t command_bytes)
+/* A forwarded command is in a session, whose head is part of its record. */
+static uint64_t log_bytes(const struct transfer *transfer, uint32_t command_bytes)
 {
-    return TRANSFER_BYTES / command_bytes * dgraft_record_bytes(command_bytes);
+    const uint32_t head_bytes = sim_forwards(transfer->run) ? DGRAFT_SESSION_BYTES : 0;
+    return TRANSFER_BYTES / command_bytes * dgraft_record_bytes(head_bytes + command_bytes);
 }
 
 /* Slows all links down for a transfer of `bytes`. */
@@ -117,7 +122,7 @@ static bool finish(struct transfer *transfer)
         if (!go_on(transfer)) {
             return false;
         }
-    } while (!all_applied(transfer));
+    } while (!run->operations[run->operation_count - 1]->ended || !all_applied(transfer));
     const uint64_t sent = run->check.payload_bytes - transfer->sent_bytes;
     sim_trace_line(&run->trace, 0, "%s ends after %llu ms: %llu bytes were sent for %llu", transfer->name,
                    (unsigned long long)((run->now_ns - transfer->began_ns) / SIM_MS), (unsigned long long)sent,
@@ -153,7 +158,8 @@ static bool wait_a_while(struct transfer *transfer)
 
 static bool send_commands(struct transfer *transfer, uint32_t command_bytes)
 {
-    begin(transfer, "a series of commands", (dgraft_node_set_count(transfer->members) - 1) * log_bytes(command_bytes));
+    begin(transfer, "a series of commands",
+          (dgraft_node_set_count(transfer->members) - 1) * log_bytes(transfer, command_bytes));
     return propose(transfer, command_bytes) && finish(transfer);
 }
 
@@ -162,7 +168,7 @@ static bool send_backlog(struct transfer *transfer, uint32_t command_bytes)
     if (!leave_behind(transfer, command_bytes) || !wait_a_while(transfer)) {
         return false;
     }
-    begin(transfer, "catching up from the log", log_bytes(command_bytes));
+    begin(transfer, "catching up from the log", log_bytes(transfer, command_bytes));
     return finish(transfer);
 }
 
