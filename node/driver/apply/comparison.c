@@ -147,14 +147,26 @@ static void note_different(struct comparison *comparison, const struct question 
                            const struct compared_member *member)
 {
     struct dgraft_difference *difference = &comparison->differences[question->aspect];
-    const dgraft_node_set minority = find_minority(comparison, question);
     if (difference->members == 0) {
         difference->first = question->aspect == ASPECT_RESULTS ? question->own->first : member->equal_state_at + 1;
         difference->last = question->own->last;
     }
     difference->members |= dgraft_node_set_of(member->id);
-    if (minority != 0 || answers_with(comparison, question, 0).all == question->members) {
-        difference->minority = minority;
+}
+
+/* Names the minority, if the checkpoint shows a difference that still holds. The value that completes a majority may
+ * arrive last, and be equal to this node's. */
+static void update_minority(struct comparison *comparison, const struct question *question)
+{
+    struct dgraft_difference *difference = &comparison->differences[question->aspect];
+    const struct answers answers = answers_with(comparison, question, question->own_value);
+    const dgraft_node_set different = answers.all & ~answers.same;
+    if ((different & difference->members) == 0) {
+        return;
+    }
+    const dgraft_node_set minority = find_minority(comparison, question);
+    if (minority != 0 || answers.all == question->members) {
+        difference->minority = minority & (answers.same | difference->members);
     }
 }
 
@@ -173,6 +185,7 @@ static void judge_member(struct comparison *comparison, const struct question *q
         member->equal_state_at = last;
         end_difference(&comparison->differences[ASPECT_STATES], member->id);
     }
+    update_minority(comparison, question);
 }
 
 /* Returns whether a new difference should wait for the members that have no value yet. */

@@ -40,6 +40,7 @@ dgraft_unit_test(sessions SOURCES test_sessions.c LINKS dgraft::node INCLUDES ${
 dgraft_unit_test(sessions_encode SOURCES test_sessions_encode.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_sessions SOURCES test_driver_sessions.c LINKS driver_rig)
 dgraft_unit_test(driver_compare SOURCES test_driver_compare.c LINKS driver_rig)
+dgraft_unit_test(comparison SOURCES test_comparison.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_versions SOURCES test_driver_versions.c LINKS driver_rig)
 dgraft_unit_test(forwarder SOURCES test_forwarder.c LINKS driver_rig)
 
