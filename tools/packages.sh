@@ -11,7 +11,7 @@ DGRAFT_PACKAGING_PACKAGES=(dpkg-dev file python3)
 # To test, besides: Criterion, a C++ compiler for the headers, clang with libFuzzer, the formatter, linters, nm and size,
 # Python and pip; Wireshark without its windows, ip, nft, jq, xz and zstd; SQLite and libuv for examples.
 # shellcheck disable=SC2034 # used by tests/run
-DGRAFT_TEST_PACKAGES=("${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev g++ clang libclang-rt-dev clang-format clang-tidy cppcheck binutils python3 ccache
+DGRAFT_TEST_PACKAGES=("${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev g++ clang libclang-rt-dev clang-format-19 clang-tidy cppcheck binutils python3 ccache
     ninja-build shellcheck flake8 mypy tshark iproute2 nftables jq xz-utils zstd libsqlite3-dev libuv1-dev
     python3-venv python3-pip python3-setuptools python3-wheel)
 

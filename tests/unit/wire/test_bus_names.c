@@ -37,7 +37,8 @@ static void beside(const struct dgraft_transport *end, const char *host, char te
 /* Asks until the question arrives: with a survey by the route of surveys, which has a token. */
 static void ask_until_heard(enum kind kind, struct dgraft_transport *end, struct dgraft_transport *other)
 {
-    const struct iovec piece = {(void *)(uintptr_t) "there?", 6};
+    char question[] = "there?";
+    const struct iovec piece = {question, sizeof question - 1};
     const struct dgraft_outgoing outgoing = {
         .to = dgraft_node_set_of(2), .class_ = DGRAFT_SEND_QUESTION, .pieces = &piece, .piece_count = 1};
     bool heard = false;
