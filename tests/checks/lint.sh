@@ -9,7 +9,7 @@ cd "$(dirname "$0")/../.."
 source tests/checks/tracked.sh
 # shellcheck source=tests/checks/draw.sh
 source tests/checks/draw.sh
-RELEASE=1cc33f6 # 0.1.1
+RELEASE=cca2327 # 0.2.0
 DRAWN=8
 build=$1
 shift

@@ -11,6 +11,7 @@ source "$here/../cluster/nodes.sh"
 # shellcheck source=tests/compat/common.sh
 source "$here/common.sh"
 release=$1 today=$2
+shopt -s nullglob
 sources=("$here/programs/${release##*/}"/*.c* "$release"/tree/tests/embed/embed_*.c "$release"/tree/tests/install/stranger_*.cc)
 
 # try PREFIX OBJECT: links a program and runs it with a folder to work in.
@@ -42,6 +43,5 @@ for source in "${sources[@]}"; do
     try "$today" "$work/new-$name.o"
     echo "$name: $(tail -n 1 "$work/said")"
 done
-shopt -s nullglob
 for source in "$release"/tree/docs/examples/*.c; do compile "$today" "$source" "$work/example.o"; done
 echo "${#sources[@]} programs do what they did"

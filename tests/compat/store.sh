@@ -10,7 +10,7 @@
 #   joined   nodes 1, 2 and 4 ended well, and 4 had joined; 3 is an initial member that was never started.
 #            `state` has version 3
 #   moved    a cluster of one, whose log and snapshot name a member by an address of more than 63 characters (member list
-#            version 2); a file `moved` replaces that
+#            version 2); a file `moved` replaces that. Only 0.1.1 accepts this address
 #   reused   a cluster of one that was killed while it wrote over old segments, with one as its next segment and one as a spare
 #   keys     a cluster of one, a file with two keys, a clients' key for each, and what `raftctl key show` prints
 #   backup   a backup, and node 1 of a cluster of three that was formatted from it

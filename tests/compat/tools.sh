@@ -1,7 +1,7 @@
 #!/bin/bash
 # tools.sh BIN [SERVERS]: prints what scripts may rely on of the raftd and raftctl in BIN, one thing a line: options, exit
-# codes of commands that end in different ways, and the fields of all JSON, with their types. With SERVERS, a folder with another
-# raftd to ask, only what both have a part in.
+# codes of commands that end in different ways, the fields of all JSON, with their types, and the metrics. With SERVERS, a folder
+# with another raftd to ask, only what both have a part in.
 #
 # The fields are those seen while three nodes work, and while one is damaged and alone.
 set -euo pipefail
@@ -40,9 +40,17 @@ fields() {
         sed 's/ seed string$/ seed number/' # text when it is beyond 2^63
 }
 
-for command in raftd raftctl\ {format,inspect,verify,put,get,list,delete,load,status,member,snapshot,backup,transfer,key,replay,decode}; do
+for command in raftd raftctl\ {format,inspect,verify,put,get,list,delete,load,status,member,snapshot,backup,transfer,key,replay,decode,log,serve,upgrade}; do
     if $command --help >/dev/null 2>&1; then options "$command"; fi # an earlier release has fewer commands
 done | sort -u
+
+# metrics PORT: the names, types and labels of what /metrics has there.
+metrics() {
+    python3 -c 'import sys, urllib.request as r; print(r.build_opener(r.ProxyHandler({})).open(sys.argv[1]).read().decode())' \
+        "http://127.0.0.1:$1/metrics" >metrics.out
+    sed -n 's/^# TYPE /metric /p' metrics.out
+    perl -ne '($name) = /^(\w+)\{/ or next; print "label $name $1\n" while /(\w+)="[^"]*"/g' metrics.out
+}
 
 found 1 "$servers"
 DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'
@@ -101,7 +109,41 @@ raftd missing
 raftd n1
 raftd --version
 END
+# Since 0.2.0.
+if raftctl upgrade --help >/dev/null 2>&1 && "$servers/raftctl" upgrade --help >/dev/null 2>&1; then
+    DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'
+raftctl put early value --if-absent
+raftctl upgrade 99
+raftctl upgrade nonsense
+raftctl upgrade 2
+raftctl put lock one --if-absent
+raftctl put lock two --if-absent
+raftctl put lock two --if-value one
+raftctl delete lock --if-value one
+raftctl delete lock --if-value two
+raftctl list --json format.out | raftctl load --json --rate 100 -
+raftctl load --json format.out
+raftctl status --node 1 --wait
+raftctl key monitor client.key monitor.key
+raftctl log n1
+raftctl log n1 --prefix lock --kind put --since 2020-01-01
+raftctl log n1 --stats
+raftctl log n1 --kind nonsense
+raftctl log missing
+raftctl log
+raftctl serve
+raftd --config missing
+END
+fi
 stop TERM 1
+if [ $# -eq 1 ]; then
+    raftctl log n1 --json | fields log | sort -u
+    raftctl log n1 --stats --json | fields log-stats | sort -u
+    start 1 "$servers" --http 127.0.0.1:7080
+    patiently raftctl put key value
+    metrics 7080 | sort -u
+    stop TERM 1
+fi
 rm -rf n? flight?
 
 {
