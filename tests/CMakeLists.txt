@@ -1,7 +1,8 @@
 # Every test has a label (unit, sim, ...) and a timeout. A Criterion test that leaks passes all the same, and its runner
-# exits 0, as it does after tests that were skipped, or none at all: what it prints is what fails it.
+# exits 0, as it does after tests that were disabled, or skipped without a reason: what it prints is what fails it.
+# tests/run reports the tests that give a reason, and programs without a test.
 set(DGRAFT_SANITIZER_WORDS "LeakSanitizer|AddressSanitizer|runtime error:")
-set(DGRAFT_CRITERION_WORDS "${DGRAFT_SANITIZER_WORDS}|\\[SKIP\\]|Tested: 0 ")
+set(DGRAFT_CRITERION_WORDS "${DGRAFT_SANITIZER_WORDS}|: Test is disabled|: Test was skipped")
 
 # Short names for the libraries, in this folder only.
 foreach(library XXHASH ISAL SODIUM CRYPTO JANSSON PCAP CRITERION)

@@ -61,8 +61,10 @@ expect refuse "an assignment to another module's field" $here/modules.sh "$build
 
 printf 'int a(void)\n{\n    return 0;\n}\n' >"$work/good.c"
 printf 'int a(void) { return 0; }\n' >"$work/bad.c"
-expect pass 'a file laid out well' $here/format.sh "$work/good.c"
-expect refuse 'a file laid out badly' $here/format.sh "$work/bad.c"
+if $here/format.sh "$work/good.c" >/dev/null 2>&1 || [ $? -ne 77 ]; then # otherwise `format` reports the skip
+    expect pass 'a file laid out well' $here/format.sh "$work/good.c"
+    expect refuse 'a file laid out badly' $here/format.sh "$work/bad.c"
+fi
 
 # shellcheck disable=SC2016 # the text of a script
 printf '#!/bin/sh\nrm $1\n' >"$work/unquoted.sh"
@@ -79,6 +81,8 @@ expect refuse 'a function without types' $here/scripts.sh "$work/untyped.py"
 drawn() { DGRAFT_COMMIT=$1 bash -c "source $here/draw.sh && draw letters 3 {a..z} && draw_seed letters"; }
 expect pass 'the same draw for one commit' test "$(drawn 1)" = "$(drawn 1)"
 expect refuse 'the same draw for two commits' test "$(drawn 1)" = "$(drawn 2)"
+
+expect pass 'the counts of tests/run' $here/counts.sh
 
 # tree NAME: a small tree of its own, good so far.
 tree() {

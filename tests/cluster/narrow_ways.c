@@ -1,11 +1,12 @@
 /* narrow_ways: datagrams to a peer are as large as the links between carry, and follow when a link in the middle
  * carries less or loses what is large without a word. Two udp transports in network namespaces of their own, with a
  * router between them, over IPv4 and IPv6; and three that share a multicast group, over one link. What the router says
- * of one peer costs another nothing. Ends with 77 where namespaces are not permitted. */
+ * of one peer costs another nothing. Ends with 77, and says why, where the system does not permit that router. */
 #include "plain_check.h"
 
 #include <dgraft/fragment.h>
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
 #include <stdarg.h>
@@ -14,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define NOT_HERE      77
+#define NOT_PERMITTED 77
 #define JUMBO         9000
 #define NARROW        1300
 #define PATIENCE_NS   (UINT64_C(8) * 1000 * 1000 * 1000)
@@ -41,34 +42,42 @@ static void ip(enum place place, const char *format, ...)
     CHECK(system(command) == 0, "%s", command);
 }
 
-static bool write_file(const char *path, const char *text)
+static _Noreturn void skip_test(const char *action, const char *object)
 {
-    const int file = open(path, O_WRONLY | O_CLOEXEC);
-    const bool written = file >= 0 && write(file, text, strlen(text)) == (ssize_t)strlen(text);
-    if (file >= 0) {
-        close(file);
-    }
-    return written;
+    printf("cannot %s %s: %s\n", action, object, strerror(errno));
+    exit(NOT_PERMITTED);
 }
 
-/* Returns false where namespaces are not permitted. */
-static bool places_open(void)
+/* In a container, /proc/sys is read-only. */
+static void write_setting(const char *path, const char *text)
+{
+    const int file = open(path, O_WRONLY | O_CLOEXEC);
+    if (file < 0 || write(file, text, strlen(text)) != (ssize_t)strlen(text)) {
+        skip_test("write", path);
+    }
+    close(file);
+}
+
+static void places_open(void)
 {
     char map[40];
     (void)snprintf(map, sizeof map, "0 %u 1", (unsigned)getuid());
-    if (geteuid() != 0 && (unshare(CLONE_NEWUSER) != 0 || !write_file("/proc/self/uid_map", map))) {
-        return false;
+    if (geteuid() != 0) {
+        if (unshare(CLONE_NEWUSER) != 0) {
+            skip_test("make", "a user namespace");
+        }
+        write_setting("/proc/self/uid_map", map);
     }
     for (int i = 0; i < PLACES; i++) {
         if (unshare(CLONE_NEWNET) != 0) {
-            return false;
+            skip_test("make", "a network namespace");
         }
         places[i] = open("/proc/self/ns/net", O_RDONLY); /* `ip` is to find it by its number */
         CHECK(places[i] >= 0, "no descriptor of a namespace");
     }
     enter(MIDDLE);
-    return write_file("/proc/sys/net/ipv4/ip_forward", "1") &&
-           write_file("/proc/sys/net/ipv6/conf/all/forwarding", "1");
+    write_setting("/proc/sys/net/ipv4/ip_forward", "1");
+    write_setting("/proc/sys/net/ipv6/conf/all/forwarding", "1");
 }
 
 /* A link between the router and one side: `mid1` and `end1`, or `mid2` and `end2`. */
@@ -365,18 +374,15 @@ static void check_rejected(const char *near, const char *far, const char *reject
 
 int main(void)
 {
-    if (!places_open()) {
-        printf("no network namespaces here\n");
-        return NOT_HERE;
-    }
+    places_open();
     link_up(NEAR, 1);
     link_up(FAR, 2);
     check_family("10.78.1.1:7001", "10.78.2.1:7001", 28, 1232);
     check_family("[fd78:1::1]:7001", "[fd78:2::1]:7001", 48, 1232);
     check_source_route();
     enter(MIDDLE);
-    CHECK(write_file("/proc/sys/net/ipv4/icmp_ratelimit", "0") && write_file("/proc/sys/net/ipv6/icmp/ratelimit", "0"),
-          "the router does not say each time that it rejects");
+    write_setting("/proc/sys/net/ipv4/icmp_ratelimit", "0"); /* the router reports every datagram that it rejects */
+    write_setting("/proc/sys/net/ipv6/icmp/ratelimit", "0");
     check_rejected("10.78.1.1:7001", "10.78.2.1:7001", "10.79.0.1:7001", "10.79.0.0/24");
     check_rejected("[fd78:1::1]:7001", "[fd78:2::1]:7001", "[fd79::1]:7001", "fd79::/64");
     const char *const four[] = {"10.78.1.2:7001", "10.78.1.2:7002"};

@@ -3,6 +3,7 @@
 # 127.83.0.1:7001, 127.83.0.2:7001, ... All of it is gone when the script ends.
 #
 # Where namespaces are permitted the script runs in some of its own, so that several can run at the same time.
+# Elsewhere they take turns, because all use the same addresses.
 
 if [ -z "${DGRAFT_NODES:-}" ]; then
     apart=(unshare --net --mount)
@@ -11,6 +12,7 @@ if [ -z "${DGRAFT_NODES:-}" ]; then
     if "${apart[@]}" ip link set lo up 2>/dev/null; then
         DGRAFT_NODES=apart exec "${apart[@]}" -- "$0" "$@"
     fi
+    exec 8<"${BASH_SOURCE[0]}" && flock 8
 fi
 [ "$DGRAFT_NODES" = together ] || ip link set lo up
 
