@@ -32,12 +32,14 @@ __attribute__((format(printf, 3, 4))) static enum dgraft_kv_end say(enum dgraft_
 struct dgraft_kv *dgraft_kv_open(const char *servers, const char *key_file, unsigned timeout_ms, char *why)
 {
     const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : TIMEOUT_DEFAULT_MS) * UINT64_C(1000000);
+    const struct kv_client_options options = {servers != NULL ? servers : "", key_file, timeout_ns, KV_LASTING,
+                                              kv_system_host()};
     char text[KV_WHY_BYTES] = "";
     struct kv_client *client = NULL;
     struct dgraft_kv *kv = NULL;
     int cancel;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
-    if (kv_client_open(servers != NULL ? servers : "", key_file, timeout_ns, &client, text, sizeof text) != DGRAFT_OK) {
+    if (kv_client_open_with(&options, &client, text, sizeof text) != DGRAFT_OK) {
         say(DGRAFT_KV_NOT_DONE, why, "%s", text);
     } else if ((kv = dgraft_client_share(client, timeout_ns)) == NULL) {
         say(DGRAFT_KV_NOT_DONE, why, "cannot open a client: %s", strerror(errno));
@@ -104,13 +106,12 @@ static enum dgraft_kv_end ask(struct dgraft_kv *kv, const struct kv_request *req
         free(payload);
     }
     leave(kv, cancel);
-    const bool may_have_changed = kv_kind_changes(request->kind) && call->sent && call->ask.fate != KV_REFUSED;
-    const enum dgraft_kv_end failure = may_have_changed ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE;
     if (call->ask.fate != KV_DONE) {
-        return say(failure, why, "%s", call->ask.why);
+        return say(kv_ask_end(&call->ask), why, "%s", call->ask.why);
     }
     if (call->answer == NULL && call->answer_bytes > 0) {
-        return say(failure, why, "out of memory for the answer");
+        return say(kv_kind_changes(request->kind) ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE, why,
+                   "out of memory for the answer");
     }
     return DGRAFT_KV_DONE;
 }

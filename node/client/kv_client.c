@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <dgraft/record.h>
-#include <dgraft/sealing.h>
 #include <dgraft/session_entry.h>
 #include <errno.h>
 #include <netdb.h>
@@ -13,8 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/random.h>
-#include <time.h>
 
 #define MS UINT64_C(1000000)
 
@@ -28,30 +25,6 @@
 #define SEPARATORS        ", \t\r\n\v\f"
 #define WATCHED           1u /* the transport's id for `watched` */
 #define SPAN_MAX          (KV_SESSION_WINDOW / 2)
-#define MESSAGE_BYTES_MAX (KV_VALUE_BYTES_MAX + KV_KEY_BYTES_MAX + 4096u)
-#define MEMORY_BYTES_MAX  (32u * 1024 * 1024)
-
-static dgraft_time_ns read_clock(clockid_t clock)
-{
-    struct timespec now;
-    (void)clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
-dgraft_time_ns kv_clock(void)
-{
-    return read_clock(CLOCK_MONOTONIC);
-}
-
-dgraft_time_ns kv_session_clock(void)
-{
-    return read_clock(CLOCK_BOOTTIME);
-}
-
-static bool random_bytes(void *out, size_t size)
-{
-    return getrandom(out, size, 0) == (ssize_t)size;
-}
 
 /* Copies the item at the beginning of a list. If somebody pasted a list of members, the member's number, "1=", is
  * omitted. An item that is too long is truncated. Returns the list from the next item on. */
@@ -99,68 +72,37 @@ static enum dgraft_status servers_parse(struct kv_client *client, const char *li
     return DGRAFT_OK;
 }
 
-/* Replaces the transport by a sealed one on top of it. */
-static enum dgraft_status network_seal(struct kv_client *client, const char *key_file, char *why, size_t why_bytes)
+static enum dgraft_status draw_numbers(struct kv_client *client, char *why, size_t why_bytes)
 {
-    struct dgraft_key key;
-    const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_CLIENT, .key = &key};
-    struct dgraft_transport *sealed = NULL;
-    enum dgraft_status status = dgraft_key_read(key_file, &key, why, why_bytes);
-    if (status != DGRAFT_OK) {
-        return status;
-    }
-    status = dgraft_sealed_open(client->transport, &options, &sealed);
-    client->monitor = status == DGRAFT_OK && key.kind == DGRAFT_KEY_MONITORS;
-    explicit_bzero(&key, sizeof key);
-    if (status != DGRAFT_OK) {
-        snprintf(why, why_bytes, "datagrams cannot be sealed: %s", dgraft_status_text(status));
-        return status;
-    }
-    client->transport = sealed;
-    return DGRAFT_OK;
-}
-
-static enum dgraft_status network_open(struct kv_client *client, const char *key_file, char *why, size_t why_bytes)
-{
-    struct dgraft_udp_options options = {.listen = NULL};
-    struct dgraft_fragments_options fragments = {.message_bytes_max = MESSAGE_BYTES_MAX,
-                                                 .incoming_bytes_max = MEMORY_BYTES_MAX,
-                                                 .outgoing_bytes_max = MEMORY_BYTES_MAX};
-    if (!random_bytes(&fragments.seed, sizeof fragments.seed) || !random_bytes(&client->id, sizeof client->id) ||
-        !random_bytes(&client->sequence, sizeof client->sequence)) {
+    const struct kv_host *host = client->host;
+    if (!host->draw(host->context, &client->id) || !host->draw(host->context, &client->sequence)) {
         snprintf(why, why_bytes, "the system gives no random numbers: %s", strerror(errno));
         return DGRAFT_STATUS_IO;
     }
     client->id |= UINT64_C(1) << 63; /* no session has such an id */
     client->sequence = dgraft_session_random_block(client->sequence);
-    enum dgraft_status status = dgraft_udp_open(&options, &client->transport, why, why_bytes);
-    if (status == DGRAFT_OK && key_file != NULL) {
-        status = network_seal(client, key_file, why, why_bytes);
-    }
-    if (status != DGRAFT_OK) {
-        return status;
-    }
-    status = dgraft_fragments_open(&fragments, client->transport, &client->fragments);
-    if (status != DGRAFT_OK) {
-        snprintf(why, why_bytes, "%s", dgraft_status_text(status));
-    }
-    return status;
+    return DGRAFT_OK;
 }
 
-enum dgraft_status kv_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
-                                  struct kv_client **out, char *why, size_t why_bytes)
+enum dgraft_status kv_client_open_with(const struct kv_client_options *options, struct kv_client **out, char *why,
+                                       size_t why_bytes)
 {
-    const dgraft_time_ns begun_ns = kv_clock();
     struct kv_client *client = calloc(1, sizeof *client);
     if (client == NULL) {
         snprintf(why, why_bytes, "out of memory");
         return DGRAFT_STATUS_NO_MEMORY;
     }
-    client->timeout_ns = timeout_ns;
+    client->host = options->host;
+    client->life = options->life;
+    client->timeout_ns = options->timeout_ns;
     client->interrupt = -1;
-    enum dgraft_status status = servers_parse(client, servers, why, why_bytes);
+    const dgraft_time_ns begun_ns = kv_client_now(client);
+    enum dgraft_status status = servers_parse(client, options->servers, why, why_bytes);
     if (status == DGRAFT_OK) {
-        status = network_open(client, key_file, why, why_bytes);
+        status = draw_numbers(client, why, why_bytes);
+    }
+    if (status == DGRAFT_OK) {
+        status = kv_client_socket_open(client, options->key_file, why, why_bytes);
     }
     if (status == DGRAFT_OK) {
         status = kv_client_servers_await(client, begun_ns, why, why_bytes);
@@ -173,12 +115,19 @@ enum dgraft_status kv_client_open(const char *servers, const char *key_file, dgr
     return DGRAFT_OK;
 }
 
+enum dgraft_status kv_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
+                                  struct kv_client **out, char *why, size_t why_bytes)
+{
+    const struct kv_client_options options = {servers, key_file, timeout_ns, KV_BRIEF, kv_system_host()};
+    return kv_client_open_with(&options, out, why, why_bytes);
+}
+
 /* Closes the session. If the message is lost or not understood, the session ends by its timeout. */
 static void close_session(struct kv_client *client)
 {
     struct kv_ask goodbye = {.kind = KV_CLOSE, .server = KV_LEADER, .sequence = ++client->sequence};
     kv_client_encode(client, &goodbye);
-    kv_client_send(client, &goodbye, kv_clock());
+    kv_client_send(client, &goodbye, kv_client_now(client));
     client->transport->ops->flush(client->transport);
 }
 
@@ -190,12 +139,7 @@ void kv_client_close(struct kv_client *client)
     if (client->session != 0) {
         close_session(client);
     }
-    if (client->fragments != NULL) {
-        dgraft_fragments_close(client->fragments);
-    }
-    if (client->transport != NULL) {
-        client->transport->ops->close(client->transport);
-    }
+    kv_client_socket_close(client);
     kv_client_servers_clear(client);
     free(client);
 }
@@ -236,9 +180,12 @@ void kv_client_drop(struct kv_client *client, struct kv_ask *ask)
 
 void kv_client_encode(const struct kv_client *client, struct kv_ask *ask)
 {
-    const struct dgraft_frame_header header = {.cluster = 0};
+    /* A server drops a request that names another cluster. */
+    const struct dgraft_frame_header header = {.cluster = ask->server == KV_LEADER ? client->cluster.number : 0};
     const bool in_session = kv_kind_changes(ask->kind) || ask->kind == KV_CLOSE;
-    ask->opens = in_session && client->session == 0;
+    /* While another cluster may take over, a change waits for the answer to an OPEN. Once sent, it would be in doubt. */
+    ask->opens =
+        in_session && (client->session == 0 || (client->survey.successor_since_ns != 0 && ask->kind != KV_CLOSE));
     ask->name = in_session && !ask->opens ? client->session : client->id;
     const struct dgraft_client_request request = {.client = ask->name,
                                                   .sequence = ask->sequence,
@@ -299,13 +246,16 @@ void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns
     }
     ask->sent_to = ask->server == KV_LEADER ? client->target : (unsigned)ask->server;
     ask->sent_at_ns = now_ns;
-    const struct kv_server *server = &client->servers[ask->sent_to];
-    if (server->address_count == 0) {
+    struct kv_server *server = &client->servers[ask->sent_to];
+    if (server->address_count == 0 || (server->lookup != NULL && now_ns < client->names_until_ns)) {
         ask->awaiting = false;
         ask->retry_at_ns = now_ns + NAME_WAIT_NS;
         return;
     }
     ask->sent_address = server->address;
+    if (server->unanswered_since_ns[server->address] == 0) {
+        server->unanswered_since_ns[server->address] = now_ns;
+    }
     ask->asked |= UINT64_C(1) << ask->sent_to;
     ask->silent |= ask->probed ? 0 : UINT64_C(1) << ask->sent_to;
     ask->retry_at_ns = now_ns + ask->wait_ns + (dgraft_time_ns)ask->payload_bytes * WAIT_PER_BYTE_NS;
@@ -331,6 +281,18 @@ void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns
     ask->awaiting = status == DGRAFT_OK; /* otherwise nothing was sent, and the retry comes anyway */
 }
 
+void kv_client_resend(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    for (unsigned i = 0; i < client->ask_count; i++) {
+        struct kv_ask *ask = client->asks[i];
+        if (ask->name == client->id) { /* a change stays in its session */
+            kv_client_encode(client, ask);
+        }
+        ask->wait_ns = KV_WAIT_FIRST_NS;
+        kv_client_send(client, ask, now_ns);
+    }
+}
+
 /* Returns whether another change may begin in the session, or may open one. */
 static bool session_has_free_slot(const struct kv_client *client)
 {
@@ -345,12 +307,12 @@ static bool session_has_free_slot(const struct kv_client *client)
 
 bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
 {
-    const dgraft_time_ns now = kv_clock();
+    const dgraft_time_ns now = kv_client_now(client);
     const bool changes = kv_kind_changes(ask->kind);
     if (client->ask_count == KV_ASKS_MAX || (changes && !session_has_free_slot(client))) {
         return false;
     }
-    if (kv_session_clock() - client->used_at_ns > KV_SESSION_TIMEOUT_NS / 2) {
+    if (kv_client_session_now(client) - client->used_at_ns > KV_SESSION_TIMEOUT_NS / 2) {
         client->session = 0; /* it may end at any time, and its answers with it */
     }
     if (changes && (client->session == 0 || dgraft_session_token(client->sequence + 1) != client->token)) {
@@ -380,6 +342,10 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->may_be_done = false;
     kv_client_encode(client, ask);
     client->asks[client->ask_count++] = ask;
+    if (ask->kind == KV_STATUS) {
+        kv_client_survey_expect(client, now);
+    }
+    kv_client_servers_refresh(client, now);
     kv_client_send(client, ask, now);
     return true;
 }
@@ -392,6 +358,7 @@ static void turn_from_silence(struct kv_client *client, struct kv_ask *ask, dgra
     if (!ask->awaiting || server->heard_at_ns >= ask->sent_at_ns) {
         return;
     }
+    kv_client_look_up(client, server, KV_NAME_DOUBTED_NS, now_ns);
     if (kv_server_silent(server, ask->sent_address, now_ns)) {
         ask->wait_ns = KV_WAIT_FIRST_NS;
     } else if (ask->server == KV_LEADER) {
@@ -420,6 +387,10 @@ static dgraft_time_ns asks_wake(struct kv_client *client, dgraft_time_ns now_ns)
     dgraft_time_ns next = UINT64_MAX;
     for (unsigned i = 0; i < client->ask_count;) {
         struct kv_ask *ask = client->asks[i];
+        if ((now_ns >= ask->retry_at_ns || now_ns >= ask->deadline_ns) && kv_client_socket_renew(client, ask, now_ns)) {
+            kv_client_resend(client, now_ns);
+            next = now_ns;
+        }
         if (now_ns >= ask->deadline_ns) {
             kv_client_expire(client, ask); /* removes it from the list */
             continue;
@@ -442,21 +413,43 @@ static dgraft_time_ns asks_wake(struct kv_client *client, dgraft_time_ns now_ns)
     return next;
 }
 
-void kv_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
+/* Does everything that is due. Returns when the next thing is. */
+static dgraft_time_ns send_due(struct kv_client *client, dgraft_time_ns now_ns)
 {
-    dgraft_time_ns now = kv_clock();
-    const unsigned under_way = client->ask_count;
     client->waited_ns = 0;
-    kv_client_servers_wake(client, now);
-    dgraft_time_ns until = asks_wake(client, now);
-    if (now >= client->fragments_at_ns) {
-        client->fragments_at_ns = dgraft_fragments_wake(client->fragments, now);
+    kv_client_servers_wake(client, now_ns);
+    const dgraft_time_ns survey_ns = kv_client_survey_wake(client, now_ns);
+    const dgraft_time_ns asks_ns = asks_wake(client, now_ns);
+    if (now_ns >= client->fragments_at_ns) {
+        client->fragments_at_ns = dgraft_fragments_wake(client->fragments, now_ns);
     }
     client->transport->ops->flush(client->transport);
+    const dgraft_time_ns until_ns = survey_ns < asks_ns ? survey_ns : asks_ns;
+    return client->fragments_at_ns < until_ns ? client->fragments_at_ns : until_ns;
+}
+
+static void receive_all(struct kv_client *client)
+{
+    const dgraft_time_ns now_ns = kv_client_now(client);
+    kv_client_receive(client, now_ns);
+    leave_closed_port(client, now_ns);
+    client->transport->ops->flush(client->transport); /* acknowledgements of fragments */
+}
+
+dgraft_time_ns kv_client_step(struct kv_client *client)
+{
+    receive_all(client);
+    return send_due(client, kv_client_now(client));
+}
+
+void kv_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
+{
+    const dgraft_time_ns now = kv_client_now(client);
+    const unsigned under_way = client->ask_count;
+    const dgraft_time_ns until = send_due(client, now);
     if (client->ask_count == 0) {
         return;
     }
-    until = client->fragments_at_ns < until ? client->fragments_at_ns : until;
     dgraft_time_ns wait = until > now && client->ask_count == under_way ? until - now : 0;
     wait = wait < wait_ns ? wait : wait_ns;
     wait = (wait + MS - 1) / MS;
@@ -467,9 +460,7 @@ void kv_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
         eventfd_t count;
         (void)eventfd_read(client->interrupt, &count);
     }
-    kv_client_receive(client, kv_clock());
-    leave_closed_port(client, kv_clock());
-    client->transport->ops->flush(client->transport); /* acknowledgements of fragments */
+    receive_all(client);
 }
 
 void kv_client_interrupt_by(struct kv_client *client, int descriptor)
@@ -495,6 +486,12 @@ void kv_client_call(struct kv_client *client, struct kv_ask *ask)
 bool kv_ask_timed_out(const struct kv_ask *ask)
 {
     return ask->timed_out;
+}
+
+enum dgraft_kv_end kv_ask_end(const struct kv_ask *ask)
+{
+    const bool may_have_changed = kv_kind_changes(ask->kind) && !ask->opens && ask->fate != KV_REFUSED;
+    return ask->fate == KV_DONE ? DGRAFT_KV_DONE : may_have_changed ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE;
 }
 
 void kv_ask_clear(struct kv_ask *ask)

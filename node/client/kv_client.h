@@ -2,6 +2,7 @@
  *
  * Changes belong to a session, which the first of them opens. They keep their sequence in all retries, so they
  * take effect at most once, however often the client or the network repeats them. Several requests may be under way.
+ * Requests for the leader go only to the cluster that first showed a leader (kv_cluster.h).
  * The client is for one thread, and works only during calls: kv_threads.h shares it between threads.
  *
  *     kv_client_begin(client, &ask);            any number up to KV_ASKS_MAX
@@ -11,7 +12,7 @@
 #ifndef KV_CLIENT_H
 #define KV_CLIENT_H
 
-#include "kv_link_names.h"
+#include "kv_host.h"
 #include "kv_protocol.h"
 
 #include <dgraft/frame.h>
@@ -40,7 +41,7 @@ struct kv_ask {
     const uint8_t *payload;
     uint32_t payload_bytes;
     int server;              /* KV_LEADER, or the index of the only server to ask */
-    dgraft_time_ns until_ns; /* when to give up, on kv_clock; 0: after the client's timeout */
+    dgraft_time_ns until_ns; /* when to give up, on the host's clock; 0: after the client's timeout */
 
     enum kv_fate fate;
     const uint8_t *answer; /* view into buffer */
@@ -84,6 +85,29 @@ struct kv_ask {
 DGRAFT_MUST_USE enum dgraft_status kv_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
                                                   struct kv_client **out, char *why, size_t why_bytes);
 
+/* How much a client does to keep up with its surroundings. */
+enum kv_life {
+    KV_BRIEF = 0,   /* one command of raftctl: it never leaves its cluster, and asks any cluster's servers by index */
+    KV_LASTING = 1, /* kv.h: follows the members, the key file and a restore, and replaces a stuck socket. The indexes
+                       of its servers change, so all requests must be for KV_LEADER */
+    KV_WATCHING = 2 /* raftctl serve: the same, but its owner adds the members, and asks them by index */
+};
+
+struct kv_client_options {
+    const char *servers;
+    const char *key_file;
+    dgraft_time_ns timeout_ns;
+    enum kv_life life;
+    const struct kv_host *host; /* retained until close */
+};
+
+/* As kv_client_open, which opens a KV_BRIEF client on the system's host. */
+DGRAFT_MUST_USE enum dgraft_status kv_client_open_with(const struct kv_client_options *options, struct kv_client **out,
+                                                       char *why, size_t why_bytes);
+
+/* Makes a client that was just opened KV_WATCHING. It keeps the cluster of the one that it replaces; NULL: none. */
+void kv_client_watch(struct kv_client *client, const struct kv_client *before);
+
 /* Closes the session, without waiting for an answer, and discards the requests under way. NULL is ignored. */
 void kv_client_close(struct kv_client *client);
 
@@ -94,6 +118,9 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask);
 
 /* Sends, waits at most wait_ns for a message, and receives. */
 void kv_client_turn(struct kv_client *client, dgraft_time_ns wait_ns);
+
+/* Receives and sends, for an owner that does the waiting itself. Returns when to call it again if nothing arrives. */
+dgraft_time_ns kv_client_step(struct kv_client *client);
 
 /* Makes turns stop waiting when another thread writes to this eventfd, which is retained until close. */
 void kv_client_interrupt_by(struct kv_client *client, int descriptor);
@@ -110,6 +137,9 @@ void kv_client_drop(struct kv_client *client, struct kv_ask *ask);
 /* Returns whether a request ended because its time was up, not because of an answer. */
 bool kv_ask_timed_out(const struct kv_ask *ask);
 
+/* Returns what kv.h reports for a request that has ended: DONE, NOT_DONE or UNKNOWN. */
+enum dgraft_kv_end kv_ask_end(const struct kv_ask *ask);
+
 /* Returns whether any server has answered anything since the client was opened. */
 bool kv_client_heard(const struct kv_client *client);
 
@@ -119,7 +149,7 @@ bool kv_client_status_refused(const struct kv_client *client);
 /* Returns a question for people that names the likely cause if no server answers. */
 const char *kv_client_silence(const struct kv_client *client);
 
-/* Returns the time of the client's clock, in nanoseconds that never step back. */
+/* Returns the time of the system's clock, in nanoseconds that never step back. */
 dgraft_time_ns kv_clock(void);
 
 /* Releases the answer's buffer. */

@@ -40,7 +40,7 @@ static bool is_ready(const struct kv_client *client, int place, dgraft_time_ns n
 static int leader_named(struct kv_client *client, const struct dgraft_client_answer *answer, dgraft_time_ns now_ns)
 {
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
-    const int known = kv_client_server_of(client, answer->leader);
+    const int known = kv_client_server_of(client, answer->leader, now_ns);
     if (is_ready(client, known, now_ns) || answer->payload_bytes == 0 || answer->payload_bytes >= sizeof text) {
         return known;
     }
@@ -71,6 +71,7 @@ static void follow(struct kv_client *client, struct kv_ask *ask, const struct dg
 {
     const int place = leader_named(client, answer, now_ns);
     note_leader(client, ask, answer, place, now_ns);
+    kv_client_look_up(client, &client->servers[ask->sent_to], KV_NAME_DOUBTED_NS, now_ns);
     client->turned_away |= UINT64_C(1) << ask->sent_to;
     const bool leads_on = is_ready(client, place, now_ns) && (client->turned_away >> place & 1) == 0;
     if (client->target == ask->sent_to) { /* otherwise another request has already changed the target */
@@ -106,6 +107,7 @@ static void note_done(struct kv_client *client, struct kv_ask *ask, const struct
         return;
     }
     client->turned_away = 0;
+    client->turn = client->life == KV_LASTING ? client->server_count - 1 : client->turn; /* given servers come next */
     for (unsigned i = 0; i < client->server_count; i++) {
         const int address = kv_server_address(&client->servers[i], source);
         if (address >= 0) {
@@ -120,8 +122,8 @@ static void note_done(struct kv_client *client, struct kv_ask *ask, const struct
 /* Sends the request itself, now that there is a session. */
 static void take_session(struct kv_client *client, struct kv_ask *ask, uint64_t session, dgraft_time_ns now_ns)
 {
-    client->session = session;
-    client->used_at_ns = kv_session_clock();
+    client->session = client->session != 0 ? client->session : session; /* the old one ends the changes in doubt */
+    client->used_at_ns = kv_client_session_now(client);
     ask->awaiting = false;
     ask->asked = 0;
     kv_client_encode(client, ask);
@@ -184,7 +186,7 @@ static void take_refusal(struct kv_client *client, struct kv_ask *ask, const str
     /* These refusals depend on the moment: the store may have had room for an earlier try, and a late copy may find
      * room or a later version. The next change ends such a copy. */
     const bool passing = kv_kind_puts(ask->kind) || kv_kind_has_condition(ask->kind);
-    const enum kv_fate fate = passing && ask->may_be_done ? KV_IN_DOUBT : KV_REFUSED;
+    const enum kv_fate fate = kv_kind_changes(ask->kind) && ask->may_be_done ? KV_IN_DOUBT : KV_REFUSED;
     client->sequence += passing ? KV_SESSION_WINDOW : 0;
     client->status_refused = client->status_refused || ask->kind == KV_STATUS;
     ask->index = answer->index;
@@ -200,6 +202,17 @@ static void take_refusal(struct kv_client *client, struct kv_ask *ask, const str
                      (const char *)answer->payload);
 }
 
+/* Makes the first cluster that shows a leader the client's own. From now on the requests name it. */
+static void meet_cluster(struct kv_client *client, const struct dgraft_frame_header *sender)
+{
+    if (client->cluster.number == 0 && sender->cluster != 0) {
+        kv_cluster_meet(&client->cluster, sender);
+        for (unsigned i = 0; i < client->ask_count; i++) {
+            kv_client_encode(client, client->asks[i]);
+        }
+    }
+}
+
 static void take_answer(struct kv_client *client, const struct dgraft_frame *frame,
                         const struct dgraft_datagram *message, dgraft_time_ns now_ns)
 {
@@ -210,16 +223,22 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
     }
     const bool current = is_current(client, ask, &message->source, frame->header.from, now_ns);
     ask->answered = true;
+    if (ask->server == KV_LEADER && (answer->result == DGRAFT_CLIENT_OK || answer->leader != 0)) {
+        meet_cluster(client, &frame->header);
+    }
     for (unsigned i = 0; i < client->server_count; i++) {
         if (kv_server_address(&client->servers[i], &message->source) >= 0) {
             ask->silent &= ~(UINT64_C(1) << i);
         }
     }
     if (ask->name == client->session) {
-        client->used_at_ns = kv_session_clock();
+        client->used_at_ns = kv_client_session_now(client);
     }
     if (answer->result == DGRAFT_CLIENT_OK) {
         note_done(client, ask, &message->source, frame->header.from);
+    }
+    if (answer->result == DGRAFT_CLIENT_OK && ask->server == KV_LEADER) {
+        kv_client_survey_leader(client, frame->header.from, now_ns);
     }
     if (answer->result == DGRAFT_CLIENT_OK && ask->opens) {
         if (answer->index != 0) { /* otherwise the answer is invalid: ask again */
@@ -241,6 +260,7 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
         return;
     }
     if (answer->result == DGRAFT_CLIENT_REFUSED) {
+        ask->may_be_done = ask->may_be_done || (!current && ask->awaiting && !ask->opens); /* by the last try */
         take_refusal(client, ask, answer);
         return;
     }
@@ -261,6 +281,27 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
     back_off(ask, now_ns);
 }
 
+/* An answer of another cluster counts as none, unless a command of raftctl has asked that very server. */
+static void sort_answer(struct kv_client *client, const struct dgraft_frame *frame,
+                        const struct dgraft_datagram *message, dgraft_time_ns now_ns)
+{
+    const struct kv_ask *ask = find(client, &frame->answer);
+    const bool takes_any = client->life == KV_BRIEF && ask != NULL && ask->server != KV_LEADER;
+    const bool is_own = kv_client_survey_take(client, frame);
+    if (kv_client_survey_asked(client, &frame->answer)) {
+        return; /* a server that answers only surveys must not seem to work on a request */
+    }
+    if (is_own || takes_any) {
+        kv_client_server_heard(client, &message->source, frame->header.from, now_ns);
+        take_answer(client, frame, message, now_ns);
+        return;
+    }
+    for (unsigned i = 0; i < client->server_count; i++) {
+        struct kv_server *server = &client->servers[i];
+        server->foreign = server->foreign || kv_server_address(server, &message->source) >= 0;
+    }
+}
+
 /* Handles the frames in a message. */
 static void take_frames(struct kv_client *client, const struct dgraft_datagram *message, dgraft_time_ns now_ns)
 {
@@ -271,8 +312,7 @@ static void take_frames(struct kv_client *client, const struct dgraft_datagram *
             return;
         }
         if (frame.header.type == DGRAFT_FRAME_CLIENT_ANSWER) {
-            kv_client_server_heard(client, &message->source, frame.header.from, now_ns);
-            take_answer(client, &frame, message, now_ns);
+            sort_answer(client, &frame, message, now_ns);
         }
         at += frame.frame_bytes;
     }
@@ -281,13 +321,18 @@ static void take_frames(struct kv_client *client, const struct dgraft_datagram *
 static void take_datagram(struct kv_client *client, const struct dgraft_datagram *datagram, dgraft_time_ns now_ns)
 {
     struct dgraft_datagram message;
+    if (kv_client_key_confirm(client, &datagram->source)) {
+        kv_client_resend(client, now_ns);
+    }
     if (!dgraft_fragments_claims(datagram->bytes, datagram->size)) {
         take_frames(client, datagram, now_ns);
         return;
     }
     client->fragments_at_ns = 0;
     for (unsigned i = 0; i < client->server_count; i++) {
-        if (kv_server_address(&client->servers[i], &datagram->source) >= 0) {
+        const int address = kv_server_address(&client->servers[i], &datagram->source);
+        if (address >= 0) {
+            client->servers[i].unanswered_since_ns[address] = 0;
             client->servers[i].fragment_at_ns = now_ns;
         }
     }

@@ -6,13 +6,28 @@
 
 #define RECENT_NS UINT64_C(2000000000) /* servers are asked again more often than this */
 
+/* Returns the first given server whose last answer was for another cluster; NULL: none. */
+static const struct kv_server *foreign_server(const struct kv_client *client)
+{
+    for (unsigned i = 0; i < client->given_count; i++) {
+        if (client->servers[i].foreign) {
+            return &client->servers[i];
+        }
+    }
+    return NULL;
+}
+
 const char *kv_client_silence(const struct kv_client *client)
 {
+    if (foreign_server(client) != NULL) {
+        return "a server answers for another cluster than the one that this client met first. The client changes to "
+               "it after ten seconds, if most of the given servers do so; otherwise check the addresses";
+    }
     if (client->status_refused) {
         return "a server runs, but does not answer raftctl: a program on replica.h needs dgraft "
                "0.2 or later, and its option `admin` must not be off";
     }
-    if (client->monitor) {
+    if (client->key.kind == DGRAFT_KEY_MONITORS) {
         return "is a node running there, is the address right, and is this monitors' key made from its key? Nodes "
                "before version 0.2 ignore such a key";
     }
@@ -105,6 +120,17 @@ static bool stuck_server(const struct kv_client *client, const struct kv_ask *as
     return false;
 }
 
+/* Describes a given server that belongs to another cluster. Returns false if there is none. */
+static bool other_cluster(const struct kv_client *client, char *text, size_t bytes)
+{
+    const struct kv_server *server = foreign_server(client);
+    if (server != NULL) {
+        (void)snprintf(text, bytes, "%s answers for another cluster than the one that this client met first",
+                       server->text);
+    }
+    return server != NULL;
+}
+
 void kv_client_expire(struct kv_client *client, struct kv_ask *ask)
 {
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
@@ -112,7 +138,8 @@ void kv_client_expire(struct kv_client *client, struct kv_ask *ask)
     ask->timed_out = true;
     list_servers(client, ask, true, asked, sizeof asked);
     const bool stuck = stuck_server(client, ask, reason, sizeof reason);
-    const bool known = stuck || hidden_leader(client, ask, reason, sizeof reason);
+    const bool known =
+        stuck || hidden_leader(client, ask, reason, sizeof reason) || other_cluster(client, reason, sizeof reason);
     double seconds = (double)client->timeout_ns / 1e9;
     const bool reads = ask->kind == KV_GET || ask->kind == KV_STATUS || ask->kind == KV_LIST ||
                        ask->kind == KV_LIST_VALUES || ask->kind == KV_BACKUP;

@@ -17,9 +17,7 @@ struct kv_lookup {
     atomic_bool ended;  /* the thread has written the result */
     char host[DGRAFT_ADDRESS_TEXT_BYTES];
     char port[8];
-    int error;
-    unsigned count;
-    struct dgraft_address found[KV_ADDRESSES_MAX];
+    struct kv_found found;
 };
 
 /* Copies the host without the brackets of an IPv6 address. Returns the port; NULL if the text has another form, which
@@ -75,14 +73,14 @@ enum dgraft_status kv_address_read(const char *text, struct dgraft_address *out,
 }
 
 /* Appends the addresses of one family. */
-static void take_family(struct kv_lookup *lookup, const struct addrinfo *list, int family)
+static void take_family(struct kv_found *found, const struct addrinfo *list, int family)
 {
-    for (const struct addrinfo *item = list; item != NULL && lookup->count < KV_ADDRESSES_MAX; item = item->ai_next) {
-        struct dgraft_address *address = &lookup->found[lookup->count];
+    for (const struct addrinfo *item = list; item != NULL && found->count < KV_ADDRESSES_MAX; item = item->ai_next) {
+        struct dgraft_address *address = &found->addresses[found->count];
         if (item->ai_family == family && item->ai_addrlen <= sizeof address->bytes) {
             address->size = (uint32_t)item->ai_addrlen;
             memcpy(address->bytes, item->ai_addr, item->ai_addrlen);
-            lookup->count++;
+            found->count++;
         }
     }
 }
@@ -92,18 +90,18 @@ static void *look_up(void *argument)
     struct kv_lookup *lookup = argument;
     const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *list = NULL;
-    lookup->error = getaddrinfo(lookup->host, lookup->port, &hints, &list);
-    if (lookup->error == 0) {
-        take_family(lookup, list, AF_INET);
-        take_family(lookup, list, AF_INET6);
+    lookup->found.error = getaddrinfo(lookup->host, lookup->port, &hints, &list);
+    if (lookup->found.error == 0) {
+        take_family(&lookup->found, list, AF_INET);
+        take_family(&lookup->found, list, AF_INET6);
         freeaddrinfo(list);
     }
     atomic_store(&lookup->ended, true);
-    kv_lookup_release(lookup);
+    kv_lookup_release(NULL, lookup);
     return NULL;
 }
 
-struct kv_lookup *kv_lookup_begin(const char *text)
+void *kv_lookup_begin(void *context, const char *text)
 {
     struct kv_lookup *lookup = calloc(1, sizeof *lookup);
     const char *port = lookup != NULL ? split(text, lookup->host) : NULL;
@@ -111,6 +109,7 @@ struct kv_lookup *kv_lookup_begin(const char *text)
     pthread_t thread;
     sigset_t all;
     sigset_t before;
+    (void)context;
     if (port == NULL) {
         free(lookup);
         return NULL;
@@ -131,21 +130,22 @@ struct kv_lookup *kv_lookup_begin(const char *text)
     return lookup;
 }
 
-bool kv_lookup_ended(const struct kv_lookup *lookup)
+bool kv_lookup_result(void *context, const void *handle, struct kv_found *out)
 {
-    return atomic_load(&lookup->ended);
+    const struct kv_lookup *lookup = handle;
+    (void)context;
+    if (!atomic_load(&lookup->ended)) {
+        return false;
+    }
+    *out = lookup->found;
+    return true;
 }
 
-unsigned kv_lookup_found(const struct kv_lookup *lookup, struct dgraft_address out[KV_ADDRESSES_MAX], int *error)
+void kv_lookup_release(void *context, void *handle)
 {
-    memcpy(out, lookup->found, lookup->count * sizeof out[0]);
-    *error = lookup->error;
-    return lookup->count;
-}
-
-void kv_lookup_release(struct kv_lookup *lookup)
-{
-    if (lookup != NULL && atomic_fetch_sub(&lookup->owners, 1) == 1) {
+    struct kv_lookup *lookup = handle;
+    (void)context;
+    if (atomic_fetch_sub(&lookup->owners, 1) == 1) {
         free(lookup);
     }
 }

@@ -7,10 +7,10 @@
 #include <string.h>
 #include <time.h>
 
-#define MS            UINT64_C(1000000)
-#define SILENT_NS     (500 * MS)
-#define LOOK_AGAIN_NS (1000 * MS)
-#define PATIENCE_NS   (50 * MS)
+#define MS          UINT64_C(1000000)
+#define SILENT_NS   (500 * MS)
+#define REFRESH_NS  (1000 * MS) /* the longest that requests wait for a name that has an address */
+#define PATIENCE_NS (50 * MS)
 
 unsigned kv_client_server_count(const struct kv_client *client)
 {
@@ -53,13 +53,30 @@ static int server_at(const struct kv_client *client, const struct dgraft_address
     return -1;
 }
 
-int kv_client_server_of(struct kv_client *client, dgraft_node_id node)
+/* Returns how good a choice a server is: the larger, the better. */
+static unsigned promise(const struct kv_server *server, dgraft_time_ns now_ns)
+{
+    return server->address_count == 0 ? 0 : server->silent_until_ns > now_ns ? 1 : server->doubted ? 2 : 3;
+}
+
+/* Compares a server with an earlier one of the same node. A given one is preferred, unless it does not answer. */
+static bool is_better(const struct kv_client *client, unsigned place, unsigned earlier, dgraft_time_ns now_ns)
+{
+    const struct kv_server *server = &client->servers[place];
+    const struct kv_server *other = &client->servers[earlier];
+    if (promise(server, now_ns) != promise(other, now_ns)) {
+        return promise(server, now_ns) > promise(other, now_ns);
+    }
+    return (place < client->given_count || earlier >= client->given_count) && server->heard_at_ns > other->heard_at_ns;
+}
+
+int kv_client_server_of(struct kv_client *client, dgraft_node_id node, dgraft_time_ns now_ns)
 {
     int best = -1;
     for (unsigned i = 0; i < client->server_count && node != 0; i++) {
         struct kv_server *server = &client->servers[i];
         for (unsigned j = 0; j < server->address_count; j++) {
-            if (server->nodes[j] == node && (best < 0 || server->heard_at_ns > client->servers[best].heard_at_ns)) {
+            if (server->nodes[j] == node && (best < 0 || is_better(client, i, (unsigned)best, now_ns))) {
                 server->address = j;
                 best = (int)i;
             }
@@ -78,26 +95,81 @@ static int server_named(const struct kv_client *client, const char *text)
     return -1;
 }
 
-/* Uses the result of a lookup that has ended. If it found nothing, the addresses known so far may still be right. */
-static void take_lookup(struct kv_server *server, dgraft_time_ns now_ns)
+static void release_lookup(const struct kv_client *client, struct kv_server *server)
+{
+    if (server->lookup != NULL) {
+        client->host->lookup_release(client->host->context, server->lookup);
+        server->lookup = NULL;
+    }
+}
+
+/* Name servers often rotate the addresses of a name. */
+static bool has_changed(const struct kv_server *server, const struct kv_found *found)
+{
+    for (unsigned i = 0; i < found->count; i++) {
+        const int before = kv_server_address(server, &found->addresses[i]);
+        if (before < 0 || (unsigned)before >= server->found_count) {
+            return true;
+        }
+    }
+    return found->count != server->found_count;
+}
+
+static void replace_addresses(struct kv_server *server, const struct kv_found *found)
 {
     const struct kv_server known = *server;
-    struct dgraft_address found[KV_ADDRESSES_MAX];
-    const unsigned count = kv_lookup_found(server->lookup, found, &server->lookup_error);
-    kv_lookup_release(server->lookup);
-    server->lookup = NULL;
-    server->look_up_at_ns = now_ns + LOOK_AGAIN_NS;
-    if (count == 0) {
-        return;
-    }
-    server->address_count = count;
+    server->address_count = server->found_count = found->count;
     server->address = 0;
     server->silent_addresses = 0;
-    for (unsigned i = 0; i < count; i++) {
-        const int before = kv_server_address(&known, &found[i]);
-        server->addresses[i] = found[i];
+    server->silent_until_ns = 0;
+    for (unsigned i = 0; i < found->count; i++) {
+        const int before = kv_server_address(&known, &found->addresses[i]);
+        server->addresses[i] = found->addresses[i];
         server->nodes[i] = before >= 0 ? known.nodes[before] : 0;
+        server->other_clusters[i] = before >= 0 ? known.other_clusters[before] : 0;
+        server->unanswered_since_ns[i] = before >= 0 ? known.unanswered_since_ns[before] : 0;
         server->address = before >= 0 && (unsigned)before == known.address ? i : server->address;
+    }
+}
+
+/* Uses the result of a lookup if it has ended. If it found nothing, the addresses known so far may still be right. */
+static void take_lookup(struct kv_client *client, struct kv_server *server, dgraft_time_ns now_ns)
+{
+    struct kv_found found;
+    if (server->lookup == NULL || !client->host->lookup_result(client->host->context, server->lookup, &found)) {
+        return;
+    }
+    release_lookup(client, server);
+    server->lookup_error = found.error;
+    if (found.count > 0 && has_changed(server, &found)) {
+        replace_addresses(server, &found);
+        client->survey.judge_at_ns = 0; /* the answers of this round may be for other addresses */
+    }
+    if (found.count > 0) {
+        server->found_at_ns = server->looked_up_at_ns;
+    } else {
+        server->looked_up_at_ns = now_ns;
+    }
+}
+
+void kv_client_look_up(struct kv_client *client, struct kv_server *server, dgraft_time_ns age_ns, dgraft_time_ns now_ns)
+{
+    if (server->is_name && server->lookup == NULL && now_ns >= server->looked_up_at_ns + age_ns) {
+        server->lookup = client->host->lookup_begin(client->host->context, server->text);
+        server->looked_up_at_ns = now_ns;
+    }
+}
+
+void kv_client_servers_refresh(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns wait_ns = client->timeout_ns / 2 < REFRESH_NS ? client->timeout_ns / 2 : REFRESH_NS;
+    for (unsigned i = 0; i < client->given_count && client->life == KV_LASTING && client->cluster.number == 0; i++) {
+        struct kv_server *server = &client->servers[i];
+        if (server->is_name && now_ns >= server->looked_up_at_ns + KV_NAME_DOUBTED_NS) {
+            take_lookup(client, server, server->looked_up_at_ns);
+            client->names_until_ns = server->lookup == NULL ? now_ns + wait_ns : client->names_until_ns;
+            kv_client_look_up(client, server, 0, now_ns);
+        }
     }
 }
 
@@ -105,20 +177,51 @@ void kv_client_servers_wake(struct kv_client *client, dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         struct kv_server *server = &client->servers[i];
-        if (server->lookup != NULL && kv_lookup_ended(server->lookup)) {
-            take_lookup(server, now_ns);
-        } else if (server->lookup == NULL && server->address_count == 0 && now_ns >= server->look_up_at_ns) {
-            server->lookup = kv_lookup_begin(server->text);
-            server->look_up_at_ns = now_ns + LOOK_AGAIN_NS;
-        }
+        const bool is_missed = server->address_count == 0 && client->life != KV_LASTING; /* or surveys look for it */
+        take_lookup(client, server, now_ns);
+        kv_client_look_up(client, server, is_missed ? KV_NAME_DOUBTED_NS : KV_NAME_TRUSTED_NS, now_ns);
     }
 }
 
 void kv_client_servers_clear(struct kv_client *client)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
-        kv_lookup_release(client->servers[i].lookup);
-        client->servers[i].lookup = NULL;
+        release_lookup(client, &client->servers[i]);
+    }
+}
+
+/* Returns a set of servers after `last` has taken the index `place`. */
+static uint64_t set_after_move(uint64_t set, unsigned last, unsigned place)
+{
+    const uint64_t moved = (set & ~(UINT64_C(1) << place)) | (set >> last & 1) << place;
+    return moved & ~(UINT64_C(1) << last);
+}
+
+/* The same for one index. That of the removed server becomes 0, which is a given one. */
+static unsigned index_after_move(unsigned index, unsigned last, unsigned place)
+{
+    return index == place ? 0 : index == last ? place : index;
+}
+
+void kv_client_server_remove(struct kv_client *client, unsigned place)
+{
+    assert(place >= client->given_count && place < client->server_count);
+    const unsigned last = --client->server_count;
+    release_lookup(client, &client->servers[place]);
+    client->servers[place] = client->servers[last];
+    client->target = index_after_move(client->target, last, place);
+    client->turn = index_after_move(client->turn, last, place);
+    client->turned_away = set_after_move(client->turned_away, last, place);
+    client->leader = (struct kv_leader){.place = -1};
+    for (unsigned i = 0; i < client->ask_count; i++) {
+        struct kv_ask *ask = client->asks[i];
+        if (ask->sent_to == place && ask->awaiting) {
+            ask->may_be_done = ask->may_be_done || !ask->opens;
+            ask->awaiting = false;
+        }
+        ask->sent_to = index_after_move(ask->sent_to, last, place);
+        ask->asked = set_after_move(ask->asked, last, place);
+        ask->silent = set_after_move(ask->silent, last, place);
     }
 }
 
@@ -131,17 +234,16 @@ static void sleep_moment(void)
 /* Waits for the lookup of a name, as long as the client's patience lasts. */
 static void await_name(struct kv_client *client, struct kv_server *server)
 {
-    const dgraft_time_ns begun_ns = kv_clock();
+    const dgraft_time_ns begun_ns = kv_client_now(client);
     dgraft_time_ns now_ns = begun_ns;
-    while (!kv_lookup_ended(server->lookup) && now_ns - begun_ns < client->patience_ns) {
+    take_lookup(client, server, now_ns);
+    while (server->lookup != NULL && now_ns - begun_ns < client->patience_ns) {
         sleep_moment();
-        now_ns = kv_clock();
+        now_ns = kv_client_now(client);
+        take_lookup(client, server, now_ns);
     }
     const dgraft_time_ns waited_ns = now_ns - begun_ns;
     client->patience_ns = waited_ns < client->patience_ns ? client->patience_ns - waited_ns : 0;
-    if (kv_lookup_ended(server->lookup)) {
-        take_lookup(server, now_ns);
-    }
 }
 
 /* Returns the index of the server that has one of these addresses; -1: none. */
@@ -166,14 +268,14 @@ int kv_client_server_begin(struct kv_client *client, const char *text)
         return -1;
     }
     server.is_name = status == DGRAFT_STATUS_NOT_FOUND;
-    server.address_count = server.is_name ? 0 : 1;
+    server.address_count = server.found_count = server.is_name ? 0 : 1;
     const int known = server.is_name ? server_named(client, text) : server_like(client, &server);
     if (known >= 0 || client->server_count == KV_SERVERS_MAX) {
         return known;
     }
-    server.lookup = server.is_name ? kv_lookup_begin(text) : NULL;
-    server.lookup_error = server.is_name && server.lookup == NULL ? EAI_MEMORY : 0;
     memcpy(server.text, text, size);
+    kv_client_look_up(client, &server, 0, kv_client_now(client));
+    server.lookup_error = server.is_name && server.lookup == NULL ? EAI_MEMORY : 0;
     client->servers[client->server_count] = server;
     return (int)client->server_count++;
 }
@@ -201,13 +303,13 @@ int kv_client_member_add(struct kv_client *client, uint32_t node, const char *te
     struct dgraft_address address;
     char why[1];
     const unsigned count = client->server_count;
-    const int known = kv_client_server_of(client, node);
+    const int known = kv_client_server_of(client, node, kv_client_now(client));
     if (known < 0 || kv_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
         return kv_client_server_add(client, text);
     }
     const int place = client->patience_ns > 0 ? kv_client_server_add(client, text) : known;
     if (place >= (int)count && client->servers[place].address_count == 0) {
-        kv_lookup_release(client->servers[place].lookup);
+        release_lookup(client, &client->servers[place]);
         client->server_count = count;
         return known;
     }
@@ -223,6 +325,8 @@ static void drop_useless(struct kv_client *client)
         const struct kv_server *server = &client->servers[i];
         if (server->lookup != NULL || (server->address_count > 0 && server_like(client, server) < 0)) {
             client->servers[client->server_count++] = *server;
+        } else if (server->address_count == 0) {
+            client->unknown_count++;
         }
     }
 }
@@ -238,9 +342,7 @@ enum dgraft_status kv_client_servers_await(struct kv_client *client, dgraft_time
         looking = 0;
         for (unsigned i = 0; i < client->server_count; i++) {
             struct kv_server *server = &client->servers[i];
-            if (server->lookup != NULL && kv_lookup_ended(server->lookup)) {
-                take_lookup(server, begun_ns + client->waited_ns);
-            }
+            take_lookup(client, server, begun_ns + client->waited_ns);
             looking += server->lookup != NULL ? 1 : 0;
             found += server->address_count > 0 ? 1 : 0;
         }
@@ -249,15 +351,18 @@ enum dgraft_status kv_client_servers_await(struct kv_client *client, dgraft_time
             break;
         }
         sleep_moment();
-        client->waited_ns = kv_clock() - begun_ns;
+        client->waited_ns = kv_client_now(client) - begun_ns;
     }
     if (found == 0) {
         (void)snprintf(why, why_bytes, "the host in %.80s is unknown: %s", first->text,
                        looking == 0 ? gai_strerror(first->lookup_error) : "the name server does not answer");
         return DGRAFT_STATUS_ADDRESS;
     }
-    drop_useless(client);
-    client->patience_ns = PATIENCE_NS;
+    if (client->life != KV_LASTING) { /* otherwise every name may matter later, and no call waits for another's name */
+        drop_useless(client);
+        client->patience_ns = PATIENCE_NS;
+    }
+    client->given_count = client->server_count;
     return DGRAFT_OK;
 }
 
@@ -269,6 +374,9 @@ void kv_client_server_heard(struct kv_client *client, const struct dgraft_addres
         const int address = kv_server_address(server, source);
         if (address >= 0) {
             server->nodes[address] = node;
+            server->unanswered_since_ns[address] = 0;
+            server->doubted = false;
+            server->foreign = false;
             server->heard_at_ns = now_ns;
             server->silent_until_ns = 0;
             server->silent_addresses = 0;
@@ -279,12 +387,14 @@ void kv_client_server_heard(struct kv_client *client, const struct dgraft_addres
 void kv_server_learn(struct kv_server *server, const struct dgraft_address *source, dgraft_node_id node,
                      dgraft_time_ns now_ns)
 {
+    server->unanswered_since_ns[server->address] = 0;
     if (server->address_count < KV_ADDRESSES_MAX) {
         server->address_count++;
     }
     server->address = server->address_count - 1;
     server->addresses[server->address] = *source;
     server->nodes[server->address] = node;
+    server->unanswered_since_ns[server->address] = 0;
     server->heard_at_ns = now_ns;
     server->silent_until_ns = 0;
     server->silent_addresses = 0;
@@ -302,16 +412,7 @@ bool kv_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns
     }
     server->silent_addresses = 0;
     server->silent_until_ns = now_ns + SILENT_NS;
-    if (server->is_name && server->lookup == NULL && now_ns >= server->look_up_at_ns) {
-        server->lookup = kv_lookup_begin(server->text);
-    }
     return false;
-}
-
-/* Returns how good a choice a server is: the larger, the better. */
-static unsigned promise(const struct kv_server *server, dgraft_time_ns now_ns)
-{
-    return server->address_count == 0 ? 0 : server->silent_until_ns > now_ns ? 1 : 2;
 }
 
 void kv_client_aim_next(struct kv_client *client, dgraft_time_ns now_ns)

@@ -4,23 +4,34 @@
 
 #include "kv_client.h"
 #include "kv_client_names.h"
+#include "kv_cluster.h"
 
 #include <dgraft/fragment.h>
 #include <dgraft/membership.h>
 
 #define KV_WAIT_FIRST_NS UINT64_C(150000000) /* longer than a commit takes if nothing is wrong */
 
+/* After how long a name is looked up again: if its server seems fine, and if it does not serve. */
+#define KV_NAME_TRUSTED_NS UINT64_C(10000000000)
+#define KV_NAME_DOUBTED_NS UINT64_C(1000000000)
+
 struct kv_server {
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
     struct dgraft_address addresses[KV_ADDRESSES_MAX];
-    dgraft_node_id nodes[KV_ADDRESSES_MAX]; /* which node answered from there; 0: unknown */
-    unsigned address_count;                 /* 0: its name has not been found */
-    unsigned address;                       /* the one in use */
-    unsigned silent_addresses;              /* addresses asked since the last answer */
+    dgraft_node_id nodes[KV_ADDRESSES_MAX];    /* which node answered from there; 0: unknown */
+    uint64_t other_clusters[KV_ADDRESSES_MAX]; /* the other cluster that answered the last survey there; 0: none */
+    dgraft_time_ns unanswered_since_ns[KV_ADDRESSES_MAX]; /* the oldest request since its last datagram; 0: none */
+    unsigned found_count;      /* the first addresses are its own; the others are those that it has answered from */
+    unsigned address_count;    /* 0: its name has not been found */
+    unsigned address;          /* the one in use */
+    unsigned silent_addresses; /* addresses asked since the last answer */
     bool is_name;
-    struct kv_lookup *lookup;       /* NULL: none is under way */
+    bool doubted;                   /* it was learned, and has not answered since, or since the last survey */
+    bool foreign;                   /* its last answer was for another cluster */
+    void *lookup;                   /* NULL: none is under way */
     int lookup_error;               /* of the last one, from getaddrinfo */
-    dgraft_time_ns look_up_at_ns;   /* the earliest time for the next lookup */
+    dgraft_time_ns looked_up_at_ns; /* when the last one began, or failed */
+    dgraft_time_ns found_at_ns;     /* when the last one began that found it */
     dgraft_time_ns heard_at_ns;     /* 0: never */
     dgraft_time_ns fragment_at_ns;  /* 0: never */
     dgraft_time_ns silent_until_ns; /* it did not answer: until then, other servers are preferred */
@@ -35,34 +46,62 @@ struct kv_leader {
     dgraft_time_ns at_ns; /* 0: never */
 };
 
+/* See kv_client_survey.c. A time of 0 means never. */
+struct kv_survey {
+    uint64_t round;
+    dgraft_time_ns all_at_ns;           /* when all servers were last asked */
+    dgraft_time_ns leader_at_ns;        /* when the leader was */
+    dgraft_time_ns judge_at_ns;         /* when the answers of this round are counted */
+    dgraft_time_ns leaderless_since_ns; /* the first request since the cluster last showed a leader */
+    dgraft_time_ns successor_since_ns;  /* since then, most given servers have answered for another cluster */
+    dgraft_node_id leader;              /* the node that last carried out a request */
+};
+
 struct kv_client {
+    const struct kv_host *host;
+    enum kv_life life;
+    struct kv_cluster cluster;
+    struct kv_survey survey;
+    struct dgraft_key key;      /* kind 0: none */
+    struct dgraft_key next_key; /* from the file, until a server has answered with it; kind 0: none */
+    char *key_file;             /* NULL: it cannot be read again */
+    dgraft_time_ns key_read_at_ns;
     struct dgraft_transport *transport;
     struct dgraft_fragments *fragments;
     struct kv_server servers[KV_SERVERS_MAX];
     unsigned server_count;
-    unsigned target;      /* the server that is believed to lead */
-    unsigned turn;        /* the last server that was asked because it was next, not because another named it */
-    uint64_t turned_away; /* a bit for each server that has said since then that it does not lead */
+    unsigned given_count;   /* the first servers were given at opening; the others were learned */
+    unsigned unknown_count; /* given servers that were left out, because their names did not exist */
+    unsigned target;        /* the server that is believed to lead */
+    unsigned turn;          /* the last server that was asked because it was next, not because another named it */
+    uint64_t turned_away;   /* a bit for each server that has said since then that it does not lead */
     struct kv_leader leader;
     struct dgraft_address watched; /* the leader's presumed address; the transport reports if its port is closed */
     uint64_t id;                   /* identifies requests that belong to no session */
     uint64_t session;              /* 0: none is open */
     uint64_t token;                /* of the session */
-    dgraft_time_ns used_at_ns;     /* when the session was last used, on kv_session_clock */
+    dgraft_time_ns used_at_ns;     /* when the session was last used, on the host's session_clock */
     uint64_t sequence;             /* of the last request of any kind */
     dgraft_time_ns timeout_ns;
     dgraft_time_ns waited_ns;       /* opening took so long, which the first requests' time includes */
     dgraft_time_ns patience_ns;     /* how long calls may still wait for names: most are found in a file */
+    dgraft_time_ns names_until_ns;  /* until then, requests wait for the lookups of their servers */
     dgraft_time_ns fragments_at_ns; /* when dgraft_fragments_wake must be called */
     struct kv_ask *asks[KV_ASKS_MAX];
     unsigned ask_count;
     int interrupt;       /* an eventfd that ends the wait of a turn; -1: none */
-    bool monitor;        /* it has the monitors' key */
     bool status_refused; /* by some server: its program does not answer raftctl */
 };
 
-/* As kv_clock, but goes on while this computer is suspended, because its session expires meanwhile. */
-dgraft_time_ns kv_session_clock(void);
+static inline dgraft_time_ns kv_client_now(const struct kv_client *client)
+{
+    return client->host->clock(client->host->context);
+}
+
+static inline dgraft_time_ns kv_client_session_now(const struct kv_client *client)
+{
+    return client->host->session_clock(client->host->context);
+}
 
 /* Ends a request. The format says why; NULL if it is done. */
 __attribute__((format(printf, 4, 5))) void kv_client_finish(struct kv_client *client, struct kv_ask *ask,
@@ -80,18 +119,32 @@ void kv_client_encode(const struct kv_client *client, struct kv_ask *ask);
 /* Sends a request, for the first time or again. */
 void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns);
 
+/* Sends all requests again at once, because the socket, the key or the cluster has changed. */
+void kv_client_resend(struct kv_client *client, dgraft_time_ns now_ns);
+
 /* Returns when a request that has missed the leader should try the next server. */
 dgraft_time_ns kv_client_search_at(const struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns);
 
 /* Adds a server as kv_client_server_add does, but does not wait for its name. */
 int kv_client_server_begin(struct kv_client *client, const char *text);
 
-/* Waits until the name of some server is found, at most for the client's timeout after begun_ns, and drops the servers
- * whose names do not exist. Returns OK; or ADDRESS and a sentence if no server has an address. */
+/* Waits until the name of some server is found, at most for the client's timeout after begun_ns. Unless the client is
+ * KV_LASTING, drops the servers whose names do not exist. Returns OK; or ADDRESS and a sentence if no server has an address. */
 enum dgraft_status kv_client_servers_await(struct kv_client *client, dgraft_time_ns begun_ns, char *why,
                                            size_t why_bytes);
 
-/* Uses the addresses that were found for names, and looks up again those that were not found. */
+/* Removes a learned server. The last one takes its index. */
+void kv_client_server_remove(struct kv_client *client, unsigned place);
+
+/* Begins to look up a server's name again, if the last lookup is at least so old. */
+void kv_client_look_up(struct kv_client *client, struct kv_server *server, dgraft_time_ns age_ns,
+                       dgraft_time_ns now_ns);
+
+/* Before a request: if the client has met no cluster and its names are old, makes requests wait for new lookups. An old
+ * address could bind it to another cluster. */
+void kv_client_servers_refresh(struct kv_client *client, dgraft_time_ns now_ns);
+
+/* Uses the addresses that were found for names, and looks up names again when that is due. */
 void kv_client_servers_wake(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Abandons the lookups under way. */
@@ -100,8 +153,8 @@ void kv_client_servers_clear(struct kv_client *client);
 /* Returns which of a server's addresses this is; -1: none. */
 int kv_server_address(const struct kv_server *server, const struct dgraft_address *address);
 
-/* Returns the index of the server from which a node has answered last, and makes it use that address; -1: none. */
-int kv_client_server_of(struct kv_client *client, dgraft_node_id node);
+/* Returns the index of the best server from which a node has answered, and makes it use that address; -1: none. */
+int kv_client_server_of(struct kv_client *client, dgraft_node_id node, dgraft_time_ns now_ns);
 
 /* Notes who answered from an address. `node` 0: unknown. */
 void kv_client_server_heard(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node,
@@ -112,7 +165,7 @@ void kv_server_learn(struct kv_server *server, const struct dgraft_address *sour
                      dgraft_time_ns now_ns);
 
 /* Notes that a server did not answer at one of its addresses, and turns to the next one. Returns false if all of them
- * were tried: then other servers are preferred for a while, and its name is looked up again. */
+ * were tried: then other servers are preferred for a while. */
 bool kv_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns now_ns);
 
 /* Turns to the next server: servers that others wrongly named as leader do not change the order. Those that did not
@@ -121,5 +174,34 @@ void kv_client_aim_next(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Receives and handles messages. */
 void kv_client_receive(struct kv_client *client, dgraft_time_ns now_ns);
+
+/* kv_client_socket.c. Opening returns as kv_client_open does. Closing is allowed after it has failed. */
+enum dgraft_status kv_client_socket_open(struct kv_client *client, const char *key_file, char *why, size_t why_bytes);
+void kv_client_socket_close(struct kv_client *client);
+
+/* Takes a new socket if the address of a request without an answer has been silent for five seconds. Returns whether it
+ * did. */
+bool kv_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns);
+
+/* Reads the key file, at most once a second. Returns whether it has a new key, which servers must confirm. */
+bool kv_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns);
+
+/* Changes to the new key if a datagram was sealed with it. Returns whether it did. */
+bool kv_client_key_confirm(struct kv_client *client, const struct dgraft_address *source);
+
+/* kv_client_survey.c. Sends the survey that is due, and may change the cluster. Returns when the next step is due. */
+dgraft_time_ns kv_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns);
+
+/* Notes that the client waits for a sign of a leader. */
+void kv_client_survey_expect(struct kv_client *client, dgraft_time_ns now_ns);
+
+/* Notes that the target has carried out a request as the leader. */
+void kv_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns);
+
+/* Returns whether an answer is to a survey. */
+bool kv_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer);
+
+/* Returns whether an answer comes from the client's own cluster, and learns from it if it is a status. */
+bool kv_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame);
 
 #endif

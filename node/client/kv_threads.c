@@ -180,7 +180,6 @@ static void collect_ended(struct dgraft_kv *kv, struct call_list *ended)
         if (call->ask.fate == KV_UNDER_WAY) {
             list_add(&kv->begun, call);
         } else {
-            call->sent = !call->ask.opens;
             copy_answer(call);
             list_add(ended, call);
         }

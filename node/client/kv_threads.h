@@ -9,7 +9,6 @@
 /* A request of a thread that waits for it. */
 struct kv_call {
     struct kv_ask ask; /* the caller sets kind and payload; afterwards it has fate and why, but no answer */
-    bool sent;         /* the request itself may have reached a server */
     uint8_t *answer; /* KV_DONE: a copy with a zero byte after it, transferred; NULL if it is empty or has no memory */
     size_t answer_bytes;
 

@@ -4,8 +4,11 @@
  *            4 begin a request, 5 time passes, 6 take a finished request's answer
  *   1 byte   which: of the sources (0 to 3; 3 is no server); kind of request; 10 ms; place of the request
  *   0 to 2:  2 bytes size, then the datagram
- *   3:       request u8, result u8, leader u8, payload size u8, then the payload
+ *   3:       request u8, result u8, leader u8, payload size u8, then the payload. From source 128 on the answer is to
+ *            the survey, and `request` is its server and address. Bits 2 to 6 of the source choose the cluster, the
+ *            node and its disk
  *
+ * The size of the input chooses the life of the client.
  * What a request ends with is what its kind allows, and everything that is kept of an answer lies within it.
  */
 #include "numeric_hosts.h"
@@ -14,11 +17,12 @@
 #include <kv_client_state.h>
 #include <kv_command.h>
 
+#include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
-enum { SOURCES = 4, ASKS = 8, MESSAGE_BYTES_MAX = 8192, MEMORY_BYTES_MAX = 65536, DATAGRAM_BYTES = 600 };
+enum { SOURCES = 4, ASKS = 8, MESSAGE_BYTES_MAX = 8192, DATAGRAM_BYTES = 600 };
 
 #define MS UINT64_C(1000000)
 
@@ -26,7 +30,8 @@ enum { SOURCES = 4, ASKS = 8, MESSAGE_BYTES_MAX = 8192, MEMORY_BYTES_MAX = 65536
 struct scene {
     struct dgraft_transport transport; /* first: the seam */
     struct dgraft_datagram arriving;   /* buffer NULL: none */
-    struct kv_client client;
+    struct kv_host host;
+    struct kv_client *client;
     struct kv_ask asks[ASKS];
     bool begun[ASKS];
     dgraft_time_ns now_ns;
@@ -73,8 +78,12 @@ static void flush_nothing(struct dgraft_transport *transport)
     (void)transport;
 }
 
-static const struct dgraft_transport_ops ops = {
-    .name = "fuzz", .peer_address = no_peer, .send = send_checked, .flush = flush_nothing, .receive = receive_one};
+static const struct dgraft_transport_ops ops = {.name = "fuzz",
+                                                .close = flush_nothing,
+                                                .peer_address = no_peer,
+                                                .send = send_checked,
+                                                .flush = flush_nothing,
+                                                .receive = receive_one};
 
 static struct dgraft_address source_of(unsigned which)
 {
@@ -101,8 +110,8 @@ static void check(const struct scene *scene)
             require(at <= ask->buffer->capacity && ask->answer_bytes <= ask->buffer->capacity - at);
         }
     }
-    require(under_way == scene->client.ask_count);
-    require(scene->client.server_count <= KV_SERVERS_MAX && scene->client.target < scene->client.server_count);
+    require(under_way == scene->client->ask_count);
+    require(scene->client->server_count <= KV_SERVERS_MAX && scene->client->target < scene->client->server_count);
 }
 
 /* Gives the client one datagram. */
@@ -113,7 +122,7 @@ static void arrive(struct scene *scene, unsigned which, const uint8_t *bytes, si
     memcpy(buffer->bytes, bytes, size);
     scene->arriving =
         (struct dgraft_datagram){.bytes = buffer->bytes, .size = size, .buffer = buffer, .source = source_of(which)};
-    kv_client_receive(&scene->client, scene->now_ns);
+    kv_client_receive(scene->client, scene->now_ns);
     require(scene->arriving.buffer == NULL);
 }
 
@@ -136,18 +145,23 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
     uint8_t bytes[DGRAFT_FRAME_HEAD_MAX + 264] = {0};
     size_t padding = 0;
     const struct kv_ask *ask = size < 4 ? NULL : &scene->asks[data[0] % ASKS];
-    if (ask == NULL || ask->sequence == 0) {
+    const bool surveyed = which >= 128;
+    if (ask == NULL || (ask->sequence == 0 && !surveyed)) {
         return size < 4 ? size : 4;
     }
     const size_t length = data[3] < size - 4 ? data[3] : size - 4;
     memcpy(bytes + DGRAFT_FRAME_HEAD_MAX, data + 4, length);
-    const struct dgraft_frame_header header = {.cluster = 5, .from = 1};
-    const struct dgraft_client_answer made = {.client = ask->name,
-                                              .sequence = ask->sequence,
+    const struct dgraft_frame_header header = {
+        .cluster = 5 + (which >> 2 & 1), .from = 1 + (which >> 3 & 3), .store = which >> 5 & 3};
+    const uint64_t round = scene->client->survey.round * KV_SERVERS_MAX * KV_ADDRESSES_MAX;
+    const struct dgraft_client_answer made = {.client = surveyed ? scene->client->id : ask->name,
+                                              .sequence = surveyed ? round + data[0] : ask->sequence,
                                               .index = 9,
                                               .payload = bytes + DGRAFT_FRAME_HEAD_MAX,
                                               .payload_bytes = (uint32_t)length,
-                                              .kind = ask->opens ? KV_OPEN : ask->kind,
+                                              .kind = surveyed     ? KV_STATUS
+                                                      : ask->opens ? KV_OPEN
+                                                                   : ask->kind,
                                               .result = 1 + data[1] % 6u,
                                               .leader = data[2] % (DGRAFT_NODE_ID_MAX + 1)};
     const size_t head = dgraft_frame_encode_answer(&header, &made, bytes, &padding);
@@ -165,29 +179,18 @@ static void begin(struct scene *scene, unsigned which)
     for (unsigned i = 0; i < ASKS; i++) {
         if (!scene->begun[i]) {
             scene->asks[i] = (struct kv_ask){.kind = kind, .payload = payload, .payload_bytes = bytes};
-            scene->asks[i].server = (which & 4) != 0 ? (int)(which >> 3) % (int)scene->client.server_count : KV_LEADER;
-            scene->begun[i] = kv_client_begin(&scene->client, &scene->asks[i]);
+            const bool by_index = (which & 4) != 0 && scene->client->life != KV_LASTING;
+            scene->asks[i].server = by_index ? (int)(which >> 3) % (int)scene->client->server_count : KV_LEADER;
+            scene->begun[i] = kv_client_begin(scene->client, &scene->asks[i]);
             return;
         }
     }
 }
 
-/* What kv_client_turn does as time goes by, without waiting for it. */
 static void pass(struct scene *scene, unsigned which)
 {
     scene->now_ns += which * 10 * MS;
-    for (unsigned i = 0; i < scene->client.ask_count;) {
-        struct kv_ask *ask = scene->client.asks[i];
-        if (scene->now_ns >= ask->deadline_ns) {
-            kv_client_expire(&scene->client, ask);
-            continue;
-        }
-        if (scene->now_ns >= ask->retry_at_ns) {
-            kv_client_send(&scene->client, ask, scene->now_ns);
-        }
-        i++;
-    }
-    (void)dgraft_fragments_wake(scene->client.fragments, scene->now_ns);
+    (void)kv_client_step(scene->client);
 }
 
 static void take(struct scene *scene, unsigned which)
@@ -199,21 +202,55 @@ static void take(struct scene *scene, unsigned which)
     }
 }
 
-static void scene_begin(struct scene *scene)
+static dgraft_time_ns read_clock(void *context)
 {
-    const struct dgraft_fragments_options options = {.seed = 1,
-                                                     .message_bytes_max = MESSAGE_BYTES_MAX,
-                                                     .incoming_bytes_max = MEMORY_BYTES_MAX,
-                                                     .outgoing_bytes_max = MEMORY_BYTES_MAX};
+    struct scene *scene = context;
+    return scene->now_ns;
+}
+
+static bool draw_seven(void *context, uint64_t *out)
+{
+    (void)context;
+    *out = 7;
+    return true;
+}
+
+static enum dgraft_status open_socket(void *context, struct dgraft_transport **out, char *why, size_t why_bytes)
+{
+    struct scene *scene = context;
+    memset(why, 0, why_bytes);
+    *out = &scene->transport;
+    return DGRAFT_OK;
+}
+
+/* No name exists, and the client learns that at once. */
+static void *begin_lookup(void *context, const char *text)
+{
+    (void)text;
+    return context;
+}
+
+static bool find_nothing(void *context, const void *lookup, struct kv_found *out)
+{
+    *out = (struct kv_found){.error = EAI_NONAME};
+    return lookup == context;
+}
+
+static void release_lookup(void *context, void *lookup)
+{
+    require(lookup == context);
+}
+
+static void scene_begin(struct scene *scene, enum kv_life life)
+{
+    const struct kv_client_options options = {"127.0.0.1:7001,127.0.0.1:7002", NULL, 5000 * MS, life, &scene->host};
+    char why[KV_WHY_BYTES];
     memset(scene, 0, sizeof *scene);
     scene->transport = (struct dgraft_transport){.ops = &ops, .datagram_bytes_max = DATAGRAM_BYTES};
-    scene->client.transport = &scene->transport;
-    scene->client.id = UINT64_C(7) << 60;
-    scene->client.timeout_ns = 5000 * MS;
-    require(dgraft_fragments_open(&options, &scene->transport, &scene->client.fragments) == DGRAFT_OK);
-    require(kv_client_server_add(&scene->client, "127.0.0.1:7001") == 0);
-    require(kv_client_server_add(&scene->client, "127.0.0.1:7002") == 1);
-    scene->now_ns = kv_clock();
+    scene->host = (struct kv_host){scene, read_clock, read_clock,   draw_seven,   open_socket,
+                                   NULL,  NULL,       begin_lookup, find_nothing, release_lookup};
+    scene->now_ns = 1000 * MS;
+    require(kv_client_open_with(&options, &scene->client, why, sizeof why) == DGRAFT_OK);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -221,7 +258,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct scene scene;
-    scene_begin(&scene);
+    scene_begin(&scene, (enum kv_life)(size % 3));
     require(numeric_hosts_count() > 0);
     for (size_t at = 0; size - at >= 2; check(&scene)) {
         const unsigned what = data[at] % 7u;
@@ -246,7 +283,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (unsigned i = 0; i < ASKS; i++) {
         kv_ask_clear(&scene.asks[i]);
     }
-    kv_client_servers_clear(&scene.client);
-    dgraft_fragments_close(scene.client.fragments);
+    kv_client_close(scene.client);
     return 0;
 }

@@ -43,8 +43,8 @@ struct http_watch {
     char *texts[HTTP_RESOURCES];
 };
 
-/* Replaces the client by one that knows only the given servers and the members, and has read the key file again.
- * Otherwise it would ask former members for ever, and miss a change of the key. On failure the old client stays. */
+/* Replaces the client by one that knows only the given servers and the members, and keeps its cluster. Otherwise it would
+ * ask former members for ever, and miss a given name that did not exist at first. On failure the old client stays. */
 static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
 {
     struct kv_client *client = NULL;
@@ -53,6 +53,9 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
     if (kv_client_open(watch->options.servers, watch->options.key_file, watch->timeout_ns, &client, why, why_bytes) !=
         DGRAFT_OK) {
         return;
+    }
+    if (watch->node == 0) {
+        kv_client_watch(client, watch->client);
     }
     json_array_foreach(watch->members, place, member)
     {
@@ -278,6 +281,9 @@ struct http_watch *http_watch_open(const struct client_options *asked, struct kv
     watch->node = node;
     watch->timeout_ns = (dgraft_time_ns)(asked->timeout_seconds * 1e9);
     watch->client = client;
+    if (client != NULL && node == 0) {
+        kv_client_watch(client, NULL);
+    }
     watch->members = json_array();
     (void)pthread_mutex_init(&watch->mutex, NULL);
     (void)pthread_cond_init(&watch->changed, NULL);

@@ -14,8 +14,12 @@
  *     dgraft_kv_close(kv);
  *
  * Each call finds the leader, and repeats its request until it is answered or the time is up. A change is applied at
- * most once, however often it is repeated. A read includes every change that was done before it began. A client may
- * stay idle for any time.
+ * most once, however often it is repeated. A read includes every change that was done before it began.
+ *
+ * A client may stay open, and idle, for any time. During calls it learns the members, looks names up again, reads its
+ * key file again, and replaces a socket that gets no answers. It uses only the cluster that first shows it a leader. It
+ * changes to another one, as after a restore, only if its own has shown no leader for ten seconds and most of the given
+ * servers answer for that other one. Changes that were sent by then end as UNKNOWN.
  *
  * Keys and values are any bytes. They are borrowed for the call, and a pointer may be NULL if its size is 0.
  *
@@ -51,6 +55,10 @@ enum dgraft_kv_end {
     DGRAFT_KV_NOT_FOUND = 3,       /* only from dgraft_kv_get: the key does not exist */
     DGRAFT_KV_CONDITION_FAILED = 4 /* only from the calls with a condition: nothing was changed */
 };
+
+/* NOT_DONE has one exception. If a server refuses a change because its store is full, or because conditions need an
+ * upgrade, and the network has duplicated the request, the copy may arrive when the reason is gone. It can take effect
+ * until the client's next change is DONE. */
 
 /* Opens a client. `servers` has 1 to 64 addresses "HOST:PORT", separated by commas, spaces or lines. One running member
  * is enough to find the others. `key_file` has the clients' key or the cluster's; NULL: the cluster has no key. Each

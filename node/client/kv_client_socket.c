@@ -1,0 +1,168 @@
+/* A client's socket and keys, and how it replaces them while it stays open.
+ *
+ * A key from the file is only a candidate until some server has answered with it. So a file that is replaced too early,
+ * or by the wrong key, does not lock the client out. After that answer the old key is forgotten, because it may have
+ * been changed for a reason. */
+#include "kv_client_state.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MESSAGE_BYTES_MAX (KV_VALUE_BYTES_MAX + KV_KEY_BYTES_MAX + 4096u)
+#define MEMORY_BYTES_MAX  (32u * 1024 * 1024)
+#define KEY_READ_NS       UINT64_C(1000000000)
+#define STUCK_NS          UINT64_C(5000000000)
+
+static struct dgraft_seal_options seal_options(const struct kv_client *client)
+{
+    return (struct dgraft_seal_options){
+        .side = DGRAFT_SIDE_CLIENT, .key = &client->key, .other_key = &client->next_key};
+}
+
+/* Keeps no more than a client needs, even if the file has the cluster's key. */
+static enum dgraft_status read_key(const struct kv_client *client, const char *path, struct dgraft_key *out, char *why,
+                                   size_t why_bytes)
+{
+    struct dgraft_key key;
+    const enum dgraft_status status = client->host->read_key(client->host->context, path, &key, why, why_bytes);
+    if (status == DGRAFT_OK) {
+        dgraft_key_for_clients(&key, out);
+    }
+    explicit_bzero(&key, sizeof key);
+    return status;
+}
+
+/* Opens a socket, seals it and adds fragments. After an error nothing is open. */
+static enum dgraft_status open_layers(const struct kv_client *client, struct dgraft_transport **transport,
+                                      struct dgraft_fragments **fragments, char *why, size_t why_bytes)
+{
+    const struct kv_host *host = client->host;
+    const struct dgraft_seal_options sealing = seal_options(client);
+    struct dgraft_fragments_options options = {.message_bytes_max = MESSAGE_BYTES_MAX,
+                                               .incoming_bytes_max = MEMORY_BYTES_MAX,
+                                               .outgoing_bytes_max = MEMORY_BYTES_MAX};
+    struct dgraft_transport *top = NULL;
+    if (!host->draw(host->context, &options.seed)) {
+        (void)snprintf(why, why_bytes, "the system gives no random numbers: %s", strerror(errno));
+        return DGRAFT_STATUS_IO;
+    }
+    enum dgraft_status status = host->open_socket(host->context, &top, why, why_bytes);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    struct dgraft_transport *sealed = top;
+    if (client->key.kind != 0 && (status = dgraft_sealed_open(top, &sealing, &sealed)) != DGRAFT_OK) {
+        (void)snprintf(why, why_bytes, "datagrams cannot be sealed: %s", dgraft_status_text(status));
+        top->ops->close(top);
+        return status;
+    }
+    status = dgraft_fragments_open(&options, sealed, fragments);
+    if (status != DGRAFT_OK) {
+        (void)snprintf(why, why_bytes, "%s", dgraft_status_text(status));
+        sealed->ops->close(sealed);
+        return status;
+    }
+    *transport = sealed;
+    return DGRAFT_OK;
+}
+
+static void close_layers(struct kv_client *client)
+{
+    if (client->transport != NULL) {
+        dgraft_fragments_close(client->fragments);
+        client->transport->ops->close(client->transport);
+    }
+}
+
+enum dgraft_status kv_client_socket_open(struct kv_client *client, const char *key_file, char *why, size_t why_bytes)
+{
+    if (key_file != NULL) {
+        const enum dgraft_status status = read_key(client, key_file, &client->key, why, why_bytes);
+        if (status != DGRAFT_OK) {
+            return status;
+        }
+        client->key_file = client->host->lasting_path(client->host->context, key_file);
+        client->key_read_at_ns = kv_client_now(client);
+    }
+    return open_layers(client, &client->transport, &client->fragments, why, why_bytes);
+}
+
+void kv_client_socket_close(struct kv_client *client)
+{
+    close_layers(client);
+    free(client->key_file);
+    explicit_bzero(&client->key, sizeof client->key);
+    explicit_bzero(&client->next_key, sizeof client->next_key);
+}
+
+/* A firewall or a translator may keep dropping the datagrams of one pair of ports, even if other servers answer. */
+bool kv_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns since_ns = client->servers[ask->sent_to].unanswered_since_ns[ask->sent_address];
+    struct dgraft_transport *transport = NULL;
+    struct dgraft_fragments *fragments = NULL;
+    char why[1];
+    if (client->life == KV_BRIEF || !ask->awaiting || since_ns == 0 || now_ns - since_ns < STUCK_NS) {
+        return false;
+    }
+    for (unsigned i = 0; i < client->server_count; i++) {
+        memset(client->servers[i].unanswered_since_ns, 0, sizeof client->servers[i].unanswered_since_ns);
+    }
+    if (open_layers(client, &transport, &fragments, why, sizeof why) != DGRAFT_OK) {
+        return false;
+    }
+    close_layers(client);
+    client->transport = transport;
+    client->fragments = fragments;
+    client->watched.size = 0;
+    return true;
+}
+
+static bool is_same_key(const struct dgraft_key *key, const struct dgraft_key *other)
+{
+    return key->kind == other->kind && memcmp(key->bytes, other->bytes, sizeof key->bytes) == 0;
+}
+
+/* Makes the transport use these keys. Returns false, and changes nothing, if it cannot. */
+static bool use_keys(struct kv_client *client, const struct dgraft_key *key, const struct dgraft_key *next)
+{
+    const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_CLIENT, .key = key, .other_key = next};
+    if (dgraft_sealed_change_keys(client->transport, &options) != DGRAFT_OK) {
+        return false;
+    }
+    client->key = *key;
+    client->next_key = *next;
+    return true;
+}
+
+bool kv_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    static const struct dgraft_key none;
+    struct dgraft_key key = none;
+    char why[1];
+    bool is_candidate = false;
+    if (client->key_file == NULL || now_ns - client->key_read_at_ns < KEY_READ_NS) {
+        return false;
+    }
+    client->key_read_at_ns = now_ns;
+    const struct dgraft_key *newest = client->next_key.kind != 0 ? &client->next_key : &client->key;
+    /* A file that is missing, half written or open to others changes nothing. */
+    if (read_key(client, client->key_file, &key, why, sizeof why) == DGRAFT_OK && !is_same_key(&key, newest)) {
+        if (dgraft_key_name(&key) == client->transport->keys[0]) { /* the key in use, or its monitors' key */
+            (void)use_keys(client, &key, &none);
+        } else {
+            is_candidate = use_keys(client, &client->key, &key);
+        }
+    }
+    explicit_bzero(&key, sizeof key);
+    return is_candidate;
+}
+
+bool kv_client_key_confirm(struct kv_client *client, const struct dgraft_address *source)
+{
+    static const struct dgraft_key none;
+    return client->next_key.kind != 0 && source->key == client->transport->keys[1] &&
+           use_keys(client, &client->next_key, &none);
+}

@@ -1,0 +1,302 @@
+/* Keeps a client that stays open up to date, by asking servers for their status beside its requests.
+ *
+ * A *survey* asks the leader every two seconds, for the members. It asks all servers when the client has met its
+ * cluster, and every second while the leader is missing or a new key waits. The answers show which node is at which
+ * address, which servers are worth trying, and which of them belong to another cluster. No request waits for a survey,
+ * and an idle client sends none. */
+#include "kv_client_state.h"
+
+#include <string.h>
+
+#define MS UINT64_C(1000000)
+
+#define MEMBERS_EVERY_NS (2000 * MS)
+#define SEARCH_EVERY_NS  (1000 * MS)
+#define MISSING_NS       (200 * MS)   /* the leader counts as missing after this */
+#define ABANDON_NS       (10000 * MS) /* and its cluster may be left after this */
+#define ANSWER_NS        (500 * MS)   /* how long the client's own cluster has to answer a survey */
+#define STALE_NS         (2000 * MS)  /* answers to an older survey decide nothing */
+#define NAME_STALE_NS    (15000 * MS) /* nor do older lookups, which may take seconds */
+
+/* A survey's sequences have its round, the server and the address. They stay below those of requests, and take nothing
+ * from a session's window. */
+#define PLACES     ((uint64_t)KV_SERVERS_MAX * KV_ADDRESSES_MAX)
+#define ROUNDS_MAX (UINT64_C(1) << 30)
+
+static void ask_status(struct kv_client *client, unsigned place, unsigned address, uint32_t key_name)
+{
+    const struct dgraft_frame_header header = {.cluster = 0}; /* other clusters shall answer, too */
+    const struct dgraft_client_request request = {.client = client->id,
+                                                  .sequence = client->survey.round * PLACES +
+                                                              (uint64_t)place * KV_ADDRESSES_MAX + address,
+                                                  .kind = KV_STATUS};
+    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
+    size_t padding = 0;
+    const struct iovec piece = {head, dgraft_frame_encode_request(&header, &request, head, &padding)};
+    struct dgraft_outgoing outgoing = {.address = client->servers[place].addresses[address],
+                                       .class_ = DGRAFT_SEND_ONE_WAY,
+                                       .pieces = &piece,
+                                       .piece_count = 1};
+    outgoing.address.key = key_name;
+    (void)client->transport->ops->send(client->transport, &outgoing);
+}
+
+static void next_round(struct kv_survey *survey)
+{
+    survey->round = survey->round % ROUNDS_MAX + 1;
+    survey->judge_at_ns = 0;
+}
+
+static void end_search(struct kv_survey *survey)
+{
+    survey->leaderless_since_ns = 0;
+    survey->successor_since_ns = 0;
+}
+
+static void survey_all(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    struct kv_survey *survey = &client->survey;
+    next_round(survey);
+    survey->all_at_ns = now_ns;
+    survey->leader_at_ns = now_ns;
+    survey->judge_at_ns = now_ns + (client->timeout_ns / 2 < ANSWER_NS ? client->timeout_ns / 2 : ANSWER_NS);
+    for (unsigned i = 0; i < client->server_count; i++) {
+        struct kv_server *server = &client->servers[i];
+        server->doubted = i >= client->given_count;
+        memset(server->other_clusters, 0, sizeof server->other_clusters);
+        kv_client_look_up(client, server, KV_NAME_DOUBTED_NS, now_ns);
+        for (unsigned j = 0; j < server->address_count; j++) {
+            ask_status(client, i, j, 0);
+            if (client->next_key.kind != 0) {
+                ask_status(client, i, j, client->transport->keys[1]);
+            }
+        }
+    }
+}
+
+/* Returns whether most of a server's addresses have answered for another cluster with this number. */
+static bool answers_for(const struct kv_server *server, uint64_t number)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < server->found_count; i++) {
+        count += server->other_clusters[i] == number ? 1 : 0;
+    }
+    return 2 * count > server->found_count;
+}
+
+/* A name counts only if it was found by a lookup that began at found_since_ns or later. */
+static bool most_answer_for(const struct kv_client *client, uint64_t number, dgraft_time_ns found_since_ns)
+{
+    unsigned count = 0;
+    for (const struct kv_server *server = client->servers; server < client->servers + client->given_count; server++) {
+        count += answers_for(server, number) && (!server->is_name || server->found_at_ns >= found_since_ns) ? 1 : 0;
+    }
+    return 2 * count > client->given_count + client->unknown_count;
+}
+
+/* Returns the number of the other cluster for which most of the given servers have answered; 0: there is none. */
+static uint64_t successor(const struct kv_client *client)
+{
+    for (unsigned i = 0; i < client->given_count; i++) {
+        for (unsigned j = 0; j < client->servers[i].found_count; j++) {
+            const uint64_t number = client->servers[i].other_clusters[j];
+            if (number != 0 && most_answer_for(client, number, 0)) {
+                return number;
+            }
+        }
+    }
+    return 0;
+}
+
+/* Removes the learned servers that are not in `kept`, which has a bit for each server. */
+static void forget_servers(struct kv_client *client, uint64_t kept)
+{
+    const unsigned count = client->server_count;
+    for (unsigned i = count; i-- > client->given_count && client->life == KV_LASTING;) {
+        if ((kept >> i & 1) == 0) {
+            kv_client_server_remove(client, i);
+        }
+    }
+    if (client->server_count != count) {
+        next_round(&client->survey); /* its sequences name the old places */
+    }
+}
+
+/* A change that was sent is not repeated in the new cluster, whose backup may include it. */
+static void change_cluster(struct kv_client *client, uint64_t number, dgraft_time_ns now_ns)
+{
+    client->cluster = (struct kv_cluster){.number = number};
+    client->session = 0;
+    client->leader.at_ns = 0;
+    end_search(&client->survey);
+    client->survey.all_at_ns = 0;
+    forget_servers(client, 0);
+    for (unsigned i = 0; i < client->server_count; i++) {
+        struct kv_server *server = &client->servers[i];
+        client->target = answers_for(server, number) ? i : client->target;
+        memset(server->nodes, 0, sizeof server->nodes);
+        server->silent_until_ns = 0;
+        server->foreign = false;
+    }
+    for (unsigned i = client->ask_count; i-- > 0;) {
+        struct kv_ask *ask = client->asks[i];
+        if (kv_kind_changes(ask->kind) && !ask->opens) {
+            kv_client_finish(client, ask, KV_IN_DOUBT,
+                             "not known to be done: another cluster has taken the place of the one that was asked, as "
+                             "after a restore; read the key, and try again");
+        }
+    }
+    kv_client_resend(client, now_ns);
+}
+
+static void judge_survey(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    struct kv_survey *survey = &client->survey;
+    survey->judge_at_ns = 0;
+    if (survey->leaderless_since_ns == 0 || now_ns - survey->all_at_ns >= STALE_NS) {
+        return;
+    }
+    const uint64_t number = successor(client);
+    if (number == 0 || survey->successor_since_ns == 0) {
+        survey->successor_since_ns = number != 0 ? now_ns : 0;
+        return;
+    }
+    /* The members may only have moved, and left their addresses to another cluster: the names must confirm these. */
+    const bool is_recent = now_ns - survey->successor_since_ns < NAME_STALE_NS;
+    const dgraft_time_ns found_since_ns = is_recent ? survey->successor_since_ns : now_ns - NAME_STALE_NS;
+    if (now_ns - survey->leaderless_since_ns >= ABANDON_NS && most_answer_for(client, number, found_since_ns)) {
+        change_cluster(client, number, now_ns);
+    }
+}
+
+/* Returns when to ask all servers next; UINT64_MAX: there is no need. */
+static dgraft_time_ns all_due_ns(const struct kv_client *client)
+{
+    const struct kv_survey *survey = &client->survey;
+    const dgraft_time_ns next_ns = survey->all_at_ns != 0 ? survey->all_at_ns + SEARCH_EVERY_NS : 0;
+    const bool is_new = client->life == KV_LASTING && client->cluster.number != 0 && survey->all_at_ns == 0;
+    if (is_new || client->next_key.kind != 0) {
+        return next_ns;
+    }
+    if (survey->leaderless_since_ns == 0) {
+        return UINT64_MAX;
+    }
+    const dgraft_time_ns missing_ns = survey->leaderless_since_ns + MISSING_NS;
+    return missing_ns > next_ns ? missing_ns : next_ns;
+}
+
+dgraft_time_ns kv_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    struct kv_survey *survey = &client->survey;
+    if (client->life == KV_BRIEF || client->ask_count == 0) {
+        return UINT64_MAX;
+    }
+    if (survey->judge_at_ns != 0 && now_ns >= survey->judge_at_ns) {
+        judge_survey(client, now_ns);
+    }
+    if (client->life == KV_LASTING && client->ask_count > 0) {
+        kv_client_survey_expect(client, now_ns);
+    }
+    if (kv_client_key_reread(client, now_ns) || now_ns >= all_due_ns(client)) {
+        survey_all(client, now_ns);
+    }
+    const dgraft_time_ns due_ns = all_due_ns(client);
+    return survey->judge_at_ns != 0 && survey->judge_at_ns < due_ns ? survey->judge_at_ns : due_ns;
+}
+
+void kv_client_survey_expect(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    if (client->survey.leaderless_since_ns == 0) {
+        client->survey.leaderless_since_ns = now_ns;
+    }
+}
+
+void kv_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns)
+{
+    struct kv_survey *survey = &client->survey;
+    const bool is_new = leader != survey->leader;
+    end_search(survey);
+    survey->leader = leader;
+    if (client->life != KV_LASTING) {
+        return;
+    }
+    if (survey->all_at_ns == 0) {
+        survey_all(client, now_ns); /* now, because the program may not call again before this server dies */
+    } else if (is_new || now_ns - survey->leader_at_ns >= MEMBERS_EVERY_NS) {
+        survey->leader_at_ns = now_ns;
+        ask_status(client, client->target, client->servers[client->target].address, 0);
+    }
+}
+
+/* Adds the members' addresses. Only the leader's list is recent enough to remove others. */
+static void learn_members(struct kv_client *client, const struct kv_report *report, dgraft_node_id sender)
+{
+    uint64_t listed = UINT64_C(1) << client->target;
+    for (unsigned i = 0; i < report->member_count && !report->clients_apart; i++) {
+        char text[DGRAFT_ADDRESS_TEXT_BYTES] = "";
+        memcpy(text, report->members[i].address, report->members[i].address_bytes);
+        const unsigned count = client->server_count;
+        const int place = kv_client_server_begin(client, text);
+        if (client->server_count > count) {
+            client->servers[count].doubted = true;
+        }
+        listed |= place >= 0 ? UINT64_C(1) << place : 0;
+    }
+    if (report->leader == sender && report->member_count > 0) {
+        forget_servers(client, listed);
+    }
+}
+
+/* Notes who has answered at an address of the present round. The answer may come from another address. */
+static void note_surveyed(struct kv_client *client, const struct dgraft_frame *frame, bool is_own)
+{
+    const uint64_t sequence = frame->answer.sequence;
+    const unsigned place = (unsigned)(sequence % PLACES / KV_ADDRESSES_MAX);
+    const unsigned address = (unsigned)(sequence % KV_ADDRESSES_MAX);
+    if (sequence / PLACES != client->survey.round || place >= client->server_count) {
+        return;
+    }
+    struct kv_server *server = &client->servers[place];
+    server->other_clusters[address] = is_own ? 0 : frame->header.cluster;
+    server->nodes[address] = is_own ? frame->header.from : 0;
+    server->unanswered_since_ns[address] = 0;
+    server->doubted = server->doubted && !is_own;
+    server->foreign = !is_own;
+}
+
+bool kv_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer)
+{
+    return answer->client == client->id && answer->sequence / PLACES <= ROUNDS_MAX;
+}
+
+bool kv_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame)
+{
+    const struct dgraft_client_answer *answer = &frame->answer;
+    struct kv_report report;
+    if (client->life == KV_BRIEF || answer->client != client->id || answer->kind != KV_STATUS ||
+        answer->result != DGRAFT_CLIENT_OK || !kv_report_read(answer->payload, answer->payload_bytes, &report)) {
+        return kv_cluster_has(&client->cluster, &frame->header);
+    }
+    if (client->life == KV_WATCHING && report.leader != 0) {
+        kv_cluster_meet(&client->cluster, &frame->header);
+    }
+    const bool is_own = kv_cluster_take_report(&client->cluster, &frame->header, &report);
+    note_surveyed(client, frame, is_own);
+    if (is_own && report.leader != 0) {
+        end_search(&client->survey);
+    }
+    if (is_own && client->life == KV_LASTING && client->cluster.number != 0) {
+        learn_members(client, &report, frame->header.from);
+    }
+    return is_own;
+}
+
+void kv_client_watch(struct kv_client *client, const struct kv_client *before)
+{
+    client->life = KV_WATCHING;
+    if (before != NULL) {
+        client->cluster = before->cluster;
+        client->survey.leaderless_since_ns = before->survey.leaderless_since_ns;
+        client->survey.successor_since_ns = before->survey.successor_since_ns;
+    }
+}

@@ -1,0 +1,56 @@
+/* Tells a client's own cluster from others (kv_cluster.h). The decoder has checked that an answer's `from` is an id. */
+#include "kv_cluster.h"
+
+static bool is_same_disk(const struct kv_cluster *cluster, dgraft_node_id node, uint64_t disk)
+{
+    return disk != 0 && cluster->disks[node - 1] == disk;
+}
+
+static bool is_other_disk(const struct kv_cluster *cluster, dgraft_node_id node, uint64_t disk)
+{
+    return disk != 0 && cluster->disks[node - 1] != 0 && cluster->disks[node - 1] != disk;
+}
+
+void kv_cluster_meet(struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+{
+    if (cluster->number == 0) {
+        cluster->number = sender->cluster;
+        cluster->disks[sender->from - 1] = sender->store;
+    }
+}
+
+bool kv_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+{
+    return cluster->number == 0 ||
+           (sender->cluster == cluster->number && !is_other_disk(cluster, sender->from, sender->store));
+}
+
+/* A follower's list may be out of date, so it only fills gaps. */
+static void learn_disks(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
+                        const struct kv_report *report)
+{
+    for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
+        if (member->disk != 0 && (report->leader == sender->from || cluster->disks[member->id - 1] == 0)) {
+            cluster->disks[member->id - 1] = member->disk;
+        }
+    }
+    cluster->disks[sender->from - 1] = sender->store;
+}
+
+bool kv_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
+                            const struct kv_report *report)
+{
+    if (cluster->number == 0 || sender->cluster != cluster->number) {
+        return cluster->number == 0;
+    }
+    bool agrees = is_same_disk(cluster, sender->from, sender->store);
+    bool differs = is_other_disk(cluster, sender->from, sender->store);
+    for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
+        agrees = agrees || is_same_disk(cluster, member->id, member->disk);
+        differs = differs || is_other_disk(cluster, member->id, member->disk);
+    }
+    if (agrees || (!differs && report->leader != 0)) {
+        learn_disks(cluster, sender, report);
+    }
+    return agrees || !differs;
+}

@@ -1,0 +1,29 @@
+/* Tells a client's own cluster from others.
+ *
+ * Every answer names a cluster's number, a node and that node's disk id. Two clusters have the same number if they were
+ * formatted with the same name and members, so the client also remembers disk ids. A node with another disk than the
+ * known one belongs to the cluster only after a status has connected it with a known disk. */
+#ifndef KV_CLUSTER_H
+#define KV_CLUSTER_H
+
+#include "kv_report.h"
+
+#include <dgraft/frame.h>
+
+/* All zero: the client has met no cluster yet, and every answer counts. */
+struct kv_cluster {
+    uint64_t number;
+    uint64_t disks[DGRAFT_NODE_ID_MAX]; /* by id - 1; 0: unknown */
+};
+
+/* Makes the sender's cluster the client's own, unless it has one. */
+void kv_cluster_meet(struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
+
+/* Returns whether an answer comes from the client's own cluster. */
+bool kv_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
+
+/* The same for an answer with a status, from which it also learns the disk ids. */
+bool kv_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
+                            const struct kv_report *report);
+
+#endif

@@ -1,0 +1,90 @@
+/* The operating system as a client's host (kv_host.h). */
+#include "kv_host.h"
+
+#include "kv_client.h"
+#include "kv_client_names.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+static dgraft_time_ns read_clock(clockid_t clock)
+{
+    struct timespec now;
+    (void)clock_gettime(clock, &now);
+    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+}
+
+dgraft_time_ns kv_clock(void)
+{
+    return read_clock(CLOCK_MONOTONIC);
+}
+
+static dgraft_time_ns read_monotonic(void *context)
+{
+    (void)context;
+    return kv_clock();
+}
+
+static dgraft_time_ns read_boot_time(void *context)
+{
+    (void)context;
+    return read_clock(CLOCK_BOOTTIME);
+}
+
+static bool draw_number(void *context, uint64_t *out)
+{
+    (void)context;
+    return getrandom(out, sizeof *out, 0) == (ssize_t)sizeof *out;
+}
+
+static enum dgraft_status open_udp(void *context, struct dgraft_transport **out, char *why, size_t why_bytes)
+{
+    (void)context;
+    return dgraft_udp_open(&(struct dgraft_udp_options){.listen = NULL}, out, why, why_bytes);
+}
+
+static enum dgraft_status read_key_file(void *context, const char *path, struct dgraft_key *out, char *why,
+                                        size_t why_bytes)
+{
+    (void)context;
+    return dgraft_key_read(path, out, why, why_bytes);
+}
+
+/* The program may change its working directory. Links are not resolved, because secret stores replace a key by changing
+ * one. /dev/fd/3 and /dev/stdin may later name any other file of the program. */
+static char *absolute_path(void *context, const char *path)
+{
+    struct stat about;
+    char *absolute = NULL;
+    (void)context;
+    if (stat(path, &about) != 0 || !S_ISREG(about.st_mode) || strstr(path, "/dev/fd/") == path ||
+        strstr(path, "/proc/self/fd/") == path || strcmp(path, "/dev/stdin") == 0) {
+        return NULL;
+    }
+    char *directory = path[0] != '/' ? getcwd(NULL, 0) : NULL;
+    if (directory == NULL) {
+        return strdup(path);
+    }
+    const int size = asprintf(&absolute, "%s/%s", directory, path);
+    free(directory);
+    return size >= 0 ? absolute : NULL;
+}
+
+const struct kv_host *kv_system_host(void)
+{
+    static const struct kv_host system = {.clock = read_monotonic,
+                                          .session_clock = read_boot_time,
+                                          .draw = draw_number,
+                                          .open_socket = open_udp,
+                                          .read_key = read_key_file,
+                                          .lasting_path = absolute_path,
+                                          .lookup_begin = kv_lookup_begin,
+                                          .lookup_result = kv_lookup_result,
+                                          .lookup_release = kv_lookup_release};
+    return &system;
+}

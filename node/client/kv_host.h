@@ -1,0 +1,43 @@
+/* Everything that a client takes from its surroundings. The simulator and tests replace it. */
+#ifndef KV_HOST_H
+#define KV_HOST_H
+
+#include "kv_link_names.h"
+
+#include <dgraft/sealing.h>
+
+#define KV_ADDRESSES_MAX 8u /* the most that are used of one name */
+
+/* The result of a lookup. */
+struct kv_found {
+    struct dgraft_address addresses[KV_ADDRESSES_MAX]; /* IPv4 before IPv6 */
+    unsigned count;
+    int error; /* if count is 0: what getaddrinfo returned */
+};
+
+struct kv_host {
+    void *context;
+    dgraft_time_ns (*clock)(void *context); /* never steps back, and is never 0 */
+    /* As `clock`, but goes on while this computer is suspended, because sessions expire meanwhile. */
+    dgraft_time_ns (*session_clock)(void *context);
+    /* Returns false and sets errno if there are no random numbers. */
+    bool (*draw)(void *context, uint64_t *out);
+    /* Opens a transport at a new address, as dgraft_udp_open does. */
+    enum dgraft_status (*open_socket)(void *context, struct dgraft_transport **out, char *why, size_t why_bytes);
+    /* As dgraft_key_read. */
+    enum dgraft_status (*read_key)(void *context, const char *path, struct dgraft_key *out, char *why,
+                                   size_t why_bytes);
+    /* Returns a path by which a key file can be read again, transferred; NULL if it cannot, as with a pipe. */
+    char *(*lasting_path)(void *context, const char *path);
+    /* Begins to look up the name in "HOST:PORT", which kv_address_read has accepted. Returns NULL if it cannot. */
+    void *(*lookup_begin)(void *context, const char *text);
+    /* Returns false while the lookup is under way. */
+    bool (*lookup_result)(void *context, const void *lookup, struct kv_found *out);
+    /* Frees a lookup, whether or not it has ended. */
+    void (*lookup_release)(void *context, void *lookup);
+};
+
+/* Returns the operating system's clocks, sockets, files and name service. */
+const struct kv_host *kv_system_host(void);
+
+#endif

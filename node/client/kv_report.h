@@ -1,0 +1,27 @@
+/* Reads what a client needs from a server's status. That is JSON, and servers of every version send it. */
+#ifndef KV_REPORT_H
+#define KV_REPORT_H
+
+#include "kv_link_names.h"
+
+#include <dgraft/membership.h>
+
+struct kv_member {
+    dgraft_node_id id;
+    uint64_t disk;       /* its disk id; 0: unknown */
+    const char *address; /* a view without a zero byte at its end; it fits DGRAFT_ADDRESS_TEXT_BYTES with one */
+    size_t address_bytes;
+};
+
+struct kv_report {
+    dgraft_node_id leader; /* 0: the server knows none, or has not heard it for seconds */
+    bool clients_apart;    /* the members' addresses are not for clients */
+    unsigned member_count;
+    struct kv_member members[DGRAFT_NODE_ID_MAX];
+};
+
+/* Returns false if the text is not a JSON object. Unknown fields and members without a valid id are skipped. Takes time
+ * linear in `size`. */
+bool kv_report_read(const uint8_t *text, size_t size, struct kv_report *out);
+
+#endif

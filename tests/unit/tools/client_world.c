@@ -1,0 +1,264 @@
+/* A client on a virtual clock, and its servers (client_world.h). */
+#include "client_world.h"
+
+#include <criterion/criterion.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct world world;
+struct kv_ask last;
+
+static struct dgraft_address address_of(unsigned server)
+{
+    struct dgraft_address address;
+    char text[32];
+    (void)snprintf(text, sizeof text, "10.0.0.%u:7001", server);
+    cr_assert_eq(dgraft_udp_resolve(text, &address, NULL, 0), DGRAFT_OK);
+    return address;
+}
+
+/* The transports are named "cSOCKET" and "sSERVER". */
+static void deliver(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
+                    const uint8_t *bytes, size_t size)
+{
+    const unsigned number = (unsigned)strtoul((const char *)from->bytes + 1, NULL, 10);
+    (void)context;
+    if (from->bytes[0] == 's') {
+        const struct dgraft_address source = address_of(number);
+        dgraft_memory_hub_inject(world.hub, &source, to, bytes, size);
+        return;
+    }
+    for (unsigned i = 1; i < SERVERS; i++) {
+        struct dgraft_address address = address_of(i);
+        const bool is_lost = number == world.stuck_socket && (world.stuck_server == 0 || world.stuck_server == i);
+        if (dgraft_address_equal(&address, to) && !world.servers[i].is_down && !is_lost) {
+            dgraft_memory_address((const char[]){'s', (char)('0' + i), 0}, &address);
+            dgraft_memory_hub_inject(world.hub, from, &address, bytes, size);
+        }
+    }
+}
+
+/* Lists the servers of the same cluster. Those of another one have disks that are even numbers. */
+static void write_status(const struct server *server, char *text, size_t text_bytes)
+{
+    size_t used = (size_t)snprintf(text, text_bytes, "{\"leader\":%u,\"members\":[", server->leader);
+    const char *comma = "";
+    for (unsigned id = 1; id < SERVERS; id++) {
+        const struct server *member = &world.servers[id];
+        if (world.members[id] != NULL && member->disk % 2 == server->disk % 2) {
+            used += (size_t)snprintf(text + used, text_bytes - used,
+                                     "%s{\"id\":%u,\"address\":\"%s\",\"store\":\"%016llx\",\"heard_ms\":%u}", comma,
+                                     id, world.members[id], (unsigned long long)member->disk, server->heard_ms);
+            comma = ",";
+        }
+    }
+    (void)snprintf(text + used, text_bytes - used, "]}");
+}
+
+static void serve(struct server *server, const struct dgraft_frame *frame, const struct dgraft_address *source)
+{
+    const struct dgraft_client_request *request = &frame->request;
+    const struct dgraft_frame_header header = {.cluster = server->cluster, .from = server->node, .store = server->disk};
+    struct dgraft_client_answer answer = {.client = request->client,
+                                          .sequence = request->sequence,
+                                          .kind = request->kind,
+                                          .result = DGRAFT_CLIENT_OK,
+                                          .index = 5 + server->requests};
+    char text[1000] = "";
+    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
+    size_t padding = 0;
+    if (frame->header.cluster != 0 && frame->header.cluster != server->cluster) {
+        return;
+    }
+    server->requests += request->kind != KV_STATUS ? 1 : 0;
+    if (request->kind == KV_STATUS) {
+        write_status(server, text, sizeof text);
+    } else if (server->is_stuck) {
+        return;
+    } else if (server->leader != server->node) {
+        answer.result = DGRAFT_CLIENT_NOT_LEADER;
+        answer.leader = server->leader;
+        (void)snprintf(text, sizeof text, "%s", server->leader != 0 ? world.members[server->leader] : "");
+    } else if (server->is_refusing) {
+        answer.result = DGRAFT_CLIENT_REFUSED;
+    } else {
+        server->puts += request->kind == KV_PUT ? 1 : 0;
+    }
+    answer.payload = (const uint8_t *)text;
+    answer.payload_bytes = (uint32_t)strlen(text);
+    const size_t head_bytes = dgraft_frame_encode_answer(&header, &answer, head, &padding);
+    const struct iovec pieces[2] = {{head, head_bytes}, {text, answer.payload_bytes + padding}};
+    const struct dgraft_outgoing outgoing = {
+        .address = *source, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
+    cr_assert_eq(server->transport->ops->send(server->transport, &outgoing), DGRAFT_OK);
+    server->transport->ops->flush(server->transport);
+}
+
+static void serve_all(void)
+{
+    struct dgraft_datagram datagram;
+    struct dgraft_frame frame;
+    for (struct server *server = world.servers + 1; server < world.servers + SERVERS; server++) {
+        while (server->transport->ops->receive(server->transport, &datagram, 1) == 1) {
+            if (dgraft_frame_decode(datagram.bytes, datagram.size, NULL, 0, &frame) == DGRAFT_ACCEPT) {
+                serve(server, &frame, &datagram.source);
+            }
+            dgraft_buffer_release(datagram.buffer);
+        }
+    }
+}
+
+static dgraft_time_ns read_clock(void *context)
+{
+    (void)context;
+    return world.now_ns;
+}
+
+static bool draw_number(void *context, uint64_t *out)
+{
+    (void)context;
+    *out = world.now_ns;
+    return true;
+}
+
+static enum dgraft_status open_socket(void *context, struct dgraft_transport **out, char *why, size_t why_bytes)
+{
+    (void)context;
+    (void)snprintf(why, why_bytes, "no socket");
+    char name[16];
+    (void)snprintf(name, sizeof name, "c%u", ++world.sockets);
+    return dgraft_memory_open(world.hub, name, 1400, 64, out);
+}
+
+static enum dgraft_status read_key(void *context, const char *path, struct dgraft_key *out, char *why, size_t why_bytes)
+{
+    (void)context;
+    (void)snprintf(why, why_bytes, "%s is damaged", path);
+    *out = world.key_file;
+    return out->kind != 0 ? DGRAFT_OK : DGRAFT_STATUS_FOREIGN;
+}
+
+static char *copy_path(void *context, const char *path)
+{
+    (void)context;
+    return strdup(path);
+}
+
+static void *begin_lookup(void *context, const char *text)
+{
+    struct kv_found *found = calloc(1, sizeof *found);
+    const unsigned server = world.names[text[2] - '0'];
+    (void)context;
+    cr_assert_not_null(found);
+    *found = (struct kv_found){{address_of(server)}, server != 0 ? 1 : 0, server != 0 ? 0 : EAI_NONAME};
+    return found;
+}
+
+static bool lookup_result(void *context, const void *lookup, struct kv_found *out)
+{
+    (void)context;
+    memcpy(out, lookup, sizeof *out);
+    return true;
+}
+
+static void release_lookup(void *context, void *lookup)
+{
+    (void)context;
+    free(lookup);
+}
+
+void world_begin(void)
+{
+    world = (struct world){.members = {NULL, "10.0.0.1:7001", "10.0.0.2:7001", "10.0.0.3:7001"},
+                           .names = {0, 1, 2, 3},
+                           .now_ns = 1000 * SECOND,
+                           .hub = dgraft_memory_hub_open(deliver, NULL)};
+    for (unsigned i = 1; i < SERVERS; i++) {
+        struct server *server = &world.servers[i];
+        *server = (struct server){.is_down = i > 3, .cluster = OWN, .node = i, .disk = 10 * i + 1, .leader = 1};
+        cr_assert_eq(
+            dgraft_memory_open(world.hub, (const char[]){'s', (char)('0' + i), 0}, 1400, 64, &server->transport),
+            DGRAFT_OK);
+    }
+}
+
+void world_end(void)
+{
+    kv_client_close(world.client);
+    for (unsigned i = 1; i < SERVERS; i++) {
+        world.servers[i].transport->ops->close(world.servers[i].transport);
+    }
+    dgraft_memory_hub_close(world.hub);
+}
+
+void open_client(const char *servers, dgraft_time_ns timeout_ns, enum kv_life life)
+{
+    static const struct kv_host host = {NULL,     read_clock, read_clock,   draw_number,   open_socket,
+                                        read_key, copy_path,  begin_lookup, lookup_result, release_lookup};
+    const struct kv_client_options options = {servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life,
+                                              &host};
+    char why[KV_WHY_BYTES] = "";
+    cr_assert_eq(kv_client_open_with(&options, &world.client, why, sizeof why), DGRAFT_OK, "%s", why);
+}
+
+void elect(dgraft_node_id leader)
+{
+    for (struct server *server = world.servers; server < world.servers + SERVERS; server++) {
+        server->leader = server->disk % 2 == 1 ? leader : server->leader;
+    }
+}
+
+void start_other(unsigned server, uint64_t cluster)
+{
+    world.servers[server] = (struct server){.transport = world.servers[server].transport,
+                                            .cluster = cluster,
+                                            .node = server,
+                                            .disk = UINT64_C(10) * server,
+                                            .leader = server};
+}
+
+struct dgraft_key key_of(uint8_t byte)
+{
+    struct dgraft_key key = {.kind = byte != 0 ? DGRAFT_KEY_CLUSTER : 0};
+    memset(key.bytes, byte, sizeof key.bytes);
+    return key;
+}
+
+void use_keys(uint8_t first, uint8_t second)
+{
+    const struct dgraft_key keys[2] = {key_of(first), key_of(second)};
+    const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_SERVER, .key = &keys[0], .other_key = &keys[1]};
+    for (struct server *server = world.servers + 1; server < world.servers + SERVERS; server++) {
+        cr_assert_eq(server->transport->encrypted ? dgraft_sealed_change_keys(server->transport, &options)
+                                                  : dgraft_sealed_open(server->transport, &options, &server->transport),
+                     DGRAFT_OK);
+    }
+}
+
+void finish(struct kv_ask *ask)
+{
+    while (ask->fate == KV_UNDER_WAY) {
+        (void)kv_client_step(world.client);
+        serve_all();
+        world.now_ns += 5 * MS;
+    }
+    kv_ask_clear(ask);
+}
+
+enum dgraft_kv_end call(uint32_t kind)
+{
+    static const uint8_t payload[] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
+    last = (struct kv_ask){.kind = kind, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
+    cr_assert(kv_client_begin(world.client, &last));
+    finish(&last);
+    return kv_ask_end(&last);
+}
+
+void keep_reading(dgraft_time_ns duration_ns)
+{
+    for (const dgraft_time_ns end_ns = world.now_ns + duration_ns; world.now_ns < end_ns; world.now_ns += 100 * MS) {
+        cr_assert_eq(call(KV_GET), DGRAFT_KV_DONE, "%s", last.why);
+    }
+}

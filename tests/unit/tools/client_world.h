@@ -1,0 +1,69 @@
+/* A client of kv.h on a virtual clock, with servers, names and a key file that a test controls. Server N listens at
+ * 10.0.0.N:7001, and is node N of cluster OWN unless the test says otherwise. */
+#ifndef CLIENT_WORLD_H
+#define CLIENT_WORLD_H
+
+#include <kv_client.h>
+
+#define MS     UINT64_C(1000000)
+#define SECOND (1000 * MS)
+
+enum { SERVERS = 8, OWN = 100, OTHER = 200 };
+
+struct server {
+    struct dgraft_transport *transport;
+    bool is_down;
+    bool is_stuck; /* it answers only requests for its status */
+    bool is_refusing;
+    uint64_t cluster;
+    dgraft_node_id node;
+    uint64_t disk;
+    dgraft_node_id leader; /* 0: it knows none */
+    unsigned heard_ms;     /* how long it has not heard the other members */
+    unsigned requests;     /* that it has accepted, except for its status */
+    unsigned puts;         /* that it has carried out */
+};
+
+struct world {
+    struct server servers[SERVERS];
+    const char *members[SERVERS]; /* by id: its address; NULL: no member */
+    unsigned names[SERVERS];      /* the server that "dbN" stands for; 0: the name does not exist */
+    struct dgraft_key key_file;   /* kind 0: it cannot be read */
+    unsigned sockets;             /* how many the client has opened */
+    unsigned stuck_socket;        /* datagrams from this one are lost; 0: none */
+    unsigned stuck_server;        /* only those to this server; 0: all */
+    dgraft_time_ns now_ns;
+    struct dgraft_memory_hub *hub;
+    struct kv_client *client;
+};
+
+extern struct world world;
+
+/* Starts the servers, of which 1 to 3 are members and 1 leads. The others are down. */
+void world_begin(void);
+void world_end(void);
+
+/* Opens the client. It has a key if the file has one. */
+void open_client(const char *servers, dgraft_time_ns timeout_ns, enum kv_life life);
+
+/* Makes all servers of OWN name this leader. */
+void elect(dgraft_node_id leader);
+
+/* Starts a server as the leader of another cluster. */
+void start_other(unsigned server, uint64_t cluster);
+
+/* Makes all servers accept these keys, each of which is 32 times the same byte; 0: none. */
+void use_keys(uint8_t first, uint8_t second);
+struct dgraft_key key_of(uint8_t byte);
+
+/* Runs the client and the servers until a request has ended. */
+void finish(struct kv_ask *ask);
+
+/* Makes a call, and returns how it ended. `last` is the request. */
+enum dgraft_kv_end call(uint32_t kind);
+extern struct kv_ask last;
+
+/* Reads ten times a second for so long. Every call must succeed. */
+void keep_reading(dgraft_time_ns duration_ns);
+
+#endif

@@ -1,0 +1,369 @@
+/* A client that stays open while members, names, keys and clusters change, on a virtual clock. */
+#include "client_world.h"
+
+#include <criterion/criterion.h>
+#include <kv_report.h>
+#include <stdio.h>
+#include <string.h>
+
+#define ALL   "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"
+#define NAMES "db1:7001,db2:7001,db3:7001"
+
+#define SUCCEEDS(kind) cr_assert_eq(call(kind), DGRAFT_KV_DONE, "%s", last.why)
+
+TestSuite(lasting, .init = world_begin, .fini = world_end);
+
+static void stop_members(void)
+{
+    for (unsigned i = 1; i <= 3; i++) {
+        world.servers[i].is_down = true;
+    }
+}
+
+Test(lasting, survives_its_only_server_after_a_single_call)
+{
+    open_client("10.0.0.1:7001", 2 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_GET);
+    world.now_ns += 3600 * SECOND;
+    world.servers[1].is_down = true;
+    elect(3);
+    SUCCEEDS(KV_PUT);
+    cr_assert_eq(world.servers[3].puts, 1);
+}
+
+Test(lasting, follows_more_replacements_than_it_has_room_for_servers)
+{
+    static char addresses[2 * KV_SERVERS_MAX][32];
+    open_client("10.0.0.1:7001", 2 * SECOND, KV_LASTING);
+    for (unsigned i = 0; i < 2 * KV_SERVERS_MAX; i++) {
+        (void)snprintf(addresses[i], sizeof addresses[i], "10.0.1.%u:7001", i);
+        world.members[2] = world.members[3] = addresses[i];
+        keep_reading(2200 * MS);
+    }
+    world.members[4] = "10.0.0.4:7001";
+    world.servers[4].is_down = false;
+    keep_reading(2200 * MS);
+    cr_assert_eq(kv_client_server_count(world.client), 3);
+    cr_assert_str_eq(kv_client_server(world.client, 0), "10.0.0.1:7001");
+    stop_members();
+    elect(4);
+    SUCCEEDS(KV_PUT);
+}
+
+/* The members' own addresses lead nowhere, as behind forwarded ports. */
+Test(lasting, loses_no_time_at_learned_addresses_that_it_cannot_reach)
+{
+    world.members[1] = "10.9.0.1:7001";
+    world.members[2] = "10.9.0.2:7001";
+    world.members[3] = "10.9.0.3:7001";
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    keep_reading(SECOND);
+    elect(0);
+    cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
+    cr_assert_gt(world.servers[2].requests, 15, "each unreachable address would cost 150 ms");
+    elect(3);
+    const dgraft_time_ns begun_ns = world.now_ns;
+    SUCCEEDS(KV_GET);
+    cr_assert_lt(world.now_ns - begun_ns, 100 * MS);
+}
+
+/* Node 2 is at a given address, 4, and at its own. */
+Test(lasting, prefers_a_given_address_of_the_leader)
+{
+    world.servers[4].is_down = false;
+    world.servers[4].node = 2;
+    world.servers[4].disk = world.servers[2].disk;
+    open_client("10.0.0.1:7001,10.0.0.4:7001", 2 * SECOND, KV_LASTING);
+    keep_reading(SECOND);
+    world.servers[4].is_down = true;
+    elect(2);
+    SUCCEEDS(KV_PUT);
+    world.servers[4].is_down = false;
+    elect(0);
+    cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
+    elect(1);
+    keep_reading(SECOND);
+    elect(2);
+    SUCCEEDS(KV_PUT);
+    cr_assert(world.servers[2].puts == 1 && world.servers[4].puts == 1);
+}
+
+Test(lasting, leaves_a_server_that_answers_only_surveys)
+{
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    world.servers[1].is_stuck = true;
+    elect(2);
+    SUCCEEDS(KV_PUT);
+}
+
+static void give_address_to(uint64_t cluster)
+{
+    open_client(NAMES, 2 * SECOND, KV_LASTING);
+    keep_reading(SECOND);
+    world.servers[4].is_down = false;
+    world.servers[4].node = 1;
+    world.servers[4].disk = world.servers[1].disk;
+    world.names[1] = 4;
+    start_other(1, cluster);
+    SUCCEEDS(KV_GET);
+    cr_assert_gt(world.servers[4].requests, 0);
+}
+
+Test(lasting, sends_nothing_that_another_cluster_accepts)
+{
+    give_address_to(OTHER);
+    cr_assert_eq(world.servers[1].requests, 0);
+}
+
+Test(lasting, takes_no_answer_from_another_cluster_with_the_same_number)
+{
+    give_address_to(OWN);
+}
+
+Test(lasting, accepts_a_leader_whose_disk_was_replaced)
+{
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    keep_reading(SECOND);
+    world.servers[1].disk += 2;
+    SUCCEEDS(KV_PUT);
+}
+
+Test(lasting, looks_names_up_again_before_it_meets_a_cluster)
+{
+    open_client("db1:7001", 2 * SECOND, KV_LASTING);
+    world.now_ns += 3600 * SECOND;
+    world.names[1] = 2;
+    elect(2);
+    start_other(1, OTHER);
+    SUCCEEDS(KV_PUT);
+    cr_assert_eq(world.servers[2].puts, 1);
+}
+
+Test(lasting, uses_a_name_that_did_not_exist_when_it_was_opened)
+{
+    open_client("db1:7001,db4:7001", 3 * SECOND, KV_LASTING);
+    stop_members();
+    world.names[4] = 4;
+    world.servers[4].is_down = false;
+    elect(4);
+    SUCCEEDS(KV_PUT);
+}
+
+/* Returns how long it takes until a call succeeds, at most a minute. */
+static dgraft_time_ns time_to_succeed(void)
+{
+    const dgraft_time_ns begun_ns = world.now_ns;
+    while (world.now_ns - begun_ns < 60 * SECOND && call(KV_GET) != DGRAFT_KV_DONE) {
+    }
+    return world.now_ns - begun_ns;
+}
+
+static void restore_at(unsigned count, uint64_t cluster)
+{
+    keep_reading(SECOND);
+    world.now_ns += 3600 * SECOND; /* idle time does not count */
+    stop_members();
+    for (unsigned i = 1; i <= count; i++) {
+        start_other(i, cluster);
+    }
+}
+
+Test(lasting, changes_to_a_restored_cluster_after_ten_seconds)
+{
+    static const dgraft_time_ns timeouts[] = {100 * MS, 3 * SECOND, 30 * SECOND};
+    for (unsigned i = 0; i < 6; i++) {
+        open_client(ALL, timeouts[i / 2], KV_LASTING);
+        restore_at(2, i % 2 == 0 ? OTHER : OWN);
+        const dgraft_time_ns time_ns = time_to_succeed();
+        cr_assert(time_ns >= 10 * SECOND && time_ns < 12 * SECOND, "%u: %llu", i, (unsigned long long)time_ns);
+        world_end();
+        world_begin();
+    }
+}
+
+Test(lasting, stays_if_only_half_of_the_given_servers_answer_for_another_cluster)
+{
+    open_client("10.0.0.1:7001,10.0.0.2:7001", 2 * SECOND, KV_LASTING);
+    restore_at(1, OTHER);
+    start_other(3, OTHER); /* a learned one */
+    cr_assert_geq(time_to_succeed(), 60 * SECOND);
+    cr_assert_not_null(strstr(last.why, "another cluster"), "%s", last.why);
+}
+
+/* The name server fails just when the member moves. */
+Test(lasting, does_not_change_the_cluster_on_an_old_lookup)
+{
+    open_client("db1:7001", 2 * SECOND, KV_LASTING);
+    restore_at(1, OTHER);
+    world.names[1] = 0;
+    cr_assert_geq(time_to_succeed(), 60 * SECOND);
+    world.names[1] = 1;
+    cr_assert_lt(time_to_succeed(), 3 * SECOND);
+}
+
+/* The client cannot reach node 4. A learner goes on naming it after it has died. */
+Test(lasting, stays_while_a_member_hears_a_leader)
+{
+    world.members[4] = "10.0.0.4:7001";
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    restore_at(2, OTHER);
+    world.servers[3].is_down = false;
+    elect(4);
+    cr_assert_geq(time_to_succeed(), 60 * SECOND);
+    world.servers[3].heard_ms = 60000;
+    cr_assert_lt(time_to_succeed(), 12 * SECOND);
+}
+
+Test(lasting, does_not_repeat_a_change_in_a_restored_cluster)
+{
+    open_client(ALL, 30 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_PUT);
+    stop_members();
+    start_other(1, OTHER);
+    start_other(2, OTHER);
+    cr_assert_eq(call(KV_PUT), DGRAFT_KV_UNKNOWN);
+    cr_assert_not(kv_ask_timed_out(&last));
+    cr_assert_eq(world.servers[1].requests + world.servers[2].requests, 0);
+    SUCCEEDS(KV_PUT);
+}
+
+Test(lasting, holds_a_change_back_while_another_cluster_may_take_over)
+{
+    open_client(ALL, 4 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_PUT);
+    stop_members();
+    start_other(1, OTHER);
+    start_other(2, OTHER);
+    cr_assert_eq(call(KV_PUT), DGRAFT_KV_UNKNOWN);
+    cr_assert_eq(call(KV_PUT), DGRAFT_KV_NOT_DONE);
+    SUCCEEDS(KV_PUT);
+}
+
+Test(lasting, keeps_its_session_if_its_own_cluster_returns)
+{
+    open_client(ALL, 4 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_PUT);
+    const uint64_t session = last.name;
+    stop_members();
+    start_other(1, OTHER);
+    start_other(2, OTHER);
+    cr_assert_eq(call(KV_PUT), DGRAFT_KV_UNKNOWN);
+    world.servers[3].is_down = false;
+    elect(3);
+    SUCCEEDS(KV_PUT);
+    cr_assert_eq(last.name, session);
+}
+
+Test(lasting, a_command_of_raftctl_follows_no_redirect_into_another_cluster)
+{
+    open_client("10.0.0.2:7001", 2 * SECOND, KV_BRIEF);
+    start_other(1, OTHER);
+    cr_assert_eq(call(KV_PUT), DGRAFT_KV_NOT_DONE);
+    cr_assert_eq(world.servers[1].requests, 0);
+}
+
+/* Asks server 1 for its status, with a new client each time, as `raftctl serve` does when nobody answers. */
+static bool watch_once(void)
+{
+    struct kv_client *before = world.client;
+    struct kv_ask ask = {.kind = KV_STATUS, .server = 0};
+    open_client("10.0.0.1:7001", SECOND, KV_BRIEF);
+    kv_client_watch(world.client, before);
+    kv_client_close(before);
+    cr_assert(kv_client_begin(world.client, &ask));
+    finish(&ask);
+    return ask.fate == KV_DONE;
+}
+
+Test(lasting, a_watch_keeps_its_cluster_for_ten_seconds)
+{
+    cr_assert(watch_once());
+    start_other(1, OTHER);
+    const dgraft_time_ns begun_ns = world.now_ns;
+    while (!watch_once()) {
+        cr_assert_lt(world.now_ns - begun_ns, 12 * SECOND);
+    }
+    cr_assert_geq(world.now_ns - begun_ns, 10 * SECOND);
+}
+
+static void open_with_key(void)
+{
+    use_keys(1, 0);
+    world.key_file = key_of(1);
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    keep_reading(SECOND);
+}
+
+Test(lasting, takes_a_key_that_changed_while_it_was_idle)
+{
+    open_with_key();
+    world.now_ns += 3600 * SECOND;
+    use_keys(2, 0);
+    world.key_file = key_of(2);
+    const dgraft_time_ns begun_ns = world.now_ns;
+    SUCCEEDS(KV_PUT);
+    cr_assert_lt(world.now_ns - begun_ns, 100 * MS);
+}
+
+Test(lasting, keeps_its_key_while_the_file_is_damaged_or_ahead_of_the_servers)
+{
+    open_with_key();
+    world.key_file = key_of(0);
+    keep_reading(3 * SECOND);
+    world.key_file = key_of(2);
+    keep_reading(3 * SECOND);
+    world.key_file = key_of(0);
+    use_keys(2, 0);
+    SUCCEEDS(KV_PUT);
+}
+
+Test(lasting, forgets_the_old_key)
+{
+    open_with_key();
+    use_keys(2, 1);
+    world.key_file = key_of(2);
+    keep_reading(2 * SECOND);
+    use_keys(1, 0);
+    cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
+}
+
+Test(lasting, takes_a_new_socket_after_five_silent_seconds)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        open_client(ALL, i < 2 ? 100 * MS : 10 * SECOND, KV_LASTING);
+        keep_reading(20 * SECOND);
+        world.stuck_socket = 1;
+        world.stuck_server = i % 2; /* all, or only the leader */
+        const dgraft_time_ns time_ns = time_to_succeed();
+        cr_assert(time_ns >= 5 * SECOND && time_ns < 6 * SECOND, "%u: %llu", i, (unsigned long long)time_ns);
+        cr_assert_eq(world.sockets, 2);
+        world_end();
+        world_begin();
+    }
+}
+
+Test(lasting, a_refused_delete_is_in_doubt_after_a_try_without_an_answer)
+{
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_PUT);
+    world.servers[1].is_stuck = true;
+    world.servers[2].is_refusing = true;
+    elect(2);
+    cr_assert_eq(call(KV_DELETE), DGRAFT_KV_UNKNOWN);
+    cr_assert_eq(call(KV_DELETE), DGRAFT_KV_NOT_DONE);
+}
+
+Test(report, has_only_the_fields_of_the_outer_object)
+{
+    static const char text[] = "{\"cluster\": \"\\\",\\\"leader\\\":7}\", \"leader\": 2, \"kv\": {\"leader\": 9},\n"
+                               "\"members\": [{\"id\": 65}, {\"store\": null, \"id\": 1, \"address\": \"a\\\\b:1\"},\n"
+                               "{\"id\": 2, \"address\": \"[::1]:7002\", \"store\": \"00000000000000a1\"}]}";
+    struct kv_report report;
+    cr_assert(kv_report_read((const uint8_t *)text, strlen(text), &report));
+    cr_assert(report.leader == 2 && report.member_count == 2 && !report.clients_apart);
+    cr_assert(report.members[0].id == 1 && report.members[0].disk == 0 && report.members[0].address_bytes == 0);
+    cr_assert(report.members[1].disk == 0xa1 && report.members[1].address_bytes == 10);
+    for (size_t size = 0; size < strlen(text); size++) {
+        cr_assert_not(kv_report_read((const uint8_t *)text, size, &report), "%zu", size);
+    }
+}
