@@ -33,6 +33,7 @@
     X(DIGEST, "digest", ACT_DIGEST, 150000)                                                                            \
     X(UPGRADE, "upgrade", ACT_UPGRADE, 100000)                                                                         \
     X(CLOCK, "clock", ACT_CLOCK, 30000)                                                                                \
+    X(KV, "kv", ACT_KV, 50000)                                                                                         \
     X(FORWARD, "forward", ACT_FORWARD, 0)
 
 enum sim_act {

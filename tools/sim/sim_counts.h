@@ -165,6 +165,7 @@
     X(UPGRADE_REFUSED, "upgrades refused because of a member")                                                         \
     X(TOO_OLD, "turns and starts of nodes that are too old")                                                           \
     X(ACT_CLOCK, "clocks that jumped")                                                                                 \
+    X(ACT_KV, "calls of kv.h that were done")                                                                          \
     X(ACT_FORWARD, "frames with forwarded commands")                                                                   \
     X(HEALED, "clusters healed in time")
 

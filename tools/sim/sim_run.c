@@ -464,8 +464,8 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     if (make_world(run)) {
         fail_faults(run);
         if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_transfers(run) &&
-            sim_low_on_space(run) && sim_compare_flaw(run) && sim_forward_check_order(run)) {
-            sim_history_check(run);
+            sim_low_on_space(run) && sim_compare_flaw(run) && sim_forward_check_order(run) && sim_history_check(run)) {
+            sim_kv(run);
         }
     }
     result->hash = run->trace.hash;

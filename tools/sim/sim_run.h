@@ -21,6 +21,7 @@
  *   sim_sessions.c  clients that retry through sessions
  *   sim_forward.c   nodes that forward commands to their leader
  *   sim_clients.c   proposals and reads, and the history of their answers
+ *   sim_kv.c        clients of kv.h that stay open
  *   sim_run.c       the loop; then healing, and what a healthy cluster must do */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
@@ -494,6 +495,10 @@ bool sim_versions_too_old(const struct sim_node *node);
 void sim_versions_act(struct sim_run *run);
 /* Stops the nodes that may be too old, so that they start with the newest program. */
 void sim_versions_heal(struct sim_run *run);
+
+/* sim_kv.c */
+/* Runs clients of kv.h against a cluster of their own, if the run has that act. */
+bool sim_kv(struct sim_run *run);
 
 /* sim_short.c */
 /* L-ROOM: while all disks are low on space, there is a leader, and commands that fit are committed. */

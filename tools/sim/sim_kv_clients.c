@@ -1,0 +1,254 @@
+/* The clients of the act "kv", their calls, and the host that they run on (sim_kv.h). */
+#include "sim_kv.h"
+
+#include <kv_request.h>
+#include <netdb.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define VALUE_BYTES_MAX 3000u /* several datagrams */
+
+struct lookup {
+    uint64_t ends_ns;
+    struct kv_found found;
+};
+
+static bool has_faults(const struct sim_kv *world)
+{
+    return world->now_ns < world->faulty_until_ns;
+}
+
+static dgraft_time_ns read_clock(void *context)
+{
+    const struct sim_kv_client *client = context;
+    return client->world->now_ns;
+}
+
+static bool draw_number(void *context, uint64_t *out)
+{
+    const struct sim_kv_client *client = context;
+    *out = sim_random_next(client->world->random);
+    return true;
+}
+
+static enum dgraft_status open_socket(void *context, struct dgraft_transport **out, char *why, size_t why_bytes)
+{
+    struct sim_kv_client *client = context;
+    client->port = ++client->world->next_port;
+    sim_trace_line(&client->world->run->trace, 0, "kv: a client opens port %u", client->port);
+    (void)snprintf(why, why_bytes, "out of memory");
+    return sim_kv_socket(client->world, 'c', client->port, out);
+}
+
+static enum dgraft_status read_key(void *context, const char *path, struct dgraft_key *out, char *why, size_t why_bytes)
+{
+    const struct sim_kv_client *client = context;
+    *out = client->world->key_file;
+    (void)snprintf(why, why_bytes, "%s is missing", path);
+    return out->kind != 0 ? DGRAFT_OK : DGRAFT_STATUS_NOT_FOUND;
+}
+
+static char *copy_path(void *context, const char *path)
+{
+    (void)context;
+    return strdup(path);
+}
+
+/* The result is what the name meant when the lookup began. While there are faults, it may be late or fail. */
+static void *begin_lookup(void *context, const char *text)
+{
+    struct sim_kv_client *client = context;
+    struct sim_kv *world = client->world;
+    const struct sim_kv_node *node = &world->nodes[(uint32_t)(text[2] - '0') % SIM_NODES_MAX];
+    struct lookup *lookup = calloc(1, sizeof *lookup);
+    if (lookup == NULL) {
+        return NULL;
+    }
+    const bool is_open = client->client != NULL; /* time cannot pass while it opens */
+    const uint64_t longest_ns = has_faults(world) ? 1500 * SIM_MS : 5 * SIM_MS;
+    lookup->ends_ns = world->now_ns + (is_open ? sim_random_below(world->random, longest_ns) : 0);
+    const bool fails = is_open && has_faults(world) && sim_random_chance(world->random, 300000);
+    if (node->disk == NULL || fails) {
+        lookup->found.error = EAI_AGAIN;
+    } else {
+        sim_kv_address(0, node->host, &lookup->found.addresses[lookup->found.count++]);
+    }
+    return lookup;
+}
+
+static bool lookup_result(void *context, const void *handle, struct kv_found *out)
+{
+    const struct sim_kv_client *client = context;
+    const struct lookup *lookup = handle;
+    *out = lookup->found;
+    return client->world->now_ns >= lookup->ends_ns;
+}
+
+static void release_lookup(void *context, void *handle)
+{
+    (void)context;
+    free(handle);
+}
+
+static void list_given(const struct sim_kv *world, char *list, size_t list_bytes)
+{
+    size_t used = 0;
+    for (uint32_t seat = 1; seat <= world->given && used < list_bytes; seat++) {
+        char text[DGRAFT_ADDRESS_TEXT_BYTES];
+        struct dgraft_address forwarder;
+        sim_kv_member_address(world, seat, text);
+        if (world->access == SIM_KV_BY_FORWARDING) {
+            sim_kv_address(1, seat, &forwarder);
+            dgraft_address_text(&forwarder, text, sizeof text);
+        }
+        used += (size_t)snprintf(list + used, list_bytes - used, "%s,", text);
+    }
+}
+
+bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client)
+{
+    static const uint64_t timeouts_ms[] = {400, 2000, 10000};
+    char list[128] = "";
+    char why[KV_WHY_BYTES];
+    *client = (struct sim_kv_client){.world = world,
+                                     .host = {client, read_clock, read_clock, draw_number, open_socket, read_key,
+                                              copy_path, begin_lookup, lookup_result, release_lookup},
+                                     .due_ns = UINT64_MAX};
+    list_given(world, list, sizeof list);
+    const struct kv_client_options options = {.servers = list,
+                                              .key_file = world->key_file.kind != 0 ? "client.key" : NULL,
+                                              .timeout_ns = timeouts_ms[sim_random_below(world->random, 3)] * SIM_MS,
+                                              .life = KV_LASTING,
+                                              .host = &client->host};
+    if (kv_client_open_with(&options, &client->client, why, sizeof why) != DGRAFT_OK) {
+        return sim_check_fail(&world->run->check, "kv: a client does not open: %s", why);
+    }
+    sim_kv_client_wake(client, world->now_ns);
+    return true;
+}
+
+void sim_kv_client_wake(struct sim_kv_client *client, uint64_t at_ns)
+{
+    struct sim_kv *world = client->world;
+    if (at_ns < client->due_ns) {
+        client->due_ns = at_ns;
+        sim_kv_plan(world, at_ns, SIM_KV_STEP, (uint32_t)(client - world->clients));
+    }
+}
+
+static bool make_room(struct sim_kv *world)
+{
+    if (world->call_count < world->call_capacity) {
+        return true;
+    }
+    const uint64_t capacity = 2 * world->call_capacity + 256;
+    struct sim_kv_call **larger = realloc((void *)world->calls, capacity * sizeof(struct sim_kv_call *));
+    if (larger != NULL) {
+        world->calls = larger;
+        world->call_capacity = capacity;
+    }
+    return larger != NULL;
+}
+
+static void free_call(struct sim_kv_call *call)
+{
+    if (call != NULL) {
+        free(call->payload);
+        free(call);
+    }
+}
+
+/* Returns a put of the thread's key or a get of any key; NULL if there is no memory. */
+static struct sim_kv_call *draw_call(struct sim_kv_client *client, uint32_t thread)
+{
+    struct sim_kv *world = client->world;
+    struct sim_kv_call *call = make_room(world) ? calloc(1, sizeof *call) : NULL;
+    uint8_t value[VALUE_BYTES_MAX] = {0};
+    if (call == NULL) {
+        return NULL;
+    }
+    const bool puts = sim_random_chance(world->random, 600000);
+    const bool is_large = has_faults(world) && sim_random_chance(world->random, 400000);
+    call->number = world->call_count + 1;
+    call->client = (uint32_t)(client - world->clients);
+    call->key = puts ? call->client * SIM_KV_THREADS + thread
+                     : (uint32_t)sim_random_below(world->random, (uint64_t)SIM_KV_KEYS);
+    call->begun_ns = world->now_ns;
+    call->begun_in = world->generation;
+    call->must = world->newest[call->key];
+    call->doubled_before = world->doubled;
+    dgraft_put_u64(value, call->number);
+    const uint8_t key = (uint8_t)call->key;
+    const size_t value_bytes = is_large ? sim_random_between(world->random, 8, sizeof value) : 8;
+    const struct kv_request request = {puts ? KV_PUT : KV_GET, &key, 1, value, puts ? value_bytes : 0, NULL, 0};
+    call->ask = (struct kv_ask){.kind = request.kind, .server = KV_LEADER};
+    call->ask.payload = call->payload = kv_request_encode(&request, &call->ask.payload_bytes);
+    return call;
+}
+
+/* Returns whether a call has begun. If the client has no room, the thread tries again after the next step. */
+static bool begin_call(struct sim_kv_client *client, uint32_t thread)
+{
+    struct sim_kv *world = client->world;
+    struct sim_kv_call *call = draw_call(client, thread);
+    if (call == NULL || call->payload == NULL || !kv_client_begin(client->client, &call->ask)) {
+        free_call(call);
+        return false;
+    }
+    world->calls[world->call_count++] = call;
+    client->calls[thread] = call;
+    return true;
+}
+
+static void end_call(struct sim_kv_client *client, uint32_t thread)
+{
+    struct sim_kv *world = client->world;
+    struct sim_kv_call *call = client->calls[thread];
+    sim_kv_check_ended(world, call);
+    kv_ask_clear(&call->ask);
+    if (call->end == DGRAFT_KV_DONE) {
+        *(call->ask.kind == KV_PUT ? &client->put_ns : &client->get_ns) = call->begun_ns;
+        world->run->counts.of[SIM_COUNT_ACT_KV]++;
+    }
+    client->calls[thread] = NULL;
+    client->next_ns[thread] = world->now_ns + sim_random_between(world->random, 1, 2 * world->call_every_ns);
+}
+
+/* As in kv.h, the client works only while a call is under way. */
+void sim_kv_client_step(struct sim_kv_client *client)
+{
+    struct sim_kv *world = client->world;
+    bool is_called = false;
+    client->due_ns = UINT64_MAX;
+    for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
+        const bool is_due = client->calls[thread] == NULL && world->now_ns >= client->next_ns[thread];
+        is_called = (is_due && begin_call(client, thread)) || client->calls[thread] != NULL || is_called;
+    }
+    uint64_t due_ns = is_called ? kv_client_step(client->client) : UINT64_MAX;
+    for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
+        if (client->calls[thread] != NULL && client->calls[thread]->ask.fate != KV_UNDER_WAY) {
+            end_call(client, thread);
+        }
+        const struct sim_kv_call *call = client->calls[thread];
+        if (call != NULL && (world->now_ns >= call->ask.deadline_ns || due_ns > call->ask.deadline_ns)) {
+            sim_check_fail(&world->run->check, "I-KV-END: call %llu goes on after its timeout",
+                           (unsigned long long)call->number);
+        }
+        if (call == NULL && client->next_ns[thread] > world->now_ns) {
+            sim_kv_client_wake(client, client->next_ns[thread]);
+        }
+    }
+    sim_kv_client_wake(client, due_ns > world->now_ns ? due_ns : world->now_ns + 1);
+}
+
+void sim_kv_clients_close(struct sim_kv *world)
+{
+    for (uint32_t i = 0; i < SIM_KV_CLIENTS; i++) {
+        kv_client_close(world->clients[i].client);
+    }
+    for (uint64_t i = 0; i < world->call_count; i++) {
+        kv_ask_clear(&world->calls[i]->ask);
+        free_call(world->calls[i]);
+    }
+    free((void *)world->calls);
+}
