@@ -195,7 +195,8 @@ void dgraft_core_check_rollback(struct step *step, struct peer *peer, const stru
 enum dgraft_status dgraft_core_transfer(struct step *step);
 /* Returns the voter with the most complete log among those heard lately; 0: no voter was heard. */
 dgraft_node_id dgraft_core_transfer_best(const struct dgraft_core *core);
-void dgraft_core_transfer_begin(struct step *step, dgraft_node_id target);
+/* Begins a transfer to a voter that answers this round or a later one. dgraft_core_transfer_best must not be 0. */
+void dgraft_core_transfer_to_any(struct step *step, uint64_t round);
 void dgraft_core_transfer_progress(struct step *step);
 void dgraft_core_recv_timeout_now(struct step *step, const struct dgraft_message *message);
 

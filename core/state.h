@@ -57,14 +57,15 @@ struct transfer {
     dgraft_index membership;
     dgraft_time_ns deadline_ns;
     dgraft_time_ns repeat_ns; /* when to send TIMEOUT_NOW again, once the target has all entries */
+    uint64_t round;           /* any voter that has answered this round may take over; 0: only the target may */
+    dgraft_time_ns next_ns;   /* when another one may become the target; 0: none was told yet */
 };
 
 /* The search of a leader with a slow or nearly full disk for another leader (disk_alarm.c). */
 struct step_down {
     dgraft_term term;        /* of the leadership that the other fields belong to */
-    dgraft_node_set tried;   /* voters that were asked and did not take over */
     dgraft_time_ns again_ns; /* no voter is asked before this time */
-    dgraft_time_ns wait_ns;  /* the current interval between two series of attempts */
+    dgraft_time_ns wait_ns;  /* the current interval between two attempts */
 };
 
 /* A LOOKUP for the term of an uncommitted entry before the known runs (log_match.c). */
@@ -270,7 +271,8 @@ struct dgraft_core {
     uint32_t marks_count;
     struct byte_mark marks[DGRAFT_CORE_MARKS];
     struct transfer transfer;
-    bool lease_void; /* a TIMEOUT_NOW was sent in this term: another node may be elected at any time */
+    dgraft_node_set told_to_lead; /* in transfers to any voter: the others have their turn first */
+    bool lease_void;              /* a TIMEOUT_NOW was sent in this term: another node may be elected at any time */
     dgraft_time_ns round_sent_ns[DGRAFT_CORE_ROUNDS]; /* the time of round r is at r % DGRAFT_CORE_ROUNDS */
     uint32_t reads_head;
     uint32_t reads_count;

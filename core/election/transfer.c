@@ -1,7 +1,15 @@
 /* Leadership transfer [§3.10]: the leader accepts no more proposals, waits until the target has its whole log, and
  * tells it to campaign at once. It keeps leading until the target's newer term deposes it, so the cluster is without a
- * leader only for the time of an election. If an election timeout passes first, it accepts proposals again. */
+ * leader only for the time of an election. If an election timeout passes first, it accepts proposals again.
+ *
+ * A transfer may be to any voter. Then the leader sends a round of heartbeats, and tells the first voter that answers
+ * it and has the whole log: one that was heard a moment ago may have stopped since. If that voter does not campaign,
+ * the leader tells the next. */
 #include "parts.h"
+
+/* A voter has this part of an election timeout to campaign. It must sync its vote first, and if the next ones were told
+ * meanwhile, they could split the votes. */
+#define PATIENCE_SHARE 8u
 
 static void end(struct step *step, enum dgraft_outcome how)
 {
@@ -23,39 +31,36 @@ static bool eligible(const struct dgraft_core *core, const struct peer *peer)
            core->now_ns - peer->answered_at_ns < core->config.election_timeout_ns;
 }
 
-/* Prefers voters that were not tried yet in this term, then the one with the most complete log. */
-static bool better(const struct dgraft_core *core, const struct peer *peer, const struct peer *than)
-{
-    const dgraft_node_set tried = core->step_down.term == core->term ? core->step_down.tried : 0;
-    const bool peer_tried = dgraft_node_set_has(tried, peer->id);
-    if (than == NULL || peer_tried != dgraft_node_set_has(tried, than->id)) {
-        return than == NULL || !peer_tried;
-    }
-    return peer->match > than->match;
-}
-
 dgraft_node_id dgraft_core_transfer_best(const struct dgraft_core *core)
 {
     const struct peer *best = NULL;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
-        if (eligible(core, peer) && better(core, peer, best)) {
+        if (eligible(core, peer) && (best == NULL || peer->match > best->match)) {
             best = peer;
         }
     }
     return best == NULL ? 0 : best->id;
 }
 
-void dgraft_core_transfer_begin(struct step *step, dgraft_node_id target)
+static void begin_transfer(struct step *step, dgraft_node_id target)
 {
     struct dgraft_core *core = step->core;
-    DGRAFT_CORE_ASSERT(core->role == DGRAFT_ROLE_LEADER && target != core->config.self);
+    DGRAFT_CORE_ASSERT(core->role == DGRAFT_ROLE_LEADER && target != 0 && target != core->config.self);
     core->transfer = (struct transfer){.target = target,
                                        .term = core->term,
                                        .membership = core->membership.index,
                                        .deadline_ns = dgraft_core_after(core, core->config.election_timeout_ns),
                                        .repeat_ns = core->now_ns};
     step->consider_sends = true;
+}
+
+void dgraft_core_transfer_to_any(struct step *step, uint64_t round)
+{
+    struct dgraft_core *core = step->core;
+    begin_transfer(step, dgraft_core_transfer_best(core));
+    core->transfer.round = round;
+    step->broadcast = step->broadcast || round > core->round;
 }
 
 /* TRANSFER: begins a transfer, or refuses it with the reason. */
@@ -82,10 +87,49 @@ enum dgraft_status dgraft_core_transfer(struct step *step)
             .outcome = refusal, .of = DGRAFT_OUTCOME_OF_TRANSFER, .leader = core->leader, .id = event->id};
         return DGRAFT_OK;
     }
-    dgraft_core_transfer_begin(step, target);
+    if (event->target == 0) {
+        dgraft_core_transfer_to_any(step, core->round + 1);
+    } else {
+        begin_transfer(step, target);
+    }
     core->transfer.id = event->id;
     core->transfer.asked = true;
     return DGRAFT_OK;
+}
+
+/* Returns the voters that have answered since the transfer began, and have the whole log. */
+static dgraft_node_set ready_voters(const struct dgraft_core *core)
+{
+    dgraft_node_set ready = 0;
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        const struct peer *peer = &core->peers[i];
+        if (peer->acked_round >= core->transfer.round && peer->match == core->last.index) {
+            ready |= dgraft_node_set_of(peer->id);
+        }
+    }
+    return ready & core->membership.voters;
+}
+
+/* Chooses the target of a transfer to any voter, unless the current one still has time. Returns false if no voter is
+ * ready. */
+static bool choose_target(struct dgraft_core *core)
+{
+    struct transfer *transfer = &core->transfer;
+    if (core->now_ns < transfer->next_ns) {
+        return true;
+    }
+    const dgraft_node_set ready = ready_voters(core);
+    if (ready == 0) {
+        return false;
+    }
+    if ((ready & ~core->told_to_lead) == 0 && transfer->next_ns != 0) {
+        core->told_to_lead = 0; /* each has had its turn */
+    }
+    const dgraft_node_set untried = ready & ~core->told_to_lead;
+    transfer->target = dgraft_node_set_first(untried != 0 ? untried : ready);
+    transfer->next_ns = dgraft_core_after(core, core->config.election_timeout_ns / PATIENCE_SHARE);
+    core->told_to_lead |= dgraft_node_set_of(transfer->target);
+    return true;
 }
 
 /* Sends TIMEOUT_NOW, and repeats it until the transfer ends; a second copy does no harm. */
@@ -93,8 +137,11 @@ static void tell_target(struct step *step)
 {
     struct dgraft_core *core = step->core;
     struct transfer *transfer = &core->transfer;
+    if (core->now_ns < transfer->repeat_ns || (transfer->round != 0 && !choose_target(core))) {
+        return;
+    }
     const struct peer *peer = dgraft_core_peer(core, transfer->target);
-    if (peer == NULL || peer->match != core->last.index || core->now_ns < transfer->repeat_ns) {
+    if (peer == NULL || peer->match != core->last.index) {
         return;
     }
     struct dgraft_action_send *send =
@@ -114,7 +161,8 @@ void dgraft_core_transfer_progress(struct step *step)
     }
     if (core->poisoned) {
         end(step, DGRAFT_OUTCOME_DISK);
-    } else if (core->leader == transfer->target) {
+    } else if (transfer->round != 0 ? core->leader != 0 && core->leader != core->config.self
+                                    : core->leader == transfer->target) {
         end(step, DGRAFT_OUTCOME_DONE);
     } else if (core->leader != 0 && core->term != transfer->term) {
         end(step, DGRAFT_OUTCOME_NOT_LEADER); /* another node than the target leads */

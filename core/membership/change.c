@@ -246,9 +246,9 @@ static void leave_when_told(struct step *step)
         core->leaving_round = core->round + 1;
         step->broadcast = true;
     } else if (core->transfer.target == 0 && dgraft_core_quorum(core, QUORUM_OF_ROUND) >= core->leaving_round) {
-        const dgraft_node_id best = dgraft_core_transfer_best(core);
-        if (best != 0) {
-            dgraft_core_transfer_begin(step, best); /* if the transfer does not end in time, this node steps down */
+        if (dgraft_core_transfer_best(core) != 0) {
+            dgraft_core_transfer_to_any(step,
+                                        core->leaving_round); /* if it does not end in time, this node steps down */
         } else {
             dgraft_core_become_follower(step);
         }

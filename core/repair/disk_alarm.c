@@ -5,7 +5,7 @@
  * for up to an election timeout, so the intervals between attempts grow. */
 #include "parts.h"
 
-/* Intervals between two series of attempts, in election timeouts. */
+/* Intervals between two attempts, in election timeouts. */
 #define WAIT_TIMEOUTS_LEAST 10u
 #define WAIT_TIMEOUTS_MOST  160u
 
@@ -22,39 +22,28 @@ void dgraft_core_disk(struct step *step)
     dgraft_core_disk_watch(step);
 }
 
-/* Returns the voter that should take over; 0: none for now. */
-static dgraft_node_id successor(struct dgraft_core *core)
+static void seek_successor(struct step *step)
 {
+    struct dgraft_core *core = step->core;
     struct step_down *step_down = &core->step_down;
+    const dgraft_time_ns timeout_ns = core->config.election_timeout_ns;
     if (step_down->term != core->term) {
-        *step_down =
-            (struct step_down){.term = core->term, .wait_ns = WAIT_TIMEOUTS_LEAST * core->config.election_timeout_ns};
+        *step_down = (struct step_down){.term = core->term, .wait_ns = WAIT_TIMEOUTS_LEAST * timeout_ns};
     }
-    if (core->now_ns < step_down->again_ns) {
-        return 0;
+    if (core->now_ns < step_down->again_ns || dgraft_core_transfer_best(core) == 0) {
+        return;
     }
-    const dgraft_node_id best = dgraft_core_transfer_best(core);
-    if (dgraft_node_set_has(step_down->tried, best)) { /* all others were tried, too */
-        step_down->tried = 0;
-        step_down->again_ns = dgraft_core_after(core, step_down->wait_ns);
-        step_down->wait_ns =
-            dgraft_core_min(2 * step_down->wait_ns, WAIT_TIMEOUTS_MOST * core->config.election_timeout_ns);
-        return 0;
-    }
-    step_down->tried |= dgraft_node_set_of(best);
-    return best;
+    step_down->again_ns = dgraft_core_after(core, timeout_ns + step_down->wait_ns);
+    step_down->wait_ns = dgraft_core_min(2 * step_down->wait_ns, WAIT_TIMEOUTS_MOST * timeout_ns);
+    dgraft_core_transfer_to_any(step, core->round + 1);
 }
 
 void dgraft_core_disk_watch(struct step *step)
 {
     struct dgraft_core *core = step->core;
     core->disk_alarm = dgraft_core_disk_alarmed(core);
-    if (!core->disk_alarm || core->role != DGRAFT_ROLE_LEADER || core->transfer.target != 0) {
-        return;
-    }
-    const dgraft_node_id best = successor(core);
-    if (best != 0) {
-        dgraft_core_transfer_begin(step, best);
+    if (core->disk_alarm && core->role == DGRAFT_ROLE_LEADER && core->transfer.target == 0) {
+        seek_successor(step);
     }
 }
 

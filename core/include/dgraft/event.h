@@ -103,7 +103,7 @@ struct dgraft_event_change {
  * after an election timeout: if this node still leads, it accepts proposals again. */
 struct dgraft_event_transfer {
     uint64_t id;           /* chosen by the host; returned in the outcome */
-    dgraft_node_id target; /* a voter; 0: the voter whose log is the most complete */
+    dgraft_node_id target; /* a voter; 0: any voter that answers, and the next if that one does not take over */
 };
 
 /* A node whose disk is short of space leads only if no other can: it campaigns later, and as a leader it hands over to

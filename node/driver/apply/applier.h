@@ -25,8 +25,7 @@ struct apply_watchdog {
     dgraft_time_ns since_ns;         /* time of the first of these turns; 0: there was none */
     atomic_bool progressed;          /* `snapshot` has written bytes since the last of these turns */
     dgraft_time_ns progress_at_ns;   /* when that was last seen; at first since_ns */
-    dgraft_time_ns ask_at_ns;        /* when to ask the next voter to lead; 0: none was asked */
-    dgraft_node_id asked;            /* the last voter that was asked */
+    dgraft_time_ns ask_at_ns;        /* when to ask the voters again to lead; 0: they were not asked */
     dgraft_time_ns refuses_until_ns; /* until then this node does not take over from a leader */
 };
 

@@ -10,30 +10,21 @@
  * Saving a large state takes long without being stuck, so a leader counts from the last bytes that were saved. */
 #include "applier.h"
 
-/* Returns the next voter that was heard lately, in the order of their ids. Returns 0 if no voter was. */
-static dgraft_node_id next_voter(const struct applier *applier, dgraft_node_id after)
+static bool hears_voter(const struct applier *applier)
 {
     struct dgraft_core_status core;
-    dgraft_node_id first = 0;
+    bool heard = false;
     dgraft_core_status(applier->base->core, &core);
     for (uint32_t i = 0; i < core.peer_count; i++) {
-        const struct dgraft_peer_status *peer = &core.peers[i];
-        if (!peer->voter || !peer->recent) {
-            continue;
-        }
-        if (peer->id > after) {
-            return peer->id;
-        }
-        first = first == 0 ? peer->id : first;
+        heard = heard || (core.peers[i].voter && core.peers[i].recent);
     }
-    return first;
+    return heard;
 }
 
-static bool ask_next(struct applier *applier, dgraft_time_ns took_ns, struct dgraft_event *event)
+static bool ask_voters(struct applier *applier, dgraft_time_ns took_ns, struct dgraft_event *event)
 {
     struct apply_watchdog *watchdog = &applier->watchdog;
-    const dgraft_node_id target = next_voter(applier, watchdog->asked);
-    if (target == 0) {
+    if (!hears_voter(applier)) {
         return false;
     }
     if (watchdog->ask_at_ns == 0) {
@@ -41,11 +32,10 @@ static bool ask_next(struct applier *applier, dgraft_time_ns took_ns, struct dgr
                         "the state machine has not returned for %llu ms: another node is to lead",
                         (unsigned long long)(took_ns / 1000000));
     }
-    watchdog->asked = target;
     watchdog->ask_at_ns = applier->base->now_ns +
                           2 * applier->base->options.core.election_timeout_ns; /* the transfer has ended by then */
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER};
-    event->u.transfer = (struct dgraft_event_transfer){.id = dgraft_base_next_id(applier->base), .target = target};
+    event->u.transfer = (struct dgraft_event_transfer){.id = dgraft_base_next_id(applier->base)};
     return true;
 }
 
@@ -64,7 +54,7 @@ bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event 
     }
     watchdog->refuses_until_ns = base->now_ns + limit_ns / 2;
     return base->leads && base->now_ns - watchdog->progress_at_ns >= limit_ns && base->now_ns >= watchdog->ask_at_ns &&
-           ask_next(applier, took_ns, event);
+           ask_voters(applier, took_ns, event);
 }
 
 void dgraft_applier_note_progress(struct applier *applier)

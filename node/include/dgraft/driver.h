@@ -219,7 +219,7 @@ struct dgraft_read {
  * time. */
 struct dgraft_transfer {
     void *context;
-    dgraft_node_id target; /* a voter; 0: the voter whose log is the most complete */
+    dgraft_node_id target; /* a voter; 0: any voter that answers, and the next if that one does not take over */
     /* DONE: `leader` leads now. NOT_LEADER: ask `leader`, if it is not 0. TRANSFERRING: another transfer is under way.
      * INVALID: there is no such voter, or none was heard lately. CHANGING: the membership changed meanwhile. EXPIRED:
      * it took longer than an election timeout, and this node still leads. DISK: this node's disk failed. UNKNOWN: the

@@ -46,8 +46,9 @@ Test(full_disks, make_a_leader_hand_over)
     open_leader(&rig, 3);
     disk(&rig, true);
     cr_assert(noticed(&rig, 1));
-    cr_assert_not_null(rig_sent(&rig, DGRAFT_MESSAGE_TIMEOUT_NOW, 0));
     cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_OUTCOME), 0u, "the host did not ask");
+    rig_receive(&rig, rig_ack(3, 3, 1, rig_status(&rig).round));
+    cr_assert_not_null(rig_sent(&rig, DGRAFT_MESSAGE_TIMEOUT_NOW, 3));
     disk(&rig, false);
     cr_assert(noticed(&rig, 0));
     rig_close(&rig);
@@ -126,11 +127,8 @@ Test(stalled_disks, make_a_leader_hand_over_in_time)
     while (!rig_status(&rig).disk_alarm) {
         cr_assert_lt(rig.now, begun + STALL);
         rig_wake_at(&rig, rig.actions->wake_at_ns);
-        const bool sent = rig_sent(&rig, DGRAFT_MESSAGE_TIMEOUT_NOW, 0) != NULL;
-        cr_assert_eq(sent, rig_status(&rig).disk_alarm);
-        if (!sent) {
-            ack_all(&rig, 3, 2);
-        }
+        ack_all(&rig, 2, 2);
+        cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_TIMEOUT_NOW, 0) != NULL, rig_status(&rig).disk_alarm);
     }
     cr_assert_eq(rig.now, begun + STALL);
     rig_durable(&rig);

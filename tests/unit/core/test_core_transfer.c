@@ -196,6 +196,104 @@ Test(transfers, without_a_target_go_to_whoever_has_most)
     rig_close(&rig);
 }
 
+/* Returns the voter that the last step told to campaign; 0: none. */
+static dgraft_node_id told(const struct rig *rig)
+{
+    const struct dgraft_action_send *send = rig_sent(rig, DGRAFT_MESSAGE_TIMEOUT_NOW, 0);
+    return send != NULL ? dgraft_node_set_first(send->receivers) : 0;
+}
+
+/* Lets the transfer with the id 7 expire, while these voters answer and none campaigns. Returns those that were told
+ * to, as the digits of a number. */
+static uint64_t let_expire(struct rig *rig, dgraft_node_set answering)
+{
+    uint64_t order = 0;
+    while (outcome_of(rig, 7) == 0) {
+        for (dgraft_node_set left = answering; left != 0; left &= left - 1) {
+            ack(rig, dgraft_node_set_first(left), 1);
+            order = told(rig) != 0 && told(rig) != order % 10 ? 10 * order + told(rig) : order;
+        }
+        rig_wake_at(rig, rig->actions->wake_at_ns);
+        order = told(rig) != 0 && told(rig) != order % 10 ? 10 * order + told(rig) : order;
+    }
+    cr_assert_eq(outcome_of(rig, 7), DGRAFT_OUTCOME_EXPIRED);
+    return order;
+}
+
+Test(transfers_to_any_voter, pass_over_voters_that_have_just_stopped)
+{
+    struct rig rig;
+    open_leader(&rig, 5);
+    const uint64_t round = rig_status(&rig).round;
+    for (dgraft_node_id id = 2; id <= 5; id++) {
+        ack(&rig, id, 1);
+    }
+    transfer(&rig, 7, 0);
+    cr_assert_eq(told(&rig), 0u);
+    cr_assert_gt(rig_status(&rig).round, round, "it asks at once who is there");
+    rig_receive(&rig, rig_ack(2, 3, 1, round));
+    cr_assert_eq(told(&rig), 0u, "that answer was on its way");
+    ack(&rig, 4, 1);
+    cr_assert_eq(told(&rig), 4u);
+    ack(&rig, 5, 1);
+    cr_assert_eq(told(&rig), 0u, "two candidates would split the votes");
+    rig_close(&rig);
+}
+
+Test(transfers_to_any_voter, do_not_wait_for_a_voter_that_lags)
+{
+    struct rig rig;
+    open_leader(&rig, 3);
+    rig_propose(&rig, 2, 10);
+    rig_sent_all(&rig);
+    transfer(&rig, 7, 0);
+    ack(&rig, 2, 2);
+    ack(&rig, 3, 3);
+    cr_assert_eq(told(&rig), 3u);
+    rig_close(&rig);
+}
+
+static void open_leader_with_heartbeat(struct rig *rig, uint32_t voters, uint32_t per_timeout)
+{
+    struct dgraft_config config;
+    dgraft_config_defaults(&config, 1);
+    config.heartbeat_interval_ns = config.election_timeout_ns / per_timeout;
+    config.members_max = voters;
+    rig_open_config(rig, &(struct rig_start){.voters = voters, .term = 2}, &config);
+    rig_lead_and_commit(rig);
+}
+
+Test(transfers_to_any_voter, try_one_after_the_other_and_give_each_time_to_sync)
+{
+    struct rig rig;
+    open_leader_with_heartbeat(&rig, 5, 40);
+    transfer(&rig, 7, 0);
+    cr_assert_eq(let_expire(&rig, 0x1a), 24524524u);
+    rig_close(&rig);
+}
+
+Test(transfers_to_any_voter, begin_with_those_that_the_last_one_had_no_time_for)
+{
+    struct rig rig;
+    open_leader_with_heartbeat(&rig, 7, 4);
+    transfer(&rig, 7, 0);
+    cr_assert_eq(let_expire(&rig, 0x7e), 2345u);
+    transfer(&rig, 7, 0);
+    cr_assert_eq(let_expire(&rig, 0x7e), 2672u, "after the first that answers");
+    rig_close(&rig);
+}
+
+Test(transfers_to_any_voter, are_done_whichever_voter_wins)
+{
+    struct rig rig;
+    open_leader(&rig, 3);
+    transfer(&rig, 7, 0);
+    ack(&rig, 2, 1);
+    rig_receive(&rig, rig_append(3, 4, AT(1, 3), NULL, 0, 0));
+    cr_assert_eq(outcome_of(&rig, 7), DGRAFT_OUTCOME_DONE);
+    rig_close(&rig);
+}
+
 /* It contradicts what this leader holds. */
 static void halt(struct rig *rig)
 {
