@@ -27,10 +27,10 @@ dgraft_component(node INCLUDE include SHARED common metrics state flight SOURCES
     driver/snapshot/snapshotter.c driver/snapshot/snapshotter_jobs.c driver/snapshot/snapshotter_load.c
     driver/snapshot/snapshotter_make.c driver/snapshot/snapshotter_postpone.c driver/snapshot/snapshotter_receive.c
     driver/snapshot/snapshotter_save.c driver/snapshot/snapshotter_scrub.c driver/snapshot/snapshotter_send.c
-    driver/snapshot/snapshotter_backup.c driver/snapshot/snapshotter_stream.c
+    driver/snapshot/snapshotter_backup.c driver/snapshot/snapshotter_extras.c driver/snapshot/snapshotter_stream.c
     driver/driver.c driver/driver_actions.c driver/driver_calls.c driver/driver_flight.c driver/driver_receive.c
     driver/driver_reopen.c driver/driver_start.c driver/driver_status.c driver/driver_step.c driver/driver_stop.c
-    driver/driver_forward.c driver/driver_health.c driver/driver_turn.c
+    driver/driver_forward.c driver/driver_health.c driver/driver_leave.c driver/driver_turn.c
     admin/admin.c admin/admin_backup.c admin/admin_change.c admin/admin_escape.c admin/admin_json.c
     admin/admin_status.c admin/admin_transfer.c admin/admin_upgrade.c
     client/kv_calls.c client/kv_client.c client/kv_client_answer.c client/kv_client_expire.c client/kv_client_names.c

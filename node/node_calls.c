@@ -88,6 +88,12 @@ void dgraft_node_stop_saving(struct dgraft_node *node)
     dgraft_driver_stop_saving(node->loop.driver);
 }
 
+void dgraft_node_leave(struct dgraft_node *node, void (*left)(void *context, dgraft_node_id successor), void *context)
+{
+    dgraft_driver_leave(node->loop.driver, left, context);
+    dgraft_loop_wake(&node->loop);
+}
+
 void dgraft_node_warn(struct dgraft_node *node, const char *text)
 {
     (void)pthread_mutex_lock(&node->loop.turn);

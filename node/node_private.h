@@ -1,4 +1,5 @@
-/* Functions of a node that replica/ uses, and programs do not. Any thread may call them, except in a callback. */
+/* Functions of a node that replica/ and raftd use, and programs do not. Any thread may call them, except in a
+ * callback. */
 #ifndef DGRAFT_NODE_PRIVATE_H
 #define DGRAFT_NODE_PRIVATE_H
 
@@ -16,6 +17,9 @@ struct metrics *dgraft_node_recorded(struct dgraft_node *node);
 
 /* As dgraft_driver_stop_saving. */
 void dgraft_node_stop_saving(struct dgraft_node *node);
+
+/* As dgraft_driver_leave. */
+void dgraft_node_leave(struct dgraft_node *node, void (*left)(void *context, dgraft_node_id successor), void *context);
 
 /* Logs a warning, when none of the program's other functions is running. */
 void dgraft_node_warn(struct dgraft_node *node, const char *text);

@@ -34,6 +34,13 @@ void dgraft_driver_let_in(struct dgraft_driver *driver, const struct driver_thre
  * closing does not wait for the disk. Any thread. */
 void dgraft_driver_stop_saving(struct dgraft_driver *driver);
 
+/* Prepares for dgraft_driver_close. The node closes its sessions, except those with a command that may need a retry.
+ * Then, if it leads, it hands over to a voter that answers. It waits an election timeout at most for each, and from now
+ * on no leader can hand over to it. `left` is called in a turn, unless the driver closes before; `successor` is the
+ * voter that took over, or 0. Any thread, once; a turn must follow. */
+void dgraft_driver_leave(struct dgraft_driver *driver, void (*left)(void *context, dgraft_node_id successor),
+                         void *context);
+
 /* Requests with which members of version 0.1.1 forward: the `kind` of a client's request. */
 enum legacy_kind {
     LEGACY_SESSION = 0x64670003, /* open a session */

@@ -88,7 +88,8 @@ static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_fr
         dgraft_health_notice_fatal(&driver->base, &why);
         return;
     }
-    if (frame->message.type == DGRAFT_MESSAGE_TIMEOUT_NOW && dgraft_applier_refuses_to_lead(&driver->applier)) {
+    if (frame->message.type == DGRAFT_MESSAGE_TIMEOUT_NOW &&
+        (dgraft_applier_refuses_to_lead(&driver->applier) || atomic_load(&driver->leaving.asked))) {
         driver->counts.frames_received++;
         return;
     }

@@ -12,6 +12,7 @@
  *   driver_stop.c     stops a node whose disk fails or is full
  *   driver_step.c     passes one event through the core
  *   driver_actions.c  hands each action to its module
+ *   driver_leave.c    closes sessions and hands over, before the node closes
  *   driver_status.c   the status for people and programs
  *   driver_health.c   judges whether the node is healthy
  *   driver_flight.c   the flight recorder */
@@ -87,6 +88,17 @@ struct driver_progress {
     bool caught_up;
 };
 
+enum leaving_stage { LEAVING_NOT = 0, LEAVING_SESSIONS, LEAVING_LEADERSHIP, LEAVING_DONE };
+
+struct driver_leaving {
+    atomic_bool asked; /* the next two fields are set */
+    void (*left)(void *context, dgraft_node_id successor);
+    void *context;
+    enum leaving_stage stage;
+    dgraft_time_ns until_ns; /* when the stage is given up */
+    bool transferred;        /* it has begun a transfer */
+};
+
 struct dgraft_driver {
     struct dgraft_core *core;
     struct dgraft_actions *actions;
@@ -97,6 +109,7 @@ struct dgraft_driver {
     struct driver_stop stop;
     struct driver_counts counts;
     struct driver_progress progress;
+    struct driver_leaving leaving;
 
     /* The modules, from the bottom up. */
     struct base base;
@@ -115,6 +128,9 @@ static inline bool dgraft_driver_files_idle(const struct dgraft_driver *driver)
     return dgraft_log_write_state(&driver->log) == WRITE_IDLE &&
            dgraft_snapshotter_job_state(&driver->snapshotter) == FILE_IDLE;
 }
+
+/* driver_leave.c: continues what dgraft_driver_leave has begun. */
+void dgraft_driver_continue_leaving(struct dgraft_driver *driver);
 
 /* driver_turn.c: phases of a turn that closing needs, too. */
 void dgraft_driver_complete_write(struct dgraft_driver *driver);

@@ -92,6 +92,9 @@ static void step_proposals(struct dgraft_driver *driver, size_t *budget)
         dgraft_sender_flush(&driver->sender);
     }
     step_next_proposals(driver, waiting - ahead, budget);
+    if (driver->forwarder.first != NULL) { /* it makes room in the session table */
+        dgraft_driver_forward(driver, budget);
+    }
 }
 
 static void step_changes(struct dgraft_driver *driver, struct dgraft_change *list)
@@ -207,6 +210,7 @@ static void whole_turn(struct dgraft_driver *driver)
     dgraft_applier_compare(&driver->applier);
     dgraft_proposals_let_propose(&driver->requests, unanswered);
     dgraft_driver_serve_caller(driver);
+    dgraft_driver_continue_leaving(driver);
     if (dgraft_inbox_waits(&driver->requests) || driver->base.options.forward) {
         /* Programs often propose again when they are answered. */
         step_proposals(driver, &budget);
@@ -252,6 +256,7 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
     at = earlier(at, dgraft_forwarder_wake_at(&driver->forwarder));
     at = earlier(at, dgraft_applier_wake_at(&driver->applier));
     at = earlier(at, dgraft_snapshotter_wake_at(&driver->snapshotter));
+    at = driver->leaving.until_ns > driver->base.now_ns ? earlier(at, driver->leaving.until_ns) : at;
     /* Not while files are being worked on: the end of that work wakes the loop, and until then nothing could be
      * done. */
     const bool resumes = driver->stop.resume_at_ns != 0 && dgraft_driver_files_idle(driver);

@@ -1,9 +1,11 @@
+/* Waits until a replica that closes has ended its sessions, and handed over its leadership. */
+#include "node_private.h"
 #include "replica_state.h"
 
-static void ended(void *context, enum dgraft_outcome how, dgraft_node_id leader)
+static void note_left(void *context, dgraft_node_id successor)
 {
     struct dgraft_replica *replica = context;
-    (void)how, (void)leader;
+    (void)successor;
     (void)pthread_mutex_lock(&replica->lock);
     replica->handing_over = false;
     (void)pthread_cond_broadcast(&replica->changed);
@@ -12,11 +14,8 @@ static void ended(void *context, enum dgraft_outcome how, dgraft_node_id leader)
 
 void dgraft_replica_hand_over(struct dgraft_replica *replica)
 {
-    if (atomic_load(&replica->leader) != replica->id) {
-        return;
-    }
-    replica->transfer = (struct dgraft_transfer){.context = replica, .ended = ended};
-    replica->handing_over = dgraft_node_transfer(replica->node, &replica->transfer) == DGRAFT_OK;
+    replica->handing_over = true;
+    dgraft_node_leave(replica->node, note_left, replica);
     while (replica->handing_over) {
         (void)pthread_cond_wait(&replica->changed, &replica->lock);
     }

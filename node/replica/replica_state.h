@@ -47,8 +47,7 @@ struct dgraft_replica {
     atomic_uint calls;              /* number of calls under way */
     _Atomic(const char *) function; /* the program's function that runs; NULL: none */
     struct dgraft_replica *next_closed;
-    unsigned forks;                  /* belongs to replica_calls.c */
-    struct dgraft_transfer transfer; /* of the leadership, when the replica closes */
+    unsigned forks; /* belongs to replica_calls.c */
     bool handing_over;
     struct call_pool *pool;
     struct replica_operating operating;

@@ -1,5 +1,6 @@
-/* Reads and writes the marks of a directory (marks.h). A mark is a magic, a CRC32C of the payload, and the payload. It
- * is written in place: one that a crash has torn counts as missing, and is written again at the next start. */
+/* Reads and writes the marks of a directory (marks.h). A mark is a magic, a CRC32C of the payload, and the payload. The
+ * program and the origin are written in place: one that a crash has torn counts as missing, and is written again at the
+ * next start. */
 #include "marks.h"
 
 #include "file_read.h"
@@ -12,8 +13,11 @@
 
 #define PROGRAM_MAGIC 0x67706764u /* "dgpg" */
 #define ORIGIN_MAGIC  0x726f6764u /* "dgor" */
+#define EXTRAS_MAGIC  0x78656764u /* "dgex" */
 
-enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, PATH_BYTES = 4096 };
+#define EXTRAS_DRAFT DGRAFT_EXTRAS_FILE ".new"
+
+enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, EXTRAS_BYTES = 32, PATH_BYTES = 4096 };
 
 static size_t put_head(uint32_t magic, size_t payload_bytes, uint8_t *out)
 {
@@ -48,6 +52,26 @@ size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_
 {
     dgraft_put_u64(out + HEAD_BYTES, fingerprint);
     return put_head(ORIGIN_MAGIC, ORIGIN_BYTES, out);
+}
+
+size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras, uint8_t out[DGRAFT_MARK_BYTES_MAX])
+{
+    dgraft_put_u64(out + HEAD_BYTES, disk_id);
+    dgraft_put_u64(out + HEAD_BYTES + 8, extras->removed);
+    dgraft_put_u64(out + HEAD_BYTES + 16, extras->saved.index);
+    dgraft_put_u64(out + HEAD_BYTES + 24, extras->saved.value);
+    return put_head(EXTRAS_MAGIC, EXTRAS_BYTES, out);
+}
+
+struct snapshot_extras dgraft_extras_decode(uint64_t disk_id, const uint8_t *bytes, size_t size)
+{
+    if (size != HEAD_BYTES + EXTRAS_BYTES || !is_intact(EXTRAS_MAGIC, bytes, size) ||
+        dgraft_get_u64(bytes + HEAD_BYTES) != disk_id) {
+        return (struct snapshot_extras){.removed = 0};
+    }
+    return (struct snapshot_extras){
+        .removed = dgraft_get_u64(bytes + HEAD_BYTES + 8),
+        .saved = {.index = dgraft_get_u64(bytes + HEAD_BYTES + 16), .value = dgraft_get_u64(bytes + HEAD_BYTES + 24)}};
 }
 
 struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size)
@@ -200,4 +224,32 @@ enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directo
     uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
     const struct iovec mark = {bytes, dgraft_origin_encode(fingerprint, bytes)};
     return write_mark(fs, directory, DGRAFT_ORIGIN_FILE, mark, why);
+}
+
+enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                      struct snapshot_extras *extras, struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    size_t size;
+    const enum dgraft_status status = read_mark(fs, directory, DGRAFT_EXTRAS_FILE, bytes, &size, why);
+    *extras = dgraft_extras_decode(disk_id, bytes, size);
+    return status;
+}
+
+enum dgraft_status dgraft_extras_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                       const struct snapshot_extras *extras, struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    char draft[PATH_BYTES];
+    char path[PATH_BYTES];
+    const struct iovec mark = {bytes, dgraft_extras_encode(disk_id, extras, bytes)};
+    const enum dgraft_status status = write_mark(fs, directory, EXTRAS_DRAFT, mark, why);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    (void)snprintf(draft, sizeof draft, "%s/%s", directory, EXTRAS_DRAFT);
+    (void)snprintf(path, sizeof path, "%s/%s", directory, DGRAFT_EXTRAS_FILE);
+    int result = fs->ops->rename(fs, draft, path);
+    result = result < 0 ? result : fs->ops->sync_directory(fs, directory);
+    return result < 0 ? fail_io("write", path, -result, why) : DGRAFT_OK;
 }

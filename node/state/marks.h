@@ -1,18 +1,30 @@
-/* Two small files that describe a directory's data, and that versions before 0.2.0 ignore: the program that it belongs
- * to, and the fingerprint of the state that a restored initial member began with (docs/log-format.md, "Marks"). */
+/* Small files that describe a directory's data, and that older versions ignore: the program that it belongs to, the
+ * fingerprint of the state that a restored initial member began with, and what its snapshot had no place for
+ * (docs/log-format.md, "Marks"). */
 #ifndef DGRAFT_NODE_MARKS_H
 #define DGRAFT_NODE_MARKS_H
+
+#include "sessions.h"
 
 #include <dgraft/program.h>
 
 #define DGRAFT_ORIGIN_FILE    "origin.mark"
+#define DGRAFT_EXTRAS_FILE    "extras.mark"
 #define DGRAFT_MARK_BYTES_MAX (8u + DGRAFT_PROGRAM_NAME_BYTES)
+
+/* What a snapshot's session table carries besides the sessions. */
+struct snapshot_extras {
+    dgraft_node_set removed;
+    struct saved_digest saved;
+};
 
 /* Encode a mark, and return its size. */
 size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
 size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
+size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
 
-/* Decode a mark. Invalid bytes count as no mark: not `marked`, or the fingerprint 0. */
+/* Decode a mark. Invalid bytes count as no mark: not `marked`, or all zero. So do the extras of another disk. */
+struct snapshot_extras dgraft_extras_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size);
 uint64_t dgraft_origin_decode(const uint8_t *bytes, size_t size);
 
@@ -32,5 +44,13 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, co
 /* Writes a restored initial member's fingerprint durably. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory,
                                                        uint64_t fingerprint, struct dgraft_why *why);
+
+/* Reads the extras; all zero: there are none. Returns OK, or as dgraft_program_read. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                                      struct snapshot_extras *extras, struct dgraft_why *why);
+
+/* Replaces the extras durably. A crash leaves the old ones or the new ones. Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_extras_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                                       const struct snapshot_extras *extras, struct dgraft_why *why);
 
 #endif

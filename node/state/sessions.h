@@ -118,6 +118,12 @@ uint64_t dgraft_sessions_digest(const struct sessions *sessions);
 /* The largest encoding: 40 bytes, and for each session 48, and for each of its commands 24 and an answer. */
 #define SESSIONS_ENCODED_MAX (40u + SESSIONS_MAX * (48u + SESSION_WINDOW * (24u + DGRAFT_SESSION_ANSWER_BYTES_MAX)))
 
+/* Returns whether the encoding has a place for `removed` and `saved`. */
+static inline bool dgraft_sessions_have_room(const struct sessions *sessions)
+{
+    return sessions->count < SESSIONS_MAX;
+}
+
 /* Returns the size of the encoding. */
 size_t dgraft_sessions_encoded_bytes(const struct sessions *sessions);
 void dgraft_sessions_encode(const struct sessions *sessions, uint8_t *out);

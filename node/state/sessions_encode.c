@@ -15,9 +15,9 @@
  *   end - 4      4  0
  *
  * Session 1 carries the set of removed members as the answer to its sequence 1, and the saved digest (index u64, value
- * u64), if there is one, as that to sequence 2. It is left out if it would be empty, or the table is full. No real
- * session has that id, because entry 1 names the initial members. Older versions keep it as an unused session for a
- * year. It is the first that they evict, so all versions evict the same real sessions.
+ * u64), if there is one, as that to sequence 2. It is left out if it would be empty, or the table is full (see
+ * snapshotter_extras.c). No real session has that id, because entry 1 names the initial members. Older versions keep it
+ * as an unused session for a year. It is the first that they evict, so all versions evict the same real sessions.
  */
 #include "sessions.h"
 
@@ -49,7 +49,7 @@ static size_t padded(size_t size)
 
 static bool has_carrier(const struct sessions *sessions)
 {
-    return (sessions->removed != 0 || sessions->saved.index != 0) && sessions->count < SESSIONS_MAX;
+    return (sessions->removed != 0 || sessions->saved.index != 0) && dgraft_sessions_have_room(sessions);
 }
 
 size_t dgraft_sessions_encoded_bytes(const struct sessions *sessions)

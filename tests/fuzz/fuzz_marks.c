@@ -13,7 +13,7 @@ static void require(bool holds)
     }
 }
 
-static void decode_both(const uint8_t *bytes, size_t size)
+static void decode_marks(const uint8_t *bytes, size_t size)
 {
     uint8_t again[DGRAFT_MARK_BYTES_MAX];
     const struct dgraft_program program = dgraft_program_decode(bytes, size);
@@ -22,6 +22,11 @@ static void decode_both(const uint8_t *bytes, size_t size)
     require(program.marked ? fingerprint == 0 : program.name[0] == '\0');
     if (program.marked) {
         require(dgraft_program_encode(program.name, again) == size && memcmp(again, bytes, size) == 0);
+    }
+    const uint64_t disk_id = size >= 16 ? dgraft_get_u64(bytes + 8) : 0;
+    const struct snapshot_extras extras = dgraft_extras_decode(disk_id, bytes, size);
+    if (extras.removed != 0 || extras.saved.index != 0) {
+        require(dgraft_extras_encode(disk_id, &extras, again) == size && memcmp(again, bytes, size) == 0);
     }
     if (fingerprint != 0) {
         require(dgraft_origin_encode(fingerprint, again) == size && memcmp(again, bytes, size) == 0);
@@ -66,14 +71,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    decode_both(data, size);
+    decode_marks(data, size);
     decode_apply_mark(data, size);
     if (size >= 8) { /* again with the right checksum, which a fuzzer does not find */
         uint8_t *mended = malloc(size);
         require(mended != NULL);
         memcpy(mended, data, size);
         dgraft_put_u32(mended + 4, dgraft_crc32c(0, mended + 8, size - 8));
-        decode_both(mended, size);
+        decode_marks(mended, size);
         free(mended);
     }
     return 0;

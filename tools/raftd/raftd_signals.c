@@ -3,6 +3,7 @@
 
 #include "raftd_notify.h"
 
+#include <node_private.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -62,31 +63,25 @@ static bool told_to_end(uint64_t ms)
     return sigtimedwait(&signals, NULL, &wait) > 0;
 }
 
-static void transfer_ended(void *context, enum dgraft_outcome how, dgraft_node_id leader)
+#define STILL_LEAVING UINT32_MAX
+
+static void note_left(void *context, dgraft_node_id successor)
 {
-    atomic_int *outcome = context;
-    (void)leader;
-    atomic_store(outcome, (int)how);
+    atomic_store((atomic_uint *)context, successor);
 }
 
 /* A leader that just ends costs the cluster an election timeout without a write. The transfer itself takes no longer than
  * that. Afterwards clients still ask here, and are told who leads. */
 static void hand_over(const struct raftd_life *life)
 {
-    static atomic_int outcome;              /* both are the node's until it is closed */
-    static struct dgraft_transfer transfer; /* to the follower that has most of the log */
-    struct dgraft_driver_status status;
-    transfer = (struct dgraft_transfer){.context = &outcome, .ended = transfer_ended};
-    dgraft_node_status(life->node, &status);
-    if (status.core.role != DGRAFT_ROLE_LEADER || dgraft_node_transfer(life->node, &transfer) != DGRAFT_OK) {
-        return;
-    }
-    while (atomic_load(&outcome) == 0) {
+    static atomic_uint successor = STILL_LEAVING; /* the node's until it is closed */
+    dgraft_node_leave(life->node, note_left, &successor);
+    while (atomic_load(&successor) == STILL_LEAVING) {
         if (told_to_end(2)) {
             return;
         }
     }
-    if (atomic_load(&outcome) == DGRAFT_OUTCOME_DONE) {
+    if (atomic_load(&successor) != 0) {
         (void)told_to_end((life->election_ms != 0 ? life->election_ms : 300) / 3);
     }
 }

@@ -47,6 +47,16 @@ void dgraft_applier_note_arrived(struct applier *applier, uint32_t count)
     applier->arrived += count;
 }
 
+void dgraft_applier_keep_room(struct applier *applier)
+{
+    applier->keeps_room = true;
+}
+
+void dgraft_applier_release_room(struct applier *applier)
+{
+    applier->keeps_room = false;
+}
+
 void dgraft_applier_await_restore(struct applier *applier, const struct snapshot_loader *loader)
 {
     applier->to = loader->snapshot.position.index;

@@ -63,6 +63,7 @@ struct applier {
     uint64_t arrived;                /* entries from a leader since the last applying */
     uint32_t batch_max;              /* how many commands the state machine gets at once, depending on its speed */
     bool in_sessions;                /* the batch has a command of a session */
+    bool keeps_room;                 /* see dgraft_applier_keep_room */
     bool in_snapshot_call;           /* `snapshot` or `restore` runs, and another thread runs brief turns */
     dgraft_time_ns warn_at_ns;
     struct dgraft_applied *batch;
@@ -94,6 +95,9 @@ void dgraft_applier_close(struct applier *applier);
 void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply);
 /* Notes that entries have arrived from a leader. */
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count);
+/* Makes applying pause before an entry that may take the last place in the session table, or ends that. */
+void dgraft_applier_keep_room(struct applier *applier);
+void dgraft_applier_release_room(struct applier *applier);
 /* Uses a loaded snapshot: the state machine's state, the sessions (owned from then on) and the members. Returns DONE;
  * or MACHINE or MACHINE_MEMORY if the state machine fails. */
 enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader);
@@ -152,6 +156,8 @@ void dgraft_applier_restart_checkpoints(struct applier *applier);
 void dgraft_applier_check_loaded(struct applier *applier);
 /* Returns the digest for a snapshot of the current state, if there is one and all members understand it. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
+/* Returns whether there is such a digest, without computing it. */
+bool dgraft_applier_saves_digest(const struct applier *applier);
 /* Once a turn, after applying: reports and judges checkpoints if that is due. */
 void dgraft_applier_compare(struct applier *applier);
 dgraft_time_ns dgraft_applier_compare_at(const struct applier *applier);

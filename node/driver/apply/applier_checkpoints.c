@@ -98,9 +98,14 @@ void dgraft_applier_restart_checkpoints(struct applier *applier)
     begin_period(applier, applier->sessions.log_time_ns);
 }
 
+bool dgraft_applier_saves_digest(const struct applier *applier)
+{
+    return can_digest(applier) && dgraft_peers_member_without(applier->peers, DGRAFT_UNDERSTANDS_REPORT) == 0;
+}
+
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier)
 {
-    if (!can_digest(applier) || dgraft_peers_member_without(applier->peers, DGRAFT_UNDERSTANDS_REPORT) != 0) {
+    if (!dgraft_applier_saves_digest(applier)) {
         return (struct saved_digest){.index = 0};
     }
     return (struct saved_digest){.index = applier->applied, .value = compute_digest(applier)};

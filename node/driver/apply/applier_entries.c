@@ -302,6 +302,11 @@ static bool is_understood(const struct applier *applier, struct apply_pass *pass
     return false;
 }
 
+static bool holds_last_place(const struct applier *applier)
+{
+    return applier->keeps_room && applier->sessions.count == SESSIONS_MAX - 1 && !applier->base->closing;
+}
+
 /* Applies the next entry: adds it to the batch, or hands over the batch and applies the entry alone, or
  * only notes it if the machine has applied it already. Returns false, and changes nothing, if it cannot. */
 static bool take_entry(struct applier *applier, struct apply_pass *pass, const struct to_apply *entry)
@@ -309,8 +314,8 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
     const struct dgraft_position position = entry->position;
     bool alone = false;
     const uint64_t log_time_ns = dgraft_record_log_time_ns(entry->record);
-    if ((entry->kind == DGRAFT_ENTRY_SESSION &&
-         !(is_understood(applier, pass, entry) && dgraft_sessions_reserve(&applier->sessions))) ||
+    if ((entry->kind == DGRAFT_ENTRY_SESSION && (holds_last_place(applier) || !is_understood(applier, pass, entry) ||
+                                                 !dgraft_sessions_reserve(&applier->sessions))) ||
         !is_the_machines(applier, pass, entry)) {
         return false;
     }

@@ -13,10 +13,10 @@ bool dgraft_forwarder_open(struct forwarder *forwarder, struct requests *request
     forwarder->requests = requests;
     forwarder->table = table;
     forwarder->applied = applied;
-    if (!forwarder->base->options.forward) {
-        return true; /* it still appends the commands of other members */
-    }
     forwarder->buckets = calloc(FORWARD_BUCKETS, sizeof(struct driver_command *));
+    if (!forwarder->base->options.forward) { /* it still appends the commands of other members, and makes room */
+        return forwarder->buckets != NULL;
+    }
     forwarder->sessions.all = calloc(FORWARD_SESSIONS_MAX, sizeof *forwarder->sessions.all);
     return forwarder->buckets != NULL && forwarder->sessions.all != NULL && dgraft_forwarder_open_proposals(forwarder);
 }
@@ -156,8 +156,7 @@ bool dgraft_forwarder_extend(struct forwarder *forwarder)
             }
             enter_stream(forwarder, pop_waiting(forwarder), session);
         } else if (answer_from_table(forwarder, forwarder->first_waiting, &reply)) {
-            struct driver_command *command = pop_waiting(forwarder);
-            (void)command->ended(command, &reply);
+            (void)dgraft_forwarder_answer_retry(forwarder, pop_waiting(forwarder), &reply);
         } else {
             enter_stream(forwarder, pop_waiting(forwarder), NULL);
         }
@@ -171,7 +170,8 @@ static void end_sent(struct forwarder *forwarder, struct driver_command *command
     struct forward_session *session = command->session;
     const struct dgraft_session_head head = command->head;
     dgraft_forwarder_unlink(forwarder, command);
-    const bool received = command->ended(command, reply);
+    const bool received =
+        session != NULL ? command->ended(command, reply) : dgraft_forwarder_answer_retry(forwarder, command, reply);
     if (session != NULL && session->id == head.session) {
         const uint64_t bit = UINT64_C(1) << head.sequence % SESSION_WINDOW;
         session->pending &= ~bit;

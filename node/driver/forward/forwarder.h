@@ -26,9 +26,12 @@ struct forward_session {
     uint64_t next;    /* the next sequence */
     uint64_t pending; /* sequences that have not ended */
     uint64_t kept;    /* sequences whose answers must stay for a retry */
+    uint64_t retried; /* those of them whose retry has had the answer */
     dgraft_time_ns used_at_ns;
     bool opening;
-    struct driver_command opener; /* the item that opens it; its head is all zero */
+    bool closing;
+    dgraft_index to_close;        /* its id from when it is given up for closing until it has ended; otherwise 0 */
+    struct driver_command opener; /* the item that opens or closes it; its head is all zero */
     uint8_t entry[DGRAFT_SESSION_BYTES];
 };
 
@@ -39,6 +42,7 @@ struct forward_sessions {
     uint64_t checked_in_turn; /* when the current one was last found in the session table */
     uint32_t opening;
     uint64_t draws;
+    struct forward_session blank; /* takes no commands: see dgraft_forwarder_make_room */
 };
 
 /* What this node has sent to its leader. */
@@ -156,8 +160,17 @@ static inline struct driver_command *dgraft_forwarder_find(const struct forwarde
 
 /* forwarder_sessions.c */
 
-/* Notes an applied SESSION entry, which may open one of this node's sessions. */
+/* Notes an applied SESSION entry, which may open or close one of this node's sessions. */
 void dgraft_forwarder_note_session(struct forwarder *forwarder, dgraft_index index, const uint8_t *payload);
+/* Returns false if no entry that closes a session can be expected: this node is not a member or has stopped, or its
+ * leader runs version 0.1. */
+bool dgraft_forwarder_can_close(const struct forwarder *forwarder);
+/* Closes this node's sessions, except those with a command that may need a retry. Call it in each turn until it returns
+ * true: they have ended. */
+bool dgraft_forwarder_close_sessions(struct forwarder *forwarder);
+/* Frees a place in a full session table, unless that is under way. It opens a session and closes it again, so the table
+ * itself chooses the session to evict, as in every version. */
+void dgraft_forwarder_make_room(struct forwarder *forwarder);
 
 /* forwarder_stream.c */
 

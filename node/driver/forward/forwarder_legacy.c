@@ -97,7 +97,7 @@ void dgraft_forwarder_send_legacy(struct forwarder *forwarder)
         const dgraft_time_ns wait_ns =
             base->options.core.election_timeout_ns + (dgraft_time_ns)command->bytes * WAIT_PER_BYTE_NS;
         const bool again = command->requested_at_ns != 0;
-        if ((!opens_session(command) && !is_first_of_thread(command, seen)) ||
+        if ((opens_session(command) ? command->session->closing : !is_first_of_thread(command, seen)) ||
             (again && base->now_ns < command->requested_at_ns + wait_ns)) {
             continue;
         }

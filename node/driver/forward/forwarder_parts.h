@@ -32,7 +32,11 @@ void dgraft_forwarder_give_up(struct forwarder *forwarder, enum dgraft_outcome r
 struct forward_session *dgraft_forwarder_choose_session(struct forwarder *forwarder);
 /* Ends the opening of a session. Id 0: it has failed. */
 void dgraft_forwarder_end_opening(struct forwarder *forwarder, struct forward_session *session, dgraft_index id);
-/* The same for all sessions, which fail. */
+/* Ends a command that has named its session, and notes if that settles one of this node's commands. Returns whether the
+ * answer has reached its owner. */
+bool dgraft_forwarder_answer_retry(struct forwarder *forwarder, struct driver_command *command,
+                                   const struct dgraft_proposal_answer *reply);
+/* Takes all items that open or close sessions out of the stream. The openings fail. */
 void dgraft_forwarder_stop_opening(struct forwarder *forwarder);
 
 /* forwarder_stream.c */

@@ -1,5 +1,6 @@
 /* The sessions in which this node's commands are applied once. A session remembers SESSION_WINDOW sequences, so a node
- * has as many as its commands under way need. Nobody closes them: one that is given up expires. */
+ * has as many as its commands under way need. It closes them when it leaves. One that it has given up before, or that
+ * holds an answer for a retry, expires. */
 #include "forwarder_parts.h"
 
 #include <string.h>
@@ -39,7 +40,6 @@ static void begin_opening(struct forwarder *forwarder, struct forward_session *s
         .timeout_ns =
             dgraft_sessions_timeout_with_token(FORWARD_SESSION_NS + base->identity.node * NS_PER_S, session->token)};
     dgraft_session_entry_encode(&entry, session->entry);
-    forwarder->sessions.opening++;
     dgraft_forwarder_link(forwarder, &session->opener);
 }
 
@@ -48,8 +48,9 @@ static void open_more(struct forwarder *forwarder)
 {
     struct forward_sessions *sessions = &forwarder->sessions;
     for (uint32_t i = 0; i < FORWARD_SESSIONS_MAX && sessions->opening * SESSION_WINDOW < forwarder->waiting; i++) {
-        if (sessions->all[i].id == 0 && !sessions->all[i].opening) {
+        if (sessions->all[i].id == 0 && sessions->all[i].to_close == 0 && !sessions->all[i].opening) {
             begin_opening(forwarder, &sessions->all[i]);
+            sessions->opening++;
             sessions->count = i < sessions->count ? sessions->count : i + 1;
         }
     }
@@ -74,32 +75,109 @@ struct forward_session *dgraft_forwarder_choose_session(struct forwarder *forwar
     return NULL;
 }
 
+/* Gives a session up, and adds the item that closes it unless that is in the stream. Returns whether it has ended. */
+static bool close_session(struct forwarder *forwarder, struct forward_session *session)
+{
+    session->to_close = session->id != 0 ? session->id : session->to_close;
+    session->id = 0;
+    if (session->to_close == 0 || session->closing) {
+        return !session->closing;
+    }
+    const struct dgraft_session_head head = {session->to_close, session->next};
+    if (head.session <= *forwarder->applied && dgraft_sessions_look(forwarder->table, &head, NULL) == SESSION_NONE) {
+        session->to_close = 0;
+        return true;
+    }
+    const struct dgraft_session_entry entry = {.act = DGRAFT_SESSION_CLOSE, .session = session->to_close};
+    dgraft_session_entry_encode(&entry, session->entry);
+    session->closing = true;
+    dgraft_forwarder_link(forwarder, &session->opener);
+    dgraft_base_request_turn(forwarder->base);
+    return false;
+}
+
 void dgraft_forwarder_end_opening(struct forwarder *forwarder, struct forward_session *session, dgraft_index id)
 {
     dgraft_forwarder_unlink(forwarder, &session->opener);
     dgraft_forwarder_note_progress(forwarder);
-    forwarder->sessions.opening--;
+    forwarder->sessions.opening -= session->opening && session != &forwarder->sessions.blank;
     session->opening = false;
+    session->closing = false;
     session->id = id;
     session->used_at_ns = forwarder->base->now_ns;
 }
 
+/* Returns the sessions that were ever used, for `place` from 0 to their count. The last is the blank one. */
+static struct forward_session *session_at(struct forwarder *forwarder, uint32_t place)
+{
+    return place < forwarder->sessions.count ? &forwarder->sessions.all[place] : &forwarder->sessions.blank;
+}
+
 void dgraft_forwarder_stop_opening(struct forwarder *forwarder)
 {
-    for (uint32_t i = 0; i < forwarder->sessions.count; i++) {
-        if (forwarder->sessions.all[i].opening) {
-            dgraft_forwarder_end_opening(forwarder, &forwarder->sessions.all[i], 0);
+    for (uint32_t i = 0; i <= forwarder->sessions.count; i++) {
+        struct forward_session *session = session_at(forwarder, i);
+        if (session->opening || session->closing) {
+            dgraft_forwarder_end_opening(forwarder, session, 0);
         }
     }
 }
 
 void dgraft_forwarder_note_session(struct forwarder *forwarder, dgraft_index index, const uint8_t *payload)
 {
-    for (uint32_t i = 0; i < forwarder->sessions.count; i++) {
-        struct forward_session *session = &forwarder->sessions.all[i];
-        if (session->opening && memcmp(session->entry, payload, sizeof session->entry) == 0) {
-            dgraft_forwarder_end_opening(forwarder, session, index);
-            return;
+    for (uint32_t i = 0; i <= forwarder->sessions.count; i++) {
+        struct forward_session *session = session_at(forwarder, i);
+        if ((session->opening || session->closing) && memcmp(session->entry, payload, sizeof session->entry) == 0) {
+            session->to_close = 0;
+            dgraft_forwarder_end_opening(forwarder, session, session->opening ? index : 0);
+            break;
         }
+    }
+    (void)close_session(forwarder, &forwarder->sessions.blank);
+}
+
+bool dgraft_forwarder_answer_retry(struct forwarder *forwarder, struct driver_command *command,
+                                   const struct dgraft_proposal_answer *reply)
+{
+    const struct dgraft_session_head head = command->head;
+    const bool received = command->ended(command, reply);
+    for (uint32_t i = 0; received && reply->fate == DGRAFT_PROPOSAL_COMMITTED && i < forwarder->sessions.count; i++) {
+        struct forward_session *session = &forwarder->sessions.all[i];
+        if (session->id == head.session && session->next - head.sequence <= SESSION_WINDOW) {
+            session->retried |= session->kept & UINT64_C(1) << head.sequence % SESSION_WINDOW;
+        }
+    }
+    return received;
+}
+
+bool dgraft_forwarder_can_close(const struct forwarder *forwarder)
+{
+    const struct base *base = forwarder->base;
+    return !base->health.poisoned && dgraft_members_find(&forwarder->peers->members.now, base->identity.node) != NULL &&
+           (forwarder->leader == 0 ||
+            !dgraft_peers_lacks(forwarder->peers, forwarder->leader, DGRAFT_UNDERSTANDS_FORWARD));
+}
+
+bool dgraft_forwarder_close_sessions(struct forwarder *forwarder)
+{
+    bool ended = true;
+    if (forwarder->first_waiting != NULL) {
+        return false; /* it would open another one */
+    }
+    for (uint32_t i = 0; i <= forwarder->sessions.count; i++) {
+        struct forward_session *session = session_at(forwarder, i);
+        if (session->pending == 0 && (session->kept & ~session->retried) == 0) {
+            ended = close_session(forwarder, session) && !session->opening && ended;
+        }
+    }
+    return ended;
+}
+
+void dgraft_forwarder_make_room(struct forwarder *forwarder)
+{
+    struct forward_session *blank = &forwarder->sessions.blank;
+    if (close_session(forwarder, blank) && !blank->opening) {
+        begin_opening(forwarder, blank);
+        dgraft_base_request_turn(forwarder->base);
     }
 }

@@ -133,6 +133,7 @@ bool dgraft_snapshotter_plan(struct snapshotter *snapshotter, struct dgraft_why 
     /* A poisoned node only finishes removing files, because it may be waiting for that space. */
     job->kind = !poisoned ? next_job(snapshotter) : snapshotter->drop ? FILE_DROP : FILE_NONE;
     if (job->kind != FILE_NONE) {
+        job->aside = dgraft_extras_for_job(snapshotter, job->kind);
         atomic_store_explicit(&job->state, FILE_READY, memory_order_release);
     }
     return true;
@@ -157,5 +158,6 @@ dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter)
         !base->health.poisoned) {
         at = receiving->load_at_ns;
     }
+    at = making->room_until_ns > base->now_ns && making->room_until_ns < at ? making->room_until_ns : at;
     return look_at_ns > base->now_ns && look_at_ns < at ? look_at_ns : at;
 }

@@ -16,6 +16,7 @@
 
 #include "applier.h"
 #include "driver_backup.h"
+#include "marks.h"
 
 /* How many parts of a leader's snapshot may wait to be stored: the core requests four. */
 #define SNAPSHOT_QUEUE_MAX 8u
@@ -66,6 +67,7 @@ struct snapshot_job {
     enum dgraft_status status;
     bool done;
     struct dgraft_why why;
+    struct snapshot_extras aside; /* FILE_PUBLISH and FILE_TAKE: to store beside the snapshot; all zero: it has them */
 };
 
 /* This node's next snapshot. */
@@ -82,6 +84,8 @@ struct snapshot_making {
     dgraft_index tried;          /* position of the newest snapshot that was begun */
     bool replace; /* the newest snapshot is damaged: another one must replace it, even at the same position */
     dgraft_time_ns replace_at_ns; /* not before this time */
+    struct snapshot_extras aside; /* those that it has no place for */
+    dgraft_time_ns room_until_ns; /* it waits for room in the session table until then; 0: it does not wait */
     atomic_bool stopped;          /* see dgraft_driver_stop_saving */
 
     /* A requested snapshot waits for followers that are being sent the newest one. */
@@ -166,6 +170,7 @@ struct snapshotter {
     struct bytes chunk;   /* for a part of the newest snapshot that is being sent */
     dgraft_node_set sent; /* peers to which all of the newest snapshot was sent */
     bool suspect;         /* the newest snapshot must be checked */
+    bool lacks_extras;    /* the newest snapshot does, and only the mark beside it has them */
     bool drop;            /* there are files to remove */
     bool failed;          /* the newest attempt to make a snapshot */
     struct dgraft_snapshots_stats stats;

@@ -1,5 +1,5 @@
 /* Does the work on snapshot files, one bounded job at a time, on the thread that calls it. */
-#include "snapshotter.h"
+#include "snapshotter_parts.h"
 
 static enum dgraft_status write_chunk(struct snapshotter *snapshotter)
 {
@@ -36,6 +36,17 @@ static enum dgraft_status load(struct snapshotter *snapshotter)
                                           loader->bytes, loader->size, &snapshotter->job.why);
 }
 
+static enum dgraft_status publish(struct snapshotter *snapshotter, enum dgraft_snapshot_draft which)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    struct snapshot_job *job = &snapshotter->job;
+    const enum dgraft_status status = has_extras(&job->aside)
+                                          ? dgraft_extras_write(options->fs, options->directory,
+                                                                snapshotter->applier->disk_id, &job->aside, &job->why)
+                                          : DGRAFT_OK;
+    return status == DGRAFT_OK ? dgraft_storage_snapshot_publish(snapshotter->log->storage, which, &job->why) : status;
+}
+
 static enum dgraft_status do_job(struct snapshotter *snapshotter)
 {
     struct snapshot_job *job = &snapshotter->job;
@@ -55,7 +66,7 @@ static enum dgraft_status do_job(struct snapshotter *snapshotter)
     case FILE_CHECK:
         return dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &job->done, &job->why);
     case FILE_PUBLISH:
-        return dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_OWN, &job->why);
+        return publish(snapshotter, DGRAFT_SNAPSHOT_OWN);
     case FILE_WRITE_CHUNK:
         return write_chunk(snapshotter);
     case FILE_RECHECK:
@@ -63,7 +74,7 @@ static enum dgraft_status do_job(struct snapshotter *snapshotter)
     case FILE_LOAD:
         return load(snapshotter);
     case FILE_TAKE:
-        return dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_RECEIVED, &job->why);
+        return publish(snapshotter, DGRAFT_SNAPSHOT_RECEIVED);
     case FILE_VERIFY:
         return dgraft_storage_snapshot_prove(storage, &job->done, &job->why);
     case FILE_SCRUB:

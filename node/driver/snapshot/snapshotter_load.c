@@ -96,6 +96,9 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
         status = why->code;
     }
     if (status == DGRAFT_OK && step == LOADER_DONE) {
+        status = dgraft_extras_load(snapshotter, &loader, why);
+    }
+    if (status == DGRAFT_OK && step == LOADER_DONE) {
         step = dgraft_snapshotter_restore(snapshotter, &loader);
     }
     if (status == DGRAFT_OK && step != LOADER_DONE) {

@@ -152,17 +152,11 @@ static bool files_unavailable(const struct snapshotter *snapshotter)
            (dgraft_snapshotter_job_state(snapshotter) != FILE_IDLE || atomic_load(&snapshotter->making.stopped));
 }
 
-static bool due(struct snapshotter *snapshotter)
+static bool is_due(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
     const uint64_t every = snapshotter->base->options.snapshot_every;
     uint64_t stored;
-    if (snapshotter->backups.streamed != NULL) { /* the state machine saves one state at a time */
-        return false;
-    }
-    if (too_early(snapshotter) || making->next != FILE_NONE || files_unavailable(snapshotter)) {
-        return false;
-    }
     if (making->replace && snapshotter->base->now_ns >= making->replace_at_ns) {
         return true;
     }
@@ -174,6 +168,32 @@ static bool due(struct snapshotter *snapshotter)
     }
     const bool many = every != 0 && snapshotter->applier->applied - making->tried >= every;
     return (many || log_is_long(snapshotter)) && !is_sent(snapshotter, 0, &stored);
+}
+
+/* Returns whether the newest snapshot should be replaced by one that has its extras. */
+static bool wants_extras(const struct snapshotter *snapshotter)
+{
+    return snapshotter->lacks_extras && dgraft_machine_saves(&snapshotter->base->options.machine) &&
+           (!snapshotter->failed || snapshotter->base->now_ns >= snapshotter->making.replace_at_ns);
+}
+
+/* Returns whether to begin a snapshot in this turn. */
+static bool begins_now(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    /* The state machine saves one state at a time. */
+    if (snapshotter->backups.streamed != NULL || too_early(snapshotter) || making->next != FILE_NONE ||
+        files_unavailable(snapshotter)) {
+        return false;
+    }
+    const bool due = is_due(snapshotter);
+    if ((!due && !wants_extras(snapshotter)) || !dgraft_extras_lack_room(snapshotter)) {
+        making->room_until_ns = 0;
+        return due || (wants_extras(snapshotter) && snapshotter->applier->applied > making->tried);
+    }
+    const bool waits = dgraft_extras_await_room(snapshotter);
+    making->room_until_ns = waits && due ? making->room_until_ns : 0;
+    return due && !waits;
 }
 
 static void not_made(struct snapshotter *snapshotter)
@@ -235,6 +255,8 @@ static void make(struct snapshotter *snapshotter)
     making->made_written = 0;
     struct sessions sessions = applier->sessions; /* a view */
     sessions.saved = digest;
+    making->aside = dgraft_sessions_have_room(&sessions) ? (struct snapshot_extras){.removed = 0}
+                                                         : (struct snapshot_extras){sessions.removed, digest};
     if (!dgraft_snapshot_state_begin(&making->made, snapshotter->peers->members.applied_index,
                                      &snapshotter->peers->members.applied, &sessions)) {
         not_made(snapshotter);
@@ -351,6 +373,7 @@ static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
     dgraft_health_snapshot_made(snapshotter->base);
     snapshotter->drop = true;
     dgraft_snapshotter_rest(snapshotter, making->begun_ns);
+    snapshotter->lacks_extras = has_extras(&snapshotter->job.aside);
     snapshotter->stats.made++;
     snapshotter->failed = false;
     dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO, "a snapshot of all up to entry %llu is stored: %llu bytes",
@@ -400,10 +423,11 @@ void dgraft_snapshotter_make(struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
     take_request(snapshotter);
+    dgraft_applier_release_room(snapshotter->applier);
     if (base->closing || base->health.poisoned) {
         return;
     }
-    if (due(snapshotter)) {
+    if (begins_now(snapshotter)) {
         make(snapshotter);
         take_request(snapshotter);
     }

@@ -28,6 +28,23 @@ void dgraft_backups_stop_stream(struct snapshotter *snapshotter, const char *cau
 dgraft_time_ns dgraft_backups_wake_at(const struct snapshotter *snapshotter);
 void dgraft_backups_close(struct snapshotter *snapshotter);
 
+/* snapshotter_extras.c */
+
+static inline bool has_extras(const struct snapshot_extras *extras)
+{
+    return extras->removed != 0 || extras->saved.index != 0;
+}
+
+/* Returns whether a snapshot of the applied state would have extras, and no place for them. */
+bool dgraft_extras_lack_room(const struct snapshotter *snapshotter);
+/* Requests room for a snapshot that is due. Returns whether the snapshot should wait for it. */
+bool dgraft_extras_await_room(struct snapshotter *snapshotter);
+/* Returns the extras that the snapshot of a job lacks, if the job gives it its name. */
+struct snapshot_extras dgraft_extras_for_job(const struct snapshotter *snapshotter, enum file_job job);
+/* Adds the extras of the mark to the stored snapshot, which is being loaded. Returns OK, or why it cannot be read. */
+enum dgraft_status dgraft_extras_load(struct snapshotter *snapshotter, struct snapshot_loader *loader,
+                                      struct dgraft_why *why);
+
 /* snapshotter_stream.c */
 
 /* Begins to save the applied state. Returns NULL, or why it cannot. dgraft_backup_stream_end must follow. */

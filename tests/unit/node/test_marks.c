@@ -136,3 +136,26 @@ Test(marks, are_read_as_they_were_stored)
     cr_assert_eq(dgraft_origin_decode(origin, sizeof origin - 1), UINT64_C(0x0807060504030201));
     cr_assert_not(dgraft_program_decode(origin, sizeof origin - 1).marked);
 }
+
+/* As version 0.3.0 writes it. */
+static const uint8_t stored_extras[] = {0x64, 0x67, 0x65, 0x78, 0x35, 0x57, 0xdb, 0x07, 0x88, 0x77,
+                                        0x66, 0x55, 0x44, 0x33, 0x22, 0x11, 0x06, 0x00, 0x00, 0x00,
+                                        0x00, 0x00, 0x00, 0x00, 0x68, 0x10, 0x00, 0x00, 0x00, 0x00,
+                                        0x00, 0x00, 0xef, 0xcd, 0xab, 0x89, 0x67, 0x45, 0x23, 0x01};
+
+Test(extras_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
+{
+    const uint64_t disk_id = UINT64_C(0x1122334455667788);
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    const struct snapshot_extras extras = dgraft_extras_decode(disk_id, stored_extras, sizeof stored_extras);
+    cr_assert(extras.removed == 6 && extras.saved.index == 4200 && extras.saved.value == UINT64_C(0x0123456789abcdef));
+    cr_assert_eq(dgraft_extras_encode(disk_id, &extras, bytes), sizeof stored_extras);
+    cr_assert_arr_eq(bytes, stored_extras, sizeof stored_extras);
+    cr_assert_eq(dgraft_extras_decode(disk_id + 1, bytes, sizeof stored_extras).removed, 0);
+    for (size_t i = 0; i < sizeof stored_extras; i++) {
+        cr_assert_eq(dgraft_extras_decode(disk_id, bytes, i).removed, 0);
+        bytes[i] ^= 1;
+        cr_assert_eq(dgraft_extras_decode(disk_id, bytes, sizeof stored_extras).removed, 0, "byte %zu", i);
+        bytes[i] ^= 1;
+    }
+}

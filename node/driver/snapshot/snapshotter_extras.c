@@ -1,0 +1,72 @@
+/* Keeps a snapshot's extras, the removed members and the state's digest, when the session table is full. They take the
+ * place of one session, because older versions refuse them anywhere else (docs/decisions/0019-extras.md).
+ *
+ * A snapshot that is due waits until the log has freed a place, and applying pauses there for one turn. If that takes
+ * too long, as without a majority, the snapshot is made all the same, and its extras go into a mark beside it. Other
+ * members and backups do not get the mark, so such a snapshot is replaced as soon as there is room. The same holds for
+ * a snapshot of an older version that lacks removed members which this node knows. */
+#include "snapshotter_parts.h"
+
+/* Enough for two commits on a slow disk, and well below the time that `save` and backups wait by default. */
+#define ROOM_WAIT_NS UINT64_C(3000000000)
+
+bool dgraft_extras_lack_room(const struct snapshotter *snapshotter)
+{
+    const struct applier *applier = snapshotter->applier;
+    return !dgraft_sessions_have_room(&applier->sessions) &&
+           (applier->sessions.removed != 0 || dgraft_applier_saves_digest(applier));
+}
+
+bool dgraft_extras_await_room(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    struct forwarder *forwarder = snapshotter->applier->forwarder;
+    if (!dgraft_forwarder_can_close(forwarder)) {
+        return false;
+    }
+    dgraft_forwarder_make_room(forwarder);
+    dgraft_applier_keep_room(snapshotter->applier);
+    if (making->room_until_ns == 0) {
+        making->room_until_ns = snapshotter->base->now_ns + ROOM_WAIT_NS;
+    }
+    return snapshotter->base->now_ns < making->room_until_ns;
+}
+
+/* Returns those of some former or present members that a snapshot names neither as members nor as removed. */
+static dgraft_node_set missing_from(const struct snapshot_state *state, dgraft_node_set known)
+{
+    for (uint32_t i = 0; i < state->members.count; i++) {
+        known &= ~dgraft_node_set_of(state->members.items[i].id);
+    }
+    return known & ~state->sessions.removed;
+}
+
+struct snapshot_extras dgraft_extras_for_job(const struct snapshotter *snapshotter, enum file_job job)
+{
+    const dgraft_node_set known = snapshotter->applier->sessions.removed | dgraft_peers_applied_ids(snapshotter->peers);
+    const struct snapshot_state *state = &snapshotter->receiving.loader.state;
+    if (job == FILE_PUBLISH) {
+        return snapshotter->making.aside;
+    }
+    const bool lacks = job == FILE_TAKE && snapshotter->base->options.forward && missing_from(state, known) != 0;
+    /* The mark is written first. A crash may leave it beside the older snapshot, so it keeps all that is known. */
+    return (struct snapshot_extras){.removed = lacks ? known : 0};
+}
+
+/* The mark may be of an older or a newer snapshot. Its set is valid all the same: each node in it was a member once. */
+enum dgraft_status dgraft_extras_load(struct snapshotter *snapshotter, struct snapshot_loader *loader,
+                                      struct dgraft_why *why)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    struct sessions *sessions = &loader->state.sessions;
+    struct snapshot_extras extras;
+    const enum dgraft_status status =
+        dgraft_extras_read(options->fs, options->directory, snapshotter->applier->disk_id, &extras, why);
+    const dgraft_index index = loader->snapshot.position.index;
+    const dgraft_node_set missing = missing_from(&loader->state, extras.removed);
+    const bool lacks_digest = extras.saved.index == index && sessions->saved.index != index;
+    sessions->removed |= missing;
+    sessions->saved = lacks_digest ? extras.saved : sessions->saved;
+    snapshotter->lacks_extras = missing != 0 || lacks_digest;
+    return status;
+}
