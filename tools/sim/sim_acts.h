@@ -34,6 +34,8 @@
     X(UPGRADE, "upgrade", ACT_UPGRADE, 100000)                                                                         \
     X(CLOCK, "clock", ACT_CLOCK, 30000)                                                                                \
     X(KV, "kv", ACT_KV, 50000)                                                                                         \
+    X(LEAVE, "leave", ACT_LEAVE, 200000)                                                                               \
+    X(CROWD, "crowd", ACT_CROWD, 150000)                                                                               \
     X(FORWARD, "forward", ACT_FORWARD, 0)
 
 enum sim_act {

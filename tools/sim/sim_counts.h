@@ -166,6 +166,8 @@
     X(TOO_OLD, "turns and starts of nodes that are too old")                                                           \
     X(ACT_CLOCK, "clocks that jumped")                                                                                 \
     X(ACT_KV, "calls of kv.h that were done")                                                                          \
+    X(ACT_LEAVE, "leaders that handed over before closing")                                                            \
+    X(ACT_CROWD, "snapshots of a full session table that were loaded")                                                 \
     X(ACT_FORWARD, "frames with forwarded commands")                                                                   \
     X(HEALED, "clusters healed in time")
 

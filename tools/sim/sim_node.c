@@ -483,7 +483,10 @@ static void check_sessions(struct sim_node *node, const struct dgraft_driver_sta
     run->counts.of[SIM_COUNT_SESSION_EXPIRED] += status->sessions.expired - node->sessions_expired_seen;
     run->counts.of[SIM_COUNT_SESSION_RESTORED] += node->incarnation > 1 && status->sessions.open > 0;
     node->sessions_expired_seen = status->sessions.expired;
-    sim_check_sessions(node->check, node->id, status->core.applied, dgraft_driver_sessions_digest(node->driver));
+    if (run->crowd == NULL || status->core.applied != node->sessions_checked) { /* a full table takes milliseconds */
+        node->sessions_checked = status->core.applied;
+        sim_check_sessions(node->check, node->id, status->core.applied, dgraft_driver_sessions_digest(node->driver));
+    }
 }
 
 /* I-LEASE: there is no moment at which two nodes believe that no other can be elected. */

@@ -430,6 +430,7 @@ static void tear_down(struct sim_run *run)
     sim_check_close(&run->check);
     sim_copy_free(run);
     free(run->upgrade_requests);
+    free(run->crowd);
     if (run->before != NULL) {
         sim_check_close(run->before);
         free(run->before);
@@ -464,7 +465,8 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     if (make_world(run)) {
         fail_faults(run);
         if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_transfers(run) &&
-            sim_low_on_space(run) && sim_compare_flaw(run) && sim_forward_check_order(run) && sim_history_check(run)) {
+            sim_low_on_space(run) && sim_compare_flaw(run) && sim_forward_check_order(run) && sim_leave(run) &&
+            sim_crowd(run) && sim_history_check(run)) {
             sim_kv(run);
         }
     }

@@ -14,6 +14,8 @@
  *   sim_versions.c  newer and older programs, upgrades, and clocks that jump
  *   sim_short.c     disks that all run out of space together
  *   sim_transfers.c bulk data on slow links
+ *   sim_leave.c     members that prepare to close
+ *   sim_crowd.c     a session table that is full
  *   sim_copies.c    a directory that is replaced by an older copy
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
  *   sim_operator.c  an operator who follows the manual, at any time
@@ -214,6 +216,7 @@ struct sim_node {
     uint64_t clock_offset_ns;
     uint64_t wall_offset_ns;
     uint64_t sessions_expired_seen; /* since the start */
+    dgraft_index sessions_checked;  /* the entry after which its sessions were last compared */
     int64_t clock_ppm;
     uint64_t turn_at_ns;  /* when the planned turn is due; UINT64_MAX: none is planned */
     uint64_t turn_number; /* a turn with another number is outdated */
@@ -320,7 +323,8 @@ struct sim_run {
     struct sim_upgrade_request *upgrade_requests; /* all that were ever made */
     uint32_t upgrade_request_count;
     uint64_t wall_offset_most_ns;
-    dgraft_index flawed_at; /* the entry at which a member was made to differ; 0: none */
+    struct sim_crowd *crowd; /* owned; NULL: the session table was not filled */
+    dgraft_index flawed_at;  /* the entry at which a member was made to differ; 0: none */
 };
 
 struct sim_result {
@@ -507,6 +511,14 @@ bool sim_low_on_space(struct sim_run *run);
 /* sim_transfers.c */
 /* L-LINK: a transfer over a slow link costs no election, and sends little more than its bytes. */
 bool sim_transfers(struct sim_run *run);
+
+/* sim_leave.c */
+/* L-CLOSE and L-HAND: a member that closes ends its sessions, and a leader hands over at once. */
+bool sim_leave(struct sim_run *run);
+
+/* sim_crowd.c */
+/* I-KEEP: a snapshot of a full session table has the removed members and the digest. */
+bool sim_crowd(struct sim_run *run);
 
 /* sim_copies.c */
 /* Copies a node's directory or, if there is a copy, replaces the directory by it. */
