@@ -374,6 +374,54 @@ Test(repair, what_was_repaired_may_be_contradicted_too)
     rig_close(&rig);
 }
 
+/* Entry 8 is a membership, and the one before it, entry 3, was damaged at the start. */
+Test(repair, a_membership_is_truncated_after_the_one_before_it_was_repaired)
+{
+    struct rig rig;
+    const struct rig_start start = {.self = 1,
+                                    .term = 3,
+                                    .last = 9,
+                                    .commit = 4,
+                                    .runs = {{1, 1}, {3, 0}, {4, 2}, {5, 0}, {7, 2}, {8, 3}},
+                                    .run_count = 6,
+                                    .membership = {.voters = 7, .index = 8},
+                                    .damage = {{3, 3, {4, 2}}, {5, 6, {7, 2}}},
+                                    .damage_count = 2};
+    rig_open(&rig, &start);
+    give(&rig, 3, 1, 1, (struct dgraft_position){4, 2});
+    repaired(&rig, 3, 1);
+    rig_durable(&rig);
+    append(&rig, 4, (struct dgraft_position){4, 2}, 2, 2, 4);
+    append(&rig, 4, (struct dgraft_position){6, 2}, 1, 4, 4);
+    cr_assert_null(rig_action(&rig, DGRAFT_ACTION_REOPEN, 0));
+    give_the_leaders(&rig, 4, 2, 3);
+    cr_assert_not_null(rig_action(&rig, DGRAFT_ACTION_REOPEN, 0), "the next START reports the earlier membership");
+    rig_close(&rig);
+}
+
+/* The entries were applied before they were damaged. */
+Test(repair, a_snapshot_of_ones_own_that_holds_what_is_damaged_opens_the_storage_again)
+{
+    struct rig rig;
+    const struct rig_start start = {.self = 1,
+                                    .voters = 3,
+                                    .term = 3,
+                                    .last = 9,
+                                    .commit = 8,
+                                    .applied = 8,
+                                    .runs = {{1, 1}, {4, 0}, {7, 2}},
+                                    .run_count = 3,
+                                    .damage = {{4, 6, {7, 2}}},
+                                    .damage_count = 1};
+    struct dgraft_event made = {.kind = DGRAFT_EVENT_SNAPSHOT};
+    made.u.snapshot.snapshot = snapshot_at(8, 2);
+    rig_open(&rig, &start);
+    rig_step(&rig, made);
+    cr_assert_not_null(rig_action(&rig, DGRAFT_ACTION_REOPEN, 0));
+    cr_assert_eq(rig_status(&rig).compacted.index, 0u);
+    rig_close(&rig);
+}
+
 /* Entries 5 to 7 of the leader's, of which the first `count` fit the message, and all up to `committed` are. */
 static void give_a_part(struct rig *rig, dgraft_index first, uint32_t count, dgraft_index committed)
 {

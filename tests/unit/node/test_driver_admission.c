@@ -1,6 +1,7 @@
 /* Two clusters of the same name and members never mix, and new disks do not outvote one that has the data. */
 #include "driver_rig.h"
 #include "driver_top.h"
+#include "lone_driver.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -271,5 +272,327 @@ Test(removed_members, never_advise_to_give_up_the_cluster)
     rig_run(&cluster, 2000);
     cr_assert_not_null(strstr(warning, "for node 1"), "%s", warning);
     cr_assert_null(strstr(warning, "for node 3"), "%s", warning);
+    rig_close(&cluster);
+}
+
+#define OTHER_DISK (UINT64_C(9000) << DGRAFT_STORE_NAME_BITS)
+
+static struct dgraft_address address_of(const char *host, dgraft_node_id id)
+{
+    char name[16];
+    struct dgraft_address address;
+    (void)snprintf(name, sizeof name, "%s:%u", host, id);
+    dgraft_memory_address(name, &address);
+    return address;
+}
+
+/* Gives a node the ABOUT of another one, whose disk no list names. */
+static void tell_from(const char *host, dgraft_node_id id, dgraft_node_id from, struct dgraft_about about)
+{
+    const struct dgraft_address source = address_of(host, from);
+    const struct dgraft_frame frame = {.header = {.from = from, .store = OTHER_DISK + from}, .about = about};
+    dgraft_peers_take_about(&cluster.nodes[id].driver->peers, &frame, &source);
+}
+
+static void tell(dgraft_node_id id, dgraft_node_id from, struct dgraft_about about)
+{
+    tell_from("node", id, from, about);
+}
+
+/* Returns what a node does with an append from such a disk. */
+static enum admission admit_append(dgraft_node_id id, dgraft_node_id from)
+{
+    const struct dgraft_address source = address_of("node", from);
+    const struct dgraft_message append = {
+        .type = DGRAFT_MESSAGE_APPEND, .from = from, .term = 9, .store = OTHER_DISK + from};
+    return dgraft_peers_admit(&cluster.nodes[id].driver->peers, &append, &source);
+}
+
+static uint64_t fingerprint_of(dgraft_node_id id)
+{
+    return cluster.nodes[id].driver->peers.admission.fingerprint;
+}
+
+/* The ABOUT frames that one address was sent. */
+struct abouts {
+    struct dgraft_address to;
+    unsigned questions;
+    unsigned answers;
+};
+
+static void count_abouts(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
+                         const uint8_t *bytes, size_t size)
+{
+    struct abouts *abouts = context;
+    struct dgraft_frame frame;
+    (void)from;
+    if (dgraft_address_equal(to, &abouts->to) && dgraft_frame_decode(bytes, size, NULL, 0, &frame) == DGRAFT_ACCEPT &&
+        frame.header.type == DGRAFT_FRAME_ABOUT) {
+        abouts->questions += frame.about.asks != 0;
+        abouts->answers += frame.about.asks == 0;
+    }
+}
+
+static const struct dgraft_about remembers_another_disk = {.knows_store = OTHER_DISK, .settled = DGRAFT_SETTLED};
+
+Test(new_initial_members, take_no_entries_from_a_member_that_remembers_another_disk)
+{
+    rig_open(&cluster, 3, 0, 0, 700);
+    start(1);
+    cr_assert_eq(admit_append(1, 3), ADMISSION_GRANTED);
+    tell(1, 3, remembers_another_disk);
+    cr_assert_eq(admit_append(1, 3), ADMISSION_WAITS);
+    rig_close(&cluster);
+}
+
+/* Node 5 was removed and still runs. Node 6 leads, and has added the new disk since it answered. */
+Test(new_initial_members, ask_a_leader_again_that_remembered_another_disk)
+{
+    struct abouts abouts = {.to = address_of("node", 6)};
+    rig_open(&cluster, 3, 0, 0, 700);
+    start(1);
+    tell(1, 5, remembers_another_disk);
+    tell(1, 6, remembers_another_disk);
+    cluster.overhear = count_abouts;
+    cluster.overhears = &abouts;
+    rig_run(&cluster, 100);
+    cr_assert_eq(admit_append(1, 6), ADMISSION_WAITS);
+    rig_run(&cluster, 1);
+    cr_assert_gt(abouts.questions, 0u);
+    tell(1, 6,
+         (struct dgraft_about){.knows_store = cluster.nodes[1].driver->base.identity.store, .settled = DGRAFT_SETTLED});
+    cr_assert_eq(admit_append(1, 6), ADMISSION_GRANTED);
+    rig_close(&cluster);
+}
+
+/* Behind address translation, it learns from that answer which source address the appends have. */
+Test(new_initial_members, are_answered_at_their_listed_address_too)
+{
+    struct abouts abouts = {.to = address_of("node", 3)};
+    rig_open(&cluster, 3, 0, 0, 700);
+    start(1);
+    start(2);
+    rig_commit(&cluster, 3);
+    cluster.overhear = count_abouts;
+    cluster.overhears = &abouts;
+    tell_from("nat", rig_lead(&cluster), 3, (struct dgraft_about){.settled = DGRAFT_SETTLED_NOT, .asks = true});
+    rig_run(&cluster, 1);
+    cr_assert_eq(abouts.answers, 1u);
+    rig_close(&cluster);
+}
+
+Test(initial_members, that_begin_with_a_snapshot_learn_the_fingerprint)
+{
+    rig_open(&cluster, 3, 10, 0, 700);
+    start(1);
+    start(2);
+    cluster.payload_bytes = 1000;
+    rig_commit(&cluster, 40);
+    start(3);
+    cr_assert(rig_settled(&cluster, 3000));
+    rig_run(&cluster, 1000);
+    cr_assert(rig_installed(&cluster, 3));
+    cr_assert_neq(fingerprint_of(1), 0u);
+    cr_assert_eq(fingerprint_of(3), fingerprint_of(1));
+    rig_close(&cluster);
+}
+
+/* The list that names the last disk may be superseded, and the entry that has the fingerprint may be damaged. */
+Test(initial_members, store_the_fingerprint_until_a_list_that_names_all_disks_is_committed)
+{
+    struct dgraft_found found;
+    rig_open(&cluster, 3, 0, 0, 700);
+    start(1);
+    start(2);
+    rig_commit(&cluster, 3);
+    const dgraft_node_id leader = rig_lead(&cluster);
+    const dgraft_index before = rig_status(&cluster, leader).core.membership.index;
+    start(3);
+    for (int ms = 0; ms < 1000 && rig_status(&cluster, leader).core.membership.index == before; ms++) {
+        rig_run(&cluster, 1);
+    }
+    rig_kill(&cluster, 3 - leader, NULL, NULL);
+    rig_kill(&cluster, 3, NULL, NULL);
+    rig_run(&cluster, 100);
+    const struct dgraft_core_status status = rig_status(&cluster, leader).core;
+    cr_assert(status.commit < status.membership.index && dgraft_membership_store(&status.membership, 3) != 0);
+    dgraft_storage_found(cluster.nodes[leader].driver->log.storage, &found);
+    cr_assert_neq(found.birth, 0u);
+    cr_assert_eq(found.birth, fingerprint_of(leader));
+    rig_close(&cluster);
+}
+
+static void carry_all_but_abouts(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
+                                 const uint8_t *bytes, size_t size)
+{
+    struct dgraft_frame frame;
+    (void)context;
+    if (dgraft_frame_decode(bytes, size, NULL, 0, &frame) != DGRAFT_ACCEPT || frame.header.type != DGRAFT_FRAME_ABOUT) {
+        dgraft_memory_hub_inject(cluster.hub, from, to, bytes, size);
+    }
+}
+
+Test(members, learn_the_fingerprint_after_its_entry_was_repaired)
+{
+    uint64_t size = 0;
+    rig_open(&cluster, 3, 0, 0, 700);
+    rig_start_all(&cluster);
+    cluster.payload_bytes = 1000;
+    rig_commit(&cluster, 20);
+    const dgraft_node_id id = rig_lead(&cluster) % 3 + 1;
+    const uint64_t fingerprint = fingerprint_of(id);
+    change(DGRAFT_CHANGE_DEMOTE, id); /* the newest list stays readable */
+    rig_kill(&cluster, id, NULL, NULL);
+    uint8_t *log = memory_fs_bytes(cluster.nodes[id].disk, "node/log-0000000000000002", &size);
+    cr_assert_not_null(log);
+    memset(log + 4096, 0xa5, size - 4096);
+    cluster.lose_of_8 = 8;
+    start(id);
+    rig_run(&cluster, 100);
+    cr_assert(cluster.nodes[id].driver->peers.admission.commit_seen && fingerprint_of(id) == 0);
+    cluster.overhear = carry_all_but_abouts; /* they would tell the fingerprint */
+    cr_assert(rig_settled(&cluster, 3000));
+    tell(id, 6, (struct dgraft_about){.settled = DGRAFT_SETTLED_NOT, .asks = true});
+    cr_assert_eq(fingerprint_of(id), fingerprint);
+    rig_close(&cluster);
+}
+
+/* The network may fail in one direction only. Version 0.1.0 does not answer either, and is accepted after eight
+ * questions. */
+Test(clusters, do_not_take_a_silent_leader_with_another_disk_for_an_old_version)
+{
+    rig_open(&cluster, 3, 0, 0, 700);
+    rig_start_all(&cluster);
+    rig_commit(&cluster, 3);
+    rig_kill(&cluster, 2, NULL, NULL);
+    for (int i = 0; i < 50; i++) {
+        cr_assert_eq(admit_append(1, 2), ADMISSION_WAITS, "append %d", i);
+        rig_run(&cluster, 100);
+    }
+    rig_close(&cluster);
+}
+
+/* An old cluster's disk may run there, hear this node, and never be heard. Without these questions, it would take this
+ * node for a version that does not answer. */
+Test(clusters, keep_introducing_themselves_to_a_member_that_is_never_heard)
+{
+    struct abouts abouts = {.to = address_of("node", 3)};
+    rig_open(&cluster, 3, 0, 0, 700);
+    start(1);
+    start(2);
+    rig_commit(&cluster, 3);
+    rig_run(&cluster, 5000);
+    cluster.overhear = count_abouts;
+    cluster.overhears = &abouts;
+    for (int i = 0; i < 10; i++) {
+        abouts.questions = 0;
+        rig_run(&cluster, cluster.nodes[1].options.core.election_timeout_ns / RIG_MS);
+        cr_assert_gt(abouts.questions, 0u, "in election timeout %d", i);
+    }
+    rig_close(&cluster);
+}
+
+/* Replaces the disk of node 3, and cuts the node off when it has installed a snapshot, whose list names the old
+ * disk. */
+static void fill_replacement_half(void)
+{
+    struct dgraft_why why = {.text = ""};
+    struct rig_node *node = &cluster.nodes[3];
+    rig_open(&cluster, 3, 10, 0, 700);
+    rig_start_all(&cluster);
+    cluster.payload_bytes = 1000;
+    rig_commit(&cluster, 3);
+    struct dgraft_identity identity = node->driver->base.identity;
+    identity.store = UINT64_C(5000) << DGRAFT_STORE_NAME_BITS;
+    rig_kill(&cluster, 3, NULL, NULL);
+    rig_commit(&cluster, 30);
+    memory_fs_free(node->disk);
+    node->disk = memory_fs_new();
+    cr_assert_eq(dgraft_storage_format_replacement(memory_fs_seam(node->disk), "node", &identity, &why), DGRAFT_OK);
+    cluster.nodes[1].driver->base.options.snapshot_every = 0;
+    cluster.nodes[2].driver->base.options.snapshot_every = 0;
+    start(3);
+    for (int ms = 0; ms < 5000 && !rig_installed(&cluster, 3); ms++) {
+        rig_run(&cluster, 1);
+    }
+    cluster.cut = dgraft_node_set_of(3);
+    rig_run(&cluster, 100);
+    const struct dgraft_core_status status = rig_status(&cluster, 3).core;
+    cr_assert(rig_installed(&cluster, 3));
+    cr_assert_neq(dgraft_membership_store(&status.membership, 3), identity.store);
+}
+
+Test(replacement_disks, follow_a_leader_that_their_snapshot_does_not_name)
+{
+    fill_replacement_half();
+    tell(3, 6, (struct dgraft_about){.settled = DGRAFT_SETTLED});
+    cr_assert_eq(admit_append(3, 6), ADMISSION_GRANTED);
+    rig_close(&cluster);
+}
+
+Test(replacement_disks, that_have_entries_refuse_a_cluster_with_another_fingerprint)
+{
+    fill_replacement_half();
+    rig_kill(&cluster, 3, NULL, NULL);
+    start(3);
+    rig_run(&cluster, 10);
+    tell(3, 6, (struct dgraft_about){.birth = fingerprint_of(1) + 2, .settled = DGRAFT_SETTLED});
+    cr_assert_eq(admit_append(3, 6), ADMISSION_REFUSED);
+    rig_close(&cluster);
+}
+
+Test(removed_members, that_had_joined_refuse_another_cluster)
+{
+    rig_open(&cluster, 3, 0, 0, 700);
+    start(1);
+    start(2);
+    rig_commit(&cluster, 3);
+    change(DGRAFT_CHANGE_REMOVE, 3);
+    format_joiner(3);
+    start(3);
+    change(DGRAFT_CHANGE_ADD_LEARNER, 3);
+    cluster.payload_bytes = 1000;
+    rig_commit(&cluster, 10);
+    change(DGRAFT_CHANGE_REMOVE, 3);
+    cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[3].driver), DGRAFT_OK);
+    rig_run(&cluster, 500);
+    rig_kill(&cluster, 3, NULL, NULL);
+    start(3); /* no list that it still has names it */
+    rig_run(&cluster, 10);
+    tell(3, 6, (struct dgraft_about){.settled = DGRAFT_SETTLED});
+    cr_assert_eq(admit_append(3, 6), ADMISSION_REFUSED);
+    rig_close(&cluster);
+}
+
+/* Makes a call at a node, and runs until it is answered. */
+static void call_at(dgraft_node_id id, struct call *call, dgraft_index session)
+{
+    call_init(call, 1);
+    call->pieces[0] = (struct iovec){call->bytes, 8};
+    call->proposal.session = session;
+    call->proposal.sequence = 1;
+    struct dgraft_driver *driver = cluster.nodes[id].driver;
+    cr_assert_eq(session == 0 ? dgraft_driver_session_open(driver, &call->proposal, UINT64_C(1) << 50)
+                              : dgraft_driver_propose(driver, &call->proposal),
+                 DGRAFT_OK);
+    rig_run(&cluster, 500);
+    cr_assert_eq(call->answered, 1);
+}
+
+/* The new cluster's sessions have the same numbers. */
+Test(clusters, get_no_answer_to_a_retry_from_a_disk_of_an_earlier_one)
+{
+    struct call call;
+    rig_open(&cluster, 3, 0, 0, 700);
+    rig_start_all(&cluster);
+    call_at(rig_lead(&cluster), &call, 0);
+    const dgraft_index session = call.answer.position.index;
+    call_at(rig_lead(&cluster), &call, session);
+    cr_assert(call.answer.fate == DGRAFT_PROPOSAL_COMMITTED && cluster.nodes[3].machine.count == 1);
+    rig_found_again(&cluster, 1);
+    rig_found_again(&cluster, 2);
+    rig_run(&cluster, 1000);
+    call_at(3, &call, session);
+    cr_assert_eq(call.answer.fate, DGRAFT_PROPOSAL_REFUSED);
     rig_close(&cluster);
 }

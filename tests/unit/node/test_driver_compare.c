@@ -150,6 +150,38 @@ Test(comparing, empty_answers_equal_those_of_a_durable_machine_which_remembers_n
     cr_assert_eq(programs[3].lines, 0, "%s", programs[3].line);
 }
 
+static struct dgraft_bookmark kept_bookmark;
+
+static void apply_and_keep_bookmark(void *context, const struct dgraft_applied *entries, size_t count,
+                                    const struct dgraft_bookmark *bookmark)
+{
+    kept_bookmark = *bookmark;
+    rig_apply(context, entries, count);
+}
+
+Test(comparing, a_durable_machine_is_not_digested_at_entries_that_it_has_passed)
+{
+    prepare(0);
+    struct dgraft_state_machine *machine = &cluster.nodes[3].options.machine;
+    cluster.nodes[1].options.machine.apply = apply_without_answers;
+    cluster.nodes[2].options.machine.apply = apply_without_answers;
+    machine->apply = NULL;
+    machine->apply_durably = apply_and_keep_bookmark;
+    rig_start_all(&cluster);
+    work(4);
+    machine->bookmark = kept_bookmark;
+    programs[3].digests = 0;
+    restart(3);
+    for (int ms = 0; ms < 1000 && rig_status(&cluster, 3).core.applied < kept_bookmark.position.index; ms++) {
+        rig_run(&cluster, 1);
+    }
+    cr_assert_geq(rig_status(&cluster, 3).core.applied, kept_bookmark.position.index);
+    cr_assert_eq(programs[3].digests, 0u);
+    work(3);
+    cr_assert_gt(programs[3].digests, 0u);
+    cr_assert_eq(programs[1].lines + programs[3].lines, 0u, "%s", programs[3].line);
+}
+
 Test(comparing, a_different_state_is_a_fault_of_the_minority_until_it_is_equal_again)
 {
     prepare(0);

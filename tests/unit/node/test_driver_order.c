@@ -71,6 +71,42 @@ Test(driver_order, entries_that_replace_others_are_taken_into_a_full_log_cache)
     cr_assert_eq(dgraft_core_term_at(lone.driver->core, end - 1), TERM + 1);
 }
 
+Test(driver_order, entries_that_replace_others_before_a_full_log_cache_are_taken)
+{
+    open_driver("1=127.0.0.1:7001,2=127.0.0.1:7002");
+    append(TERM, (struct dgraft_position){1, 1}, 1);
+    lone_run(&lone, 5);
+    lone_stop(&lone);
+    lone_start(&lone); /* entry 2 is only in the files now */
+    lone.driver->log.cache.capacity_max = SLOTS;
+    for (dgraft_index index = 2; index < 2 * SLOTS; index++) { /* none becomes durable */
+        append(TERM, (struct dgraft_position){index, TERM}, 1);
+        dgraft_driver_turn(lone.driver, ++lone.now_ns, 0);
+    }
+    cr_assert(lone.driver->log.cache.first == 3 && lone.driver->log.cache.end < 2 * SLOTS);
+    append(TERM + 1, (struct dgraft_position){1, 1}, 1);
+    dgraft_driver_turn(lone.driver, ++lone.now_ns, 0);
+    cr_assert_eq(dgraft_core_term_at(lone.driver->core, 2), TERM + 1);
+}
+
+Test(driver_order, an_append_that_finds_no_slots_still_says_what_is_committed)
+{
+    struct dgraft_core_status status;
+    dgraft_time_ns now_ns = MS;
+    open_driver("1=127.0.0.1:7001,2=127.0.0.1:7002");
+    lone.driver->log.cache.capacity_max = SLOTS;
+    for (dgraft_index index = 1; index < 2 * SLOTS; index++) { /* none becomes durable */
+        append(TERM, (struct dgraft_position){index, index == 1 ? 1 : TERM}, 1);
+        dgraft_driver_turn(lone.driver, ++now_ns, 0);
+    }
+    const dgraft_index last = lone.driver->log.cache.end - 1;
+    append(TERM, (struct dgraft_position){last, TERM}, last);
+    dgraft_driver_turn(lone.driver, ++now_ns, 0);
+    dgraft_core_status(lone.driver->core, &status);
+    cr_assert_eq(status.last.index, last, "the entry was not taken");
+    cr_assert_eq(status.commit, last);
+}
+
 static struct dgraft_proposal commands[3];
 
 static void propose(size_t which)

@@ -94,6 +94,59 @@ Test(snapshots, are_made_when_asked_for)
     rig_close(&cluster);
 }
 
+/* Until the list of members names their disks, the nodes recognize each other by the first entries. */
+Test(snapshots, are_refused_until_the_members_list_names_a_disk)
+{
+    unsigned refused = 0;
+    rig_open(&cluster, 3, 1, 0, 1000);
+    rig_start_all(&cluster);
+    for (int ms = 0; ms < 1000; ms++) {
+        rig_run(&cluster, 1);
+        for (dgraft_node_id id = 1; id <= 3; id++) {
+            if (rig_status(&cluster, id).core.applied == 2) { /* the first leader's no-op */
+                cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[id].driver), DGRAFT_STATUS_BUSY);
+                refused++;
+            }
+            cr_assert_neq(rig_status(&cluster, id).core.snapshot.position.index, 2u);
+        }
+    }
+    cr_assert_gt(refused, 0u);
+    cr_assert_gt(rig_status(&cluster, 1).snapshots.made, 0u);
+    rig_close(&cluster);
+}
+
+static void on_change_lost(void *context, const struct dgraft_change_answer *answer)
+{
+    (void)context;
+    cr_assert_neq(answer->fate, DGRAFT_PROPOSAL_COMMITTED);
+}
+
+Test(snapshots, hold_no_membership_that_comes_after_their_last_entry)
+{
+    struct dgraft_why why = {.text = ""};
+    struct dgraft_change change = {
+        .kind = DGRAFT_CHANGE_ADD_LEARNER, .member = 4, .address = "node:4", .answered = on_change_lost};
+    rig_open(&cluster, 3, 0, 0, 1000);
+    rig_start_all(&cluster);
+    cluster.payload_bytes = 1000;
+    rig_commit(&cluster, 20);
+    const dgraft_node_id old = rig_lead(&cluster);
+    cluster.cut = dgraft_node_set_of(old);
+    cr_assert_eq(dgraft_driver_change(cluster.nodes[old].driver, &change), DGRAFT_OK);
+    rig_run(&cluster, 10);
+    cr_assert_eq(rig_status(&cluster, old).core.membership.learners, dgraft_node_set_of(4));
+    cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[old].driver), DGRAFT_OK);
+    rig_run(&cluster, 500);
+    cr_assert_gt(rig_status(&cluster, old).storage.segments_dropped, 0u, "only the snapshot has the earlier members");
+    rig_commit(&cluster, 1);
+    cluster.cut = 0;
+    cr_assert(rig_settled(&cluster, 2000));
+    rig_kill(&cluster, old, NULL, NULL);
+    cr_assert_eq(rig_start(&cluster, old, &why), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(rig_status(&cluster, old).core.membership.learners, 0u);
+    rig_close(&cluster);
+}
+
 static char warning[1024]; /* the newest */
 
 static void note_warning(void *context, enum dgraft_log_level level, const char *text)
@@ -311,6 +364,26 @@ Test(snapshots, go_on_when_another_node_leads)
     cr_assert_eq(rig_start(&cluster, leader, &why), DGRAFT_OK, "%s", why.text);
     rig_commit(&cluster, 10);
     cr_assert(rig_settled(&cluster, 3000));
+    rig_close(&cluster);
+}
+
+/* A receiver ignores a part of an earlier term, so that part does not count as being under way. */
+Test(snapshots, have_a_part_sent_once_in_each_term)
+{
+    struct dgraft_fragments_stats stats[3];
+    const dgraft_node_id leader = leave_third_behind(50, 4000);
+    struct dgraft_driver *driver = cluster.nodes[leader].driver;
+    const struct dgraft_core_status core = rig_status(&cluster, leader).core;
+    struct dgraft_action_send send = {.receivers = dgraft_node_set_of(leader % 2 + 1),
+                                      .message = {.type = DGRAFT_MESSAGE_SNAPSHOT_CHUNK, .from = leader}};
+    send.message.u.snapshot_chunk = (struct dgraft_snapshot_chunk){.snapshot = core.snapshot, .bytes = 4000};
+    for (int i = 0; i < 3; i++) {
+        send.message.term = core.term + (i == 2);
+        dgraft_snapshotter_send_chunk(&driver->snapshotter, &send);
+        dgraft_fragments_stats(driver->sender.fragments, &stats[i]);
+    }
+    cr_assert_eq(stats[1].outgoing_bytes, stats[0].outgoing_bytes);
+    cr_assert_gt(stats[2].outgoing_bytes, stats[1].outgoing_bytes);
     rig_close(&cluster);
 }
 

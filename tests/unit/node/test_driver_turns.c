@@ -73,6 +73,42 @@ Test(driver_turns, take_large_commands_little_by_little_and_small_ones_together)
     rig_close(&cluster);
 }
 
+static struct {
+    dgraft_time_ns call_ns;  /* how long the next call takes */
+    dgraft_time_ns delay_ns; /* of all calls so far */
+    size_t most;             /* commands in one call */
+} machine;
+
+static void apply_slowly_once(void *context, const struct dgraft_applied *entries, size_t count)
+{
+    (void)context;
+    (void)entries;
+    machine.delay_ns += machine.call_ns;
+    machine.call_ns = 0;
+    machine.most = count > machine.most ? count : machine.most;
+    cr_assert_leq(count, APPLY_BATCH_MAX);
+}
+
+static dgraft_time_ns clock_with_delays(void *context)
+{
+    (void)context;
+    return cluster.now_ns + machine.delay_ns;
+}
+
+/* The slow call halves the number of commands to one that is no power of two, and quick calls double it again. */
+Test(driver_turns, give_a_machine_that_is_quick_again_no_more_commands_than_fit)
+{
+    struct dgraft_driver *driver = open_one(clock_with_delays);
+    driver->base.options.machine.apply = apply_slowly_once;
+    (void)append_in_one_turn(driver, SMALL_COMMANDS, 8);
+    machine.call_ns = 100 * RIG_MS;
+    (void)append_in_one_turn(driver, APPLY_BATCH_MAX * 3 / 4, 8);
+    machine.most = 0;
+    (void)append_in_one_turn(driver, SMALL_COMMANDS, 8);
+    cr_assert_eq(machine.most, APPLY_BATCH_MAX);
+    rig_close(&cluster);
+}
+
 static dgraft_time_ns look_at_clock(void *context)
 {
     static dgraft_time_ns now_ns;

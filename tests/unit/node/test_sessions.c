@@ -114,6 +114,17 @@ Test(sessions, do_not_remember_an_answer_in_another_sequences_place)
     dgraft_sessions_free(&sessions);
 }
 
+Test(sessions, take_a_sequence_that_was_skipped_for_fresh)
+{
+    struct sessions sessions = {0};
+    open_session(&sessions, 1, SECOND);
+    (void)take(&sessions, 1, 1, 2);
+    (void)take(&sessions, 1, 40, 3);
+    (void)take(&sessions, 1, 66, 4);
+    cr_assert_eq(look(&sessions, 1, 65), SESSION_FRESH, "sequence 1 had the same place in the window");
+    dgraft_sessions_free(&sessions);
+}
+
 Test(sessions, expire_by_the_logs_time_when_nobody_uses_them)
 {
     struct sessions sessions = {0};

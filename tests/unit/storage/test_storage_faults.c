@@ -147,6 +147,32 @@ Test(faults, an_input_or_output_error_for_ever)
     fail_each_call(EIO, true);
 }
 
+/* No spare is prepared, so the write itself makes the next segment. */
+Test(faults, a_header_whose_sync_failed_is_not_believed)
+{
+    struct history *history = calloc(1, sizeof *history);
+    uint64_t call = 1;
+    for (bool over = false; !over; call++) {
+        struct memory_fs *memory = formatted(history);
+        struct dgraft_storage *storage = NULL;
+        cr_assert_eq(dgraft_storage_open(memory_fs_seam(memory), "node", &history_options, &storage, NULL), DGRAFT_OK);
+        history->logs[1] = history->logs[0];
+        rig_apply(&history->logs[1], &writes[0]);
+        history->acknowledged = 0;
+        history->under_way = true;
+        const uint64_t failing = memory_fs_calls(memory) + call;
+        memory_fs_fail_at(memory, failing, EIO, false);
+        (void)rig_do(storage, &history->logs[0], &writes[0]);
+        over = memory_fs_calls(memory) < failing;
+        dgraft_storage_abandon(storage);
+        memory_fs_fail_at(memory, 0, 0, false);
+        restart_then_power_off(memory, history, call);
+        memory_fs_free(memory);
+    }
+    cr_assert_gt(call, 5u, "the write begins a segment");
+    free(history);
+}
+
 Test(faults, a_full_disk_at_every_call)
 {
     fail_each_call(ENOSPC, false);

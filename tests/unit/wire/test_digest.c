@@ -77,6 +77,33 @@ Test(digest, is_the_same_in_pieces)
     }
 }
 
+#define STACK_WORDS 512u
+
+/* Leaves zeros on the stack, and the seed in one word: a hash's state that seems to be prepared for that seed. */
+__attribute__((noinline)) static void leave_on_stack(uint64_t seed, size_t at)
+{
+    volatile uint64_t words[STACK_WORDS];
+    for (size_t i = 0; i < STACK_WORDS; i++) {
+        words[i] = i == at ? seed : 0;
+    }
+    (void)words[0];
+}
+
+Test(digest, in_pieces_does_not_depend_on_what_the_stack_holds)
+{
+    static uint8_t bytes[DGRAFT_DIGEST_FROM + LENGTH_MAX];
+    const struct iovec piece = {bytes + DGRAFT_DIGEST_FROM, LENGTH_MAX};
+    lay_out(bytes, LENGTH_MAX, 7);
+    const uint64_t expected = XXH3_64bits_withSeed(piece.iov_base, LENGTH_MAX, 7);
+    for (size_t at = 0; at < STACK_WORDS; at++) {
+        leave_on_stack(7, at);
+        const uint64_t plain = dgraft_digest_pieces_plain(bytes, DGRAFT_DIGEST_FROM, &piece, 1);
+        leave_on_stack(7, at);
+        const uint64_t fastest = dgraft_digest_pieces(bytes, DGRAFT_DIGEST_FROM, &piece, 1);
+        cr_assert(plain == expected && fastest == expected, "word %zu", at);
+    }
+}
+
 /* Values of XXH3's own sanity checks (XSUM_XXH3_testdata in xxHash 0.8.1): length, seed, result. */
 Test(digest, gives_the_values_that_xxhash_publishes)
 {

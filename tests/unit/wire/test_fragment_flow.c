@@ -343,6 +343,18 @@ Test(flow, keeps_four_datagrams_on_a_link_that_loses_single_ones)
     }
 }
 
+/* Its own round trips show no queue, because other paths kept that filled while its base was measured. */
+Test(flow, takes_a_loss_for_an_overflow_if_another_path_has_had_one)
+{
+    struct dgraft_flow flow;
+    dgraft_flow_init(&flow, &bounds);
+    flow.crowded = true;
+    measure(&flow, MS);
+    lose_until_one_is_left(&flow);
+    dgraft_flow_lost(&flow, &bounds, flow.next_order++);
+    cr_assert_lt(flow.window_bytes, 4 * UNIT);
+}
+
 Test(flow, grows_quickly_again_for_the_next_message)
 {
     struct dgraft_flow flow;

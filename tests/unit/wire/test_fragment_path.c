@@ -67,6 +67,15 @@ Test(path, does_not_take_its_own_queue_for_the_base)
     cr_assert_eq(wire.path.delivery.base_ns, 11 * MS);
 }
 
+/* Its base may have been measured while the others filled that queue. */
+Test(path, grows_slowly_beside_a_queue_that_another_path_has_met)
+{
+    (void)run(1, 100 * MS, 150 * MS);
+    const size_t alone = dgraft_path_window(&wire.path);
+    wire.path.beside_queue = true;
+    cr_assert_lt(dgraft_path_window(&wire.path), alone);
+}
+
 Test(path, fills_a_link_that_has_become_longer)
 {
     (void)run(20, MS, SECOND);
