@@ -17,6 +17,18 @@ bool dgraft_extras_lack_room(const struct snapshotter *snapshotter)
            (applier->sessions.removed != 0 || dgraft_applier_saves_digest(applier));
 }
 
+bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter)
+{
+    const struct base *base = snapshotter->base;
+    if (!snapshotter->lacks_extras || !dgraft_machine_saves(&base->options.machine) ||
+        (snapshotter->failed && base->now_ns < snapshotter->making.replace_at_ns)) {
+        return false;
+    }
+    /* After a start, no digest is saved until the members have said that they read it. */
+    const dgraft_node_id id = dgraft_peers_member_without(snapshotter->peers, DGRAFT_UNDERSTANDS_REPORT);
+    return id == 0 || dgraft_peers_lacks(snapshotter->peers, id, DGRAFT_UNDERSTANDS_REPORT);
+}
+
 bool dgraft_extras_await_room(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;

@@ -170,13 +170,6 @@ static bool is_due(struct snapshotter *snapshotter)
     return (many || log_is_long(snapshotter)) && !is_sent(snapshotter, 0, &stored);
 }
 
-/* Returns whether the newest snapshot should be replaced by one that has its extras. */
-static bool wants_extras(const struct snapshotter *snapshotter)
-{
-    return snapshotter->lacks_extras && dgraft_machine_saves(&snapshotter->base->options.machine) &&
-           (!snapshotter->failed || snapshotter->base->now_ns >= snapshotter->making.replace_at_ns);
-}
-
 /* Returns whether to begin a snapshot in this turn. */
 static bool begins_now(struct snapshotter *snapshotter)
 {
@@ -187,9 +180,10 @@ static bool begins_now(struct snapshotter *snapshotter)
         return false;
     }
     const bool due = is_due(snapshotter);
-    if ((!due && !wants_extras(snapshotter)) || !dgraft_extras_lack_room(snapshotter)) {
+    const bool replaces = dgraft_extras_want_snapshot(snapshotter);
+    if ((!due && !replaces) || !dgraft_extras_lack_room(snapshotter)) {
         making->room_until_ns = 0;
-        return due || (wants_extras(snapshotter) && snapshotter->applier->applied > making->tried);
+        return due || (replaces && snapshotter->applier->applied > making->tried);
     }
     const bool waits = dgraft_extras_await_room(snapshotter);
     making->room_until_ns = waits && due ? making->room_until_ns : 0;

@@ -37,6 +37,8 @@ static inline bool has_extras(const struct snapshot_extras *extras)
 
 /* Returns whether a snapshot of the applied state would have extras, and no place for them. */
 bool dgraft_extras_lack_room(const struct snapshotter *snapshotter);
+/* Returns whether the newest snapshot should now be replaced by one that has its extras. */
+bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter);
 /* Requests room for a snapshot that is due. Returns whether the snapshot should wait for it. */
 bool dgraft_extras_await_room(struct snapshotter *snapshotter);
 /* Returns the extras that the snapshot of a job lacks, if the job gives it its name. */

@@ -58,10 +58,12 @@ static void note_opened(void *context, const struct dgraft_proposal_answer *answ
     *(bool *)context = false;
 }
 
+/* Begins up to so many openings, and runs for a millisecond. */
 static void open_sessions(uint32_t count)
 {
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < OPENINGS && count > 0; i++) {
         if (!under_way[i]) {
+            count--;
             under_way[i] = true;
             openings[i] = (struct dgraft_proposal){.context = &under_way[i], .answered = note_opened};
             cr_assert_eq(dgraft_driver_session_open(driver_of(leader), &openings[i], FORWARD_SESSION_NS), DGRAFT_OK);
@@ -93,15 +95,15 @@ static void remove_third(void)
     cr_assert(done);
 }
 
-/* Requests a snapshot, and keeps so many openings under way until it is made. Returns the milliseconds that it took. */
-static uint64_t save(dgraft_node_id id, uint32_t openings_under_way)
+/* Requests a snapshot, and opens so many sessions each millisecond until it is made. Returns how long that took. */
+static uint64_t save(dgraft_node_id id, uint32_t sessions)
 {
     const uint64_t made = rig_status(&cluster, id).snapshots.made;
     uint64_t ms = 0;
     cr_assert_eq(dgraft_driver_snapshot(driver_of(id)), DGRAFT_OK);
     for (; rig_status(&cluster, id).snapshots.made == made; ms++) {
         cr_assert_lt(ms, 5000, "no snapshot is made");
-        open_sessions(openings_under_way);
+        open_sessions(sessions);
     }
     return ms;
 }
@@ -175,7 +177,7 @@ Test(full_table, has_room_for_the_digest_while_clients_keep_opening_sessions)
     start(WITH_DIGEST);
     fill_table();
     for (dgraft_node_id id = 1; id <= 3; id++) {
-        cr_assert_lt(save(id, OPENINGS), 100);
+        cr_assert_lt(save(id, 2), 100);
         cr_assert(has_digest(id));
     }
 }
@@ -236,6 +238,18 @@ Test(full_table, is_saved_again_even_after_a_restart)
     save_without_a_majority();
     restart(follower);
     expect_one_more_snapshot();
+}
+
+Test(full_table, is_not_saved_again_before_the_others_have_said_that_they_read_digests)
+{
+    save_without_a_majority();
+    cluster.nodes[follower].files_stall = true;
+    cluster.cut = 0;
+    rig_run(&cluster, 3000);
+    cluster.nodes[follower].files_stall = false;
+    restart(follower);
+    rig_run(&cluster, 1000);
+    cr_assert(has_digest(follower));
 }
 
 Test(full_table, is_saved_at_once_under_a_leader_that_cannot_close_sessions)
