@@ -18,7 +18,7 @@ dgraft_component(node INCLUDE include SHARED common metrics state flight SOURCES
     driver/requests/change_check.c driver/requests/requests.c driver/requests/requests_changes.c
     driver/requests/requests_encode.c driver/requests/requests_inbox.c driver/requests/requests_proposals.c
     driver/requests/requests_reads.c driver/requests/requests_sessions.c driver/requests/requests_target.c
-    driver/requests/requests_transfer.c
+    driver/requests/requests_transfer.c driver/requests/requests_upgrade.c
     driver/forward/forwarder.c driver/forward/forwarder_intake.c driver/forward/forwarder_legacy.c
     driver/forward/forwarder_proposals.c driver/forward/forwarder_sessions.c driver/forward/forwarder_stream.c
     driver/apply/applier.c driver/apply/applier_backpressure.c driver/apply/applier_bookmark.c
@@ -30,7 +30,8 @@ dgraft_component(node INCLUDE include SHARED common metrics state flight SOURCES
     driver/snapshot/snapshotter_backup.c driver/snapshot/snapshotter_extras.c driver/snapshot/snapshotter_stream.c
     driver/driver.c driver/driver_actions.c driver/driver_calls.c driver/driver_flight.c driver/driver_receive.c
     driver/driver_reopen.c driver/driver_start.c driver/driver_status.c driver/driver_step.c driver/driver_stop.c
-    driver/driver_forward.c driver/driver_health.c driver/driver_leave.c driver/driver_turn.c
+    driver/driver_forward.c driver/driver_health.c driver/driver_leave.c driver/driver_standing.c
+    driver/driver_turn.c
     admin/admin.c admin/admin_backup.c admin/admin_change.c admin/admin_escape.c admin/admin_json.c
     admin/admin_status.c admin/admin_transfer.c admin/admin_upgrade.c
     client/kv_calls.c client/kv_client.c client/kv_client_answer.c client/kv_client_expire.c client/kv_client_names.c
@@ -42,7 +43,8 @@ dgraft_component(node INCLUDE include SHARED common metrics state flight SOURCES
     replica/replica_serve.c replica/replica_plain.c replica/replica_sized.c
     replica/replica_first_inquiry.c replica/replica_first_names.c replica/replica_first_serve.c
     replica/replica_first_sockets.c
-    replica/replica_backup.c replica/replica_operate.c replica/replica_removed.c replica/replica_restore.c
+    replica/replica_backup.c replica/replica_operate.c 
+      replica/replica_removed.c replica/replica_restore.c
     replica/replica_save.c replica/replica_status.c replica/replica_submit.c
     replica/replica_call_pool.c replica/replica_call_result.c replica/replica_call_turn.c replica/replica_call_wait.c
     replica/replica_check.c replica/replica_check_input.c replica/replica_check_plan.c replica/replica_check_process.c

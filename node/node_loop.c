@@ -265,8 +265,9 @@ static char *answer_meanwhile(void *context, uint32_t kind)
     return loop->admin != NULL ? dgraft_admin_answer_meanwhile(loop->admin, loop->driver, kind) : NULL;
 }
 
-static void publish(struct node_loop *loop)
+static void publish(void *context)
 {
+    struct node_loop *loop = context;
     (void)pthread_mutex_lock(&loop->published_lock);
     dgraft_driver_status(loop->driver, &loop->published);
     (void)pthread_mutex_unlock(&loop->published_lock);
@@ -505,6 +506,7 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
                                            .yield_to_proposers = let_propose,
                                            .await_peers = await_peers,
                                            .answer_meanwhile = answer_meanwhile,
+                                           .publish_status = publish,
                                            .context = loop,
                                            .snapshot_calls = loop->snapshot_calls};
     dgraft_driver_let_in(loop->driver, &threads);

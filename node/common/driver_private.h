@@ -23,6 +23,9 @@ struct driver_threads {
     /* Called for a client's request while the state machine runs. Returns the text of its answer, which the driver
      * frees; NULL: the request waits for the state machine. */
     char *(*answer_meanwhile)(void *context, uint32_t kind);
+    /* Renews the copy of the status that other threads read during a turn. It is called before the program gets an
+     * answer or a command, if anything has happened since the last call. */
+    void (*publish_status)(void *context);
     void *context;
     enum snapshot_calls snapshot_calls;
 };
@@ -141,6 +144,28 @@ bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id
 
 /* Returns the nodes that were members, and are not in the newest list. Only for a driver with the option `forward`. */
 dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver);
+
+/* Returns the index of the members in force if they are committed, and a node was removed from them; otherwise 0. */
+dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft_node_id id);
+
+/* Takes another member's dgraft_driver_removal_of for this node. It counts until this node has a newer list. */
+void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index);
+
+/* Returns whether this node leads, or has heard a leader lately. */
+bool dgraft_driver_hears_leader(const struct dgraft_driver *driver);
+
+enum driver_standing {
+    STANDING_TAKES_PART = 0, /* or will do so again by itself */
+    STANDING_REMOVED,
+    STANDING_STOPPED /* for good: its files are lost, its disk has failed, or its program is too old */
+};
+
+/* Unless a node takes part, it ends every command at once: as UNKNOWN if it was sent, otherwise as REFUSED, with the
+ * reason NOT_LEADER if the node was removed, and DISK if it has stopped. */
+enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
+
+/* Call it before the program is given an answer that does not pass through the driver: see `publish_status`. */
+void dgraft_driver_before_answer(struct dgraft_driver *driver);
 
 /* Sends a client's request from this node's socket to another member. It may be lost. Only for `collect`. */
 void dgraft_driver_ask(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_client_request *request);

@@ -162,6 +162,7 @@ static void carry_out(struct dgraft_driver *driver, const struct dgraft_action *
         break;
     case DGRAFT_ACTION_SNAPSHOT_STORE:
         assert(frame != NULL);
+        dgraft_reads_note_progress(&driver->requests);
         dgraft_snapshotter_take_chunk(&driver->snapshotter, &action->u.snapshot_store, &frame->records);
         break;
     case DGRAFT_ACTION_INSTALL:
@@ -189,6 +190,8 @@ static void carry_out(struct dgraft_driver *driver, const struct dgraft_action *
 void dgraft_driver_carry_out(struct dgraft_driver *driver, const struct driver_frame *frame)
 {
     for (uint32_t i = 0; i < driver->actions->count; i++) {
+        dgraft_base_note_change(&driver->base);
         carry_out(driver, &driver->actions->items[i], frame);
     }
+    dgraft_base_note_change(&driver->base);
 }

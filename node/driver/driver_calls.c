@@ -172,11 +172,9 @@ bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id
            (certain || dgraft_members_find(&members->before, id) != NULL);
 }
 
-dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver)
+void dgraft_driver_before_answer(struct dgraft_driver *driver)
 {
-    const dgraft_node_set known = driver->applier.sessions.removed | dgraft_peers_applied_ids(&driver->peers) |
-                                  dgraft_membership_all(dgraft_core_membership_before(driver->core));
-    return known & ~dgraft_membership_all(dgraft_core_membership(driver->core));
+    dgraft_base_before_answer(&driver->base);
 }
 
 void dgraft_driver_ask(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_client_request *request)

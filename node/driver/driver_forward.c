@@ -20,6 +20,12 @@ void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget)
     if (caller->collect != NULL) {
         (void)caller->collect(caller->context, driver);
     }
+    const bool has_commands = driver->forwarder.first != NULL || driver->forwarder.first_waiting != NULL;
+    const enum driver_standing standing = has_commands ? dgraft_driver_standing(driver) : STANDING_TAKES_PART;
+    if (standing != STANDING_TAKES_PART) {
+        dgraft_forwarder_give_up(&driver->forwarder,
+                                 standing == STANDING_REMOVED ? DGRAFT_OUTCOME_NOT_LEADER : DGRAFT_OUTCOME_DISK);
+    }
     while (dgraft_forwarder_send(&driver->forwarder, budget, &own)) {
         append_items(driver, driver->base.identity.node, &own);
         dgraft_forwarder_acknowledge(&driver->forwarder);

@@ -21,10 +21,15 @@ static bool is_recent(const struct dgraft_driver *driver, dgraft_time_ns at_ns, 
            (now_ns <= at_ns + LATELY_NS || now_ns <= at_ns + 2 * driver->base.options.core.election_timeout_ns);
 }
 
+bool dgraft_driver_hears_leader(const struct dgraft_driver *driver)
+{
+    return is_recent(driver, driver->progress.led_at_ns, driver->base.now_ns);
+}
+
 static void note_leader(struct dgraft_driver *driver, dgraft_index commit)
 {
     struct driver_progress *progress = &driver->progress;
-    if (commit == COMMIT_UNKNOWN || !is_recent(driver, progress->led_at_ns, driver->base.now_ns)) {
+    if (commit == COMMIT_UNKNOWN || !dgraft_driver_hears_leader(driver)) {
         *progress = (struct driver_progress){
             .opened_at_ns = progress->opened_at_ns, .goal = commit, .goal_at_ns = driver->base.now_ns};
     }

@@ -15,6 +15,7 @@
  *   driver_leave.c    closes sessions and hands over, before the node closes
  *   driver_status.c   the status for people and programs
  *   driver_health.c   judges whether the node is healthy
+ *   driver_standing.c decides whether it was removed, or has stopped for good
  *   driver_flight.c   the flight recorder */
 #ifndef DGRAFT_NODE_DRIVER_TOP_H
 #define DGRAFT_NODE_DRIVER_TOP_H
@@ -110,6 +111,7 @@ struct dgraft_driver {
     struct driver_counts counts;
     struct driver_progress progress;
     struct driver_leaving leaving;
+    dgraft_index removed_at; /* another member says that the membership of this entry has removed this node; 0: none */
 
     /* The modules, from the bottom up. */
     struct base base;

@@ -109,6 +109,7 @@ static void step_requests(struct dgraft_driver *driver, size_t *budget)
 {
     struct requests *requests = &driver->requests;
     struct dgraft_event event;
+    dgraft_upgrades_decide(requests, driver->applier.applied, &driver->applier.sessions);
     step_proposals(driver, budget);
     if (dgraft_reads_next_event(requests, &event)) {
         dgraft_driver_step(driver, &event);

@@ -228,6 +228,7 @@ static void apply_alone(struct applier *applier, const struct to_apply *entry)
     assert(applier->applied + 1 == entry->position.index);
     if (entry->kind == DGRAFT_ENTRY_SESSION) {
         dgraft_sessions_apply(&applier->sessions, entry->position.index, entry->payload, entry->payload_bytes);
+        dgraft_base_note_change(applier->base);
     } else {
         const enum session_verdict verdict =
             dgraft_sessions_take(&applier->sessions, &entry->head, entry->position, &done);
@@ -581,7 +582,8 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
 bool dgraft_applier_puts_off(struct applier *applier)
 {
     const bool waits = applier->base->leads || applier->requests->proposals.unanswered > 0 ||
-                       applier->requests->reads.groups_count > 0 || applier->forwarder->first != NULL;
+                       applier->requests->reads.groups_count > 0 || applier->requests->reads.indexed.first != NULL ||
+                       applier->forwarder->first != NULL;
     applier->put_off = !applier->put_off && !waits && applier->applied < applier->to &&
                        dgraft_log_write_state(applier->log) == WRITE_READY;
     if (applier->put_off) {

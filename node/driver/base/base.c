@@ -88,6 +88,7 @@ void dgraft_base_set_time(struct base *base, dgraft_time_ns now_ns, uint64_t wal
 {
     base->now_ns = now_ns > base->now_ns ? now_ns : base->now_ns;
     base->wall_ns = wall_ns;
+    dgraft_base_note_change(base);
     if (base->turns++ == 0) {
         atomic_store(&base->metrics.start_wall_ns, wall_ns);
     }

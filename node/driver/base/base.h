@@ -15,6 +15,7 @@ struct deferred_call;
 struct base_callbacks {
     atomic_uintptr_t thread;     /* the thread in whose turn callbacks are made; 0: none */
     bool machine_runs;           /* the state machine is being called, and the turn is not locked */
+    bool published;              /* nothing has happened since `publish_status` was called */
     struct deferred_call *first; /* calls that wait until it has returned */
     struct deferred_call *last;
     uint32_t requests;    /* number of clients' requests among them */
@@ -128,6 +129,21 @@ void dgraft_base_end_apply(struct base *base);
 void dgraft_base_stop_deferring(struct base *base);
 /* Makes the calls that waited. */
 void dgraft_base_run_deferred(struct base *base);
+
+/* Notes that the status may have changed. */
+static inline void dgraft_base_note_change(struct base *base)
+{
+    base->calls.published = false;
+}
+
+/* Makes sure that a thread which learns of an answer finds no status from before it. */
+static inline void dgraft_base_before_answer(struct base *base)
+{
+    if (!base->calls.published && base->calls.threads.publish_status != NULL) {
+        base->calls.published = true;
+        base->calls.threads.publish_status(base->calls.threads.context);
+    }
+}
 
 /* Returns whether the calling thread is in a callback within a turn, and may therefore use the driver's state. While
  * the state machine applies commands it may not, because another thread may run brief turns. */

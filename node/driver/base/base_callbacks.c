@@ -91,6 +91,7 @@ static void call_answered(struct base *base, const struct deferred_call *deferre
 void dgraft_base_call_answered(struct base *base, const struct dgraft_proposal *proposal,
                                const struct dgraft_proposal_answer *reply)
 {
+    dgraft_base_before_answer(base);
     if (!base->calls.machine_runs) {
         proposal->answered(proposal->context, reply);
         return;
@@ -124,6 +125,7 @@ static void call_ready(struct base *base, const struct deferred_call *deferred)
 void dgraft_base_call_ready(struct base *base, const struct dgraft_read *read, enum dgraft_status status,
                             dgraft_node_id leader)
 {
+    dgraft_base_before_answer(base);
     if (!base->calls.machine_runs) {
         read->ready(read->context, status, leader);
         return;
@@ -142,6 +144,7 @@ static void call_ended(struct base *base, const struct deferred_call *deferred)
 void dgraft_base_call_ended(struct base *base, const struct dgraft_transfer *transfer, enum dgraft_outcome how,
                             dgraft_node_id leader)
 {
+    dgraft_base_before_answer(base);
     call(base, &(struct deferred_call){.call = call_ended,
                                        .context = transfer->context,
                                        .u.transfer = {.ended = transfer->ended, .how = how, .leader = leader}});
@@ -158,6 +161,7 @@ static void call_changed(struct base *base, const struct deferred_call *deferred
 void dgraft_base_call_changed(struct base *base, const struct dgraft_change *change,
                               const struct dgraft_change_answer *reply)
 {
+    dgraft_base_before_answer(base);
     struct deferred_call deferred = {
         .call = call_changed, .context = change->context, .u.change = {.answered = change->answered, .reply = *reply}};
     (void)snprintf(deferred.u.change.why, sizeof deferred.u.change.why, "%s", reply->why != NULL ? reply->why : "");
@@ -249,6 +253,7 @@ void dgraft_base_set_caller(struct base *base, const struct driver_caller *calle
 bool dgraft_base_begin_apply(struct base *base)
 {
     const struct driver_threads *threads = &base->calls.threads;
+    dgraft_base_before_answer(base);
     if (threads->leave == NULL) {
         return false;
     }

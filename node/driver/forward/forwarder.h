@@ -120,6 +120,8 @@ struct forwarder {
 /* Returns false if there is no memory. It must be closed in any case. */
 bool dgraft_forwarder_open(struct forwarder *forwarder, struct requests *requests, const struct sessions *table,
                            const dgraft_index *applied);
+/* Ends all commands: as REFUSED for this reason if they were never sent, otherwise as UNKNOWN. */
+void dgraft_forwarder_give_up(struct forwarder *forwarder, enum dgraft_outcome reason);
 /* Ends all commands, because the node closes. */
 void dgraft_forwarder_end(struct forwarder *forwarder);
 void dgraft_forwarder_close(struct forwarder *forwarder);

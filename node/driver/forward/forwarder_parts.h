@@ -23,8 +23,6 @@ void dgraft_forwarder_unlink(struct forwarder *forwarder, struct driver_command 
 /* Adds the oldest waiting command to the stream, or the items that open sessions for it. Returns false if there is
  * nothing to add now. */
 bool dgraft_forwarder_extend(struct forwarder *forwarder);
-/* Ends all commands: as REFUSED for this reason if they were never sent, otherwise as UNKNOWN. */
-void dgraft_forwarder_give_up(struct forwarder *forwarder, enum dgraft_outcome reason);
 
 /* forwarder_sessions.c */
 

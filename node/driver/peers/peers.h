@@ -82,8 +82,9 @@ struct silence_watch {
 /* A member's newest REPORT (peers_reports.c). */
 struct peer_report {
     dgraft_time_ns at_ns; /* 0: it has sent none */
-    uint32_t version;
-    uint32_t questions; /* rounds in which it was not known to take reports, in a row */
+    uint32_t version;     /* 0: unknown, because the process that has reported may be gone */
+    uint32_t instance;    /* of that process */
+    uint32_t questions;   /* rounds in which it was not known to take reports, in a row */
 };
 
 /* All that is known of another node. */
@@ -278,7 +279,16 @@ void dgraft_peers_send_reports(struct peers *peers, const struct dgraft_checkpoi
 bool dgraft_peers_take_report(struct peers *peers, const struct dgraft_frame *frame);
 /* Returns the newest version of commands that a member understands; 0: it has not reported that lately. */
 uint32_t dgraft_peers_version_of(const struct peers *peers, dgraft_node_id id);
-bool dgraft_peers_all_understand(const struct peers *peers, uint32_t version);
+
+enum version_poll {
+    VERSION_POLL_OPEN = 1,
+    VERSION_POLL_PASSED,
+    VERSION_POLL_FAILED /* dgraft_peers_version_of shows which member is too old or silent */
+};
+
+/* Asks the members that have not said after since_ns which process they run. Call it in each turn while it returns
+ * OPEN. It returns PASSED when all of these processes have reported that they understand the version. */
+enum version_poll dgraft_peers_poll_version(struct peers *peers, uint32_t version, dgraft_time_ns since_ns);
 
 /* peers_configured.c */
 

@@ -577,6 +577,7 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
     peer->about = frame->about;
     peer->has_about = true;
     peer->about_at_ns = peers->base->now_ns;
+    dgraft_peers_note_instance(peers, id, frame->about.instance);
     if (!frame->about.asks && peer->asked_once) {
         peer->trip_ns = peers->base->now_ns - peer->asked_at_ns;
         peer->asked_once = false;

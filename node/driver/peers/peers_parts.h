@@ -27,6 +27,11 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
  * which should be a second later. */
 dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers);
 
+/* peers_reports.c */
+
+/* Forgets the version in a node's REPORT if its ABOUT comes from another process. */
+void dgraft_peers_note_instance(struct peers *peers, dgraft_node_id id, uint32_t instance);
+
 /* peers_routes.c */
 
 enum route_choice { ROUTE_LISTED = 1, ROUTE_OTHER };

@@ -95,7 +95,8 @@ bool dgraft_peers_take_report(struct peers *peers, const struct dgraft_frame *fr
         !dgraft_peers_belongs(peers, id)) {
         return false;
     }
-    peer->report = (struct peer_report){.at_ns = peers->base->now_ns, .version = frame->report.version};
+    peer->report = (struct peer_report){
+        .at_ns = peers->base->now_ns, .version = frame->report.version, .instance = frame->report.instance};
     return true;
 }
 
@@ -108,12 +109,38 @@ uint32_t dgraft_peers_version_of(const struct peers *peers, dgraft_node_id id)
     return is_valid(peers, peer->report.at_ns) && !is_older_version(&peer->handshake) ? peer->report.version : 0;
 }
 
-bool dgraft_peers_all_understand(const struct peers *peers, uint32_t version)
+void dgraft_peers_note_instance(struct peers *peers, dgraft_node_id id, uint32_t instance)
 {
-    for (uint32_t i = 0; i < peers->members.now.count; i++) {
-        if (dgraft_peers_version_of(peers, peers->members.now.items[i].id) < version) {
-            return false;
-        }
+    struct peer_report *report = &peers->of[id].report;
+    report->version = report->instance == instance ? report->version : 0;
+}
+
+/* A member gets two election timeouts to answer. One that has just started reports within two intervals: it may have to
+ * learn first that the leader takes reports. */
+static enum version_poll poll_member(struct peers *peers, dgraft_node_id id, uint32_t version, dgraft_time_ns since_ns)
+{
+    struct peer_record *peer = &peers->of[id];
+    const bool answered = peer->handshake.has_about && peer->handshake.about_at_ns > since_ns;
+    const uint32_t reported = dgraft_peers_version_of(peers, id);
+    if (id == peers->base->identity.node || (answered && is_older_version(&peer->handshake)) ||
+        (answered && reported != 0 && peer->report.instance == peer->handshake.about.instance)) {
+        return reported >= version ? VERSION_POLL_PASSED : VERSION_POLL_FAILED;
     }
-    return true;
+    if (peers->base->now_ns >=
+        since_ns + 2 * peers->base->options.core.election_timeout_ns + (answered ? 2 * REPORT_EVERY_NS : 0)) {
+        peer->report.version = 0;
+        return VERSION_POLL_FAILED;
+    }
+    dgraft_peers_ask_about(peers, id);
+    return VERSION_POLL_OPEN;
+}
+
+enum version_poll dgraft_peers_poll_version(struct peers *peers, uint32_t version, dgraft_time_ns since_ns)
+{
+    enum version_poll all = VERSION_POLL_PASSED;
+    for (uint32_t i = 0; i < peers->members.now.count && all != VERSION_POLL_FAILED; i++) {
+        const enum version_poll one = poll_member(peers, peers->members.now.items[i].id, version, since_ns);
+        all = one == VERSION_POLL_PASSED ? all : one;
+    }
+    return all;
 }

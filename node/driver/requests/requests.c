@@ -42,6 +42,7 @@ void dgraft_requests_reset(struct requests *requests)
 
 void dgraft_requests_end(struct requests *requests)
 {
+    dgraft_upgrades_refuse_all(requests);
     dgraft_proposals_close(requests);
     dgraft_reads_close(requests);
     dgraft_transfer_end(requests);
@@ -60,5 +61,5 @@ dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests)
     if (dgraft_inbox_waits(requests) || (reads->queue.first != NULL && reads->groups_count < reads->groups_max)) {
         return 0;
     }
-    return reads->groups_count > 0 ? reads->give_up_at_ns : UINT64_MAX;
+    return reads->indexed.first != NULL ? reads->give_up_at_ns : UINT64_MAX;
 }

@@ -22,13 +22,10 @@ struct read_queue {
     uint32_t count;
 };
 
-/* Reads that were passed to the core under one id. `index` is set when they only wait for the state machine. */
+/* Reads that were passed to the core under one id, and wait for their index. */
 struct read_group {
     struct read_queue reads;
     uint64_t id;
-    dgraft_index index;            /* 0: the core has not answered yet */
-    dgraft_time_ns lease_until_ns; /* 0: confirmed by a round of heartbeats */
-    dgraft_time_ns give_up_at_ns;  /* set together with `index` */
 };
 
 /* The queues for requests from any thread. They accept requests at any time, even while a callback delays the turn. The
@@ -73,18 +70,31 @@ struct pending_reads {
     struct read_group *groups;
     uint32_t groups_count;
     uint32_t groups_max;
-    dgraft_time_ns give_up_at_ns; /* the earliest of all groups; UINT64_MAX: none waits */
+    struct read_queue indexed;    /* they only wait for the state machine */
+    dgraft_index applied;         /* when they were last looked at */
+    dgraft_time_ns give_up_at_ns; /* for them, unless this node makes progress */
 };
 
 struct pending_changes {
     struct dgraft_change *held;    /* waits until enough voters answer, or it is refused */
     struct dgraft_change *asked;   /* being made by the core */
     struct dgraft_change *stepped; /* being stepped: its address is that of a new member */
+    struct dgraft_read round;      /* begins a round of heartbeats for those that wait; `ready` NULL: not in use */
 };
 
 struct pending_transfer {
     struct dgraft_transfer *asked; /* under way */
     uint64_t id;
+};
+
+struct pending_upgrades {
+    struct dgraft_proposal *asking; /* the members are being asked for these */
+    struct dgraft_proposal *later;  /* those that were requested since */
+    dgraft_time_ns since_ns;        /* when the asking began, and the term and the last index at that time */
+    dgraft_term term;
+    dgraft_index last;
+    const struct dgraft_proposal *approved; /* it may be appended, in this turn only */
+    uint64_t approved_in_turn;
 };
 
 struct requests {
@@ -97,6 +107,7 @@ struct requests {
     struct pending_reads reads;
     struct pending_changes changes;
     struct pending_transfer transfer;
+    struct pending_upgrades upgrades;
 };
 
 /* How many of the waiting proposals to take, and what is needed to answer retries at once. */
@@ -219,6 +230,12 @@ enum dgraft_status dgraft_proposals_upgrade(struct requests *requests, struct dg
 bool dgraft_proposals_set_verdict(enum session_verdict verdict, const struct session_done *done,
                                   struct dgraft_proposal_answer *reply);
 
+/* requests_upgrade.c */
+
+/* Once a turn, before proposals are stepped: asks the members, and answers or releases the upgrades that wait.
+ * `sessions` are those after entry `applied`. */
+void dgraft_upgrades_decide(struct requests *requests, dgraft_index applied, const struct sessions *sessions);
+
 /* requests_reads.c */
 
 /* As dgraft_driver_read. */
@@ -226,6 +243,8 @@ enum dgraft_status dgraft_reads_submit(struct requests *requests, struct dgraft_
 /* Returns a READ for all reads that wait. */
 bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *event);
 void dgraft_reads_take_index(struct requests *requests, const struct dgraft_action_read_ready *ready);
+/* Notes that this node comes closer to the index of the reads that wait. */
+void dgraft_reads_note_progress(struct requests *requests);
 /* Answers the reads whose index is applied. */
 void dgraft_reads_answer(struct requests *requests, dgraft_index applied);
 

@@ -88,31 +88,82 @@ static const char *why_of(enum dgraft_outcome outcome)
     return "";
 }
 
-/* Answers a change that is meant for another membership, or whose address the member already has. Returns false for any
- * other change. */
-static bool answer_outdated(struct requests *requests, struct dgraft_change *change)
+static void hold(struct requests *requests, struct dgraft_change *change)
 {
-    const struct base *base = requests->base;
-    const struct dgraft_membership *now = dgraft_core_membership(base->core);
-    const bool meant = change->membership == 0 ||
-                       (change->membership == now->index &&
-                        change->membership_checksum == dgraft_members_checksum(&requests->peers->members.now));
-    if (meant && (change->kind != DGRAFT_CHANGE_MOVE || !dgraft_change_made(&requests->peers->members.now, change))) {
-        return false;
+    change->next = requests->changes.held;
+    requests->changes.held = change;
+}
+
+static void round_ended(void *context, enum dgraft_status status, dgraft_node_id leader)
+{
+    struct pending_changes *changes = context;
+    (void)status, (void)leader;
+    changes->round.ready = NULL;
+}
+
+/* Notes the present round of heartbeats in a change that waits for answers to a later one. A read begins that round at
+ * once. */
+static void begin_waiting(struct requests *requests, struct dgraft_change *change,
+                          const struct dgraft_core_status *core)
+{
+    struct dgraft_read *read = &requests->changes.round;
+    if (change->stepped_at_ns != 0) {
+        return;
     }
-    if (now->outgoing != 0 || now->index > base->commit) {
-        refuse(requests, change, DGRAFT_OUTCOME_CHANGING, why_of(DGRAFT_OUTCOME_CHANGING));
+    change->stepped_at_ns = requests->base->now_ns;
+    change->stepped_round = core->round;
+    change->stepped_commit = core->commit;
+    if (read->ready == NULL) {
+        *read = (struct dgraft_read){.context = &requests->changes, .ready = round_ended};
+        read->ready = dgraft_reads_submit(requests, read) == DGRAFT_OK ? round_ended : NULL;
+    }
+}
+
+/* Returns whether a leader can judge a change by its members: they are committed and not joint, and so is an entry of
+ * its own term. Until then an earlier try of the same change may be on its way. */
+static bool members_are_settled(const struct base *base, const struct dgraft_core_status *core)
+{
+    const dgraft_term commit_term =
+        core->commit == core->compacted.index ? core->compacted.term : dgraft_core_term_at(base->core, core->commit);
+    return commit_term == core->term && core->membership.index <= core->commit && core->membership.outgoing == 0;
+}
+
+/* Gives an answer that needs no entry. It first waits until a majority has answered a round of heartbeats after the
+ * request, because a newer leader may have changed the members. A leader that gets no answers steps down. */
+static void answer_when_confirmed(struct requests *requests, struct dgraft_change *change,
+                                  const struct dgraft_core_status *core, struct dgraft_change_answer reply)
+{
+    begin_waiting(requests, change, core);
+    if (dgraft_change_lacks(core, core->membership.voters, change->stepped_round, 0) != 0) {
+        hold(requests, change);
+        return;
+    }
+    reply.leader = core->self;
+    answer(requests, change, &reply);
+}
+
+/* Handles a change that is meant for another membership, or whose address the member already has. Returns false for any
+ * other change. */
+static bool answer_outdated(struct requests *requests, struct dgraft_change *change,
+                            const struct dgraft_core_status *core)
+{
+    const struct dgraft_members *members = &requests->peers->members.now;
+    const bool meant = change->membership == 0 || (change->membership == core->membership.index &&
+                                                   change->membership_checksum == dgraft_members_checksum(members));
+    if (dgraft_change_made(members, change) && (!meant || change->kind == DGRAFT_CHANGE_MOVE)) {
+        answer_when_confirmed(requests, change, core, (struct dgraft_change_answer){.fate = DGRAFT_PROPOSAL_COMMITTED});
         return true;
     }
-    struct dgraft_change_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = base->identity.node};
-    if (!dgraft_change_made(&requests->peers->members.now, change)) {
-        reply.fate = DGRAFT_PROPOSAL_REFUSED;
-        reply.reason = DGRAFT_OUTCOME_INVALID;
-        reply.why = "the members have changed since this was asked: look at them, and ask again";
-        reply.outdated = true;
+    if (!meant) {
+        answer(requests, change,
+               &(struct dgraft_change_answer){
+                   .fate = DGRAFT_PROPOSAL_REFUSED,
+                   .reason = DGRAFT_OUTCOME_INVALID,
+                   .leader = core->self,
+                   .why = "the members have changed since this was asked: look at them, and ask again",
+                   .outdated = true});
     }
-    answer(requests, change, &reply);
-    return true;
+    return !meant;
 }
 
 /* Checks whether the voters that answer and keep up would still be a majority. Answers from before the request prove
@@ -120,31 +171,25 @@ static bool answer_outdated(struct requests *requests, struct dgraft_change *cha
  * entries that were committed at the time of the request. This takes a heartbeat, also in a busy cluster. After two
  * election timeouts the change is refused, unless the member itself does not keep up: then nothing waits for it, and
  * the others need only answer. Returns whether the change may continue now. */
-static bool voters_suffice(struct requests *requests, struct dgraft_change *change, dgraft_node_set voters)
+static bool voters_suffice(struct requests *requests, struct dgraft_change *change,
+                           const struct dgraft_core_status *core, dgraft_node_set voters)
 {
     const struct base *base = requests->base;
-    struct dgraft_core_status core;
     char why[DGRAFT_WHY_BYTES];
-    dgraft_core_status(base->core, &core);
-    if (change->force || (core.membership.voters & ~voters) == 0) {
+    if (change->force || (core->membership.voters & ~voters) == 0) {
         return true;
     }
-    if (change->stepped_at_ns == 0) {
-        change->stepped_at_ns = base->now_ns;
-        change->stepped_round = core.round;
-        change->stepped_commit = core.commit;
-    }
-    dgraft_node_set lacks = dgraft_change_lacks(&core, voters, change->stepped_round, change->stepped_commit);
+    begin_waiting(requests, change, core);
+    dgraft_node_set lacks = dgraft_change_lacks(core, voters, change->stepped_round, change->stepped_commit);
     if (lacks == 0) {
         return true;
     }
     if (base->now_ns - change->stepped_at_ns < 2 * base->options.core.election_timeout_ns) {
-        change->next = requests->changes.held;
-        requests->changes.held = change;
+        hold(requests, change);
         return false;
     }
     if (dgraft_node_set_has(lacks, change->member)) {
-        lacks = dgraft_change_lacks(&core, voters, change->stepped_round, 0);
+        lacks = dgraft_change_lacks(core, voters, change->stepped_round, 0);
         if (lacks == 0) {
             return true;
         }
@@ -164,8 +209,7 @@ static bool stays_in_reach(struct requests *requests, struct dgraft_change *chan
         return true;
     }
     if (!dgraft_peers_find_old(requests->peers, &old)) {
-        change->next = requests->changes.held;
-        requests->changes.held = change;
+        hold(requests, change);
         return false;
     }
     if (old != 0) {
@@ -186,14 +230,22 @@ static bool may_step(struct requests *requests, struct dgraft_change *change, st
     if (!requests->base->leads) {
         return true; /* the core refuses it, and names the leader */
     }
-    if (answer_outdated(requests, change)) {
+    struct dgraft_core_status core;
+    dgraft_core_status(requests->base->core, &core);
+    if (!members_are_settled(requests->base, &core)) {
+        refuse(requests, change, DGRAFT_OUTCOME_CHANGING, why_of(DGRAFT_OUTCOME_CHANGING));
+        return false;
+    }
+    if (answer_outdated(requests, change, &core)) {
         return false;
     }
     if (!dgraft_changes_make_target(requests, change, target, why, sizeof why)) {
-        refuse(requests, change, DGRAFT_OUTCOME_INVALID, why);
+        answer_when_confirmed(requests, change, &core,
+                              (struct dgraft_change_answer){
+                                  .fate = DGRAFT_PROPOSAL_REFUSED, .reason = DGRAFT_OUTCOME_INVALID, .why = why});
         return false;
     }
-    return stays_in_reach(requests, change) && voters_suffice(requests, change, target->voters);
+    return stays_in_reach(requests, change) && voters_suffice(requests, change, &core, target->voters);
 }
 
 bool dgraft_changes_next_event(struct requests *requests, struct dgraft_change **list, struct dgraft_event *event)

@@ -31,6 +31,15 @@ void dgraft_proposals_close(struct requests *requests);
 bool dgraft_proposals_answer_from_session(struct requests *requests, const struct proposal_round *round,
                                           const struct dgraft_proposal *proposal, struct dgraft_proposal_answer *reply);
 
+/* requests_upgrade.c */
+
+/* Returns whether a proposal is an upgrade that the members have not agreed to. */
+bool dgraft_upgrades_must_wait(const struct requests *requests, const struct dgraft_proposal *proposal);
+/* Keeps such a proposal, which has left the queue. */
+void dgraft_upgrades_hold(struct requests *requests, struct dgraft_proposal *proposal);
+/* Refuses the upgrades that wait, because this node does not lead. */
+void dgraft_upgrades_refuse_all(struct requests *requests);
+
 /* requests_reads.c */
 
 void dgraft_reads_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome);

@@ -190,13 +190,18 @@ enum dgraft_status dgraft_proposals_submit(struct requests *requests, struct dgr
                                   : propose_in_session(requests, proposal);
 }
 
-/* Answers a leader's proposal if the result is already known. Returns false if it is not. Only a leader does this:
- * another node's disk may be from an earlier cluster, whose sessions had the same numbers. */
+/* Answers a leader's proposal if the result is already known, or sets an upgrade aside. Returns false if the proposal
+ * is to be appended. Only a leader does this: another node's disk may be from an earlier cluster, whose sessions had
+ * the same numbers. */
 static bool answer_from_session(struct requests *requests, const struct proposal_round *round,
                                 struct dgraft_proposal *proposal)
 {
     if (proposal->made_bytes == 0 || !requests->base->leads) {
         return false;
+    }
+    if (dgraft_upgrades_must_wait(requests, proposal)) {
+        dgraft_upgrades_hold(requests, pop_proposal(&requests->proposals.queue));
+        return true;
     }
     struct dgraft_proposal_answer reply = {.leader = requests->base->identity.node};
     if (!dgraft_proposals_answer_from_session(requests, round, proposal, &reply)) {

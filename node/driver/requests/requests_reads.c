@@ -2,8 +2,9 @@
  * index that it returns. */
 #include "requests_parts.h"
 
-/* How long reads wait for this node's state machine, in election timeouts. The node may have been isolated or removed
- * after its leader told it the index, and never reach it. The client can then ask another node. */
+/* How long reads wait for a node that neither applies entries nor receives a snapshot, in election timeouts. It may
+ * have been isolated or removed after its leader told it the index, and never reach it. The client can then ask another
+ * node. */
 #define GIVE_UP_TIMEOUTS 10u
 
 static struct dgraft_read *pop_read(struct read_queue *queue)
@@ -15,6 +16,13 @@ static struct dgraft_read *pop_read(struct read_queue *queue)
         queue->count--;
     }
     return read;
+}
+
+static void join(struct read_queue *queue, struct read_queue more)
+{
+    *(queue->last != NULL ? &queue->last->next : &queue->first) = more.first;
+    queue->last = more.last;
+    queue->count += more.count;
 }
 
 static void end_reads(struct requests *requests, struct read_queue *queue, enum dgraft_status status,
@@ -87,9 +95,7 @@ static void take_in(struct requests *requests)
     const struct read_queue came = inbox->reads;
     inbox->reads = (struct read_queue){0};
     dgraft_inbox_unlock(requests);
-    *(queue->last != NULL ? &queue->last->next : &queue->first) = came.first;
-    queue->last = came.last;
-    queue->count += came.count;
+    join(queue, came);
 }
 
 bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *event)
@@ -109,23 +115,10 @@ bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *eve
     return true;
 }
 
-void dgraft_reads_take_index(struct requests *requests, const struct dgraft_action_read_ready *ready)
-{
-    struct read_group *group = find_group(requests, ready->id);
-    if (group != NULL) {
-        /* Index 0 means "not answered" in a group. A read of an empty log waits for nothing. */
-        group->index = ready->index > 0 ? ready->index : 1;
-        group->lease_until_ns = ready->lease_until_ns;
-        group->give_up_at_ns =
-            requests->base->now_ns + GIVE_UP_TIMEOUTS * requests->base->options.core.election_timeout_ns;
-    }
-}
-
 /* Returns whether a lease has expired: this thread may have been suspended since the core checked it. */
-static bool lease_over(const struct requests *requests, const struct read_group *group)
+static bool lease_over(const struct requests *requests, dgraft_time_ns until_ns)
 {
-    return group->lease_until_ns != 0 &&
-           requests->base->options.clock(requests->base->options.clock_context) >= group->lease_until_ns;
+    return until_ns != 0 && requests->base->options.clock(requests->base->options.clock_context) >= until_ns;
 }
 
 /* Puts the reads of a group back at the front of the queue. */
@@ -135,6 +128,34 @@ static void ask_again(struct requests *requests, struct read_queue reads)
     reads.last = requests->reads.queue.last != NULL ? requests->reads.queue.last : reads.last;
     reads.count += requests->reads.queue.count;
     requests->reads.queue = reads;
+}
+
+/* A lease must last only until the index is known. Whatever is committed later was not done before the reads began. */
+void dgraft_reads_take_index(struct requests *requests, const struct dgraft_action_read_ready *ready)
+{
+    struct pending_reads *reads = &requests->reads;
+    struct read_group *group = find_group(requests, ready->id);
+    if (group == NULL) {
+        return;
+    }
+    const struct read_queue taken = remove_group(requests, group);
+    if (lease_over(requests, ready->lease_until_ns)) {
+        ask_again(requests, taken);
+        return;
+    }
+    if (reads->indexed.first == NULL) {
+        dgraft_reads_note_progress(requests);
+    }
+    for (struct dgraft_read *read = taken.first; read != NULL; read = read->next) {
+        read->index = ready->index;
+    }
+    join(&reads->indexed, taken);
+}
+
+void dgraft_reads_note_progress(struct requests *requests)
+{
+    const struct base *base = requests->base;
+    requests->reads.give_up_at_ns = base->now_ns + GIVE_UP_TIMEOUTS * base->options.core.election_timeout_ns;
 }
 
 static dgraft_node_id leader_of(const struct requests *requests)
@@ -147,49 +168,40 @@ static dgraft_node_id leader_of(const struct requests *requests)
 void dgraft_reads_answer(struct requests *requests, dgraft_index applied)
 {
     const struct base *base = requests->base;
-    uint32_t i = 0;
-    requests->reads.give_up_at_ns = UINT64_MAX;
-    while (i < requests->reads.groups_count) {
-        struct read_group *group = &requests->reads.groups[i];
-        if (group->index == 0) {
-            i++;
-            continue;
-        }
-        if (group->index > applied && base->now_ns >= group->give_up_at_ns) {
-            struct read_queue expired = remove_group(requests, group);
-            end_reads(requests, &expired, DGRAFT_STATUS_NOT_LEADER, 0);
-            continue;
-        }
-        if (group->index > applied) {
-            const dgraft_time_ns at = group->give_up_at_ns;
-            requests->reads.give_up_at_ns = at < requests->reads.give_up_at_ns ? at : requests->reads.give_up_at_ns;
-            i++;
-            continue;
-        }
-        const bool again = lease_over(requests, group);
-        struct read_queue reads = remove_group(requests, group);
-        if (again) {
-            ask_again(requests, reads);
-        } else {
-            end_reads(requests, &reads, DGRAFT_OK, base->leads ? base->identity.node : leader_of(requests));
-        }
+    struct pending_reads *reads = &requests->reads;
+    if (applied != reads->applied) {
+        reads->applied = applied;
+        dgraft_reads_note_progress(requests);
+    }
+    if (reads->indexed.first == NULL) {
+        return;
+    }
+    const dgraft_node_id leader = base->leads ? base->identity.node : leader_of(requests);
+    while (reads->indexed.first != NULL && reads->indexed.first->index <= applied) {
+        dgraft_base_call_ready(requests->base, pop_read(&reads->indexed), DGRAFT_OK, leader);
+    }
+    if (base->now_ns >= reads->give_up_at_ns) {
+        end_reads(requests, &reads->indexed, DGRAFT_STATUS_NOT_LEADER, 0);
+    }
+}
+
+static void end_asked(struct requests *requests, enum dgraft_status status)
+{
+    end_reads(requests, &requests->reads.indexed, status, 0);
+    while (requests->reads.groups_count > 0) {
+        struct read_queue reads = remove_group(requests, &requests->reads.groups[0]);
+        end_reads(requests, &reads, status, 0);
     }
 }
 
 void dgraft_reads_drop(struct requests *requests)
 {
-    while (requests->reads.groups_count > 0) {
-        struct read_queue reads = remove_group(requests, &requests->reads.groups[0]);
-        end_reads(requests, &reads, DGRAFT_STATUS_NOT_LEADER, 0);
-    }
+    end_asked(requests, DGRAFT_STATUS_NOT_LEADER);
 }
 
 void dgraft_reads_close(struct requests *requests)
 {
     take_in(requests);
     end_reads(requests, &requests->reads.queue, DGRAFT_STATUS_CLOSED, 0);
-    while (requests->reads.groups_count > 0) {
-        struct read_queue reads = remove_group(requests, &requests->reads.groups[0]);
-        end_reads(requests, &reads, DGRAFT_STATUS_CLOSED, 0);
-    }
+    end_asked(requests, DGRAFT_STATUS_CLOSED);
 }

@@ -41,20 +41,6 @@ enum dgraft_status dgraft_proposals_upgrade(struct requests *requests, struct dg
     return dgraft_proposals_queue(requests, proposal, DGRAFT_ENTRY_SESSION, made);
 }
 
-/* Returns true, and the answer, if an upgrade is done already, or must not be appended. */
-static bool answer_upgrade(const struct requests *requests, const struct proposal_round *round, uint32_t version,
-                           struct dgraft_proposal_answer *reply)
-{
-    if (version <= dgraft_sessions_version(round->sessions)) {
-        reply->fate = DGRAFT_PROPOSAL_COMMITTED;
-        reply->repeated = true;
-        return true;
-    }
-    reply->fate = DGRAFT_PROPOSAL_REFUSED;
-    reply->reason = DGRAFT_OUTCOME_INVALID;
-    return !dgraft_peers_all_understand(requests->peers, version);
-}
-
 /* Returns the session that a proposal uses or closes; 0: none. */
 static dgraft_index session_of(const struct dgraft_proposal *proposal)
 {
@@ -94,11 +80,6 @@ bool dgraft_proposals_answer_from_session(struct requests *requests, const struc
 {
     const struct dgraft_session_head head = {.session = proposal->session, .sequence = proposal->sequence};
     const struct session_done *done = NULL;
-    const uint32_t version =
-        proposal->kind == DGRAFT_ENTRY_SESSION ? dgraft_sessions_upgrade_in(proposal->made, proposal->made_bytes) : 0;
-    if (version != 0) {
-        return answer_upgrade(requests, round, version, reply);
-    }
     if (proposal->session_token != 0 && refuse_token(requests, round, proposal, reply)) {
         return true;
     }

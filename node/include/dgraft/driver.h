@@ -213,6 +213,7 @@ struct dgraft_read {
     void *context;
     void (*ready)(void *context, enum dgraft_status status, dgraft_node_id leader);
     struct dgraft_read *next; /* belongs to the driver */
+    dgraft_index index;       /* belongs to the driver */
 };
 
 /* A transfer of leadership [§3.10]. `ended` is called once; the struct is retained until then. One transfer at a
@@ -252,10 +253,11 @@ struct dgraft_change_answer {
     bool outdated;              /* for REFUSED: the membership that the change was meant for is no longer in force */
 };
 
-/* A change of the members, requested from the leader. Retained until `answered`, which is called once. A change that
- * takes a member's vote is refused, after two election timeouts at most, if the remaining voters that answer and have
- * the committed entries would not be a majority: nothing could be committed then until others return or catch up, and
- * the change could not be undone. */
+/* A change of the members, requested from the leader. Retained until `answered`, which is called once. It is refused
+ * with CHANGING while another is under way, or until the leader has committed an entry. A change that takes a member's
+ * vote is refused, after two election timeouts at most, if the remaining voters that answer and have the committed
+ * entries would not be a majority: nothing could be committed then until others return or catch up, and the change
+ * could not be undone. */
 struct dgraft_change {
     enum dgraft_change_kind kind;
     dgraft_node_id member;
@@ -418,8 +420,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_driver_session_close(struct dgraft_dri
 
 /* Proposes to raise the version of the cluster's commands to 2 or more, in the same way. A cluster begins with version 1, and its
  * version never falls. The result is COMMITTED if the cluster has this version or a later one. It is REFUSED with
- * INVALID unless every member has lately reported that it understands the version: `versions` in the status says which
- * has not. Afterwards a node whose machine is older stops taking part, and dgraft 0.1 refuses the log. */
+ * INVALID unless every member says, after the request, that it understands the version: `versions` in the status then
+ * shows which has not. Later proposals do not wait for these answers. Afterwards a node whose machine is older stops
+ * taking part, and dgraft 0.1 refuses the log. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_upgrade(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
                                                          uint32_t version);
 

@@ -188,6 +188,37 @@ static const char *address_of(dgraft_node_id member, dgraft_node_id as_seen_by)
 }
 
 /* The node itself is where it was, and is still reached there. */
+/* An earlier try may be in the log, so nothing follows from the members yet. */
+Test(driver_changes, are_not_judged_by_a_leader_that_has_committed_nothing)
+{
+    struct call call = {.change = {.kind = DGRAFT_CHANGE_REMOVE, .member = 9}};
+    const dgraft_node_id first = other(0);
+    const dgraft_node_id second = other(first);
+    cluster.cut = dgraft_node_set_of(leader);
+    for (leader = 0; leader == 0; rig_run(&cluster, 1)) {
+        leader = cluster.nodes[first].driver->base.leads    ? first
+                 : cluster.nodes[second].driver->base.leads ? second
+                                                            : 0;
+        cluster.nodes[first].stalls = cluster.nodes[second].stalls = leader != 0;
+    }
+    ask(&call);
+    cr_assert_eq(call.answer.reason, DGRAFT_OUTCOME_CHANGING, "%s", call.why);
+    cluster.nodes[first].stalls = cluster.nodes[second].stalls = false;
+    rig_run(&cluster, 50);
+    ask(&call);
+    cr_assert_eq(call.answer.reason, DGRAFT_OUTCOME_INVALID, "%s", call.why);
+}
+
+Test(driver_changes, are_not_called_made_by_a_leader_that_is_cut_off)
+{
+    struct call call = {.change = {.kind = DGRAFT_CHANGE_MOVE, .member = 1, .address = "node:1"}};
+    ask(&call);
+    cr_assert_eq(call.answer.fate, DGRAFT_PROPOSAL_COMMITTED);
+    cluster.cut = dgraft_node_set_of(leader);
+    ask(&call);
+    cr_assert(call.answer.fate == DGRAFT_PROPOSAL_REFUSED && call.answer.reason == DGRAFT_OUTCOME_NOT_LEADER);
+}
+
 Test(driver_changes, give_a_member_another_address)
 {
     const dgraft_node_id members[] = {other(0), leader};

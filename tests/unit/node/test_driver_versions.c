@@ -44,7 +44,10 @@ static struct dgraft_proposal_answer upgrade(uint32_t version)
     struct dgraft_proposal_answer answer = {.fate = 0};
     struct dgraft_proposal proposal = {.context = &answer, .answered = keep_answer};
     cr_assert_eq(dgraft_driver_upgrade(cluster.nodes[rig_lead(&cluster)].driver, &proposal, version), DGRAFT_OK);
-    rig_run(&cluster, 200);
+    for (int ms = 0; ms < 4000 && answer.fate == 0; ms++) {
+        rig_run(&cluster, 1);
+    }
+    rig_run(&cluster, 100);
     cr_assert_neq(answer.fate, 0);
     return answer;
 }
@@ -61,21 +64,30 @@ static enum dgraft_status start_third(uint32_t version)
     return status;
 }
 
-/* Upgrades the cluster without the third member, which has reported the version a moment ago. */
-static void upgrade_behind_the_third(void)
+/* Upgrades the cluster without the third member, which agrees to it but does not store the entry. Returns the
+ * last index before that. */
+static dgraft_index upgrade_behind_the_third(void)
 {
     cluster.cut = dgraft_node_set_of(3);
+    rig_commit(&cluster, 1); /* another one leads */
+    cluster.cut = 0;
+    cr_assert(rig_settled(&cluster, 1000));
+    const dgraft_index last = rig_status(&cluster, 3).core.last.index;
+    cluster.nodes[3].stalls = true;
     cr_assert_eq(upgrade(2).fate, DGRAFT_PROPOSAL_COMMITTED);
+    cluster.cut = dgraft_node_set_of(3);
     rig_commit(&cluster, 20);
     rig_kill(&cluster, 3, NULL, NULL);
+    cluster.nodes[3].stalls = false;
     cluster.cut = 0;
+    return last;
 }
 
 static void assert_third_is_too_old_and_catches_up_when_it_is_not(void)
 {
     cr_assert(rig_status(&cluster, 3).too_old && !rig_status(&cluster, 3).healthy);
     cr_assert_eq(rig_status(&cluster, 3).version, 1);
-    cr_assert_leq(cluster.nodes[3].machine.count, 1);
+    cr_assert_leq(cluster.nodes[3].machine.count, 2);
     cr_assert_eq(start_third(2), DGRAFT_OK);
     cr_assert(rig_settled(&cluster, 2000));
     cr_assert_eq(rig_status(&cluster, 3).version, 2);
@@ -109,13 +121,43 @@ Test(versions, do_not_rise_while_a_member_is_down)
     cr_assert_eq(upgrade(2).fate, DGRAFT_PROPOSAL_REFUSED);
 }
 
+Test(versions, do_not_rise_for_a_member_that_has_just_gone)
+{
+    start(0, 3);
+    const dgraft_node_id gone = rig_lead(&cluster) % RIG_NODES + 1;
+    rig_kill(&cluster, gone, NULL, NULL);
+    cr_assert_eq(upgrade(2).reason, DGRAFT_OUTCOME_INVALID);
+    cr_assert_eq(rig_status(&cluster, rig_lead(&cluster)).versions[gone - 1], 0, "the status names it");
+}
+
+Test(versions, do_not_rise_for_a_member_that_has_just_started_with_an_older_program)
+{
+    struct dgraft_why why;
+    start(0, 3);
+    const dgraft_node_id older = rig_lead(&cluster) % RIG_NODES + 1;
+    rig_kill(&cluster, older, NULL, NULL);
+    cluster.nodes[older].options.machine.version = 1;
+    cr_assert_eq(rig_start(&cluster, older, &why), DGRAFT_OK);
+    cr_assert_eq(upgrade(2).reason, DGRAFT_OUTCOME_INVALID);
+    cr_assert_eq(rig_status(&cluster, rig_lead(&cluster)).versions[older - 1], 1);
+}
+
+Test(versions, rise_for_a_member_that_has_just_started_with_a_newer_program)
+{
+    struct dgraft_why why;
+    start(0, 1);
+    rig_kill(&cluster, 3, NULL, NULL);
+    cluster.nodes[3].options.machine.version = 3;
+    cr_assert_eq(rig_start(&cluster, 3, &why), DGRAFT_OK);
+    cr_assert_eq(upgrade(3).fate, DGRAFT_PROPOSAL_COMMITTED);
+}
+
 Test(versions, a_member_that_is_too_old_does_not_store_the_upgrade)
 {
     start(0, 2);
-    const dgraft_index last = rig_status(&cluster, 3).core.last.index;
-    upgrade_behind_the_third();
+    const dgraft_index last = upgrade_behind_the_third();
     cr_assert_eq(start_third(1), DGRAFT_OK);
-    cr_assert_leq(rig_status(&cluster, 3).core.last.index, last + 1); /* a new leader's no-op may come first */
+    cr_assert_leq(rig_status(&cluster, 3).core.last.index, last);
     assert_third_is_too_old_and_catches_up_when_it_is_not();
 }
 
@@ -132,7 +174,7 @@ Test(versions, a_member_that_is_too_old_stops_at_an_upgrade_in_its_own_log)
 Test(versions, a_member_that_is_too_old_takes_no_snapshot_and_does_not_start_from_one)
 {
     start(5, 2);
-    upgrade_behind_the_third();
+    (void)upgrade_behind_the_third();
     rig_run(&cluster, 2000);
     cr_assert_eq(start_third(1), DGRAFT_OK);
     cr_assert_eq(rig_status(&cluster, 3).snapshots.installed, 0);

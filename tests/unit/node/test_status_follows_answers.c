@@ -60,6 +60,14 @@ Test(node, has_a_status_that_follows_answers)
         committed++;
         cr_expect_geq(status.core.applied, answer.position.index);
         cr_expect_geq(status.core.commit, answer.position.index);
+        cr_expect_geq(status.core.durable, answer.position.index);
+    }
+    for (uint64_t open = 1; open <= ANSWERS; open++) {
+        cr_assert_eq(dgraft_node_session_open(node, &proposal, DGRAFT_SESSION_TIMEOUT_MAX_NS), DGRAFT_OK);
+        (void)sem_wait(&answered);
+        dgraft_node_status(node, &status);
+        (void)sem_post(&asked);
+        cr_expect_eq(status.sessions.open, open);
     }
     dgraft_node_close(node);
     temp_directory_remove(base);

@@ -1,0 +1,48 @@
+/* Decides whether this node can still get commands done. A node that was removed, or has stopped for good, never
+ * applies them: they must end at once instead of waiting. */
+#include "driver_top.h"
+
+dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver)
+{
+    const dgraft_node_set known = driver->applier.sessions.removed | dgraft_peers_applied_ids(&driver->peers) |
+                                  dgraft_membership_all(dgraft_core_membership_before(driver->core));
+    return known & ~dgraft_membership_all(dgraft_core_membership(driver->core));
+}
+
+dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft_node_id id)
+{
+    const struct dgraft_membership *members = dgraft_core_membership(driver->core);
+    const bool removed = !dgraft_node_set_has(dgraft_membership_all(members), id) &&
+                         members->index <= driver->base.commit &&
+                         dgraft_node_set_has(dgraft_driver_removed(driver), id);
+    return removed ? members->index : 0;
+}
+
+void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index)
+{
+    if (index > driver->removed_at) {
+        driver->removed_at = index;
+        dgraft_base_request_turn(&driver->base);
+    }
+}
+
+/* The node's own log counts when the removal is applied, so that the commands before it end with their results. A
+ * removal does not count while a leader brings the node up to date: it may have been added again. */
+static bool is_removed(const struct dgraft_driver *driver)
+{
+    const dgraft_node_id self = driver->base.identity.node;
+    const struct dgraft_membership *members = dgraft_core_membership(driver->core);
+    const bool listed = dgraft_node_set_has(dgraft_membership_all(members), self);
+    const bool told = driver->removed_at > members->index || (driver->removed_at != 0 && !listed);
+    const bool logged =
+        !listed && members->index <= driver->applier.applied && dgraft_driver_removal_of(driver, self) != 0;
+    return (told || logged) && (driver->progress.caught_up || !dgraft_driver_hears_leader(driver));
+}
+
+enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver)
+{
+    if (driver->base.health.poisoned && driver->stop.resume_at_ns == 0) {
+        return STANDING_STOPPED;
+    }
+    return is_removed(driver) ? STANDING_REMOVED : STANDING_TAKES_PART;
+}

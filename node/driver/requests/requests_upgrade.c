@@ -1,0 +1,131 @@
+/* Upgrades, at the leader. An upgrade cannot be undone, so it is appended only if every member says after the request
+ * that it understands the version. It waits here for these answers, and then returns to the queue of proposals.
+ *
+ * Nothing is decided before the leader has applied the log that it had when it began to ask. That log may hold an
+ * earlier try of the same upgrade, and it holds an entry of the leader's own term. */
+#include "requests_parts.h"
+
+static uint32_t version_of(const struct dgraft_proposal *proposal)
+{
+    return proposal->kind == DGRAFT_ENTRY_SESSION ? dgraft_sessions_upgrade_in(proposal->made, proposal->made_bytes)
+                                                  : 0;
+}
+
+static void append_to(struct dgraft_proposal **list, struct dgraft_proposal *proposal)
+{
+    while (*list != NULL) {
+        list = &(*list)->next;
+    }
+    proposal->next = NULL;
+    *list = proposal;
+}
+
+bool dgraft_upgrades_must_wait(const struct requests *requests, const struct dgraft_proposal *proposal)
+{
+    const struct pending_upgrades *upgrades = &requests->upgrades;
+    return version_of(proposal) != 0 &&
+           (proposal != upgrades->approved || upgrades->approved_in_turn != requests->base->turns);
+}
+
+void dgraft_upgrades_hold(struct requests *requests, struct dgraft_proposal *proposal)
+{
+    append_to(&requests->upgrades.later, proposal);
+    dgraft_base_request_turn(requests->base);
+}
+
+static void begin_asking(struct requests *requests)
+{
+    struct pending_upgrades *upgrades = &requests->upgrades;
+    struct dgraft_core_status core;
+    dgraft_core_status(requests->base->core, &core);
+    upgrades->asking = upgrades->later;
+    upgrades->later = NULL;
+    upgrades->since_ns = dgraft_base_clock_ns(requests->base);
+    upgrades->since_ns = upgrades->since_ns > requests->base->now_ns ? upgrades->since_ns : requests->base->now_ns;
+    upgrades->term = core.term;
+    upgrades->last = core.last.index;
+}
+
+/* Returns all upgrades to the list of those for which nobody was asked yet, in their order. */
+static void stop_asking(struct pending_upgrades *upgrades)
+{
+    struct dgraft_proposal **end = &upgrades->asking;
+    while (*end != NULL) {
+        end = &(*end)->next;
+    }
+    *end = upgrades->later;
+    upgrades->later = upgrades->asking;
+    upgrades->asking = NULL;
+}
+
+void dgraft_upgrades_refuse_all(struct requests *requests)
+{
+    struct dgraft_core_status core;
+    dgraft_core_status(requests->base->core, &core);
+    const struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_REFUSED,
+                                                 .reason = DGRAFT_OUTCOME_NOT_LEADER,
+                                                 .leader = requests->base->closing ? 0 : core.leader};
+    stop_asking(&requests->upgrades);
+    while (requests->upgrades.later != NULL) {
+        struct dgraft_proposal *proposal = requests->upgrades.later;
+        requests->upgrades.later = proposal->next;
+        dgraft_proposals_end(requests, proposal, &reply);
+    }
+}
+
+/* Puts an upgrade at the front of the proposals. The others begin again, because its entry may decide them. */
+static void approve(struct requests *requests, struct dgraft_proposal *proposal)
+{
+    struct proposal_queue *queue = &requests->proposals.queue;
+    proposal->next = queue->first;
+    queue->first = proposal;
+    queue->last = queue->last != NULL ? queue->last : proposal;
+    queue->count++;
+    requests->upgrades.approved = proposal;
+    requests->upgrades.approved_in_turn = requests->base->turns;
+    stop_asking(&requests->upgrades);
+}
+
+/* Decides the oldest upgrade. Returns false if it has to wait. */
+static bool decide_oldest(struct requests *requests, dgraft_index applied, uint32_t in_force)
+{
+    struct pending_upgrades *upgrades = &requests->upgrades;
+    struct dgraft_proposal *proposal = upgrades->asking;
+    struct dgraft_proposal_answer reply = {
+        .fate = DGRAFT_PROPOSAL_COMMITTED, .repeated = true, .leader = requests->base->identity.node};
+    enum version_poll poll = VERSION_POLL_OPEN;
+    if (version_of(proposal) > in_force) {
+        poll = dgraft_peers_poll_version(requests->peers, version_of(proposal), upgrades->since_ns);
+        if (poll == VERSION_POLL_OPEN || applied < upgrades->last) {
+            return false;
+        }
+        reply = (struct dgraft_proposal_answer){
+            .fate = DGRAFT_PROPOSAL_REFUSED, .reason = DGRAFT_OUTCOME_INVALID, .leader = reply.leader};
+    }
+    upgrades->asking = proposal->next;
+    if (poll == VERSION_POLL_PASSED) {
+        approve(requests, proposal);
+    } else {
+        dgraft_proposals_end(requests, proposal, &reply);
+    }
+    return true;
+}
+
+void dgraft_upgrades_decide(struct requests *requests, dgraft_index applied, const struct sessions *sessions)
+{
+    struct pending_upgrades *upgrades = &requests->upgrades;
+    struct dgraft_core_status core;
+    if (upgrades->asking == NULL && upgrades->later == NULL) {
+        return;
+    }
+    dgraft_core_status(requests->base->core, &core);
+    if (!requests->base->leads || (upgrades->asking != NULL && core.term != upgrades->term)) {
+        dgraft_upgrades_refuse_all(requests);
+        return;
+    }
+    if (upgrades->asking == NULL) {
+        begin_asking(requests);
+    }
+    while (upgrades->asking != NULL && decide_oldest(requests, applied, dgraft_sessions_version(sessions))) {
+    }
+}
