@@ -33,7 +33,7 @@ dgraft_component(node INCLUDE include SHARED common metrics state flight SOURCES
     driver/driver_forward.c driver/driver_health.c driver/driver_leave.c driver/driver_standing.c
     driver/driver_turn.c
     admin/admin.c admin/admin_backup.c admin/admin_change.c admin/admin_escape.c admin/admin_json.c
-    admin/admin_status.c admin/admin_transfer.c admin/admin_upgrade.c
+    admin/admin_status.c admin/admin_transfer.c admin/admin_upgrade.c admin/admin_verdicts.c
     client/kv_calls.c client/kv_client.c client/kv_client_answer.c client/kv_client_expire.c client/kv_client_names.c
     client/kv_client_servers.c client/kv_client_socket.c client/kv_client_survey.c client/kv_cluster.c client/kv_host.c
     client/kv_page.c client/kv_report.c client/kv_request.c client/kv_threads.c
@@ -43,8 +43,8 @@ dgraft_component(node INCLUDE include SHARED common metrics state flight SOURCES
     replica/replica_serve.c replica/replica_plain.c replica/replica_sized.c
     replica/replica_first_inquiry.c replica/replica_first_names.c replica/replica_first_serve.c
     replica/replica_first_sockets.c
-    replica/replica_backup.c replica/replica_operate.c 
-      replica/replica_removed.c replica/replica_restore.c
+    replica/replica_backup.c replica/replica_operate.c replica/replica_operate_save.c
+    replica/replica_operate_serve.c replica/replica_operate_turn.c replica/replica_removed.c replica/replica_restore.c
     replica/replica_save.c replica/replica_status.c replica/replica_submit.c
     replica/replica_call_pool.c replica/replica_call_result.c replica/replica_call_turn.c replica/replica_call_wait.c
     replica/replica_check.c replica/replica_check_input.c replica/replica_check_plan.c replica/replica_check_process.c

@@ -15,6 +15,7 @@ struct dgraft_admin {
     struct dgraft_admin_options options;
     struct admin_since since;
     uint64_t arrived; /* requests, including the program's */
+    struct admin_verdicts verdicts;
     struct admin_transfer transfer;
     struct admin_change change;
     struct admin_upgrade upgrade;
@@ -127,13 +128,13 @@ static void dispatch(void *context, struct dgraft_driver *driver, const struct d
         answer_report(driver, request, metrics_text(driver));
         return;
     case DGRAFT_ADMIN_TRANSFER:
-        dgraft_admin_transfer(&admin->transfer, driver, request);
+        dgraft_admin_transfer(&admin->transfer, &admin->verdicts, driver, request);
         return;
     case DGRAFT_ADMIN_CHANGE:
-        dgraft_admin_change(&admin->change, driver, request);
+        dgraft_admin_change(&admin->change, &admin->verdicts, driver, request);
         return;
     case DGRAFT_ADMIN_UPGRADE:
-        dgraft_admin_upgrade(&admin->upgrade, driver, request);
+        dgraft_admin_upgrade(&admin->upgrade, &admin->verdicts, driver, request);
         return;
     case DGRAFT_ADMIN_SNAPSHOT:
         answer_snapshot(driver, request);

@@ -3,7 +3,6 @@
 
 #include "admin_answer.h"
 
-#include <stdio.h>
 #include <string.h>
 
 static void answer(const struct admin_change *change, struct dgraft_driver *driver, enum dgraft_client_result result,
@@ -17,7 +16,7 @@ static void answer(const struct admin_change *change, struct dgraft_driver *driv
                                         .index = change->outdated ? 1 : 0,
                                         .payload = (const uint8_t *)text,
                                         .payload_bytes = (uint32_t)strlen(text)};
-    dgraft_driver_answer(driver, &change->source, &said);
+    dgraft_verdicts_answer(change->verdicts, driver, &change->source, &said);
 }
 
 static void answer_not_leader(const struct admin_change *change, struct dgraft_driver *driver, dgraft_node_id leader)
@@ -50,10 +49,8 @@ static void answered(void *context, const struct dgraft_change_answer *said)
         answer_not_leader(change, driver, said->reason == DGRAFT_OUTCOME_DISK ? 0 : said->leader);
         return;
     }
-    change->result = result_of(said);
     change->outdated = said->outdated;
-    (void)snprintf(change->text, sizeof(change->text), "%s", said->why != NULL ? said->why : "");
-    answer(change, driver, change->result, said->leader, change->text);
+    answer(change, driver, result_of(said), said->leader, said->why != NULL ? said->why : "");
 }
 
 /* Reads what follows the address: nothing in requests of older clients. Returns false if it is malformed. */
@@ -94,7 +91,7 @@ static bool parse(const struct dgraft_client_request *asked, struct admin_change
     return parse_tail((const uint8_t *)address + address_bytes, rest - address_bytes, &next->change);
 }
 
-void dgraft_admin_change(struct admin_change *change, struct dgraft_driver *driver,
+void dgraft_admin_change(struct admin_change *change, struct admin_verdicts *verdicts, struct dgraft_driver *driver,
                          const struct dgraft_request *request)
 {
     const struct dgraft_client_request *asked = &request->request;
@@ -103,13 +100,11 @@ void dgraft_admin_change(struct admin_change *change, struct dgraft_driver *driv
         change->source = request->source; /* a retry: the change is under way */
         return;
     }
-    if (same &&
-        (change->result == DGRAFT_CLIENT_OK || (change->result == DGRAFT_CLIENT_REFUSED && !change->outdated))) {
-        change->source = request->source;
-        answer(change, driver, change->result, 0, change->text);
+    if (dgraft_verdicts_repeat(verdicts, driver, request)) {
         return;
     }
-    struct admin_change next = {.client = asked->client, .sequence = asked->sequence, .source = request->source};
+    struct admin_change next = {
+        .verdicts = verdicts, .client = asked->client, .sequence = asked->sequence, .source = request->source};
     if (!parse(asked, &next)) {
         answer(&next, driver, DGRAFT_CLIENT_REFUSED, 0,
                "a change's payload is its kind, a node id, a store, an address and the members that it is meant for");

@@ -18,7 +18,7 @@ static void answer(const struct admin_transfer *admin, struct dgraft_driver *dri
                                         .leader = leader,
                                         .payload = (const uint8_t *)text,
                                         .payload_bytes = (uint32_t)strlen(text)};
-    dgraft_driver_answer(driver, &admin->source, &said);
+    dgraft_verdicts_answer(admin->verdicts, driver, &admin->source, &said);
 }
 
 static void answer_leader(const struct admin_transfer *admin, struct dgraft_driver *driver, dgraft_node_id leader)
@@ -50,8 +50,6 @@ static void ended(void *context, enum dgraft_outcome how, dgraft_node_id leader)
     admin->driver = NULL;
     switch (how) {
     case DGRAFT_OUTCOME_DONE:
-        admin->done = true;
-        admin->leader = leader;
         answer(admin, driver, DGRAFT_CLIENT_OK, leader, "");
         return;
     case DGRAFT_OUTCOME_NOT_LEADER:
@@ -127,20 +125,23 @@ static bool transfer_valid(const struct dgraft_client_request *asked)
            (asked->payload_bytes == DGRAFT_ADMIN_TRANSFER_BYTES || dgraft_get_u32(asked->payload + 4) == 0);
 }
 
-void dgraft_admin_transfer(struct admin_transfer *admin, struct dgraft_driver *driver,
+void dgraft_admin_transfer(struct admin_transfer *admin, struct admin_verdicts *verdicts, struct dgraft_driver *driver,
                            const struct dgraft_request *request)
 {
     const struct dgraft_client_request *asked = &request->request;
     const bool same = admin->client == asked->client && admin->sequence == asked->sequence;
-    if (same && (admin->driver != NULL || admin->done)) {
-        admin->source = request->source; /* a retry: the transfer is under way, or its answer was lost */
-        if (admin->driver == NULL) {
-            answer(admin, driver, DGRAFT_CLIENT_OK, admin->leader, "");
-        }
+    if (same && admin->driver != NULL) {
+        admin->source = request->source; /* a retry: the transfer is under way */
         return;
     }
-    struct admin_transfer next = {
-        .client = asked->client, .sequence = asked->sequence, .source = request->source, .transfers = admin->transfers};
+    if (dgraft_verdicts_repeat(verdicts, driver, request)) {
+        return;
+    }
+    struct admin_transfer next = {.verdicts = verdicts,
+                                  .client = asked->client,
+                                  .sequence = asked->sequence,
+                                  .source = request->source,
+                                  .transfers = admin->transfers};
     if (!transfer_valid(asked)) {
         answer(&next, driver, DGRAFT_CLIENT_REFUSED, 0,
                "a transfer's payload is a node id, a number of transfers and a term");

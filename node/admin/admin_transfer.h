@@ -2,14 +2,13 @@
 #ifndef DGRAFT_ADMIN_TRANSFER_H
 #define DGRAFT_ADMIN_TRANSFER_H
 
-#include <dgraft/admin.h>
+#include "admin_verdicts.h"
 
 /* The request under way, or the last one. All zero at the beginning. */
 struct admin_transfer {
     struct dgraft_driver *driver; /* NULL: none is under way */
-    uint32_t transfers;           /* begun since the start */
-    bool done;                    /* the last one has ended, and: */
-    dgraft_node_id leader;
+    struct admin_verdicts *verdicts;
+    uint32_t transfers; /* begun since the start */
     uint64_t client;
     uint64_t sequence;
     struct dgraft_address source;
@@ -17,7 +16,7 @@ struct admin_transfer {
 };
 
 /* Begins a transfer, or answers with the reason why not. */
-void dgraft_admin_transfer(struct admin_transfer *admin, struct dgraft_driver *driver,
+void dgraft_admin_transfer(struct admin_transfer *admin, struct admin_verdicts *verdicts, struct dgraft_driver *driver,
                            const struct dgraft_request *request);
 
 #endif

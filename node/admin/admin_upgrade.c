@@ -54,10 +54,10 @@ static void answered(void *context, const struct dgraft_proposal_answer *said)
     }
     answer.payload = (const uint8_t *)payload;
     answer.payload_bytes = (uint32_t)strlen(payload);
-    dgraft_driver_answer(driver, &upgrade->request.source, &answer);
+    dgraft_verdicts_answer(upgrade->verdicts, driver, &upgrade->request.source, &answer);
 }
 
-void dgraft_admin_upgrade(struct admin_upgrade *upgrade, struct dgraft_driver *driver,
+void dgraft_admin_upgrade(struct admin_upgrade *upgrade, struct admin_verdicts *verdicts, struct dgraft_driver *driver,
                           const struct dgraft_request *request)
 {
     const struct dgraft_client_request *asked = &request->request;
@@ -69,12 +69,16 @@ void dgraft_admin_upgrade(struct admin_upgrade *upgrade, struct dgraft_driver *d
                           "an upgrade's payload is a version from 1 on, and the number of this cluster");
         return;
     }
+    if (dgraft_verdicts_repeat(verdicts, driver, request)) {
+        return;
+    }
     if (dgraft_get_u32(asked->payload) == 1 || upgrade->driver != NULL) {
         admin_answer_text(driver, request, upgrade->driver == NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, "");
         return;
     }
     *upgrade = (struct admin_upgrade){
         .driver = driver,
+        .verdicts = verdicts,
         .request = {.request = {.client = asked->client, .sequence = asked->sequence}, .source = request->source},
         .version = dgraft_get_u32(asked->payload),
         .proposal = {.context = upgrade, .answered = answered}};

@@ -214,6 +214,34 @@ static void free_parts(struct dgraft_replica *replica)
     free(replica->list);
 }
 
+static dgraft_time_ns read_clock(void *node)
+{
+    (void)node;
+    return dgraft_replica_now_ns();
+}
+
+static void wake_node(void *node)
+{
+    dgraft_node_wake(node);
+}
+
+static void read_status(void *node, struct dgraft_driver_status *status)
+{
+    dgraft_node_status(node, status);
+}
+
+/* Lets the open node serve the calls. The time of day keeps the requests of different starts apart. */
+static void attach_calls(struct dgraft_replica *replica)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    replica->operating.sequence = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    replica->host =
+        (struct replica_host){.clock = read_clock, .wake = wake_node, .status = read_status, .context = replica->node};
+    const struct driver_caller caller = dgraft_calls_attach(replica, dgraft_node_recorded(replica->node));
+    dgraft_node_set_caller(replica->node, &caller);
+}
+
 static struct dgraft_replica *open_replica(const struct dgraft_replica_options *options, char *why, size_t why_bytes)
 {
     struct dgraft_why cause = {.text = "out of memory"};
@@ -225,7 +253,7 @@ static struct dgraft_replica *open_replica(const struct dgraft_replica_options *
         dgraft_replica_condition(&replica->changed);
         if (replica->list != NULL && dgraft_calls_open(replica) && take_options(replica, options, &cause) &&
             open_with_key(replica, &cause)) {
-            dgraft_calls_attach(replica);
+            attach_calls(replica);
             return replica;
         }
         free_parts(replica);

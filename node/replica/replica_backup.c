@@ -1,4 +1,4 @@
-/* Saves the state on request, and writes backups (replica_operate.h).
+/* Writes backups (replica_operate.h).
  *
  * A backup is a copy of this member's snapshot file. The calling thread copies it through a descriptor of its own, so
  * the node neither waits for the copy, nor has to keep the file when it makes a newer one. */
@@ -20,7 +20,9 @@
 enum { PIECE_BYTES = 256 * 1024, SYNC_BYTES = 32 * 1024 * 1024 };
 
 struct backup {
-    const struct operation *operation;
+    struct dgraft_replica *replica;
+    dgraft_time_ns deadline_ns;
+    struct dgraft_replica_result *result;
     const char *directory; /* the member's */
     char target[PATH_MAX];
     char folder[PATH_MAX];
@@ -29,68 +31,15 @@ struct backup {
     uint8_t piece[PIECE_BYTES];
 };
 
-static enum dgraft_replica_end refuse_without_save(const struct operation *operation)
+static bool is_over(const struct backup *backup)
 {
-    return dgraft_calls_explain(operation->result, DGRAFT_REPLICA_NOT_DONE,
-                                "the program cannot save its state, because it has no `save` and `load`: set both in "
-                                "its options");
-}
-
-static enum dgraft_replica_end explain_slow(const struct operation *operation, enum dgraft_replica_end end,
-                                            const char *activity)
-{
-    return dgraft_calls_explain(operation->result, end,
-                                atomic_load(&operation->replica->closing)
-                                    ? "the replica was closed while %s"
-                                    : "the time was up while %s: call this again with a longer `timeout_ms`",
-                                activity);
-}
-
-/* Waits until a snapshot has everything that is applied now, and fills in *status. */
-static enum dgraft_replica_end await_snapshot(const struct operation *operation, struct dgraft_driver_status *status)
-{
-    struct dgraft_node *node = operation->replica->node;
-    enum dgraft_status asked = DGRAFT_STATUS_BUSY;
-    uint64_t failed = 0;
-    dgraft_node_status(node, status);
-    for (const dgraft_index applied = status->core.applied; status->core.snapshot.position.index < applied;) {
-        if (status->poisoned) {
-            return dgraft_calls_explain(operation->result, DGRAFT_REPLICA_NOT_DONE,
-                                        "this member cannot save its state: %.400s", status->poisoned_why.text);
-        }
-        if (asked != DGRAFT_OK) {
-            failed = status->snapshots.failed;
-            asked = dgraft_node_snapshot(node);
-        } else if (status->snapshots.failed > failed) {
-            return dgraft_calls_explain(operation->result, DGRAFT_REPLICA_NOT_DONE,
-                                        "the state was not saved, because `save` failed or the disk is full: `log` has "
-                                        "the cause");
-        }
-        if (!dgraft_operate_pause(operation)) {
-            return explain_slow(operation, DGRAFT_REPLICA_UNKNOWN, "the state was being saved");
-        }
-        dgraft_node_status(node, status);
-    }
-    return DGRAFT_REPLICA_DONE;
-}
-
-static enum dgraft_replica_end save_now(const struct operation *operation)
-{
-    struct dgraft_driver_status status;
-    return operation->replica->program.save != NULL ? await_snapshot(operation, &status)
-                                                    : refuse_without_save(operation);
-}
-
-enum dgraft_replica_end dgraft_replica_save_own(struct dgraft_replica *replica, struct dgraft_replica_result *result,
-                                                unsigned timeout_ms)
-{
-    return dgraft_operate_run(replica, save_now, NULL, result, timeout_ms);
+    return atomic_load(&backup->replica->closing) || dgraft_replica_now_ns() >= backup->deadline_ns;
 }
 
 /* Explains errno, and returns false. */
 static bool fail_file(const struct backup *backup, const char *verb, const char *path)
 {
-    (void)dgraft_calls_explain(backup->operation->result, DGRAFT_REPLICA_NOT_DONE,
+    (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_NOT_DONE,
                                "cannot %s %.300s: %s; check the path, its permissions and the free space", verb, path,
                                strerror(errno));
     return false;
@@ -112,7 +61,7 @@ static bool open_part(struct backup *backup, const char *file)
                         found.st_dev == own.st_dev && found.st_ino == own.st_ino;
     const bool exists = lstat(backup->target, &found) == 0;
     if (inside || (exists && !S_ISREG(found.st_mode))) {
-        (void)dgraft_calls_explain(backup->operation->result, DGRAFT_REPLICA_NOT_DONE,
+        (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_NOT_DONE,
                                    "cannot write a backup to %.300s, which is %s: name another file", file,
                                    inside ? "in this member's directory" : "not a regular file");
         return false;
@@ -128,13 +77,11 @@ static bool open_part(struct backup *backup, const char *file)
 /* Opens a snapshot that has everything that was done before. Returns -1 and a sentence on failure. */
 static int open_snapshot(const struct backup *backup)
 {
-    const struct operation *operation = backup->operation;
     struct dgraft_driver_status status;
     char path[PATH_MAX];
-    if (!dgraft_operate_catch_up(operation) || await_snapshot(operation, &status) != DGRAFT_REPLICA_DONE) {
-        return -1;
-    }
-    for (;;) {
+    bool tried = false;
+    while (dgraft_calls_read_and_save(backup->replica, backup->deadline_ns, backup->result) == DGRAFT_REPLICA_DONE) {
+        dgraft_node_status(backup->replica->node, &status);
         const struct dgraft_position at = status.core.snapshot.position;
         (void)snprintf(path, sizeof path, "%s/snapshot-%016llu-%016llu", backup->directory,
                        (unsigned long long)at.index, (unsigned long long)at.term);
@@ -142,13 +89,13 @@ static int open_snapshot(const struct backup *backup)
         if (file >= 0) {
             return file;
         }
-        (void)fail_file(backup, "read", path);
-        const bool goes_on = dgraft_operate_pause(operation);
-        dgraft_node_status(operation->replica->node, &status);
-        if (!goes_on || status.core.snapshot.position.index == at.index) { /* otherwise a newer one has replaced it */
+        if (errno != ENOENT || tried) { /* otherwise a newer one may just have replaced it */
+            (void)fail_file(backup, "read", path);
             return -1;
         }
+        tried = true;
     }
+    return -1;
 }
 
 /* Syncs as it goes, so that the last sync delays neither the end of the call nor the member's own writes for long. */
@@ -156,7 +103,7 @@ static bool copy_snapshot(struct backup *backup, int snapshot)
 {
     off_t offset = 0;
     off_t synced = 0;
-    while (!dgraft_operate_is_over(backup->operation)) {
+    while (!is_over(backup)) {
         const ssize_t got = pread(snapshot, backup->piece, PIECE_BYTES, offset);
         const ssize_t wrote = got > 0 ? pwrite(backup->file, backup->piece, (size_t)got, offset) : got;
         if (wrote < 0 && errno != EINTR) {
@@ -174,7 +121,8 @@ static bool copy_snapshot(struct backup *backup, int snapshot)
             return true;
         }
     }
-    (void)explain_slow(backup->operation, DGRAFT_REPLICA_NOT_DONE, "the backup was being written");
+    (void)dgraft_calls_explain_slow(backup->replica, DGRAFT_REPLICA_NOT_DONE, "the backup was being written",
+                                    backup->result);
     return false;
 }
 
@@ -186,7 +134,7 @@ static bool check_copy(const struct backup *backup)
     if (dgraft_inspect(dgraft_fs_posix(), backup->part, &nothing, &summary, &why) != DGRAFT_OK ||
         summary.damages != 0 || summary.snapshot.index == 0) {
         (void)dgraft_calls_explain(
-            backup->operation->result, DGRAFT_REPLICA_NOT_DONE,
+            backup->result, DGRAFT_REPLICA_NOT_DONE,
             "the backup cannot be read back: check the disks of %.200s and %.200s, or make it on "
             "another member",
             backup->directory, backup->target);
@@ -216,23 +164,24 @@ static enum dgraft_replica_end fill_and_publish(struct backup *backup)
     return DGRAFT_REPLICA_DONE;
 }
 
-static enum dgraft_replica_end back_up(const struct operation *operation)
+static enum dgraft_replica_end back_up(struct dgraft_replica *replica, const char *file, dgraft_time_ns deadline_ns,
+                                       struct dgraft_replica_result *result)
 {
-    const char *file = operation->argument;
     enum dgraft_replica_end end = DGRAFT_REPLICA_NOT_DONE;
-    if (operation->replica->program.save == NULL) {
-        return refuse_without_save(operation);
+    if (replica->program.save == NULL) {
+        return dgraft_calls_explain(result, end, REPLICA_NO_SAVE_TEXT);
     }
     if (file == NULL || file[0] == 0) {
-        return dgraft_calls_explain(operation->result, end, "the backup has no name: give the path of a file");
+        return dgraft_calls_explain(result, end, "the backup has no name: give the path of a file");
     }
     struct backup *backup = malloc(sizeof *backup);
     if (backup == NULL) {
-        return dgraft_calls_explain(operation->result, end, "out of memory: try again later");
+        return dgraft_calls_explain(result, end, "out of memory: try again later");
     }
-    backup->operation = operation;
-    backup->directory =
-        operation->replica->place != NULL ? operation->replica->place : operation->replica->program.directory;
+    backup->replica = replica;
+    backup->deadline_ns = deadline_ns;
+    backup->result = result;
+    backup->directory = replica->place != NULL ? replica->place : replica->program.directory;
     if (open_part(backup, file)) {
         end = fill_and_publish(backup);
         (void)close(backup->file);
@@ -244,5 +193,14 @@ static enum dgraft_replica_end back_up(const struct operation *operation)
 enum dgraft_replica_end dgraft_replica_backup_own(struct dgraft_replica *replica, const char *file,
                                                   struct dgraft_replica_result *result, unsigned timeout_ms)
 {
-    return dgraft_operate_run(replica, back_up, file, result, timeout_ms);
+    const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : REPLICA_TIMEOUT_MS) * REPLICA_MS;
+    struct dgraft_replica_result own = {.size = 0};
+    const char *why = NULL;
+    if (!dgraft_replica_begin_waiting(replica, &why)) {
+        return dgraft_calls_explain(result, DGRAFT_REPLICA_NOT_DONE, "%s", why);
+    }
+    const enum dgraft_replica_end end =
+        back_up(replica, file, dgraft_replica_now_ns() + timeout_ns, result != NULL ? result : &own);
+    dgraft_replica_leave(replica);
+    return end;
 }

@@ -1,6 +1,6 @@
-/* A call that submits a command or reads, from its start to its end. The calling thread fills in a struct of the pool,
- * and queues it. The node's next turn passes it to the driver. The result is stored in the struct, and the caller is
- * woken or called back.
+/* A call that submits a command, reads or operates, from its start to its end. The calling thread fills in a struct of
+ * the pool, and queues it. The node's next turn passes it to the driver. The result is stored in the struct, and the
+ * caller is woken or called back.
  *
  *   replica_call_pool.c    the structs and the copies of commands, and their limits
  *   replica_call_turn.c    all that happens on the node's threads
@@ -19,7 +19,11 @@
 #define REPLICA_RESULT_ROOM 2048u
 _Static_assert(sizeof(struct dgraft_replica_result) <= REPLICA_RESULT_ROOM, "older libraries give `done` no more");
 
-enum call_kind { CALL_COMMAND = 1, CALL_RETRY = 2, CALL_READ = 3, CALL_LOCAL_READ = 4 };
+enum call_kind { CALL_COMMAND = 1, CALL_RETRY = 2, CALL_READ = 3, CALL_LOCAL_READ = 4, CALL_OPERATION = 5 };
+
+/* Each kind of place has DGRAFT_REPLICA_CALLS_MAX of them, so calls that wait for a majority take none of the
+ * second. */
+enum call_place { PLACE_MAJORITY = 0, PLACE_LOCAL = 1, PLACE_KINDS = 2 };
 
 struct call {
     struct driver_command command; /* first */
@@ -27,6 +31,7 @@ struct call {
     struct call *next;   /* in the one list of the pool that holds it */
     atomic_uint holders; /* the caller and the node; the last one returns it to the pool */
     enum call_kind kind;
+    enum call_place place;
     dgraft_time_ns deadline_ns;
     dgraft_time_ns timeout_ns; /* with `done`: the node sets the deadline, so that many calls read the clock once */
     void (*done)(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result);
@@ -42,23 +47,20 @@ struct call {
 
     /* The result, once the state is ENDED. */
     bool delivered;
-    enum dgraft_proposal_fate fate;
+    enum dgraft_proposal_fate fate; /* of a read: COMMITTED if it has looked */
+    enum driver_standing standing;  /* of this member, unless the call was done */
     uint32_t size;
     unsigned char bytes[DGRAFT_REPLICA_RESULT_BYTES_MAX];
-};
-
-struct call_list {
-    struct call *first;
-    struct call *last;
 };
 
 struct call_pool {
     /* Protected by the replica's lock. */
     struct call *free;
-    size_t bytes;      /* of the commands under way */
-    size_t kept_bytes; /* of the memory that free calls keep */
-    unsigned waiting;  /* callers that wait for `room` */
-    pthread_cond_t room;
+    unsigned taken[PLACE_KINDS];
+    size_t bytes;                  /* of the commands under way */
+    size_t kept_bytes;             /* of the memory that free calls keep */
+    unsigned waiting[PLACE_KINDS]; /* callers that wait for `room` */
+    pthread_cond_t room[PLACE_KINDS];
 
     struct metrics *metrics;         /* the node's */
     atomic_uint count;               /* of the calls that were ever used */
@@ -68,7 +70,6 @@ struct call_pool {
     _Atomic uint32_t wakes;          /* the futex: it changes before callers are woken */
 
     /* For the node's threads, one at a time. */
-    struct dgraft_driver *driver;
     struct call_list ready;   /* for `deliver` */
     struct call_list stalled; /* reads that found no leader */
     dgraft_time_ns stalled_until_ns;
@@ -83,7 +84,7 @@ struct call_pool {
         unsigned char result_room[REPLICA_RESULT_ROOM]; /* a newer program reads zeros from the fields that it lacks */
     };
 
-    struct call calls[DGRAFT_REPLICA_CALLS_MAX];
+    struct call calls[PLACE_KINDS * DGRAFT_REPLICA_CALLS_MAX];
 };
 
 /* replica_call_pool.c */
@@ -94,17 +95,19 @@ bool dgraft_calls_open(struct dgraft_replica *replica);
 void dgraft_calls_close(struct dgraft_replica *replica);
 /* Returns a call with two holders, and a copy of the command. If a limit is reached, it waits until the deadline at
  * most (0: not at all). Returns NULL then, if the replica closes, or if there is no memory. */
-struct call *dgraft_calls_take(struct dgraft_replica *replica, const void *command, size_t size,
+struct call *dgraft_calls_take(struct dgraft_replica *replica, enum call_place place, const void *command, size_t size,
                                dgraft_time_ns deadline_ns);
 /* Ends the use of a call by this many of its holders. */
 void dgraft_calls_release(struct call *call, unsigned holders);
 
 /* replica_call_turn.c */
 
-/* Lets the open node serve the calls. */
-void dgraft_calls_attach(struct dgraft_replica *replica);
+/* Returns the functions with which a driver serves the calls. The replica must have its host. */
+struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics);
 /* Passes a call to the node. */
 void dgraft_calls_queue(struct call *call);
+/* Ends a call that is in no list, and has its caller told. Returns false if the caller has left. */
+bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, const struct dgraft_remembered *result);
 /* The `apply` of the node's state machine. */
 void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count);
 
@@ -123,19 +126,29 @@ void dgraft_calls_interrupt(struct dgraft_replica *replica);
 
 /* replica_submit.c */
 
-/* As dgraft_replica_read without `look`, within a call. */
-enum dgraft_replica_end dgraft_calls_read_until(struct dgraft_replica *replica, dgraft_time_ns deadline_ns,
-                                                struct dgraft_replica_result *result);
+/* Carries out an operation, and waits for it. `result` may be NULL. */
+enum dgraft_replica_end dgraft_calls_operate(struct dgraft_replica *replica, const struct operation *operation,
+                                             struct dgraft_replica_result *result, unsigned timeout_ms);
+/* The same without waiting, as dgraft_replica_submit_async. */
+enum dgraft_replica_start dgraft_calls_operate_async(struct dgraft_replica *replica, const struct operation *operation,
+                                                     const struct dgraft_replica_call *call);
+/* Reads without `look`, and then saves the state, within a call. */
+enum dgraft_replica_end dgraft_calls_read_and_save(struct dgraft_replica *replica, dgraft_time_ns deadline_ns,
+                                                   struct dgraft_replica_result *result);
 
 /* replica_call_result.c */
 
-/* Writes a sentence to a result, and returns `end`. */
+/* Writes a sentence to a result, unless that is NULL, and returns `end`. */
 __attribute__((format(printf, 3, 4))) enum dgraft_replica_end
 dgraft_calls_explain(struct dgraft_replica_result *result, enum dgraft_replica_end end, const char *format, ...);
 /* Explains a call that had no result in time. `end` is NOT_DONE or UNKNOWN. */
 enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *replica, enum dgraft_replica_end end,
                                                      struct dgraft_replica_result *result);
-/* Fills in the result of a call that has ENDED, or was withdrawn in another state. A read changes only `why`. */
+/* The same for work on this member alone, which `activity` names. */
+enum dgraft_replica_end dgraft_calls_explain_slow(struct dgraft_replica *replica, enum dgraft_replica_end end,
+                                                  const char *activity, struct dgraft_replica_result *result);
+/* Fills in the result of a call that has ENDED, or was withdrawn in another state. Only commands change more than
+ * `why`. */
 enum dgraft_replica_end dgraft_calls_report(const struct call *call, enum command_state state,
                                             struct dgraft_replica_result *result);
 
@@ -147,6 +160,38 @@ static inline void dgraft_calls_count_failure(struct call_pool *pool, enum call_
                                                      : end == DGRAFT_REPLICA_UNKNOWN ? DGRAFT_PROPOSAL_UNKNOWN
                                                                                      : DGRAFT_PROPOSAL_FORGOTTEN);
     }
+}
+
+static inline void dgraft_calls_push(struct call_list *list, struct call *call)
+{
+    call->next = NULL;
+    *(list->last != NULL ? &list->last->next : &list->first) = call;
+    list->last = call;
+}
+
+/* Empties a list, and returns its first call. */
+static inline struct call *dgraft_calls_take_all(struct call_list *list)
+{
+    struct call *first = list->first;
+    *list = (struct call_list){.first = NULL};
+    return first;
+}
+
+static inline bool dgraft_calls_is_withdrawn(const struct call *call)
+{
+    return atomic_load_explicit(&call->command.state, memory_order_relaxed) == COMMAND_WITHDRAWN;
+}
+
+/* Notes that an operation may take effect from now on. Returns false if it was withdrawn, and must not. */
+static inline bool dgraft_calls_mark_sent(struct call *call)
+{
+    uint32_t state = COMMAND_UNSENT;
+    return atomic_compare_exchange_strong(&call->command.state, &state, COMMAND_SENT) || state == COMMAND_SENT;
+}
+
+static inline struct operation *dgraft_calls_operation(const struct call *call)
+{
+    return call->copy.iov_base;
 }
 
 static inline bool dgraft_calls_is_read(const struct call *call)

@@ -12,8 +12,8 @@ _Static_assert(DGRAFT_REPLICA_CALLS_MAX <= FORWARD_COMMANDS_MAX, "the driver can
 bool dgraft_calls_open(struct dgraft_replica *replica)
 {
     replica->pool = calloc(1, sizeof *replica->pool); /* calls that are never used take no memory */
-    if (replica->pool != NULL) {
-        dgraft_replica_condition(&replica->pool->room);
+    for (int place = 0; replica->pool != NULL && place < PLACE_KINDS; place++) {
+        dgraft_replica_condition(&replica->pool->room[place]);
     }
     return replica->pool != NULL;
 }
@@ -27,17 +27,25 @@ void dgraft_calls_close(struct dgraft_replica *replica)
     for (unsigned i = 0; i < atomic_load(&pool->count); i++) {
         free(pool->calls[i].copy.iov_base);
     }
-    (void)pthread_cond_destroy(&pool->room);
+    for (int place = 0; place < PLACE_KINDS; place++) {
+        (void)pthread_cond_destroy(&pool->room[place]);
+    }
     free(pool);
     replica->pool = NULL;
 }
 
+static size_t counted_bytes(enum call_place place, size_t size)
+{
+    return place == PLACE_MAJORITY ? size : 0;
+}
+
 /* Called with the lock held. Returns NULL if a limit is reached. */
-static struct call *take_free(struct call_pool *pool, size_t size)
+static struct call *take_free(struct call_pool *pool, enum call_place place, size_t size)
 {
     const unsigned count = atomic_load_explicit(&pool->count, memory_order_relaxed);
     struct call *call = pool->free;
-    if (size > DGRAFT_REPLICA_CALL_BYTES_MAX - pool->bytes || (call == NULL && count == DGRAFT_REPLICA_CALLS_MAX)) {
+    if (counted_bytes(place, size) > DGRAFT_REPLICA_CALL_BYTES_MAX - pool->bytes ||
+        pool->taken[place] == DGRAFT_REPLICA_CALLS_MAX) {
         return NULL;
     }
     if (call == NULL) {
@@ -45,7 +53,8 @@ static struct call *take_free(struct call_pool *pool, size_t size)
         atomic_store(&pool->count, count + 1);
     }
     pool->free = call->next;
-    pool->bytes += size;
+    pool->taken[place]++;
+    pool->bytes += counted_bytes(place, size);
     pool->kept_bytes -= call->capacity;
     return call;
 }
@@ -63,24 +72,25 @@ static bool fit_copy(struct call *call, size_t size)
     return size <= call->capacity;
 }
 
-struct call *dgraft_calls_take(struct dgraft_replica *replica, const void *command, size_t size,
+struct call *dgraft_calls_take(struct dgraft_replica *replica, enum call_place place, const void *command, size_t size,
                                dgraft_time_ns deadline_ns)
 {
     struct call_pool *pool = replica->pool;
     (void)pthread_mutex_lock(&replica->lock);
-    struct call *call = take_free(pool, size);
+    struct call *call = take_free(pool, place, size);
     while (call == NULL && deadline_ns != 0 && !atomic_load(&replica->closing) &&
            dgraft_replica_now_ns() < deadline_ns) {
-        pool->waiting++;
-        dgraft_replica_wait(replica, &pool->room, deadline_ns);
-        pool->waiting--;
-        call = take_free(pool, size);
+        pool->waiting[place]++;
+        dgraft_replica_wait(replica, &pool->room[place], deadline_ns);
+        pool->waiting[place]--;
+        call = take_free(pool, place, size);
     }
     (void)pthread_mutex_unlock(&replica->lock);
     if (call == NULL) {
         return NULL;
     }
     call->replica = replica;
+    call->place = place;
     call->copy.iov_len = size;
     atomic_store_explicit(&call->holders, 2, memory_order_relaxed);
     if (!fit_copy(call, size)) {
@@ -108,11 +118,12 @@ void dgraft_calls_release(struct call *call, unsigned holders)
         call->capacity = 0;
     }
     pool->kept_bytes += call->capacity;
-    pool->bytes -= call->copy.iov_len;
+    pool->taken[call->place]--;
+    pool->bytes -= counted_bytes(call->place, call->copy.iov_len);
     call->next = pool->free;
     pool->free = call;
-    if (pool->waiting > 0) {
-        (void)pthread_cond_signal(&pool->room);
+    if (pool->waiting[call->place] > 0) {
+        (void)pthread_cond_signal(&pool->room[call->place]);
     }
     (void)pthread_mutex_unlock(&replica->lock);
     free(spare);

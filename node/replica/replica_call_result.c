@@ -9,6 +9,9 @@ enum dgraft_replica_end dgraft_calls_explain(struct dgraft_replica_result *resul
                                              const char *format, ...)
 {
     va_list arguments;
+    if (result == NULL) {
+        return end;
+    }
     va_start(arguments, format);
     (void)vsnprintf(result->why, sizeof result->why, format, arguments);
     va_end(arguments);
@@ -34,16 +37,64 @@ enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *repl
                                 status.leader, rest);
 }
 
+enum dgraft_replica_end dgraft_calls_explain_slow(struct dgraft_replica *replica, enum dgraft_replica_end end,
+                                                  const char *activity, struct dgraft_replica_result *result)
+{
+    return dgraft_calls_explain(result, end,
+                                atomic_load(&replica->closing)
+                                    ? "the replica was closed while %s"
+                                    : "the time was up while %s: call this again with a longer `timeout_ms`",
+                                activity);
+}
+
+/* Explains a call that has ended because its member takes no part. */
+static enum dgraft_replica_end explain_standing(const struct call *call, enum dgraft_replica_end end,
+                                                struct dgraft_replica_result *result)
+{
+    const char *doubt =
+        end == DGRAFT_REPLICA_NOT_DONE ? "" : "the command may have been done, which only another member can tell: ";
+    struct dgraft_replica_status status;
+    if (call->standing == STANDING_REMOVED) {
+        return dgraft_calls_explain(result, end, "%s" REPLICA_REMOVED_TEXT, doubt, call->replica->id);
+    }
+    dgraft_replica_describe(call->replica, &status);
+    return dgraft_calls_explain(result, end, "%s%s", doubt, status.why);
+}
+
+static enum dgraft_replica_end report_operation(const struct call *call, enum command_state state,
+                                                struct dgraft_replica_result *result)
+{
+    const struct operation *operation = dgraft_calls_operation(call);
+    if (state == COMMAND_ENDED) {
+        return dgraft_calls_explain(result, operation->end, "%s", operation->why);
+    }
+    if (operation->kind == OPERATION_SAVE) {
+        return dgraft_calls_explain_slow(call->replica, DGRAFT_REPLICA_UNKNOWN, "the state was being saved", result);
+    }
+    (void)dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
+    if (state == COMMAND_UNSENT) {
+        return DGRAFT_REPLICA_NOT_DONE;
+    }
+    const size_t used = strlen(result->why);
+    (void)snprintf(result->why + used, sizeof result->why - used,
+                   "; it may still take effect: call this again to find out");
+    return DGRAFT_REPLICA_UNKNOWN;
+}
+
 enum dgraft_replica_end dgraft_calls_report(const struct call *call, enum command_state state,
                                             struct dgraft_replica_result *result)
 {
     const bool ended = state == COMMAND_ENDED;
     result->why[0] = 0;
-    if (dgraft_calls_is_read(call)) {
-        return ended ? DGRAFT_REPLICA_DONE
-                     : dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
+    if (call->kind == CALL_OPERATION) {
+        return report_operation(call, state, result);
     }
     const bool done = ended && call->fate == DGRAFT_PROPOSAL_COMMITTED;
+    if (dgraft_calls_is_read(call)) {
+        return done    ? DGRAFT_REPLICA_DONE
+               : ended ? explain_standing(call, DGRAFT_REPLICA_NOT_DONE, result)
+                       : dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
+    }
     const bool never =
         call->kind == CALL_COMMAND && (ended ? call->fate == DGRAFT_PROPOSAL_REFUSED : state == COMMAND_UNSENT);
     result->size = done ? call->size : 0;
@@ -59,11 +110,17 @@ enum dgraft_replica_end dgraft_calls_report(const struct call *call, enum comman
         return dgraft_calls_explain_timeout(call->replica, never ? DGRAFT_REPLICA_NOT_DONE : DGRAFT_REPLICA_UNKNOWN,
                                             result);
     }
+    const enum dgraft_replica_end end = never                        ? DGRAFT_REPLICA_NOT_DONE
+                                        : call->kind == CALL_COMMAND ? DGRAFT_REPLICA_UNKNOWN
+                                                                     : DGRAFT_REPLICA_GIVEN_UP;
+    if (call->standing != STANDING_TAKES_PART) {
+        return explain_standing(call, end, result);
+    }
     if (never) {
-        return dgraft_calls_explain(result, DGRAFT_REPLICA_NOT_DONE,
+        return dgraft_calls_explain(result, end,
                                     "this member's session ended before the command was applied: submit it again");
     }
-    return dgraft_calls_explain(result, call->kind == CALL_COMMAND ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_GIVEN_UP,
+    return dgraft_calls_explain(result, end,
                                 "nobody remembers whether the command was done, because that is too long ago or the "
                                 "cluster was restored: look at the state");
 }

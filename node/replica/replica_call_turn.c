@@ -1,7 +1,6 @@
 /* Serves the calls on the node's threads: passes them to the driver, applies commands, and calls `look`, `done` and
  * `leader_changed` (replica_call.h). These functions run one at a time. */
 #include "node_machine.h"
-#include "node_private.h"
 #include "replica_call.h"
 
 #include <assert.h>
@@ -24,20 +23,6 @@ struct applying {
 /* The one that runs on this thread. */
 static _Thread_local struct applying *applying;
 
-static void push(struct call_list *list, struct call *call)
-{
-    call->next = NULL;
-    *(list->last != NULL ? &list->last->next : &list->first) = call;
-    list->last = call;
-}
-
-static struct call *take_all(struct call_list *list)
-{
-    struct call *first = list->first;
-    *list = (struct call_list){.first = NULL};
-    return first;
-}
-
 /* Keeps the caller from leaving until the call has ENDED. Returns false if it has left, or the call has ended. */
 static bool begin_running(struct call *call)
 {
@@ -52,7 +37,7 @@ static bool begin_running(struct call *call)
 
 static void end_command(struct call *call, enum dgraft_proposal_fate fate, const struct dgraft_remembered *result)
 {
-    if (fate == DGRAFT_PROPOSAL_COMMITTED) {
+    if (fate == DGRAFT_PROPOSAL_COMMITTED && call->kind != CALL_OPERATION) {
         dgraft_metrics_count_proposal(call->replica->pool->metrics, fate);
     }
     call->fate = fate;
@@ -125,19 +110,34 @@ bool dgraft_replica_get_context_own(struct dgraft_replica_context *context)
     return true;
 }
 
-static bool is_withdrawn(const struct call *call)
+bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, const struct dgraft_remembered *result)
 {
-    return atomic_load_explicit(&call->command.state, memory_order_relaxed) == COMMAND_WITHDRAWN;
+    struct dgraft_replica *replica = call->replica;
+    if (begin_running(call)) {
+        call->standing = dgraft_driver_standing(replica->driver);
+        dgraft_driver_before_answer(replica->driver);
+        end_command(call, fate, result);
+    }
+    const bool received = atomic_load_explicit(&call->command.state, memory_order_relaxed) == COMMAND_ENDED;
+    if (received && call->done != NULL) {
+        dgraft_calls_push(&replica->pool->ready, call);
+        return true;
+    }
+    if (received) {
+        dgraft_calls_note_ended(call);
+    }
+    dgraft_calls_release(call, 1);
+    return received;
 }
 
 static void stall(struct call *call)
 {
     struct call_pool *pool = call->replica->pool;
     if (pool->stalled.first == NULL) {
-        pool->stalled_until_ns = dgraft_replica_now_ns() + STALL_NS;
+        pool->stalled_until_ns = dgraft_replica_clock_ns(call->replica) + STALL_NS;
         pool->stalled_leader = atomic_load(&call->replica->leader);
     }
-    push(&pool->stalled, call);
+    dgraft_calls_push(&pool->stalled, call);
 }
 
 static void read_ready(void *context, enum dgraft_status status, dgraft_node_id leader)
@@ -145,23 +145,25 @@ static void read_ready(void *context, enum dgraft_status status, dgraft_node_id 
     struct call *call = context;
     struct call_pool *pool = call->replica->pool;
     (void)leader;
-    if (is_withdrawn(call)) {
+    if (dgraft_calls_is_withdrawn(call)) {
         dgraft_calls_release(call, 1);
     } else if (status != DGRAFT_OK) {
         stall(call);
     } else if (call->kind == CALL_READ) {
-        push(&pool->ready, call);
+        dgraft_calls_push(&pool->ready, call);
     } else {
-        dgraft_driver_submit(pool->driver, &call->command);
+        dgraft_driver_submit(call->replica->driver, &call->command);
     }
 }
 
 static void start_read(struct call *call)
 {
     call->read = (struct dgraft_read){.context = call, .ready = read_ready};
-    if (is_withdrawn(call)) {
+    if (dgraft_calls_is_withdrawn(call)) {
         dgraft_calls_release(call, 1);
-    } else if (dgraft_driver_read(call->replica->pool->driver, &call->read) != DGRAFT_OK) {
+    } else if (dgraft_driver_standing(call->replica->driver) != STANDING_TAKES_PART) {
+        (void)dgraft_calls_finish(call, DGRAFT_PROPOSAL_REFUSED, NULL);
+    } else if (dgraft_driver_read(call->replica->driver, &call->read) != DGRAFT_OK) {
         stall(call);
     }
 }
@@ -176,19 +178,7 @@ static bool command_ended(struct driver_command *command, const struct dgraft_pr
         start_read(call);
         return true;
     }
-    if (begin_running(call)) {
-        end_command(call, answer->fate, answer->remembered);
-    }
-    const bool received = atomic_load_explicit(&command->state, memory_order_relaxed) == COMMAND_ENDED;
-    if (received && call->done != NULL) {
-        push(&call->replica->pool->ready, call);
-        return true;
-    }
-    if (received) {
-        dgraft_calls_note_ended(call);
-    }
-    dgraft_calls_release(call, 1);
-    return received;
+    return dgraft_calls_finish(call, answer->fate, answer->remembered);
 }
 
 void dgraft_calls_queue(struct call *call)
@@ -199,7 +189,7 @@ void dgraft_calls_queue(struct call *call)
     call->next = atomic_load_explicit(&replica->pool->incoming, memory_order_relaxed);
     while (!atomic_compare_exchange_weak(&replica->pool->incoming, &call->next, call)) {
     }
-    dgraft_node_wake(replica->node);
+    dgraft_replica_wake(replica);
 }
 
 static void start_call(struct call_pool *pool, struct call *call, dgraft_time_ns now_ns)
@@ -212,17 +202,20 @@ static void start_call(struct call_pool *pool, struct call *call, dgraft_time_ns
         }
     }
     if (call->kind == CALL_LOCAL_READ) {
-        push(&pool->ready, call);
+        dgraft_calls_push(&pool->ready, call);
     } else if (call->kind == CALL_READ) {
         start_read(call);
+    } else if (call->kind == CALL_OPERATION) {
+        dgraft_operate_start(call);
     } else {
         call->command.ended = command_ended;
-        dgraft_driver_submit(pool->driver, &call->command);
+        dgraft_driver_submit(call->replica->driver, &call->command);
     }
 }
 
-static void start_incoming(struct call_pool *pool)
+static void start_incoming(struct dgraft_replica *replica)
 {
+    struct call_pool *pool = replica->pool;
     struct call *oldest = NULL;
     if (atomic_load_explicit(&pool->incoming, memory_order_relaxed) == NULL) {
         return;
@@ -233,16 +226,16 @@ static void start_incoming(struct call_pool *pool)
         oldest = call;
     }
     atomic_fetch_add_explicit(&pool->takes, 1, memory_order_relaxed);
-    const dgraft_time_ns now_ns = dgraft_replica_now_ns();
+    const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
     for (struct call *call = oldest, *next; call != NULL; call = next) {
         next = call->next;
         start_call(pool, call, now_ns);
     }
 }
 
-static dgraft_time_ns until(dgraft_time_ns at_ns)
+static dgraft_time_ns until(const struct dgraft_replica *replica, dgraft_time_ns at_ns)
 {
-    const dgraft_time_ns now_ns = dgraft_replica_now_ns();
+    const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
     return at_ns > now_ns ? at_ns - now_ns : 0;
 }
 
@@ -251,14 +244,14 @@ static dgraft_time_ns stalled_due_in_ns(struct dgraft_replica *replica)
     const struct call_pool *pool = replica->pool;
     return pool->stalled.first == NULL                             ? UINT64_MAX
            : pool->stalled_leader != atomic_load(&replica->leader) ? 0
-                                                                   : until(pool->stalled_until_ns);
+                                                                   : until(replica, pool->stalled_until_ns);
 }
 
 static dgraft_time_ns expiry_due_in_ns(struct dgraft_replica *replica)
 {
     return replica->pool->timed == 0        ? UINT64_MAX
            : atomic_load(&replica->closing) ? 0
-                                            : until(replica->pool->expire_at_ns);
+                                            : until(replica, replica->pool->expire_at_ns);
 }
 
 static bool has_new_leader(struct dgraft_replica *replica)
@@ -271,15 +264,16 @@ static bool collect(void *context, struct dgraft_driver *driver)
 {
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
-    pool->driver = driver;
+    replica->driver = driver;
     const bool withdrawn = atomic_load(&pool->withdrawn) && atomic_exchange(&pool->withdrawn, false);
-    start_incoming(pool);
-    dgraft_operate_send(replica, driver);
+    dgraft_removed_watch(replica, driver);
+    start_incoming(replica);
+    dgraft_operate_step(replica, driver);
     if (withdrawn) {
         dgraft_driver_drop_withdrawn(driver);
     }
     if (withdrawn || stalled_due_in_ns(replica) == 0) {
-        for (struct call *call = take_all(&pool->stalled), *next; call != NULL; call = next) {
+        for (struct call *call = dgraft_calls_take_all(&pool->stalled), *next; call != NULL; call = next) {
             next = call->next;
             start_read(call);
         }
@@ -293,12 +287,15 @@ static dgraft_time_ns due_in_ns(void *context)
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
     if (atomic_load(&pool->incoming) != NULL || atomic_load(&pool->withdrawn) || pool->ready.first != NULL ||
-        pool->ended != 0 || has_new_leader(replica) || atomic_load(&replica->operating.due)) {
+        pool->ended != 0 || has_new_leader(replica)) {
         return 0;
     }
     const dgraft_time_ns stalled_ns = stalled_due_in_ns(replica);
     const dgraft_time_ns expiry_ns = expiry_due_in_ns(replica);
-    return stalled_ns < expiry_ns ? stalled_ns : expiry_ns;
+    const dgraft_time_ns calls_ns = stalled_ns < expiry_ns ? stalled_ns : expiry_ns;
+    const dgraft_time_ns operate_at_ns = dgraft_operate_due_at(replica);
+    const dgraft_time_ns operate_ns = operate_at_ns != UINT64_MAX ? until(replica, operate_at_ns) : UINT64_MAX;
+    return calls_ns < operate_ns ? calls_ns : operate_ns;
 }
 
 /* Calls `done`. The call is released first, so that `done` can use it again. */
@@ -308,7 +305,7 @@ static void call_back(struct call *call, enum command_state state, unsigned hold
     struct dgraft_replica_result *result = &replica->pool->result;
     void (*done)(void *, enum dgraft_replica_end, const struct dgraft_replica_result *) = call->done;
     void *argument = call->argument;
-    if (dgraft_calls_is_read(call)) {
+    if (call->kind != CALL_COMMAND && call->kind != CALL_RETRY) {
         result->size = 0;
         result->session = 0;
         result->delivered = false;
@@ -328,8 +325,9 @@ static bool run_look(struct call *call)
 {
     struct dgraft_replica *replica = call->replica;
     if (!begin_running(call)) {
-        return false;
+        return !dgraft_calls_is_withdrawn(call); /* it was refused */
     }
+    call->fate = DGRAFT_PROPOSAL_COMMITTED;
     if (call->look != NULL) {
         atomic_store_explicit(&replica->function, "look", memory_order_relaxed);
         call->look(replica->program.state, call->argument);
@@ -343,13 +341,13 @@ static bool run_look(struct call *call)
 static void expire(struct dgraft_replica *replica)
 {
     struct call_pool *pool = replica->pool;
-    const dgraft_time_ns now_ns = dgraft_replica_now_ns();
+    const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
     const bool closing = atomic_load(&replica->closing);
     dgraft_time_ns next_ns = UINT64_MAX;
     bool withdrew = false;
     for (unsigned i = 0; i < atomic_load(&pool->count); i++) {
         struct call *call = &pool->calls[i];
-        if (call->timed && is_withdrawn(call)) {
+        if (call->timed && dgraft_calls_is_withdrawn(call)) {
             call_back(call, call->withdrawn_in, 1);
         } else if (call->timed && (closing || now_ns >= call->deadline_ns)) {
             call->withdrawn_in = dgraft_calls_withdraw(call);
@@ -371,7 +369,7 @@ static void deliver(void *context)
         pool->told_leader = atomic_load(&replica->leader);
         replica->program.leader_changed(replica->program.state, replica, pool->told_leader);
     }
-    for (struct call *call = take_all(&pool->ready), *next; call != NULL; call = next) {
+    for (struct call *call = dgraft_calls_take_all(&pool->ready), *next; call != NULL; call = next) {
         next = call->next;
         if (dgraft_calls_is_read(call) && !run_look(call)) {
             dgraft_calls_release(call, 1);
@@ -389,13 +387,12 @@ static void deliver(void *context)
     dgraft_replica_return(replica);
 }
 
-void dgraft_calls_attach(struct dgraft_replica *replica)
+struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics)
 {
-    const struct driver_caller caller = {.collect = collect,
-                                         .deliver = deliver,
-                                         .due_in_ns = due_in_ns,
-                                         .answered = dgraft_operate_take_answer,
-                                         .context = replica};
-    replica->pool->metrics = dgraft_node_recorded(replica->node);
-    dgraft_node_set_caller(replica->node, &caller);
+    replica->pool->metrics = metrics;
+    return (struct driver_caller){.collect = collect,
+                                  .deliver = deliver,
+                                  .due_in_ns = due_in_ns,
+                                  .answered = dgraft_operate_take_answer,
+                                  .context = replica};
 }

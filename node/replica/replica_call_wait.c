@@ -2,7 +2,6 @@
  *
  * Waking a thread costs more than its command. Calls that the node takes together usually end together, so their
  * callers sleep on one futex with the same bit, and one system call wakes them all. */
-#include "node_private.h"
 #include "replica_call.h"
 
 #include <limits.h>
@@ -41,7 +40,7 @@ enum command_state dgraft_calls_withdraw(struct call *call)
     while (state <= COMMAND_SENT) {
         if (atomic_compare_exchange_weak(&call->command.state, &state, COMMAND_WITHDRAWN)) {
             atomic_store(&call->replica->pool->withdrawn, true);
-            dgraft_node_wake(call->replica->node);
+            dgraft_replica_wake(call->replica);
             break;
         }
     }
@@ -73,9 +72,10 @@ enum command_state dgraft_calls_wait(struct call *call)
 void dgraft_calls_interrupt(struct dgraft_replica *replica)
 {
     struct call_pool *pool = replica->pool;
-    dgraft_node_stop_saving(replica->node); /* the `done` of the calls under way has to wait for `save` */
     atomic_store(&replica->closing, true);
-    dgraft_node_wake(replica->node);
-    (void)pthread_cond_broadcast(&pool->room);
+    dgraft_replica_wake(replica);
+    for (int place = 0; place < PLACE_KINDS; place++) {
+        (void)pthread_cond_broadcast(&pool->room[place]);
+    }
     wake_callers(pool, FUTEX_BITSET_MATCH_ANY);
 }

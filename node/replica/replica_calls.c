@@ -3,6 +3,7 @@
  * Counting is not enough: a thread may enter a function just before dgraft_replica_close returns, and be suspended
  * there before it is counted. So the struct of a closed replica, which is small, stays in memory. Such a call finds the
  * lock as it was, and that the replica is closed. */
+#include "node_private.h"
 #include "replica_call.h"
 
 /* How many calls of this thread are under way. More than one: one of the program's functions made the others. */
@@ -93,6 +94,13 @@ enum dgraft_replica_start dgraft_replica_begin(struct dgraft_replica *replica, c
     return DGRAFT_REPLICA_STARTED;
 }
 
+bool dgraft_replica_begin_waiting(struct dgraft_replica *replica, const char **why)
+{
+    *why = "called from within apply, look or another of your functions, this would wait for itself: call it from "
+           "another thread, or use a call that does not wait";
+    return !dgraft_replica_entered(replica) && dgraft_replica_begin(replica, why) == DGRAFT_REPLICA_STARTED;
+}
+
 void dgraft_replica_leave(struct dgraft_replica *replica)
 {
     dgraft_replica_count_down(replica);
@@ -104,6 +112,7 @@ bool dgraft_replica_end_calls(struct dgraft_replica *replica)
     (void)pthread_mutex_lock(&replica->lock);
     const bool first = !atomic_load(&replica->closing);
     if (first) {
+        dgraft_node_stop_saving(replica->node); /* the `done` of the calls under way has to wait for `save` */
         dgraft_calls_interrupt(replica);
     }
     while (first ? atomic_load(&replica->calls) > 0 : !replica->closed) {

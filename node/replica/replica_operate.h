@@ -1,9 +1,12 @@
-/* The functions of replica.h that operate a cluster.
+/* Operations: the calls of replica.h that change the members, the leader or the version, or save the state. Each is a
+ * call of the pool (replica_call.h) whose bytes are a struct operation. The node's turns take it through its stages.
  *
- *   replica_operate.c  changes the members, the leader and the version, by requests to the leader
- *   replica_removed.c  finds out that this member was removed
- *   replica_backup.c   saves the state, and writes a backup
- *   replica_restore.c  makes a directory from a backup */
+ *   replica_operate.c        the functions of replica.h, which check their arguments and wait
+ *   replica_operate_turn.c   asks the leader, one operation at a time
+ *   replica_operate_serve.c  the leader's side
+ *   replica_operate_save.c   waits for snapshots
+ *   replica_removed.c        asks the other members whether this one was removed
+ *   replica_backup.c         writes a backup */
 #ifndef REPLICA_OPERATE_H
 #define REPLICA_OPERATE_H
 
@@ -23,75 +26,117 @@ enum replica_operate_kind {
 };
 
 /* The payload of OPERATE: a mark u64 of all that follows, the cluster's number u64, the kind of the request that is
- * carried u64, and its payload. The mark needs the cluster's key, so clients cannot use this request. */
+ * carried u64, and its payload. The mark needs the cluster's key, so clients cannot use this request. Its `client` has
+ * the sender's id in the lowest byte, and above it the only term in which the request is valid; 0: any. */
 enum {
+    OPERATE_TERM_SHIFT = 8,
     OPERATE_HEAD_BYTES = 24,
     OPERATE_BYTES_MAX =
         OPERATE_HEAD_BYTES + DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES
 };
 
-/* This member's request to its leader, and the newest answer. */
-struct operate_request {
-    dgraft_node_id to;
-    bool in_doubt; /* an earlier leader got it, too */
-    uint64_t sequence;
-    uint32_t size;
-    uint8_t payload[OPERATE_BYTES_MAX];
+enum operation_kind { OPERATION_ADD = 1, OPERATION_REMOVE, OPERATION_TRANSFER, OPERATION_UPGRADE, OPERATION_SAVE };
 
-    bool answered;
-    bool understood; /* the leader knows OPERATE */
-    bool outdated;   /* it was meant for other members, or another term */
-    enum dgraft_client_result result;
-    char text[DGRAFT_REPLICA_WHY_BYTES];
+struct operation {
+    enum operation_kind kind;
+    dgraft_node_id id;
+    uint32_t version;
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+
+    /* The state of a SAVE, for the node's threads. */
+    dgraft_index save_index; /* the snapshot must reach this far; 0: the operation has not begun */
+    bool save_requested;
+    uint64_t saves_failed; /* before the request */
+
+    /* The result, once the call has ENDED. */
+    enum dgraft_replica_end end;
+    char why[DGRAFT_REPLICA_WHY_BYTES];
+};
+
+struct call;
+
+struct call_list {
+    struct call *first;
+    struct call *last;
+};
+
+/*     IDLE --> READING --read done--> ASKING --OK--> ACCEPTED
+ *                                        \--> REFUSED
+ *
+ * ASKING and ACCEPTED end as DONE as soon as this member sees the result. ACCEPTED also ends after another read,
+ * because somebody else may have undone the result. */
+enum operation_stage { STAGE_IDLE = 0, STAGE_READING, STAGE_ASKING, STAGE_ACCEPTED, STAGE_REFUSED };
+
+/* How far the oldest operation is. */
+struct operation_progress {
+    enum operation_stage stage;
+    bool read_begun;           /* in this stage */
+    bool read_done;            /* the same read */
+    dgraft_time_ns began_ns;   /* of the operation */
+    dgraft_time_ns asked_ns;   /* when the present sequence was first sent */
+    dgraft_time_ns due_ns;     /* when to send or read again */
+    dgraft_node_id old_leader; /* after the first read */
+    dgraft_node_id asked;      /* the receiver of the newest try, and what that try was meant for */
+    dgraft_term term;          /* 0: none was sent with this sequence */
+    dgraft_index membership;
+    bool in_doubt; /* a try went to an earlier leadership, which may have carried it out */
+    char refusal[DGRAFT_REPLICA_WHY_BYTES];
 };
 
 struct replica_operating {
     struct dgraft_sealer markers[2]; /* for the cluster's two keys, if the replica is sealed */
-
-    /* Protected by the replica's lock. */
-    bool taken; /* a call uses `request` */
-    struct operate_request request;
-
-    atomic_bool due;                 /* `request` is to be sent */
-    _Atomic dgraft_index removed_at; /* this member is not in the membership of this entry, and was before */
+    atomic_bool removed;             /* this member is known to be removed */
 
     /* For the node's threads, one at a time. */
+    struct call_list queue; /* the operations for the leader */
+    struct operation_progress progress;
+    uint64_t sequence; /* of the newest request; it must differ from those of earlier starts */
+    struct dgraft_read read;
+    bool reading; /* the driver has `read`, perhaps for an earlier stage */
+    struct call_list saves;
+    dgraft_time_ns save_at_ns; /* when to request a snapshot again */
+    dgraft_time_ns ask_at_ns;  /* when to send REMOVED next; 0: a leader is heard */
+
+    /* The same, at the leader. */
+    struct admin_verdicts verdicts;
     struct admin_change change;
     struct admin_transfer transfer;
     struct admin_upgrade upgrade;
-    dgraft_time_ns ask_at_ns; /* when to send REMOVED next */
-    bool told_removed;
 };
 
-/* A call of one of the functions. */
-struct operation {
-    struct dgraft_replica *replica;
-    dgraft_time_ns deadline_ns;
-    struct dgraft_replica_result *result;
-    const void *argument;
-};
+/* How long to wait after the driver has refused a read or a snapshot. */
+#define OPERATE_PAUSE_NS UINT64_C(5000000)
 
-/* replica_operate.c */
+/* replica_operate_turn.c */
+
+/* Takes over a call of the kind CALL_OPERATION. */
+void dgraft_operate_start(struct call *call);
+/* Takes all operations as far as they can go now. */
+void dgraft_operate_step(struct dgraft_replica *replica, struct dgraft_driver *driver);
+/* Returns when to call it again; UINT64_MAX: not before something happens. */
+dgraft_time_ns dgraft_operate_due_at(const struct dgraft_replica *replica);
+/* The `answered` of struct driver_caller. */
+void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer *answer);
+/* Ends a call that has left its list, with a sentence for its caller. */
+__attribute__((format(printf, 3, 4))) void dgraft_operate_end(struct call *call, enum dgraft_replica_end end,
+                                                              const char *format, ...);
+
+/* replica_operate_serve.c */
 
 /* Prepares the marks, before the node is opened. `keys` are the cluster's two keys. */
 bool dgraft_operate_set_keys(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why);
-/* Runs `body` as a call that closing waits for. `result` may be NULL. */
-enum dgraft_replica_end dgraft_operate_run(struct dgraft_replica *replica,
-                                           enum dgraft_replica_end (*body)(const struct operation *),
-                                           const void *argument, struct dgraft_replica_result *result,
-                                           unsigned timeout_ms);
-/* Returns whether the time is up, or the replica closes. */
-bool dgraft_operate_is_over(const struct operation *operation);
-/* Waits for a moment. Returns false if the operation is over. */
-bool dgraft_operate_pause(const struct operation *operation);
-/* Waits until this member has applied everything that was done before. Returns false and a sentence if it has not. */
-bool dgraft_operate_catch_up(const struct operation *operation);
-/* The `collect` and `answered` of struct driver_caller. */
-void dgraft_operate_send(struct dgraft_replica *replica, struct dgraft_driver *driver);
-void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer *answer);
+/* Returns the mark of an OPERATE under the first or second key. */
+uint64_t dgraft_operate_mark(const struct dgraft_replica *replica, size_t key, const uint8_t *payload, size_t size);
 /* Answers OPERATE. */
 void dgraft_operate_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
                           const struct dgraft_request *request);
+
+/* replica_operate_save.c */
+
+#define REPLICA_NO_SAVE_TEXT                                                                                           \
+    "the program cannot save its state, because it has no `save` and `load`: set both in its options"
+
+void dgraft_operate_step_saves(struct dgraft_replica *replica, struct dgraft_driver *driver);
 
 /* replica_removed.c */
 
@@ -99,12 +144,9 @@ void dgraft_operate_serve(struct dgraft_replica *replica, struct dgraft_driver *
     "member %u was removed from the cluster, and takes no part: stop it, or add it again with "                        \
     "dgraft_replica_add_member"
 
-/* Checks from time to time whether this member was removed. Called in each turn. */
+/* Notes whether this member was removed, and asks the others while it hears no leader. Called in each turn. */
 void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *driver);
-/* Answers REMOVED, and takes such an answer. */
+/* Answers REMOVED. */
 void dgraft_removed_serve(struct dgraft_driver *driver, const struct dgraft_request *request);
-void dgraft_removed_take_answer(struct dgraft_replica *replica, const struct dgraft_client_answer *answer);
-/* Returns whether this member is known to be removed. Any thread. */
-bool dgraft_replica_is_removed(struct dgraft_replica *replica, const struct dgraft_driver_status *status);
 
 #endif

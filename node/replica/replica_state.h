@@ -28,9 +28,20 @@
 
 struct call_pool;
 
+/* What runs the replica's driver: its node, or the simulator. Any thread may call these. */
+struct replica_host {
+    dgraft_time_ns (*clock)(void *context); /* if threads wait for calls, that of dgraft_replica_now_ns */
+    void (*wake)(void *context);            /* makes the next turn due */
+    void (*status)(void *context, struct dgraft_driver_status *status); /* only for people: it may be a copy */
+    void *context;
+};
+
 struct dgraft_replica {
     struct dgraft_node *node;
-    /* Of its strings only `directory`, `listen` and `flight_path` are valid, which are copies. */
+    struct replica_host host;
+    struct dgraft_driver *driver; /* for the node's threads; NULL before the first turn with the calls attached */
+    /* Of its strings only `directory`, `listen` and `flight_path` are valid, which are copies. The others may still be
+     * compared with NULL. */
     struct dgraft_replica_options program;
     char *place; /* the directory's absolute path, because the program may call chdir; NULL: unknown */
     dgraft_node_id id;
@@ -56,7 +67,18 @@ struct dgraft_replica {
 /* Returns a sentence if the options cannot work; otherwise NULL. */
 const char *dgraft_replica_options_fault(const struct dgraft_replica_options *options);
 
+/* Reads the monotonic clock, for threads that wait. */
 dgraft_time_ns dgraft_replica_now_ns(void);
+
+static inline dgraft_time_ns dgraft_replica_clock_ns(const struct dgraft_replica *replica)
+{
+    return replica->host.clock(replica->host.context);
+}
+
+static inline void dgraft_replica_wake(const struct dgraft_replica *replica)
+{
+    replica->host.wake(replica->host.context);
+}
 
 /* Makes a condition for dgraft_replica_wait, which waits for it with the lock held, until a time at most. */
 void dgraft_replica_condition(pthread_cond_t *condition);
@@ -80,6 +102,9 @@ bool dgraft_replica_in_child(const struct dgraft_replica *replica);
  * may hold the lock that this one needs. */
 bool dgraft_replica_hold(void);
 void dgraft_replica_release(void);
+
+/* As dgraft_replica_begin, for a call that waits. Returns false if it is refused. */
+bool dgraft_replica_begin_waiting(struct dgraft_replica *replica, const char **why);
 
 /* Holds a call of the program, and lets closing wait for it. After STARTED, dgraft_replica_leave ends
  * it. Otherwise *why is a sentence. */

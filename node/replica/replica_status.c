@@ -12,11 +12,12 @@ _Static_assert(DGRAFT_REPLICA_ADDRESS_BYTES == DGRAFT_ADDRESS_TEXT_BYTES, "every
 void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_replica_status *status)
 {
     struct dgraft_driver_status node;
-    dgraft_node_status(replica->node, &node);
+    replica->host.status(replica->host.context, &node);
     *status = (struct dgraft_replica_status){
         .id = replica->id, .leader = node.core.leader, .members = node.members.count, .healthy = node.healthy};
     const char *function = atomic_load(&replica->function);
-    if (!node.healthy && dgraft_replica_is_removed(replica, &node)) {
+    if (atomic_load(&replica->operating.removed)) {
+        status->healthy = false;
         (void)snprintf(status->why, sizeof status->why, REPLICA_REMOVED_TEXT, replica->id);
     } else if (node.health == DGRAFT_HEALTH_STUCK && function != NULL) {
         (void)snprintf(status->why, sizeof status->why, "`%s` has not returned: %.400s", function, node.unhealthy_why);

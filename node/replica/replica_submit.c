@@ -1,4 +1,4 @@
-/* The functions that submit commands and read (replica_call.h). */
+/* The functions that submit commands and read, and the start of operations (replica_call.h). */
 #include "replica_call.h"
 
 #include <string.h>
@@ -31,6 +31,18 @@ static struct order command_order(const void *command, size_t size, const struct
 static struct order read_order(void (*look)(void *state, void *argument), const struct dgraft_replica_call *options)
 {
     return (struct order){.kind = options->local ? CALL_LOCAL_READ : CALL_READ, .look = look, .options = options};
+}
+
+static struct order operation_order(const struct operation *operation, const struct dgraft_replica_call *options)
+{
+    return (struct order){.kind = CALL_OPERATION, .command = operation, .size = sizeof *operation, .options = options};
+}
+
+/* A save needs no other member, and a removal may be what lets the commands go on. */
+static struct call *take_call(struct dgraft_replica *replica, const struct order *order, dgraft_time_ns deadline_ns)
+{
+    const bool apart = order->kind == CALL_LOCAL_READ || order->kind == CALL_OPERATION;
+    return dgraft_calls_take(replica, apart ? PLACE_LOCAL : PLACE_MAJORITY, order->command, order->size, deadline_ns);
 }
 
 static bool can_retry(const struct dgraft_replica_result *earlier)
@@ -66,7 +78,7 @@ static enum dgraft_replica_start start_async(struct dgraft_replica *replica, con
     if (start != DGRAFT_REPLICA_STARTED) {
         return start;
     }
-    struct call *call = dgraft_calls_take(replica, order->command, order->size, 0);
+    struct call *call = take_call(replica, order, 0);
     if (call == NULL) {
         dgraft_calls_count_failure(replica->pool, order->kind, DGRAFT_REPLICA_NOT_DONE);
         dgraft_replica_leave(replica);
@@ -116,7 +128,7 @@ static enum dgraft_replica_end carry_out(struct dgraft_replica *replica, const s
                                          dgraft_time_ns deadline_ns, struct dgraft_replica_result *result)
 {
     for (;;) {
-        struct call *call = dgraft_calls_take(replica, order->command, order->size, deadline_ns);
+        struct call *call = take_call(replica, order, deadline_ns);
         if (call == NULL) {
             const enum dgraft_replica_end end =
                 order->kind == CALL_RETRY ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
@@ -130,27 +142,31 @@ static enum dgraft_replica_end carry_out(struct dgraft_replica *replica, const s
         dgraft_calls_queue(call);
         const enum command_state state = dgraft_calls_wait(call);
         const enum dgraft_replica_end end = dgraft_calls_report(call, state, result);
+        const bool lost_session = state == COMMAND_ENDED && end == DGRAFT_REPLICA_NOT_DONE &&
+                                  order->kind == CALL_COMMAND && call->standing == STANDING_TAKES_PART;
         dgraft_calls_release(call, 1);
-        if (state != COMMAND_ENDED || end != DGRAFT_REPLICA_NOT_DONE) {
+        if (!lost_session) {
             return end;
         }
     }
 }
 
-enum dgraft_replica_end dgraft_calls_read_until(struct dgraft_replica *replica, dgraft_time_ns deadline_ns,
-                                                struct dgraft_replica_result *result)
+enum dgraft_replica_end dgraft_calls_read_and_save(struct dgraft_replica *replica, dgraft_time_ns deadline_ns,
+                                                   struct dgraft_replica_result *result)
 {
     static const struct dgraft_replica_call defaults;
-    const struct order order = read_order(NULL, &defaults);
-    return carry_out(replica, &order, deadline_ns, result);
+    static const struct operation saving = {.kind = OPERATION_SAVE};
+    const struct order read = read_order(NULL, &defaults);
+    const struct order save = operation_order(&saving, &defaults);
+    const enum dgraft_replica_end end = carry_out(replica, &read, deadline_ns, result);
+    return end == DGRAFT_REPLICA_DONE ? carry_out(replica, &save, deadline_ns, result) : end;
 }
 
 static enum dgraft_replica_end wait_for(struct dgraft_replica *replica, const struct order *order,
                                         struct dgraft_replica_result *result)
 {
-    const char *why = "called from within apply, look or another of your functions, this would wait for itself: call "
-                      "it from another thread, or use a call that does not wait";
-    if (dgraft_replica_entered(replica) || dgraft_replica_begin(replica, &why) != DGRAFT_REPLICA_STARTED) {
+    const char *why = NULL;
+    if (!dgraft_replica_begin_waiting(replica, &why)) {
         return dgraft_calls_explain(
             result, order->kind == CALL_RETRY ? DGRAFT_REPLICA_GIVEN_UP : DGRAFT_REPLICA_NOT_DONE, "%s", why);
     }
@@ -222,4 +238,20 @@ enum dgraft_replica_end dgraft_replica_read_own(struct dgraft_replica *replica,
 {
     const struct dgraft_replica_call call = {.argument = argument, .timeout_ms = timeout_ms};
     return dgraft_replica_read_with_own(replica, look, &call, result);
+}
+
+enum dgraft_replica_end dgraft_calls_operate(struct dgraft_replica *replica, const struct operation *operation,
+                                             struct dgraft_replica_result *result, unsigned timeout_ms)
+{
+    const struct dgraft_replica_call call = {.timeout_ms = timeout_ms};
+    const struct order order = operation_order(operation, &call);
+    struct dgraft_replica_result own = {.size = 0};
+    return wait_for(replica, &order, result != NULL ? result : &own);
+}
+
+enum dgraft_replica_start dgraft_calls_operate_async(struct dgraft_replica *replica, const struct operation *operation,
+                                                     const struct dgraft_replica_call *call)
+{
+    const struct order order = operation_order(operation, call);
+    return start_async(replica, &order);
 }

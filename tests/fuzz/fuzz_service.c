@@ -62,8 +62,16 @@ static void note_leader(void *context, const struct dgraft_action_notice *notice
 
 static bool collect(void *context, struct dgraft_driver *driver)
 {
-    dgraft_operate_send(context, driver);
+    struct dgraft_replica *replica = context;
+    replica->driver = driver;
+    dgraft_removed_watch(replica, driver);
     return false;
+}
+
+static dgraft_time_ns read_clock(void *context)
+{
+    (void)context;
+    return cluster.now_ns;
 }
 
 static void open_program(struct program *program, struct small_node *node)
@@ -74,7 +82,7 @@ static void open_program(struct program *program, struct small_node *node)
                                             .list_sum = dgraft_members_checksum(&list),
                                             .lock = PTHREAD_MUTEX_INITIALIZER,
                                             .changed = PTHREAD_COND_INITIALIZER,
-                                            .operating = {.ask_at_ns = UINT64_MAX}}, /* on the real clock */
+                                            .host.clock = read_clock},
                                 .service = kv_service_new(&limits)};
     require(program->service != NULL);
     program->admin = dgraft_admin_new(&(struct dgraft_admin_options){.requests = {program, serve},

@@ -22,6 +22,9 @@
  * `index` other than 0: fetch the status, and ask again. Older clients omit these fields (SNAPSHOT has no payload,
  * TRANSFER ends with 0 u32 after the node id, CHANGE ends with the address), and their requests are always carried out.
  *
+ * A node remembers its last 64 final answers to TRANSFER, CHANGE and UPGRADE, and gives a copy of a request, with the
+ * same `client` and `sequence`, the same one.
+ *
  * NOT_LEADER carries the leader's address as text, if it is known. REFUSED carries a sentence. */
 #ifndef DGRAFT_ADMIN_H
 #define DGRAFT_ADMIN_H

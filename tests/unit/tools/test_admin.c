@@ -198,9 +198,10 @@ Test(admin, carries_out_a_transfer_for_the_leadership_that_it_names)
 
     ask_named_transfer(1, 3, 0, 5); /* the same datagram, and nobody has led since */
     expect_answer(2, 1, DGRAFT_CLIENT_REFUSED);
-    cr_assert_neq(last_answer()->answer.index, 0, "it says that it is outdated");
+    cr_assert(last_answer()->answer.index == 0 && driver->transfer == NULL, "it gets the same answer");
     ask_named_transfer(2, 3, 1, 4);
     expect_answer(3, 2, DGRAFT_CLIENT_REFUSED);
+    cr_assert_neq(last_answer()->answer.index, 0, "it says that it is outdated");
     cr_assert_null(driver->transfer, "neither is carried out");
 
     ask_named_transfer(3, 1, 0, 4); /* a retry at the node that took over */
@@ -249,6 +250,54 @@ Test(admin, answers_each_end_of_a_change)
         expect_answer(i + 1, i + 1, rows[i].result);
     }
     cr_assert_not_null(strstr((const char *)last_answer()->payload, "because"));
+}
+
+Test(admin, refuses_a_late_copy_of_a_refused_change_but_not_of_an_outdated_one)
+{
+    struct dgraft_change_answer refusal = {
+        .fate = DGRAFT_PROPOSAL_REFUSED, .reason = DGRAFT_OUTCOME_INVALID, .why = "no majority"};
+    for (uint64_t sequence = 1; sequence <= 3; sequence++) {
+        refusal.outdated = sequence == 3;
+        ask_change(sequence, DGRAFT_CHANGE_REMOVE, "");
+        driver->change->answered(driver->change->context, &refusal);
+    }
+    driver->change = NULL;
+    ask_change(1, DGRAFT_CHANGE_REMOVE, "");
+    expect_answer(4, 1, DGRAFT_CLIENT_REFUSED);
+    ask_change(2, DGRAFT_CHANGE_REMOVE, "");
+    expect_answer(5, 2, DGRAFT_CLIENT_REFUSED);
+    cr_assert_str_eq((const char *)last_answer()->payload, "no majority");
+    cr_assert_null(driver->change);
+    ask_change(3, DGRAFT_CHANGE_REMOVE, "");
+    cr_assert_not_null(driver->change);
+}
+
+static void ask_upgrade(uint64_t sequence, uint64_t cluster)
+{
+    uint8_t payload[DGRAFT_ADMIN_UPGRADE_BYTES] = {2};
+    dgraft_put_u64(payload + 8, cluster);
+    arrive(1, sequence, DGRAFT_ADMIN_UPGRADE, payload, sizeof payload);
+}
+
+Test(admin, answers_each_end_of_an_upgrade)
+{
+    const struct dgraft_proposal_answer ends[] = {{.fate = DGRAFT_PROPOSAL_REFUSED, .reason = DGRAFT_OUTCOME_INVALID},
+                                                  {.fate = DGRAFT_PROPOSAL_UNKNOWN},
+                                                  {.fate = DGRAFT_PROPOSAL_COMMITTED}};
+    const uint32_t results[] = {DGRAFT_CLIENT_REFUSED, DGRAFT_CLIENT_UNKNOWN, DGRAFT_CLIENT_OK};
+    driver->status.identity.cluster = 5;
+    driver->status.members.count = 1;
+    for (size_t i = 0; i < 3; i++) {
+        ask_upgrade(i + 1, 5);
+        cr_assert_eq(driver->proposal_count, i + 1);
+        driver->proposals[i]->answered(driver->proposals[i]->context, &ends[i]);
+        expect_answer(i + 1, i + 1, results[i]);
+    }
+    ask_upgrade(1, 5); /* a late copy */
+    expect_answer(4, 1, DGRAFT_CLIENT_REFUSED);
+    ask_upgrade(4, 6); /* meant for another cluster */
+    expect_answer(5, 4, DGRAFT_CLIENT_REFUSED);
+    cr_assert_eq(driver->proposal_count, 3);
 }
 
 Test(admin, makes_one_change_at_a_time_and_repeats_its_answer)

@@ -1,0 +1,325 @@
+/* Takes the operations that need the leader through their stages, one at a time (replica_operate.h).
+ *
+ * An operation begins with a read, so whatever this member sees afterwards was true during the call. The request leaves
+ * from the node's own socket, as commands do. It names the term and the members that it is meant for, so it can be
+ * repeated, also to another leader. A leader remembers its refusals. So if all tries went to one leadership, its
+ * refusal is final. Otherwise an earlier leader may have carried the request out, and the call ends as UNKNOWN. */
+#include "replica_call.h"
+
+#include <dgraft/record.h>
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define REPEAT_NS (100 * REPLICA_MS)
+
+/* For how long an upgrade is tried again after a refusal, because members may just be starting. */
+#define UPGRADE_GRACE_NS (2000 * REPLICA_MS)
+
+void dgraft_operate_start(struct call *call)
+{
+    struct replica_operating *operating = &call->replica->operating;
+    const bool saves = dgraft_calls_operation(call)->kind == OPERATION_SAVE;
+    dgraft_calls_push(saves ? &operating->saves : &operating->queue, call);
+}
+
+void dgraft_operate_end(struct call *call, enum dgraft_replica_end end, const char *format, ...)
+{
+    struct operation *operation = dgraft_calls_operation(call);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(operation->why, sizeof operation->why, format, arguments);
+    va_end(arguments);
+    operation->end = end;
+    (void)dgraft_calls_finish(call, DGRAFT_PROPOSAL_COMMITTED, NULL);
+}
+
+static struct call *pop_oldest(struct replica_operating *operating)
+{
+    struct call *call = operating->queue.first;
+    operating->queue.first = call->next;
+    operating->queue.last = call->next != NULL ? operating->queue.last : NULL;
+    operating->progress = (struct operation_progress){.stage = STAGE_IDLE};
+    return call;
+}
+
+static void enter_stage(struct operation_progress *progress, enum operation_stage stage)
+{
+    progress->stage = stage;
+    progress->read_begun = false;
+    progress->read_done = false;
+    progress->due_ns = 0;
+}
+
+static void read_ready(void *context, enum dgraft_status status, dgraft_node_id leader)
+{
+    struct dgraft_replica *replica = context;
+    struct operation_progress *progress = &replica->operating.progress;
+    (void)leader;
+    replica->operating.reading = false;
+    if (progress->read_begun) {
+        progress->read_done = status == DGRAFT_OK;
+        progress->read_begun = progress->read_done;
+        progress->due_ns = progress->read_done ? 0 : dgraft_replica_clock_ns(replica) + OPERATE_PAUSE_NS;
+    }
+}
+
+static void begin_read(struct dgraft_replica *replica, struct dgraft_driver *driver, dgraft_time_ns now_ns)
+{
+    struct replica_operating *operating = &replica->operating;
+    if (operating->reading || now_ns < operating->progress.due_ns) {
+        return;
+    }
+    operating->read = (struct dgraft_read){.context = replica, .ready = read_ready};
+    operating->reading = dgraft_driver_read(driver, &operating->read) == DGRAFT_OK;
+    operating->progress.read_begun = operating->reading;
+    operating->progress.due_ns = now_ns + OPERATE_PAUSE_NS;
+}
+
+/* Returns whether this member sees the result: of this call, of an earlier one, or of somebody else's. */
+static bool is_in_force(const struct operation *operation, const struct operation_progress *progress,
+                        const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+{
+    const struct dgraft_core_status *core = &status->core;
+    const struct dgraft_member *member = dgraft_members_find(&status->members, operation->id);
+    const bool settled = core->membership.index <= core->applied && core->membership.outgoing == 0;
+    switch (operation->kind) {
+    case OPERATION_ADD:
+        return settled && member != NULL && (member->roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_PROMOTE)) != 0 &&
+               strcmp(member->address, operation->address) == 0;
+    case OPERATION_REMOVE:
+        return settled && dgraft_driver_removal_of(driver, operation->id) != 0;
+    case OPERATION_TRANSFER:
+        return operation->id != 0 ? core->leader == operation->id
+                                  : core->leader != 0 && core->leader != progress->old_leader;
+    case OPERATION_UPGRADE:
+        return status->version >= operation->version;
+    case OPERATION_SAVE:
+        break;
+    }
+    return false;
+}
+
+static uint32_t encode_request(const struct dgraft_replica *replica, const struct operation *operation,
+                               const struct dgraft_driver_status *status, uint8_t payload[OPERATE_BYTES_MAX])
+{
+    uint8_t *carried = payload + OPERATE_HEAD_BYTES;
+    size_t size = OPERATE_HEAD_BYTES;
+    memset(payload, 0, OPERATE_BYTES_MAX);
+    dgraft_put_u64(payload + 8, status->identity.cluster);
+    if (operation->kind == OPERATION_UPGRADE) {
+        dgraft_put_u64(payload + 16, DGRAFT_ADMIN_UPGRADE);
+        dgraft_put_u32(carried, operation->version);
+        dgraft_put_u64(carried + 8, status->identity.cluster);
+        size += DGRAFT_ADMIN_UPGRADE_BYTES;
+    } else if (operation->kind == OPERATION_TRANSFER) {
+        dgraft_put_u64(payload + 16, DGRAFT_ADMIN_TRANSFER);
+        dgraft_put_u32(carried, operation->id);
+        dgraft_put_u64(carried + 8, status->core.term);
+        size += DGRAFT_ADMIN_TRANSFER_BYTES;
+    } else {
+        const size_t length = strlen(operation->address);
+        dgraft_put_u64(payload + 16, DGRAFT_ADMIN_CHANGE);
+        dgraft_put_u32(carried, operation->kind == OPERATION_ADD ? DGRAFT_CHANGE_ADD_VOTER : DGRAFT_CHANGE_REMOVE);
+        dgraft_put_u32(carried + 4, operation->id);
+        memcpy(carried + DGRAFT_ADMIN_CHANGE_HEAD_BYTES, operation->address, length);
+        size += DGRAFT_ADMIN_CHANGE_HEAD_BYTES + length + DGRAFT_ADMIN_CHANGE_TAIL_BYTES;
+        dgraft_put_u64(payload + size - 8, status->core.membership.index);
+    }
+    dgraft_put_u64(payload, dgraft_operate_mark(replica, 0, payload, size));
+    return (uint32_t)size;
+}
+
+static uint64_t client_for(const struct dgraft_replica *replica, dgraft_term term)
+{
+    return term << OPERATE_TERM_SHIFT | replica->id;
+}
+
+/* Sends the request if it is due, or if the leader or the members have changed. */
+static void ask_leader(struct dgraft_replica *replica, struct dgraft_driver *driver,
+                       const struct dgraft_driver_status *status, dgraft_time_ns now_ns)
+{
+    struct replica_operating *operating = &replica->operating;
+    struct operation_progress *progress = &operating->progress;
+    const struct dgraft_core_status *core = &status->core;
+    const bool moved_on =
+        progress->term != 0 && (core->term != progress->term || core->membership.index != progress->membership);
+    uint8_t payload[OPERATE_BYTES_MAX];
+    if (now_ns < progress->due_ns && (core->leader == 0 || !moved_on)) {
+        return;
+    }
+    progress->due_ns = now_ns + REPEAT_NS;
+    if (core->leader == 0 || !dgraft_calls_mark_sent(operating->queue.first)) {
+        return;
+    }
+    if (progress->term == 0) {
+        operating->sequence++;
+        progress->asked_ns = now_ns;
+    }
+    progress->in_doubt = progress->in_doubt || (progress->term != 0 && progress->term != core->term);
+    progress->asked = core->leader;
+    progress->term = core->term;
+    progress->membership = core->membership.index;
+    const struct dgraft_request request = {
+        .request = {.kind = REPLICA_OPERATE,
+                    .client = client_for(replica, core->term),
+                    .sequence = operating->sequence,
+                    .payload = payload,
+                    .payload_bytes =
+                        encode_request(replica, dgraft_calls_operation(operating->queue.first), status, payload)}};
+    if (core->leader == replica->id) {
+        dgraft_operate_serve(replica, driver, &request);
+    } else {
+        dgraft_driver_ask(driver, core->leader, &request.request);
+    }
+}
+
+/* Ends the oldest operation on a member that takes no part. */
+static void give_up(struct dgraft_replica *replica, enum driver_standing standing,
+                    const struct dgraft_driver_status *status)
+{
+    const struct operation_progress progress = replica->operating.progress;
+    struct call *call = pop_oldest(&replica->operating);
+    const struct operation *operation = dgraft_calls_operation(call);
+    const enum dgraft_replica_end end = progress.term != 0 ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
+    if (progress.stage == STAGE_ACCEPTED ||
+        (standing == STANDING_REMOVED && operation->kind == OPERATION_REMOVE && operation->id == replica->id)) {
+        dgraft_operate_end(call, DGRAFT_REPLICA_DONE, "%s", "");
+    } else if (standing == STANDING_REMOVED) {
+        dgraft_operate_end(call, end, "member %u was removed from the cluster: make this call on a member",
+                           replica->id);
+    } else {
+        dgraft_operate_end(call, end, "make this call on another member, because this one takes no part: %.400s",
+                           status->poisoned_why.text);
+    }
+}
+
+/* Returns whether a refused upgrade is tried again: only if its answer can be expected before the deadline. */
+static bool tries_again(const struct call *call, const struct operation_progress *progress, dgraft_time_ns now_ns)
+{
+    return dgraft_calls_operation(call)->kind == OPERATION_UPGRADE && progress->stage == STAGE_REFUSED &&
+           !progress->in_doubt && now_ns < progress->began_ns + UPGRADE_GRACE_NS &&
+           now_ns + 2 * (now_ns - progress->asked_ns + REPEAT_NS) < call->deadline_ns;
+}
+
+static void end_refused(struct replica_operating *operating)
+{
+    const struct operation_progress progress = operating->progress;
+    dgraft_operate_end(pop_oldest(operating), progress.in_doubt ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE,
+                       "%s%s", progress.refusal,
+                       progress.in_doubt ? "; an earlier leader may have done it: call this again to find out" : "");
+}
+
+static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *driver)
+{
+    struct replica_operating *operating = &replica->operating;
+    struct operation_progress *progress = &operating->progress;
+    const struct operation *operation = dgraft_calls_operation(operating->queue.first);
+    const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
+    const enum driver_standing standing = dgraft_driver_standing(driver);
+    struct dgraft_driver_status status;
+    dgraft_driver_status(driver, &status);
+    if (progress->stage == STAGE_IDLE) {
+        progress->began_ns = now_ns;
+        enter_stage(progress, STAGE_READING);
+    }
+    if (progress->stage == STAGE_READING && progress->read_done) {
+        enter_stage(progress, STAGE_ASKING);
+    }
+    progress->old_leader = progress->term == 0 && status.core.leader != 0 ? status.core.leader : progress->old_leader;
+    if (progress->stage != STAGE_READING &&
+        (progress->read_done || is_in_force(operation, progress, driver, &status))) {
+        dgraft_operate_end(pop_oldest(operating), DGRAFT_REPLICA_DONE, "%s", "");
+    } else if (tries_again(operating->queue.first, progress, now_ns)) {
+        enter_stage(progress, STAGE_ASKING);
+        progress->term = 0;
+        progress->due_ns = now_ns + REPEAT_NS;
+    } else if (progress->stage == STAGE_REFUSED) {
+        end_refused(operating);
+    } else if (standing != STANDING_TAKES_PART) {
+        give_up(replica, standing, &status);
+    } else if (progress->stage == STAGE_ASKING) {
+        ask_leader(replica, driver, &status, now_ns);
+    } else {
+        begin_read(replica, driver, now_ns);
+    }
+}
+
+static void drop_withdrawn(struct replica_operating *operating)
+{
+    if (dgraft_calls_is_withdrawn(operating->queue.first)) {
+        dgraft_calls_release(pop_oldest(operating), 1);
+    }
+    for (struct call *call = dgraft_calls_take_all(&operating->queue), *next; call != NULL; call = next) {
+        next = call->next;
+        if (operating->queue.first != NULL && dgraft_calls_is_withdrawn(call)) {
+            dgraft_calls_release(call, 1);
+        } else {
+            dgraft_calls_push(&operating->queue, call);
+        }
+    }
+}
+
+void dgraft_operate_step(struct dgraft_replica *replica, struct dgraft_driver *driver)
+{
+    struct replica_operating *operating = &replica->operating;
+    dgraft_operate_step_saves(replica, driver);
+    if (operating->queue.first != NULL) {
+        drop_withdrawn(operating);
+    }
+    if (operating->queue.first != NULL) {
+        step_oldest(replica, driver);
+    }
+}
+
+dgraft_time_ns dgraft_operate_due_at(const struct dgraft_replica *replica)
+{
+    const struct replica_operating *operating = &replica->operating;
+    const struct operation_progress *progress = &operating->progress;
+    const bool waits_for_read =
+        operating->reading && (progress->stage == STAGE_READING || progress->stage == STAGE_ACCEPTED);
+    dgraft_time_ns at_ns = operating->queue.first == NULL || waits_for_read ? UINT64_MAX : progress->due_ns;
+    if (operating->saves.first != NULL && operating->save_at_ns < at_ns) {
+        at_ns = operating->save_at_ns;
+    }
+    return operating->ask_at_ns != 0 && operating->ask_at_ns < at_ns ? operating->ask_at_ns : at_ns;
+}
+
+static void take_refusal(struct operation_progress *progress, const struct dgraft_client_answer *answer)
+{
+    enter_stage(progress, STAGE_REFUSED);
+    if (answer->kind == REPLICA_OPERATE) {
+        (void)snprintf(
+            progress->refusal, sizeof progress->refusal,
+            "member %u leads, and runs a version of dgraft before 0.2.0, which cannot do this: upgrade it, or "
+            "restart it so that another member leads",
+            progress->asked);
+    } else {
+        (void)snprintf(progress->refusal, sizeof progress->refusal, "%.*s", (int)answer->payload_bytes,
+                       answer->payload_bytes > 0 ? (const char *)answer->payload : "");
+    }
+}
+
+/* `deliver` may run on another thread meanwhile, so this only notes the answer. */
+void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer *answer)
+{
+    struct dgraft_replica *replica = context;
+    struct operation_progress *progress = &replica->operating.progress;
+    if (answer->kind == REPLICA_REMOVED && answer->result == DGRAFT_CLIENT_OK && answer->client == replica->id &&
+        replica->driver != NULL) {
+        dgraft_driver_note_removal(replica->driver, answer->index);
+    }
+    if ((answer->kind != REPLICA_OPERATE && answer->kind != DGRAFT_ADMIN_CHANGE &&
+         answer->kind != DGRAFT_ADMIN_TRANSFER && answer->kind != DGRAFT_ADMIN_UPGRADE) ||
+        progress->stage != STAGE_ASKING || progress->term == 0 || answer->sequence != replica->operating.sequence ||
+        (uint8_t)answer->client != replica->id) {
+        return;
+    }
+    if (answer->result == DGRAFT_CLIENT_OK) {
+        enter_stage(progress, STAGE_ACCEPTED);
+    } else if (answer->result == DGRAFT_CLIENT_REFUSED && answer->index == 0 &&
+               answer->client == client_for(replica, progress->term)) {
+        take_refusal(progress, answer);
+    }
+}

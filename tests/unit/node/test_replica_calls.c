@@ -1,0 +1,365 @@
+/* The calls of replica.h on drivers in memory: every answer is true, and every call ends. */
+#include "driver_rig.h"
+#include "replica_call.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { TIMEOUT_MS = 5000 };
+
+struct outcome {
+    dgraft_node_id node;
+    int ends;
+    enum dgraft_replica_end end;
+    struct dgraft_replica_result result;
+    struct dgraft_replica_status status; /* at that moment */
+};
+
+/* The newest OPERATE that was sent. */
+static struct {
+    struct dgraft_address from;
+    struct dgraft_address to;
+    uint8_t bytes[1400];
+    size_t size;
+} heard;
+
+static struct rig_cluster cluster;
+static struct dgraft_replica replicas[RIG_NODES + 1];
+static struct dgraft_members no_list;
+static dgraft_node_id leader;
+static dgraft_node_id caller;
+static dgraft_node_id third;
+
+static void overhear(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
+                     const uint8_t *bytes, size_t size)
+{
+    struct dgraft_entry entries[64];
+    struct dgraft_frame frame;
+    (void)context;
+    if (dgraft_frame_decode(bytes, size, entries, 64, &frame) == DGRAFT_ACCEPT &&
+        frame.header.type == DGRAFT_FRAME_CLIENT_REQUEST && frame.request.kind == REPLICA_OPERATE) {
+        heard.from = *from;
+        heard.to = *to;
+        heard.size = frame.frame_bytes;
+        memcpy(heard.bytes, bytes, heard.size);
+    }
+}
+
+static dgraft_time_ns read_clock(void *node)
+{
+    (void)node;
+    return cluster.now_ns;
+}
+
+static void wake(void *node)
+{
+    (void)node; /* every node has a turn in each millisecond */
+}
+
+static void read_status(void *node, struct dgraft_driver_status *status)
+{
+    dgraft_driver_status(((struct rig_node *)node)->driver, status);
+}
+
+static void start(dgraft_node_id id)
+{
+    struct rig_node *node = &cluster.nodes[id];
+    struct dgraft_replica *replica = &replicas[id];
+    struct dgraft_why why;
+    if (node->driver != NULL) {
+        rig_kill(&cluster, id, NULL, NULL);
+        dgraft_calls_close(replica);
+    }
+    *replica = (struct dgraft_replica){.host = {read_clock, wake, read_status, node},
+                                       .id = id,
+                                       .list = &no_list,
+                                       .lock = PTHREAD_MUTEX_INITIALIZER,
+                                       .operating.sequence = cluster.now_ns};
+    node->options.forward = true;
+    node->options.requests = (struct dgraft_request_handler){replica, dgraft_replica_serve};
+    cr_assert(dgraft_calls_open(replica) && rig_start(&cluster, id, &why) == DGRAFT_OK);
+    const struct driver_caller calls = dgraft_calls_attach(replica, dgraft_driver_recorded(node->driver));
+    dgraft_driver_set_caller(node->driver, &calls);
+}
+
+static void begin(void)
+{
+    rig_open(&cluster, RIG_NODES, 0, 0, 1000);
+    cluster.overhear = overhear;
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        cluster.nodes[id].options.machine.version = 2;
+        start(id);
+    }
+    rig_commit(&cluster, 1);
+    rig_run(&cluster, 2000);
+    leader = rig_lead(&cluster);
+    caller = leader % RIG_NODES + 1;
+    third = caller % RIG_NODES + 1;
+}
+
+static void end(void)
+{
+    rig_close(&cluster);
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        dgraft_calls_close(&replicas[id]);
+    }
+}
+
+TestSuite(replica_calls, .init = begin, .fini = end);
+
+static void done(void *argument, enum dgraft_replica_end how, const struct dgraft_replica_result *result)
+{
+    struct outcome *outcome = argument;
+    outcome->ends++;
+    outcome->end = how;
+    outcome->result = *result;
+    dgraft_replica_describe(&replicas[outcome->node], &outcome->status);
+}
+
+static struct dgraft_replica_call options_for(struct outcome *outcome, dgraft_node_id node, unsigned timeout_ms)
+{
+    outcome->node = node;
+    outcome->ends = 0;
+    return (struct dgraft_replica_call){.done = done, .argument = outcome, .timeout_ms = timeout_ms};
+}
+
+static enum dgraft_replica_end end_within(const struct outcome *outcome, unsigned ms)
+{
+    for (unsigned i = 0; i < ms && outcome->ends == 0; i++) {
+        rig_run(&cluster, 1);
+    }
+    cr_assert_eq(outcome->ends, 1, "the call has not ended within %u ms", ms);
+    return outcome->end;
+}
+
+static void start_operation(struct outcome *outcome, dgraft_node_id node, enum operation_kind kind, uint32_t subject)
+{
+    struct operation operation = {.kind = kind, .id = subject, .version = subject};
+    const struct dgraft_replica_call call = options_for(outcome, node, TIMEOUT_MS);
+    if (kind == OPERATION_ADD) {
+        (void)snprintf(operation.address, sizeof operation.address, "node:%u", subject);
+    }
+    heard.size = 0;
+    cr_assert_eq(dgraft_calls_operate_async(&replicas[node], &operation, &call), DGRAFT_REPLICA_STARTED);
+}
+
+static enum dgraft_replica_end operate(dgraft_node_id node, enum operation_kind kind, uint32_t subject)
+{
+    struct outcome outcome;
+    start_operation(&outcome, node, kind, subject);
+    return end_within(&outcome, TIMEOUT_MS + 10);
+}
+
+static void run_until_request(void)
+{
+    for (int ms = 0; heard.size == 0; ms++) {
+        cr_assert_lt(ms, 100);
+        rig_run(&cluster, 1);
+    }
+}
+
+/* `earlier` NULL: the command is new. */
+static void submit(struct outcome *outcome, dgraft_node_id node, const struct dgraft_replica_result *earlier)
+{
+    struct dgraft_replica_call call = options_for(outcome, node, TIMEOUT_MS);
+    call.retry = earlier;
+    cr_assert_eq(dgraft_replica_submit_async(&replicas[node], "command", 8, &call), DGRAFT_REPLICA_STARTED);
+}
+
+static void read_state(struct outcome *outcome, dgraft_node_id node, bool local)
+{
+    struct dgraft_replica_call call = options_for(outcome, node, TIMEOUT_MS);
+    call.local = local;
+    cr_assert_eq(dgraft_replica_read_async(&replicas[node], NULL, &call), DGRAFT_REPLICA_STARTED);
+}
+
+static void assert_refuses_at_once(dgraft_node_id node, const char *words)
+{
+    struct outcome outcome;
+    submit(&outcome, node, NULL);
+    cr_assert_eq(end_within(&outcome, 3), DGRAFT_REPLICA_NOT_DONE);
+    cr_assert_not_null(strstr(outcome.result.why, words), "%s", outcome.result.why);
+    read_state(&outcome, node, false);
+    cr_assert_eq(end_within(&outcome, 3), DGRAFT_REPLICA_NOT_DONE);
+    start_operation(&outcome, node, OPERATION_TRANSFER, 0);
+    cr_assert_eq(end_within(&outcome, 3), DGRAFT_REPLICA_NOT_DONE);
+    read_state(&outcome, node, true);
+    cr_assert_eq(end_within(&outcome, 3), DGRAFT_REPLICA_DONE);
+}
+
+Test(replica_calls, a_change_is_done_when_the_callers_status_shows_it)
+{
+    struct outcome outcome;
+    cluster.nodes[caller].stalls = true; /* the others commit it, and the leader answers */
+    start_operation(&outcome, caller, OPERATION_UPGRADE, 2);
+    rig_run(&cluster, 200);
+    cr_assert(rig_status(&cluster, leader).version == 2 && outcome.ends == 0);
+    cluster.nodes[caller].stalls = false;
+    cr_assert_eq(end_within(&outcome, 100), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(outcome.status.version, 2);
+}
+
+Test(replica_calls, a_change_is_not_done_before_it_is_committed)
+{
+    struct outcome outcome;
+    cluster.nodes[leader].stalls = cluster.nodes[third].stalls = true;
+    start_operation(&outcome, caller, OPERATION_ADD, 4);
+    rig_run(&cluster, 200);
+    cr_assert(rig_status(&cluster, caller).members.count == 4 && outcome.ends == 0);
+    cluster.nodes[leader].stalls = cluster.nodes[third].stalls = false;
+    cr_assert_eq(end_within(&outcome, 100), DGRAFT_REPLICA_DONE);
+}
+
+Test(replica_calls, a_member_that_is_cut_off_does_not_judge_by_its_old_list)
+{
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(operate(third, OPERATION_REMOVE, 4), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_NOT_DONE);
+}
+
+Test(replica_calls, a_change_whose_time_is_up_after_it_was_sent_is_unknown)
+{
+    struct outcome outcome;
+    start_operation(&outcome, caller, OPERATION_ADD, 4);
+    run_until_request();
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(end_within(&outcome, TIMEOUT_MS + 10), DGRAFT_REPLICA_UNKNOWN);
+    cr_assert_eq(rig_status(&cluster, leader).members.count, 4);
+}
+
+Test(replica_calls, a_refusal_is_unknown_if_an_earlier_leader_was_asked)
+{
+    struct outcome outcome;
+    start_operation(&outcome, caller, OPERATION_REMOVE, third);
+    run_until_request();
+    cluster.cut = dgraft_node_set_of(leader);
+    cr_assert_eq(end_within(&outcome, TIMEOUT_MS / 2), DGRAFT_REPLICA_UNKNOWN);
+    cr_assert_not_null(strstr(outcome.result.why, "no majority"), "%s", outcome.result.why);
+    cr_assert_eq(operate(caller, OPERATION_REMOVE, third), DGRAFT_REPLICA_NOT_DONE);
+}
+
+/* The next leader has the entry, and the old one is down: it must not refuse for that. */
+Test(replica_calls, an_upgrade_that_the_next_leader_commits_is_done)
+{
+    struct outcome outcome;
+    const dgraft_index last = rig_status(&cluster, leader).core.last.index;
+    cluster.nodes[leader].stalls = cluster.nodes[third].stalls = true;
+    start_operation(&outcome, caller, OPERATION_UPGRADE, 2);
+    rig_run(&cluster, 100);
+    cr_assert(rig_status(&cluster, caller).core.last.index == last + 1 && outcome.ends == 0);
+    cluster.cut = dgraft_node_set_of(leader);
+    cluster.nodes[third].stalls = false;
+    cr_assert_eq(end_within(&outcome, TIMEOUT_MS), DGRAFT_REPLICA_DONE);
+}
+
+static void have_a_removal_refused(void)
+{
+    cluster.cut = dgraft_node_set_of(third);
+    cr_assert_eq(operate(caller, OPERATION_REMOVE, caller), DGRAFT_REPLICA_NOT_DONE);
+    cluster.overhear = NULL;
+    cluster.cut = 0;
+    rig_run(&cluster, 500);
+}
+
+static void assert_late_copy_changes_nothing(void)
+{
+    dgraft_memory_hub_inject(cluster.hub, &heard.from, &heard.to, heard.bytes, heard.size);
+    rig_run(&cluster, 1000);
+    cr_assert_eq(rig_status(&cluster, leader).members.count, 3);
+}
+
+Test(replica_calls, a_late_copy_of_a_refused_change_is_refused_again)
+{
+    have_a_removal_refused();
+    const size_t size = heard.size;
+    cr_assert_eq(operate(third, OPERATION_REMOVE, 9), DGRAFT_REPLICA_NOT_DONE);
+    heard.size = size;
+    assert_late_copy_changes_nothing();
+}
+
+Test(replica_calls, a_late_copy_is_ignored_by_a_leader_that_has_forgotten_its_refusal)
+{
+    have_a_removal_refused();
+    const size_t size = heard.size;
+    start(leader);
+    rig_run(&cluster, 2000);
+    cr_assert_eq(operate(third, OPERATION_TRANSFER, leader), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 200);
+    heard.size = size;
+    assert_late_copy_changes_nothing();
+}
+
+Test(replica_calls, a_removed_member_refuses_at_once_until_it_is_added_again)
+{
+    struct outcome outcome;
+    start_operation(&outcome, caller, OPERATION_REMOVE, caller);
+    cr_assert_eq(end_within(&outcome, 500), DGRAFT_REPLICA_DONE);
+    cr_assert_not_null(strstr(outcome.status.why, "was removed"), "%s", outcome.status.why);
+    assert_refuses_at_once(caller, "was removed");
+    cr_assert_eq(operate(third, OPERATION_ADD, caller), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 500);
+    submit(&outcome, caller, NULL);
+    cr_assert_eq(end_within(&outcome, 500), DGRAFT_REPLICA_DONE);
+}
+
+Test(replica_calls, a_member_that_has_missed_its_removal_gives_up_its_retries)
+{
+    struct outcome outcome;
+    submit(&outcome, caller, NULL);
+    cr_assert_eq(end_within(&outcome, 100), DGRAFT_REPLICA_DONE);
+    cluster.cut = dgraft_node_set_of(caller);
+    submit(&outcome, caller, NULL);
+    cr_assert_eq(operate(third, OPERATION_REMOVE, caller), DGRAFT_REPLICA_DONE);
+    start(leader); /* it no longer tells the member */
+    rig_run(&cluster, 2000);
+    cluster.cut = 0;
+    cr_assert_eq(end_within(&outcome, 1100), DGRAFT_REPLICA_UNKNOWN);
+    submit(&outcome, caller, &outcome.result);
+    cr_assert_eq(end_within(&outcome, 3), DGRAFT_REPLICA_GIVEN_UP);
+    assert_refuses_at_once(caller, "was removed");
+}
+
+Test(replica_calls, a_member_that_is_too_old_refuses_at_once)
+{
+    cr_assert_eq(operate(third, OPERATION_UPGRADE, 2), DGRAFT_REPLICA_DONE);
+    cluster.nodes[caller].options.machine.version = 1;
+    start(caller);
+    rig_run(&cluster, 1000);
+    assert_refuses_at_once(caller, "version 2");
+}
+
+Test(replica_calls, a_member_with_a_full_disk_waits_for_space)
+{
+    struct outcome outcome;
+    struct outcome read;
+    memory_fs_free_space(cluster.nodes[caller].disk, memory_fs_used(cluster.nodes[caller].disk));
+    cluster.payload_bytes = 4000;
+    rig_commit(&cluster, 10);
+    cr_assert(rig_status(&cluster, caller).waits_for_room);
+    submit(&outcome, caller, NULL);
+    read_state(&read, caller, false);
+    rig_run(&cluster, 1500);
+    memory_fs_free_space(cluster.nodes[caller].disk, UINT64_MAX);
+    cr_assert_eq(end_within(&outcome, 3000), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(end_within(&read, 100), DGRAFT_REPLICA_DONE);
+}
+
+Test(replica_calls, local_reads_and_saves_have_places_of_their_own)
+{
+    static struct outcome waiting;
+    struct outcome outcome;
+    const struct dgraft_replica_call call = options_for(&waiting, caller, TIMEOUT_MS);
+    unsigned started = 0;
+    cluster.cut = dgraft_node_set_of(caller);
+    while (dgraft_replica_submit_async(&replicas[caller], "command", 8, &call) == DGRAFT_REPLICA_STARTED) {
+        started++;
+    }
+    cr_assert_eq(started, DGRAFT_REPLICA_CALLS_MAX);
+    read_state(&outcome, caller, true);
+    cr_assert_eq(end_within(&outcome, 3), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(operate(caller, OPERATION_SAVE, 0), DGRAFT_REPLICA_DONE);
+    const struct dgraft_driver_status status = rig_status(&cluster, caller);
+    cr_assert_eq(status.core.snapshot.position.index, status.core.applied);
+}
