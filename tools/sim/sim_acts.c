@@ -73,6 +73,8 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
         count = SIM_COUNT_ACT_ICMP;
     } else if (count >= SIM_COUNT_FLAW_RESULT && count <= SIM_COUNT_REBUILT) {
         count = SIM_COUNT_ACT_DIGEST;
+    } else if (count >= SIM_COUNT_CALLS_RETRY_DONE && count <= SIM_COUNT_CALLS_BACKLOG) {
+        count = SIM_COUNT_ACT_CALLS;
     } else if (count >= SIM_COUNT_UPGRADE_REFUSED && count <= SIM_COUNT_TOO_OLD) {
         count = SIM_COUNT_ACT_UPGRADE;
     }
@@ -89,7 +91,7 @@ void sim_acts_draw(struct sim_run *run)
     struct sim_plan *plan = &run->plan;
     const struct sim_manner *manner = &run->options.manner;
     struct sim_random *random = &run->acts_random;
-    const uint32_t changing = 1u << SIM_ACT_REJOIN | 1u << SIM_ACT_CARELESS | 1u << SIM_ACT_MOVE;
+    const uint32_t changing = 1u << SIM_ACT_REJOIN | 1u << SIM_ACT_CARELESS | 1u << SIM_ACT_MOVE | 1u << SIM_ACT_CALLS;
 
     plan->acts = manner->told ? manner->acts : 0;
     for (uint32_t act = 0; act <= SIM_ACT_CLOCK && !manner->told; act++) {

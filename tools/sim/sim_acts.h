@@ -36,6 +36,7 @@
     X(KV, "kv", ACT_KV, 50000)                                                                                         \
     X(LEAVE, "leave", ACT_LEAVE, 200000)                                                                               \
     X(CROWD, "crowd", ACT_CROWD, 150000)                                                                               \
+    X(CALLS, "calls", ACT_CALLS, 150000)                                                                               \
     X(FORWARD, "forward", ACT_FORWARD, 0)
 
 enum sim_act {

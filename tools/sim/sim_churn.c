@@ -50,6 +50,9 @@ static void answered(void *context, const struct dgraft_change_answer *answer)
     struct sim_node *node = context;
     uint64_t *counts = node->run->counts.of;
     node->changing = false;
+    if (node->cause != NULL && !node->dying) {
+        node->cause->refused = answer->fate == DGRAFT_PROPOSAL_REFUSED;
+    }
     counts[SIM_COUNT_CHANGE_DONE] += answer->fate == DGRAFT_PROPOSAL_COMMITTED;
     counts[SIM_COUNT_CHANGE_REFUSED] += answer->fate == DGRAFT_PROPOSAL_REFUSED;
     counts[SIM_COUNT_CHANGE_UNKNOWN] += answer->fate == DGRAFT_PROPOSAL_UNKNOWN;
@@ -81,6 +84,9 @@ static void ask(struct sim_run *run, struct sim_node *node, enum dgraft_change_k
     if (dgraft_driver_change(node->driver, &node->change) == DGRAFT_OK) {
         run->counts.of[SIM_COUNT_ACT_CARELESS] += sim_does(run, SIM_ACT_CARELESS) && others_away(run, member);
         node->changing = true;
+        node->cause = kind == DGRAFT_CHANGE_REMOVE      ? sim_cause_new(run, SIM_REMOVES, member)
+                      : kind <= DGRAFT_CHANGE_ADD_VOTER ? sim_cause_new(run, SIM_ADDS, member)
+                                                        : NULL;
         sim_trace_line(&run->trace, node->id, "is asked for change %u of node %u", (unsigned)kind, member);
         sim_node_plan_turn(node, run->now_ns);
     }
@@ -142,7 +148,8 @@ void sim_change(struct sim_run *run, struct sim_node *node)
     /* Entries on only one disk are lost if that disk is damaged. */
     const bool leaves = kind == DGRAFT_CHANGE_REMOVE || kind == DGRAFT_CHANGE_DEMOTE;
     const dgraft_node_set left = now->voters & ~dgraft_node_set_of(member);
-    if (member != 0 && !(leaves && run->plan.rot != 0 && left == dgraft_node_set_of(run->plan.rotting))) {
+    if (member != 0 && !(leaves && run->plan.rot != 0 && left == dgraft_node_set_of(run->plan.rotting)) &&
+        !sim_calls_take_change(run, kind, member)) {
         ask(run, node, kind, member);
     }
 }
@@ -151,7 +158,7 @@ void sim_change(struct sim_run *run, struct sim_node *node)
  * under way. */
 static bool members_stable(const struct sim_run *run, const struct sim_membership *now, dgraft_node_id but)
 {
-    if (now == NULL || now->membership.outgoing != 0 || now->membership.promote != 0) {
+    if (now == NULL || now->membership.outgoing != 0 || now->membership.promote != 0 || sim_calls_operating(run)) {
         return false;
     }
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {

@@ -161,6 +161,13 @@
     X(FLAW_RESULT, "flaws in a result that all reported")                                                              \
     X(FLAW_LOAD, "flaws in loading that all reported")                                                                 \
     X(REBUILT, "flawed members that were rebuilt")                                                                     \
+    X(ACT_CALLS, "calls of replica.h that ended")                                                                      \
+    X(CALLS_RETRY_DONE, "of those, retries that were done")                                                            \
+    X(CALLS_GIVEN_UP, "of those, retries that were given up")                                                          \
+    X(CALLS_OPERATED, "of those, operations that were done")                                                           \
+    X(CALLS_CLOSED, "replicas closed with calls under way")                                                            \
+    X(CALLS_FLOODED, "local reads while all places were taken")                                                        \
+    X(CALLS_BACKLOG, "backlogs with reads behind them")                                                                \
     X(ACT_UPGRADE, "upgrades appended")                                                                                \
     X(UPGRADE_REFUSED, "upgrades refused because of a member")                                                         \
     X(TOO_OLD, "turns and starts of nodes that are too old")                                                           \

@@ -6,7 +6,7 @@
 
 bool sim_forwards(const struct sim_run *run)
 {
-    return sim_does(run, SIM_ACT_FORWARD);
+    return sim_does(run, SIM_ACT_FORWARD) || sim_does(run, SIM_ACT_CALLS);
 }
 
 bool sim_forward_at_any_node(struct sim_run *run)

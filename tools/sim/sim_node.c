@@ -81,7 +81,9 @@ void sim_node_apply(struct sim_node *node, const struct dgraft_applied *entries,
 
 static void apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
-    sim_node_apply(context, entries, count);
+    if (!sim_replica_apply(context, entries, count)) {
+        sim_node_apply(context, entries, count);
+    }
 }
 
 static void log_line(void *context, enum dgraft_log_level level, const char *text)
@@ -358,6 +360,7 @@ void sim_node_open(struct sim_node *node)
     options.fragment_seed = sim_random_next(&run->random);
     node->machine = (struct sim_machine){0};
     sim_durable_options(node, &options);
+    sim_replica_options(node, &options);
     node->disk->sync_failures_seen = 0;
     node->disk->full_seen = 0;
     node->heard_count = 0;
@@ -378,6 +381,7 @@ void sim_node_open(struct sim_node *node)
         return;
     }
     sim_durable_opened(node);
+    sim_replica_opened(node);
     dgraft_driver_status(node->driver, &status);
     run->counts.of[SIM_COUNT_RESTART] += node->incarnation > 1;
     sim_trace_event(&run->trace, node->id, SIM_EVENT_OPEN, &status.core.last, sizeof status.core.last);
@@ -546,6 +550,7 @@ void sim_node_turn(struct sim_node *node)
         sim_node_plan_turn(node, node->paused_until_ns);
         return;
     }
+    node->version_ran_ns[node->version] = run->now_ns;
     run->counts.of[SIM_COUNT_SLEPT_IN_TURN] += node->slept_at_ns != 0;
     dgraft_driver_turn(node->driver, node->slept_at_ns != 0 ? node->slept_at_ns : sim_node_clock(node),
                        node->wall_offset_ns + run->now_ns);
@@ -607,6 +612,7 @@ void sim_node_turn(struct sim_node *node)
         const uint64_t wait = until_local(node, wake_at);
         sim_node_plan_turn(node, run->now_ns + (wait < 1000 ? 1000 : wait));
     }
+    sim_replica_turned(node);
 }
 
 void sim_node_perform(struct sim_node *node)
@@ -690,7 +696,7 @@ void sim_node_close(struct sim_node *node)
     struct dgraft_driver_status status;
 
     if (node->driver == NULL || node->performing || node->paused_until_ns > run->now_ns ||
-        node->busy_until_ns > run->now_ns) {
+        node->busy_until_ns > run->now_ns || !sim_replica_may_close(node)) {
         return;
     }
     run->counts.of[SIM_COUNT_CLOSE]++;

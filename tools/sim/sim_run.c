@@ -136,6 +136,9 @@ static void happen(struct sim_run *run, const struct sim_planned *planned)
     case SIM_PLAN_VERSIONS:
         sim_versions_act(run);
         break;
+    case SIM_PLAN_CALL:
+        sim_calls_act(run);
+        break;
     case SIM_PLAN_AWAY:
         sim_go_away(node);
         break;
@@ -255,6 +258,7 @@ static void fail_faults(struct sim_run *run)
         sim_later(run, sim_random_between(&run->acts_random, 1, 2000) * SIM_MS, SIM_PLAN_STORM, 0, 0, NULL);
     }
     sim_send_away(run);
+    sim_calls_act(run);
     sim_versions_act(run);
     sim_later(run, 0, SIM_PLAN_CLIENT, 0, 0, NULL);
     sim_later(run, 0, SIM_PLAN_SESSION, 0, 0, NULL);
@@ -299,8 +303,8 @@ static bool all_have(const struct sim_run *run, const struct sim_node *leader, c
     return true;
 }
 
-/* Returns whether an operation must be tried again: it was not answered COMMITTED, or its node is no longer a member and
- * may never learn of that. */
+/* Returns whether an operation must be tried again: it was not answered COMMITTED, or its node is no longer a member
+ * and may never learn of that. */
 static bool has_failed(const struct sim_run *run, const struct sim_node *leader, const struct sim_operation *operation)
 {
     const dgraft_node_set members = dgraft_membership_all(&run->check.ghosts[leader->id].seen.membership);
@@ -337,7 +341,7 @@ static bool recovers(struct sim_run *run)
         struct sim_node *leader = sim_only_leader(run);
         sim_operate(run);
         sim_give_up_old(run, leader != NULL, since_ns);
-        if (last != NULL && leader != NULL && all_have(run, leader, last)) {
+        if (last != NULL && leader != NULL && !sim_calls_operating(run) && all_have(run, leader, last)) {
             run->counts.of[SIM_COUNT_HEALED]++;
             return true;
         }
@@ -426,6 +430,8 @@ static void tear_down(struct sim_run *run)
         free(planned.data);
     }
     sim_queue_close(&run->queue);
+    sim_calls_free(run);
+    sim_causes_free(run);
     sim_clients_free(run);
     sim_check_close(&run->check);
     sim_copy_free(run);
@@ -459,14 +465,16 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     run->program_random.state = options->seed ^ PROGRAM_SEED;
     sim_acts_draw(run);
     sim_compare_draw(run);
+    sim_calls_draw(run);
     run->wall_offset_most_ns = run->plan.wall_skew_ns;
     sim_nat_draw(run);
     sim_durable_draw(run);
     if (make_world(run)) {
         fail_faults(run);
-        if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_transfers(run) &&
-            sim_low_on_space(run) && sim_compare_flaw(run) && sim_forward_check_order(run) && sim_leave(run) &&
-            sim_crowd(run) && sim_history_check(run)) {
+        if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_calls_healed(run) &&
+            sim_calls_check(run) && sim_causes_check(run) && sim_transfers(run) && sim_low_on_space(run) &&
+            sim_compare_flaw(run) && sim_forward_check_order(run) && sim_leave(run) && sim_crowd(run) &&
+            sim_history_check(run)) {
             sim_kv(run);
         }
     }

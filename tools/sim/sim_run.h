@@ -19,6 +19,8 @@
  *   sim_copies.c    a directory that is replaced by an older copy
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
  *   sim_operator.c  an operator who follows the manual, at any time
+ *   sim_calls.c     programs that make the calls of replica.h; sim_calls.h lists the other files
+ *   sim_causes.c    the requests behind each change of members or version
  *   sim_rot.c       damaged logs and state files
  *   sim_sessions.c  clients that retry through sessions
  *   sim_forward.c   nodes that forward commands to their leader
@@ -181,7 +183,22 @@ struct sim_port {
 /* What goes wrong next on one node. */
 enum sim_flaw { SIM_FLAW_NONE = 0, SIM_FLAW_STATE, SIM_FLAW_RESULT, SIM_FLAW_LOAD };
 
+enum sim_effect_kind { SIM_ADDS = 0, SIM_REMOVES, SIM_UPGRADES };
+
+/* A request to change the members or the version. */
+struct sim_cause {
+    struct sim_cause *next;
+    enum sim_effect_kind effect;
+    uint32_t subject; /* a node, or a version */
+    uint64_t begun_ns;
+    dgraft_index begun_commit;
+    bool refused; /* its caller was told that it never takes effect */
+};
+
+#define SIM_VERSIONS_MAX 32u
+
 struct sim_upgrade_request {
+    struct sim_cause *cause;
     struct sim_node *node;
     uint32_t version;
     struct dgraft_proposal proposal;
@@ -200,7 +217,8 @@ struct sim_node {
     struct sim_port port;
     struct dgraft_driver *driver; /* NULL: down */
     struct sim_machine machine;
-    uint32_t version; /* of the commands that it understands */
+    uint32_t version;                              /* of the commands that it understands */
+    uint64_t version_ran_ns[SIM_VERSIONS_MAX + 1]; /* the last turn of a program with each version */
     enum sim_flaw flaw;
     bool spoiled; /* its digest differs from that of the others */
     dgraft_index compared_seen;
@@ -250,7 +268,8 @@ struct sim_node {
     uint32_t heard_capacity;
     uint64_t refused_seen;
     struct dgraft_change change;
-    bool changing; /* it has not been answered */
+    struct sim_cause *cause; /* of that change; NULL: it neither adds nor removes */
+    bool changing;           /* it has not been answered */
     bool closing;
     dgraft_index noticed_commit; /* the newest that a notice reported */
     bool led;                    /* while it was being closed */
@@ -311,7 +330,9 @@ struct sim_run {
     struct sim_operation **operations;
     uint64_t operation_count;
     uint64_t operation_capacity;
-    uint64_t moments; /* the history's clock */
+    uint64_t moments;         /* the history's clock */
+    struct sim_calls *calls;  /* NULL: the run does not have that act */
+    struct sim_cause *causes; /* newest first */
     struct sim_actor actors[SIM_ACTORS];
     struct sim_try *tries;
     bool reformatted; /* an initial member was formatted as one again */
@@ -351,6 +372,7 @@ enum sim_plan_kind {
     SIM_PLAN_PART,
     SIM_PLAN_ACT,
     SIM_PLAN_VERSIONS,
+    SIM_PLAN_CALL,
     SIM_PLAN_AWAY,
     SIM_PLAN_STORM,
     SIM_PLAN_HEAL,
@@ -503,6 +525,38 @@ void sim_versions_heal(struct sim_run *run);
 /* sim_kv.c */
 /* Runs clients of kv.h against a cluster of their own, if the run has that act. */
 bool sim_kv(struct sim_run *run);
+
+/* sim_causes.c */
+/* Notes a request. Returns NULL if there is no memory, which is noted. */
+struct sim_cause *sim_cause_new(struct sim_run *run, enum sim_effect_kind effect, uint32_t subject);
+bool sim_causes_check(struct sim_run *run);
+void sim_causes_free(struct sim_run *run);
+
+/* sim_replica.c. Without the act "calls", these do nothing. */
+void sim_replica_options(struct sim_node *node, struct dgraft_driver_options *options);
+void sim_replica_opened(struct sim_node *node);
+/* Applies commands through the node's replica. Returns false if it has none. */
+bool sim_replica_apply(struct sim_node *node, const struct dgraft_applied *entries, size_t count);
+/* Call it last after a turn: it may close the node. */
+void sim_replica_turned(struct sim_node *node);
+/* Returns whether no calls are under way. Otherwise it ends them, and closes the node afterwards. */
+bool sim_replica_may_close(struct sim_node *node);
+void sim_replica_free(struct sim_run *run, dgraft_node_id id);
+
+/* sim_calls.c, sim_calls_operate.c and sim_calls_healed.c */
+void sim_calls_draw(struct sim_run *run);
+/* Makes some calls, and plans the next time. */
+void sim_calls_act(struct sim_run *run);
+/* These return whether a program makes the request, so that the operator need not. */
+bool sim_calls_take_change(struct sim_run *run, enum dgraft_change_kind kind, dgraft_node_id member);
+bool sim_calls_take_upgrade(struct sim_run *run, uint32_t version);
+/* Returns whether an operation is under way. */
+bool sim_calls_operating(const struct sim_run *run);
+/* L-CALL and L-READ. */
+bool sim_calls_healed(struct sim_run *run);
+/* I-CALL, at the end of a run. */
+bool sim_calls_check(struct sim_run *run);
+void sim_calls_free(struct sim_run *run);
 
 /* sim_short.c */
 /* L-ROOM: while all disks are low on space, there is a leader, and commands that fit are committed. */

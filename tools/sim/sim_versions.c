@@ -36,10 +36,33 @@ bool sim_versions_too_old(const struct sim_node *node)
     return too_old;
 }
 
+/* I-VERSION: every member has run a program with that version after the request. */
+static void check_programs(const struct sim_upgrade_request *request, struct dgraft_position position)
+{
+    struct sim_run *run = request->node->run;
+    const struct sim_membership *members = sim_members_at(request->node->check, position);
+    for (dgraft_node_id id = 1; members != NULL && id <= run->plan.nodes; id++) {
+        bool ran = !dgraft_node_set_has(dgraft_membership_all(&members->membership), id);
+        for (uint32_t version = request->version; version <= SIM_VERSIONS_MAX; version++) {
+            ran = ran || run->nodes[id].version_ran_ns[version] >= request->cause->begun_ns;
+        }
+        if (!ran) {
+            sim_check_fail(&run->check,
+                           "I-VERSION: entry %llu raises the version to %u; node %u has not run such a "
+                           "program since the request",
+                           (unsigned long long)position.index, request->version, id);
+        }
+    }
+}
+
 static void answered(void *context, const struct dgraft_proposal_answer *answer)
 {
     struct sim_upgrade_request *request = context;
     struct sim_run *run = request->node->run;
+    request->cause->refused = answer->fate == DGRAFT_PROPOSAL_REFUSED && !request->node->dying;
+    if (answer->fate == DGRAFT_PROPOSAL_COMMITTED && !answer->repeated) {
+        check_programs(request, answer->position);
+    }
     run->counts.of[SIM_COUNT_UPGRADE_REFUSED] += answer->reason == DGRAFT_OUTCOME_INVALID;
     sim_trace_line(&run->trace, request->node->id, "answers the upgrade to %u: fate %d", request->version,
                    (int)answer->fate);
@@ -58,7 +81,12 @@ static void ask_for_upgrade(struct sim_run *run, struct sim_node *node)
     request->version = run->release - (run->release > 2 && sim_random_chance(&run->program_random, 300000));
     request->proposal = (struct dgraft_proposal){.context = request, .answered = answered};
     run->version_asked = request->version > run->version_asked ? request->version : run->version_asked;
-    if (dgraft_driver_upgrade(node->driver, &request->proposal, request->version) == DGRAFT_OK) {
+    if (sim_calls_take_upgrade(run, request->version)) {
+        return;
+    }
+    request->cause = sim_cause_new(run, SIM_UPGRADES, request->version);
+    if (request->cause != NULL &&
+        dgraft_driver_upgrade(node->driver, &request->proposal, request->version) == DGRAFT_OK) {
         sim_node_plan_turn(node, run->now_ns);
     }
 }
@@ -71,7 +99,7 @@ static void upgrade(struct sim_run *run, struct sim_node *any)
         ask_for_upgrade(run, sim_chosen_node(run));
     } else if (drawn < 80 && any->version < run->release) {
         sim_node_crash(any, SIM_CRASH_PROCESS);
-    } else if (drawn >= 80 && drawn < 90 && upgraded) {
+    } else if (drawn >= 80 && drawn < 90 && upgraded && run->release < SIM_VERSIONS_MAX) {
         run->release++;
     } else if (drawn >= 90 && run->plan.churn != 0) {
         sim_change(run, sim_chosen_node(run));
