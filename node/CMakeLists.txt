@@ -24,7 +24,7 @@ dgraft_component(node INCLUDE include SHARED common metrics state flight SOURCES
     driver/apply/applier.c driver/apply/applier_backpressure.c driver/apply/applier_bookmark.c
     driver/apply/applier_checkpoints.c driver/apply/applier_entries.c driver/apply/applier_watchdog.c
     driver/apply/comparison.c
-    driver/snapshot/snapshotter.c driver/snapshot/snapshotter_jobs.c driver/snapshot/snapshotter_load.c
+    driver/snapshot/snapshotter.c driver/snapshot/snapshotter_early.c driver/snapshot/snapshotter_jobs.c driver/snapshot/snapshotter_load.c
     driver/snapshot/snapshotter_make.c driver/snapshot/snapshotter_postpone.c driver/snapshot/snapshotter_receive.c
     driver/snapshot/snapshotter_save.c driver/snapshot/snapshotter_scrub.c driver/snapshot/snapshotter_send.c
     driver/snapshot/snapshotter_backup.c driver/snapshot/snapshotter_extras.c driver/snapshot/snapshotter_stream.c

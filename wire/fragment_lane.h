@@ -45,6 +45,7 @@ struct outgoing {
 /* A message that was completely acknowledged. */
 struct delivered {
     uint64_t key;
+    uint64_t number;
     dgraft_time_ns ack_due_ns; /* if the peer asks for it again after this time, it did not get it */
 };
 

@@ -78,7 +78,7 @@ static struct outgoing *active_message(const struct dgraft_lane *lane, uint32_t 
 
 /* Returns the message whose turn it is. Usually that is the oldest, because entries are of no use before the earlier
  * ones have arrived. Now and then it is another one, so that small messages need not wait for all of a very large
- * one; but not for a peer, which would drop a chunk of a snapshot that arrives before its predecessor. */
+ * one; but not for a peer, which stores the chunks of a snapshot in order. */
 static uint32_t next_turn(const struct dgraft_lane *lane, uint32_t active)
 {
     if (active <= 1 || lane->peer || lane->round_bytes % ROUND_BYTES < ROUND_BYTES - TURN_BYTES) {
@@ -526,15 +526,22 @@ static void go_on(const struct dgraft_fragments *fragments, struct dgraft_lane *
 }
 
 /* Ends a message that has arrived. The longer it took, the more a needless copy would cost, and the longer its receiver
- * may take to answer. */
+ * may take to answer. Messages that have overtaken it are answered after it. */
 static void complete(struct dgraft_fragments *fragments, struct dgraft_lane *lane, struct outgoing *message,
                      dgraft_time_ns now_ns)
 {
     const dgraft_time_ns most_ns = fragments->options.give_up_ns / ACK_WAIT_SHARE;
     const dgraft_time_ns took_ns = now_ns - message->begun_ns < most_ns ? now_ns - message->begun_ns : most_ns;
     const dgraft_time_ns write_ns = (dgraft_time_ns)message->message_bytes * WRITE_NS_PER_BYTE;
-    lane->delivered[lane->delivered_count++ % DELIVERED_MAX] = (struct delivered){
-        .key = message->key, .ack_due_ns = now_ns + dgraft_flow_wait(&lane->flow, &lane->bounds) + write_ns + took_ns};
+    const dgraft_time_ns due_ns = now_ns + dgraft_flow_wait(&lane->flow, &lane->bounds) + write_ns + took_ns;
+    for (uint32_t i = 0; i < DELIVERED_MAX; i++) {
+        struct delivered *other = &lane->delivered[i];
+        if (other->number > message->number && other->ack_due_ns < due_ns + DELIVERED_MAX * write_ns) {
+            other->ack_due_ns = due_ns + DELIVERED_MAX * write_ns;
+        }
+    }
+    lane->delivered[lane->delivered_count++ % DELIVERED_MAX] =
+        (struct delivered){.key = message->key, .number = message->number, .ack_due_ns = due_ns};
     fragments->stats.messages_sent++;
     dgraft_lane_end_message(fragments, lane, message);
 }

@@ -60,6 +60,17 @@ static void leave_entries(struct dgraft_append *append)
     append->membership_count = 0;
 }
 
+/* Steps the chunks of a snapshot again that had overtaken the one just stepped. */
+static void step_early_chunks(struct dgraft_driver *driver)
+{
+    struct early_chunk early;
+    while (dgraft_snapshotter_next_early(&driver->snapshotter, &early)) {
+        struct dgraft_event event = {.kind = DGRAFT_EVENT_RECEIVE, .u.receive = early.message};
+        dgraft_driver_step_frame(driver, &event, &(struct driver_frame){.records = early.records});
+        dgraft_buffer_release(early.records.buffer);
+    }
+}
+
 static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_frame *frame,
                             const struct dgraft_datagram *datagram)
 {
@@ -112,6 +123,10 @@ static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_fr
         .records = {.bytes = frame->records, .entries = driver->scratch.entries, .buffer = datagram->buffer},
         .named = append ? driver->scratch.named : NULL};
     dgraft_driver_step_frame(driver, &event, &taken);
+    if (frame->message.type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK) {
+        step_early_chunks(driver);
+        dgraft_snapshotter_keep_early(&driver->snapshotter, &frame->message, &taken.records);
+    }
     dgraft_driver_note_message(driver, &frame->message);
     dgraft_peers_watch_message(&driver->peers, &frame->message);
 }

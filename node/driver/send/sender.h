@@ -34,6 +34,7 @@ struct sender {
     uint32_t reports_count;
     uint64_t frames_sent;
     uint64_t asked[DGRAFT_NODE_ID_MAX + 1]; /* token of each peer's newest question; 0: none, or answered */
+    struct dgraft_address fragments_to[DGRAFT_NODE_ID_MAX + 1]; /* where each peer was last sent fragments */
     pthread_mutex_t answers_lock;
     struct deferred_answer *answers; /* to clients, given by the state machine while it applies */
     struct sender_flow flow;

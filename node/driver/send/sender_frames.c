@@ -1,6 +1,21 @@
 /* Turns a message into a frame, which is encoded once for all its receivers, and sends it. */
 #include "sender_parts.h"
 
+/* Drops the fragments that wait at a peer's earlier address. If that one works again, too, they would arrive twice. */
+static void follow_addresses(struct sender *sender, dgraft_node_set peers)
+{
+    const struct dgraft_transport *transport = sender->base->options.transport;
+    for (; peers != 0; peers &= peers - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(peers);
+        struct dgraft_address *before = &sender->fragments_to[id];
+        struct dgraft_address address;
+        if (transport->ops->peer_address(transport, id, &address) && !dgraft_address_equal(&address, before)) {
+            dgraft_fragments_cancel(sender->fragments, before);
+            *before = address;
+        }
+    }
+}
+
 struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct dgraft_outgoing *frame, uint64_t key)
 {
     const struct base *base = sender->base;
@@ -9,7 +24,10 @@ struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct d
     const struct frame_sent sent =
         dgraft_frame_send(apart ? base->options.client_transport : base->options.transport,
                           apart ? sender->client_fragments : sender->fragments, base->now_ns, frame, key);
-    sender->fragments_at_ns = sent.fragmented ? 0 : sender->fragments_at_ns;
+    if (sent.fragmented) {
+        follow_addresses(sender, sent.taken);
+        sender->fragments_at_ns = 0;
+    }
     return sent;
 }
 

@@ -20,6 +20,7 @@ void dgraft_snapshotter_release(struct snapshotter *snapshotter)
     dgraft_snapshotter_drop_made(snapshotter);
     dgraft_snapshotter_trust(snapshotter);
     dgraft_snapshotter_drop_received(snapshotter);
+    dgraft_snapshotter_drop_early(snapshotter);
     for (; receiving->queue_count > 0; receiving->queue_count--) {
         dgraft_buffer_release(receiving->queue[receiving->queue_first].buffer);
         receiving->queue_first = (receiving->queue_first + 1) % SNAPSHOT_QUEUE_MAX;

@@ -95,11 +95,23 @@ struct snapshot_making {
     dgraft_time_ns progress_at_ns; /* since when */
 };
 
+/* A chunk that arrived before its predecessor. */
+struct early_chunk {
+    struct dgraft_message message;
+    struct log_records records; /* buffer NULL: this place is free */
+};
+
+/* A leader has one more than this in flight. */
+#define SNAPSHOT_EARLY_MAX 3u
+
 /* A snapshot from another member. */
 struct snapshot_receiving {
     struct queued_chunk queue[SNAPSHOT_QUEUE_MAX]; /* ring: first, count */
     uint32_t queue_first;
     uint32_t queue_count;
+    struct dgraft_snapshot storing; /* of the newest chunk that was queued, */
+    uint64_t next_offset;           /* and where that chunk ends */
+    struct early_chunk early[SNAPSHOT_EARLY_MAX];
     uint64_t warned;          /* digest of the last one for which a problem was logged */
     dgraft_index no_space_at; /* the next index to apply when it did not fit on the disk; 0: it did */
     enum file_job next;       /* for one that is completely stored; FILE_NONE: none is */
@@ -237,6 +249,15 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
 void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
                                    const struct log_records *chunk);
 void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install);
+
+/* snapshotter_early.c */
+
+/* Call it after a SNAPSHOT_CHUNK was stepped. If that has overtaken another one, it keeps a reference to the buffer. */
+void dgraft_snapshotter_keep_early(struct snapshotter *snapshotter, const struct dgraft_message *message,
+                                   const struct log_records *records);
+/* Returns true and a kept chunk that the core would accept now. The reference to its buffer is transferred. */
+bool dgraft_snapshotter_next_early(struct snapshotter *snapshotter, struct early_chunk *out);
+void dgraft_snapshotter_drop_early(struct snapshotter *snapshotter);
 
 /* snapshotter_load.c */
 

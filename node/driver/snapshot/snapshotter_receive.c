@@ -20,6 +20,8 @@ void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct
                                                  .size = store->bytes,
                                                  .buffer = dgraft_buffer_keep(chunk->buffer)};
     receiving->queue_count++;
+    receiving->storing = store->snapshot;
+    receiving->next_offset = store->offset + store->bytes;
 }
 
 void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter)

@@ -17,6 +17,7 @@ dgraft_unit_test(driver_health SOURCES test_driver_health.c LINKS driver_rig)
 dgraft_unit_test(driver_backlog SOURCES test_driver_backlog.c LINKS driver_rig)
 dgraft_unit_test(replica_calls SOURCES test_replica_calls.c LINKS driver_rig
                  INCLUDES "${PROJECT_SOURCE_DIR}/node/replica" "${PROJECT_SOURCE_DIR}/node/admin")
+dgraft_unit_test(driver_resends SOURCES test_driver_resends.c LINKS driver_rig)
 dgraft_unit_test(driver_order SOURCES test_driver_order.c LINKS driver_rig)
 dgraft_unit_test(driver_members SOURCES test_driver_members.c LINKS driver_rig)
 dgraft_unit_test(options_check SOURCES test_options_check.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
