@@ -17,6 +17,9 @@
 #define OVERFLOW_LOSSES   4u   /* so many in one round trip show an overflow on a long path */
 #define OVERFLOW_UNITS    512u /* so many must arrive before an overflow is forgotten */
 #define GROWTH_UNITS      48u  /* until then, the window grows by one only after at least this many */
+#define BURST_LOSSES      8u   /* so many in one round trip show an overflow even on a lossy link */
+#define LOSSY_UNITS_FIRST 16u  /* for so many datagrams a shared path first counts as lossy, */
+#define LOSSY_FACTOR      4u   /* and each further time so much longer */
 #define ARRIVE_FOR_LOSS   50u  /* datagrams: radio links and busy switches lose up to 2 % however little is sent */
 #define LOSSES_FIRST      2u
 #define LOSSES_MAX        8u  /* and the share of a whole window */
@@ -93,12 +96,14 @@ void dgraft_flow_idle(struct dgraft_flow *flow, const struct dgraft_flow_bounds 
 void dgraft_flow_anew(struct dgraft_flow *flow)
 {
     flow->threshold_bytes = flow->overflow_bytes == 0 ? SIZE_MAX : flow->threshold_bytes;
+    flow->peak_bytes = 0;
     flow->silences = 0;
 }
 
 void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, size_t bytes)
 {
     assert(bytes <= flow->in_flight_bytes);
+    flow->peak_bytes = larger(flow->peak_bytes, flow->in_flight_bytes);
     /* A window that was not used says nothing about the path [RFC 7661]. */
     const bool used =
         flow->in_flight_bytes * (flow->window_bytes < flow->threshold_bytes ? 4 : 2) >= flow->window_bytes;
@@ -118,10 +123,13 @@ void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow
     flow->window_bytes = smaller(flow->window_bytes + more, dgraft_flow_most(flow, bounds));
 }
 
+/* After an overflow it halves what was in flight, which a small message may have kept far below the window. */
 static void shrink(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
     const size_t least = flow->overflow_bytes != 0 ? 1 : UNITS_LEAST;
-    const size_t used = flow->limit_bytes != 0 ? window_now(flow, bounds) : flow->window_bytes;
+    const size_t allowed = flow->limit_bytes != 0 ? window_now(flow, bounds) : flow->window_bytes;
+    const bool unfilled = flow->peak_bytes != 0 && flow->peak_bytes + bounds->unit_bytes <= allowed;
+    const size_t used = unfilled && flow->overflow_bytes != 0 ? flow->peak_bytes : allowed;
     flow->threshold_bytes = larger(used / 2, least * bounds->unit_bytes);
     flow->window_bytes = flow->threshold_bytes;
     flow->recovery_order = flow->next_order;
@@ -137,17 +145,40 @@ static void note_reduction(struct dgraft_flow *flow, uint32_t losses)
     flow->threshold_before = flow->threshold_bytes;
 }
 
+/* Returns whether a loss seems to be the link's own: the window is one datagram, and that did not wait for others. */
+static bool link_is_at_fault(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
+{
+    const bool waits =
+        flow->shared && flow->base_ns != 0 && flow->smoothed_ns >= flow->base_ns / 4 * 5 + QUEUE_LEAST_NS;
+    return flow->window_bytes < 2 * bounds->unit_bytes && !waits && !much_queued(flow);
+}
+
+/* Other paths may have filled a short queue. The larger window of a lossy link would then cause the very losses that
+ * confirm it. So on a shared path the verdict lapses, and lasts longer each time that it is reached again. */
+static void blame_link(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
+{
+    const size_t longer = larger(LOSSY_FACTOR * flow->lossy_units, LOSSY_UNITS_FIRST);
+    flow->lossy_units = flow->shared ? smaller(longer, OVERFLOW_UNITS) : OVERFLOW_UNITS;
+    flow->lossy_bytes = flow->lossy_units * bounds->unit_bytes;
+    flow->overflow_bytes = 0;
+}
+
 /* Decides whether a loss is the overflow of a queue, or the link's own. */
 static void judge_loss(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order)
 {
     const bool further = order < flow->recovery_order;
     const bool frequent = further ? flow->reduced_losses + 1 >= OVERFLOW_LOSSES
                                   : flow->arrived_bytes < ARRIVE_FOR_LOSS * bounds->unit_bytes;
-    if (!further && !much_queued(flow) && flow->window_bytes < 2 * bounds->unit_bytes) {
-        flow->lossy_bytes = OVERFLOW_UNITS * bounds->unit_bytes;
-        flow->overflow_bytes = 0;
+    if (further && flow->reduced_losses + 1 >= BURST_LOSSES) {
+        flow->lossy_bytes = 0;
+    } else if (!further && !frequent && flow->lossy_bytes == 0) {
+        flow->lossy_units = 0;
+    }
+    if (!further && link_is_at_fault(flow, bounds)) {
+        blame_link(flow, bounds);
     } else if (flow->lossy_bytes != 0 && !much_queued(flow)) {
-        flow->lossy_bytes = frequent ? OVERFLOW_UNITS * bounds->unit_bytes : flow->lossy_bytes;
+        const bool confirmed = frequent && flow->lossy_units == OVERFLOW_UNITS;
+        flow->lossy_bytes = confirmed ? OVERFLOW_UNITS * bounds->unit_bytes : flow->lossy_bytes;
         flow->overflow_bytes = 0;
     } else if (much_queued(flow) || frequent) {
         flow->overflow_bytes = OVERFLOW_UNITS * bounds->unit_bytes;
@@ -294,6 +325,10 @@ dgraft_time_ns dgraft_flow_wait(const struct dgraft_flow *flow, const struct dgr
         return flow->sure_ns;
     }
     const dgraft_time_ns most = WAIT_FACTOR_MAX * bounds->retry_ns;
-    const dgraft_time_ns wait = flow->wait_ns << flow->doublings;
-    return wait < most ? wait : flow->wait_ns > most ? flow->wait_ns : most;
+    const dgraft_time_ns doubled = flow->wait_ns << flow->doublings;
+    const dgraft_time_ns wait = doubled < most ? doubled : flow->wait_ns > most ? flow->wait_ns : most;
+    /* In a full queue the round trip hardly varies, until a heartbeat gets ahead (RFC 8985 §7.2). */
+    const bool full = flow->overflow_bytes != 0 && flow->lossy_bytes == 0;
+    const dgraft_time_ns least = full ? 2 * flow->smoothed_ns : 0;
+    return wait > least ? wait : least;
 }

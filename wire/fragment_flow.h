@@ -18,6 +18,8 @@ struct dgraft_flow {
     size_t threshold_bytes; /* below this the window triples in each round trip, above it grows by one unit */
     size_t overflow_bytes;  /* not 0: a short queue has overflowed; the window grows slowly until so many more arrive */
     size_t lossy_bytes;     /* not 0: the link loses datagrams by itself; this holds until so many more arrive */
+    size_t lossy_units;     /* for how many datagrams that was last believed */
+    size_t peak_bytes;      /* the most that was in flight since the path was last without messages */
     size_t in_flight_bytes; /* in flight: sent, and neither acknowledged nor regarded as lost */
     uint64_t next_order;    /* number of the next datagram; each one sent gets a new number */
     uint64_t recovery_order; /* losses of earlier datagrams belong to a loss for which the window has already shrunk */
@@ -31,6 +33,7 @@ struct dgraft_flow {
     dgraft_time_ns base_ns;     /* the same without a queue: set by the owner */
     uint32_t queued_trips;      /* counts up for round trips of 1.5 times the base or more, and down for others */
     bool crowded;               /* another path has overflowed a queue that this one may share: set by the owner */
+    bool shared;                /* messages are under way on other paths, too: set by the owner */
     dgraft_time_ns variation_ns;
     dgraft_time_ns wait_ns; /* how long to wait for an acknowledgement, before doubling */
     uint32_t doublings;     /* how often the wait was doubled since a round trip was last measured */
@@ -64,7 +67,8 @@ void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow
 /* Handles the loss of a datagram that later ones have overtaken. The window shrinks if more than 2 % are lost: some
  * links lose that much however little is sent, and a window that halves each time would never grow on them. If
  * datagrams spend much of their round trip in a queue, that queue has overflowed, and no loss is tolerated.
- * A short queue may require a window of one datagram. If even that one is lost, the link is at fault. */
+ * A short queue may require a window of one datagram. If even that one is lost, the link is at fault, unless other
+ * paths fill the queue. */
 void dgraft_flow_lost(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order);
 
 /* Handles the first timeout in a row. Only a little is sent again, and its acknowledgement will say what else was lost

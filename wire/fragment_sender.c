@@ -198,6 +198,7 @@ static void send_window(struct dgraft_fragments *fragments, struct dgraft_lane *
         dgraft_flow_idle(flow, &lane->bounds);
     }
     lane->path.beside_queue = now_ns < fragments->queued_until_ns;
+    flow->shared = fragments->stats.outgoing_bytes > lane->memory_bytes;
     flow->limit_bytes = dgraft_path_window(&lane->path);
     const uint32_t active = active_count(fragments, lane);
     const size_t turn = TURN_BYTES > lane->bounds.unit_bytes ? TURN_BYTES : lane->bounds.unit_bytes;

@@ -355,6 +355,85 @@ Test(flow, takes_a_loss_for_an_overflow_if_another_path_has_had_one)
     cr_assert_lt(flow.window_bytes, 4 * UNIT);
 }
 
+/* Returns a flow whose window of one datagram has just been lost. */
+static struct dgraft_flow lose_the_only_one(dgraft_time_ns trip_ns, struct dgraft_flow from)
+{
+    struct dgraft_flow flow;
+    dgraft_flow_init(&flow, &bounds);
+    flow.shared = from.shared;
+    flow.base_ns = from.base_ns;
+    for (int i = 0; i < 30; i++) {
+        dgraft_flow_measured(&flow, &bounds, flow.next_order++, trip_ns);
+    }
+    while (flow.window_bytes >= 2 * UNIT) {
+        dgraft_flow_lost(&flow, &bounds, flow.next_order++);
+    }
+    dgraft_flow_lost(&flow, &bounds, flow.next_order++);
+    return flow;
+}
+
+/* Loses a datagram after each round trip. Returns how many arrive until the window is below two datagrams. */
+static size_t arrive_until_one_is_left(struct dgraft_flow *flow)
+{
+    size_t units = 0;
+    while (flow->window_bytes >= 2 * UNIT && units < 5000) {
+        units += flow->window_bytes / UNIT;
+        round_trip(flow);
+        dgraft_flow_lost(flow, &bounds, flow->next_order++);
+    }
+    return units;
+}
+
+Test(flow, does_not_blame_the_link_for_a_datagram_that_waited_in_a_queue)
+{
+    const struct dgraft_flow path = {.base_ns = 32 * MS, .shared = true};
+    cr_assert_eq(lose_the_only_one(32 * MS, path).window_bytes, 4 * UNIT);
+    cr_assert_eq(lose_the_only_one(46 * MS, path).window_bytes, UNIT);
+}
+
+Test(flow, blames_a_shared_link_for_longer_each_time)
+{
+    struct dgraft_flow flow = lose_the_only_one(MS, (struct dgraft_flow){.base_ns = MS, .shared = true});
+    size_t before = 0;
+    for (int verdict = 0; verdict < 3; verdict++) {
+        const size_t units = arrive_until_one_is_left(&flow);
+        cr_assert(units > 2 * before && units < 500, "%zu after %zu", units, before);
+        before = units;
+        dgraft_flow_lost(&flow, &bounds, flow.next_order++);
+    }
+    cr_assert_geq(arrive_until_one_is_left(&flow), 5000);
+}
+
+Test(flow, takes_a_burst_of_losses_for_an_overflow_even_on_a_lossy_link)
+{
+    struct dgraft_flow flow = lose_the_only_one(MS, (struct dgraft_flow){.base_ns = MS});
+    const uint64_t first = flow.next_order;
+    flow.next_order += 20;
+    for (uint64_t order = first; order < first + 20; order++) {
+        dgraft_flow_lost(&flow, &bounds, order);
+    }
+    dgraft_flow_anew(&flow);
+    round_trip(&flow);
+    cr_assert_lt(flow.window_bytes, 5 * UNIT);
+}
+
+Test(flow, halves_what_was_in_flight_when_a_queue_overflows)
+{
+    struct dgraft_flow flow;
+    dgraft_flow_init(&flow, &bounds);
+    measure(&flow, 3 * MS);
+    flow.in_flight_bytes = 10 * UNIT;
+    dgraft_flow_acknowledged(&flow, &bounds, UNIT);
+    dgraft_flow_lost(&flow, &bounds, flow.next_order++);
+    cr_assert_eq(flow.window_bytes, 5 * UNIT);
+}
+
+Test(flow, waits_for_a_datagram_behind_heartbeats_in_a_full_queue)
+{
+    const struct dgraft_flow flow = lose_the_only_one(12 * MS, (struct dgraft_flow){.base_ns = MS});
+    cr_assert_geq(dgraft_flow_wait(&flow, &bounds), 20 * MS);
+}
+
 Test(flow, grows_quickly_again_for_the_next_message)
 {
     struct dgraft_flow flow;
