@@ -35,22 +35,22 @@ static struct dgraft_core_status status_of(const struct sim_node *node)
     return status.core;
 }
 
-/* The shortest queue holds one datagram, the REPORTs and a few heartbeats for each node. */
+/* The shortest queue holds one datagram for each node. */
 static struct sim_link draw_link(struct sim_random *random, uint32_t nodes)
 {
     static const uint64_t megabits[6] = {1, 1, 2, 5, 10, 100};
     static const uint64_t queues[6] = {0, 4000, 30000, 150000, 1500000, 15000000};
     struct sim_link link = {.bytes_per_s = megabits[sim_random_below(random, 6)] * 125000};
-    link.queue_bytes = nodes * UINT64_C(2400) + queues[sim_random_below(random, 6)];
+    link.queue_bytes = nodes * UINT64_C(1500) + queues[sim_random_below(random, 6)];
     link.burst_bytes = sim_random_chance(random, 500000) ? 0 : 16384;
     return link;
 }
 
-/* Returns whether every member has applied the leader's whole log. */
-static bool all_applied(const struct transfer *transfer)
+/* Returns whether these members have applied the leader's whole log. */
+static bool all_applied(const struct transfer *transfer, dgraft_node_set members)
 {
     const dgraft_index last = status_of(transfer->leader).last.index;
-    for (dgraft_node_set left = transfer->members; left != 0; left &= left - 1) {
+    for (dgraft_node_set left = members; left != 0; left &= left - 1) {
         if (status_of(&transfer->run->nodes[dgraft_node_set_first(left)]).applied < last) {
             return false;
         }
@@ -73,15 +73,15 @@ static bool go_on(struct transfer *transfer)
     return run->now_ns < transfer->until_ns || sim_check_fail(&run->check, "L-LINK: %s takes too long", transfer->name);
 }
 
-/* Proposes commands of one size, as fast as the leader answers them. */
+/* Proposes commands of one size, as fast as the leader answers them, and another one for each that it refuses. */
 static bool propose(struct transfer *transfer, uint32_t command_bytes)
 {
     struct sim_run *run = transfer->run;
     const uint32_t outstanding_max = UNCOMMITTED_BYTES / command_bytes < 100 ? UNCOMMITTED_BYTES / command_bytes : 100;
-    const uint64_t end = run->operation_count + TRANSFER_BYTES / command_bytes;
-    for (uint64_t oldest = run->operation_count; run->operation_count < end;) {
-        while (oldest < run->operation_count && run->operations[oldest]->ended) {
-            oldest++;
+    uint64_t end = run->operation_count + TRANSFER_BYTES / command_bytes;
+    for (uint64_t oldest = run->operation_count; oldest < end;) {
+        for (; oldest < run->operation_count && run->operations[oldest]->ended; oldest++) {
+            end += !run->operations[oldest]->counts;
         }
         for (uint64_t next = run->operation_count; next < end && next < oldest + outstanding_max; next++) {
             (void)sim_propose(run, transfer->leader, command_bytes);
@@ -122,7 +122,7 @@ static bool finish(struct transfer *transfer)
         if (!go_on(transfer)) {
             return false;
         }
-    } while (!run->operations[run->operation_count - 1]->ended || !all_applied(transfer));
+    } while (!all_applied(transfer, transfer->members));
     const uint64_t sent = run->check.payload_bytes - transfer->sent_bytes;
     sim_trace_line(&run->trace, 0, "%s ends after %llu ms: %llu bytes were sent for %llu", transfer->name,
                    (unsigned long long)((run->now_ns - transfer->began_ns) / SIM_MS), (unsigned long long)sent,
@@ -135,7 +135,7 @@ static bool finish(struct transfer *transfer)
     return true;
 }
 
-/* Lets the others commit commands over fast links while one follower is cut off. */
+/* Lets all others apply commands over fast links while one follower is cut off. */
 static bool leave_behind(struct transfer *transfer, uint32_t command_bytes)
 {
     struct sim_run *run = transfer->run;
@@ -143,7 +143,11 @@ static bool leave_behind(struct transfer *transfer, uint32_t command_bytes)
     sim_network_isolate(&run->network, run->plan.nodes, transfer->follower->id);
     transfer->name = "a follower's absence";
     transfer->until_ns = run->now_ns + 10 * SETTLE_NS;
-    return propose(transfer, command_bytes);
+    bool good = propose(transfer, command_bytes);
+    while (good && !all_applied(transfer, transfer->members & ~dgraft_node_set_of(transfer->follower->id))) {
+        good = go_on(transfer);
+    }
+    return good;
 }
 
 static bool wait_a_while(struct transfer *transfer)
@@ -216,7 +220,7 @@ static bool restart(struct transfer *transfer)
     transfer->term = status_of(transfer->leader).term;
     transfer->members = dgraft_membership_all(&membership);
     transfer->follower = others != 0 ? &run->nodes[dgraft_node_set_first(others)] : NULL;
-    return dgraft_node_set_count(others) >= 2 && all_applied(transfer);
+    return dgraft_node_set_count(others) >= 2 && all_applied(transfer, transfer->members);
 }
 
 bool sim_transfers(struct sim_run *run)
