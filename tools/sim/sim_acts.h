@@ -37,7 +37,7 @@
     X(LEAVE, "leave", ACT_LEAVE, 200000)                                                                               \
     X(CROWD, "crowd", ACT_CROWD, 150000)                                                                               \
     X(CALLS, "calls", ACT_CALLS, 150000)                                                                               \
-    X(FORWARD, "forward", ACT_FORWARD, 0)
+    X(FORWARD, "forward", ACT_FORWARD, 300000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,
