@@ -73,18 +73,20 @@ struct pending_reads {
     struct read_queue indexed;    /* they only wait for the state machine */
     dgraft_index applied;         /* when they were last looked at */
     dgraft_time_ns give_up_at_ns; /* for them, unless this node makes progress */
+    struct dgraft_read for_round; /* see dgraft_reads_begin_round; `ready` NULL: it is not in use */
 };
 
 struct pending_changes {
     struct dgraft_change *held;    /* waits until enough voters answer, or it is refused */
     struct dgraft_change *asked;   /* being made by the core */
     struct dgraft_change *stepped; /* being stepped: its address is that of a new member */
-    struct dgraft_read round;      /* begins a round of heartbeats for those that wait; `ready` NULL: not in use */
 };
 
 struct pending_transfer {
     struct dgraft_transfer *asked; /* under way */
-    uint64_t id;
+    uint64_t id;                   /* 0: it waits for its target to answer a round after `round` */
+    uint64_t round;
+    dgraft_time_ns since_ns;
 };
 
 struct pending_upgrades {

@@ -94,28 +94,15 @@ static void hold(struct requests *requests, struct dgraft_change *change)
     requests->changes.held = change;
 }
 
-static void round_ended(void *context, enum dgraft_status status, dgraft_node_id leader)
-{
-    struct pending_changes *changes = context;
-    (void)status, (void)leader;
-    changes->round.ready = NULL;
-}
-
-/* Notes the present round of heartbeats in a change that waits for answers to a later one. A read begins that round at
- * once. */
+/* Notes the present round of heartbeats in a change that waits for answers to a later one. */
 static void begin_waiting(struct requests *requests, struct dgraft_change *change,
                           const struct dgraft_core_status *core)
 {
-    struct dgraft_read *read = &requests->changes.round;
-    if (change->stepped_at_ns != 0) {
-        return;
-    }
-    change->stepped_at_ns = requests->base->now_ns;
-    change->stepped_round = core->round;
-    change->stepped_commit = core->commit;
-    if (read->ready == NULL) {
-        *read = (struct dgraft_read){.context = &requests->changes, .ready = round_ended};
-        read->ready = dgraft_reads_submit(requests, read) == DGRAFT_OK ? round_ended : NULL;
+    if (change->stepped_at_ns == 0) {
+        change->stepped_at_ns = requests->base->now_ns;
+        change->stepped_round = core->round;
+        change->stepped_commit = core->commit;
+        dgraft_reads_begin_round(requests);
     }
 }
 

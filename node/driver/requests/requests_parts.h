@@ -43,6 +43,8 @@ void dgraft_upgrades_refuse_all(struct requests *requests);
 /* requests_reads.c */
 
 void dgraft_reads_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome);
+/* Makes a leader begin its next round of heartbeats early, by a read of its own. */
+void dgraft_reads_begin_round(struct requests *requests);
 void dgraft_reads_close(struct requests *requests);
 /* Answers the reads for which the core was asked: their clients should ask another node. */
 void dgraft_reads_drop(struct requests *requests);

@@ -84,6 +84,22 @@ enum dgraft_status dgraft_reads_submit(struct requests *requests, struct dgraft_
     return status;
 }
 
+static void round_ended(void *context, enum dgraft_status status, dgraft_node_id leader)
+{
+    struct dgraft_read *read = context;
+    (void)status, (void)leader;
+    read->ready = NULL;
+}
+
+void dgraft_reads_begin_round(struct requests *requests)
+{
+    struct dgraft_read *read = &requests->reads.for_round;
+    if (read->ready == NULL) {
+        *read = (struct dgraft_read){.context = read, .ready = round_ended};
+        read->ready = dgraft_reads_submit(requests, read) == DGRAFT_OK ? round_ended : NULL;
+    }
+}
+
 /* Takes the reads requested since the last turn. */
 static void take_in(struct requests *requests)
 {

@@ -31,19 +31,6 @@ static struct dgraft_transfer *take_in(struct requests *requests)
     return came;
 }
 
-bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *event)
-{
-    struct dgraft_transfer *came = take_in(requests);
-    if (came == NULL) {
-        return false;
-    }
-    requests->transfer.asked = came;
-    requests->transfer.id = dgraft_base_next_id(requests->base);
-    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER};
-    event->u.transfer = (struct dgraft_event_transfer){.id = requests->transfer.id, .target = came->target};
-    return true;
-}
-
 static void end_transfer(struct requests *requests, enum dgraft_outcome how, dgraft_node_id leader)
 {
     struct dgraft_transfer *transfer = requests->transfer.asked;
@@ -51,6 +38,45 @@ static void end_transfer(struct requests *requests, enum dgraft_outcome how, dgr
     dgraft_inbox_lock(requests)->transferring = false; /* `ended` may request the next one */
     dgraft_inbox_unlock(requests);
     dgraft_base_call_ended(requests->base, transfer, how, leader);
+}
+
+/* Returns whether the target is another voter that has not answered since the request. If it was paused, it would take
+ * over when it continues, long after the transfer has failed. And writes would stop for nothing. */
+static bool awaits_target(const struct pending_transfer *transfer, const struct dgraft_core_status *core)
+{
+    for (uint32_t i = 0; i < core->peer_count && core->role == DGRAFT_ROLE_LEADER && core->transfer_target == 0; i++) {
+        if (core->peers[i].id == transfer->asked->target) {
+            return core->peers[i].voter && core->peers[i].answered_round <= transfer->round;
+        }
+    }
+    return false;
+}
+
+bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *event)
+{
+    const struct base *base = requests->base;
+    struct pending_transfer *transfer = &requests->transfer;
+    struct dgraft_transfer *came = take_in(requests);
+    struct dgraft_core_status core;
+    if (came == NULL && (transfer->asked == NULL || transfer->id != 0)) {
+        return false;
+    }
+    dgraft_core_status(base->core, &core);
+    if (came != NULL) {
+        *transfer = (struct pending_transfer){.asked = came, .round = core.round, .since_ns = base->now_ns};
+    }
+    if (!awaits_target(transfer, &core)) {
+        transfer->id = dgraft_base_next_id(requests->base);
+        *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER};
+        event->u.transfer = (struct dgraft_event_transfer){.id = transfer->id, .target = transfer->asked->target};
+        return true;
+    }
+    if (came != NULL) {
+        dgraft_reads_begin_round(requests);
+    } else if (base->now_ns - transfer->since_ns >= base->options.core.election_timeout_ns) {
+        end_transfer(requests, DGRAFT_OUTCOME_EXPIRED, core.self);
+    }
+    return false;
 }
 
 void dgraft_transfer_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome)

@@ -254,6 +254,17 @@ Test(replica_calls, an_upgrade_that_the_next_leader_commits_is_done)
     cr_assert_eq(end_within(&outcome, TIMEOUT_MS), DGRAFT_REPLICA_DONE);
 }
 
+Test(replica_calls, a_transfer_to_a_paused_member_is_not_done_when_that_continues)
+{
+    struct dgraft_driver *paused = cluster.nodes[third].driver;
+    cluster.nodes[third].driver = NULL; /* its datagrams wait */
+    cr_assert_eq(operate(caller, OPERATION_TRANSFER, third), DGRAFT_REPLICA_NOT_DONE);
+    cluster.nodes[third].driver = paused;
+    rig_run(&cluster, 500);
+    cr_assert_eq(rig_lead(&cluster), leader);
+    cr_assert_eq(operate(caller, OPERATION_TRANSFER, third), DGRAFT_REPLICA_DONE);
+}
+
 static void have_a_removal_refused(void)
 {
     cluster.cut = dgraft_node_set_of(third);
