@@ -5,10 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DIRECTORY      "data"
-#define DATAGRAM_BYTES 1400u
-#define INBOX_MAX      512u
-#define FLIGHT_BYTES   (UINT64_C(64) * 1024 * 1024)
+#define DIRECTORY          "data"
+#define DATAGRAM_BYTES     1400u
+#define INBOX_MAX          512u
+#define RESTLESS_TURNS_MAX 20000u
+#define FLIGHT_BYTES       (UINT64_C(64) * 1024 * 1024)
 
 static uint64_t clock_at(const struct sim_node *node, uint64_t now)
 {
@@ -540,6 +541,16 @@ static bool waits_for_space(struct sim_node *node, const struct dgraft_driver_st
     return node->space_awaited;
 }
 
+/* L-REST: a node that waits for something sleeps. */
+static void check_rest(struct sim_node *node, uint64_t wait_ns)
+{
+    node->restless_turns = wait_ns == 0 ? node->restless_turns + 1 : 0;
+    if (node->restless_turns > RESTLESS_TURNS_MAX) {
+        sim_check_fail(node->check, "L-REST: node %u wants its next turn at once, %u times in a row", node->id,
+                       RESTLESS_TURNS_MAX);
+    }
+}
+
 void sim_node_turn(struct sim_node *node)
 {
     struct sim_run *run = node->run;
@@ -610,6 +621,7 @@ void sim_node_turn(struct sim_node *node)
     const uint64_t wake_at = dgraft_driver_wake_at(node->driver);
     if (wake_at != UINT64_MAX) {
         const uint64_t wait = until_local(node, wake_at);
+        check_rest(node, wait);
         sim_node_plan_turn(node, run->now_ns + (wait < 1000 ? 1000 : wait));
     }
     sim_replica_turned(node);

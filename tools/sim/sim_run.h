@@ -236,9 +236,10 @@ struct sim_node {
     uint64_t sessions_expired_seen; /* since the start */
     dgraft_index sessions_checked;  /* the entry after which its sessions were last compared */
     int64_t clock_ppm;
-    uint64_t turn_at_ns;  /* when the planned turn is due; UINT64_MAX: none is planned */
-    uint64_t turn_number; /* a turn with another number is outdated */
-    bool performing;      /* a perform is planned */
+    uint64_t turn_at_ns;     /* when the planned turn is due; UINT64_MAX: none is planned */
+    uint64_t turn_number;    /* a turn with another number is outdated */
+    uint32_t restless_turns; /* in a row, after which the next was due at once */
+    bool performing;         /* a perform is planned */
     uint64_t paused_until_ns;
     bool deaf;                    /* datagrams that arrive during the pause are lost */
     uint64_t space_checked_at_ns; /* when a spare segment was made, or was not for lack of space */

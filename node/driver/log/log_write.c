@@ -242,8 +242,9 @@ bool dgraft_log_durable_event(struct log *log, struct dgraft_event *event)
 dgraft_time_ns dgraft_log_wake_at(const struct log *log)
 {
     const struct log_running_write *writing = &log->writing;
-    if (atomic_load(&writing->state) == WRITE_DONE) {
-        return 0;
+    const enum write_state state = dgraft_log_write_state(log);
+    if (state != WRITE_IDLE) { /* the floor is marked after that write */
+        return state == WRITE_DONE ? 0 : UINT64_MAX;
     }
     return writing->mark_floor_at_ns != 0 && !log->base->health.poisoned ? writing->mark_floor_at_ns : UINT64_MAX;
 }

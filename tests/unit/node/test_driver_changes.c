@@ -219,6 +219,18 @@ Test(driver_changes, are_not_called_made_by_a_leader_that_is_cut_off)
     cr_assert(call.answer.fate == DGRAFT_PROPOSAL_REFUSED && call.answer.reason == DGRAFT_OUTCOME_NOT_LEADER);
 }
 
+Test(driver_changes, let_a_member_sleep_while_its_disk_stalls)
+{
+    struct call call = {.change = {.kind = DGRAFT_CHANGE_ADD_LEARNER, .member = 4, .address = "node:4"}};
+    struct rig_node *stalled = &cluster.nodes[other(0)];
+    stalled->stalls = true;
+    ask(&call);
+    dgraft_log_write_soon(&stalled->driver->log); /* as for a membership that has become committed */
+    rig_run(&cluster, 500);
+    cr_assert_gt(dgraft_driver_wake_at(stalled->driver), cluster.now_ns);
+    stalled->stalls = false;
+}
+
 Test(driver_changes, give_a_member_another_address)
 {
     const dgraft_node_id members[] = {other(0), leader};
