@@ -54,11 +54,38 @@ static void fill_table(void)
     }
 }
 
+static void note_change(void *context, const struct dgraft_change_answer *answer)
+{
+    atomic_store((atomic_int *)context, (int)answer->fate);
+}
+
+/* A member also knows the list before the newest one. After one more change only its snapshot names the removed one. */
+static void add_absent_learner(void)
+{
+    static atomic_int fate;
+    char address[48];
+    (void)snprintf(address, sizeof address, "%.*s:17004", (int)strcspn(members[1].listen, ":"), members[1].listen);
+    for (struct dgraft_driver_status status = {.generation = 0}; dgraft_members_find(&status.members, 4) == NULL;) {
+        struct dgraft_node *node = members[three_replicas_leader()].replica->node;
+        struct dgraft_change change = {.kind = DGRAFT_CHANGE_ADD_LEARNER,
+                                       .member = 4,
+                                       .address = address,
+                                       .context = &fate,
+                                       .answered = note_change};
+        atomic_store(&fate, -1);
+        if (dgraft_node_change(node, &change) == DGRAFT_OK) {
+            AWAIT(atomic_load(&fate) != -1);
+        }
+        dgraft_node_status(node, &status);
+    }
+}
+
 static void removed_member_stays_out(void)
 {
     struct dgraft_replica_options options = members[3].options;
     member_close(&members[3]);
     MUST(dgraft_replica_remove_member(members[1].replica, 3, &result, PATIENCE_MS));
+    add_absent_learner();
     for (unsigned id = 1; id <= 2; id++) {
         fill_table();
         MUST(dgraft_replica_read(members[id].replica, NULL, NULL, &result, PATIENCE_MS));

@@ -146,7 +146,7 @@ Test(full_table, leaves_the_removed_members_in_the_snapshot)
     cr_assert_lt(save(follower, 0), 100);
     cr_assert_eq(extras_in_snapshot(follower).removed, dgraft_node_set_of(third));
     restart(follower);
-    cr_assert_eq(dgraft_driver_removed(driver_of(follower)), dgraft_node_set_of(third));
+    cr_assert_eq(driver_of(follower)->applier.sessions.removed, dgraft_node_set_of(third));
 }
 
 Test(full_table, loses_only_the_session_that_the_next_opening_would_evict)
@@ -209,7 +209,7 @@ Test(full_table, is_saved_without_a_majority_and_the_extras_beside_it)
     save_without_a_majority();
     load_error = 1;
     restart(follower);
-    cr_assert_eq(dgraft_driver_removed(driver_of(follower)), dgraft_node_set_of(third));
+    cr_assert_eq(driver_of(follower)->applier.sessions.removed, dgraft_node_set_of(third));
     cr_assert_neq(rig_status(&cluster, follower).comparison.load_differs, 0);
 }
 
@@ -261,7 +261,7 @@ Test(full_table, is_saved_at_once_under_a_leader_that_cannot_close_sessions)
     cr_assert_lt(save(follower, 0), 100);
     cr_assert_eq(extras_in_snapshot(follower).removed, 0);
     restart(follower);
-    cr_assert_eq(dgraft_driver_removed(driver_of(follower)), dgraft_node_set_of(third));
+    cr_assert_eq(driver_of(follower)->applier.sessions.removed, dgraft_node_set_of(third));
 }
 
 /* The leader stands in for an older version, whose snapshot lacks the removed member. */
@@ -286,5 +286,5 @@ Test(full_table, of_an_older_leader_does_not_make_a_member_forget)
     rig_run(&cluster, 100);
     cr_assert_eq(extras_in_snapshot(follower).removed, 0);
     restart(follower);
-    cr_assert_eq(dgraft_driver_removed(driver_of(follower)), dgraft_node_set_of(third));
+    cr_assert_eq(driver_of(follower)->applier.sessions.removed, dgraft_node_set_of(third));
 }
