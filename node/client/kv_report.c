@@ -144,7 +144,8 @@ static dgraft_node_set read_members(struct span items, struct kv_report *report)
 
 bool kv_report_read(const uint8_t *text, size_t size, struct kv_report *out)
 {
-    struct span all = {(const char *)text, (const char *)text + size};
+    const char *begin = size > 0 ? (const char *)text : ""; /* an empty answer has no pointer */
+    struct span all = {begin, begin + size};
     struct span fields;
     struct span name;
     struct span value;
