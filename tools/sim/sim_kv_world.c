@@ -247,6 +247,10 @@ bool sim_kv_world_open(struct sim_kv *world)
                                           .counts = &world->counts,
                                           .plan = plan_arrival,
                                           .context = world};
+    if (world->store_bytes_max != 0) { /* a refusal is at risk only if a copy of its request comes late */
+        world->network.rates.twice = 200000;
+        world->network.rates.late = 100000;
+    }
     for (uint32_t slot = 0; slot < SIM_NODES_MAX; slot++) {
         world->nodes[slot] = (struct sim_kv_node){.world = world, .slot = slot, .host = slot, .id = slot};
     }
