@@ -135,6 +135,7 @@ int member_change_request(const char *program, struct kv_client *client, double 
     uint8_t payload[KV_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + KV_CHANGE_TAIL_BYTES];
     const dgraft_time_ns deadline = kv_clock() + (dgraft_time_ns)(timeout_seconds * 1e9);
     bool unnamed = false;
+    bool may_be_made = false; /* by a request that has become outdated; somebody else may have undone it since */
     for (;;) {
         struct member_view leader;
         if (!member_view_of_leader(client, deadline, &leader)) {
@@ -146,6 +147,7 @@ int member_change_request(const char *program, struct kv_client *client, double 
                              .payload_bytes = encode(change, &leader, change->force, payload),
                              .server = KV_LEADER};
         kv_client_call(client, &ask);
+        may_be_made = may_be_made || (ask.fate == KV_REFUSED && ask.index != 0 && ask.may_be_done);
         if (kv_clock() < deadline && member_view_ask_again(&ask, &unnamed)) {
             continue;
         }
@@ -155,6 +157,11 @@ int member_change_request(const char *program, struct kv_client *client, double 
                            leader.node);
         }
         *already = ask.fate == KV_REFUSED && ask.leader != 0 && is_in_force(client, change, &leader);
+        if (ask.fate == KV_REFUSED && may_be_made) {
+            const size_t used = strlen(ask.why);
+            (void)snprintf(ask.why + used, sizeof(ask.why) - used, " (an earlier try may have made the change)");
+            ask.fate = KV_IN_DOUBT;
+        }
         const int exit_code = ask.fate == KV_DONE || *already ? EXIT_SUCCESS : client_failed(program, &ask);
         kv_ask_clear(&ask);
         return exit_code;
