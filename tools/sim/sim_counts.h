@@ -172,6 +172,7 @@
     X(UPGRADE_REFUSED, "upgrades refused because of a member")                                                         \
     X(TOO_OLD, "turns and starts of nodes that are too old")                                                           \
     X(ACT_CLOCK, "clocks that jumped")                                                                                 \
+    X(KV_OPERATED, "requests of raftctl that were done")                                                               \
     X(ACT_KV, "calls of kv.h that were done")                                                                          \
     X(ACT_LEAVE, "leaders that handed over before closing")                                                            \
     X(ACT_CROWD, "snapshots of a full session table that were loaded")                                                 \

@@ -131,39 +131,22 @@ static struct sim_kv_node *settled_leader(struct sim_kv *world, struct dgraft_me
     return leader;
 }
 
-static void change_answered(void *context, const struct dgraft_change_answer *answer)
-{
-    struct sim_kv_node *node = context;
-    (void)answer;
-    node->changing = false;
-}
-
 /* Asks the leaders for a change until it is in force. A disk that was replaced needs no request: kind 0. */
 static bool change_members(struct sim_kv *world, enum dgraft_change_kind kind, const struct sim_kv_node *member)
 {
     const uint64_t from_ns = world->now_ns > world->faulty_until_ns ? world->now_ns : world->faulty_until_ns;
-    char address[DGRAFT_ADDRESS_TEXT_BYTES];
     struct dgraft_membership members;
-    sim_kv_member_address(world, member->slot, address);
     while (world->now_ns < from_ns + CHANGE_NS) {
         struct sim_kv_node *leader = settled_leader(world, &members);
         const bool is_listed = leader != NULL && dgraft_node_set_has(dgraft_membership_all(&members), member->id);
         const bool votes = is_listed && dgraft_node_set_has(members.voters, member->id) &&
                            dgraft_membership_store(&members, member->id) == member->disk_id;
         const bool adds = kind != DGRAFT_CHANGE_REMOVE;
-        if (leader != NULL && !leader->changing && (adds ? votes : !is_listed)) {
+        if (leader != NULL && (adds ? votes : !is_listed)) {
             return true;
         }
-        if (leader != NULL && !leader->changing && kind != 0 && adds != is_listed) {
-            memcpy(leader->change_address, address, sizeof address);
-            leader->change = (struct dgraft_change){.kind = kind,
-                                                    .member = member->id,
-                                                    .address = leader->change_address,
-                                                    .store = adds ? member->disk_id : 0,
-                                                    .context = leader,
-                                                    .answered = change_answered};
-            leader->changing = dgraft_driver_change(leader->driver, &leader->change) == DGRAFT_OK;
-            sim_kv_node_wake(leader, world->now_ns);
+        if (leader != NULL && kind != 0 && adds != is_listed && !sim_kv_ask_change(world, leader, kind, member)) {
+            return false;
         }
         if (!sim_kv_wait(world, POLL_NS)) {
             return false;
@@ -233,7 +216,9 @@ static void block_socket(struct sim_kv *world, uint32_t seat)
 static bool operate(struct sim_kv *world)
 {
     const uint32_t seat = (uint32_t)sim_random_below(world->random, world->seats);
-    const uint64_t kind = sim_random_below(world->random, 4);
+    const uint64_t kind = sim_random_below(world->random, 6);
+    struct dgraft_membership members;
+    const struct sim_kv_node *leader = settled_leader(world, &members);
     const bool forwards = world->access == SIM_KV_BY_FORWARDING;
     if (kind == 0 && world->access == SIM_KV_BY_NAME) {
         place_other_cluster(world, move_member(world, seat));
@@ -245,6 +230,10 @@ static bool operate(struct sim_kv *world)
         return change_key(world);
     } else if (kind == 3 && sim_random_chance(world->random, 400000)) {
         block_socket(world, seat);
+    } else if (kind == 4 && leader != NULL) {
+        return sim_kv_ask_transfer(world, leader, world->nodes[world->seated[seat]].id);
+    } else if (kind == 5) {
+        return sim_kv_ask_upgrade(world);
     }
     return true;
 }

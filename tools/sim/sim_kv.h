@@ -8,6 +8,7 @@
  *   sim_kv_world.c    events, addresses and the network
  *   sim_kv_nodes.c    the nodes
  *   sim_kv_clients.c  the clients and their host
+ *   sim_kv_operator.c the requests of raftctl, and their rule
  *   sim_kv_check.c    the rules for calls */
 #ifndef SIM_KV_H
 #define SIM_KV_H
@@ -71,9 +72,6 @@ struct sim_kv_node {
     struct dgraft_driver *driver; /* NULL: down */
     uint64_t due_ns;
     bool performing;
-    struct dgraft_change change;
-    char change_address[DGRAFT_ADDRESS_TEXT_BYTES];
-    bool changing;
 };
 
 /* How the clients reach the members. */
@@ -82,6 +80,17 @@ enum sim_kv_access {
     SIM_KV_BY_NAME,       /* at dbID, which follows the node */
     SIM_KV_BY_FORWARDING, /* only at 10.1.0.SEAT: the members' own addresses lead nowhere, or to the stranger */
     SIM_KV_ACCESS_TOTAL
+};
+
+/* The operator's request, and what the members have shown. */
+struct sim_kv_operator {
+    struct kv_ask ask;
+    uint8_t payload[DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES];
+    bool waits;
+    struct dgraft_membership members; /* the newest that are committed */
+    dgraft_node_set leaders;          /* since the last transfer was requested */
+    uint32_t version;
+    bool may_upgrade; /* an upgrade was requested, and not refused for good */
 };
 
 struct sim_kv {
@@ -113,6 +122,8 @@ struct sim_kv {
     uint32_t stuck_slot; /* only those to this node; 0: all */
     struct sim_kv_node nodes[SIM_NODES_MAX];
     struct sim_kv_client clients[SIM_KV_CLIENTS];
+
+    struct sim_kv_operator operating;
 
     struct sim_kv_call **calls;
     uint64_t call_count;
@@ -163,6 +174,14 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client);
 void sim_kv_client_wake(struct sim_kv_client *client, uint64_t at_ns);
 void sim_kv_client_step(struct sim_kv_client *client);
 void sim_kv_clients_close(struct sim_kv *world);
+
+/* sim_kv_operator.c. The requests wait for their ends, and return false after a finding. */
+bool sim_kv_ask_change(struct sim_kv *world, const struct sim_kv_node *leader, enum dgraft_change_kind kind,
+                       const struct sim_kv_node *member);
+bool sim_kv_ask_transfer(struct sim_kv *world, const struct sim_kv_node *leader, dgraft_node_id target);
+bool sim_kv_ask_upgrade(struct sim_kv *world);
+/* Call it after each turn of a member. */
+void sim_kv_operator_watch(const struct sim_kv_node *node);
 
 /* sim_kv_check.c */
 void sim_kv_check_applied(struct sim_kv_node *node, const struct dgraft_applied *entry);

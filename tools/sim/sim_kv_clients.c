@@ -218,7 +218,7 @@ static void end_call(struct sim_kv_client *client, uint32_t thread)
 void sim_kv_client_step(struct sim_kv_client *client)
 {
     struct sim_kv *world = client->world;
-    bool is_called = false;
+    bool is_called = client == &world->clients[0] && world->operating.waits;
     client->due_ns = UINT64_MAX;
     for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
         const bool is_due = client->calls[thread] == NULL && world->now_ns >= client->next_ns[thread];
@@ -250,5 +250,6 @@ void sim_kv_clients_close(struct sim_kv *world)
         kv_ask_clear(&world->calls[i]->ask);
         free_call(world->calls[i]);
     }
+    kv_ask_clear(&world->operating.ask);
     free((void *)world->calls);
 }

@@ -110,7 +110,7 @@ static enum dgraft_status open_driver(struct sim_kv_node *node, struct dgraft_wh
                                             .storage = {.segment_bytes = 131072, .spares = 1},
                                             .transport = node->peers,
                                             .client_transport = node->clients,
-                                            .machine = {.context = node, .apply = apply},
+                                            .machine = {.context = node, .apply = apply, .version = KV_VERSION},
                                             .requests = dgraft_admin_handler(node->admin),
                                             .listener = dgraft_admin_listener(node->admin),
                                             .clock = read_clock,
@@ -168,7 +168,6 @@ void sim_kv_node_kill(struct sim_kv_node *node)
     node->admin = NULL;
     node->service = NULL;
     node->store = NULL;
-    node->changing = false;
 }
 
 void sim_kv_node_discard(struct sim_kv_node *node)
@@ -197,6 +196,9 @@ void sim_kv_node_turn(struct sim_kv_node *node)
         return;
     }
     dgraft_driver_turn(node->driver, world->now_ns, world->now_ns);
+    if (node->slot != SIM_KV_STRANGER) {
+        sim_kv_operator_watch(node);
+    }
     if (!node->performing && dgraft_driver_write_ready(node->driver)) {
         const uint64_t sync_ns = sim_random_between(world->random, plan->sync_min_ns, plan->sync_max_ns);
         node->performing = true;

@@ -225,7 +225,7 @@ Test(driver_changes, let_a_member_sleep_while_its_disk_stalls)
     struct rig_node *stalled = &cluster.nodes[other(0)];
     stalled->stalls = true;
     ask(&call);
-    dgraft_log_write_soon(&stalled->driver->log); /* as for a membership that has become committed */
+    dgraft_log_write_soon(&stalled->driver->log); /* as when it learns the cluster fingerprint */
     rig_run(&cluster, 500);
     cr_assert_gt(dgraft_driver_wake_at(stalled->driver), cluster.now_ns);
     stalled->stalls = false;

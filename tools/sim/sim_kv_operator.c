@@ -1,0 +1,114 @@
+/* An operator outside the cluster, who sends the requests of raftctl through the first client (sim_kv.h).
+ *
+ * I-KV-OPERATE: a change or an upgrade that is DONE was in force, and a node that a transfer names has led. A refused
+ * upgrade never takes effect, unless a copy of the request reaches another leadership: the network has doubled a
+ * datagram, or a try is unanswered. */
+#include "sim_kv.h"
+
+#include <string.h>
+
+#define POLL_NS (5 * SIM_MS)
+
+/* Sends a request to the leader, and waits for its end. Returns false after a finding. Its fate stays UNDER_WAY if the
+ * client has no room. */
+static bool ask_leader(struct sim_kv *world, uint32_t kind, size_t size)
+{
+    struct sim_kv_client *client = &world->clients[0];
+    struct kv_ask *ask = &world->operating.ask;
+    kv_ask_clear(ask);
+    *ask = (struct kv_ask){
+        .kind = kind, .payload = world->operating.payload, .payload_bytes = (uint32_t)size, .server = KV_LEADER};
+    world->operating.waits = kv_client_begin(client->client, ask);
+    sim_kv_client_wake(client, world->now_ns);
+    while (world->operating.waits && ask->fate == KV_UNDER_WAY) {
+        if (world->now_ns > ask->deadline_ns + POLL_NS) {
+            return sim_check_fail(&world->run->check, "I-KV-END: a request of kind %u goes on after its timeout", kind);
+        }
+        if (!sim_kv_wait(world, POLL_NS)) {
+            return false;
+        }
+    }
+    world->operating.waits = false;
+    world->run->counts.of[SIM_COUNT_KV_OPERATED] += ask->fate == KV_DONE;
+    sim_trace_line(&world->run->trace, 0, "kv: a request of kind %u ends as %d: %s", kind, (int)ask->fate, ask->why);
+    return true;
+}
+
+void sim_kv_operator_watch(const struct sim_kv_node *node)
+{
+    struct sim_kv *world = node->world;
+    struct sim_kv_operator *operating = &world->operating;
+    struct dgraft_driver_status status;
+    const struct dgraft_core_status *core = &status.core;
+    dgraft_driver_status(node->driver, &status);
+    if (core->membership.index <= core->commit && core->membership.index > operating->members.index) {
+        operating->members = core->membership;
+    }
+    operating->leaders |= core->role == DGRAFT_ROLE_LEADER ? dgraft_node_set_of(core->self) : 0;
+    operating->version = status.version > operating->version ? status.version : operating->version;
+    if (status.version > 1 && !operating->may_upgrade) {
+        sim_check_fail(&world->run->check, "I-KV-OPERATE: the version has risen, and every upgrade was refused");
+    }
+}
+
+bool sim_kv_ask_change(struct sim_kv *world, const struct sim_kv_node *leader, enum dgraft_change_kind kind,
+                       const struct sim_kv_node *member)
+{
+    struct sim_kv_operator *operating = &world->operating;
+    const bool adds = kind != DGRAFT_CHANGE_REMOVE;
+    struct dgraft_driver_status status;
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    dgraft_driver_status(leader->driver, &status);
+    sim_kv_member_address(world, member->slot, address);
+    const size_t address_bytes = adds ? strlen(address) : 0;
+    uint8_t *tail = operating->payload + DGRAFT_ADMIN_CHANGE_HEAD_BYTES + address_bytes;
+    memset(operating->payload, 0, sizeof operating->payload);
+    dgraft_put_u32(operating->payload, kind);
+    dgraft_put_u32(operating->payload + 4, member->id);
+    dgraft_put_u64(operating->payload + 8, adds ? member->disk_id : 0);
+    memcpy(operating->payload + DGRAFT_ADMIN_CHANGE_HEAD_BYTES, address, address_bytes);
+    dgraft_put_u32(tail + 4, dgraft_members_checksum(&status.members));
+    dgraft_put_u64(tail + 8, status.core.membership.index);
+    if (!ask_leader(world, KV_CHANGE, (size_t)(tail - operating->payload) + DGRAFT_ADMIN_CHANGE_TAIL_BYTES)) {
+        return false;
+    }
+    return operating->ask.fate != KV_DONE ||
+           dgraft_node_set_has(dgraft_membership_all(&operating->members), member->id) == adds ||
+           sim_check_fail(&world->run->check, "I-KV-OPERATE: change %d of node %u is done, and not in force", (int)kind,
+                          member->id);
+}
+
+bool sim_kv_ask_transfer(struct sim_kv *world, const struct sim_kv_node *leader, dgraft_node_id target)
+{
+    struct sim_kv_operator *operating = &world->operating;
+    struct dgraft_driver_status status;
+    dgraft_driver_status(leader->driver, &status);
+    dgraft_put_u32(operating->payload, target);
+    dgraft_put_u32(operating->payload + 4, 0); /* a node that has begun a transfer before calls this outdated */
+    dgraft_put_u64(operating->payload + 8, status.core.term);
+    operating->leaders = dgraft_node_set_of(leader->id);
+    return ask_leader(world, KV_TRANSFER, DGRAFT_ADMIN_TRANSFER_BYTES) &&
+           (operating->ask.fate != KV_DONE || dgraft_node_set_has(operating->leaders, target) ||
+            sim_check_fail(&world->run->check, "I-KV-OPERATE: a transfer to node %u is done, which has not led",
+                           target));
+}
+
+bool sim_kv_ask_upgrade(struct sim_kv *world)
+{
+    struct sim_kv_operator *operating = &world->operating;
+    const bool might_before = operating->may_upgrade;
+    const uint64_t doubled = world->doubled;
+    dgraft_put_u64(operating->payload, KV_VERSION);
+    dgraft_put_u64(operating->payload + 8, world->number);
+    operating->may_upgrade = true;
+    if (!ask_leader(world, KV_UPGRADE, DGRAFT_ADMIN_UPGRADE_BYTES)) {
+        return false;
+    }
+    if (operating->ask.fate == KV_REFUSED && operating->version == KV_VERSION) {
+        return sim_check_fail(&world->run->check, "I-KV-OPERATE: an upgrade is refused, and in force");
+    }
+    operating->may_upgrade =
+        might_before || operating->ask.fate != KV_REFUSED || operating->ask.may_be_done || world->doubled != doubled;
+    return operating->ask.fate != KV_DONE || operating->version == KV_VERSION ||
+           sim_check_fail(&world->run->check, "I-KV-OPERATE: an upgrade is done, and not in force");
+}
