@@ -53,8 +53,7 @@ add_to_totals() { # PASSED FAILED SKIPPED
     total_skipped=$((total_skipped + $3))
 }
 
-# meanwhile NAME COMMAND...: a step without any time limit runs at the lowest priority, while other steps wait for their
-# clusters. It is reported at the end.
+# meanwhile NAME COMMAND...: a step without any time limit runs beside the others. It is reported at the end.
 declare -A running=()
 meanwhile() {
     rm -f "$log/$1.counts"
@@ -64,9 +63,15 @@ meanwhile() {
 
 count_step() { # NAME COMMAND...
     local total_passed=0 total_failed=0 total_skipped=0
-    renice -n 19 "$BASHPID" >/dev/null
     step "$@"
     echo $total_passed $total_failed $total_skipped >"$log/$1.counts"
+}
+
+# idly COMMAND...: runs a step's command at the lowest priority, so that it takes the time in which other steps wait for
+# their clusters. On a busy machine that is almost none, so the usual kinds do not use this.
+idly() {
+    renice -n 19 "$BASHPID" >/dev/null
+    "$@"
 }
 
 await_steps() {
