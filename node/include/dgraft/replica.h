@@ -285,8 +285,9 @@ void dgraft_replica_get_status(struct dgraft_replica *replica, struct dgraft_rep
 size_t dgraft_replica_metrics(struct dgraft_replica *replica, char *text, size_t text_bytes);
 
 /* Closes this member. Calls that still wait return first, as UNKNOWN or NOT_DONE; after that, your functions are not
- * called any more. If this member leads, it hands over to another one first, so that the others need not wait. Nothing
- * is lost if a program ends without this call, even if it is killed. NULL is ignored. */
+ * called any more. It ends this member's sessions, except those with an UNKNOWN command. A leader then hands over to a
+ * voter that answers, so that the others need not wait. Each of these two steps takes an election timeout at most.
+ * Nothing is lost if a program ends without this call, even if it is killed. NULL is ignored. */
 void dgraft_replica_close(struct dgraft_replica *replica);
 
 /* ---- Calls that do not wait, large results, and reads without a majority. A first program needs none of this. ---- */
