@@ -46,3 +46,21 @@ bool sim_forward_check_order(struct sim_run *run)
     }
     return true;
 }
+
+/* Only a node's first process is judged: a late frame of an earlier one makes the leader request items again. */
+bool sim_forward_check_copies(struct sim_run *run)
+{
+    for (dgraft_index index = 1; index <= run->check.committed_last; index++) {
+        const struct sim_committed *committed = &run->check.committed[index];
+        struct sim_operation *operation = committed->operation != 0 ? run->operations[committed->operation - 1] : NULL;
+        if (operation == NULL || operation->proposal.answered == NULL || operation->incarnation > 1) {
+            continue;
+        }
+        if (operation->stored_in == committed->term) {
+            return sim_check_fail(&run->check, "I-ONCE: the leader of term %llu stores operation %llu twice",
+                                  (unsigned long long)committed->term, (unsigned long long)operation->number);
+        }
+        operation->stored_in = committed->term;
+    }
+    return true;
+}

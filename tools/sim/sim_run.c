@@ -473,8 +473,8 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
         fail_faults(run);
         if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_calls_healed(run) &&
             sim_calls_check(run) && sim_causes_check(run) && sim_transfers(run) && sim_low_on_space(run) &&
-            sim_compare_flaw(run) && sim_forward_check_order(run) && sim_leave(run) && sim_crowd(run) &&
-            sim_history_check(run)) {
+            sim_compare_flaw(run) && sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) &&
+            sim_crowd(run) && sim_history_check(run)) {
             sim_kv(run);
         }
     }

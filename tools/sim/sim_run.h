@@ -130,9 +130,10 @@ struct sim_operation {
     bool ended;   /* answered, or refused at once */
     bool counts;  /* in the history: committed, unknown, or a read that returned */
     uint64_t value;
-    uint64_t sequence;    /* in a session; 0: in none */
-    dgraft_index done_by; /* the entry that did it; 0: not known */
-    dgraft_index must;    /* a read: command that it must see */
+    uint64_t sequence;     /* in a session; 0: in none */
+    dgraft_index done_by;  /* the entry that did it; 0: not known */
+    dgraft_term stored_in; /* the newest term with an entry for it; only sim_forward.c sets it */
+    dgraft_index must;     /* a read: command that it must see */
     bool released;
     uint8_t *payload;
     uint32_t payload_bytes;
@@ -629,6 +630,8 @@ bool sim_forward_at_any_node(struct sim_run *run);
 dgraft_node_set sim_forward_removed(const struct sim_run *run);
 /* I-ORDER: the proposals of one node took effect in the order in which it accepted them. */
 bool sim_forward_check_order(struct sim_run *run);
+/* I-ONCE: a leader has stored each proposal once, however often it was sent. */
+bool sim_forward_check_copies(struct sim_run *run);
 
 /* sim_clients.c */
 struct sim_operation *sim_operation_new(struct sim_run *run, struct sim_node *node);
