@@ -8,6 +8,7 @@
 #define REPORT_NS  (5000 * SIM_MS)
 #define REBUILD_NS (10000 * SIM_MS)
 #define PREPARE_NS (2000 * SIM_MS)
+#define PERIOD_NS  (1200 * SIM_MS) /* longer than that of checkpoints */
 #define STEP_NS    (50 * SIM_MS)
 
 #define SLOW_DIGESTS 100000u /* per million, during the faults */
@@ -140,6 +141,10 @@ static bool plant_in_load(const struct trial *trial)
 static bool plant_in_command(const struct trial *trial)
 {
     struct sim_run *run = trial->run;
+    /* Results are not compared for the period in which a member has loaded a snapshot. */
+    if (trial->flaw == SIM_FLAW_RESULT && !sim_go_on(run, run->now_ns + PERIOD_NS)) {
+        return false;
+    }
     const uint64_t until_ns = run->now_ns + PREPARE_NS;
     trial->flawed->flaw = trial->flaw;
     run->actors[0] = (struct sim_actor){.session = 0};
