@@ -24,7 +24,7 @@ struct driver_threads {
      * frees; NULL: the request waits for the state machine. */
     char *(*answer_meanwhile)(void *context, uint32_t kind);
     /* Renews the copy of the status that other threads read during a turn. It is called before the program gets an
-     * answer or a command, if anything has happened since the last call. */
+     * answer, if anything has happened since the last call. */
     void (*publish_status)(void *context);
     void *context;
     enum snapshot_calls snapshot_calls;

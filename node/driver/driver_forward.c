@@ -65,6 +65,7 @@ void dgraft_driver_serve_caller(struct dgraft_driver *driver)
         return;
     }
     dgraft_sender_flush_appends(&driver->sender);
+    dgraft_base_before_answer(&driver->base);
     const bool unlocked = dgraft_base_begin_apply(&driver->base);
     caller.deliver(caller.context);
     if (unlocked) {

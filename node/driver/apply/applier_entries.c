@@ -79,6 +79,9 @@ static void adapt_batch(struct applier *applier, size_t commands, dgraft_time_ns
 static void run_machine(struct applier *applier, size_t commands, const struct dgraft_bookmark *bookmark)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
+    if (applier->forwarder->first != NULL) { /* a caller's commands end within `apply` */
+        dgraft_base_before_answer(applier->base);
+    }
     const bool beside = dgraft_base_begin_apply(applier->base);
     if (machine->apply_durably != NULL) {
         machine->apply_durably(machine->context, applier->batch, commands, bookmark);

@@ -253,7 +253,6 @@ void dgraft_base_set_caller(struct base *base, const struct driver_caller *calle
 bool dgraft_base_begin_apply(struct base *base)
 {
     const struct driver_threads *threads = &base->calls.threads;
-    dgraft_base_before_answer(base);
     if (threads->leave == NULL) {
         return false;
     }

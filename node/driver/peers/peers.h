@@ -120,6 +120,7 @@ struct admission_state {
     bool commit_seen;             /* this node knows of committed entries after the initial membership */
     dgraft_node_id remembered_by; /* a member that remembers another disk under this node's id; 0: none */
     dgraft_time_ns handshake_at_ns;
+    dgraft_time_ns refused_at_ns; /* the newest of any node's */
 };
 
 struct route_state {

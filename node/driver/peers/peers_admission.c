@@ -340,7 +340,7 @@ static void warn_other_cluster(struct peers *peers, dgraft_node_id id)
 static void refuse_other_cluster(struct peers *peers, dgraft_node_id id)
 {
     struct peer_handshake *peer = &peers->of[id].handshake;
-    peer->refused_at_ns = peers->base->now_ns;
+    peer->refused_at_ns = peers->admission.refused_at_ns = peers->base->now_ns;
     ask(peers, id); /* it may learn of this node's disk meanwhile */
     if (!peer->warned && peer->asked > 2) {
         peer->warned = true;
@@ -420,7 +420,7 @@ static bool has_other_origin(const struct peers *peers, const struct peer_handsh
 static enum admission refuse_origin(struct peers *peers, dgraft_node_id id, dgraft_node_id initial_member)
 {
     struct peer_handshake *other = &peers->of[initial_member].handshake;
-    peers->of[id].handshake.refused_at_ns = peers->base->now_ns;
+    peers->of[id].handshake.refused_at_ns = peers->admission.refused_at_ns = peers->base->now_ns;
     if (!other->warned) {
         other->warned = true;
         dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
@@ -631,7 +631,7 @@ void dgraft_peers_handshake(struct peers *peers)
 dgraft_node_set dgraft_peers_foreign(const struct peers *peers)
 {
     dgraft_node_set set = 0;
-    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
+    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX && lately(peers, peers->admission.refused_at_ns); id++) {
         const struct peer_handshake *peer = &peers->of[id].handshake;
         set |= lately(peers, peer->refused_at_ns) && !peer->admitted ? dgraft_node_set_of(id) : 0;
     }
