@@ -44,7 +44,8 @@ dgraft_component(node INCLUDE include SHARED common metrics state flight SOURCES
     replica/replica_first_inquiry.c replica/replica_first_names.c replica/replica_first_serve.c
     replica/replica_first_sockets.c
     replica/replica_backup.c replica/replica_operate.c replica/replica_operate_save.c
-    replica/replica_operate_serve.c replica/replica_operate_turn.c replica/replica_removed.c replica/replica_restore.c
+    replica/replica_operate_serve.c replica/replica_operate_turn.c replica/replica_operate_unsettled.c
+    replica/replica_removed.c replica/replica_restore.c
     replica/replica_save.c replica/replica_status.c replica/replica_submit.c
     replica/replica_call_pool.c replica/replica_call_result.c replica/replica_call_turn.c replica/replica_call_wait.c
     replica/replica_check.c replica/replica_check_input.c replica/replica_check_plan.c replica/replica_check_process.c

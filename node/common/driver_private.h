@@ -164,6 +164,9 @@ enum driver_standing {
  * reason NOT_LEADER if the node was removed, and DISK if it has stopped. */
 enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 
+/* Returns whether the newest snapshot is unfit for a backup, and a better one follows if a majority runs. */
+bool dgraft_driver_snapshot_is_interim(const struct dgraft_driver *driver);
+
 /* Call it before the program is given an answer that does not pass through the driver: see `publish_status`. */
 void dgraft_driver_before_answer(struct dgraft_driver *driver);
 

@@ -172,6 +172,11 @@ bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id
            (certain || dgraft_members_find(&members->before, id) != NULL);
 }
 
+bool dgraft_driver_snapshot_is_interim(const struct dgraft_driver *driver)
+{
+    return dgraft_extras_will_follow(&driver->snapshotter);
+}
+
 void dgraft_driver_before_answer(struct dgraft_driver *driver)
 {
     dgraft_base_before_answer(&driver->base);

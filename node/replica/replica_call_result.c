@@ -72,7 +72,7 @@ static enum dgraft_replica_end report_operation(const struct call *call, enum co
         return dgraft_calls_explain_slow(call->replica, DGRAFT_REPLICA_UNKNOWN, "the state was being saved", result);
     }
     (void)dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
-    if (state == COMMAND_UNSENT) {
+    if (state == COMMAND_UNSENT && !dgraft_unsettled_find(call->replica, operation, NULL)) {
         return DGRAFT_REPLICA_NOT_DONE;
     }
     const size_t used = strlen(result->why);

@@ -1,12 +1,13 @@
 /* Operations: the calls of replica.h that change the members, the leader or the version, or save the state. Each is a
  * call of the pool (replica_call.h) whose bytes are a struct operation. The node's turns take it through its stages.
  *
- *   replica_operate.c        the functions of replica.h, which check their arguments and wait
- *   replica_operate_turn.c   asks the leader, one operation at a time
- *   replica_operate_serve.c  the leader's side
- *   replica_operate_save.c   waits for snapshots
- *   replica_removed.c        asks the other members whether this one was removed
- *   replica_backup.c         writes a backup */
+ *   replica_operate.c            the functions of replica.h, which check their arguments and wait
+ *   replica_operate_turn.c       asks the leader, one operation at a time
+ *   replica_operate_serve.c      the leader's side
+ *   replica_operate_save.c       waits for snapshots
+ *   replica_operate_unsettled.c  remembers the requests that may still take effect
+ *   replica_removed.c            asks the other members whether this one was removed
+ *   replica_backup.c             writes a backup */
 #ifndef REPLICA_OPERATE_H
 #define REPLICA_OPERATE_H
 
@@ -43,6 +44,8 @@ struct operation {
     uint32_t version;
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
 
+    bool for_backup; /* a SAVE whose snapshot must be complete without the directory */
+
     /* The state of a SAVE, for the node's threads. */
     dgraft_index save_index; /* the snapshot must reach this far; 0: the operation has not begun */
     bool save_requested;
@@ -67,25 +70,47 @@ struct call_list {
  * because somebody else may have undone the result. */
 enum operation_stage { STAGE_IDLE = 0, STAGE_READING, STAGE_ASKING, STAGE_ACCEPTED, STAGE_REFUSED };
 
+/* The tries of one request. */
+struct operation_tries {
+    uint64_t sequence; /* 0: none was sent */
+    dgraft_time_ns first_ns;
+    dgraft_time_ns newest_ns;
+    dgraft_node_id leader; /* the receiver of the newest, and what that was meant for */
+    dgraft_term term;
+    dgraft_index membership;
+    bool in_doubt; /* one went to an earlier leadership, which may have carried it out */
+};
+
 /* How far the oldest operation is. */
 struct operation_progress {
     enum operation_stage stage;
-    bool read_begun;           /* in this stage */
-    bool read_done;            /* the same read */
-    dgraft_time_ns began_ns;   /* of the operation */
-    dgraft_time_ns asked_ns;   /* when the present sequence was first sent */
+    bool read_begun; /* in this stage */
+    bool read_done;  /* the same read */
+    dgraft_time_ns began_ns;
     dgraft_time_ns due_ns;     /* when to send or read again */
-    dgraft_node_id old_leader; /* after the first read */
-    dgraft_node_id asked;      /* the receiver of the newest try, and what that try was meant for */
-    dgraft_term term;          /* 0: none was sent with this sequence */
-    dgraft_index membership;
-    bool in_doubt; /* a try went to an earlier leadership, which may have carried it out */
+    dgraft_node_id old_leader; /* when this call first sent its request */
+    bool sent;                 /* by this call */
+    bool continues;            /* the request is that of an earlier call, so the leader may repeat an old answer */
+    bool is_stale;             /* that call has ended seconds ago */
+    struct operation_tries tries;
     char refusal[DGRAFT_REPLICA_WHY_BYTES];
+};
+
+#define UNSETTLED_MAX 16u
+
+struct unsettled_operation {
+    enum operation_kind kind; /* 0: the place is free */
+    dgraft_node_id id;
+    uint32_t version;
+    uint32_t address_sum;
+    struct operation_tries tries;
 };
 
 struct replica_operating {
     struct dgraft_sealer markers[2]; /* for the cluster's two keys, if the replica is sealed */
     atomic_bool removed;             /* this member is known to be removed */
+
+    struct unsettled_operation unsettled[UNSETTLED_MAX]; /* protected by the replica's lock */
 
     /* For the node's threads, one at a time. */
     struct call_list queue; /* the operations for the leader */
@@ -120,6 +145,15 @@ void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer
 /* Ends a call that has left its list, with a sentence for its caller. */
 __attribute__((format(printf, 3, 4))) void dgraft_operate_end(struct call *call, enum dgraft_replica_end end,
                                                               const char *format, ...);
+
+/* replica_operate_unsettled.c. Any thread may call these. */
+
+/* Returns whether a request for the same operation may still take effect, and copies its tries unless that is NULL. */
+bool dgraft_unsettled_find(struct dgraft_replica *replica, const struct operation *operation,
+                           struct operation_tries *tries);
+void dgraft_unsettled_note(struct dgraft_replica *replica, const struct operation *operation,
+                           const struct operation_tries *tries);
+void dgraft_unsettled_forget(struct dgraft_replica *replica, const struct operation *operation);
 
 /* replica_operate_serve.c */
 

@@ -9,6 +9,9 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_calls_release(call, 1);
     } else if (status->core.snapshot.position.index >= save->save_index) {
+        if (save->for_backup && dgraft_driver_snapshot_is_interim(driver)) {
+            return false;
+        }
         dgraft_operate_end(call, DGRAFT_REPLICA_DONE, "%s", "");
     } else if (status->poisoned) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, "this member cannot save its state: %.400s",

@@ -3,7 +3,9 @@
  * An operation begins with a read, so whatever this member sees afterwards was true during the call. The request leaves
  * from the node's own socket, as commands do. It names the term and the members that it is meant for, so it can be
  * repeated, also to another leader. A leader remembers its refusals. So if all tries went to one leadership, its
- * refusal is final. Otherwise an earlier leader may have carried the request out, and the call ends as UNKNOWN. */
+ * refusal is final. Otherwise an earlier leader may have carried the request out, and the call ends as UNKNOWN.
+ *
+ * A call that repeats an UNKNOWN one continues its request, so the leader's answer settles both. */
 #include "replica_call.h"
 
 #include <dgraft/record.h>
@@ -16,6 +18,9 @@
 
 /* For how long an upgrade is tried again after a refusal, because members may just be starting. */
 #define UPGRADE_GRACE_NS (2000 * REPLICA_MS)
+
+/* The refusal of a request that was last sent so long ago may have lost its reason. */
+#define STALE_NS (2000 * REPLICA_MS)
 
 void dgraft_operate_start(struct call *call)
 {
@@ -142,73 +147,88 @@ static void ask_leader(struct dgraft_replica *replica, struct dgraft_driver *dri
 {
     struct replica_operating *operating = &replica->operating;
     struct operation_progress *progress = &operating->progress;
+    struct operation_tries *tries = &progress->tries;
+    const struct operation *operation = dgraft_calls_operation(operating->queue.first);
     const struct dgraft_core_status *core = &status->core;
     const bool moved_on =
-        progress->term != 0 && (core->term != progress->term || core->membership.index != progress->membership);
+        tries->sequence != 0 && (core->term != tries->term || core->membership.index != tries->membership);
     uint8_t payload[OPERATE_BYTES_MAX];
     if (now_ns < progress->due_ns && (core->leader == 0 || !moved_on)) {
         return;
     }
     progress->due_ns = now_ns + REPEAT_NS;
-    if (core->leader == 0 || !dgraft_calls_mark_sent(operating->queue.first)) {
+    if (core->leader == 0) {
         return;
     }
-    if (progress->term == 0) {
-        operating->sequence++;
-        progress->asked_ns = now_ns;
+    if (tries->sequence == 0) {
+        *tries = (struct operation_tries){.sequence = ++operating->sequence, .first_ns = now_ns, .term = core->term};
     }
-    progress->in_doubt = progress->in_doubt || (progress->term != 0 && progress->term != core->term);
-    progress->asked = core->leader;
-    progress->term = core->term;
-    progress->membership = core->membership.index;
+    tries->in_doubt = tries->in_doubt || tries->term != core->term;
+    tries->newest_ns = now_ns;
+    tries->leader = core->leader;
+    tries->term = core->term;
+    tries->membership = core->membership.index;
+    dgraft_unsettled_note(replica, operation, tries); /* before its caller can be told UNKNOWN */
+    progress->sent = dgraft_calls_mark_sent(operating->queue.first);
     const struct dgraft_request request = {
         .request = {.kind = REPLICA_OPERATE,
                     .client = client_for(replica, core->term),
-                    .sequence = operating->sequence,
+                    .sequence = tries->sequence,
                     .payload = payload,
-                    .payload_bytes =
-                        encode_request(replica, dgraft_calls_operation(operating->queue.first), status, payload)}};
-    if (core->leader == replica->id) {
+                    .payload_bytes = encode_request(replica, operation, status, payload)}};
+    if (progress->sent && core->leader == replica->id) {
         dgraft_operate_serve(replica, driver, &request);
-    } else {
+    } else if (progress->sent) {
         dgraft_driver_ask(driver, core->leader, &request.request);
     }
+}
+
+/* Ends the oldest operation, whose request can no longer take effect. */
+static void settle(struct dgraft_replica *replica, enum dgraft_replica_end end, const char *why, const char *rest)
+{
+    dgraft_unsettled_forget(replica, dgraft_calls_operation(replica->operating.queue.first));
+    dgraft_operate_end(pop_oldest(&replica->operating), end, "%s%s", why, rest);
 }
 
 /* Ends the oldest operation on a member that takes no part. */
 static void give_up(struct dgraft_replica *replica, enum driver_standing standing,
                     const struct dgraft_driver_status *status)
 {
-    const struct operation_progress progress = replica->operating.progress;
-    struct call *call = pop_oldest(&replica->operating);
-    const struct operation *operation = dgraft_calls_operation(call);
-    const enum dgraft_replica_end end = progress.term != 0 ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
-    if (progress.stage == STAGE_ACCEPTED ||
+    struct replica_operating *operating = &replica->operating;
+    const struct operation *operation = dgraft_calls_operation(operating->queue.first);
+    const enum dgraft_replica_end end = operating->progress.sent                          ? DGRAFT_REPLICA_UNKNOWN
+                                        : dgraft_unsettled_find(replica, operation, NULL) ? DGRAFT_REPLICA_GIVEN_UP
+                                                                                          : DGRAFT_REPLICA_NOT_DONE;
+    if ((operating->progress.stage == STAGE_ACCEPTED && !operating->progress.continues) ||
         (standing == STANDING_REMOVED && operation->kind == OPERATION_REMOVE && operation->id == replica->id)) {
-        dgraft_operate_end(call, DGRAFT_REPLICA_DONE, "%s", "");
+        settle(replica, DGRAFT_REPLICA_DONE, "", "");
     } else if (standing == STANDING_REMOVED) {
-        dgraft_operate_end(call, end, "member %u was removed from the cluster: make this call on a member",
-                           replica->id);
+        dgraft_operate_end(pop_oldest(operating), end,
+                           "member %u was removed from the cluster: make this call on a member", replica->id);
     } else {
-        dgraft_operate_end(call, end, "make this call on another member, because this one takes no part: %.400s",
+        dgraft_operate_end(pop_oldest(operating), end,
+                           "make this call on another member, because this one takes no part: %.400s",
                            status->poisoned_why.text);
     }
 }
 
-/* Returns whether a refused upgrade is tried again: only if its answer can be expected before the deadline. */
-static bool tries_again(const struct call *call, const struct operation_progress *progress, dgraft_time_ns now_ns)
+/* Returns whether the leader's answer does not count for this call, which then makes a new request. An upgrade does so
+ * only if it can expect that answer before its deadline. */
+static bool asks_again(const struct call *call, const struct operation_progress *progress, dgraft_time_ns now_ns)
 {
-    return dgraft_calls_operation(call)->kind == OPERATION_UPGRADE && progress->stage == STAGE_REFUSED &&
-           !progress->in_doubt && now_ns < progress->began_ns + UPGRADE_GRACE_NS &&
-           now_ns + 2 * (now_ns - progress->asked_ns + REPEAT_NS) < call->deadline_ns;
+    if (progress->stage != STAGE_REFUSED || progress->tries.in_doubt) {
+        return progress->stage == STAGE_ACCEPTED && progress->read_done && progress->continues; /* and undone since */
+    }
+    return progress->is_stale ||
+           (dgraft_calls_operation(call)->kind == OPERATION_UPGRADE && now_ns < progress->began_ns + UPGRADE_GRACE_NS &&
+            now_ns + 2 * (now_ns - progress->tries.first_ns + REPEAT_NS) < call->deadline_ns);
 }
 
-static void end_refused(struct replica_operating *operating)
+static void end_refused(struct dgraft_replica *replica)
 {
-    const struct operation_progress progress = operating->progress;
-    dgraft_operate_end(pop_oldest(operating), progress.in_doubt ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE,
-                       "%s%s", progress.refusal,
-                       progress.in_doubt ? "; an earlier leader may have done it: call this again to find out" : "");
+    const struct operation_progress progress = replica->operating.progress;
+    settle(replica, progress.tries.in_doubt ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE, progress.refusal,
+           progress.tries.in_doubt ? "; an earlier leader may have done it: call this again to find out" : "");
 }
 
 static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *driver)
@@ -222,21 +242,24 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
     dgraft_driver_status(driver, &status);
     if (progress->stage == STAGE_IDLE) {
         progress->began_ns = now_ns;
+        progress->continues = dgraft_unsettled_find(replica, operation, &progress->tries);
+        progress->is_stale = progress->continues && now_ns - progress->tries.newest_ns > STALE_NS;
         enter_stage(progress, STAGE_READING);
     }
     if (progress->stage == STAGE_READING && progress->read_done) {
         enter_stage(progress, STAGE_ASKING);
     }
-    progress->old_leader = progress->term == 0 && status.core.leader != 0 ? status.core.leader : progress->old_leader;
+    progress->old_leader = !progress->sent && status.core.leader != 0 ? status.core.leader : progress->old_leader;
     if (progress->stage != STAGE_READING &&
-        (progress->read_done || is_in_force(operation, progress, driver, &status))) {
-        dgraft_operate_end(pop_oldest(operating), DGRAFT_REPLICA_DONE, "%s", "");
-    } else if (tries_again(operating->queue.first, progress, now_ns)) {
+        ((progress->read_done && !progress->continues) || is_in_force(operation, progress, driver, &status))) {
+        settle(replica, DGRAFT_REPLICA_DONE, "", "");
+    } else if (asks_again(operating->queue.first, progress, now_ns)) {
         enter_stage(progress, STAGE_ASKING);
-        progress->term = 0;
-        progress->due_ns = now_ns + REPEAT_NS;
+        progress->tries.sequence = 0;
+        progress->due_ns = progress->continues ? 0 : now_ns + REPEAT_NS;
+        progress->continues = progress->is_stale = false;
     } else if (progress->stage == STAGE_REFUSED) {
-        end_refused(operating);
+        end_refused(replica);
     } else if (standing != STANDING_TAKES_PART) {
         give_up(replica, standing, &status);
     } else if (progress->stage == STAGE_ASKING) {
@@ -294,7 +317,7 @@ static void take_refusal(struct operation_progress *progress, const struct dgraf
             progress->refusal, sizeof progress->refusal,
             "member %u leads, and runs a version of dgraft before 0.2.0, which cannot do this: upgrade it, or "
             "restart it so that another member leads",
-            progress->asked);
+            progress->tries.leader);
     } else {
         (void)snprintf(progress->refusal, sizeof progress->refusal, "%.*s", (int)answer->payload_bytes,
                        answer->payload_bytes > 0 ? (const char *)answer->payload : "");
@@ -312,14 +335,14 @@ void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer
     }
     if ((answer->kind != REPLICA_OPERATE && answer->kind != DGRAFT_ADMIN_CHANGE &&
          answer->kind != DGRAFT_ADMIN_TRANSFER && answer->kind != DGRAFT_ADMIN_UPGRADE) ||
-        progress->stage != STAGE_ASKING || progress->term == 0 || answer->sequence != replica->operating.sequence ||
-        (uint8_t)answer->client != replica->id) {
+        progress->stage != STAGE_ASKING || progress->tries.sequence == 0 ||
+        answer->sequence != progress->tries.sequence || (uint8_t)answer->client != replica->id) {
         return;
     }
     if (answer->result == DGRAFT_CLIENT_OK) {
         enter_stage(progress, STAGE_ACCEPTED);
     } else if (answer->result == DGRAFT_CLIENT_REFUSED && answer->index == 0 &&
-               answer->client == client_for(replica, progress->term)) {
+               answer->client == client_for(replica, progress->tries.term)) {
         take_refusal(progress, answer);
     }
 }

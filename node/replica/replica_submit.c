@@ -155,7 +155,7 @@ enum dgraft_replica_end dgraft_calls_read_and_save(struct dgraft_replica *replic
                                                    struct dgraft_replica_result *result)
 {
     static const struct dgraft_replica_call defaults;
-    static const struct operation saving = {.kind = OPERATION_SAVE};
+    static const struct operation saving = {.kind = OPERATION_SAVE, .for_backup = true};
     const struct order read = read_order(NULL, &defaults);
     const struct order save = operation_order(&saving, &defaults);
     const enum dgraft_replica_end end = carry_out(replica, &read, deadline_ns, result);
@@ -246,7 +246,14 @@ enum dgraft_replica_end dgraft_calls_operate(struct dgraft_replica *replica, con
     const struct dgraft_replica_call call = {.timeout_ms = timeout_ms};
     const struct order order = operation_order(operation, &call);
     struct dgraft_replica_result own = {.size = 0};
-    return wait_for(replica, &order, result != NULL ? result : &own);
+    const enum dgraft_replica_end end = wait_for(replica, &order, result != NULL ? result : &own);
+    if (end != DGRAFT_REPLICA_NOT_DONE || replica == NULL || dgraft_replica_in_child(replica) ||
+        !atomic_load(&replica->closing) || !dgraft_replica_hold()) {
+        return end;
+    }
+    const bool is_unsettled = dgraft_unsettled_find(replica, operation, NULL);
+    dgraft_replica_release();
+    return is_unsettled ? DGRAFT_REPLICA_GIVEN_UP : end;
 }
 
 enum dgraft_replica_start dgraft_calls_operate_async(struct dgraft_replica *replica, const struct operation *operation,

@@ -54,7 +54,9 @@ struct sim_call {
     dgraft_index result; /* the index that `apply` returned; 0: none */
 
     enum operation_kind what;
-    uint32_t subject; /* a member, or a version */
+    uint32_t subject;         /* a member, or a version */
+    uint32_t address;         /* of a member that is added */
+    struct sim_call *earlier; /* the UNKNOWN one that it repeats; NULL: none */
     struct sim_cause *cause;
     dgraft_index begun_commit;
     dgraft_index ended_commit; /* 0: the turn in which it ended is not over */

@@ -34,6 +34,7 @@ static void operate(struct sim_replica *replica, enum operation_kind kind, uint3
         return;
     }
     if (kind == OPERATION_ADD) {
+        call->address = run->nodes[subject].home;
         (void)snprintf(operation.address, sizeof operation.address, "%s", sim_address(run->nodes[subject].home));
     }
     if (kind == OPERATION_ADD || kind == OPERATION_REMOVE || kind == OPERATION_UPGRADE) {
@@ -106,6 +107,21 @@ void sim_calls_operation_turned(struct sim_run *run, dgraft_node_id id)
     run->counts.of[SIM_COUNT_CALLS_OPERATED] += call->end == DGRAFT_REPLICA_DONE;
     if (call->cause != NULL) {
         call->cause->refused = call->end == DGRAFT_REPLICA_NOT_DONE;
+    }
+    for (struct sim_call *earlier = call->earlier; earlier != NULL && call->end == DGRAFT_REPLICA_NOT_DONE;
+         earlier = earlier->earlier) {
+        if (earlier->cause != NULL) {
+            earlier->cause->settled_at = call->ended_commit;
+        }
+    }
+    struct sim_replica *replica = sim_replica_of(run, id);
+    if (call->end == DGRAFT_REPLICA_UNKNOWN && run->phase == SIM_PHASE_FAULTS && replica != NULL &&
+        call->incarnation == replica->node->incarnation && sim_random_chance(random_of(run), 700000)) {
+        operate(replica, call->what, call->subject);
+        struct sim_call *again = run->calls->operations[id];
+        if (again != NULL && again->address == call->address) {
+            again->earlier = call;
+        }
     }
 }
 

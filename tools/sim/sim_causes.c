@@ -26,6 +26,7 @@ static bool check_cause(struct sim_run *run, enum sim_effect_kind effect, uint32
         [SIM_ADDS] = "adds node", [SIM_REMOVES] = "removes node", [SIM_UPGRADES] = "raises the version to"};
     for (const struct sim_cause *cause = run->causes; cause != NULL; cause = cause->next) {
         if (cause->effect == effect && cause->subject == subject && !cause->refused &&
+            (cause->settled_at == 0 || index <= cause->settled_at || cause->begun_ns <= run->began_ns) &&
             (cause->begun_commit < index || cause->begun_ns <= run->began_ns)) {
             return true;
         }

@@ -193,7 +193,8 @@ struct sim_cause {
     uint32_t subject; /* a node, or a version */
     uint64_t begun_ns;
     dgraft_index begun_commit;
-    bool refused; /* its caller was told that it never takes effect */
+    dgraft_index settled_at; /* the commit index when a repetition of it was refused; 0: none was */
+    bool refused;            /* its caller was told that it never takes effect */
 };
 
 #define SIM_VERSIONS_MAX 32u

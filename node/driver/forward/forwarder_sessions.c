@@ -13,6 +13,8 @@
 static void retire_if_spent(const struct forwarder *forwarder, struct forward_session *session)
 {
     const struct dgraft_session_head head = {session->id, session->next};
+    session->kept &= ~session->retried;
+    session->retried = 0;
     if ((session->kept >> session->next % SESSION_WINDOW & 1) != 0 ||
         forwarder->base->now_ns - session->used_at_ns > FORWARD_SESSION_NS / 2 ||
         (session->id <= *forwarder->applied && dgraft_sessions_look(forwarder->table, &head, NULL) == SESSION_NONE)) {

@@ -280,21 +280,12 @@ static void follow_version(struct forwarder *forwarder)
     }
 }
 
-/* Returns whether this node has applied its own removal, and has not been added again. Leaders ignore it. */
-static bool was_removed(const struct forwarder *forwarder)
-{
-    const dgraft_node_id self = forwarder->base->identity.node;
-    return dgraft_node_set_has(forwarder->table->removed, self) &&
-           dgraft_members_find(&forwarder->peers->members.now, self) == NULL;
-}
-
 bool dgraft_forwarder_send(struct forwarder *forwarder, size_t *budget, struct dgraft_forward *own)
 {
     struct forward_stream *stream = &forwarder->stream;
     const struct base *base = forwarder->base;
-    if ((base->health.poisoned || was_removed(forwarder)) && base->calls.caller.collect == NULL) {
-        /* A caller withdraws its commands itself. */
-        dgraft_forwarder_give_up(forwarder, base->health.poisoned ? DGRAFT_OUTCOME_DISK : DGRAFT_OUTCOME_NOT_LEADER);
+    if (base->health.poisoned && base->calls.caller.collect == NULL) { /* a caller's commands have deadlines */
+        dgraft_forwarder_give_up(forwarder, DGRAFT_OUTCOME_DISK);
     }
     if (forwarder->leader == 0 || (forwarder->first == NULL && forwarder->first_waiting == NULL)) {
         stream->due_at_ns = 0;

@@ -115,8 +115,8 @@ void dgraft_peers_note_instance(struct peers *peers, dgraft_node_id id, uint32_t
     report->version = report->instance == instance ? report->version : 0;
 }
 
-/* A member gets two election timeouts to answer. One that has just started reports within two intervals: it may have to
- * learn first that the leader takes reports. */
+/* A member fails when it has been silent for two election timeouts. One that has just started reports within two
+ * intervals: it may have to learn first that the leader takes reports. */
 static enum version_poll poll_member(struct peers *peers, dgraft_node_id id, uint32_t version, dgraft_time_ns since_ns)
 {
     struct peer_record *peer = &peers->of[id];
@@ -126,8 +126,10 @@ static enum version_poll poll_member(struct peers *peers, dgraft_node_id id, uin
         (answered && reported != 0 && peer->report.instance == peer->handshake.about.instance)) {
         return reported >= version ? VERSION_POLL_PASSED : VERSION_POLL_FAILED;
     }
-    if (peers->base->now_ns >=
-        since_ns + 2 * peers->base->options.core.election_timeout_ns + (answered ? 2 * REPORT_EVERY_NS : 0)) {
+    const dgraft_time_ns heard_ns = peer->route.heard_at_ns;
+    const dgraft_time_ns silent_ns = heard_ns < since_ns ? heard_ns : since_ns;
+    const dgraft_time_ns from_ns = answered ? since_ns + 2 * REPORT_EVERY_NS : silent_ns;
+    if (peers->base->now_ns >= from_ns + 2 * peers->base->options.core.election_timeout_ns) {
         peer->report.version = 0;
         return VERSION_POLL_FAILED;
     }

@@ -265,4 +265,10 @@ void dgraft_snapshotter_drop_early(struct snapshotter *snapshotter);
 enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                   struct dgraft_why *why);
 
+/* snapshotter_extras.c */
+
+/* Returns whether the newest snapshot lacks the removed members or the digest, and one that has them follows as soon as
+ * this node has applied two more entries of its own. */
+bool dgraft_extras_will_follow(const struct snapshotter *snapshotter);
+
 #endif

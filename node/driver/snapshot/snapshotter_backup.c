@@ -136,6 +136,9 @@ static void prepare_on_disk(struct snapshotter *snapshotter, struct backup *back
     if (snapshotter->base->health.poisoned) {
         fail_backup(snapshotter, backup, DGRAFT_STATUS_IO, "it has stopped taking part in the cluster");
     } else if (newest.position.index >= backup->index && newest.size > 0 && !snapshotter->making.replace) {
+        if (dgraft_extras_will_follow(snapshotter)) {
+            return;
+        }
         backup->file = dgraft_backup_file_open(snapshotter->log->storage);
         if (backup->file < 0) {
             fail_backup(snapshotter, backup, DGRAFT_STATUS_IO, "it cannot open its snapshot");

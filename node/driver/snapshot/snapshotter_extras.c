@@ -3,8 +3,8 @@
  *
  * A snapshot that is due waits until the log has freed a place, and applying pauses there for one turn. If that takes
  * too long, as without a majority, the snapshot is made all the same, and its extras go into a mark beside it. Other
- * members and backups do not get the mark, so such a snapshot is replaced as soon as there is room. The same holds for
- * a snapshot of an older version that lacks removed members which this node knows. */
+ * members do not get the mark, so such a snapshot is replaced as soon as there is room, and a backup waits for that.
+ * The same holds for a snapshot of an older version that lacks removed members which this node knows. */
 #include "snapshotter_parts.h"
 
 /* Enough for two commits on a slow disk, and well below the time that `save` and backups wait by default. */
@@ -27,6 +27,12 @@ bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter)
     /* After a start, no digest is saved until the members have said that they read it. */
     const dgraft_node_id id = dgraft_peers_member_without(snapshotter->peers, DGRAFT_UNDERSTANDS_REPORT);
     return id == 0 || dgraft_peers_lacks(snapshotter->peers, id, DGRAFT_UNDERSTANDS_REPORT);
+}
+
+bool dgraft_extras_will_follow(const struct snapshotter *snapshotter)
+{
+    return !snapshotter->failed && dgraft_extras_want_snapshot(snapshotter) &&
+           dgraft_forwarder_can_close(snapshotter->applier->forwarder);
 }
 
 bool dgraft_extras_await_room(struct snapshotter *snapshotter)

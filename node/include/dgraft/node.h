@@ -98,8 +98,9 @@ struct dgraft_node_options {
      * waits while there is no leader, is repeated after a failover, and is answered when this node has applied it.
      * Commands that are COMMITTED took effect once, in the order in which this node accepted them. One without a
      * session is put into a session of the node's, which `apply` sees. Sessions of your own are still opened and closed
-     * at the leader. Under an older leader and on a removed node commands are REFUSED with NOT_LEADER, and on a
-     * poisoned node with DISK; those that were sent are UNKNOWN. Each try of a command gets its own answer. */
+     * at the leader. Under an older leader and on a node that has applied its own removal, commands are REFUSED with
+     * NOT_LEADER, and on a poisoned node with DISK; those that were sent are UNKNOWN. Each try of a command gets its
+     * own answer. A node that has missed its removal knows no leader, so its commands wait. */
     bool forward;
     /* Answers raftctl (admin.h). The request kinds 4 to 7 and 12 to 14 then no longer reach `requests`. Any client may
      * then change the members and download the state: with a key, those that have the clients' key. */

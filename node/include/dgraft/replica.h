@@ -196,8 +196,8 @@ enum dgraft_replica_end {
     DGRAFT_REPLICA_NOT_DONE = 1, /* and never will be: see `why` */
     DGRAFT_REPLICA_UNKNOWN = 2,  /* the time was up, or the replica was closed, after the command was sent: it may have
                                     been done, or may still be done. Call dgraft_replica_retry to find out */
-    DGRAFT_REPLICA_GIVEN_UP = 3 /* only from dgraft_replica_retry: as UNKNOWN, but calling it again on this replica does
-                                    not help. `why` says what does */
+    DGRAFT_REPLICA_GIVEN_UP = 3  /* only for a retry: as UNKNOWN, but calling again on this replica does not
+                                    help. `why` says what does */
 };
 
 struct dgraft_replica_result {
@@ -233,9 +233,9 @@ enum dgraft_replica_end dgraft_replica_submit(struct dgraft_replica *replica, co
  * It returns GIVEN_UP if the members no longer remember whether the command was done. They do so for an hour, or less
  * if thousands of other commands end as UNKNOWN meanwhile, or if the cluster is restored from a backup. Your state can
  * then tell, if your commands have numbers of your own and it keeps them; the same helps after the program was started
- * again. It also returns GIVEN_UP if the replica is closed, or cannot get commands done. When you have opened it again
- * in the same process, pass `result` to the new one. Returns NOT_DONE if `result` does not come from an UNKNOWN
- * command. */
+ * again. It also returns GIVEN_UP on a member that cannot get commands done, and if the replica is closed. When you
+ * have opened a closed one again in the same process, pass `result` to the new one. Returns NOT_DONE if `result` does
+ * not come from an UNKNOWN command. */
 enum dgraft_replica_end dgraft_replica_retry(struct dgraft_replica *replica, const void *command, size_t size,
                                              struct dgraft_replica_result *result, unsigned timeout_ms);
 
@@ -275,9 +275,9 @@ struct dgraft_replica_status {
     uint64_t time_ahead_ns; /* how far the log's time is ahead of this member's clock, because a leader's clock was */
 };
 
-/* Reports this member's status, without waiting for others. It is never behind a call that has ended here. If something
- * should be done on one member only, do it where `leader` equals `id`; but for a moment two members, or none, may
- * believe that they are the leader. */
+/* Reports this member's status, without waiting for others. It reflects every call that has ended on this member. If
+ * something should be done on one member only, do it where `leader` equals `id`; but for a moment two members, or none,
+ * may believe that they are the leader. */
 void dgraft_replica_get_status(struct dgraft_replica *replica, struct dgraft_replica_status *status);
 
 /* Writes this member's metrics in Prometheus' text format, for your HTTP server, and returns their length as snprintf
@@ -294,8 +294,7 @@ void dgraft_replica_close(struct dgraft_replica *replica);
 
 /* Limits for the calls of one member that are under way. Beyond them a call that does not wait is refused as BUSY, and
  * the others wait, for their `timeout_ms` at most. A read whose time is up still counts while this member waits for its
- * leader's answer, so after BUSY try again on a timer, too. Local reads have as many places again, which they share
- * only with the changes and saves below. */
+ * leader's answer, so after BUSY try again on a timer, too. Local reads have a separate limit of as many calls. */
 #define DGRAFT_REPLICA_CALLS_MAX      4096u
 #define DGRAFT_REPLICA_CALL_BYTES_MAX 67108864u /* of their commands together */
 
@@ -379,10 +378,12 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  *
  * These calls work on any member. Like dgraft_replica_submit they wait for `timeout_ms` at most (0: 10,000), return
  * when the replica closes, and are refused in your functions. `result` may be NULL; only its `why` is changed. After
- * UNKNOWN, make the same call again. The first four need a majority, and a leader of version 0.2.0 or later.
+ * UNKNOWN, make the same call again on the same replica: it is a retry, and continues the earlier one. The first four
+ * need a majority, and a leader of version 0.2.0 or later.
  *
  * DONE means that the result was in force during the call, and that this member's status has shown it. NOT_DONE means
- * that this call never takes effect. docs/embedding.md lists the exceptions. */
+ * that neither this call nor the one that it continues takes effect from now on. docs/embedding.md lists the
+ * exceptions. */
 
 /* Adds a member with a number from 1 to 64, which the others reach at `address`, "HOST:PORT". Start it before or after
  * this call, with a list that has its address and those of the others. It votes once it has caught up. */

@@ -233,6 +233,27 @@ Test(full_table, is_saved_again_when_the_majority_is_back)
     cr_assert(has_digest(follower));
 }
 
+Test(full_table, is_backed_up_only_with_its_extras)
+{
+    struct dgraft_why why;
+    uint8_t bytes[64];
+    struct backup_piece piece = {.bytes = bytes, .size = sizeof bytes};
+    save_without_a_majority();
+    struct snapshotter *snapshotter = &driver_of(follower)->snapshotter;
+    snapshotter->backups.items[0] = (struct backup){/* a leader has confirmed it just before */
+                                                    .stage = BACKUP_PREPARING,
+                                                    .snapshotter = snapshotter,
+                                                    .id = 1,
+                                                    .method = BACKUP_FROM_DISK,
+                                                    .index = snapshotter->applier->applied};
+    rig_run(&cluster, 100);
+    cr_assert_eq(dgraft_driver_backup_read(driver_of(follower), 1, &piece, &why), DGRAFT_STATUS_BUSY);
+    cluster.cut = 0;
+    rig_run(&cluster, 2000);
+    cr_assert_eq(dgraft_driver_backup_read(driver_of(follower), 1, &piece, &why), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(extras_in_snapshot(follower).removed, dgraft_node_set_of(third));
+}
+
 Test(full_table, is_saved_again_even_after_a_restart)
 {
     save_without_a_majority();

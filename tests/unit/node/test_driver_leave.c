@@ -162,6 +162,10 @@ Test(leaving, ends_a_session_once_a_retry_has_had_its_answer)
     rig_run(&cluster, 100);
     (void)submit(lower, commands[1].command.head);
     rig_run(&cluster, 20);
+    for (unsigned i = 0; i < SESSION_WINDOW; i++) { /* the session goes on beyond that sequence */
+        submit_many(lower, 1);
+        rig_run(&cluster, 10);
+    }
     (void)leave(lower);
     cr_assert_eq(open_sessions(leader), 0);
 }

@@ -118,7 +118,9 @@ Test(versions, do_not_rise_while_a_member_is_down)
     rig_kill(&cluster, 3, NULL, NULL);
     rig_run(&cluster, 5000);
     cr_assert_eq(rig_status(&cluster, 1).versions[2], 0);
+    const dgraft_time_ns asked_ns = cluster.now_ns;
     cr_assert_eq(upgrade(2).fate, DGRAFT_PROPOSAL_REFUSED);
+    cr_assert_lt(cluster.now_ns - asked_ns, 120 * RIG_MS, "nothing waits for a member that has long been silent");
 }
 
 Test(versions, do_not_rise_for_a_member_that_has_just_gone)

@@ -30,6 +30,7 @@ static struct dgraft_members no_list;
 static dgraft_node_id leader;
 static dgraft_node_id caller;
 static dgraft_node_id third;
+static unsigned operation_ms = TIMEOUT_MS;
 
 static void overhear(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
                      const uint8_t *bytes, size_t size)
@@ -136,7 +137,7 @@ static enum dgraft_replica_end end_within(const struct outcome *outcome, unsigne
 static void start_operation(struct outcome *outcome, dgraft_node_id node, enum operation_kind kind, uint32_t subject)
 {
     struct operation operation = {.kind = kind, .id = subject, .version = subject};
-    const struct dgraft_replica_call call = options_for(outcome, node, TIMEOUT_MS);
+    const struct dgraft_replica_call call = options_for(outcome, node, operation_ms);
     if (kind == OPERATION_ADD) {
         (void)snprintf(operation.address, sizeof operation.address, "node:%u", subject);
     }
@@ -227,6 +228,57 @@ Test(replica_calls, a_change_whose_time_is_up_after_it_was_sent_is_unknown)
     cluster.cut = dgraft_node_set_of(caller);
     cr_assert_eq(end_within(&outcome, TIMEOUT_MS + 10), DGRAFT_REPLICA_UNKNOWN);
     cr_assert_eq(rig_status(&cluster, leader).members.count, 4);
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_UNKNOWN, "although it is not sent again");
+    cluster.cut = 0;
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
+}
+
+Test(replica_calls, a_repeated_change_is_made_again_if_another_has_undone_it)
+{
+    struct outcome outcome;
+    start_operation(&outcome, caller, OPERATION_ADD, 4);
+    run_until_request();
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(end_within(&outcome, TIMEOUT_MS + 10), DGRAFT_REPLICA_UNKNOWN);
+    cr_assert_eq(operate(third, OPERATION_REMOVE, 4), DGRAFT_REPLICA_DONE);
+    cluster.cut = 0;
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(rig_status(&cluster, caller).members.count, 4);
+}
+
+/* The leader takes two election timeouts to refuse it. */
+Test(replica_calls, short_calls_that_are_repeated_get_the_refusal)
+{
+    cluster.cut = dgraft_node_set_of(third);
+    operation_ms = 250;
+    for (int calls = 1; operate(caller, OPERATION_REMOVE, leader) != DGRAFT_REPLICA_NOT_DONE; calls++) {
+        cr_assert_lt(calls, 4);
+    }
+}
+
+Test(replica_calls, a_call_that_is_repeated_much_later_does_not_get_the_old_refusal)
+{
+    cluster.cut = dgraft_node_set_of(third);
+    operation_ms = 250;
+    cr_assert_eq(operate(caller, OPERATION_REMOVE, leader), DGRAFT_REPLICA_UNKNOWN);
+    rig_run(&cluster, 3000);
+    cluster.cut = 0;
+    rig_run(&cluster, 500);
+    cr_assert_eq(operate(caller, OPERATION_REMOVE, leader), DGRAFT_REPLICA_DONE);
+}
+
+Test(replica_calls, a_repeated_change_is_given_up_on_a_removed_member)
+{
+    struct outcome outcome;
+    start_operation(&outcome, caller, OPERATION_ADD, 4);
+    run_until_request();
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(end_within(&outcome, TIMEOUT_MS + 10), DGRAFT_REPLICA_UNKNOWN);
+    cr_assert_eq(operate(third, OPERATION_REMOVE, caller), DGRAFT_REPLICA_DONE);
+    start(leader); /* it no longer tells the member */
+    rig_run(&cluster, 2000);
+    cluster.cut = 0;
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_GIVEN_UP);
 }
 
 Test(replica_calls, a_refusal_is_unknown_if_an_earlier_leader_was_asked)

@@ -1,0 +1,62 @@
+/* Remembers the operations that were sent, and have had no final answer (replica_operate.h). The program repeats such a
+ * call. That call must not end as NOT_DONE while the earlier request can still take effect. */
+#include "replica_state.h"
+
+#include <string.h>
+
+static bool is_for(const struct unsettled_operation *unsettled, const struct operation *operation)
+{
+    return unsettled->kind == operation->kind && unsettled->id == operation->id &&
+           unsettled->version == operation->version &&
+           unsettled->address_sum == dgraft_crc32c(0, operation->address, strlen(operation->address));
+}
+
+/* Returns the place of an operation; if it has none, the one that was tried longest ago. Called with the lock held. */
+static struct unsettled_operation *place_of(struct dgraft_replica *replica, const struct operation *operation)
+{
+    struct unsettled_operation *all = replica->operating.unsettled;
+    struct unsettled_operation *oldest = all;
+    for (size_t i = 0; i < UNSETTLED_MAX; i++) {
+        if (is_for(&all[i], operation)) {
+            return &all[i];
+        }
+        oldest = all[i].tries.newest_ns < oldest->tries.newest_ns ? &all[i] : oldest;
+    }
+    return oldest;
+}
+
+bool dgraft_unsettled_find(struct dgraft_replica *replica, const struct operation *operation,
+                           struct operation_tries *tries)
+{
+    (void)pthread_mutex_lock(&replica->lock);
+    const struct unsettled_operation *place = place_of(replica, operation);
+    const bool found = is_for(place, operation);
+    if (found && tries != NULL) {
+        *tries = place->tries;
+    }
+    (void)pthread_mutex_unlock(&replica->lock);
+    return found;
+}
+
+void dgraft_unsettled_note(struct dgraft_replica *replica, const struct operation *operation,
+                           const struct operation_tries *tries)
+{
+    (void)pthread_mutex_lock(&replica->lock);
+    *place_of(replica, operation) =
+        (struct unsettled_operation){.kind = operation->kind,
+                                     .id = operation->id,
+                                     .version = operation->version,
+                                     .address_sum = dgraft_crc32c(0, operation->address, strlen(operation->address)),
+                                     .tries = *tries};
+    (void)pthread_mutex_unlock(&replica->lock);
+}
+
+void dgraft_unsettled_forget(struct dgraft_replica *replica, const struct operation *operation)
+{
+    (void)pthread_mutex_lock(&replica->lock);
+    struct unsettled_operation *place = place_of(replica, operation);
+    if (is_for(place, operation)) {
+        *place = (struct unsettled_operation){.id = 0};
+    }
+    (void)pthread_mutex_unlock(&replica->lock);
+}
