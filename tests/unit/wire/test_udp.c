@@ -2,6 +2,7 @@
 #include "udp_ends.h"
 
 #include <errno.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -695,6 +696,11 @@ Test(udp, prints_addresses_as_people_write_them)
 /* Names are looked up on a thread of their own; the transport takes the addresses over when it is used. */
 Test(udp, reaches_peers_by_name)
 {
+    struct addrinfo *known = NULL;
+    if (getaddrinfo("localhost", NULL, NULL, &known) != 0) {
+        cr_skip_test("this system does not know the name localhost; see /etc/hosts");
+    }
+    freeaddrinfo(known);
     char why[256];
     struct dgraft_transport *transport = NULL;
     struct dgraft_address address;
