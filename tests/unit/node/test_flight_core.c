@@ -199,6 +199,7 @@ Test(flight_core, a_leader_whose_disk_is_short_of_space_and_then_fails)
     pilot_work(&pilot, 10);
     event.u.disk.full = true;
     pilot_step(&pilot, event);
+    pilot_acknowledge(&pilot); /* only a voter that answers is told to take over */
     event.u.disk.full = false;
     pilot_step(&pilot, event);
     pilot_step(&pilot, (struct dgraft_event){.kind = DGRAFT_EVENT_POISONED});
