@@ -104,7 +104,7 @@ static void waits(struct dgraft_core *core)
         core->transfer.repeat_ns =
             transfer.repeat_ns > core->now_ns ? explore_canon_clock_ns(EXPLORE_CLOCK_HANDOVER) : EXPLORE_NOW_NS;
     }
-    core->told_to_lead = 0; /* a transfer to any voter chooses anew each time that it tells one */
+    core->told_to_lead = 0; /* a transfer to any voter chooses again each time that it tells one */
     core->read_term = core->read_asked ? core->read_term : 0;
     core->read_leader = core->read_asked ? core->read_leader : 0;
     core->read_repeat_ns = core->read_asked ? explore_canon_clock_ns(EXPLORE_CLOCK_READ) : 0;

@@ -314,8 +314,8 @@ static bool make_read(struct explore *explore, struct explore_state *state, uint
 static uint32_t list_transfers(const struct explore *explore, const struct explore_state *state, uint32_t node,
                                uint32_t *arguments)
 {
-    uint32_t count = 0;
-    for (uint32_t id = 1; id <= explore->options.nodes && list_leaders(explore, state, node, arguments) > 0; id++) {
+    uint32_t count = list_leaders(explore, state, node, arguments); /* the first is to any voter */
+    for (uint32_t id = 1; count > 0 && id <= explore->options.nodes; id++) {
         if (id != node + 1) {
             arguments[count++] = id;
         }
@@ -490,7 +490,11 @@ static void print_target(const struct explore *explore, const struct explore_sta
 {
     (void)explore;
     (void)state;
-    (void)fprintf(print->out, " node %u", print->names[move->argument]);
+    if (move->argument == 0) {
+        (void)fputs(" any voter", print->out);
+    } else {
+        (void)fprintf(print->out, " node %u", print->names[move->argument]);
+    }
 }
 
 static void print_asked(uint32_t id, const struct explore_print *print)
