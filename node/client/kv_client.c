@@ -240,7 +240,7 @@ static void leave_closed_port(struct kv_client *client, dgraft_time_ns now_ns)
 void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     static const uint8_t zeros[8];
-    ask->may_be_done = ask->may_be_done || (ask->awaiting && !ask->opens);
+    ask->may_be_done = ask->may_be_done || (ask->awaiting && !ask->opens && !ask->checks);
     if (client->servers[client->target].address_count == 0) {
         kv_client_aim_next(client, now_ns);
     }
@@ -269,6 +269,12 @@ void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns
     enum dgraft_status status;
     if (ask->server == KV_LEADER) {
         watch_port(client, address);
+    }
+    ask->checks = kv_client_check_is_due(client, ask, now_ns);
+    if (ask->checks) {
+        kv_client_check_begin(client, ask);
+        ask->awaiting = true;
+        return;
     }
     if (bytes <= client->transport->datagram_bytes_max) {
         struct dgraft_outgoing outgoing = {
@@ -337,6 +343,7 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->turned_away = 0;
     ask->asked = 0;
     ask->awaiting = false;
+    ask->checks = false;
     ask->answered = false;
     ask->timed_out = false;
     ask->may_be_done = false;

@@ -71,6 +71,7 @@ struct kv_ask {
     dgraft_time_ns searching_since_ns; /* when it first missed the leader; 0: it has not */
     unsigned turned_away;              /* consecutive answers that did not carry out the request */
     bool awaiting;                     /* the last try has no answer yet */
+    bool checks;                       /* the last try only asked for the server's status: see kv_client_check.c */
     bool answered;                     /* some server has answered at all */
     bool timed_out;
     bool may_be_done; /* an earlier try may have done it: its answer was lost, or did not say */

@@ -203,13 +203,20 @@ static void take_refusal(struct kv_client *client, struct kv_ask *ask, const str
 }
 
 /* Makes the first cluster that shows a leader the client's own. From now on the requests name it. */
-static void meet_cluster(struct kv_client *client, const struct dgraft_frame_header *sender)
+static void meet_cluster(struct kv_client *client, const struct kv_ask *ask, const struct dgraft_frame *frame,
+                         const struct dgraft_address *source, dgraft_time_ns now_ns)
 {
-    if (client->cluster.number == 0 && sender->cluster != 0) {
-        kv_cluster_meet(&client->cluster, sender);
-        for (unsigned i = 0; i < client->ask_count; i++) {
-            kv_client_encode(client, client->asks[i]);
-        }
+    if (client->cluster.number != 0 || frame->header.cluster == 0) {
+        return;
+    }
+    kv_cluster_meet(&client->cluster, &frame->header);
+    kv_client_check_take(client, frame, source, KV_SENDER_OWN, now_ns);
+    for (unsigned i = 0; i < client->ask_count; i++) {
+        kv_client_encode(client, client->asks[i]);
+    }
+    if (frame->answer.result == DGRAFT_CLIENT_NOT_LEADER) {
+        const int place = kv_client_server_at(client, source);
+        kv_client_survey_follower(client, place >= 0 ? (unsigned)place : ask->sent_to, now_ns);
     }
 }
 
@@ -224,7 +231,7 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
     const bool current = is_current(client, ask, &message->source, frame->header.from, now_ns);
     ask->answered = true;
     if (ask->server == KV_LEADER && (answer->result == DGRAFT_CLIENT_OK || answer->leader != 0)) {
-        meet_cluster(client, &frame->header);
+        meet_cluster(client, ask, frame, &message->source, now_ns);
     }
     for (unsigned i = 0; i < client->server_count; i++) {
         if (kv_server_address(&client->servers[i], &message->source) >= 0) {
@@ -287,7 +294,9 @@ static void sort_answer(struct kv_client *client, const struct dgraft_frame *fra
 {
     const struct kv_ask *ask = find(client, &frame->answer);
     const bool takes_any = client->life == KV_BRIEF && ask != NULL && ask->server != KV_LEADER;
-    const bool is_own = kv_client_survey_take(client, frame);
+    const enum kv_sender sender = kv_client_survey_take(client, frame, now_ns);
+    const bool is_own = sender == KV_SENDER_OWN || sender == KV_SENDER_LIKELY;
+    kv_client_check_take(client, frame, &message->source, sender, now_ns);
     if (kv_client_survey_asked(client, &frame->answer)) {
         return; /* a server that answers only surveys must not seem to work on a request */
     }
@@ -296,7 +305,7 @@ static void sort_answer(struct kv_client *client, const struct dgraft_frame *fra
         take_answer(client, frame, message, now_ns);
         return;
     }
-    for (unsigned i = 0; i < client->server_count; i++) {
+    for (unsigned i = 0; i < client->server_count && sender == KV_SENDER_OTHER; i++) {
         struct kv_server *server = &client->servers[i];
         server->foreign = server->foreign || kv_server_address(server, &message->source) >= 0;
     }

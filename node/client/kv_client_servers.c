@@ -42,8 +42,7 @@ int kv_server_address(const struct kv_server *server, const struct dgraft_addres
     return -1;
 }
 
-/* Returns the index of the server that has this address; -1: none. */
-static int server_at(const struct kv_client *client, const struct dgraft_address *address)
+int kv_client_server_at(const struct kv_client *client, const struct dgraft_address *address)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         if (kv_server_address(&client->servers[i], address) >= 0) {
@@ -127,6 +126,7 @@ static void replace_addresses(struct kv_server *server, const struct kv_found *f
         server->addresses[i] = found->addresses[i];
         server->nodes[i] = before >= 0 ? known.nodes[before] : 0;
         server->other_clusters[i] = before >= 0 ? known.other_clusters[before] : 0;
+        server->own_at_ns[i] = before >= 0 ? known.own_at_ns[before] : 0;
         server->unanswered_since_ns[i] = before >= 0 ? known.unanswered_since_ns[before] : 0;
         server->address = before >= 0 && (unsigned)before == known.address ? i : server->address;
     }
@@ -143,7 +143,7 @@ static void take_lookup(struct kv_client *client, struct kv_server *server, dgra
     server->lookup_error = found.error;
     if (found.count > 0 && has_changed(server, &found)) {
         replace_addresses(server, &found);
-        client->survey.judge_at_ns = 0; /* the answers of this round may be for other addresses */
+        kv_client_survey_void(client);
     }
     if (found.count > 0) {
         server->found_at_ns = server->looked_up_at_ns;
@@ -216,7 +216,7 @@ void kv_client_server_remove(struct kv_client *client, unsigned place)
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
         if (ask->sent_to == place && ask->awaiting) {
-            ask->may_be_done = ask->may_be_done || !ask->opens;
+            ask->may_be_done = ask->may_be_done || (!ask->opens && !ask->checks);
             ask->awaiting = false;
         }
         ask->sent_to = index_after_move(ask->sent_to, last, place);
@@ -251,7 +251,7 @@ static int server_like(const struct kv_client *client, const struct kv_server *s
 {
     int place = -1;
     for (unsigned i = 0; i < server->address_count && place < 0; i++) {
-        place = server_at(client, &server->addresses[i]);
+        place = kv_client_server_at(client, &server->addresses[i]);
     }
     return place;
 }
@@ -394,6 +394,7 @@ void kv_server_learn(struct kv_server *server, const struct dgraft_address *sour
     server->address = server->address_count - 1;
     server->addresses[server->address] = *source;
     server->nodes[server->address] = node;
+    server->own_at_ns[server->address] = 0;
     server->unanswered_since_ns[server->address] = 0;
     server->heard_at_ns = now_ns;
     server->silent_until_ns = 0;

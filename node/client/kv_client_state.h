@@ -21,6 +21,7 @@ struct kv_server {
     dgraft_node_id nodes[KV_ADDRESSES_MAX];    /* which node answered from there; 0: unknown */
     uint64_t other_clusters[KV_ADDRESSES_MAX]; /* the other cluster that answered the last survey there; 0: none */
     dgraft_time_ns unanswered_since_ns[KV_ADDRESSES_MAX]; /* the oldest request since its last datagram; 0: none */
+    dgraft_time_ns own_at_ns[KV_ADDRESSES_MAX]; /* when the own cluster last answered there; 0: never, or not last */
     unsigned found_count;      /* the first addresses are its own; the others are those that it has answered from */
     unsigned address_count;    /* 0: its name has not been found */
     unsigned address;          /* the one in use */
@@ -49,12 +50,22 @@ struct kv_leader {
 /* See kv_client_survey.c. A time of 0 means never. */
 struct kv_survey {
     uint64_t round;
+    uint64_t void_round;                /* the sequences of this round and earlier ones name old indexes */
     dgraft_time_ns all_at_ns;           /* when all servers were last asked */
     dgraft_time_ns leader_at_ns;        /* when the leader was */
     dgraft_time_ns judge_at_ns;         /* when the answers of this round are counted */
     dgraft_time_ns leaderless_since_ns; /* the first request since the cluster last showed a leader */
     dgraft_time_ns successor_since_ns;  /* since then, most given servers have answered for another cluster */
+    dgraft_time_ns list_until_ns;       /* until then, the client waits for the status of the follower that it met */
     dgraft_node_id leader;              /* the node that last carried out a request */
+};
+
+/* The cluster that an answer comes from. */
+enum kv_sender {
+    KV_SENDER_OTHER,
+    KV_SENDER_UNDECIDED,
+    KV_SENDER_LIKELY, /* nothing contradicts that it is the client's own */
+    KV_SENDER_OWN     /* it has a known disk, or a status has shown all that it can */
 };
 
 struct kv_client {
@@ -153,6 +164,9 @@ void kv_client_servers_clear(struct kv_client *client);
 /* Returns which of a server's addresses this is; -1: none. */
 int kv_server_address(const struct kv_server *server, const struct dgraft_address *address);
 
+/* Returns the index of the server that has this address; -1: none. */
+int kv_client_server_at(const struct kv_client *client, const struct dgraft_address *address);
+
 /* Returns the index of the best server from which a node has answered, and makes it use that address; -1: none. */
 int kv_client_server_of(struct kv_client *client, dgraft_node_id node, dgraft_time_ns now_ns);
 
@@ -189,6 +203,16 @@ bool kv_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns);
 /* Changes to the new key if a datagram was sealed with it. Returns whether it did. */
 bool kv_client_key_confirm(struct kv_client *client, const struct dgraft_address *source);
 
+/* kv_client_check.c. Returns whether the server of this try must show its status before it gets the request. */
+bool kv_client_check_is_due(const struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns);
+
+/* Asks for that status, unless another request just did. */
+void kv_client_check_begin(struct kv_client *client, const struct kv_ask *ask);
+
+/* Notes which cluster has answered from an address, and makes the requests due that have waited for it. */
+void kv_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
+                          const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns);
+
 /* kv_client_survey.c. Sends the survey that is due, and may change the cluster. Returns when the next step is due. */
 dgraft_time_ns kv_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns);
 
@@ -201,7 +225,19 @@ void kv_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dg
 /* Returns whether an answer is to a survey. */
 bool kv_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer);
 
-/* Returns whether an answer comes from the client's own cluster, and learns from it if it is a status. */
-bool kv_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame);
+/* Makes the answers to all surveys so far count for no address, because the indexes have changed. */
+void kv_client_survey_void(struct kv_client *client);
+
+/* Asks a server for its status, at the address in use. */
+void kv_client_survey_one(struct kv_client *client, unsigned place);
+
+/* Asks the follower through which the client has just met its cluster for the disks of the other members. */
+void kv_client_survey_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns);
+
+/* Returns the server that a survey's answer was asked from, and *address; NULL: it is no longer known. */
+struct kv_server *kv_client_survey_server(struct kv_client *client, uint64_t sequence, unsigned *address);
+
+/* Returns which cluster an answer comes from, and learns from it if it is a status. */
+enum kv_sender kv_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame, dgraft_time_ns now_ns);
 
 #endif

@@ -43,8 +43,36 @@ static void ask_status(struct kv_client *client, unsigned place, unsigned addres
 
 static void next_round(struct kv_survey *survey)
 {
+    survey->void_round = survey->round == ROUNDS_MAX ? 0 : survey->void_round;
     survey->round = survey->round % ROUNDS_MAX + 1;
     survey->judge_at_ns = 0;
+}
+
+void kv_client_survey_void(struct kv_client *client)
+{
+    client->survey.void_round = client->survey.round;
+    next_round(&client->survey);
+}
+
+void kv_client_survey_one(struct kv_client *client, unsigned place)
+{
+    if (client->survey.round == 0) {
+        next_round(&client->survey);
+    }
+    ask_status(client, place, client->servers[place].address, 0);
+}
+
+static dgraft_time_ns answer_due_ns(const struct kv_client *client, dgraft_time_ns now_ns)
+{
+    return now_ns + (client->timeout_ns / 2 < ANSWER_NS ? client->timeout_ns / 2 : ANSWER_NS);
+}
+
+void kv_client_survey_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns)
+{
+    if (kv_cluster_has_disks(&client->cluster)) {
+        client->survey.list_until_ns = answer_due_ns(client, now_ns);
+        kv_client_survey_one(client, place);
+    }
 }
 
 static void end_search(struct kv_survey *survey)
@@ -59,7 +87,7 @@ static void survey_all(struct kv_client *client, dgraft_time_ns now_ns)
     next_round(survey);
     survey->all_at_ns = now_ns;
     survey->leader_at_ns = now_ns;
-    survey->judge_at_ns = now_ns + (client->timeout_ns / 2 < ANSWER_NS ? client->timeout_ns / 2 : ANSWER_NS);
+    survey->judge_at_ns = answer_due_ns(client, now_ns);
     for (unsigned i = 0; i < client->server_count; i++) {
         struct kv_server *server = &client->servers[i];
         server->doubted = i >= client->given_count;
@@ -118,7 +146,7 @@ static void forget_servers(struct kv_client *client, uint64_t kept)
         }
     }
     if (client->server_count != count) {
-        next_round(&client->survey); /* its sequences name the old places */
+        kv_client_survey_void(client);
     }
 }
 
@@ -135,6 +163,7 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
         struct kv_server *server = &client->servers[i];
         client->target = answers_for(server, number) ? i : client->target;
         memset(server->nodes, 0, sizeof server->nodes);
+        memset(server->own_at_ns, 0, sizeof server->own_at_ns);
         server->silent_until_ns = 0;
         server->foreign = false;
     }
@@ -224,7 +253,7 @@ void kv_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dg
         survey_all(client, now_ns); /* now, because the program may not call again before this server dies */
     } else if (is_new || now_ns - survey->leader_at_ns >= MEMBERS_EVERY_NS) {
         survey->leader_at_ns = now_ns;
-        ask_status(client, client->target, client->servers[client->target].address, 0);
+        kv_client_survey_one(client, client->target);
     }
 }
 
@@ -247,16 +276,22 @@ static void learn_members(struct kv_client *client, const struct kv_report *repo
     }
 }
 
+struct kv_server *kv_client_survey_server(struct kv_client *client, uint64_t sequence, unsigned *address)
+{
+    const unsigned place = (unsigned)(sequence % PLACES / KV_ADDRESSES_MAX);
+    *address = (unsigned)(sequence % KV_ADDRESSES_MAX);
+    return sequence / PLACES > client->survey.void_round && place < client->server_count ? &client->servers[place]
+                                                                                         : NULL;
+}
+
 /* Notes who has answered at an address of the present round. The answer may come from another address. */
 static void note_surveyed(struct kv_client *client, const struct dgraft_frame *frame, bool is_own)
 {
-    const uint64_t sequence = frame->answer.sequence;
-    const unsigned place = (unsigned)(sequence % PLACES / KV_ADDRESSES_MAX);
-    const unsigned address = (unsigned)(sequence % KV_ADDRESSES_MAX);
-    if (sequence / PLACES != client->survey.round || place >= client->server_count) {
+    unsigned address = 0;
+    struct kv_server *server = kv_client_survey_server(client, frame->answer.sequence, &address);
+    if (server == NULL || frame->answer.sequence / PLACES != client->survey.round) {
         return;
     }
-    struct kv_server *server = &client->servers[place];
     server->other_clusters[address] = is_own ? 0 : frame->header.cluster;
     server->nodes[address] = is_own ? frame->header.from : 0;
     server->unanswered_since_ns[address] = 0;
@@ -269,13 +304,35 @@ bool kv_client_survey_asked(const struct kv_client *client, const struct dgraft_
     return answer->client == client->id && answer->sequence / PLACES <= ROUNDS_MAX;
 }
 
-bool kv_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame)
+/* Judges an answer by its header alone. A server that refuses its status cannot show more than that. */
+static enum kv_sender judge_header(const struct kv_client *client, const struct dgraft_frame *frame)
+{
+    const struct dgraft_client_answer *answer = &frame->answer;
+    const bool shows_no_more =
+        answer->kind == KV_STATUS && (answer->result == DGRAFT_CLIENT_OK || answer->result == DGRAFT_CLIENT_REFUSED);
+    if (!kv_cluster_has(&client->cluster, &frame->header)) {
+        return KV_SENDER_OTHER;
+    }
+    const bool is_own =
+        kv_cluster_knows(&client->cluster, &frame->header) || (shows_no_more && client->cluster.number != 0);
+    return is_own ? KV_SENDER_OWN : KV_SENDER_LIKELY;
+}
+
+enum kv_sender kv_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame, dgraft_time_ns now_ns)
 {
     const struct dgraft_client_answer *answer = &frame->answer;
     struct kv_report report;
-    if (client->life == KV_BRIEF || answer->client != client->id || answer->kind != KV_STATUS ||
-        answer->result != DGRAFT_CLIENT_OK || !kv_report_read(answer->payload, answer->payload_bytes, &report)) {
-        return kv_cluster_has(&client->cluster, &frame->header);
+    if (answer->client != client->id || answer->kind != KV_STATUS) {
+        return judge_header(client, frame);
+    }
+    if (kv_cluster_knows(&client->cluster, &frame->header)) {
+        client->survey.list_until_ns = 0;
+    }
+    if (answer->result != DGRAFT_CLIENT_OK || !kv_report_read(answer->payload, answer->payload_bytes, &report)) {
+        return judge_header(client, frame);
+    }
+    if (now_ns < client->survey.list_until_ns && !kv_cluster_is_named(&client->cluster, &frame->header, &report)) {
+        return KV_SENDER_UNDECIDED;
     }
     if (client->life == KV_WATCHING && report.leader != 0) {
         kv_cluster_meet(&client->cluster, &frame->header);
@@ -288,7 +345,7 @@ bool kv_client_survey_take(struct kv_client *client, const struct dgraft_frame *
     if (is_own && client->life == KV_LASTING && client->cluster.number != 0) {
         learn_members(client, &report, frame->header.from);
     }
-    return is_own;
+    return !is_own ? KV_SENDER_OTHER : client->cluster.number != 0 ? KV_SENDER_OWN : KV_SENDER_LIKELY;
 }
 
 void kv_client_watch(struct kv_client *client, const struct kv_client *before)

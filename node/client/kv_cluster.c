@@ -25,6 +25,31 @@ bool kv_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_
            (sender->cluster == cluster->number && !is_other_disk(cluster, sender->from, sender->store));
 }
 
+bool kv_cluster_knows(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+{
+    return sender->cluster == cluster->number && is_same_disk(cluster, sender->from, sender->store);
+}
+
+bool kv_cluster_has_disks(const struct kv_cluster *cluster)
+{
+    for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX; i++) {
+        if (cluster->disks[i] != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool kv_cluster_is_named(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
+                         const struct kv_report *report)
+{
+    bool agrees = is_same_disk(cluster, sender->from, sender->store);
+    for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
+        agrees = agrees || is_same_disk(cluster, member->id, member->disk);
+    }
+    return agrees;
+}
+
 /* A follower's list may be out of date, so it only fills gaps. */
 static void learn_disks(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
                         const struct kv_report *report)
@@ -43,10 +68,9 @@ bool kv_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_fram
     if (cluster->number == 0 || sender->cluster != cluster->number) {
         return cluster->number == 0;
     }
-    bool agrees = is_same_disk(cluster, sender->from, sender->store);
+    const bool agrees = kv_cluster_is_named(cluster, sender, report);
     bool differs = is_other_disk(cluster, sender->from, sender->store);
     for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
-        agrees = agrees || is_same_disk(cluster, member->id, member->disk);
         differs = differs || is_other_disk(cluster, member->id, member->disk);
     }
     if (agrees || (!differs && report->leader != 0)) {

@@ -22,7 +22,17 @@ void kv_cluster_meet(struct kv_cluster *cluster, const struct dgraft_frame_heade
 /* Returns whether an answer comes from the client's own cluster. */
 bool kv_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
 
-/* The same for an answer with a status, from which it also learns the disk ids. */
+/* Returns whether the sender's disk is a known one. */
+bool kv_cluster_knows(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
+
+/* Returns whether any disk is known, with which a status could be compared. */
+bool kv_cluster_has_disks(const struct kv_cluster *cluster);
+
+/* Returns whether a status names a known disk, its sender's included. */
+bool kv_cluster_is_named(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
+                         const struct kv_report *report);
+
+/* As kv_cluster_has for an answer with a status, from which it also learns the disk ids. */
 bool kv_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
                             const struct kv_report *report);
 

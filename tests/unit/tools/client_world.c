@@ -50,7 +50,8 @@ static void write_status(const struct server *server, char *text, size_t text_by
         if (world.members[id] != NULL && member->disk % 2 == server->disk % 2) {
             used += (size_t)snprintf(text + used, text_bytes - used,
                                      "%s{\"id\":%u,\"address\":\"%s\",\"store\":\"%016llx\",\"heard_ms\":%u}", comma,
-                                     id, world.members[id], (unsigned long long)member->disk, server->heard_ms);
+                                     id, world.members[id], server->hides_disks ? 0 : (unsigned long long)member->disk,
+                                     server->heard_ms);
             comma = ",";
         }
     }
@@ -73,7 +74,9 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
         return;
     }
     server->requests += request->kind != KV_STATUS ? 1 : 0;
-    if (request->kind == KV_STATUS) {
+    if (request->kind == KV_STATUS && server->hides_status) {
+        answer.result = DGRAFT_CLIENT_REFUSED;
+    } else if (request->kind == KV_STATUS) {
         write_status(server, text, sizeof text);
     } else if (server->is_stuck) {
         return;

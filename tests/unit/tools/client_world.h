@@ -15,6 +15,8 @@ struct server {
     bool is_down;
     bool is_stuck; /* it answers only requests for its status */
     bool is_refusing;
+    bool hides_status; /* it refuses requests for its status */
+    bool hides_disks;  /* its status names none */
     uint64_t cluster;
     dgraft_node_id node;
     uint64_t disk;

@@ -353,6 +353,59 @@ Test(lasting, a_refused_delete_is_in_doubt_after_a_try_without_an_answer)
     cr_assert_eq(call(KV_DELETE), DGRAFT_KV_NOT_DONE);
 }
 
+/* The given addresses 4 and 5 are forwarded to nodes 2 and 1. Another cluster is at the address that node 2 names. */
+static void forward_ports(void)
+{
+    for (unsigned i = 4; i <= 5; i++) {
+        world.servers[i].is_down = false;
+        world.servers[i].node = 6 - i;
+        world.servers[i].disk = world.servers[6 - i].disk;
+    }
+    stop_members();
+    world.servers[1].is_down = false;
+    world.servers[6].is_down = false;
+    start_other(6, OWN);
+    world.servers[6].node = world.servers[6].leader = 1;
+    world.members[1] = "10.0.0.6:7001";
+}
+
+/* The other cluster's status names none of the client's disks, so only the follower's list tells them apart. */
+Test(lasting, follows_no_redirect_into_a_cluster_with_the_same_number)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        forward_ports();
+        open_client("10.0.0.4:7001,10.0.0.5:7001", 2 * SECOND, i == 0 ? KV_BRIEF : KV_LASTING);
+        SUCCEEDS(KV_PUT);
+        cr_assert(world.servers[5].puts == 1 && world.servers[6].requests == 0, "%u", i);
+        world_end();
+        world_begin();
+    }
+}
+
+Test(lasting, follows_a_redirect_at_once_if_no_status_names_disks)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        world.servers[1].hides_status = world.servers[2].hides_status = i == 0;
+        world.servers[1].hides_disks = world.servers[2].hides_disks = true;
+        open_client("10.0.0.2:7001", 100 * MS, KV_BRIEF);
+        SUCCEEDS(KV_PUT);
+        world_end();
+        world_begin();
+    }
+}
+
+Test(lasting, sends_no_change_to_a_cluster_that_came_while_it_was_idle)
+{
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_PUT);
+    keep_reading(SECOND);
+    world.now_ns += 20 * SECOND;
+    stop_members();
+    start_other(1, OWN);
+    cr_assert_neq(call(KV_PUT), DGRAFT_KV_DONE);
+    cr_assert_eq(world.servers[1].requests, 0);
+}
+
 Test(report, has_only_the_fields_of_the_outer_object)
 {
     static const char text[] = "{\"cluster\": \"\\\",\\\"leader\\\":7}\", \"leader\": 2, \"kv\": {\"leader\": 9},\n"

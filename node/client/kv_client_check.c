@@ -1,0 +1,64 @@
+/* Keeps requests away from servers of other clusters.
+ *
+ * A cluster with the same name and members accepts the client's requests, and its nodes may be at the addresses that the
+ * own cluster names, as behind forwarded ports. So a request for the leader goes only to an address at which the own
+ * cluster has answered. Any other address is *checked* first: the try asks for the status there, and the request follows
+ * if that belongs to the own cluster (kv_cluster.h). Otherwise the server counts as silent. */
+#include "kv_client_state.h"
+
+#define TRUSTED_NS UINT64_C(5000000000) /* a change needs an answer that is no older; a read does no harm */
+
+bool kv_client_check_is_due(const struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns own_at_ns = client->servers[ask->sent_to].own_at_ns[ask->sent_address];
+    const bool is_trusted = own_at_ns != 0 && (!kv_kind_changes(ask->kind) || now_ns < own_at_ns + TRUSTED_NS);
+    return !is_trusted && ask->server == KV_LEADER && ask->kind != KV_CLOSE && kv_cluster_has_disks(&client->cluster);
+}
+
+void kv_client_check_begin(struct kv_client *client, const struct kv_ask *ask)
+{
+    for (unsigned i = 0; i < client->ask_count; i++) {
+        const struct kv_ask *other = client->asks[i];
+        if (other != ask && other->checks && other->awaiting && other->sent_to == ask->sent_to &&
+            other->sent_address == ask->sent_address && ask->sent_at_ns < other->sent_at_ns + KV_WAIT_FIRST_NS / 2) {
+            return;
+        }
+    }
+    kv_client_survey_one(client, ask->sent_to);
+}
+
+/* A server with several addresses may answer from another one than it was asked at. */
+static void note_address(struct kv_client *client, const struct dgraft_frame *frame,
+                         const struct dgraft_address *source, dgraft_time_ns own_at_ns)
+{
+    for (unsigned i = 0; i < client->server_count; i++) {
+        const int address = kv_server_address(&client->servers[i], source);
+        if (address >= 0) {
+            client->servers[i].own_at_ns[address] = own_at_ns;
+        }
+    }
+    unsigned asked = 0;
+    struct kv_server *server = kv_client_survey_asked(client, &frame->answer)
+                                   ? kv_client_survey_server(client, frame->answer.sequence, &asked)
+                                   : NULL;
+    if (server != NULL) {
+        server->own_at_ns[asked] = own_at_ns;
+    }
+}
+
+void kv_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
+                          const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns)
+{
+    if (sender != KV_SENDER_OWN && sender != KV_SENDER_OTHER) {
+        return;
+    }
+    note_address(client, frame, source, sender == KV_SENDER_OWN ? now_ns : 0);
+    for (unsigned i = 0; i < client->ask_count; i++) {
+        struct kv_ask *ask = client->asks[i];
+        if (ask->checks && ask->awaiting && !kv_client_check_is_due(client, ask, now_ns)) {
+            ask->awaiting = false;
+            ask->retry_at_ns = now_ns;
+            ask->wait_ns = KV_WAIT_FIRST_NS;
+        }
+    }
+}
