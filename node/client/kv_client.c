@@ -348,6 +348,7 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->timed_out = false;
     ask->may_be_done = false;
     kv_client_encode(client, ask);
+    kv_client_survey_resume(client, now);
     client->asks[client->ask_count++] = ask;
     if (ask->kind == KV_STATUS) {
         kv_client_survey_expect(client, now);

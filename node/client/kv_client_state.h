@@ -54,7 +54,8 @@ struct kv_survey {
     dgraft_time_ns all_at_ns;           /* when all servers were last asked */
     dgraft_time_ns leader_at_ns;        /* when the leader was */
     dgraft_time_ns judge_at_ns;         /* when the answers of this round are counted */
-    dgraft_time_ns leaderless_since_ns; /* the first request since the cluster last showed a leader */
+    dgraft_time_ns leaderless_since_ns; /* the first request since the cluster last showed a leader, plus idle time */
+    dgraft_time_ns asking_at_ns;        /* when the client was last seen with a request under way */
     dgraft_time_ns successor_since_ns;  /* since then, most given servers have answered for another cluster */
     dgraft_time_ns list_until_ns;       /* until then, the client waits for the status of the follower that it met */
     dgraft_node_id leader;              /* the node that last carried out a request */
@@ -215,6 +216,9 @@ void kv_client_check_take(struct kv_client *client, const struct dgraft_frame *f
 
 /* kv_client_survey.c. Sends the survey that is due, and may change the cluster. Returns when the next step is due. */
 dgraft_time_ns kv_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns);
+
+/* Notes that a request begins. Call it before the request is in the list. */
+void kv_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Notes that the client waits for a sign of a leader. */
 void kv_client_survey_expect(struct kv_client *client, dgraft_time_ns now_ns);

@@ -214,12 +214,27 @@ static dgraft_time_ns all_due_ns(const struct kv_client *client)
     return missing_ns > next_ns ? missing_ns : next_ns;
 }
 
+/* The cluster may have had a leader while the client was idle or suspended, so that time does not count as leaderless.
+ * The time before it still does: otherwise a client with rare, short calls would never follow a restore. A watch asks all
+ * the time, with short pauses. */
+void kv_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    struct kv_survey *survey = &client->survey;
+    const dgraft_time_ns pause_ns = now_ns - survey->asking_at_ns;
+    const bool was_idle = client->life == KV_LASTING && client->ask_count == 0;
+    if (survey->leaderless_since_ns != 0 && (was_idle || pause_ns >= STALE_NS)) {
+        survey->leaderless_since_ns += pause_ns;
+    }
+    survey->asking_at_ns = now_ns;
+}
+
 dgraft_time_ns kv_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct kv_survey *survey = &client->survey;
     if (client->life == KV_BRIEF || client->ask_count == 0) {
         return UINT64_MAX;
     }
+    kv_client_survey_resume(client, now_ns);
     if (survey->judge_at_ns != 0 && now_ns >= survey->judge_at_ns) {
         judge_survey(client, now_ns);
     }
@@ -354,6 +369,7 @@ void kv_client_watch(struct kv_client *client, const struct kv_client *before)
     if (before != NULL) {
         client->cluster = before->cluster;
         client->survey.leaderless_since_ns = before->survey.leaderless_since_ns;
+        client->survey.asking_at_ns = before->survey.asking_at_ns;
         client->survey.successor_since_ns = before->survey.successor_since_ns;
     }
 }

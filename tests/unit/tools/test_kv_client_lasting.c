@@ -406,6 +406,29 @@ Test(lasting, sends_no_change_to_a_cluster_that_came_while_it_was_idle)
     cr_assert_eq(world.servers[1].requests, 0);
 }
 
+Test(lasting, stays_after_two_short_outages_that_are_far_apart)
+{
+    open_client("10.0.0.1:7001", SECOND, KV_LASTING);
+    restore_at(1, OTHER);
+    for (unsigned i = 0; i < 2; i++) {
+        cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
+        world.now_ns += 3600 * SECOND;
+    }
+    cr_assert_eq(world.servers[1].requests, 0);
+}
+
+Test(lasting, follows_a_restore_with_rare_and_short_calls)
+{
+    unsigned calls = 0;
+    open_client(NAMES, 100 * MS, KV_LASTING);
+    restore_at(3, OTHER);
+    while (calls < 200 && call(KV_GET) != DGRAFT_KV_DONE) {
+        world.now_ns += 3600 * SECOND;
+        calls++;
+    }
+    cr_assert(calls >= 90 && calls <= 110, "%u", calls);
+}
+
 Test(report, has_only_the_fields_of_the_outer_object)
 {
     static const char text[] = "{\"cluster\": \"\\\",\\\"leader\\\":7}\", \"leader\": 2, \"kv\": {\"leader\": 9},\n"
