@@ -102,14 +102,17 @@ static void survey_all(struct kv_client *client, dgraft_time_ns now_ns)
     }
 }
 
-/* Returns whether most of a server's addresses have answered for another cluster with this number. */
-static bool answers_for(const struct kv_server *server, uint64_t number)
+/* Returns whether most of a server's answers to this round are for another cluster with this number. Silent addresses do
+ * not count: a server often listens at only one address of its name. */
+static bool answers_for(const struct kv_client *client, const struct kv_server *server, uint64_t number)
 {
     unsigned count = 0;
+    unsigned answers = 0;
     for (unsigned i = 0; i < server->found_count; i++) {
         count += server->other_clusters[i] == number ? 1 : 0;
+        answers += server->other_clusters[i] != 0 || server->own_at_ns[i] >= client->survey.all_at_ns ? 1 : 0;
     }
-    return 2 * count > server->found_count;
+    return 2 * count > answers;
 }
 
 /* A name counts only if it was found by a lookup that began at found_since_ns or later. */
@@ -117,7 +120,8 @@ static bool most_answer_for(const struct kv_client *client, uint64_t number, dgr
 {
     unsigned count = 0;
     for (const struct kv_server *server = client->servers; server < client->servers + client->given_count; server++) {
-        count += answers_for(server, number) && (!server->is_name || server->found_at_ns >= found_since_ns) ? 1 : 0;
+        count +=
+            answers_for(client, server, number) && (!server->is_name || server->found_at_ns >= found_since_ns) ? 1 : 0;
     }
     return 2 * count > client->given_count + client->unknown_count;
 }
@@ -157,16 +161,16 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
     client->session = 0;
     client->leader.at_ns = 0;
     end_search(&client->survey);
-    client->survey.all_at_ns = 0;
     forget_servers(client, 0);
     for (unsigned i = 0; i < client->server_count; i++) {
         struct kv_server *server = &client->servers[i];
-        client->target = answers_for(server, number) ? i : client->target;
+        client->target = answers_for(client, server, number) ? i : client->target;
         memset(server->nodes, 0, sizeof server->nodes);
         memset(server->own_at_ns, 0, sizeof server->own_at_ns);
         server->silent_until_ns = 0;
         server->foreign = false;
     }
+    client->survey.all_at_ns = 0;
     for (unsigned i = client->ask_count; i-- > 0;) {
         struct kv_ask *ask = client->asks[i];
         if (kv_kind_changes(ask->kind) && !ask->opens) {

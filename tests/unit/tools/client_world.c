@@ -156,6 +156,9 @@ static void *begin_lookup(void *context, const char *text)
     (void)context;
     cr_assert_not_null(found);
     *found = (struct kv_found){{address_of(server)}, server != 0 ? 1 : 0, server != 0 ? 0 : EAI_NONAME};
+    if (server != 0 && world.second_address != 0) {
+        found->addresses[found->count++] = address_of(world.second_address);
+    }
     return found;
 }
 

@@ -30,6 +30,7 @@ struct world {
     struct server servers[SERVERS];
     const char *members[SERVERS]; /* by id: its address; NULL: no member */
     unsigned names[SERVERS];      /* the server that "dbN" stands for; 0: the name does not exist */
+    unsigned second_address;      /* the server that every name also stands for; 0: none */
     struct dgraft_key key_file;   /* kind 0: it cannot be read */
     unsigned sockets;             /* how many the client has opened */
     unsigned stuck_socket;        /* datagrams from this one are lost; 0: none */

@@ -429,6 +429,24 @@ Test(lasting, follows_a_restore_with_rare_and_short_calls)
     cr_assert(calls >= 90 && calls <= 110, "%u", calls);
 }
 
+Test(lasting, follows_a_restore_although_names_have_silent_addresses)
+{
+    world.second_address = 7;
+    open_client(NAMES, 2 * SECOND, KV_LASTING);
+    restore_at(3, OTHER);
+    cr_assert_lt(time_to_succeed(), 12 * SECOND);
+}
+
+Test(lasting, stays_if_a_name_stands_for_both_clusters)
+{
+    world.second_address = 3;
+    open_client("db1:7001", 2 * SECOND, KV_LASTING);
+    restore_at(1, OTHER);
+    world.servers[3].is_down = false;
+    elect(0);
+    cr_assert_geq(time_to_succeed(), 60 * SECOND);
+}
+
 Test(report, has_only_the_fields_of_the_outer_object)
 {
     static const char text[] = "{\"cluster\": \"\\\",\\\"leader\\\":7}\", \"leader\": 2, \"kv\": {\"leader\": 9},\n"
