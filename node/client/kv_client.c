@@ -344,6 +344,7 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->asked = 0;
     ask->awaiting = false;
     ask->checks = false;
+    ask->foreign = false;
     ask->answered = false;
     ask->timed_out = false;
     ask->may_be_done = false;

@@ -50,6 +50,7 @@ struct kv_ask {
     uint64_t index;               /* of the entry that did it; 0: none. KV_REFUSED: not 0 if the request is outdated */
     uint32_t leader;              /* from the answer; 0: unknown */
     uint32_t node;                /* KV_DONE: the node that did it; 0: unknown */
+    bool foreign;                 /* not KV_DONE: a server has answered it for another cluster */
     char why[KV_WHY_BYTES];       /* one sentence, unless KV_DONE; it contains a server's words unchanged */
 
     uint64_t sequence; /* this and the following fields belong to the client */

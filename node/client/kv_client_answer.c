@@ -292,7 +292,7 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
 static void sort_answer(struct kv_client *client, const struct dgraft_frame *frame,
                         const struct dgraft_datagram *message, dgraft_time_ns now_ns)
 {
-    const struct kv_ask *ask = find(client, &frame->answer);
+    struct kv_ask *ask = find(client, &frame->answer);
     const bool takes_any = client->life == KV_BRIEF && ask != NULL && ask->server != KV_LEADER;
     const enum kv_sender sender = kv_client_survey_take(client, frame, now_ns);
     const bool is_own = sender == KV_SENDER_OWN || sender == KV_SENDER_LIKELY;
@@ -304,6 +304,10 @@ static void sort_answer(struct kv_client *client, const struct dgraft_frame *fra
         kv_client_server_heard(client, &message->source, frame->header.from, now_ns);
         take_answer(client, frame, message, now_ns);
         return;
+    }
+    if (ask != NULL && sender == KV_SENDER_OTHER) {
+        /* A disk that replaces a lost one names no known disk until it has caught up. */
+        ask->foreign = frame->header.cluster != client->cluster.number || frame->header.generation == 0;
     }
     for (unsigned i = 0; i < client->server_count && sender == KV_SENDER_OTHER; i++) {
         struct kv_server *server = &client->servers[i];

@@ -53,6 +53,7 @@ void kv_client_check_take(struct kv_client *client, const struct dgraft_frame *f
         return;
     }
     note_address(client, frame, source, sender == KV_SENDER_OWN ? now_ns : 0);
+    kv_client_survey_confirm(client);
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
         if (ask->checks && ask->awaiting && !kv_client_check_is_due(client, ask, now_ns)) {

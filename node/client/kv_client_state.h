@@ -26,6 +26,7 @@ struct kv_server {
     unsigned address_count;    /* 0: its name has not been found */
     unsigned address;          /* the one in use */
     unsigned silent_addresses; /* addresses asked since the last answer */
+    struct dgraft_frame_header stranger; /* of its last answer to a survey for another cluster */
     bool is_name;
     bool doubted;                   /* it was learned, and has not answered since, or since the last survey */
     bool foreign;                   /* its last answer was for another cluster */
@@ -58,6 +59,7 @@ struct kv_survey {
     dgraft_time_ns asking_at_ns;        /* when the client was last seen with a request under way */
     dgraft_time_ns successor_since_ns;  /* since then, most given servers have answered for another cluster */
     dgraft_time_ns list_until_ns;       /* until then, the client waits for the status of the follower that it met */
+    bool is_confirmed;                  /* most given servers have answered for the own cluster */
     dgraft_node_id leader;              /* the node that last carried out a request */
 };
 
@@ -231,6 +233,9 @@ bool kv_client_survey_asked(const struct kv_client *client, const struct dgraft_
 
 /* Makes the answers to all surveys so far count for no address, because the indexes have changed. */
 void kv_client_survey_void(struct kv_client *client);
+
+/* Notes if most given servers have answered for the own cluster. */
+void kv_client_survey_confirm(struct kv_client *client);
 
 /* Asks a server for its status, at the address in use. */
 void kv_client_survey_one(struct kv_client *client, unsigned place);

@@ -157,7 +157,7 @@ static void forget_servers(struct kv_client *client, uint64_t kept)
 /* A change that was sent is not repeated in the new cluster, whose backup may include it. */
 static void change_cluster(struct kv_client *client, uint64_t number, dgraft_time_ns now_ns)
 {
-    client->cluster = (struct kv_cluster){.number = number};
+    client->survey.is_confirmed = true;
     client->session = 0;
     client->leader.at_ns = 0;
     end_search(&client->survey);
@@ -170,6 +170,9 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
         server->silent_until_ns = 0;
         server->foreign = false;
     }
+    const struct dgraft_frame_header *stranger = &client->servers[client->target].stranger;
+    client->cluster = (struct kv_cluster){.number = stranger->cluster == number ? 0 : number};
+    kv_cluster_meet(&client->cluster, stranger);
     client->survey.all_at_ns = 0;
     for (unsigned i = client->ask_count; i-- > 0;) {
         struct kv_ask *ask = client->asks[i];
@@ -182,14 +185,42 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
     kv_client_resend(client, now_ns);
 }
 
+/* Returns whether a watch may have met a stray node first. It then changes at once to the cluster for which most given
+ * servers answer: it has written nothing. */
+static bool may_be_astray(const struct kv_client *client)
+{
+    bool has_foreign = false;
+    for (unsigned i = 0; i < client->given_count; i++) {
+        has_foreign = has_foreign || client->servers[i].foreign;
+    }
+    return has_foreign && client->life == KV_WATCHING && !client->survey.is_confirmed;
+}
+
+void kv_client_survey_confirm(struct kv_client *client)
+{
+    unsigned count = 0;
+    for (const struct kv_server *server = client->servers; server < client->servers + client->given_count; server++) {
+        count += server->address_count > 0 && server->own_at_ns[server->address] != 0 ? 1 : 0;
+    }
+    client->survey.is_confirmed =
+        client->survey.is_confirmed || count > (client->given_count + client->unknown_count) / 2;
+}
+
 static void judge_survey(struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct kv_survey *survey = &client->survey;
     survey->judge_at_ns = 0;
-    if (survey->leaderless_since_ns == 0 || now_ns - survey->all_at_ns >= STALE_NS) {
+    if (now_ns - survey->all_at_ns >= STALE_NS) {
         return;
     }
     const uint64_t number = successor(client);
+    if (number != 0 && may_be_astray(client)) {
+        change_cluster(client, number, now_ns);
+        return;
+    }
+    if (survey->leaderless_since_ns == 0) {
+        return;
+    }
     if (number == 0 || survey->successor_since_ns == 0) {
         survey->successor_since_ns = number != 0 ? now_ns : 0;
         return;
@@ -208,7 +239,7 @@ static dgraft_time_ns all_due_ns(const struct kv_client *client)
     const struct kv_survey *survey = &client->survey;
     const dgraft_time_ns next_ns = survey->all_at_ns != 0 ? survey->all_at_ns + SEARCH_EVERY_NS : 0;
     const bool is_new = client->life == KV_LASTING && client->cluster.number != 0 && survey->all_at_ns == 0;
-    if (is_new || client->next_key.kind != 0) {
+    if (is_new || client->next_key.kind != 0 || may_be_astray(client)) {
         return next_ns;
     }
     if (survey->leaderless_since_ns == 0) {
@@ -316,6 +347,7 @@ static void note_surveyed(struct kv_client *client, const struct dgraft_frame *f
     server->unanswered_since_ns[address] = 0;
     server->doubted = server->doubted && !is_own;
     server->foreign = !is_own;
+    server->stranger = is_own ? server->stranger : frame->header;
 }
 
 bool kv_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer)
@@ -372,6 +404,7 @@ void kv_client_watch(struct kv_client *client, const struct kv_client *before)
     client->life = KV_WATCHING;
     if (before != NULL) {
         client->cluster = before->cluster;
+        client->survey.is_confirmed = before->survey.is_confirmed;
         client->survey.leaderless_since_ns = before->survey.leaderless_since_ns;
         client->survey.asking_at_ns = before->survey.asking_at_ns;
         client->survey.successor_since_ns = before->survey.successor_since_ns;

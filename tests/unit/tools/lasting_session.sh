@@ -43,6 +43,16 @@ print(state["cluster"], "down:", *[member["id"] for member in state["members"] i
         "http://$host:7080/state.json"
 }
 
+# shellcheck disable=SC2317
+health() {
+    python3 -c '
+import http.client, sys
+connection = http.client.HTTPConnection(sys.argv[1], 7080)
+connection.request("GET", "/health")
+answer = connection.getresponse()
+print(answer.status, answer.read().decode())' "$host"
+}
+
 expect 0 "$raftctl" key new old.key
 expect 0 "$raftctl" key new new.key
 expect 0 "$raftctl" key client old.key client.key
@@ -78,9 +88,11 @@ ask who 'done orders'
 expect 0 "$raftctl" get key --servers "$(at 2)" --timeout 60
 says out '^2$'
 until_says '^orders down: 1\.$' watched
+until_says "^503 .*two clusters: $(at 1) is not" health
 
 stop 2 KILL 137
 stop 3 KILL 137
 ask who 'done staging' # its only given server answers for that cluster
 until_says '^orders down: 1 2 3\.$' watched # one of three given servers is not enough
+until_says "^503 .*$(at 1) answers for another" health
 echo 'lasting_session: all well'

@@ -447,6 +447,43 @@ Test(lasting, stays_if_a_name_stands_for_both_clusters)
     cr_assert_geq(time_to_succeed(), 60 * SECOND);
 }
 
+/* Asks the given servers as `raftctl serve` does. Returns a bit for each that has answered for another cluster. */
+static unsigned foreign_servers(unsigned count)
+{
+    struct kv_ask asks[4];
+    unsigned foreign = 0;
+    for (unsigned i = 0; i < count; i++) {
+        asks[i] = (struct kv_ask){.kind = KV_STATUS, .server = (int)i};
+        cr_assert(kv_client_begin(world.client, &asks[i]));
+    }
+    for (unsigned i = 0; i < count; i++) {
+        finish(&asks[i]);
+        foreign |= asks[i].fate != KV_DONE && asks[i].foreign ? 1u << i : 0;
+    }
+    return foreign;
+}
+
+Test(lasting, a_watch_leaves_a_stray_node_for_the_cluster_of_most_given_servers)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        stop_members();
+        start_other(4, i == 0 ? OTHER : OWN);
+        world.servers[4].node = world.servers[4].leader = 1;
+        open_client(ALL ",10.0.0.4:7001", SECOND, KV_WATCHING);
+        cr_assert_eq(foreign_servers(4), 0);
+        world.servers[1].is_down = world.servers[2].is_down = world.servers[3].is_down = false;
+        (void)foreign_servers(4);
+        (void)foreign_servers(4);
+        cr_assert_eq(foreign_servers(4), 8, "%u", i);
+        stop_members();
+        for (unsigned round = 0; round < 20; round++) {
+            cr_assert_eq(foreign_servers(4), 8, "%u", i);
+        }
+        world_end();
+        world_begin();
+    }
+}
+
 Test(report, has_only_the_fields_of_the_outer_object)
 {
     static const char text[] = "{\"cluster\": \"\\\",\\\"leader\\\":7}\", \"leader\": 2, \"kv\": {\"leader\": 9},\n"

@@ -70,6 +70,7 @@ static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id n
                 waiting &= ~(UINT64_C(1) << i);
                 row->json = answer_json(&looks->asks[i]);
                 row->refused = looks->asks[i].fate == KV_REFUSED;
+                row->foreign = row->json == NULL && looks->asks[i].foreign;
                 status_row_read(row);
                 found = node != 0 && row->node == node && status_row_judges_itself(row) ? row : found;
             }

@@ -214,6 +214,16 @@ bool status_is_stable(const struct status_judgement *before, const struct status
     return !now->passing;
 }
 
+static const struct status_row *first_foreign(const struct status_view *view)
+{
+    for (unsigned i = 0; i < view->count; i++) {
+        if (view->rows[i].foreign) {
+            return &view->rows[i];
+        }
+    }
+    return NULL;
+}
+
 void status_judge(const struct status_view *first, const struct status_view *now, struct status_judgement *out)
 {
     struct look look = {.first = first, .now = now, .out = out};
@@ -222,11 +232,14 @@ void status_judge(const struct status_view *first, const struct status_view *now
     memset(out, 0, sizeof(*out));
     status_look_note_refusals(&look);
     out->best = status_view_best(now);
+    const struct status_row *foreign = first_foreign(now);
     if (out->best == NULL) {
-        status_look_add(&look, (struct status_cause){.kind = STATUS_CAUSE_NOBODY, .amount = now->count});
+        status_look_add(&look, (struct status_cause){.kind = STATUS_CAUSE_NOBODY,
+                                                     .amount = now->count,
+                                                     .detail = foreign != NULL ? foreign->server : NULL});
         return;
     }
-    const struct status_row *other = of_another_cluster(now, out->best);
+    const struct status_row *other = foreign != NULL ? foreign : of_another_cluster(now, out->best);
     if (other != NULL) {
         status_look_add(&look, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
                                                      .other = status_member_at(out->best, other),

@@ -324,7 +324,10 @@ static bool add_only(struct line *line, const struct status_judgement *judged, c
     if (judged->count == 0) {
         return false;
     }
-    if (cause->kind == STATUS_CAUSE_NOBODY) {
+    if (cause->kind == STATUS_CAUSE_NOBODY && cause->detail != NULL) {
+        line_add(line, "the watched cluster does not answer, and %s answers for another one; check the addresses",
+                 cli_escape_text(cause->detail, server, sizeof(server)));
+    } else if (cause->kind == STATUS_CAUSE_NOBODY) {
         line_add(line, "%s: 0 of %" PRIu64 " asked; %s",
                  judged->refused ? "no server gives its status" : "nobody answers", cause->amount, silence);
     } else if (cause->kind == STATUS_CAUSE_TWO_CLUSTERS) {

@@ -30,6 +30,7 @@ struct status_row {
     uint64_t version;     /* of its cluster's commands, as far as it has applied them; 0: it runs dgraft 0.1 */
     uint64_t understands; /* the newest version that its program understands; 0: the same */
     bool refused;         /* it runs, but its program does not answer raftctl */
+    bool foreign;         /* no JSON, because it answers for another cluster than the one that is watched */
     bool recovering;      /* its promises are lost: it does not count until the leader accepts it */
 };
 
