@@ -48,6 +48,15 @@ struct kv_leader {
     dgraft_time_ns at_ns; /* 0: never */
 };
 
+/* What the answers to a survey say about whether all disks of the own cluster were replaced. */
+struct kv_new_disks {
+    dgraft_node_set nodes;             /* those that have a replacement disk and a leader */
+    unsigned count;                    /* of `nodes` */
+    unsigned member_count;             /* the most that their lists have */
+    bool is_refuted;                   /* the own cluster has answered, or a new disk that replaces none */
+    struct dgraft_frame_header sender; /* one of `nodes` */
+};
+
 /* See kv_client_survey.c. A time of 0 means never. */
 struct kv_survey {
     uint64_t round;
@@ -59,6 +68,7 @@ struct kv_survey {
     dgraft_time_ns asking_at_ns;        /* when the client was last seen with a request under way */
     dgraft_time_ns successor_since_ns;  /* since then, most given servers have answered for another cluster */
     dgraft_time_ns list_until_ns;       /* until then, the client waits for the status of the follower that it met */
+    struct kv_new_disks new_disks;      /* in this round */
     bool is_confirmed;                  /* most given servers have answered for the own cluster */
     dgraft_node_id leader;              /* the node that last carried out a request */
 };

@@ -85,6 +85,7 @@ static void survey_all(struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct kv_survey *survey = &client->survey;
     next_round(survey);
+    survey->new_disks = (struct kv_new_disks){.nodes = 0};
     survey->all_at_ns = now_ns;
     survey->leader_at_ns = now_ns;
     survey->judge_at_ns = answer_due_ns(client, now_ns);
@@ -206,11 +207,45 @@ void kv_client_survey_confirm(struct kv_client *client)
         client->survey.is_confirmed || count > (client->given_count + client->unknown_count) / 2;
 }
 
+/* If all disks were replaced while the client was idle, no status names a known one. But a disk made by `format --replace`
+ * has a generation above 0, and those of a restored or separate cluster begin with 0. */
+static void note_new_disk(struct kv_client *client, const struct dgraft_frame_header *sender,
+                          const struct kv_report *report)
+{
+    struct kv_new_disks *disks = &client->survey.new_disks;
+    if (!kv_cluster_has_new_disk(&client->cluster, sender)) {
+        return;
+    }
+    if (sender->generation == 0) {
+        disks->is_refuted = true;
+    } else if (report->leader != 0 && !dgraft_node_set_has(disks->nodes, sender->from)) {
+        disks->nodes |= dgraft_node_set_of(sender->from);
+        disks->count++;
+        disks->member_count = report->member_count > disks->member_count ? report->member_count : disks->member_count;
+        disks->sender = *sender;
+    }
+}
+
+/* Goes on with the new disks if most members have one. The cluster is the same, so the session stays. */
+static bool accept_new_disks(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    const struct kv_new_disks *disks = &client->survey.new_disks;
+    if (disks->is_refuted || disks->member_count == 0 || 2 * disks->count <= disks->member_count) {
+        return false;
+    }
+    client->cluster = (struct kv_cluster){.number = 0};
+    kv_cluster_meet(&client->cluster, &disks->sender);
+    end_search(&client->survey);
+    survey_all(client, now_ns);
+    kv_client_resend(client, now_ns);
+    return true;
+}
+
 static void judge_survey(struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct kv_survey *survey = &client->survey;
     survey->judge_at_ns = 0;
-    if (now_ns - survey->all_at_ns >= STALE_NS) {
+    if (now_ns - survey->all_at_ns >= STALE_NS || accept_new_disks(client, now_ns)) {
         return;
     }
     const uint64_t number = successor(client);
@@ -390,6 +425,11 @@ enum kv_sender kv_client_survey_take(struct kv_client *client, const struct dgra
     }
     const bool is_own = kv_cluster_take_report(&client->cluster, &frame->header, &report);
     note_surveyed(client, frame, is_own);
+    if (is_own) {
+        client->survey.new_disks.is_refuted = true;
+    } else {
+        note_new_disk(client, &frame->header, &report);
+    }
     if (is_own && report.leader != 0) {
         end_search(&client->survey);
     }

@@ -30,6 +30,11 @@ bool kv_cluster_knows(const struct kv_cluster *cluster, const struct dgraft_fram
     return sender->cluster == cluster->number && is_same_disk(cluster, sender->from, sender->store);
 }
 
+bool kv_cluster_has_new_disk(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+{
+    return sender->cluster == cluster->number && is_other_disk(cluster, sender->from, sender->store);
+}
+
 bool kv_cluster_has_disks(const struct kv_cluster *cluster)
 {
     for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX; i++) {

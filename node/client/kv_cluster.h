@@ -25,6 +25,9 @@ bool kv_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_
 /* Returns whether the sender's disk is a known one. */
 bool kv_cluster_knows(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
 
+/* Returns whether the sender has the cluster's number, but another disk than the one that is known for it. */
+bool kv_cluster_has_new_disk(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
+
 /* Returns whether any disk is known, with which a status could be compared. */
 bool kv_cluster_has_disks(const struct kv_cluster *cluster);
 

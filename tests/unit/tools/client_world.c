@@ -61,7 +61,8 @@ static void write_status(const struct server *server, char *text, size_t text_by
 static void serve(struct server *server, const struct dgraft_frame *frame, const struct dgraft_address *source)
 {
     const struct dgraft_client_request *request = &frame->request;
-    const struct dgraft_frame_header header = {.cluster = server->cluster, .from = server->node, .store = server->disk};
+    const struct dgraft_frame_header header = {
+        .cluster = server->cluster, .from = server->node, .store = server->disk, .generation = server->generation};
     struct dgraft_client_answer answer = {.client = request->client,
                                           .sequence = request->sequence,
                                           .kind = request->kind,

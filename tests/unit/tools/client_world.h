@@ -20,6 +20,7 @@ struct server {
     uint64_t cluster;
     dgraft_node_id node;
     uint64_t disk;
+    uint32_t generation;   /* not 0: its disk replaces another */
     dgraft_node_id leader; /* 0: it knows none */
     unsigned heard_ms;     /* how long it has not heard the other members */
     unsigned requests;     /* that it has accepted, except for its status */

@@ -484,6 +484,39 @@ Test(lasting, a_watch_leaves_a_stray_node_for_the_cluster_of_most_given_servers)
     }
 }
 
+/* Gives all members new disks while the client is idle. The first `replaced` of them say that they are replacements. */
+static void renew_disks(unsigned replaced)
+{
+    open_client("10.0.0.1:7001,10.0.0.6:7001,10.0.0.7:7001", 2 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_PUT);
+    keep_reading(SECOND);
+    world.now_ns += 20 * SECOND;
+    for (unsigned i = 1; i <= 3; i++) {
+        world.servers[i].disk += 2;
+        world.servers[i].generation = i <= replaced ? 1 : 0;
+    }
+}
+
+Test(lasting, knows_its_cluster_after_all_disks_were_replaced)
+{
+    renew_disks(3);
+    world.servers[3].is_down = true;
+    SUCCEEDS(KV_PUT);
+    cr_assert_eq(world.servers[1].puts, 2);
+}
+
+Test(lasting, does_not_take_a_cluster_with_some_replaced_disks_for_its_own)
+{
+    for (unsigned replaced = 1; replaced <= 2; replaced++) {
+        renew_disks(replaced);
+        world.servers[2].is_down = world.servers[3].is_down = replaced == 1;
+        cr_assert_neq(call(KV_PUT), DGRAFT_KV_DONE);
+        cr_assert_eq(world.servers[1].puts, 1);
+        world_end();
+        world_begin();
+    }
+}
+
 Test(report, has_only_the_fields_of_the_outer_object)
 {
     static const char text[] = "{\"cluster\": \"\\\",\\\"leader\\\":7}\", \"leader\": 2, \"kv\": {\"leader\": 9},\n"
