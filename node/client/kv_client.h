@@ -107,7 +107,7 @@ struct kv_client_options {
 DGRAFT_MUST_USE enum dgraft_status kv_client_open_with(const struct kv_client_options *options, struct kv_client **out,
                                                        char *why, size_t why_bytes);
 
-/* Makes a client that was just opened KV_WATCHING. It keeps the cluster of the one that it replaces; NULL: none. */
+/* Makes a client that was just opened KV_WATCHING. It keeps the cluster and the key of `before`; NULL: none. */
 void kv_client_watch(struct kv_client *client, const struct kv_client *before);
 
 /* Closes the session, without waiting for an answer, and discards the requests under way. NULL is ignored. */

@@ -297,6 +297,9 @@ static void sort_answer(struct kv_client *client, const struct dgraft_frame *fra
     const enum kv_sender sender = kv_client_survey_take(client, frame, now_ns);
     const bool is_own = sender == KV_SENDER_OWN || sender == KV_SENDER_LIKELY;
     kv_client_check_take(client, frame, &message->source, sender, now_ns);
+    if (is_own && kv_client_key_confirm(client, &message->source)) {
+        kv_client_resend(client, now_ns);
+    }
     if (kv_client_survey_asked(client, &frame->answer)) {
         return; /* a server that answers only surveys must not seem to work on a request */
     }
@@ -334,9 +337,6 @@ static void take_frames(struct kv_client *client, const struct dgraft_datagram *
 static void take_datagram(struct kv_client *client, const struct dgraft_datagram *datagram, dgraft_time_ns now_ns)
 {
     struct dgraft_datagram message;
-    if (kv_client_key_confirm(client, &datagram->source)) {
-        kv_client_resend(client, now_ns);
-    }
     if (!dgraft_fragments_claims(datagram->bytes, datagram->size)) {
         take_frames(client, datagram, now_ns);
         return;

@@ -1,8 +1,8 @@
 /* A client's socket and keys, and how it replaces them while it stays open.
  *
- * A key from the file is only a candidate until some server has answered with it. So a file that is replaced too early,
- * or by the wrong key, does not lock the client out. After that answer the old key is forgotten, because it may have
- * been changed for a reason. */
+ * A key from the file is only a candidate until the own cluster has answered with it. So a file that is replaced too
+ * early, or by the wrong key, does not lock the client out. After that answer the old key is forgotten, because it may
+ * have been changed for a reason. */
 #include "kv_client_state.h"
 
 #include <errno.h>
@@ -137,27 +137,44 @@ static bool use_keys(struct kv_client *client, const struct dgraft_key *key, con
     return true;
 }
 
-bool kv_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns)
+/* Considers a key from the file. Returns whether it has become the candidate. */
+static bool offer_key(struct kv_client *client, const struct dgraft_key *key)
 {
     static const struct dgraft_key none;
-    struct dgraft_key key = none;
+    const bool allows_less = key->kind == DGRAFT_KEY_MONITORS && client->key.kind != DGRAFT_KEY_MONITORS;
+    if (is_same_key(key, client->next_key.kind != 0 ? &client->next_key : &client->key)) {
+        return false;
+    }
+    /* A monitors' key has the name of its clients' key, so the transport cannot try one beside the other. */
+    if (dgraft_key_name(key) == client->transport->keys[0]) {
+        (void)use_keys(client, allows_less ? &client->key : key, &none);
+        return false;
+    }
+    return (!allows_less || client->life == KV_WATCHING) && use_keys(client, &client->key, key);
+}
+
+bool kv_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    struct dgraft_key key = {.kind = 0};
     char why[1];
-    bool is_candidate = false;
     if (client->key_file == NULL || now_ns - client->key_read_at_ns < KEY_READ_NS) {
         return false;
     }
     client->key_read_at_ns = now_ns;
-    const struct dgraft_key *newest = client->next_key.kind != 0 ? &client->next_key : &client->key;
     /* A file that is missing, half written or open to others changes nothing. */
-    if (read_key(client, client->key_file, &key, why, sizeof why) == DGRAFT_OK && !is_same_key(&key, newest)) {
-        if (dgraft_key_name(&key) == client->transport->keys[0]) { /* the key in use, or its monitors' key */
-            (void)use_keys(client, &key, &none);
-        } else {
-            is_candidate = use_keys(client, &client->key, &key);
-        }
-    }
+    const bool is_candidate =
+        read_key(client, client->key_file, &key, why, sizeof why) == DGRAFT_OK && offer_key(client, &key);
     explicit_bzero(&key, sizeof key);
     return is_candidate;
+}
+
+void kv_client_key_inherit(struct kv_client *client, const struct kv_client *before)
+{
+    struct dgraft_key from_file = client->key;
+    if (from_file.kind != 0 && before->key.kind != 0 && use_keys(client, &before->key, &before->next_key)) {
+        (void)offer_key(client, &from_file);
+    }
+    explicit_bzero(&from_file, sizeof from_file);
 }
 
 bool kv_client_key_confirm(struct kv_client *client, const struct dgraft_address *source)

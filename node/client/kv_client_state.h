@@ -213,7 +213,10 @@ bool kv_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, 
 /* Reads the key file, at most once a second. Returns whether it has a new key, which servers must confirm. */
 bool kv_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns);
 
-/* Changes to the new key if a datagram was sealed with it. Returns whether it did. */
+/* Goes on with the keys of the client that this one replaces. The key from the file becomes a candidate. */
+void kv_client_key_inherit(struct kv_client *client, const struct kv_client *before);
+
+/* Changes to the new key if an answer of the own cluster was sealed with it. Returns whether it did. */
 bool kv_client_key_confirm(struct kv_client *client, const struct dgraft_address *source);
 
 /* kv_client_check.c. Returns whether the server of this try must show its status before it gets the request. */

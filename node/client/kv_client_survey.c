@@ -443,6 +443,7 @@ void kv_client_watch(struct kv_client *client, const struct kv_client *before)
 {
     client->life = KV_WATCHING;
     if (before != NULL) {
+        kv_client_key_inherit(client, before);
         client->cluster = before->cluster;
         client->survey.is_confirmed = before->survey.is_confirmed;
         client->survey.leaderless_since_ns = before->survey.leaderless_since_ns;

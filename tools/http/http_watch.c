@@ -43,8 +43,9 @@ struct http_watch {
     char *texts[HTTP_RESOURCES];
 };
 
-/* Replaces the client by one that knows only the given servers and the members, and keeps its cluster. Otherwise it would
- * ask former members for ever, and miss a given name that did not exist at first. On failure the old client stays. */
+/* Replaces the client by one that knows only the given servers and the members, and keeps its cluster and its key.
+ * Otherwise it would ask former members for ever, and miss a given name that did not exist at first. On failure the old
+ * client stays. */
 static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
 {
     struct kv_client *client = NULL;
@@ -213,7 +214,7 @@ static bool note_members(struct http_watch *watch, const struct status_view *vie
     json_decref(watch->cluster);
     watch->members = members;
     watch->cluster = json_string(watch->judged.best->cluster);
-    return changed;
+    return changed && watch->node == 0; /* the watch of one node does not ask the members */
 }
 
 static void run_round(struct http_watch *watch)

@@ -79,7 +79,7 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
         answer.result = DGRAFT_CLIENT_REFUSED;
     } else if (request->kind == KV_STATUS) {
         write_status(server, text, sizeof text);
-    } else if (server->is_stuck) {
+    } else if (server->is_stuck || source->monitor) {
         return;
     } else if (server->leader != server->node) {
         answer.result = DGRAFT_CLIENT_NOT_LEADER;

@@ -517,6 +517,40 @@ Test(lasting, does_not_take_a_cluster_with_some_replaced_disks_for_its_own)
     }
 }
 
+Test(lasting, a_renewed_watch_keeps_its_key_until_the_new_one_works)
+{
+    use_keys(1, 0);
+    world.key_file = key_of(1);
+    cr_assert(watch_once());
+    world.key_file = key_of(2);
+    cr_assert(watch_once());
+    cr_assert(watch_once());
+    use_keys(2, 0);
+    cr_assert(watch_once());
+}
+
+Test(lasting, lets_no_other_cluster_confirm_a_key)
+{
+    const struct dgraft_key key = key_of(2);
+    const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_SERVER, .key = &key};
+    open_with_key();
+    start_other(3, OTHER);
+    cr_assert_eq(dgraft_sealed_change_keys(world.servers[3].transport, &options), DGRAFT_OK);
+    world.key_file = key;
+    keep_reading(3 * SECOND);
+}
+
+Test(lasting, does_not_change_to_a_key_for_monitors)
+{
+    open_with_key();
+    use_keys(1, 2);
+    for (uint8_t byte = 1; byte <= 2; byte++) {
+        const struct dgraft_key key = key_of(byte);
+        dgraft_key_for_monitors(&key, &world.key_file);
+        keep_reading(3 * SECOND);
+    }
+}
+
 Test(report, has_only_the_fields_of_the_outer_object)
 {
     static const char text[] = "{\"cluster\": \"\\\",\\\"leader\\\":7}\", \"leader\": 2, \"kv\": {\"leader\": 9},\n"
