@@ -34,7 +34,8 @@ dgraft_component(node INCLUDE include SHARED common metrics state flight SOURCES
     driver/driver_turn.c
     admin/admin.c admin/admin_backup.c admin/admin_change.c admin/admin_escape.c admin/admin_json.c
     admin/admin_status.c admin/admin_transfer.c admin/admin_upgrade.c admin/admin_verdicts.c
-    client/kv_calls.c client/kv_client.c client/kv_client_answer.c client/kv_client_expire.c client/kv_client_check.c client/kv_client_names.c
+    client/kv_calls.c client/kv_client.c client/kv_client_answer.c client/kv_client_check.c
+    client/kv_client_expire.c client/kv_client_names.c
     client/kv_client_servers.c client/kv_client_socket.c client/kv_client_survey.c client/kv_cluster.c client/kv_host.c
     client/kv_page.c client/kv_report.c client/kv_request.c client/kv_threads.c
     forks.c listen_default.c node.c node_calls.c node_format.c node_keys.c node_loop.c background_thread.c restore.c

@@ -236,7 +236,8 @@ struct dgraft_key key_of(uint8_t byte)
 void use_keys(uint8_t first, uint8_t second)
 {
     const struct dgraft_key keys[2] = {key_of(first), key_of(second)};
-    const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_SERVER, .key = &keys[0], .other_key = &keys[1]};
+    const struct dgraft_seal_options options = {
+        .side = DGRAFT_SIDE_SERVER, .key = &keys[0], .other_key = &keys[1], .monitors = true};
     for (struct server *server = world.servers + 1; server < world.servers + SERVERS; server++) {
         cr_assert_eq(server->transport->encrypted ? dgraft_sealed_change_keys(server->transport, &options)
                                                   : dgraft_sealed_open(server->transport, &options, &server->transport),
