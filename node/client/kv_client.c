@@ -183,7 +183,7 @@ void kv_client_encode(const struct kv_client *client, struct kv_ask *ask)
     /* A server drops a request that names another cluster. */
     const struct dgraft_frame_header header = {.cluster = ask->server == KV_LEADER ? client->cluster.number : 0};
     const bool in_session = kv_kind_changes(ask->kind) || ask->kind == KV_CLOSE;
-    /* While another cluster may take over, a change waits for the answer to an OPEN. Once sent, it would be in doubt. */
+    /* While another cluster may take over, a change waits for an OPEN's answer. Once sent, it would be in doubt. */
     ask->opens =
         in_session && (client->session == 0 || (client->survey.successor_since_ns != 0 && ask->kind != KV_CLOSE));
     ask->name = in_session && !ask->opens ? client->session : client->id;

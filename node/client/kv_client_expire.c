@@ -21,7 +21,8 @@ const char *kv_client_silence(const struct kv_client *client)
 {
     if (foreign_server(client) != NULL) {
         return "a server answers for another cluster than the one that this client met first. The client changes to "
-               "it after ten seconds, if most of the given servers do so; otherwise check the addresses";
+               "that cluster only if its own has had no leader for ten seconds and most given servers belong to the "
+               "other one. Check the addresses";
     }
     if (client->status_refused) {
         return "a server runs, but does not answer raftctl: a program on replica.h needs dgraft "

@@ -153,7 +153,8 @@ dgraft_time_ns kv_client_search_at(const struct kv_client *client, struct kv_ask
 int kv_client_server_begin(struct kv_client *client, const char *text);
 
 /* Waits until the name of some server is found, at most for the client's timeout after begun_ns. Unless the client is
- * KV_LASTING, drops the servers whose names do not exist. Returns OK; or ADDRESS and a sentence if no server has an address. */
+ * KV_LASTING, drops the servers whose names do not exist. Returns OK; or ADDRESS and a sentence if no server has an
+ * address. */
 enum dgraft_status kv_client_servers_await(struct kv_client *client, dgraft_time_ns begun_ns, char *why,
                                            size_t why_bytes);
 

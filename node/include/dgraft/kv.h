@@ -17,9 +17,10 @@
  * most once, however often it is repeated. A read includes every change that was done before it began.
  *
  * A client may stay open, and idle, for any time. During calls it learns the members, looks names up again, reads its
- * key file again, and replaces a socket that gets no answers. It uses only the cluster that first shows it a leader. It
- * changes to another one, as after a restore, only if its own has shown no leader for ten seconds and most of the given
- * servers answer for that other one. Changes that were sent by then end as UNKNOWN.
+ * key file again, and replaces a socket that gets no answers for five seconds. It uses only the cluster that first
+ * shows it a leader. It changes to another one, as after a restore, only if its own has shown no leader during ten
+ * seconds of calls and most of the given servers answer for the other cluster. Changes that were sent by then end as
+ * UNKNOWN.
  *
  * Keys and values are any bytes. They are borrowed for the call, and a pointer may be NULL if its size is 0.
  *

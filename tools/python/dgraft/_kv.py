@@ -120,6 +120,8 @@ class Client:
     before it began. If the time is up, a call raises NotDone, or Unknown for a change that may still happen: read the
     key to find out. A change that is cancelled or interrupted by Ctrl-C may still happen, too.
 
+    A client may stay open, and idle, for any time: during calls it follows changes of members, names and the key file.
+
     Keys have 1 to 4,096 bytes, and values up to 1 MiB. A str is encoded as UTF-8; results are always bytes.
 
     Threads and event loops may share a client. Of the `_async` calls 64 are under way at a time, in no certain order,
