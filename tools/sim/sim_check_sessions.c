@@ -43,10 +43,10 @@ bool sim_check_effect(struct sim_check *check, dgraft_node_id node, dgraft_index
 
 void sim_check_sessions(struct sim_check *check, dgraft_node_id node, dgraft_index applied, uint64_t digest)
 {
-    struct sim_committed *committed = applied <= check->committed_last ? &check->committed[applied] : NULL;
-    if (committed == NULL || applied == 0 || check->flawed) {
+    if (applied == 0 || applied > check->committed_last || check->flawed) {
         return;
     }
+    struct sim_committed *committed = &check->committed[applied];
     if (committed->sessions_node == 0) {
         committed->sessions_node = node;
         committed->sessions = digest;
