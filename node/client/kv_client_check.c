@@ -1,9 +1,9 @@
 /* Keeps requests away from servers of other clusters.
  *
- * A cluster with the same name and members accepts the client's requests, and its nodes may be at the addresses that the
- * own cluster names, as behind forwarded ports. So a request for the leader goes only to an address at which the own
- * cluster has answered. Any other address is *checked* first: the try asks for the status there, and the request follows
- * if that belongs to the own cluster (kv_cluster.h). Otherwise the server counts as silent. */
+ * A cluster with the same name and members accepts the client's requests, and its nodes may be at the addresses that
+ * the own cluster names, as behind forwarded ports. So a request for the leader goes only to an address at which the
+ * own cluster has answered. Any other address is *checked* first: the try asks for the status there, and the request
+ * follows if that belongs to the own cluster (kv_cluster.h). Otherwise the server counts as silent. */
 #include "kv_client_state.h"
 
 #define TRUSTED_NS UINT64_C(5000000000) /* a change needs an answer that is no older; a read does no harm */

@@ -103,8 +103,8 @@ static void survey_all(struct kv_client *client, dgraft_time_ns now_ns)
     }
 }
 
-/* Returns whether most of a server's answers to this round are for another cluster with this number. Silent addresses do
- * not count: a server often listens at only one address of its name. */
+/* Returns whether most of a server's answers to this round are for another cluster with this number. Silent addresses
+ * do not count: a server often listens at only one address of its name. */
 static bool answers_for(const struct kv_client *client, const struct kv_server *server, uint64_t number)
 {
     unsigned count = 0;
@@ -207,8 +207,8 @@ void kv_client_survey_confirm(struct kv_client *client)
         client->survey.is_confirmed || count > (client->given_count + client->unknown_count) / 2;
 }
 
-/* If all disks were replaced while the client was idle, no status names a known one. But a disk made by `format --replace`
- * has a generation above 0, and those of a restored or separate cluster begin with 0. */
+/* If all disks were replaced while the client was idle, no status names a known one. But a disk made by `format
+ * --replace` has a generation above 0, and those of a restored or separate cluster begin with 0. */
 static void note_new_disk(struct kv_client *client, const struct dgraft_frame_header *sender,
                           const struct kv_report *report)
 {
@@ -285,8 +285,8 @@ static dgraft_time_ns all_due_ns(const struct kv_client *client)
 }
 
 /* The cluster may have had a leader while the client was idle or suspended, so that time does not count as leaderless.
- * The time before it still does: otherwise a client with rare, short calls would never follow a restore. A watch asks all
- * the time, with short pauses. */
+ * The time before it still does: otherwise a client with rare, short calls would never follow a restore. A watch asks
+ * all the time, with short pauses. */
 void kv_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct kv_survey *survey = &client->survey;
