@@ -75,9 +75,8 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
         return;
     }
     server->requests += request->kind != KV_STATUS ? 1 : 0;
-    if (request->kind == KV_STATUS && server->hides_status) {
-        answer.result = DGRAFT_CLIENT_REFUSED;
-    } else if (request->kind == KV_STATUS) {
+    if (request->kind == KV_STATUS) {
+        answer.result = server->hides_status ? DGRAFT_CLIENT_REFUSED : DGRAFT_CLIENT_OK;
         write_status(server, text, sizeof text);
     } else if (server->is_stuck || source->monitor) {
         return;
