@@ -68,7 +68,8 @@ static size_t apply_command(void *state, const void *command, size_t size, void 
     if (replica->apply_ns != 0) {
         sim_program_is_busy(replica->node, replica->apply_ns);
     }
-    const struct dgraft_remembered *remembered = replica->entry++->remembered;
+    const struct dgraft_remembered *remembered = replica->entry->remembered;
+    replica->entry++;
     return remembered != NULL ? remembered->size : 0;
 }
 

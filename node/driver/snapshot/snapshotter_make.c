@@ -249,8 +249,10 @@ static void make(struct snapshotter *snapshotter)
     making->made_written = 0;
     struct sessions sessions = applier->sessions; /* a view */
     sessions.saved = digest;
-    making->aside = dgraft_sessions_have_room(&sessions) ? (struct snapshot_extras){.removed = 0}
-                                                         : (struct snapshot_extras){sessions.removed, digest};
+    making->aside = (struct snapshot_extras){.removed = 0};
+    if (!dgraft_sessions_have_room(&sessions)) {
+        making->aside = (struct snapshot_extras){sessions.removed, digest};
+    }
     if (!dgraft_snapshot_state_begin(&making->made, snapshotter->peers->members.applied_index,
                                      &snapshotter->peers->members.applied, &sessions)) {
         not_made(snapshotter);
