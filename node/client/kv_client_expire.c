@@ -121,7 +121,7 @@ static bool stuck_server(const struct kv_client *client, const struct kv_ask *as
     return false;
 }
 
-/* Describes a given server that belongs to another cluster. Returns false if there is none. */
+/* Describes a given server that belongs to another cluster. Returns false if no server does. */
 static bool other_cluster(const struct kv_client *client, char *text, size_t bytes)
 {
     const struct kv_server *server = foreign_server(client);

@@ -127,7 +127,7 @@ static bool most_answer_for(const struct kv_client *client, uint64_t number, dgr
     return 2 * count > client->given_count + client->unknown_count;
 }
 
-/* Returns the number of the other cluster for which most of the given servers have answered; 0: there is none. */
+/* Returns the number of the other cluster for which most of the given servers have answered, or 0. */
 static uint64_t successor(const struct kv_client *client)
 {
     for (unsigned i = 0; i < client->given_count; i++) {

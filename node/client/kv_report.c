@@ -37,7 +37,7 @@ static bool skip_string(struct span *text)
     return true;
 }
 
-/* Takes the next name or value, with all that is nested in it. Returns false if there is none, or it has no end. */
+/* Takes the next name or value, with all that is nested in it. Returns false if it is missing or has no end. */
 static bool next_value(struct span *text, struct span *value)
 {
     size_t depth = 0;

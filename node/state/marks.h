@@ -45,7 +45,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, co
 DGRAFT_MUST_USE enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory,
                                                        uint64_t fingerprint, struct dgraft_why *why);
 
-/* Reads the extras; all zero: there are none. Returns OK, or as dgraft_program_read. */
+/* Reads the extras, which are all zero if none were saved. Returns OK, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                                       struct snapshot_extras *extras, struct dgraft_why *why);
 

@@ -109,7 +109,7 @@ static uint32_t move_member(struct sim_kv *world, uint32_t seat)
     return host;
 }
 
-/* Returns a leader whose members are committed, and writes them; NULL: there is none. */
+/* Returns a leader whose members are committed, and writes them. Returns NULL without such a leader. */
 static struct sim_kv_node *settled_leader(struct sim_kv *world, struct dgraft_membership *members)
 {
     struct dgraft_driver_status status;
