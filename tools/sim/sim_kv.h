@@ -88,7 +88,9 @@ struct sim_kv_operator {
     uint8_t payload[DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES];
     bool waits;
     struct dgraft_membership members; /* the newest that are committed */
-    dgraft_node_set leaders;          /* since the last transfer was requested */
+    struct dgraft_membership newest;  /* in the log of the newest leader, whose term follows */
+    dgraft_term newest_term;
+    dgraft_node_set leaders; /* since the last transfer was requested */
     uint32_t version;
     bool may_upgrade; /* an upgrade was requested, and not refused for good */
 };

@@ -34,6 +34,14 @@ static bool ask_leader(struct sim_kv *world, uint32_t kind, size_t size)
     return true;
 }
 
+static void note_if_committed(struct sim_kv_operator *operating, const struct dgraft_membership *members,
+                              dgraft_index commit)
+{
+    if (members->index <= commit && members->index > operating->members.index) {
+        operating->members = *members;
+    }
+}
+
 void sim_kv_operator_watch(const struct sim_kv_node *node)
 {
     struct sim_kv *world = node->world;
@@ -41,9 +49,15 @@ void sim_kv_operator_watch(const struct sim_kv_node *node)
     struct dgraft_driver_status status;
     const struct dgraft_core_status *core = &status.core;
     dgraft_driver_status(node->driver, &status);
-    if (core->membership.index <= core->commit && core->membership.index > operating->members.index) {
-        operating->members = core->membership;
+    if (core->role == DGRAFT_ROLE_LEADER && core->term >= operating->newest_term) {
+        /* The turn that commits a membership may append the next one: a learner that has caught up is promoted. */
+        if (core->term == operating->newest_term) {
+            note_if_committed(operating, &operating->newest, core->commit);
+        }
+        operating->newest = core->membership;
+        operating->newest_term = core->term;
     }
+    note_if_committed(operating, &core->membership, core->commit);
     operating->leaders |= core->role == DGRAFT_ROLE_LEADER ? dgraft_node_set_of(core->self) : 0;
     operating->version = status.version > operating->version ? status.version : operating->version;
     if (status.version > 1 && !operating->may_upgrade) {
