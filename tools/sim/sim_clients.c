@@ -92,6 +92,9 @@ struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, ui
     operation->value = operation->number;
     operation->payload_bytes = payload_bytes;
     operation->on_time = node->slept_at_ns == 0;
+    for (dgraft_node_id id = 1; sim_forwards(run) && id <= run->plan.nodes; id++) {
+        operation->on_time = operation->on_time && run->nodes[id].slept_at_ns == 0; /* any node may append it */
+    }
     const struct sim_command command = {.operation = operation->number, .key = operation->key, .bytes = payload_bytes};
     sim_command_encode(&command, operation->payload);
     const size_t front = (size_t)sim_random_below(&run->random, payload_bytes);
