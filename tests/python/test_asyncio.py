@@ -55,6 +55,17 @@ class Asyncio(Case):
 
         asyncio.run(run())
 
+    def test_a_local_read_does_not_wait_behind_commands(self) -> None:
+        async def run() -> None:
+            first, second = self.cluster(Notes(), Notes())
+            second.close()
+            tasks = await started(first, [b'waits'] * (CALLS_MAX + 10))
+            self.assertEqual(await first.read_async(notes_of, local=True, timeout=PATIENCE / 2), [])
+            first.close()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+        asyncio.run(run())
+
     def test_a_cancelled_call_returns_at_once_and_harms_no_other(self) -> None:
         async def run() -> None:
             state = Gated()

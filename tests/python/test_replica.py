@@ -1,6 +1,7 @@
 """Replicas in this process: calls, their errors, and exceptions in the user's functions."""
 
 import gc
+import time
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -143,6 +144,10 @@ class Operating(Case):
             until(lambda: [(one.id, one.votes) for one in second.status().members] == [(1, True), (2, True)])
             self.assertEqual(second.status().members[1].address, address)
             first.remove_member(2, timeout=PATIENCE)
+            until(lambda: 'was removed' in second.status().why)
+            began = time.monotonic()
+            self.assertRaisesRegex(dgraft.NotDone, 'was removed', second.submit, b'late', timeout=PATIENCE)
+            self.assertLess(time.monotonic() - began, PATIENCE / 2)
         until(lambda: len(first.status().members) == 1)
 
 

@@ -18,6 +18,7 @@ from ._library import milliseconds, sentence
 from ._threads import check_may_wait, enter_callback, immortal
 
 BUSY_PAUSE = 0.002  # seconds between attempts while the library has too many calls
+SESSION_ENDED = 'submit it again'  # the end of the library's sentence; its other refusals would only come again
 ERRORS: dict[int, type[Error]] = {c.NOT_DONE: NotDone, c.UNKNOWN: Unknown, c.GIVEN_UP: GivenUp}
 
 _numbers = itertools.count(1)
@@ -29,6 +30,7 @@ class Call:
 
     value: Any = None
     error: BaseException | None = None
+    local = False  # a read that needs no other member; these have places of their own in the library
     wake: Callable[[], object]
 
     def __init__(self, replica: int, timeout: float) -> None:
@@ -58,6 +60,9 @@ class Call:
         if start == c.BUSY and left > 0:
             return False
         raise self.refusal(start)
+
+    def is_late(self) -> bool:
+        return time.monotonic() >= self.deadline
 
     def outcome(self) -> Any:
         if self.error is not None:
@@ -119,7 +124,7 @@ class Command(Call):
             try:
                 return super().wait()
             except NotDone as error:
-                if error is not self.error or time.monotonic() >= self.deadline:
+                if error is not self.error or not str(error).endswith(SESSION_ENDED) or self.is_late():
                     raise
                 self.error = None
 
@@ -141,8 +146,8 @@ class Read(Call):
 
 
 class Lane:
-    """The calls of one event loop on one replica. They start in the order in which they came, also if the library is
-    busy, and one wake-up of the loop delivers all that have ended."""
+    """The calls of one event loop on one replica. Except for local reads, they start in the order in which they came,
+    also if the library is busy. One wake-up of the loop delivers all that have ended."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
@@ -154,7 +159,10 @@ class Lane:
     async def wait(self, call: Call) -> Any:
         future: asyncio.Future[None] = self.loop.create_future()
         call.wake = lambda: self.post(future)
-        if self.waiting or not call.start():
+        if call.local:
+            while not call.start():
+                await asyncio.sleep(BUSY_PAUSE)
+        elif self.waiting or not call.start():
             await self.start_in_turn(call)
         await future
         return call.outcome()
