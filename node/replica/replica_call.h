@@ -144,6 +144,8 @@ dgraft_calls_explain(struct dgraft_replica_result *result, enum dgraft_replica_e
 /* Explains a call that had no result in time. `end` is NOT_DONE or UNKNOWN. */
 enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *replica, enum dgraft_replica_end end,
                                                      struct dgraft_replica_result *result);
+/* Adds to the sentence that an operation may still take effect. Returns UNKNOWN. */
+enum dgraft_replica_end dgraft_calls_explain_unsettled(struct dgraft_replica_result *result);
 /* The same for work on this member alone, which `activity` names. */
 enum dgraft_replica_end dgraft_calls_explain_slow(struct dgraft_replica *replica, enum dgraft_replica_end end,
                                                   const char *activity, struct dgraft_replica_result *result);

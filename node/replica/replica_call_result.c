@@ -61,6 +61,14 @@ static enum dgraft_replica_end explain_standing(const struct call *call, enum dg
     return dgraft_calls_explain(result, end, "%s%s", doubt, status.why);
 }
 
+enum dgraft_replica_end dgraft_calls_explain_unsettled(struct dgraft_replica_result *result)
+{
+    const size_t used = strlen(result->why);
+    (void)snprintf(result->why + used, sizeof result->why - used,
+                   "; it may still take effect: call this again to find out");
+    return DGRAFT_REPLICA_UNKNOWN;
+}
+
 static enum dgraft_replica_end report_operation(const struct call *call, enum command_state state,
                                                 struct dgraft_replica_result *result)
 {
@@ -75,10 +83,7 @@ static enum dgraft_replica_end report_operation(const struct call *call, enum co
     if (state == COMMAND_UNSENT && !dgraft_unsettled_find(call->replica, operation, NULL)) {
         return DGRAFT_REPLICA_NOT_DONE;
     }
-    const size_t used = strlen(result->why);
-    (void)snprintf(result->why + used, sizeof result->why - used,
-                   "; it may still take effect: call this again to find out");
-    return DGRAFT_REPLICA_UNKNOWN;
+    return dgraft_calls_explain_unsettled(result);
 }
 
 enum dgraft_replica_end dgraft_calls_report(const struct call *call, enum command_state state,

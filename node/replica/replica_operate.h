@@ -78,7 +78,9 @@ struct operation_tries {
     dgraft_node_id leader; /* the receiver of the newest, and what that was meant for */
     dgraft_term term;
     dgraft_index membership;
-    bool in_doubt; /* one went to an earlier leadership, which may have carried it out */
+    dgraft_node_id first_leader; /* the receiver of the first */
+    bool is_renewed;             /* it replaces a request whose refusal was stale, so its own counts however late */
+    bool in_doubt;               /* one went to an earlier leadership, which may have carried it out */
 };
 
 /* How far the oldest operation is. */
@@ -88,10 +90,10 @@ struct operation_progress {
     bool read_done;  /* the same read */
     dgraft_time_ns began_ns;
     dgraft_time_ns due_ns;     /* when to send or read again */
-    dgraft_node_id old_leader; /* when this call first sent its request */
+    dgraft_node_id old_leader; /* when the request was first sent, or a stale one continued */
     bool sent;                 /* by this call */
     bool continues;            /* the request is that of an earlier call, so the leader may repeat an old answer */
-    bool is_stale;             /* that call has ended seconds ago */
+    bool is_stale;             /* that call has ended seconds ago, or the members have changed since */
     struct operation_tries tries;
     char refusal[DGRAFT_REPLICA_WHY_BYTES];
 };

@@ -161,7 +161,11 @@ static void ask_leader(struct dgraft_replica *replica, struct dgraft_driver *dri
         return;
     }
     if (tries->sequence == 0) {
-        *tries = (struct operation_tries){.sequence = ++operating->sequence, .first_ns = now_ns, .term = core->term};
+        *tries = (struct operation_tries){.sequence = ++operating->sequence,
+                                          .first_ns = now_ns,
+                                          .term = core->term,
+                                          .first_leader = core->leader,
+                                          .is_renewed = tries->is_renewed};
     }
     tries->in_doubt = tries->in_doubt || tries->term != core->term;
     tries->newest_ns = now_ns;
@@ -231,6 +235,15 @@ static void end_refused(struct dgraft_replica *replica)
            progress.tries.in_doubt ? "; an earlier leader may have done it: call this again to find out" : "");
 }
 
+/* Returns whether a refusal of the request that this call continues may have lost its reason. Time counts only once, or
+ * short calls with long pauses would never get an answer. */
+static bool is_stale(const struct operation_progress *progress, const struct dgraft_core_status *core)
+{
+    const struct operation_tries *tries = &progress->tries;
+    return core->membership.index != tries->membership ||
+           (!tries->is_renewed && progress->began_ns - tries->newest_ns > STALE_NS);
+}
+
 static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
     struct replica_operating *operating = &replica->operating;
@@ -243,19 +256,24 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
     if (progress->stage == STAGE_IDLE) {
         progress->began_ns = now_ns;
         progress->continues = dgraft_unsettled_find(replica, operation, &progress->tries);
-        progress->is_stale = progress->continues && now_ns - progress->tries.newest_ns > STALE_NS;
         enter_stage(progress, STAGE_READING);
     }
     if (progress->stage == STAGE_READING && progress->read_done) {
+        progress->is_stale = progress->continues && is_stale(progress, &status.core);
         enter_stage(progress, STAGE_ASKING);
     }
-    progress->old_leader = !progress->sent && status.core.leader != 0 ? status.core.leader : progress->old_leader;
+    if (progress->continues && progress->began_ns - progress->tries.newest_ns <= STALE_NS && !progress->sent) {
+        progress->old_leader = progress->tries.first_leader;
+    } else if (!progress->sent && status.core.leader != 0) {
+        progress->old_leader = status.core.leader;
+    }
     if (progress->stage != STAGE_READING &&
         ((progress->read_done && !progress->continues) || is_in_force(operation, progress, driver, &status))) {
         settle(replica, DGRAFT_REPLICA_DONE, "", "");
     } else if (asks_again(operating->queue.first, progress, now_ns)) {
         enter_stage(progress, STAGE_ASKING);
         progress->tries.sequence = 0;
+        progress->tries.is_renewed = progress->is_stale;
         progress->due_ns = progress->continues ? 0 : now_ns + REPEAT_NS;
         progress->continues = progress->is_stale = false;
     } else if (progress->stage == STAGE_REFUSED) {

@@ -122,6 +122,20 @@ enum dgraft_replica_start dgraft_replica_read_async_own(struct dgraft_replica *r
     return start_async(replica, &order);
 }
 
+static enum dgraft_replica_end end_without_place(struct dgraft_replica *replica, const struct order *order,
+                                                 dgraft_time_ns deadline_ns, struct dgraft_replica_result *result)
+{
+    const enum dgraft_replica_end end = order->kind == CALL_RETRY ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
+    if (dgraft_replica_now_ns() < deadline_ns && !atomic_load(&replica->closing)) {
+        (void)dgraft_calls_explain(result, end, "out of memory: try again later");
+    } else {
+        (void)dgraft_calls_explain_timeout(replica, end, result);
+    }
+    return order->kind == CALL_OPERATION && dgraft_unsettled_find(replica, order->command, NULL)
+               ? dgraft_calls_explain_unsettled(result)
+               : end;
+}
+
 /* Carries out an order. A command whose session ended before it was applied gets another one: the thread has submitted
  * nothing since. */
 static enum dgraft_replica_end carry_out(struct dgraft_replica *replica, const struct order *order,
@@ -130,11 +144,7 @@ static enum dgraft_replica_end carry_out(struct dgraft_replica *replica, const s
     for (;;) {
         struct call *call = take_call(replica, order, deadline_ns);
         if (call == NULL) {
-            const enum dgraft_replica_end end =
-                order->kind == CALL_RETRY ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
-            return dgraft_replica_now_ns() < deadline_ns && !atomic_load(&replica->closing)
-                       ? dgraft_calls_explain(result, end, "out of memory: try again later")
-                       : dgraft_calls_explain_timeout(replica, end, result);
+            return end_without_place(replica, order, deadline_ns, result);
         }
         fill_call(call, order);
         call->done = NULL;

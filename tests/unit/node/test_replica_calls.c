@@ -267,6 +267,45 @@ Test(replica_calls, a_call_that_is_repeated_much_later_does_not_get_the_old_refu
     cr_assert_eq(operate(caller, OPERATION_REMOVE, leader), DGRAFT_REPLICA_DONE);
 }
 
+Test(replica_calls, short_calls_with_long_pauses_get_the_refusal)
+{
+    cluster.cut = dgraft_node_set_of(third);
+    operation_ms = 250;
+    for (int calls = 1; operate(caller, OPERATION_REMOVE, leader) != DGRAFT_REPLICA_NOT_DONE; calls++) {
+        cr_assert_lt(calls, 3);
+        rig_run(&cluster, 2500);
+    }
+}
+
+Test(replica_calls, a_repeated_call_does_not_get_a_refusal_that_was_for_other_members)
+{
+    struct outcome outcome;
+    operation_ms = 250;
+    start_operation(&outcome, caller, OPERATION_REMOVE, 4);
+    run_until_request();
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(end_within(&outcome, 260), DGRAFT_REPLICA_UNKNOWN);
+    cluster.cut = 0;
+    operation_ms = TIMEOUT_MS;
+    cr_assert_eq(operate(third, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(operate(caller, OPERATION_REMOVE, 4), DGRAFT_REPLICA_DONE);
+}
+
+Test(replica_calls, a_repeated_transfer_to_any_voter_does_not_transfer_again)
+{
+    struct outcome outcome;
+    operation_ms = 250;
+    start_operation(&outcome, caller, OPERATION_TRANSFER, 0);
+    run_until_request();
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(end_within(&outcome, 260), DGRAFT_REPLICA_UNKNOWN);
+    cr_assert_eq(rig_status(&cluster, third).core.role, DGRAFT_ROLE_LEADER);
+    cluster.cut = 0;
+    operation_ms = TIMEOUT_MS;
+    cr_assert_eq(operate(caller, OPERATION_TRANSFER, 0), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(rig_lead(&cluster), third);
+}
+
 Test(replica_calls, a_repeated_change_is_given_up_on_a_removed_member)
 {
     struct outcome outcome;
@@ -425,4 +464,23 @@ Test(replica_calls, local_reads_and_saves_have_places_of_their_own)
     cr_assert_eq(operate(caller, OPERATION_SAVE, 0), DGRAFT_REPLICA_DONE);
     const struct dgraft_driver_status status = rig_status(&cluster, caller);
     cr_assert_eq(status.core.snapshot.position.index, status.core.applied);
+}
+
+Test(replica_calls, a_repeated_change_that_gets_no_place_stays_unknown)
+{
+    static struct outcome waiting;
+    struct outcome outcome;
+    struct dgraft_replica_call call = options_for(&waiting, caller, TIMEOUT_MS);
+    const struct operation removal = {.kind = OPERATION_REMOVE, .id = third};
+    const struct dgraft_replica_call options = options_for(&outcome, caller, 250);
+    heard.size = 0;
+    cr_assert_eq(dgraft_calls_operate_async(&replicas[caller], &removal, &options), DGRAFT_REPLICA_STARTED);
+    run_until_request();
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(end_within(&outcome, 260), DGRAFT_REPLICA_UNKNOWN);
+    call.local = true;
+    while (dgraft_replica_read_async(&replicas[caller], NULL, &call) == DGRAFT_REPLICA_STARTED) {
+    }
+    cr_assert_eq(dgraft_replica_remove_member(&replicas[caller], third, &outcome.result, 1), DGRAFT_REPLICA_UNKNOWN);
+    cr_assert_eq(dgraft_replica_remove_member(&replicas[caller], leader, &outcome.result, 1), DGRAFT_REPLICA_NOT_DONE);
 }
