@@ -106,6 +106,10 @@ struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, ui
                                                    .context = operation,
                                                    .answered = answered,
                                                    .released = released};
+    if (run->calls != NULL) { /* no program can propose on a replica's node, whose commands are in one piece */
+        operation->pieces[0].iov_len = payload_bytes;
+        operation->proposal.piece_count = 1;
+    }
     sim_trace_event(&run->trace, node->id, SIM_EVENT_PROPOSE, &operation->number, sizeof operation->number);
     const enum dgraft_status status = dgraft_driver_propose(node->driver, &operation->proposal);
     if (status != DGRAFT_OK && !operation->ended) {
