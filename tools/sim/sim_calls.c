@@ -1,6 +1,7 @@
 /* A program that submits, retries and reads with short and long timeouts (sim_calls.h). */
 #include "sim_calls.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 static struct sim_random *random_of(struct sim_run *run)
@@ -37,6 +38,7 @@ static void note_command(struct sim_call *call, const struct dgraft_replica_resu
 {
     struct sim_run *run = call->run;
     struct sim_operation *operation = call->operation;
+    assert(operation != NULL);
     const bool done = call->end == DGRAFT_REPLICA_DONE;
     operation->counts = call->end != DGRAFT_REPLICA_NOT_DONE;
     operation->end = done ? ++run->moments : UINT64_MAX;
