@@ -2,7 +2,8 @@
  *
  *   L-CLOSE   a member ends its sessions, and gives that up after an election timeout if it is cut off
  *   L-HAND    a leader hands over within a few round trips, although a minority of the voters has just stopped. Each
- *             voter that answers and does not take over may cost one more heartbeat */
+ *             voter that answers and does not take over may cost one more heartbeat. The election may cost two: address
+ *             translation may drop a vote request, and a voter may drop the next to ask who the candidate is */
 #include "driver_private.h"
 #include "sim_stage.h"
 
@@ -133,8 +134,13 @@ static void try_handover(struct sim_run *run, struct sim_node *leader, dgraft_no
         HAND_HOPS * run->network.rates.delay_max_ns + dgraft_node_set_count(leaving) * heartbeat_ns;
     if (sim_go_on(run, run->now_ns + sim_random_below(&run->act_random[SIM_ACT_LEAVE], timeout_ns))) {
         struct departure *departure = &departures[leader->id];
+        const dgraft_term term = sim_stage_status(leader).core.term;
         begin_leaving(departure, leader);
-        if (!await_left(departure, limit_ns) || departure->successor == 0) {
+        if (!await_left(departure, limit_ns) && !sim_check_broken(&run->check) &&
+            sim_stage_status(leader).core.term == term + 1) { /* a voter campaigns */
+            (void)await_left(departure, 2 * heartbeat_ns);
+        }
+        if (!departure->left || departure->successor == 0) {
             (void)sim_check_fail(&run->check, "L-HAND: node %u has no successor %llu ms after it began to leave",
                                  leader->id, (unsigned long long)(limit_ns / SIM_MS));
         } else if (dgraft_node_set_has(leaving, departure->successor)) {
