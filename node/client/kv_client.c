@@ -497,12 +497,6 @@ bool kv_ask_timed_out(const struct kv_ask *ask)
     return ask->timed_out;
 }
 
-enum dgraft_kv_end kv_ask_end(const struct kv_ask *ask)
-{
-    const bool may_have_changed = kv_kind_changes(ask->kind) && !ask->opens && ask->fate != KV_REFUSED;
-    return ask->fate == KV_DONE ? DGRAFT_KV_DONE : may_have_changed ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE;
-}
-
 void kv_ask_clear(struct kv_ask *ask)
 {
     dgraft_buffer_release(ask->buffer);

@@ -1,6 +1,8 @@
 /* Writes the payloads of requests for keys, and reads the outcomes of changes (kv_request.h). */
 #include "kv_request.h"
 
+#include "kv_client.h"
+
 #include <dgraft/record.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,4 +40,10 @@ const char *kv_condition_failure(uint32_t kind)
 {
     return kind == KV_PUT_IF_ABSENT ? "the key exists already, so nothing was changed"
                                     : "the key is missing or has another value, so nothing was changed";
+}
+
+enum dgraft_kv_end kv_ask_end(const struct kv_ask *ask)
+{
+    const bool may_have_changed = kv_kind_changes(ask->kind) && !ask->opens && ask->fate != KV_REFUSED;
+    return ask->fate == KV_DONE ? DGRAFT_KV_DONE : may_have_changed ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE;
 }

@@ -150,6 +150,17 @@ void kv_client_call(struct kv_client *client, struct kv_ask *ask)
     }
 }
 
+const struct kv_host *kv_system_host(void)
+{
+    return NULL; /* a script needs none */
+}
+
+enum dgraft_status kv_client_open_with(const struct kv_client_options *options, struct kv_client **out, char *why,
+                                       size_t why_bytes)
+{
+    return kv_client_open(options->servers, options->key_file, options->timeout_ns, out, why, why_bytes);
+}
+
 void kv_client_interrupt_by(struct kv_client *client, int descriptor)
 {
     (void)client, (void)descriptor;

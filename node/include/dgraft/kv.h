@@ -48,7 +48,9 @@ extern "C" {
 
 struct dgraft_kv; /* a client of one cluster */
 
-/* How a call ended. */
+/* How a call ended. NOT_DONE has one exception. If a server refuses a change because its store is full, or because
+ * conditions need an upgrade, and the network has duplicated the request, the copy may arrive when the reason is gone.
+ * It can take effect until the client's next change is DONE. */
 enum dgraft_kv_end {
     DGRAFT_KV_DONE = 0,
     DGRAFT_KV_NOT_DONE = 1,        /* and never will be: see `why`. It is safe to make the call again */
@@ -56,10 +58,6 @@ enum dgraft_kv_end {
     DGRAFT_KV_NOT_FOUND = 3,       /* only from dgraft_kv_get: the key does not exist */
     DGRAFT_KV_CONDITION_FAILED = 4 /* only from the calls with a condition: nothing was changed */
 };
-
-/* NOT_DONE has one exception. If a server refuses a change because its store is full, or because conditions need an
- * upgrade, and the network has duplicated the request, the copy may arrive when the reason is gone. It can take effect
- * until the client's next change is DONE. */
 
 /* Opens a client. `servers` has 1 to 64 addresses "HOST:PORT", separated by commas, spaces or lines. One running member
  * is enough to find the others. `key_file` has the clients' key or the cluster's; NULL: the cluster has no key. Each
