@@ -28,7 +28,9 @@ static enum dgraft_refusal check_header(const struct dgraft_frame_header *header
         const bool unused = header->from == 0 && header->store == 0 && header->generation == 0 && header->term == 0;
         return unused ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_FIELD;
     }
-    if ((header->type == DGRAFT_FRAME_ABOUT || header->type == DGRAFT_FRAME_REPORT) && header->term != 0) {
+    const bool notice = header->type == DGRAFT_FRAME_ABOUT || header->type == DGRAFT_FRAME_REPORT ||
+                        header->type == DGRAFT_FRAME_EXTRAS;
+    if (notice && header->term != 0) {
         return DGRAFT_REFUSAL_FIELD;
     }
     if (header->type == DGRAFT_FRAME_CLIENT_ANSWER && header->to != 0) {

@@ -68,6 +68,8 @@ static inline void *dgraft_frame_part(struct dgraft_frame *frame, uint16_t type)
         return &frame->forward;
     case DGRAFT_FRAME_REPORT:
         return &frame->report;
+    case DGRAFT_FRAME_EXTRAS:
+        return &frame->extras;
     default:
         return &frame->message;
     }

@@ -228,6 +228,9 @@ static void take_frame(struct dgraft_driver *driver, const struct endpoint *endp
     } else if (frame->header.type == DGRAFT_FRAME_REPORT) {
         driver->counts.frames_received++;
         dgraft_applier_take_report(&driver->applier, frame);
+    } else if (frame->header.type == DGRAFT_FRAME_EXTRAS) {
+        driver->counts.frames_received++;
+        dgraft_extras_take(&driver->snapshotter, &frame->extras);
     } else {
         take_peer_frame(driver, frame, datagram);
     }

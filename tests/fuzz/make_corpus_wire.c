@@ -128,6 +128,7 @@ static void save_forwards(void)
     save("frame", "FORWARD", bytes, head + sizeof items);
     header.type = DGRAFT_FRAME_FORWARD_ACK;
     save("frame", "FORWARD_ACK", bytes, dgraft_frame_encode_forward(&header, &ack, bytes));
+    save("frame", "EXTRAS", bytes, dgraft_frame_encode_extras(&header, &(struct dgraft_extras){7, 6, 4200, 9}, bytes));
 }
 
 static void save_frames(void)

@@ -12,7 +12,7 @@
 #define OPENINGS_MAX   200u /* under way at once */
 #define WAIT_NS        (10000 * SIM_MS)
 
-enum variant { SAVE_IN_PEACE = 0, SAVE_AMID_OPENINGS, SAVE_CUT_OFF, SAVE_AND_SEND, SAVE_TOTAL };
+enum variant { SAVE_IN_PEACE = 0, SAVE_AMID_OPENINGS, SAVE_CUT_OFF, SAVE_AND_SEND, SAVE_CUT_OFF_AND_SEND, SAVE_TOTAL };
 
 struct opening {
     struct dgraft_proposal proposal;
@@ -143,18 +143,45 @@ static bool check_loaded(const struct sim_crowd *crowd, const struct sim_node *n
                           node->id);
 }
 
-static bool try_sending(struct sim_crowd *crowd, dgraft_node_set voters)
+/* Lets just so many voters save that they are a majority with the one that is away. They can then make no room in the
+ * table until that one has received a snapshot. */
+static bool save_without_majority(struct sim_crowd *crowd, dgraft_node_set voters, const struct sim_node *away)
+{
+    struct sim_run *run = crowd->run;
+    dgraft_node_set savers = voters & ~dgraft_node_set_of(away->id);
+    while (dgraft_node_set_count(savers) > dgraft_node_set_count(voters) / 2) {
+        savers &= savers - 1;
+    }
+    sim_network_split(&run->network, run->plan.nodes, savers);
+    sim_network_isolate(&run->network, run->plan.nodes, away->id);
+    for (dgraft_node_set left = savers; left != 0; left &= left - 1) {
+        if (!save(crowd, &run->nodes[dgraft_node_set_first(left)], 0)) {
+            return false;
+        }
+    }
+    sim_network_split(&run->network, run->plan.nodes, savers | dgraft_node_set_of(away->id));
+    return true;
+}
+
+static bool save_at_leader(struct sim_crowd *crowd)
+{
+    const bool saved = save(crowd, crowd->leader, 0);
+    sim_network_heal(&crowd->run->network);
+    return saved;
+}
+
+static bool try_sending(struct sim_crowd *crowd, dgraft_node_set voters, enum variant variant)
 {
     struct sim_run *run = crowd->run;
     struct sim_node *away = sim_stage_pick(run, SIM_ACT_CROWD, voters & ~dgraft_node_set_of(crowd->leader->id));
     sim_network_isolate(&run->network, run->plan.nodes, away->id);
     crowd->members &= ~dgraft_node_set_of(away->id);
-    if (!fill_table(crowd) || !save(crowd, crowd->leader, 0)) {
+    if (!fill_table(crowd) ||
+        !(variant == SAVE_AND_SEND ? save_at_leader(crowd) : save_without_majority(crowd, voters, away))) {
         return false;
     }
     run->check.flawed = true;
     away->flaw = SIM_FLAW_LOAD;
-    sim_network_heal(&run->network);
     return check_loaded(crowd, away);
 }
 
@@ -198,6 +225,6 @@ bool sim_crowd(struct sim_run *run)
         return false;
     }
     const dgraft_node_set voters = membership.voters & crowd->members;
-    return variant == SAVE_AND_SEND && dgraft_node_set_count(voters) >= 3 ? try_sending(crowd, voters)
+    return variant >= SAVE_AND_SEND && dgraft_node_set_count(voters) >= 3 ? try_sending(crowd, voters, variant)
                                                                           : try_restarting(crowd, variant);
 }

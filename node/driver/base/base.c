@@ -141,3 +141,13 @@ dgraft_time_ns dgraft_base_clock_ns(const struct base *base)
 {
     return base->options.clock != NULL ? base->options.clock(base->options.clock_context) : 0;
 }
+
+struct dgraft_frame_header dgraft_base_frame_header(const struct base *base, dgraft_node_set to)
+{
+    return (struct dgraft_frame_header){.cluster = base->identity.cluster,
+                                        .group = base->identity.group,
+                                        .from = base->identity.node,
+                                        .to = to,
+                                        .store = base->identity.store,
+                                        .generation = base->generation};
+}

@@ -93,6 +93,8 @@ void dgraft_base_vlog(struct base *base, enum dgraft_log_level level, const char
 dgraft_time_ns dgraft_base_clock_ns(const struct base *base);
 /* Returns the size of the memory chunks that hold records: smaller for a node with a small cache. */
 size_t dgraft_base_chunk_bytes(const struct base *base);
+/* Returns the header for a frame of this node, without type and term. */
+struct dgraft_frame_header dgraft_base_frame_header(const struct base *base, dgraft_node_set to);
 
 /* Makes the next turn due at once. */
 static inline void dgraft_base_request_turn(struct base *base)

@@ -35,7 +35,7 @@
 /* The features of this version. */
 #define UNDERSTANDS                                                                                                    \
     ((uint64_t)DGRAFT_UNDERSTANDS_ABOUT | DGRAFT_UNDERSTANDS_LONG_NAMES | DGRAFT_UNDERSTANDS_FORWARD |                 \
-     DGRAFT_UNDERSTANDS_REPORT)
+     DGRAFT_UNDERSTANDS_REPORT | DGRAFT_UNDERSTANDS_EXTRAS)
 
 /* After this many unanswered requests a node is assumed to run a version that does not know ABOUT. */
 #define ASKS_MAX 8u
@@ -210,12 +210,7 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
     const struct base *base = peers->base;
     struct dgraft_transport *transport = base->options.transport;
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
-    const struct dgraft_frame_header header = {.cluster = base->identity.cluster,
-                                               .group = base->identity.group,
-                                               .from = base->identity.node,
-                                               .to = dgraft_node_set_of(id),
-                                               .store = base->identity.store,
-                                               .generation = base->generation};
+    const struct dgraft_frame_header header = dgraft_base_frame_header(base, dgraft_node_set_of(id));
     const uint64_t named_disk_id = disk_id_of(peers, id);
     const enum dgraft_settled settled = !peers->admission.commit_seen ? DGRAFT_SETTLED_NOT
                                         : waits_to_be_named(peers)    ? DGRAFT_SETTLED_UNNAMED

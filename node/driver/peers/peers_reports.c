@@ -65,12 +65,7 @@ void dgraft_peers_send_reports(struct peers *peers, const struct dgraft_checkpoi
     struct dgraft_transport *transport = base->options.transport;
     uint8_t frames[REPORT_CHECKPOINTS_MAX * DGRAFT_FRAME_HEAD_MAX];
     struct iovec piece = {.iov_base = frames};
-    const struct dgraft_frame_header header = {.cluster = base->identity.cluster,
-                                               .group = base->identity.group,
-                                               .from = base->identity.node,
-                                               .to = choose_receivers(peers),
-                                               .store = base->identity.store,
-                                               .generation = base->generation};
+    const struct dgraft_frame_header header = dgraft_base_frame_header(base, choose_receivers(peers));
     if (header.to == 0) {
         return;
     }

@@ -42,11 +42,7 @@ static void send_answer(struct sender *sender, const struct dgraft_address *to,
 {
     static const uint8_t zeros[8];
     const struct base *base = sender->base;
-    const struct dgraft_frame_header header = {.cluster = base->identity.cluster,
-                                               .group = base->identity.group,
-                                               .from = base->identity.node,
-                                               .store = base->identity.store,
-                                               .generation = base->generation};
+    const struct dgraft_frame_header header = dgraft_base_frame_header(base, 0);
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
     const size_t head_bytes = dgraft_frame_encode_answer(&header, answer, head, &padding);

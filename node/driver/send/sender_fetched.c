@@ -42,5 +42,5 @@ void dgraft_sender_send_fetched(struct sender *sender, const struct dgraft_actio
         answer->here.term = dgraft_log_term_at(sender->log, answer->here.index);
         answer->here.index = answer->here.term == 0 ? 0 : answer->here.index;
     }
-    dgraft_sender_send_payload(sender, &filled, &records, fetched_key(answer));
+    dgraft_sender_send_payload(sender, &filled, &records, NULL, fetched_key(answer));
 }

@@ -31,17 +31,26 @@ struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct d
     return sent;
 }
 
+/* Encodes the head of a message into the first piece. The other pieces follow it in its frame. */
+static void encode_head(struct sender *sender, const struct dgraft_message *message, dgraft_node_set to)
+{
+    const struct dgraft_frame_header header = dgraft_base_frame_header(sender->base, to);
+    struct iovec *pieces = sender->pieces.items;
+    pieces[0].iov_len = dgraft_frame_encode(&header, message, pieces + 1, sender->pieces.count - 1, pieces[0].iov_base);
+}
+
+static struct frame_sent send_encoded(struct sender *sender, struct dgraft_outgoing frame, uint64_t key)
+{
+    frame.pieces = sender->pieces.items;
+    frame.piece_count = sender->pieces.count;
+    return dgraft_sender_send_frame(sender, &frame, key);
+}
+
 struct frame_sent dgraft_sender_send_pieces(struct sender *sender, const struct dgraft_message *message,
                                             struct dgraft_outgoing frame, uint64_t key)
 {
-    const struct base *base = sender->base;
-    const struct dgraft_frame_header header = {
-        .cluster = base->identity.cluster, .group = base->identity.group, .to = frame.to};
-    struct iovec *pieces = sender->pieces.items;
-    pieces[0].iov_len = dgraft_frame_encode(&header, message, pieces + 1, sender->pieces.count - 1, pieces[0].iov_base);
-    frame.pieces = pieces;
-    frame.piece_count = sender->pieces.count;
-    return dgraft_sender_send_frame(sender, &frame, key);
+    encode_head(sender, message, frame.to);
+    return send_encoded(sender, frame, key);
 }
 
 /* Vote requests are sent as questions. A reply uses the token of the candidate's newest question. If that is another
@@ -78,15 +87,19 @@ void dgraft_sender_send_message(struct sender *sender, const struct dgraft_messa
 }
 
 void dgraft_sender_send_payload(struct sender *sender, const struct dgraft_action_send *send,
-                                const struct iovec *payload, uint64_t key)
+                                const struct iovec *payload, const struct iovec *next_frame, uint64_t key)
 {
     static const uint8_t zeros[8];
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     const struct dgraft_outgoing frame = {.to = send->receivers, .class_ = DGRAFT_SEND_ONE_WAY};
     sender->pieces.items[0] = (struct iovec){.iov_base = head, .iov_len = 0};
     sender->pieces.count = 1;
-    if (dgraft_pieces_add(&sender->pieces, payload->iov_base, payload->iov_len) &&
-        dgraft_pieces_add(&sender->pieces, zeros, dgraft_record_padding((uint32_t)payload->iov_len))) {
-        (void)dgraft_sender_send_pieces(sender, &send->message, frame, key);
+    if (!dgraft_pieces_add(&sender->pieces, payload->iov_base, payload->iov_len) ||
+        !dgraft_pieces_add(&sender->pieces, zeros, dgraft_record_padding((uint32_t)payload->iov_len))) {
+        return;
+    }
+    encode_head(sender, &send->message, frame.to);
+    if (next_frame == NULL || dgraft_pieces_add(&sender->pieces, next_frame->iov_base, next_frame->iov_len)) {
+        (void)send_encoded(sender, frame, key);
     }
 }

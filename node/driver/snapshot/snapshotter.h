@@ -112,9 +112,10 @@ struct snapshot_receiving {
     struct dgraft_snapshot storing; /* of the newest chunk that was queued, */
     uint64_t next_offset;           /* and where that chunk ends */
     struct early_chunk early[SNAPSHOT_EARLY_MAX];
-    uint64_t warned;          /* digest of the last one for which a problem was logged */
-    dgraft_index no_space_at; /* the next index to apply when it did not fit on the disk; 0: it did */
-    enum file_job next;       /* for one that is completely stored; FILE_NONE: none is */
+    struct dgraft_extras extras; /* the newest that came with a chunk */
+    uint64_t warned;             /* digest of the last one for which a problem was logged */
+    dgraft_index no_space_at;    /* the next index to apply when it did not fit on the disk; 0: it did */
+    enum file_job next;          /* for one that is completely stored; FILE_NONE: none is */
     struct dgraft_snapshot snapshot;
     struct snapshot_loader loader;
     dgraft_time_ns load_at_ns; /* with `next` FILE_AWAIT: when to try again to load it */
@@ -179,12 +180,12 @@ struct snapshotter {
     struct snapshot_postponing postponing;
     struct snapshot_scrub scrub;
     struct backups backups;
-    struct bytes chunk;   /* for a part of the newest snapshot that is being sent */
-    dgraft_node_set sent; /* peers to which all of the newest snapshot was sent */
-    bool suspect;         /* the newest snapshot must be checked */
-    bool lacks_extras;    /* the newest snapshot does, and only the mark beside it has them */
-    bool drop;            /* there are files to remove */
-    bool failed;          /* the newest attempt to make a snapshot */
+    struct snapshot_extras aside; /* those that the newest snapshot lacks; the mark beside it has them */
+    struct bytes chunk;           /* for a part of the newest snapshot that is being sent */
+    dgraft_node_set sent;         /* peers to which all of the newest snapshot was sent */
+    bool suspect;                 /* the newest snapshot must be checked */
+    bool drop;                    /* there are files to remove */
+    bool failed;                  /* the newest attempt to make a snapshot */
     struct dgraft_snapshots_stats stats;
 };
 
@@ -270,5 +271,7 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
 /* Returns whether the newest snapshot lacks the removed members or the digest, and one that has them follows as soon as
  * this node has applied two more entries of its own. */
 bool dgraft_extras_will_follow(const struct snapshotter *snapshotter);
+/* Takes an EXTRAS frame. It counts only for the snapshot whose chunks the core accepts. */
+void dgraft_extras_take(struct snapshotter *snapshotter, const struct dgraft_extras *extras);
 
 #endif

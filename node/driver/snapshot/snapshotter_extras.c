@@ -2,9 +2,10 @@
  * place of one session, because older versions refuse them anywhere else (docs/decisions/0019-extras.md).
  *
  * A snapshot that is due waits until the log has freed a place, and applying pauses there for one turn. If that takes
- * too long, as without a majority, the snapshot is made all the same, and its extras go into a mark beside it. Other
- * members do not get the mark, so such a snapshot is replaced as soon as there is room, and a backup waits for that.
- * The same holds for a snapshot of an older version that lacks removed members which this node knows. */
+ * too long, as without a majority, the snapshot is made all the same, and its extras go into a mark beside it. Members
+ * that receive it get them in EXTRAS frames. Backups and older versions do not, so such a snapshot is replaced as soon as
+ * there is room, and a backup waits for that. The same holds for a snapshot of an older version that lacks removed
+ * members which this node knows. */
 #include "snapshotter_parts.h"
 
 /* Enough for two commits on a slow disk, and well below the time that `save` and backups wait by default. */
@@ -20,7 +21,7 @@ bool dgraft_extras_lack_room(const struct snapshotter *snapshotter)
 bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
-    if (!snapshotter->lacks_extras || !dgraft_machine_saves(&base->options.machine) ||
+    if (!has_extras(&snapshotter->aside) || !dgraft_machine_saves(&base->options.machine) ||
         (snapshotter->failed && base->now_ns < snapshotter->making.replace_at_ns)) {
         return false;
     }
@@ -59,16 +60,74 @@ static dgraft_node_set missing_from(const struct snapshot_state *state, dgraft_n
     return known & ~state->sessions.removed;
 }
 
+size_t dgraft_extras_encode_frame(const struct snapshotter *snapshotter, dgraft_node_set receiver,
+                                  uint8_t frame[DGRAFT_FRAME_HEAD_MAX])
+{
+    const struct snapshot_extras *aside = &snapshotter->aside;
+    if (!has_extras(aside) ||
+        dgraft_peers_lacks(snapshotter->peers, dgraft_node_set_first(receiver), DGRAFT_UNDERSTANDS_EXTRAS)) {
+        return 0;
+    }
+    const struct dgraft_frame_header header = dgraft_base_frame_header(snapshotter->base, receiver);
+    const struct dgraft_extras extras = {.snapshot = dgraft_storage_snapshot(snapshotter->log->storage).digest,
+                                         .removed = aside->removed,
+                                         .index = aside->saved.index,
+                                         .digest = aside->saved.value};
+    return dgraft_frame_encode_extras(&header, &extras, frame);
+}
+
+void dgraft_extras_take(struct snapshotter *snapshotter, const struct dgraft_extras *extras)
+{
+    if (extras->snapshot == snapshotter->receiving.storing.digest) {
+        snapshotter->receiving.extras = *extras;
+    }
+}
+
+/* Returns those extras that a loaded snapshot does not have itself. */
+static struct snapshot_extras lacked_by(const struct snapshot_loader *loader, const struct snapshot_extras *extras)
+{
+    const dgraft_index index = loader->snapshot.position.index;
+    struct snapshot_extras lacked = {.removed = missing_from(&loader->state, extras->removed)};
+    if (extras->saved.index == index && loader->state.sessions.saved.index != index) {
+        lacked.saved = extras->saved;
+    }
+    return lacked;
+}
+
+/* The mark is written before the snapshot gets its name. A crash may leave it beside the older snapshot, so it keeps
+ * all former and present members that this node knows. */
+static struct snapshot_extras extras_of_received(const struct snapshotter *snapshotter)
+{
+    const struct snapshot_receiving *receiving = &snapshotter->receiving;
+    struct snapshot_extras known = {.removed = 0};
+    if (receiving->extras.snapshot == receiving->snapshot.digest) {
+        known =
+            (struct snapshot_extras){receiving->extras.removed, {receiving->extras.index, receiving->extras.digest}};
+    }
+    if (snapshotter->base->options.forward) {
+        known.removed |= snapshotter->applier->sessions.removed | dgraft_peers_applied_ids(snapshotter->peers);
+    }
+    const struct snapshot_extras lacked = lacked_by(&receiving->loader, &known);
+    return has_extras(&lacked) ? known : lacked;
+}
+
 struct snapshot_extras dgraft_extras_for_job(const struct snapshotter *snapshotter, enum file_job job)
 {
-    const dgraft_node_set known = snapshotter->applier->sessions.removed | dgraft_peers_applied_ids(snapshotter->peers);
-    const struct snapshot_state *state = &snapshotter->receiving.loader.state;
-    if (job == FILE_PUBLISH) {
-        return snapshotter->making.aside;
+    if (job == FILE_TAKE) {
+        return extras_of_received(snapshotter);
     }
-    const bool lacks = job == FILE_TAKE && snapshotter->base->options.forward && missing_from(state, known) != 0;
-    /* The mark is written first. A crash may leave it beside the older snapshot, so it keeps all that is known. */
-    return (struct snapshot_extras){.removed = lacks ? known : 0};
+    return job == FILE_PUBLISH ? snapshotter->making.aside : (struct snapshot_extras){.removed = 0};
+}
+
+void dgraft_extras_add(struct snapshotter *snapshotter, struct snapshot_loader *loader,
+                       const struct snapshot_extras *extras)
+{
+    struct sessions *sessions = &loader->state.sessions;
+    snapshotter->aside = lacked_by(loader, extras);
+    sessions->removed |= snapshotter->aside.removed;
+    if (snapshotter->aside.saved.index != 0) {
+        sessions->saved = snapshotter->aside.saved;
+    }
 }
 
 /* The mark may be of an older or a newer snapshot. Its set is valid all the same: each node in it was a member once. */
@@ -76,15 +135,9 @@ enum dgraft_status dgraft_extras_load(struct snapshotter *snapshotter, struct sn
                                       struct dgraft_why *why)
 {
     const struct dgraft_driver_options *options = &snapshotter->base->options;
-    struct sessions *sessions = &loader->state.sessions;
     struct snapshot_extras extras;
     const enum dgraft_status status =
         dgraft_extras_read(options->fs, options->directory, snapshotter->applier->disk_id, &extras, why);
-    const dgraft_index index = loader->snapshot.position.index;
-    const dgraft_node_set missing = missing_from(&loader->state, extras.removed);
-    const bool lacks_digest = extras.saved.index == index && sessions->saved.index != index;
-    sessions->removed |= missing;
-    sessions->saved = lacks_digest ? extras.saved : sessions->saved;
-    snapshotter->lacks_extras = missing != 0 || lacks_digest;
+    dgraft_extras_add(snapshotter, loader, &extras);
     return status;
 }

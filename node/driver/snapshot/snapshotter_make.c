@@ -369,7 +369,7 @@ static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
     dgraft_health_snapshot_made(snapshotter->base);
     snapshotter->drop = true;
     dgraft_snapshotter_rest(snapshotter, making->begun_ns);
-    snapshotter->lacks_extras = has_extras(&snapshotter->job.aside);
+    snapshotter->aside = snapshotter->job.aside;
     snapshotter->stats.made++;
     snapshotter->failed = false;
     dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO, "a snapshot of all up to entry %llu is stored: %llu bytes",

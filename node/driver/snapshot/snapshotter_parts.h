@@ -43,6 +43,12 @@ bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter);
 bool dgraft_extras_await_room(struct snapshotter *snapshotter);
 /* Returns the extras that the snapshot of a job lacks, if the job gives it its name. */
 struct snapshot_extras dgraft_extras_for_job(const struct snapshotter *snapshotter, enum file_job job);
+/* Adds those extras to a loaded snapshot that it lacks. It is, or becomes, the newest snapshot. */
+void dgraft_extras_add(struct snapshotter *snapshotter, struct snapshot_loader *loader,
+                       const struct snapshot_extras *extras);
+/* Writes the EXTRAS frame for a chunk of the newest snapshot, and returns its size; 0 if the chunk needs none. */
+size_t dgraft_extras_encode_frame(const struct snapshotter *snapshotter, dgraft_node_set receiver,
+                                  uint8_t frame[DGRAFT_FRAME_HEAD_MAX]);
 /* Adds the extras of the mark to the stored snapshot, which is being loaded. Returns OK, or why it cannot be read. */
 enum dgraft_status dgraft_extras_load(struct snapshotter *snapshotter, struct snapshot_loader *loader,
                                       struct dgraft_why *why);

@@ -162,7 +162,7 @@ static void received(struct snapshotter *snapshotter, struct dgraft_event *event
     dgraft_membership_of(&state->members, state->members_index, &event->u.snapshot_received.membership);
     dgraft_storage_snapshot_adopt(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED);
     snapshotter->drop = true;
-    snapshotter->lacks_extras = has_extras(&snapshotter->job.aside);
+    dgraft_extras_add(snapshotter, &snapshotter->receiving.loader, &snapshotter->job.aside);
     snapshotter->stats.received++;
 }
 

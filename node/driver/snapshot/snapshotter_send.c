@@ -1,5 +1,5 @@
 /* Sends parts of the newest snapshot, and notices when a peer has refused it. */
-#include "snapshotter.h"
+#include "snapshotter_parts.h"
 
 /* Returns a key for the fragments of a snapshot's part, so that one which is still under way is not sent again. The
  * term is in it because a receiver ignores what arrives from an earlier one. */
@@ -42,6 +42,8 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
         return;
     }
     snapshotter->stats.chunks_sent++;
+    uint8_t frame[DGRAFT_FRAME_HEAD_MAX];
+    const struct iovec extras = {frame, dgraft_extras_encode_frame(snapshotter, send->receivers, frame)};
     dgraft_sender_send_payload(snapshotter->sender, send, &(struct iovec){snapshotter->chunk.bytes, chunk->bytes},
-                               chunk_key(&send->message));
+                               &extras, chunk_key(&send->message));
 }

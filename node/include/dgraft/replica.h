@@ -391,8 +391,8 @@ enum dgraft_replica_end dgraft_replica_add_member(struct dgraft_replica *replica
                                                   struct dgraft_replica_result *result, unsigned timeout_ms);
 
 /* Removes a member, which may be down, the leader, or this one. This is refused if the remaining members that answer
- * would not be a majority. The member returns only if it is added again, whatever the lists of members say; for two
- * exceptions, see docs/embedding.md. */
+ * would not be a majority. The member returns only if it is added again, whatever the lists of members say; for
+ * older versions, see docs/embedding.md. */
 enum dgraft_replica_end dgraft_replica_remove_member(struct dgraft_replica *replica, unsigned id,
                                                      struct dgraft_replica_result *result, unsigned timeout_ms);
 

@@ -213,6 +213,60 @@ Test(full_table, is_saved_without_a_majority_and_the_extras_beside_it)
     cr_assert_neq(rig_status(&cluster, follower).comparison.load_differs, 0);
 }
 
+/* The leader saves while it is alone. The follower is its only way to a majority, and never knew the removed member. */
+static void send_a_snapshot_without_its_extras(void)
+{
+    start(FORWARDS | WITH_DIGEST);
+    cluster.cut = dgraft_node_set_of(follower);
+    driver_of(leader)->applier.sessions.removed = dgraft_node_set_of(9);
+    fill_table();
+    rig_kill(&cluster, third, NULL, NULL);
+    (void)save(leader, 0);
+    cr_assert_eq(extras_in_snapshot(leader).removed, 0);
+    load_error = 1;
+    cluster.cut = 0;
+}
+
+static void await_install(dgraft_node_id id)
+{
+    for (uint32_t ms = 0; rig_status(&cluster, id).snapshots.installed == 0; ms++) {
+        cr_assert_lt(ms, 5000);
+        rig_run(&cluster, 1);
+    }
+    cluster.cut = dgraft_node_set_of(id);
+    rig_run(&cluster, 100);
+}
+
+Test(full_table, is_sent_with_the_extras_that_had_no_room)
+{
+    send_a_snapshot_without_its_extras();
+    await_install(follower);
+    for (int starts = 0; starts < 2; starts++) {
+        cr_assert_eq(extras_in_snapshot(follower).removed, 0);
+        cr_assert_eq(driver_of(follower)->applier.sessions.removed, dgraft_node_set_of(9));
+        cr_assert_neq(rig_status(&cluster, follower).comparison.load_differs, 0);
+        restart(follower);
+    }
+}
+
+Test(full_table, is_sent_with_its_extras_after_a_restart)
+{
+    send_a_snapshot_without_its_extras();
+    restart(leader);
+    await_install(follower);
+    cr_assert_eq(driver_of(follower)->applier.sessions.removed, dgraft_node_set_of(9));
+}
+
+Test(full_table, takes_no_extras_of_another_snapshot)
+{
+    start(FORWARDS);
+    struct snapshotter *snapshotter = &driver_of(follower)->snapshotter;
+    snapshotter->receiving.storing.digest = 5;
+    dgraft_extras_take(snapshotter, &(struct dgraft_extras){.snapshot = 5, .removed = 8});
+    dgraft_extras_take(snapshotter, &(struct dgraft_extras){.snapshot = 4, .removed = 16});
+    cr_assert_eq(snapshotter->receiving.extras.removed, 8);
+}
+
 static void expect_one_more_snapshot(void)
 {
     const uint64_t made = rig_status(&cluster, follower).snapshots.made;
@@ -299,12 +353,7 @@ Test(full_table, of_an_older_leader_does_not_make_a_member_forget)
     fill_table();
     (void)save(leader, 0);
     cluster.cut = 0;
-    for (uint32_t ms = 0; rig_status(&cluster, follower).snapshots.installed == 0; ms++) {
-        cr_assert_lt(ms, 5000);
-        rig_run(&cluster, 1);
-    }
-    cluster.cut = dgraft_node_set_of(follower);
-    rig_run(&cluster, 100);
+    await_install(follower);
     cr_assert_eq(extras_in_snapshot(follower).removed, 0);
     restart(follower);
     cr_assert_eq(driver_of(follower)->applier.sessions.removed, dgraft_node_set_of(third));

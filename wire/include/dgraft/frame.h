@@ -43,7 +43,8 @@ enum dgraft_node_frame_type {
     DGRAFT_FRAME_ABOUT = 18,       /* a node reports its identity and the features that it understands */
     DGRAFT_FRAME_FORWARD = 24,     /* a member passes commands to its leader */
     DGRAFT_FRAME_FORWARD_ACK = 25, /* the leader says how many of them it has appended */
-    DGRAFT_FRAME_REPORT = 26       /* a member reports its version, and what it got from applying the log */
+    DGRAFT_FRAME_REPORT = 26,      /* a member reports its version, and what it got from applying the log */
+    DGRAFT_FRAME_EXTRAS = 27       /* follows a chunk of a snapshot that had no room for its extras */
 };
 
 /* Features that version 0.1.0 did not have when it was released first. New ones are added at the end. */
@@ -51,7 +52,8 @@ enum dgraft_understands {
     DGRAFT_UNDERSTANDS_ABOUT = 1,
     DGRAFT_UNDERSTANDS_LONG_NAMES = 2, /* addresses of more than 63 characters: version 2 of a membership's payload */
     DGRAFT_UNDERSTANDS_FORWARD = 4,
-    DGRAFT_UNDERSTANDS_REPORT = 8 /* REPORT, SESSION entries that raise the version, and digests in snapshots */
+    DGRAFT_UNDERSTANDS_REPORT = 8, /* REPORT, SESSION entries that raise the version, and digests in snapshots */
+    DGRAFT_UNDERSTANDS_EXTRAS = 16
 };
 
 enum dgraft_settled {
@@ -84,6 +86,14 @@ struct dgraft_report {
     struct dgraft_checkpoint checkpoint;
     uint32_t instance; /* as in struct dgraft_about */
     uint32_t version;  /* the newest version of commands that the sender's program understands, from 1 on */
+};
+
+/* What a snapshot lacks because its session table is full. */
+struct dgraft_extras {
+    uint64_t snapshot;       /* the digest of the snapshot's bytes */
+    dgraft_node_set removed; /* former members; present ones in it are ignored */
+    dgraft_index index;      /* the snapshot's last entry; 0: there is no `digest` */
+    uint64_t digest;         /* of the state that was saved */
 };
 
 enum dgraft_forward_state {
@@ -189,6 +199,7 @@ struct dgraft_frame {
     struct dgraft_about about;
     struct dgraft_forward forward;
     struct dgraft_report report;
+    struct dgraft_extras extras;
 };
 
 /* Writes the header and body of a peer's message to `head`, and returns their size; 0 if the message's type is unknown.
@@ -204,6 +215,10 @@ size_t dgraft_frame_encode_about(const struct dgraft_frame_header *header, const
 
 /* As dgraft_frame_encode_about, for a REPORT. */
 size_t dgraft_frame_encode_report(const struct dgraft_frame_header *header, const struct dgraft_report *report,
+                                  uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
+
+/* As dgraft_frame_encode_about, for EXTRAS. */
+size_t dgraft_frame_encode_extras(const struct dgraft_frame_header *header, const struct dgraft_extras *extras,
                                   uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
 
 /* As dgraft_frame_encode, for the header's type, FORWARD or FORWARD_ACK. The items follow the head. */
