@@ -35,7 +35,7 @@
 /* The features of this version. */
 #define UNDERSTANDS                                                                                                    \
     ((uint64_t)DGRAFT_UNDERSTANDS_ABOUT | DGRAFT_UNDERSTANDS_LONG_NAMES | DGRAFT_UNDERSTANDS_FORWARD |                 \
-     DGRAFT_UNDERSTANDS_REPORT | DGRAFT_UNDERSTANDS_EXTRAS)
+     DGRAFT_UNDERSTANDS_REPORT)
 
 /* After this many unanswered requests a node is assumed to run a version that does not know ABOUT. */
 #define ASKS_MAX 8u

@@ -68,7 +68,8 @@ struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct d
 /* Sends a message that has no payload. The core asks again, or gives up, at wake_at_ns. */
 void dgraft_sender_send_message(struct sender *sender, const struct dgraft_message *message, dgraft_node_set receivers,
                                 dgraft_time_ns wake_at_ns);
-/* Sends a message followed by a payload: as a datagram, or in fragments with this key. `next_frame` is NULL, or an encoded frame that arrives together with it. */
+/* Sends a message followed by a payload: as a datagram, or in fragments with this key. `next_frame` is NULL, or an
+ * encoded frame that arrives together with it. */
 void dgraft_sender_send_payload(struct sender *sender, const struct dgraft_action_send *send,
                                 const struct iovec *payload, const struct iovec *next_frame, uint64_t key);
 

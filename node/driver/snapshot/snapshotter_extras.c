@@ -60,12 +60,12 @@ static dgraft_node_set missing_from(const struct snapshot_state *state, dgraft_n
     return known & ~state->sessions.removed;
 }
 
+/* Every receiver gets the frame: one that ran an older version may have been upgraded since its last ABOUT. */
 size_t dgraft_extras_encode_frame(const struct snapshotter *snapshotter, dgraft_node_set receiver,
                                   uint8_t frame[DGRAFT_FRAME_HEAD_MAX])
 {
     const struct snapshot_extras *aside = &snapshotter->aside;
-    if (!has_extras(aside) ||
-        dgraft_peers_lacks(snapshotter->peers, dgraft_node_set_first(receiver), DGRAFT_UNDERSTANDS_EXTRAS)) {
+    if (!has_extras(aside)) {
         return 0;
     }
     const struct dgraft_frame_header header = dgraft_base_frame_header(snapshotter->base, receiver);

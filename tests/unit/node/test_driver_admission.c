@@ -123,7 +123,7 @@ Test(new_initial_members, of_a_new_cluster_wait_for_nobody)
     cr_assert(rig_settled(&cluster, 1000));
     cr_assert_eq(dgraft_peers_understood(&cluster.nodes[1].driver->peers),
                  (uint64_t)DGRAFT_UNDERSTANDS_ABOUT | DGRAFT_UNDERSTANDS_LONG_NAMES | DGRAFT_UNDERSTANDS_FORWARD |
-                     DGRAFT_UNDERSTANDS_REPORT | DGRAFT_UNDERSTANDS_EXTRAS);
+                     DGRAFT_UNDERSTANDS_REPORT);
     rig_close(&cluster);
 }
 

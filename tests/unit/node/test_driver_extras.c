@@ -1,5 +1,6 @@
 /* Snapshots of a full session table: they keep who was removed, and the digest of the state. */
 #include "driver_rig.h"
+#include "snapshotter_parts.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>
@@ -255,6 +256,14 @@ Test(full_table, is_sent_with_its_extras_after_a_restart)
     restart(leader);
     await_install(follower);
     cr_assert_eq(driver_of(follower)->applier.sessions.removed, dgraft_node_set_of(9));
+}
+
+Test(full_table, is_sent_with_its_extras_to_a_member_that_was_known_as_an_older_one)
+{
+    send_a_snapshot_without_its_extras();
+    driver_of(leader)->peers.of[follower].handshake.about.understands = DGRAFT_UNDERSTANDS_ABOUT;
+    uint8_t frame[DGRAFT_FRAME_HEAD_MAX];
+    cr_assert_gt(dgraft_extras_encode_frame(&driver_of(leader)->snapshotter, dgraft_node_set_of(follower), frame), 0);
 }
 
 Test(full_table, takes_no_extras_of_another_snapshot)

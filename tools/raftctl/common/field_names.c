@@ -135,7 +135,6 @@ static const char *feature(uint32_t value)
         NAME(DGRAFT_UNDERSTANDS_, LONG_NAMES);
         NAME(DGRAFT_UNDERSTANDS_, FORWARD);
         NAME(DGRAFT_UNDERSTANDS_, REPORT);
-        NAME(DGRAFT_UNDERSTANDS_, EXTRAS);
     }
     return NULL;
 }

@@ -52,8 +52,7 @@ enum dgraft_understands {
     DGRAFT_UNDERSTANDS_ABOUT = 1,
     DGRAFT_UNDERSTANDS_LONG_NAMES = 2, /* addresses of more than 63 characters: version 2 of a membership's payload */
     DGRAFT_UNDERSTANDS_FORWARD = 4,
-    DGRAFT_UNDERSTANDS_REPORT = 8, /* REPORT, SESSION entries that raise the version, and digests in snapshots */
-    DGRAFT_UNDERSTANDS_EXTRAS = 16
+    DGRAFT_UNDERSTANDS_REPORT = 8 /* REPORT, SESSION entries that raise the version, and digests in snapshots */
 };
 
 enum dgraft_settled {
