@@ -259,10 +259,10 @@ static void reenter(void *context)
     (void)atomic_compare_exchange_strong(&loop->role, &expected, OWNS(this_thread));
 }
 
-static char *answer_meanwhile(void *context, uint32_t kind)
+static char *answer_meanwhile(void *context, const struct dgraft_client_request *asked)
 {
     const struct node_loop *loop = context;
-    return loop->admin != NULL ? dgraft_admin_answer_meanwhile(loop->admin, loop->driver, kind) : NULL;
+    return loop->admin != NULL ? dgraft_admin_answer_meanwhile(loop->admin, loop->driver, asked) : NULL;
 }
 
 static void publish(void *context)

@@ -6,6 +6,7 @@
 #include "admin_status.h"
 #include "admin_transfer.h"
 #include "admin_upgrade.h"
+#include "driver_private.h"
 
 #include <dgraft/metrics.h>
 
@@ -41,18 +42,22 @@ void dgraft_admin_free(struct dgraft_admin *admin)
     free(admin);
 }
 
-static char *status_text(const struct dgraft_admin *admin, struct dgraft_driver *driver)
+static char *status_text(const struct dgraft_admin *admin, struct dgraft_driver *driver,
+                         const struct dgraft_client_request *asked)
 {
     struct dgraft_driver_status driver_status;
     dgraft_driver_status(driver, &driver_status);
     const struct admin_status status = {.driver = &driver_status,
                                         .now_ns = now_ns(admin),
                                         .since = admin->since,
+                                        .fingerprint = dgraft_driver_fingerprint(driver),
                                         .arrived = admin->arrived,
                                         .transfers = admin->transfer.transfers,
                                         .clients_apart = admin->options.clients_apart,
                                         .fields = admin->options.fields};
-    return dgraft_admin_status_json(&status);
+    const bool is_brief =
+        asked->payload_bytes == sizeof(uint32_t) && dgraft_get_u32(asked->payload) == DGRAFT_ADMIN_STATUS_BRIEF;
+    return is_brief ? dgraft_admin_brief_json(&status) : dgraft_admin_status_json(&status);
 }
 
 static char *metrics_text(struct dgraft_driver *driver)
@@ -65,15 +70,17 @@ static char *metrics_text(struct dgraft_driver *driver)
     return text;
 }
 
-char *dgraft_admin_answer_meanwhile(struct dgraft_admin *admin, struct dgraft_driver *driver, uint32_t kind)
+char *dgraft_admin_answer_meanwhile(struct dgraft_admin *admin, struct dgraft_driver *driver,
+                                    const struct dgraft_client_request *asked)
 {
+    const uint32_t kind = asked->kind;
     const struct dgraft_status_fields *fields = &admin->options.fields;
     const bool calls_program = fields->add != NULL || fields->add_to_requests != NULL;
     if (kind != DGRAFT_ADMIN_METRICS && (kind != DGRAFT_ADMIN_STATUS || calls_program)) {
         return NULL;
     }
     admin->arrived++;
-    return kind == DGRAFT_ADMIN_STATUS ? status_text(admin, driver) : metrics_text(driver);
+    return kind == DGRAFT_ADMIN_STATUS ? status_text(admin, driver, asked) : metrics_text(driver);
 }
 
 /* `text` is transferred; NULL: there was no memory for it. */
@@ -122,7 +129,7 @@ static void dispatch(void *context, struct dgraft_driver *driver, const struct d
     admin->arrived++;
     switch (request->request.kind) {
     case DGRAFT_ADMIN_STATUS:
-        answer_report(driver, request, status_text(admin, driver));
+        answer_report(driver, request, status_text(admin, driver, &request->request));
         return;
     case DGRAFT_ADMIN_METRICS:
         answer_report(driver, request, metrics_text(driver));

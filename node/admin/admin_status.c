@@ -369,6 +369,42 @@ static void add_program(struct dgraft_json *json, const struct admin_status *sta
     dgraft_json_end_object(json);
 }
 
+/* Closes the outer object. Returns the text; NULL if there was no memory. */
+static char *end_status(struct dgraft_json *json)
+{
+    dgraft_json_end_object(json);
+    if (json->failed) {
+        free(json->text);
+        return NULL;
+    }
+    return json->text;
+}
+
+char *dgraft_admin_brief_json(const struct admin_status *status)
+{
+    const struct dgraft_driver_status *driver = status->driver;
+    struct dgraft_json json = {.text = NULL};
+    dgraft_json_begin_object(&json, NULL);
+    dgraft_json_number(&json, "leader", driver->core.leader);
+    dgraft_json_boolean(&json, "clients_apart", status->clients_apart);
+    add_identifier(&json, "fingerprint", status->fingerprint);
+    dgraft_json_begin_array(&json, "members");
+    for (uint32_t i = 0; i < driver->members.count; i++) {
+        const struct dgraft_member *member = &driver->members.items[i];
+        const struct dgraft_peer_status *peer = peer_find(&driver->core, member->id);
+        dgraft_json_begin_object(&json, NULL);
+        dgraft_json_number(&json, "id", member->id);
+        dgraft_json_text(&json, "address", member->address);
+        add_identifier(&json, "store", member->store);
+        if (member->id == driver->core.leader && member->id != driver->core.self) {
+            add_age(&json, "heard_ms", status, peer != NULL ? peer->heard_at_ns : 0);
+        }
+        dgraft_json_end_object(&json);
+    }
+    dgraft_json_end_array(&json);
+    return end_status(&json);
+}
+
 char *dgraft_admin_status_json(const struct admin_status *status)
 {
     struct dgraft_json json = {.text = NULL};
@@ -389,10 +425,6 @@ char *dgraft_admin_status_json(const struct admin_status *status)
     add_versions(&json, status->driver);
     add_comparison(&json, &status->driver->comparison);
     dgraft_json_number(&json, "log_time_ahead_ms", status->driver->log_time_ahead_ns / 1000000);
-    dgraft_json_end_object(&json);
-    if (json.failed) {
-        free(json.text);
-        return NULL;
-    }
-    return json.text;
+    add_identifier(&json, "fingerprint", status->fingerprint);
+    return end_status(&json);
 }

@@ -17,13 +17,15 @@ struct admin_status {
     const struct dgraft_driver_status *driver;
     dgraft_time_ns now_ns; /* of the driver's clock; 0: unknown */
     struct admin_since since;
-    uint64_t arrived;   /* requests since the start */
-    uint32_t transfers; /* transfers of leadership begun since the start */
-    bool clients_apart; /* as in struct dgraft_admin_options */
+    uint64_t fingerprint; /* the cluster's; 0: unknown */
+    uint64_t arrived;     /* requests since the start */
+    uint32_t transfers;   /* transfers of leadership begun since the start */
+    bool clients_apart;   /* as in struct dgraft_admin_options */
     struct dgraft_status_fields fields;
 };
 
-/* Returns the text, which the caller frees; NULL if there is no memory. */
+/* Return the text, which the caller frees; NULL if there is no memory. The brief one is for DGRAFT_ADMIN_STATUS_BRIEF. */
 char *dgraft_admin_status_json(const struct admin_status *status);
+char *dgraft_admin_brief_json(const struct admin_status *status);
 
 #endif

@@ -46,17 +46,35 @@ static void note_address(struct kv_client *client, const struct dgraft_frame *fr
     }
 }
 
+/* Returns the server of the last leader if this is the answer for which its check waited; otherwise -1. On a long way
+ * the requests have turned to other servers by then, and would check each of those, too. */
+static int checked_leader(const struct kv_client *client, const struct dgraft_frame *frame,
+                          const struct dgraft_address *source, dgraft_time_ns now_ns)
+{
+    const int place = kv_client_server_at(client, source);
+    if (place < 0 || frame->header.from != client->survey.leader || !kv_client_survey_asked(client, &frame->answer)) {
+        return -1;
+    }
+    const struct kv_server *server = &client->servers[place];
+    return now_ns >= server->own_at_ns[kv_server_address(server, source)] + TRUSTED_NS ? place : -1;
+}
+
 void kv_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
                           const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns)
 {
     if (sender != KV_SENDER_OWN && sender != KV_SENDER_OTHER) {
         return;
     }
+    const int leader = sender == KV_SENDER_OWN ? checked_leader(client, frame, source, now_ns) : -1;
     note_address(client, frame, source, sender == KV_SENDER_OWN ? now_ns : 0);
     kv_client_survey_confirm(client);
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
-        if (ask->checks && ask->awaiting && !kv_client_check_is_due(client, ask, now_ns)) {
+        const bool returns = leader >= 0 && ask->server == KV_LEADER && ask->sent_to != (unsigned)leader &&
+                             (ask->asked >> leader & 1) != 0;
+        if (returns || (ask->checks && ask->awaiting && !kv_client_check_is_due(client, ask, now_ns))) {
+            client->target = returns ? (unsigned)leader : client->target;
+            ask->may_be_done = ask->may_be_done || (ask->awaiting && !ask->opens && !ask->checks);
             ask->awaiting = false;
             ask->retry_at_ns = now_ns;
             ask->wait_ns = KV_WAIT_FIRST_NS;

@@ -256,7 +256,8 @@ static int server_like(const struct kv_client *client, const struct kv_server *s
     return place;
 }
 
-int kv_client_server_begin(struct kv_client *client, const char *text)
+/* Returns the index of the server with this text, and adds it if it is new; -1: it is invalid, or there is no room. */
+static int find_or_add(struct kv_client *client, const char *text)
 {
     struct kv_server server = {.heard_at_ns = 0};
     char why[1];
@@ -274,10 +275,34 @@ int kv_client_server_begin(struct kv_client *client, const char *text)
         return known;
     }
     memcpy(server.text, text, size);
-    kv_client_look_up(client, &server, 0, kv_client_now(client));
-    server.lookup_error = server.is_name && server.lookup == NULL ? EAI_MEMORY : 0;
     client->servers[client->server_count] = server;
     return (int)client->server_count++;
+}
+
+int kv_client_server_begin(struct kv_client *client, const char *text)
+{
+    const unsigned count = client->server_count;
+    const int place = find_or_add(client, text);
+    if (client->server_count > count) {
+        struct kv_server *server = &client->servers[count];
+        kv_client_look_up(client, server, 0, kv_client_now(client));
+        server->lookup_error = server->is_name && server->lookup == NULL ? EAI_MEMORY : 0;
+    } else if (place >= 0 && client->servers[place].address_count == 0) {
+        kv_client_look_up(client, &client->servers[place], KV_NAME_DOUBTED_NS, kv_client_now(client));
+    }
+    return place;
+}
+
+int kv_client_server_note(struct kv_client *client, const char *text)
+{
+    const unsigned count = client->server_count;
+    const int place = find_or_add(client, text);
+    if (client->server_count > count) {
+        const dgraft_time_ns now_ns = kv_client_now(client);
+        client->servers[count].doubted = true;
+        client->servers[count].looked_up_at_ns = now_ns > KV_NAME_DOUBTED_NS ? now_ns - KV_NAME_DOUBTED_NS : 0;
+    }
+    return place;
 }
 
 int kv_client_server_add(struct kv_client *client, const char *text)

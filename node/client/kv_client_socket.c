@@ -97,6 +97,26 @@ void kv_client_socket_close(struct kv_client *client)
     explicit_bzero(&client->next_key, sizeof client->next_key);
 }
 
+/* Returns whether a new socket would lose something: a transfer that advances, or the answer of a certain server. */
+static bool is_in_use(const struct kv_client *client, dgraft_time_ns now_ns)
+{
+    struct dgraft_fragments_stats stats;
+    dgraft_fragments_stats(client->fragments, &stats);
+    for (unsigned i = 0; i < client->server_count && stats.incoming_bytes + stats.outgoing_bytes > 0; i++) {
+        if (client->servers[i].fragment_at_ns != 0 && now_ns - client->servers[i].fragment_at_ns < STUCK_NS) {
+            return true;
+        }
+    }
+    for (unsigned i = 0; i < client->ask_count; i++) {
+        const struct kv_ask *ask = client->asks[i];
+        const dgraft_time_ns heard_at_ns = client->servers[ask->sent_to].heard_at_ns;
+        if (ask->server != KV_LEADER && ask->awaiting && heard_at_ns != 0 && now_ns - heard_at_ns < STUCK_NS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A firewall or a translator may keep dropping the datagrams of one pair of ports, even if other servers answer. */
 bool kv_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
 {
@@ -104,7 +124,8 @@ bool kv_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, 
     struct dgraft_transport *transport = NULL;
     struct dgraft_fragments *fragments = NULL;
     char why[1];
-    if (client->life == KV_BRIEF || !ask->awaiting || since_ns == 0 || now_ns - since_ns < STUCK_NS) {
+    if (client->life == KV_BRIEF || !ask->awaiting || since_ns == 0 || now_ns - since_ns < STUCK_NS ||
+        is_in_use(client, now_ns)) {
         return false;
     }
     for (unsigned i = 0; i < client->server_count; i++) {

@@ -152,6 +152,10 @@ dgraft_time_ns kv_client_search_at(const struct kv_client *client, struct kv_ask
 /* Adds a server as kv_client_server_add does, but does not wait for its name. */
 int kv_client_server_begin(struct kv_client *client, const char *text);
 
+/* Adds a member's address. Its name is looked up when the server is needed, or in ten seconds: each lookup takes a
+ * thread, and most clients that are closed soon never need it. Returns as kv_client_server_begin does. */
+int kv_client_server_note(struct kv_client *client, const char *text);
+
 /* Waits until the name of some server is found, at most for the client's timeout after begun_ns. Unless the client is
  * KV_LASTING, drops the servers whose names do not exist. Returns OK; or ADDRESS and a sentence if no server has an
  * address. */
@@ -207,8 +211,8 @@ void kv_client_receive(struct kv_client *client, dgraft_time_ns now_ns);
 enum dgraft_status kv_client_socket_open(struct kv_client *client, const char *key_file, char *why, size_t why_bytes);
 void kv_client_socket_close(struct kv_client *client);
 
-/* Takes a new socket if the address of a request without an answer has been silent for five seconds. Returns whether it
- * did. */
+/* Takes a new socket if the address of a request without an answer has been silent for five seconds, unless other
+ * servers are using the old one. Returns whether it did. */
 bool kv_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns);
 
 /* Reads the key file, at most once a second. Returns whether it has a new key, which servers must confirm. */

@@ -23,20 +23,26 @@
 #define PLACES     ((uint64_t)KV_SERVERS_MAX * KV_ADDRESSES_MAX)
 #define ROUNDS_MAX (UINT64_C(1) << 30)
 
+/* A whole status needs fragments. A client that falls idle does not acknowledge them, and the server would keep them. */
 static void ask_status(struct kv_client *client, unsigned place, unsigned address, uint32_t key_name)
 {
     const struct dgraft_frame_header header = {.cluster = 0}; /* other clusters shall answer, too */
+    uint8_t payload[8] = {0};                                 /* with its padding */
+    dgraft_put_u32(payload, DGRAFT_ADMIN_STATUS_BRIEF);
     const struct dgraft_client_request request = {.client = client->id,
+                                                  .payload = payload,
+                                                  .payload_bytes = sizeof(uint32_t),
                                                   .sequence = client->survey.round * PLACES +
                                                               (uint64_t)place * KV_ADDRESSES_MAX + address,
                                                   .kind = KV_STATUS};
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
-    const struct iovec piece = {head, dgraft_frame_encode_request(&header, &request, head, &padding)};
+    const struct iovec pieces[2] = {{head, dgraft_frame_encode_request(&header, &request, head, &padding)},
+                                    {payload, sizeof payload}};
     struct dgraft_outgoing outgoing = {.address = client->servers[place].addresses[address],
                                        .class_ = DGRAFT_SEND_ONE_WAY,
-                                       .pieces = &piece,
-                                       .piece_count = 1};
+                                       .pieces = pieces,
+                                       .piece_count = 2};
     outgoing.address.key = key_name;
     (void)client->transport->ops->send(client->transport, &outgoing);
 }
@@ -103,17 +109,17 @@ static void survey_all(struct kv_client *client, dgraft_time_ns now_ns)
     }
 }
 
-/* Returns whether most of a server's answers to this round are for another cluster with this number. Silent addresses
- * do not count: a server often listens at only one address of its name. */
-static bool answers_for(const struct kv_client *client, const struct kv_server *server, uint64_t number)
+/* Returns whether most of a server's addresses have answered this round for another cluster with this number. A silent
+ * address counts only if the own cluster has answered there: a server often listens at only one address of its name. */
+static bool answers_for(const struct kv_server *server, uint64_t number)
 {
     unsigned count = 0;
-    unsigned answers = 0;
+    unsigned addresses = 0;
     for (unsigned i = 0; i < server->found_count; i++) {
         count += server->other_clusters[i] == number ? 1 : 0;
-        answers += server->other_clusters[i] != 0 || server->own_at_ns[i] >= client->survey.all_at_ns ? 1 : 0;
+        addresses += server->other_clusters[i] != 0 || server->own_at_ns[i] != 0 ? 1 : 0;
     }
-    return 2 * count > answers;
+    return 2 * count > addresses;
 }
 
 /* A name counts only if it was found by a lookup that began at found_since_ns or later. */
@@ -121,8 +127,7 @@ static bool most_answer_for(const struct kv_client *client, uint64_t number, dgr
 {
     unsigned count = 0;
     for (const struct kv_server *server = client->servers; server < client->servers + client->given_count; server++) {
-        count +=
-            answers_for(client, server, number) && (!server->is_name || server->found_at_ns >= found_since_ns) ? 1 : 0;
+        count += answers_for(server, number) && (!server->is_name || server->found_at_ns >= found_since_ns) ? 1 : 0;
     }
     return 2 * count > client->given_count + client->unknown_count;
 }
@@ -165,7 +170,7 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
     forget_servers(client, 0);
     for (unsigned i = 0; i < client->server_count; i++) {
         struct kv_server *server = &client->servers[i];
-        client->target = answers_for(client, server, number) ? i : client->target;
+        client->target = answers_for(server, number) ? i : client->target;
         memset(server->nodes, 0, sizeof server->nodes);
         memset(server->own_at_ns, 0, sizeof server->own_at_ns);
         server->silent_until_ns = 0;
@@ -216,7 +221,7 @@ static void note_new_disk(struct kv_client *client, const struct dgraft_frame_he
     if (!kv_cluster_has_new_disk(&client->cluster, sender)) {
         return;
     }
-    if (sender->generation == 0) {
+    if (sender->generation == 0 || kv_cluster_is_contradicted(&client->cluster, report)) {
         disks->is_refuted = true;
     } else if (report->leader != 0 && !dgraft_node_set_has(disks->nodes, sender->from)) {
         disks->nodes |= dgraft_node_set_of(sender->from);
@@ -241,7 +246,11 @@ static bool accept_new_disks(struct kv_client *client, dgraft_time_ns now_ns)
     return true;
 }
 
-static void judge_survey(struct kv_client *client, dgraft_time_ns now_ns)
+/* A round is judged when the own cluster should have answered, and again at its end, because other answers may be
+ * slower. Only then does a missing answer count. */
+enum judgement { JUDGE_EARLY, JUDGE_AT_END };
+
+static void judge_survey(struct kv_client *client, enum judgement judgement, dgraft_time_ns now_ns)
 {
     struct kv_survey *survey = &client->survey;
     survey->judge_at_ns = 0;
@@ -253,7 +262,7 @@ static void judge_survey(struct kv_client *client, dgraft_time_ns now_ns)
         change_cluster(client, number, now_ns);
         return;
     }
-    if (survey->leaderless_since_ns == 0) {
+    if (survey->leaderless_since_ns == 0 || (number == 0 && judgement == JUDGE_EARLY)) {
         return;
     }
     if (number == 0 || survey->successor_since_ns == 0) {
@@ -306,7 +315,10 @@ dgraft_time_ns kv_client_survey_wake(struct kv_client *client, dgraft_time_ns no
     }
     kv_client_survey_resume(client, now_ns);
     if (survey->judge_at_ns != 0 && now_ns >= survey->judge_at_ns) {
-        judge_survey(client, now_ns);
+        judge_survey(client, JUDGE_EARLY, now_ns);
+    }
+    if (now_ns >= all_due_ns(client)) {
+        judge_survey(client, JUDGE_AT_END, now_ns);
     }
     if (client->life == KV_LASTING && client->ask_count > 0) {
         kv_client_survey_expect(client, now_ns);
@@ -349,11 +361,7 @@ static void learn_members(struct kv_client *client, const struct kv_report *repo
     for (unsigned i = 0; i < report->member_count && !report->clients_apart; i++) {
         char text[DGRAFT_ADDRESS_TEXT_BYTES] = "";
         memcpy(text, report->members[i].address, report->members[i].address_bytes);
-        const unsigned count = client->server_count;
-        const int place = kv_client_server_begin(client, text);
-        if (client->server_count > count) {
-            client->servers[count].doubted = true;
-        }
+        const int place = kv_client_server_note(client, text);
         listed |= place >= 0 ? UINT64_C(1) << place : 0;
     }
     if (report->leader == sender && report->member_count > 0) {

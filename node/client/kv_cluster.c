@@ -45,10 +45,16 @@ bool kv_cluster_has_disks(const struct kv_cluster *cluster)
     return false;
 }
 
+bool kv_cluster_is_contradicted(const struct kv_cluster *cluster, const struct kv_report *report)
+{
+    return cluster->fingerprint != 0 && report->fingerprint != 0 && report->fingerprint != cluster->fingerprint;
+}
+
 bool kv_cluster_is_named(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
                          const struct kv_report *report)
 {
-    bool agrees = is_same_disk(cluster, sender->from, sender->store);
+    bool agrees = is_same_disk(cluster, sender->from, sender->store) ||
+                  (report->fingerprint != 0 && report->fingerprint == cluster->fingerprint);
     for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
         agrees = agrees || is_same_disk(cluster, member->id, member->disk);
     }
@@ -74,12 +80,15 @@ bool kv_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_fram
         return cluster->number == 0;
     }
     const bool agrees = kv_cluster_is_named(cluster, sender, report);
-    bool differs = is_other_disk(cluster, sender->from, sender->store);
+    bool differs = is_other_disk(cluster, sender->from, sender->store) || kv_cluster_is_contradicted(cluster, report);
     for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
         differs = differs || is_other_disk(cluster, member->id, member->disk);
     }
     if (agrees || (!differs && report->leader != 0)) {
         learn_disks(cluster, sender, report);
+    }
+    if (agrees && report->fingerprint != 0) {
+        cluster->fingerprint = report->fingerprint;
     }
     return agrees || !differs;
 }

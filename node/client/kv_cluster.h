@@ -2,7 +2,8 @@
  *
  * Every answer names a cluster's number, a node and that node's disk id. Two clusters have the same number if they were
  * formatted with the same name and members, so the client also remembers disk ids. A node with another disk than the
- * known one belongs to the cluster only after a status has connected it with a known disk. */
+ * known one belongs to the cluster only after a status has connected it with a known disk, or has
+ * shown the known fingerprint. Older servers show none. */
 #ifndef KV_CLUSTER_H
 #define KV_CLUSTER_H
 
@@ -13,6 +14,7 @@
 /* All zero: the client has met no cluster yet, and every answer counts. */
 struct kv_cluster {
     uint64_t number;
+    uint64_t fingerprint;               /* 0: unknown */
     uint64_t disks[DGRAFT_NODE_ID_MAX]; /* by id - 1; 0: unknown */
 };
 
@@ -31,7 +33,10 @@ bool kv_cluster_has_new_disk(const struct kv_cluster *cluster, const struct dgra
 /* Returns whether any disk is known, with which a status could be compared. */
 bool kv_cluster_has_disks(const struct kv_cluster *cluster);
 
-/* Returns whether a status names a known disk, its sender's included. */
+/* Returns whether a status has another fingerprint than the known one. */
+bool kv_cluster_is_contradicted(const struct kv_cluster *cluster, const struct kv_report *report);
+
+/* Returns whether a status names the known fingerprint or a known disk, its sender's included. */
 bool kv_cluster_is_named(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
                          const struct kv_report *report);
 

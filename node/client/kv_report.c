@@ -157,6 +157,8 @@ bool kv_report_read(const uint8_t *text, size_t size, struct kv_report *out)
     while (next_value(&fields, &name) && next_value(&fields, &value)) {
         if (equals(name, "\"leader\"")) {
             out->leader = read_id(value);
+        } else if (equals(name, "\"fingerprint\"") && unwrap(&value, "\"\"")) {
+            out->fingerprint = read_number(value, 16);
         } else if (equals(name, "\"clients_apart\"")) {
             out->clients_apart = equals(value, "true");
         } else if (equals(name, "\"members\"") && unwrap(&value, "[]")) {

@@ -15,6 +15,7 @@ struct kv_member {
 
 struct kv_report {
     dgraft_node_id leader; /* 0: the server knows none, or has not heard it for seconds */
+    uint64_t fingerprint;  /* of its cluster; 0: unknown, or the server is older than 0.3.0 */
     bool clients_apart;    /* the members' addresses are not for clients */
     unsigned member_count;
     struct kv_member members[DGRAFT_NODE_ID_MAX];

@@ -5,6 +5,7 @@
 #include <dgraft/admin.h>
 
 /* For `answer_meanwhile` in driver_private.h: returns the metrics, or a status that needs no call of the program. */
-char *dgraft_admin_answer_meanwhile(struct dgraft_admin *admin, struct dgraft_driver *driver, uint32_t kind);
+char *dgraft_admin_answer_meanwhile(struct dgraft_admin *admin, struct dgraft_driver *driver,
+                                    const struct dgraft_client_request *asked);
 
 #endif

@@ -22,7 +22,7 @@ struct driver_threads {
     bool (*await_peers)(void *context, dgraft_time_ns until_ns); /* polls; returns whether a datagram has arrived */
     /* Called for a client's request while the state machine runs. Returns the text of its answer, which the driver
      * frees; NULL: the request waits for the state machine. */
-    char *(*answer_meanwhile)(void *context, uint32_t kind);
+    char *(*answer_meanwhile)(void *context, const struct dgraft_client_request *asked);
     /* Renews the copy of the status that other threads read during a turn. It is called before the program gets an
      * answer, if anything has happened since the last call. */
     void (*publish_status)(void *context);
@@ -144,6 +144,8 @@ bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id
 
 /* Returns the nodes that were members, and are not in the newest list. Only for a driver with the option `forward`. */
 dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver);
+/* Returns the cluster fingerprint (`birth` in frame.h); 0 until this node knows that it is committed. */
+uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver);
 
 /* Returns the index of the members in force if they are committed, and a node was removed from them; otherwise 0. */
 dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft_node_id id);

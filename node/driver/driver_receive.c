@@ -165,7 +165,7 @@ static void take_request(struct dgraft_driver *driver, const struct dgraft_reque
 {
     const struct driver_threads *threads = &driver->base.calls.threads;
     char *text = driver->base.calls.machine_runs && threads->answer_meanwhile != NULL
-                     ? threads->answer_meanwhile(threads->context, request->request.kind)
+                     ? threads->answer_meanwhile(threads->context, &request->request)
                      : NULL;
     if (text != NULL) {
         dgraft_sender_answer_now(&driver->sender, request, DGRAFT_CLIENT_OK, text);

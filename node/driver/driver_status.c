@@ -83,6 +83,11 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     dgraft_driver_judge_health(driver, status);
 }
 
+uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)
+{
+    return driver->peers.admission.commit_seen ? driver->peers.admission.fingerprint : 0;
+}
+
 struct metrics *dgraft_driver_recorded(struct dgraft_driver *driver)
 {
     return &driver->base.metrics;

@@ -4,7 +4,7 @@
  * module is a request handler in front of the program's, which gets all other kinds. It has no threads of its own.
  *
  *   kind      payload of the request                        payload of the answer (result OK)
- *   STATUS    -                                             JSON text: docs/reference.md
+ *   STATUS    -, or DGRAFT_ADMIN_STATUS_BRIEF u32           JSON text: docs/reference.md
  *   METRICS   -                                             Prometheus text: metrics.h
  *   SNAPSHOT  disk id u64, index u64                        -; the node begins a snapshot, unless it has one that
  *                                                           holds this entry
@@ -54,6 +54,10 @@ enum dgraft_admin_kind {
 #define DGRAFT_ADMIN_CHANGE_TAIL_BYTES  16u /* after the address, from the 0 on */
 #define DGRAFT_ADMIN_CHANGE_FORCE       1u
 #define DGRAFT_ADMIN_UPGRADE_BYTES      16u
+
+/* Requests only the leader, the members and the fingerprint, which fit one datagram in a cluster of the usual size.
+ * Versions before 0.3.0 answer with the whole status. */
+#define DGRAFT_ADMIN_STATUS_BRIEF 1u
 
 struct dgraft_json; /* opaque: a status that is being written */
 

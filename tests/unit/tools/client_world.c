@@ -19,6 +19,35 @@ static struct dgraft_address address_of(unsigned server)
     return address;
 }
 
+/* A datagram on its way to a server. */
+static struct delayed {
+    dgraft_time_ns until_ns;
+    struct dgraft_address from;
+    struct dgraft_address to;
+    size_t size; /* 0: this place is free */
+    uint8_t bytes[1400];
+} delayed[128];
+
+static void delay(const struct dgraft_address *from, const struct dgraft_address *to, const uint8_t *bytes, size_t size)
+{
+    struct delayed *item = delayed;
+    while (item->size != 0) {
+        cr_assert_lt(++item, delayed + sizeof delayed / sizeof delayed[0]);
+    }
+    *item = (struct delayed){world.now_ns + world.round_trip_ns, *from, *to, size, {0}};
+    memcpy(item->bytes, bytes, size);
+}
+
+static void release_delayed(void)
+{
+    for (struct delayed *item = delayed; item < delayed + sizeof delayed / sizeof delayed[0]; item++) {
+        if (item->size != 0 && world.now_ns >= item->until_ns) {
+            dgraft_memory_hub_inject(world.hub, &item->from, &item->to, item->bytes, item->size);
+            item->size = 0;
+        }
+    }
+}
+
 /* The transports are named "cSOCKET" and "sSERVER". */
 static void deliver(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
                     const uint8_t *bytes, size_t size)
@@ -35,7 +64,8 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
         const bool is_lost = number == world.stuck_socket && (world.stuck_server == 0 || world.stuck_server == i);
         if (dgraft_address_equal(&address, to) && !world.servers[i].is_down && !is_lost) {
             dgraft_memory_address((const char[]){'s', (char)('0' + i), 0}, &address);
-            dgraft_memory_hub_inject(world.hub, from, &address, bytes, size);
+            delay(from, &address, bytes, size);
+            release_delayed();
         }
     }
 }
@@ -43,7 +73,8 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
 /* Lists the servers of the same cluster. Those of another one have disks that are even numbers. */
 static void write_status(const struct server *server, char *text, size_t text_bytes)
 {
-    size_t used = (size_t)snprintf(text, text_bytes, "{\"leader\":%u,\"members\":[", server->leader);
+    size_t used = (size_t)snprintf(text, text_bytes, "{\"leader\":%u,\"fingerprint\":\"%016llx\",\"members\":[",
+                                   server->leader, (unsigned long long)server->fingerprint);
     const char *comma = "";
     for (unsigned id = 1; id < SERVERS; id++) {
         const struct server *member = &world.servers[id];
@@ -77,6 +108,7 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
     server->requests += request->kind != KV_STATUS ? 1 : 0;
     if (request->kind == KV_STATUS) {
         answer.result = server->hides_status ? DGRAFT_CLIENT_REFUSED : DGRAFT_CLIENT_OK;
+        world.whole_statuses += request->payload_bytes == 0 ? 1 : 0;
         write_status(server, text, sizeof text);
     } else if (server->is_stuck || source->monitor) {
         return;
@@ -103,6 +135,7 @@ static void serve_all(void)
 {
     struct dgraft_datagram datagram;
     struct dgraft_frame frame;
+    release_delayed();
     for (struct server *server = world.servers + 1; server < world.servers + SERVERS; server++) {
         while (server->transport->ops->receive(server->transport, &datagram, 1) == 1) {
             if (dgraft_frame_decode(datagram.bytes, datagram.size, NULL, 0, &frame) == DGRAFT_ACCEPT) {
@@ -153,6 +186,7 @@ static void *begin_lookup(void *context, const char *text)
 {
     struct kv_found *found = calloc(1, sizeof *found);
     const unsigned server = world.names[text[2] - '0'];
+    world.lookups++;
     (void)context;
     cr_assert_not_null(found);
     *found = (struct kv_found){{address_of(server)}, server != 0 ? 1 : 0, server != 0 ? 0 : EAI_NONAME};
@@ -177,6 +211,7 @@ static void release_lookup(void *context, void *lookup)
 
 void world_begin(void)
 {
+    memset(delayed, 0, sizeof delayed);
     world = (struct world){.members = {NULL, "10.0.0.1:7001", "10.0.0.2:7001", "10.0.0.3:7001"},
                            .names = {0, 1, 2, 3},
                            .now_ns = 1000 * SECOND,

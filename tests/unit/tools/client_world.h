@@ -20,6 +20,7 @@ struct server {
     uint64_t cluster;
     dgraft_node_id node;
     uint64_t disk;
+    uint64_t fingerprint;  /* 0: its status has none */
     uint32_t generation;   /* not 0: its disk replaces another */
     dgraft_node_id leader; /* 0: it knows none */
     unsigned heard_ms;     /* how long it has not heard the other members */
@@ -36,6 +37,9 @@ struct world {
     unsigned sockets;             /* how many the client has opened */
     unsigned stuck_socket;        /* datagrams from this one are lost; 0: none */
     unsigned stuck_server;        /* only those to this server; 0: all */
+    unsigned lookups;             /* how many the client has begun */
+    unsigned whole_statuses;      /* requests for more than the brief status */
+    dgraft_time_ns round_trip_ns; /* how long datagrams to the servers are under way */
     dgraft_time_ns now_ns;
     struct dgraft_memory_hub *hub;
     struct kv_client *client;

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <driver_backup.h>
+#include <driver_private.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -133,6 +134,11 @@ void dgraft_driver_answer(struct dgraft_driver *driver, const struct dgraft_addr
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
 {
     *status = driver->status;
+}
+
+uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)
+{
+    return driver->status.identity.cluster + 1;
 }
 
 size_t dgraft_driver_metrics(const struct dgraft_driver *driver, char *text, size_t text_bytes)

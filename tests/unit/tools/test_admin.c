@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 #include <dgraft/admin.h>
 #include <jansson.h>
+#include <kv_report.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -60,6 +61,24 @@ static const json_t *field(const json_t *root, const char *name)
     const json_t *value = json_object_get(root, name);
     cr_assert_not_null(value, "no field %s", name);
     return value;
+}
+
+Test(admin, tells_a_brief_status_that_fits_a_datagram)
+{
+    struct kv_report report;
+    driver->status.core.leader = 2;
+    driver->status.identity.cluster = 0xabc;
+    driver->status.members.count = 9;
+    for (uint32_t i = 0; i < 9; i++) {
+        driver->status.members.items[i] =
+            (struct dgraft_member){.id = i + 1, .roles = 1, .store = 50 + i, .address = "db.example.com:7001"};
+    }
+    arrive(1, 1, DGRAFT_ADMIN_STATUS, (const uint8_t[]){DGRAFT_ADMIN_STATUS_BRIEF, 0, 0, 0}, 4);
+    expect_answer(1, 1, DGRAFT_CLIENT_OK);
+    cr_assert_lt(last_answer()->answer.payload_bytes, 1000);
+    cr_assert(kv_report_read(last_answer()->payload, last_answer()->answer.payload_bytes, &report));
+    cr_assert(report.leader == 2 && report.fingerprint == 0xabd && report.member_count == 9);
+    cr_assert(report.members[8].id == 9 && report.members[8].disk == 58 && report.members[8].address_bytes == 19);
 }
 
 Test(admin, tells_its_status_as_json)

@@ -2,6 +2,7 @@
 #include "client_world.h"
 
 #include <criterion/criterion.h>
+#include <kv_client_state.h>
 #include <kv_report.h>
 #include <stdio.h>
 #include <string.h>
@@ -564,4 +565,127 @@ Test(report, has_only_the_fields_of_the_outer_object)
     for (size_t size = 0; size < strlen(text); size++) {
         cr_assert_not(kv_report_read((const uint8_t *)text, size, &report), "%zu", size);
     }
+}
+
+static void show_fingerprints(void)
+{
+    for (unsigned i = 1; i < SERVERS; i++) {
+        world.servers[i].fingerprint = 77;
+    }
+}
+
+Test(lasting, ignores_a_cluster_with_the_same_number_and_other_node_ids)
+{
+    show_fingerprints();
+    start_other(4, OWN);
+    world.servers[4].fingerprint = 99;
+    open_client("10.0.0.1:7001,10.0.0.4:7001", 2 * SECOND, KV_LASTING);
+    keep_reading(SECOND);
+    stop_members();
+    cr_assert_neq(call(KV_PUT), DGRAFT_KV_DONE);
+    cr_assert_eq(world.servers[4].requests, 0);
+}
+
+Test(lasting, knows_its_cluster_by_the_fingerprint_when_no_known_disk_is_left)
+{
+    show_fingerprints();
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    keep_reading(SECOND);
+    world.now_ns += 3600 * SECOND;
+    stop_members();
+    world.members[1] = world.members[2] = NULL;
+    world.servers[3].is_down = false;
+    world.servers[3].disk += 2;
+    elect(3);
+    SUCCEEDS(KV_PUT);
+}
+
+Test(lasting, surveys_with_the_brief_status)
+{
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    keep_reading(5 * SECOND);
+    cr_assert_eq(world.whole_statuses, 0);
+}
+
+Test(lasting, stays_if_only_one_of_the_two_addresses_of_its_name_answers_for_another_cluster)
+{
+    world.second_address = 2;
+    open_client("db1:7001", 2 * SECOND, KV_LASTING);
+    restore_at(1, OTHER);
+    cr_assert_geq(time_to_succeed(), 60 * SECOND);
+}
+
+Test(lasting, follows_a_restore_over_a_long_way)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        open_client(ALL, i == 0 ? 3 * SECOND : 100 * MS, KV_LASTING);
+        restore_at(3, OTHER);
+        world.round_trip_ns = i == 0 ? 600 * MS : 60 * MS;
+        cr_assert_lt(time_to_succeed(), 15 * SECOND, "%u", i);
+        world_end();
+        world_begin();
+    }
+}
+
+Test(lasting, needs_two_round_trips_for_a_change_after_a_pause)
+{
+    open_client(ALL, 2 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_PUT);
+    keep_reading(SECOND);
+    world.round_trip_ns = 200 * MS;
+    for (unsigned i = 0; i < 6; i++) {
+        world.now_ns += 6 * SECOND;
+        const dgraft_time_ns begun_ns = world.now_ns;
+        SUCCEEDS(KV_PUT);
+        cr_assert_lt(world.now_ns - begun_ns, 450 * MS, "%u", i);
+    }
+}
+
+Test(lasting, looks_up_the_names_of_members_only_when_it_needs_them)
+{
+    world.members[2] = "db2:7001";
+    world.members[3] = "db3:7001";
+    open_client("10.0.0.1:7001", 2 * SECOND, KV_LASTING);
+    keep_reading(SECOND);
+    cr_assert_eq(world.lookups, 0);
+    world.servers[1].is_down = true;
+    elect(3);
+    SUCCEEDS(KV_PUT);
+}
+
+/* The request turns to a member that is down, while the leader acknowledges the fragments of the value. */
+Test(lasting, keeps_its_socket_while_a_large_value_is_under_way)
+{
+    static const uint8_t payload[100000] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
+    struct kv_ask ask = {.kind = KV_PUT, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
+    const struct iovec piece = {(void *)(uintptr_t)payload, sizeof payload};
+    open_client(ALL, 8 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_PUT);
+    keep_reading(SECOND);
+    stop_members();
+    cr_assert(kv_client_begin(world.client, &ask));
+    for (; ask.fate == KV_UNDER_WAY; world.now_ns += 5 * MS) {
+        world.client->servers[0].fragment_at_ns = world.now_ns;
+        cr_assert_eq(dgraft_fragments_send(world.client->fragments, world.now_ns,
+                                           &world.client->servers[0].addresses[0], ask.sequence, &piece, 1),
+                     DGRAFT_OK);
+        (void)kv_client_step(world.client);
+    }
+    cr_assert_eq(world.sockets, 1);
+}
+
+Test(lasting, a_watch_takes_a_new_socket_only_when_no_answer_is_under_way)
+{
+    open_client("10.0.0.1:7001,10.0.0.7:7001", SECOND, KV_BRIEF);
+    kv_client_watch(world.client, NULL);
+    world.round_trip_ns = 600 * MS;
+    for (unsigned i = 0; i < 20; i++) {
+        struct kv_ask asks[2] = {{.kind = KV_STATUS, .server = 0}, {.kind = KV_STATUS, .server = 1}};
+        cr_assert(kv_client_begin(world.client, &asks[0]) && kv_client_begin(world.client, &asks[1]));
+        finish(&asks[0]);
+        finish(&asks[1]);
+        cr_assert_eq(asks[0].fate, KV_DONE, "%u: %s", i, asks[0].why);
+        world.now_ns += 150 * MS;
+    }
+    cr_assert_gt(world.sockets, 1);
 }
