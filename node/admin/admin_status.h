@@ -24,7 +24,7 @@ struct admin_status {
     struct dgraft_status_fields fields;
 };
 
-/* Return the text, which the caller frees; NULL if there is no memory. The brief one is for DGRAFT_ADMIN_STATUS_BRIEF. */
+/* Return the text, which the caller frees; NULL if there is no memory. See DGRAFT_ADMIN_STATUS_BRIEF. */
 char *dgraft_admin_status_json(const struct admin_status *status);
 char *dgraft_admin_brief_json(const struct admin_status *status);
 

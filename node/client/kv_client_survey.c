@@ -23,7 +23,8 @@
 #define PLACES     ((uint64_t)KV_SERVERS_MAX * KV_ADDRESSES_MAX)
 #define ROUNDS_MAX (UINT64_C(1) << 30)
 
-/* A whole status needs fragments. A client that falls idle does not acknowledge them, and the server would keep them. */
+/* Asks for the brief status. The whole one needs fragments, which the server keeps until they are acknowledged, and a
+ * client that falls idle acknowledges nothing. */
 static void ask_status(struct kv_client *client, unsigned place, unsigned address, uint32_t key_name)
 {
     const struct dgraft_frame_header header = {.cluster = 0}; /* other clusters shall answer, too */

@@ -3,8 +3,8 @@
  *
  * A snapshot that is due waits until the log has freed a place, and applying pauses there for one turn. If that takes
  * too long, as without a majority, the snapshot is made all the same, and its extras go into a mark beside it. Members
- * that receive it get them in EXTRAS frames. Backups and older versions do not, so such a snapshot is replaced as soon as
- * there is room, and a backup waits for that. The same holds for a snapshot of an older version that lacks removed
+ * that receive it get them in EXTRAS frames. Backups and older versions do not, so such a snapshot is replaced as soon
+ * as there is room, and a backup waits for that. The same holds for a snapshot of an older version that lacks removed
  * members which this node knows. */
 #include "snapshotter_parts.h"
 
