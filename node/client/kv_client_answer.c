@@ -303,6 +303,10 @@ static void sort_answer(struct kv_client *client, const struct dgraft_frame *fra
     if (kv_client_survey_asked(client, &frame->answer)) {
         return; /* a server that answers only surveys must not seem to work on a request */
     }
+    if (sender == KV_SENDER_LIKELY && ask != NULL && ask->server == KV_LEADER &&
+        kv_client_check_again(client, &message->source, frame->header.from)) {
+        return;
+    }
     if (is_own || takes_any) {
         kv_client_server_heard(client, &message->source, frame->header.from, now_ns);
         take_answer(client, frame, message, now_ns);

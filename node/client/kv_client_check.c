@@ -43,7 +43,22 @@ static void note_address(struct kv_client *client, const struct dgraft_frame *fr
                                    : NULL;
     if (server != NULL) {
         server->own_at_ns[asked] = own_at_ns;
+        server->nodes[asked] = own_at_ns != 0 ? frame->header.from : server->nodes[asked];
     }
+}
+
+bool kv_client_check_again(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node)
+{
+    bool is_new = false;
+    for (unsigned i = 0; i < client->server_count && kv_cluster_has_disks(&client->cluster); i++) {
+        struct kv_server *server = &client->servers[i];
+        const int address = kv_server_address(server, source);
+        if (address >= 0 && server->nodes[address] != 0 && server->nodes[address] != node) {
+            server->own_at_ns[address] = 0;
+            is_new = true;
+        }
+    }
+    return is_new;
 }
 
 /* Returns the server of the last leader if this is the answer for which its check waited; otherwise -1. On a long way

@@ -230,6 +230,9 @@ bool kv_client_check_is_due(const struct kv_client *client, const struct kv_ask 
 /* Asks for that status, unless another request just did. */
 void kv_client_check_begin(struct kv_client *client, const struct kv_ask *ask);
 
+/* Returns whether an unknown node answers from the address of a known one. That address must be checked again. */
+bool kv_client_check_again(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node);
+
 /* Notes which cluster has answered from an address, and makes the requests due that have waited for it. */
 void kv_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
                           const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns);

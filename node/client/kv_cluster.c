@@ -80,7 +80,9 @@ bool kv_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_fram
         return cluster->number == 0;
     }
     const bool agrees = kv_cluster_is_named(cluster, sender, report);
-    bool differs = is_other_disk(cluster, sender->from, sender->store) || kv_cluster_is_contradicted(cluster, report);
+    /* Without fingerprints, a status that names nothing known may be of members that joined during a pause. */
+    const bool could_agree = kv_cluster_has_disks(cluster) && (cluster->fingerprint != 0 || report->fingerprint != 0);
+    bool differs = could_agree || is_other_disk(cluster, sender->from, sender->store);
     for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
         differs = differs || is_other_disk(cluster, member->id, member->disk);
     }

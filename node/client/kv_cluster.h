@@ -3,7 +3,7 @@
  * Every answer names a cluster's number, a node and that node's disk id. Two clusters have the same number if they were
  * formatted with the same name and members, so the client also remembers disk ids. A node with another disk than the
  * known one belongs to the cluster only after a status has connected it with a known disk, or has
- * shown the known fingerprint. Older servers show none. */
+ * shown the known fingerprint. Not every cluster shows one. */
 #ifndef KV_CLUSTER_H
 #define KV_CLUSTER_H
 

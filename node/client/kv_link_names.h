@@ -10,6 +10,7 @@
 #define kv_client_aim_next         dgraft_client_aim_next
 #define kv_client_begin            dgraft_client_begin
 #define kv_client_call             dgraft_client_call
+#define kv_client_check_again      dgraft_client_check_again
 #define kv_client_check_begin      dgraft_client_check_begin
 #define kv_client_check_is_due     dgraft_client_check_is_due
 #define kv_client_check_take       dgraft_client_check_take

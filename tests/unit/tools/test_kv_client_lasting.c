@@ -689,3 +689,37 @@ Test(lasting, a_watch_takes_a_new_socket_only_when_no_answer_is_under_way)
     }
     cr_assert_gt(world.sockets, 1);
 }
+
+Test(lasting, ignores_a_cluster_with_other_node_ids_if_only_one_of_the_two_has_a_fingerprint)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        world.servers[1].fingerprint = i == 0 ? 77 : 0;
+        open_client("10.0.0.1:7001,10.0.0.4:7001", 2 * SECOND, KV_LASTING);
+        keep_reading(SECOND);
+        stop_members();
+        start_other(4, OWN);
+        world.servers[4].fingerprint = i == 0 ? 0 : 99;
+        cr_assert_neq(call(KV_PUT), DGRAFT_KV_DONE, "%u", i);
+        cr_assert_eq(world.servers[4].requests, 0, "%u", i);
+        world_end();
+        world_begin();
+    }
+}
+
+Test(lasting, checks_an_address_again_at_which_an_unknown_node_answers)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        show_fingerprints();
+        open_client("10.0.0.1:7001", 2 * SECOND, KV_LASTING);
+        keep_reading(SECOND);
+        stop_members();
+        start_other(1, OWN);
+        world.servers[1].node = world.servers[1].leader = 5;
+        world.members[1] = NULL;
+        world.servers[1].fingerprint = 99;
+        world.servers[1].hides_status = i == 1; /* then nothing speaks against it */
+        cr_assert_eq(call(KV_GET), i == 0 ? DGRAFT_KV_NOT_DONE : DGRAFT_KV_DONE, "%u", i);
+        world_end();
+        world_begin();
+    }
+}
