@@ -97,20 +97,32 @@ void kv_client_socket_close(struct kv_client *client)
     explicit_bzero(&client->next_key, sizeof client->next_key);
 }
 
+static bool is_recent(dgraft_time_ns at_ns, dgraft_time_ns now_ns)
+{
+    return at_ns != 0 && now_ns - at_ns < STUCK_NS;
+}
+
+/* Followers acknowledge large requests, too, and then turn them away. Such transfers are not worth keeping. */
+static bool is_transferring(const struct kv_client *client, const struct kv_server *server, dgraft_time_ns now_ns)
+{
+    return is_recent(server->fragment_at_ns, now_ns) &&
+           (server->nodes[server->address] == client->survey.leader || !is_recent(server->heard_at_ns, now_ns));
+}
+
 /* Returns whether a new socket would lose something: a transfer that advances, or the answer of a certain server. */
 static bool is_in_use(const struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct dgraft_fragments_stats stats;
     dgraft_fragments_stats(client->fragments, &stats);
     for (unsigned i = 0; i < client->server_count && stats.incoming_bytes + stats.outgoing_bytes > 0; i++) {
-        if (client->servers[i].fragment_at_ns != 0 && now_ns - client->servers[i].fragment_at_ns < STUCK_NS) {
+        if (is_transferring(client, &client->servers[i], now_ns)) {
             return true;
         }
     }
     for (unsigned i = 0; i < client->ask_count; i++) {
         const struct kv_ask *ask = client->asks[i];
         const dgraft_time_ns heard_at_ns = client->servers[ask->sent_to].heard_at_ns;
-        if (ask->server != KV_LEADER && ask->awaiting && heard_at_ns != 0 && now_ns - heard_at_ns < STUCK_NS) {
+        if (ask->server != KV_LEADER && ask->awaiting && is_recent(heard_at_ns, now_ns)) {
             return true;
         }
     }

@@ -653,8 +653,8 @@ Test(lasting, looks_up_the_names_of_members_only_when_it_needs_them)
     SUCCEEDS(KV_PUT);
 }
 
-/* The request turns to a member that is down, while the leader acknowledges the fragments of the value. */
-Test(lasting, keeps_its_socket_while_a_large_value_is_under_way)
+/* Makes a large put that no server completes, while one of them keeps answering and acknowledging fragments. */
+static void put_while_acknowledged_by(unsigned place)
 {
     static const uint8_t payload[100000] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
     struct kv_ask ask = {.kind = KV_PUT, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
@@ -664,14 +664,26 @@ Test(lasting, keeps_its_socket_while_a_large_value_is_under_way)
     keep_reading(SECOND);
     stop_members();
     cr_assert(kv_client_begin(world.client, &ask));
-    for (; ask.fate == KV_UNDER_WAY; world.now_ns += 5 * MS) {
-        world.client->servers[0].fragment_at_ns = world.now_ns;
-        cr_assert_eq(dgraft_fragments_send(world.client->fragments, world.now_ns,
-                                           &world.client->servers[0].addresses[0], ask.sequence, &piece, 1),
-                     DGRAFT_OK);
+    for (struct kv_server *server = &world.client->servers[place]; ask.fate == KV_UNDER_WAY; world.now_ns += 5 * MS) {
+        server->fragment_at_ns = world.now_ns;
+        server->heard_at_ns = ask.sent_at_ns - 1;
+        cr_assert_eq(
+            dgraft_fragments_send(world.client->fragments, world.now_ns, server->addresses, ask.sequence, &piece, 1),
+            DGRAFT_OK);
         (void)kv_client_step(world.client);
     }
+}
+
+Test(lasting, keeps_its_socket_while_a_large_value_is_under_way)
+{
+    put_while_acknowledged_by(0);
     cr_assert_eq(world.sockets, 1);
+}
+
+Test(lasting, takes_a_new_socket_although_a_follower_acknowledges_a_large_value)
+{
+    put_while_acknowledged_by(1);
+    cr_assert_eq(world.sockets, 2);
 }
 
 Test(lasting, a_watch_takes_a_new_socket_only_when_no_answer_is_under_way)
