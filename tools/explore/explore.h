@@ -39,6 +39,7 @@ struct explore_options {
     bool pre_votes_apart; /* pre-votes are ordinary messages; otherwise they are answered at once */
     bool disks_prompt;    /* a WRITE is durable before anything else happens */
     bool names_matter;    /* states that differ in the nodes' ids are different */
+    bool to_any_voter;    /* transfers also without a target. The core chooses one by its id, so names must matter */
     bool bare;            /* without the core's own checks */
     uint64_t states_max;  /* 0: no bound */
     uint64_t memory_bytes_max;

@@ -70,7 +70,8 @@ static const struct argp_option options[] = {
      "Deliver messages and finish writes in order, except for N of them, which may come later or never", 1},
     {"pre-votes", KEY_PRE_VOTES, NULL, 0, "Send pre-votes as messages, instead of answering them at once", 2},
     {"prompt-disks", KEY_PROMPT, NULL, 0, "Writes are durable at once", 2},
-    {"names-matter", KEY_NAMES, NULL, 0, "Count states that differ only in the nodes' ids separately", 2},
+    {"names-matter", KEY_NAMES, NULL, 0,
+     "Count states that differ only in the nodes' ids separately, and try transfers to any voter", 2},
     {"bare", KEY_BARE, NULL, 0, "Without the core's own checks", 2},
     {"states", KEY_STATES, "N", 0, "Stop after N states", 3},
     {"depth", KEY_DEPTH, "N", 0, "Stop after N moves", 3},
@@ -130,6 +131,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         return 0;
     case KEY_NAMES:
         arguments->options.names_matter = true;
+        arguments->options.to_any_voter = true;
         return 0;
     case KEY_BARE:
         arguments->options.bare = true;

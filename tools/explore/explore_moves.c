@@ -314,8 +314,11 @@ static bool make_read(struct explore *explore, struct explore_state *state, uint
 static uint32_t list_transfers(const struct explore *explore, const struct explore_state *state, uint32_t node,
                                uint32_t *arguments)
 {
-    uint32_t count = list_leaders(explore, state, node, arguments); /* the first is to any voter */
-    for (uint32_t id = 1; count > 0 && id <= explore->options.nodes; id++) {
+    uint32_t count = 0;
+    if (list_leaders(explore, state, node, arguments) == 0) {
+        return 0;
+    }
+    for (uint32_t id = explore->options.to_any_voter ? 0 : 1; id <= explore->options.nodes; id++) {
         if (id != node + 1) {
             arguments[count++] = id;
         }
