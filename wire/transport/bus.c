@@ -30,9 +30,8 @@
 #define SILENT_MS 3000u
 #define LOOK_MS   DGRAFT_NNG_LOOK_MS
 
-/* How many received messages may wait. Up to nng 1.5 further ones wait in the connections (see bus_close). From 1.6 on
- * nng drops them, so there is space for everything that 16 peers may have in flight. */
-#define BUS_RECEIVE_WAITING  1
+/* Up to nng 1.5, received messages wait in the connections (see bus_close). From 1.6 on nng drops those that its queue
+ * cannot hold, so that has space for everything that 16 peers may have in flight. */
 #define BUS_RECEIVE_DROPPING (16 * (int)BUS_QUEUE_MESSAGES)
 
 struct dgraft_bus;
@@ -482,7 +481,7 @@ static void connection_came(nng_pipe pipe, nng_pipe_ev event, void *drops)
 static int buffers_set(nng_socket socket)
 {
     if (nng_socket_set_int(socket, NNG_OPT_SENDBUF, 0) == 0) {
-        return nng_socket_set_int(socket, NNG_OPT_RECVBUF, BUS_RECEIVE_WAITING);
+        return dgraft_nng_receive_unqueued(socket);
     }
     int error = nng_socket_set_int(socket, NNG_OPT_SENDBUF, (int)BUS_QUEUE_MESSAGES);
     return error != 0 ? error : nng_socket_set_int(socket, NNG_OPT_RECVBUF, BUS_RECEIVE_DROPPING);

@@ -112,6 +112,14 @@ int dgraft_nng_socket_prepare(nng_socket socket, struct dgraft_nng_connections *
     return error != 0 ? error : nng_pipe_notify(socket, NNG_PIPE_EV_REM_POST, connection_changed, connections);
 }
 
+/* A connection that closes while it delivers a message is entered among those that wait for the queue, if that has
+ * room. Should others ahead of it take the room, nng 1.5.2 frees it while it waits, and crashes at the next message. A
+ * queue of length 0 never has room. */
+int dgraft_nng_receive_unqueued(nng_socket socket)
+{
+    return nng_socket_set_int(socket, NNG_OPT_RECVBUF, 0);
+}
+
 enum dgraft_status dgraft_nng_listen(nng_socket socket, const char *url, const struct dgraft_nng_tls *tls,
                                      nng_listener *out, char *why, size_t why_bytes)
 {

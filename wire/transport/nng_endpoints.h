@@ -25,6 +25,9 @@ struct dgraft_nng_connections {
  * copy the socket's options when they are created. Returns 0 or an nng error. */
 int dgraft_nng_socket_prepare(nng_socket socket, struct dgraft_nng_connections *connections);
 
+/* Leaves received messages in their connections until they are taken. Returns 0 or an nng error. */
+int dgraft_nng_receive_unqueued(nng_socket socket);
+
 /* Certificate files for tls+tcp, as in struct dgraft_bus_options; identity NULL: none. */
 struct dgraft_nng_tls {
     const char *identity;

@@ -367,6 +367,7 @@ static int sockets_open(struct survey *survey)
     error = error != 0 ? error : nng_respondent0_open_raw(&survey->respondent);
     error = error != 0 ? error : dgraft_nng_socket_prepare(survey->surveyor, &survey->respondents);
     error = error != 0 ? error : dgraft_nng_socket_prepare(survey->respondent, &survey->surveyors);
+    error = error != 0 ? error : dgraft_nng_receive_unqueued(survey->respondent);
     return error != 0 ? error : nng_socket_set_int(survey->respondent, NNG_OPT_SENDBUF, (int)ASKED);
 }
 

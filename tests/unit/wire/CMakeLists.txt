@@ -10,7 +10,7 @@ set_target_properties(test_transports PROPERTIES EXCLUDE_FROM_ALL OFF)
 set_tests_properties(unit/transports unit/transports_closing PROPERTIES
     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|\\[SKIP\\] carriers::[a-z_]*: [^T]|Tested: 0 ")
 if(DGRAFT_BUS)
-    dgraft_unit_test(bus SOURCES test_bus.c LINKS dgraft::wire)
+    dgraft_unit_test(bus SOURCES test_bus.c LINKS dgraft::wire nng::nng)
     dgraft_unit_test(bus_names SOURCES test_bus_names.c names_by_hand.c LINKS dgraft::wire)
     dgraft_unit_test(bus_silence SOURCES test_bus_silence.c LINKS dgraft::wire)
     dgraft_unit_test(survey SOURCES test_survey.c LINKS dgraft::wire nng::nng)

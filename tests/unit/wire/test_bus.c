@@ -8,6 +8,7 @@
 #include <criterion/parameterized.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <nng/nng.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -624,4 +625,17 @@ Test(bus, speaks_over_tls_with_who_has_a_certificate_and_nobody_else, .init = ma
     non_peer->ops->close(non_peer);
     a->ops->close(a);
     b->ops->close(b);
+}
+
+/* With a queue that can be full, nng crashes now and then when a connection closes (nng_endpoints.c). The test finds the
+ * socket by its number, the first of this process. */
+Test(bus, has_no_receive_queue_that_connections_wait_for)
+{
+    struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
+    int sending = -1;
+    int receiving = -1;
+    cr_assert_eq(nng_socket_get_int((nng_socket){1}, NNG_OPT_SENDBUF, &sending), 0);
+    cr_assert_eq(nng_socket_get_int((nng_socket){1}, NNG_OPT_RECVBUF, &receiving), 0);
+    cr_assert_eq(receiving == 0, sending == 0, "up to nng 1.5 it has neither queue, from 1.6 on both");
+    transport->ops->close(transport);
 }
