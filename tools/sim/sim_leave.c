@@ -78,17 +78,17 @@ static void try_sessions(struct sim_run *run, dgraft_node_set members)
     const bool hands_over = sim_stage_status(node).core.role == DGRAFT_ROLE_LEADER && run->plan.leases;
     const uint64_t limit_ns = (hands_over ? 2 : 1) * (run->election_timeout_ns + run->election_timeout_ns / 20);
     begin_leaving(&departure, node);
-    const bool left = await_left(&departure, limit_ns);
-    const struct dgraft_driver_status after = sim_stage_status(node);
-    if (!left) {
+    if (!await_left(&departure, limit_ns)) {
         (void)sim_check_fail(&run->check, "L-CLOSE: node %u has not left after an election timeout", node->id);
-    } else if (!cut_off && after.sessions.open > before.sessions.open &&
-               after.snapshots.installed == before.snapshots.installed) { /* a snapshot hides which ones it opened */
-        (void)sim_check_fail(&run->check, "L-CLOSE: node %u leaves %u sessions open", node->id,
-                             (unsigned)(after.sessions.open - before.sessions.open));
     }
+    const bool sees_all = !cut_off && sim_stage_status(node).snapshots.installed == before.snapshots.installed;
     sim_network_heal(&run->network);
     sim_stage_restart(node);
+    struct sim_node *leader = sees_all ? sim_stage_settle(run, members) : NULL; /* a snapshot hides what it opened */
+    if (leader != NULL && sim_stage_status(leader).sessions.open > before.sessions.open) {
+        (void)sim_check_fail(&run->check, "L-CLOSE: node %u leaves %u sessions open", node->id,
+                             (unsigned)(sim_stage_status(leader).sessions.open - before.sessions.open));
+    }
 }
 
 enum absence { ABSENT_KILLED = 0, ABSENT_PAUSED, ABSENT_CUT_OFF, ABSENT_LEAVING, ABSENT_TOTAL };

@@ -31,6 +31,7 @@ struct forward_session {
     bool opening;
     bool closing;
     dgraft_index to_close;        /* its id from when it is given up for closing until it has ended; otherwise 0 */
+    dgraft_index appended_by;     /* this node's last index when the leader had the item that closes it; 0: not yet */
     struct driver_command opener; /* the item that opens or closes it; its head is all zero */
     uint8_t entry[DGRAFT_SESSION_BYTES];
 };
@@ -168,7 +169,7 @@ void dgraft_forwarder_note_session(struct forwarder *forwarder, dgraft_index ind
  * leader runs version 0.1. */
 bool dgraft_forwarder_can_close(const struct forwarder *forwarder);
 /* Closes this node's sessions, except those with a command that may need a retry. Call it in each turn until it returns
- * true: they have ended. */
+ * true: they have ended, or will do so without this node. */
 bool dgraft_forwarder_close_sessions(struct forwarder *forwarder);
 /* Frees a place in a full session table, unless that is under way. It opens a session and closes it again, so the table
  * itself chooses the session to evict, as in every version. */

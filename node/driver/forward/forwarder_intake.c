@@ -126,13 +126,14 @@ void dgraft_forwarder_acknowledge(struct forwarder *forwarder)
     for (; intake->to_acknowledge != 0; intake->to_acknowledge &= intake->to_acknowledge - 1) {
         const dgraft_node_id id = dgraft_node_set_first(intake->to_acknowledge);
         const struct forward_source *source = &intake->sources[id];
-        const struct dgraft_frame_header header = {
-            .type = DGRAFT_FRAME_FORWARD_ACK, .to = dgraft_node_set_of(id), .term = source->term};
+        struct dgraft_frame_header header = dgraft_base_frame_header(forwarder->base, dgraft_node_set_of(id));
+        header.type = DGRAFT_FRAME_FORWARD_ACK;
+        header.term = source->term;
         uint8_t head[DGRAFT_FRAME_HEAD_MAX];
         if (id == forwarder->base->identity.node) {
             dgraft_forwarder_take_ack(forwarder, &source->ack);
         } else {
-            dgraft_forwarder_send_frame(forwarder, header, &source->ack, head);
+            dgraft_forwarder_send_frame(forwarder, &header, &source->ack, head);
         }
     }
 }

@@ -44,7 +44,7 @@ void dgraft_forwarder_restart(struct forwarder *forwarder);
 /* Notes that the leader has done something for the stream. */
 void dgraft_forwarder_note_progress(struct forwarder *forwarder);
 /* Sends a FORWARD or FORWARD_ACK. `bytes` has space for the head, and the items follow that space. */
-void dgraft_forwarder_send_frame(struct forwarder *forwarder, struct dgraft_frame_header header,
+void dgraft_forwarder_send_frame(struct forwarder *forwarder, const struct dgraft_frame_header *header,
                                  const struct dgraft_forward *forward, uint8_t *bytes);
 
 /* The size of the head of both frames. */

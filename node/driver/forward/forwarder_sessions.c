@@ -160,6 +160,20 @@ bool dgraft_forwarder_can_close(const struct forwarder *forwarder)
             !dgraft_peers_lacks(forwarder->peers, forwarder->leader, DGRAFT_UNDERSTANDS_FORWARD));
 }
 
+/* Returns whether the cluster will end a session without this node, whose `apply` may be far behind. The leader has
+ * appended the entry then, and this node's log up to that moment is committed: as the leader it has the only copy. */
+static bool will_end(const struct forwarder *forwarder, struct forward_session *session)
+{
+    struct dgraft_core_status core;
+    if (end_of(&session->opener) > forwarder->stream.acked) {
+        session->appended_by = 0;
+        return false;
+    }
+    dgraft_core_status(forwarder->base->core, &core);
+    session->appended_by = session->appended_by != 0 ? session->appended_by : core.last.index;
+    return core.commit >= session->appended_by;
+}
+
 bool dgraft_forwarder_close_sessions(struct forwarder *forwarder)
 {
     bool ended = true;
@@ -169,7 +183,7 @@ bool dgraft_forwarder_close_sessions(struct forwarder *forwarder)
     for (uint32_t i = 0; i <= forwarder->sessions.count; i++) {
         struct forward_session *session = session_at(forwarder, i);
         if (session->pending == 0 && (session->kept & ~session->retried) == 0) {
-            ended = close_session(forwarder, session) && !session->opening && ended;
+            ended = (close_session(forwarder, session) || will_end(forwarder, session)) && !session->opening && ended;
         }
     }
     return ended;

@@ -203,19 +203,13 @@ static struct dgraft_forward pack(struct forwarder *forwarder, uint8_t *items, s
     return forward;
 }
 
-void dgraft_forwarder_send_frame(struct forwarder *forwarder, struct dgraft_frame_header header,
+void dgraft_forwarder_send_frame(struct forwarder *forwarder, const struct dgraft_frame_header *header,
                                  const struct dgraft_forward *forward, uint8_t *bytes)
 {
-    const struct base *base = forwarder->base;
-    header.cluster = base->identity.cluster;
-    header.group = base->identity.group;
-    header.from = base->identity.node;
-    header.store = base->identity.store;
-    header.generation = base->generation;
-    const size_t head_bytes = dgraft_frame_encode_forward(&header, forward, bytes);
+    const size_t head_bytes = dgraft_frame_encode_forward(header, forward, bytes);
     assert(head_bytes == FORWARD_HEAD_BYTES);
     const struct iovec piece = {.iov_base = bytes, .iov_len = head_bytes + forward->items_bytes};
-    const struct dgraft_outgoing frame = {.to = header.to,
+    const struct dgraft_outgoing frame = {.to = header->to,
                                           .class_ = DGRAFT_SEND_ONE_WAY,
                                           .pieces = &piece,
                                           .piece_count = 1,
@@ -244,8 +238,10 @@ static void send_frames(struct forwarder *forwarder, size_t *budget)
     struct forward_stream *stream = &forwarder->stream;
     const size_t datagram = dgraft_transport_peer_bytes(forwarder->base->options.transport);
     const size_t fitting = datagram < BATCH_BYTES ? datagram - FORWARD_HEAD_BYTES : BATCH_BYTES;
-    const struct dgraft_frame_header header = {
-        .type = DGRAFT_FRAME_FORWARD, .to = dgraft_node_set_of(forwarder->leader), .term = forwarder->term};
+    struct dgraft_frame_header header =
+        dgraft_base_frame_header(forwarder->base, dgraft_node_set_of(forwarder->leader));
+    header.type = DGRAFT_FRAME_FORWARD;
+    header.term = forwarder->term;
     size_t used = 0;
     bool fragmented = fragments_under_way(forwarder);
     while (*budget > 0 && !fragmented && unacknowledged(forwarder) < stream->window && has_next(forwarder)) {
@@ -261,7 +257,7 @@ static void send_frames(struct forwarder *forwarder, size_t *budget)
         }
         uint8_t *bytes = stream->frames.bytes + used;
         const struct dgraft_forward forward = pack(forwarder, bytes + FORWARD_HEAD_BYTES, room);
-        dgraft_forwarder_send_frame(forwarder, header, &forward, bytes);
+        dgraft_forwarder_send_frame(forwarder, &header, &forward, bytes);
         used += FORWARD_HEAD_BYTES + forward.items_bytes;
         spend(forwarder, budget, forward.items_bytes);
     }

@@ -115,6 +115,30 @@ Test(leaving, ends_the_sessions_of_this_node_only)
     cr_assert_eq(open_sessions(higher), 0);
 }
 
+Test(leaving, does_not_wait_for_a_state_machine_that_is_behind)
+{
+    submit_many(lower, 1);
+    submit_many(leader, 1);
+    rig_run(&cluster, 100);
+    cluster.nodes[lower].driver->applier.again_at_ns = UINT64_MAX;
+    cluster.nodes[leader].driver->applier.again_at_ns = UINT64_MAX;
+    cr_assert_lt(leave(lower), timeout_ms / 4);
+    rig_kill(&cluster, lower, NULL, NULL);
+    cr_assert_lt(leave(leader), timeout_ms / 4);
+    rig_run(&cluster, 100);
+    cr_assert_eq(open_sessions(higher), 0);
+}
+
+Test(leaving, as_the_leader_waits_until_the_end_of_its_session_is_committed)
+{
+    submit_many(leader, 1);
+    rig_run(&cluster, 100);
+    cluster.nodes[lower].stalls = cluster.nodes[higher].stalls = true;
+    dgraft_driver_leave(cluster.nodes[leader].driver, note_left, &departures[leader]);
+    rig_run(&cluster, timeout_ms / 4);
+    cr_assert_eq(cluster.nodes[leader].driver->leaving.stage, LEAVING_SESSIONS);
+}
+
 Test(leaving, ends_a_session_that_is_just_being_opened)
 {
     struct command *command = submit(lower, (struct dgraft_session_head){0, 0});
