@@ -97,6 +97,7 @@ enum dgraft_status kv_client_open_with(const struct kv_client_options *options, 
     client->timeout_ns = options->timeout_ns;
     client->interrupt = -1;
     const dgraft_time_ns begun_ns = kv_client_now(client);
+    client->emptied_at_ns = begun_ns;
     enum dgraft_status status = servers_parse(client, options->servers, why, why_bytes);
     if (status == DGRAFT_OK) {
         status = draw_numbers(client, why, why_bytes);
@@ -318,6 +319,9 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     if (client->ask_count == KV_ASKS_MAX || (changes && !session_has_free_slot(client))) {
         return false;
     }
+    if (client->ask_count == 0 && now - client->emptied_at_ns > WAIT_MAX_NS) {
+        kv_client_receive(client, now); /* old answers, so that new ones count as fresh */
+    }
     if (kv_client_session_now(client) - client->used_at_ns > KV_SESSION_TIMEOUT_NS / 2) {
         client->session = 0; /* it may end at any time, and its answers with it */
     }
@@ -470,6 +474,20 @@ void kv_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
         (void)eventfd_read(client->interrupt, &count);
     }
     receive_all(client);
+}
+
+void kv_client_linger(struct kv_client *client)
+{
+    const struct kv_survey *survey = &client->survey;
+    struct pollfd ready = {.fd = client->transport->ops->descriptor(client->transport), .events = POLLIN};
+    dgraft_time_ns now_ns = kv_client_now(client);
+    while (survey->unanswered > 0 && now_ns < survey->answered_by_ns) {
+        (void)poll(&ready, 1, (int)((survey->answered_by_ns - now_ns + MS - 1) / MS));
+        now_ns = kv_client_now(client);
+        kv_client_receive(client, now_ns);
+        (void)dgraft_fragments_wake(client->fragments, now_ns);
+        client->transport->ops->flush(client->transport);
+    }
 }
 
 void kv_client_interrupt_by(struct kv_client *client, int descriptor)

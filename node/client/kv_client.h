@@ -110,6 +110,10 @@ DGRAFT_MUST_USE enum dgraft_status kv_client_open_with(const struct kv_client_op
 /* Makes a client that was just opened KV_WATCHING. It keeps the cluster and the key of `before`; NULL: none. */
 void kv_client_watch(struct kv_client *client, const struct kv_client *before);
 
+/* Waits for the statuses that the client has just asked for, at most for two round trips. Call it before closing: a
+ * server repeats an answer in fragments until it is acknowledged, and has room for few of those. */
+void kv_client_linger(struct kv_client *client);
+
 /* Closes the session, without waiting for an answer, and discards the requests under way. NULL is ignored. */
 void kv_client_close(struct kv_client *client);
 

@@ -230,6 +230,7 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
     }
     const bool current = is_current(client, ask, &message->source, frame->header.from, now_ns);
     ask->answered = true;
+    client->trip_ns = current ? now_ns - ask->sent_at_ns : client->trip_ns;
     if (ask->server == KV_LEADER && (answer->result == DGRAFT_CLIENT_OK || answer->leader != 0)) {
         meet_cluster(client, ask, frame, &message->source, now_ns);
     }
@@ -370,4 +371,5 @@ void kv_client_receive(struct kv_client *client, dgraft_time_ns now_ns)
             dgraft_buffer_release(batch[i].buffer);
         }
     } while (count == BATCH);
+    client->emptied_at_ns = now_ns;
 }

@@ -81,7 +81,7 @@ void kv_client_check_take(struct kv_client *client, const struct dgraft_frame *f
         return;
     }
     const int leader = sender == KV_SENDER_OWN ? checked_leader(client, frame, source, now_ns) : -1;
-    note_address(client, frame, source, sender == KV_SENDER_OWN ? now_ns : 0);
+    note_address(client, frame, source, sender == KV_SENDER_OWN ? client->emptied_at_ns : 0);
     kv_client_survey_confirm(client);
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];

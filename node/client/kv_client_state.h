@@ -68,6 +68,8 @@ struct kv_survey {
     dgraft_time_ns asking_at_ns;        /* when the client was last seen with a request under way */
     dgraft_time_ns successor_since_ns;  /* since then, most given servers have answered for another cluster */
     dgraft_time_ns list_until_ns;       /* until then, the client waits for the status of the follower that it met */
+    dgraft_time_ns answered_by_ns;      /* the answers to the last questions are due by then */
+    unsigned unanswered;                /* how many of these are missing */
     struct kv_new_disks new_disks;      /* in this round */
     bool is_confirmed;                  /* most given servers have answered for the own cluster */
     dgraft_node_id leader;              /* the node that last carried out a request */
@@ -111,6 +113,8 @@ struct kv_client {
     dgraft_time_ns patience_ns;     /* how long calls may still wait for names: most are found in a file */
     dgraft_time_ns names_until_ns;  /* until then, requests wait for the lookups of their servers */
     dgraft_time_ns fragments_at_ns; /* when dgraft_fragments_wake must be called */
+    dgraft_time_ns emptied_at_ns;   /* when the socket was last empty: what it holds has arrived since */
+    dgraft_time_ns trip_ns;         /* how long the last answer to a request took */
     struct kv_ask *asks[KV_ASKS_MAX];
     unsigned ask_count;
     int interrupt;       /* an eventfd that ends the wait of a turn; -1: none */

@@ -12,6 +12,7 @@
 
 #define MEMBERS_EVERY_NS (2000 * MS)
 #define SEARCH_EVERY_NS  (1000 * MS)
+#define BUSY_NS          (5 * MS)
 #define MISSING_NS       (200 * MS)   /* the leader counts as missing after this */
 #define ABANDON_NS       (10000 * MS) /* and its cluster may be left after this */
 #define ANSWER_NS        (500 * MS)   /* how long the client's own cluster has to answer a survey */
@@ -22,6 +23,16 @@
  * from a session's window. */
 #define PLACES     ((uint64_t)KV_SERVERS_MAX * KV_ADDRESSES_MAX)
 #define ROUNDS_MAX (UINT64_C(1) << 30)
+
+/* Allows for twice the last round trip, and for servers that are busy for a moment. */
+static void expect_answer(struct kv_client *client)
+{
+    struct kv_survey *survey = &client->survey;
+    const dgraft_time_ns now_ns = kv_client_now(client);
+    const dgraft_time_ns wait_ns = 2 * client->trip_ns + BUSY_NS;
+    survey->unanswered = now_ns < survey->answered_by_ns ? survey->unanswered + 1 : 1;
+    survey->answered_by_ns = now_ns + (wait_ns < ANSWER_NS ? wait_ns : ANSWER_NS);
+}
 
 /* Asks for the brief status. The whole one needs fragments, which the server keeps until they are acknowledged, and a
  * client that falls idle acknowledges nothing. */
@@ -45,6 +56,7 @@ static void ask_status(struct kv_client *client, unsigned place, unsigned addres
                                        .pieces = pieces,
                                        .piece_count = 2};
     outgoing.address.key = key_name;
+    expect_answer(client);
     (void)client->transport->ops->send(client->transport, &outgoing);
 }
 
@@ -161,6 +173,28 @@ static void forget_servers(struct kv_client *client, uint64_t kept)
     }
 }
 
+static void forget_cluster(struct kv_client *client)
+{
+    client->cluster = (struct kv_cluster){.number = 0};
+    client->survey.all_at_ns = 0;
+    for (struct kv_server *server = client->servers; server < client->servers + client->server_count; server++) {
+        memset(server->nodes, 0, sizeof server->nodes);
+        memset(server->own_at_ns, 0, sizeof server->own_at_ns);
+        server->silent_until_ns = 0;
+        server->foreign = false;
+    }
+}
+
+/* The first server has named a leader that its status does not show, as a learner does that outlives its cluster. So the
+ * client has met no cluster yet. */
+static void withdraw_meeting(struct kv_client *client)
+{
+    forget_cluster(client);
+    for (unsigned i = 0; i < client->ask_count; i++) {
+        kv_client_encode(client, client->asks[i]);
+    }
+}
+
 /* A change that was sent is not repeated in the new cluster, whose backup may include it. */
 static void change_cluster(struct kv_client *client, uint64_t number, dgraft_time_ns now_ns)
 {
@@ -170,17 +204,12 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
     end_search(&client->survey);
     forget_servers(client, 0);
     for (unsigned i = 0; i < client->server_count; i++) {
-        struct kv_server *server = &client->servers[i];
-        client->target = answers_for(server, number) ? i : client->target;
-        memset(server->nodes, 0, sizeof server->nodes);
-        memset(server->own_at_ns, 0, sizeof server->own_at_ns);
-        server->silent_until_ns = 0;
-        server->foreign = false;
+        client->target = answers_for(&client->servers[i], number) ? i : client->target;
     }
+    forget_cluster(client);
     const struct dgraft_frame_header *stranger = &client->servers[client->target].stranger;
-    client->cluster = (struct kv_cluster){.number = stranger->cluster == number ? 0 : number};
+    client->cluster.number = stranger->cluster == number ? 0 : number;
     kv_cluster_meet(&client->cluster, stranger);
-    client->survey.all_at_ns = 0;
     for (unsigned i = client->ask_count; i-- > 0;) {
         struct kv_ask *ask = client->asks[i];
         if (kv_kind_changes(ask->kind) && !ask->opens) {
@@ -283,7 +312,7 @@ static dgraft_time_ns all_due_ns(const struct kv_client *client)
 {
     const struct kv_survey *survey = &client->survey;
     const dgraft_time_ns next_ns = survey->all_at_ns != 0 ? survey->all_at_ns + SEARCH_EVERY_NS : 0;
-    const bool is_new = client->life == KV_LASTING && client->cluster.number != 0 && survey->all_at_ns == 0;
+    const bool is_new = client->cluster.number != 0 && survey->all_at_ns == 0;
     if (is_new || client->next_key.kind != 0 || may_be_astray(client)) {
         return next_ns;
     }
@@ -420,11 +449,15 @@ enum kv_sender kv_client_survey_take(struct kv_client *client, const struct dgra
     if (answer->client != client->id || answer->kind != KV_STATUS) {
         return judge_header(client, frame);
     }
-    if (kv_cluster_knows(&client->cluster, &frame->header)) {
-        client->survey.list_until_ns = 0;
-    }
+    const bool is_of_first = client->survey.list_until_ns != 0 && kv_cluster_knows(&client->cluster, &frame->header);
+    client->survey.list_until_ns = is_of_first ? 0 : client->survey.list_until_ns;
+    client->survey.unanswered -= client->survey.unanswered > 0 && kv_client_survey_asked(client, answer) ? 1 : 0;
     if (answer->result != DGRAFT_CLIENT_OK || !kv_report_read(answer->payload, answer->payload_bytes, &report)) {
         return judge_header(client, frame);
+    }
+    if (is_of_first && report.leader == 0 && client->survey.leader == 0) {
+        withdraw_meeting(client);
+        return KV_SENDER_UNDECIDED;
     }
     if (now_ns < client->survey.list_until_ns && !kv_cluster_is_named(&client->cluster, &frame->header, &report)) {
         return KV_SENDER_UNDECIDED;
@@ -448,6 +481,18 @@ enum kv_sender kv_client_survey_take(struct kv_client *client, const struct dgra
     return !is_own ? KV_SENDER_OTHER : client->cluster.number != 0 ? KV_SENDER_OWN : KV_SENDER_LIKELY;
 }
 
+/* An address at which the own cluster has answered counts when most of a name's addresses must agree. */
+static void inherit_addresses(struct kv_server *server, const struct kv_client *before)
+{
+    for (unsigned i = 0; i < server->address_count; i++) {
+        const int place = kv_client_server_at(before, &server->addresses[i]);
+        if (place >= 0) {
+            const struct kv_server *known = &before->servers[place];
+            server->own_at_ns[i] = known->own_at_ns[kv_server_address(known, &server->addresses[i])];
+        }
+    }
+}
+
 void kv_client_watch(struct kv_client *client, const struct kv_client *before)
 {
     client->life = KV_WATCHING;
@@ -458,5 +503,8 @@ void kv_client_watch(struct kv_client *client, const struct kv_client *before)
         client->survey.leaderless_since_ns = before->survey.leaderless_since_ns;
         client->survey.asking_at_ns = before->survey.asking_at_ns;
         client->survey.successor_since_ns = before->survey.successor_since_ns;
+        for (unsigned i = 0; i < client->server_count; i++) {
+            inherit_addresses(&client->servers[i], before);
+        }
     }
 }

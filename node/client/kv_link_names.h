@@ -26,6 +26,7 @@
 #define kv_client_key_confirm      dgraft_client_key_confirm
 #define kv_client_key_inherit      dgraft_client_key_inherit
 #define kv_client_key_reread       dgraft_client_key_reread
+#define kv_client_linger           dgraft_client_linger
 #define kv_client_look_up          dgraft_client_look_up
 #define kv_client_member_add       dgraft_client_member_add
 #define kv_client_open             dgraft_client_open

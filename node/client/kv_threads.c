@@ -100,6 +100,7 @@ bool dgraft_client_enter(struct dgraft_kv *kv)
 void dgraft_client_leave(struct dgraft_kv *kv)
 {
     if (atomic_fetch_sub(&kv->users, 1) == 1) {
+        kv_client_linger(kv->client);
         kv_client_close(kv->client);
         (void)close(kv->interrupt);
         (void)pthread_mutex_destroy(&kv->lock);

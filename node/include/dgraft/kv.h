@@ -122,8 +122,8 @@ enum dgraft_kv_end dgraft_kv_list_keys(struct dgraft_kv *kv, const void *prefix,
  * still begin calls, call this, wait for these threads, and then close the client. NULL is ignored. */
 void dgraft_kv_stop(struct dgraft_kv *kv);
 
-/* Stops the client, and frees it as soon as the calls under way have returned. No call may begin from now on. NULL is
- * ignored. */
+/* Stops the client, and frees it as soon as the calls under way have returned. It may wait two round trips for
+ * answers that it must acknowledge. No call may begin from now on. NULL is ignored. */
 void dgraft_kv_close(struct dgraft_kv *kv);
 
 #ifdef __cplusplus

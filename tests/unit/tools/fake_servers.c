@@ -72,7 +72,7 @@ static void fake_send_text(struct fake *fake, const struct dgraft_address *to,
 
 static void fake_answer(struct fake *fake, const struct dgraft_address *to, const struct dgraft_client_request *request)
 {
-    if (request->kind != KV_GET || fake->value_bytes == 0) {
+    if ((request->kind != KV_GET && request->kind != KV_STATUS) || fake->value_bytes == 0) {
         fake_send_text(fake, to, request, DGRAFT_CLIENT_OK, "");
         return;
     }

@@ -36,7 +36,7 @@ struct fake {
     uint32_t last_kind;
     unsigned last_payload_bytes;
     uint8_t *last_payload; /* of the newest request */
-    size_t value_bytes;    /* the answer to GET carries so many bytes of pattern */
+    size_t value_bytes;    /* the answers to GET and STATUS carry so many bytes of pattern */
     uint64_t session;      /* answers to OPEN name it */
     uint64_t deaf_to;      /* this sequence is not heard so many times */
     unsigned deaf_times;

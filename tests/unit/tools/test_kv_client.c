@@ -608,3 +608,35 @@ Test(kv_client, says_what_to_do_if_a_server_does_not_know_conditions)
     cr_assert_not_null(strstr(ask.why, "raftctl upgrade"), "%s", ask.why);
     close_all(client, 1);
 }
+
+Test(kv_client, lingers_until_it_has_acknowledged_the_status_that_it_asked_for)
+{
+    struct kv_client *client = open_new(1, 1, 5000 * MS);
+    struct dgraft_fragments_stats stats = {.messages_sent = 0};
+    fakes[0].value_bytes = 3000;
+    kv_client_survey_one(client, 0);
+    kv_client_flush(client);
+    while (fakes[0].requests == 0) {
+        fake_turn(&fakes[0]);
+    }
+    client->survey.answered_by_ns += 60000 * MS; /* a busy machine may have taken that time */
+    kv_client_linger(client);
+    kv_client_close(client);
+    for (const dgraft_time_ns end_ns = kv_clock() + 3000 * MS; stats.messages_sent == 0 && kv_clock() < end_ns;) {
+        fake_turn(&fakes[0]);
+        dgraft_fragments_stats(fakes[0].fragments, &stats);
+    }
+    cr_assert_eq(stats.messages_sent, 1);
+    close_all(NULL, 1);
+}
+
+Test(kv_client, lingers_only_for_a_moment_for_a_silent_server)
+{
+    struct kv_client *client = open_new(1, 1, 60000 * MS);
+    const dgraft_time_ns begun_ns = kv_clock();
+    kv_client_survey_one(client, 0);
+    cr_assert_leq(client->survey.answered_by_ns, kv_clock() + 5 * MS);
+    kv_client_linger(client);
+    cr_assert_geq(kv_clock() - begun_ns, 5 * MS);
+    close_all(client, 1);
+}

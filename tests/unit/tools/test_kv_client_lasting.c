@@ -735,3 +735,51 @@ Test(lasting, checks_an_address_again_at_which_an_unknown_node_answers)
         world_begin();
     }
 }
+
+/* Server 4 is a learner whose voters are gone. Their restored cluster runs at the same addresses. */
+Test(lasting, is_not_bound_by_a_learner_that_names_a_leader_which_it_does_not_hear)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        world.members[4] = "10.0.0.4:7001";
+        world.servers[4].is_down = false;
+        world.members[5] = "10.0.0.1:7001";
+        world.servers[4].leader = 5;
+        world.servers[4].heard_ms = 20000;
+        for (unsigned server = 1; server <= 3; server++) {
+            start_other(server, i < 2 ? OTHER : OWN);
+            world.servers[server].leader = 2;
+        }
+        open_client("10.0.0.4:7001," ALL, SECOND, i % 2 == 0 ? KV_LASTING : KV_BRIEF);
+        SUCCEEDS(KV_PUT);
+        cr_assert_eq(world.servers[2].puts, 1, "%u", i);
+        world_end();
+        world_begin();
+    }
+}
+
+Test(lasting, does_not_trust_a_status_that_has_waited_in_its_socket)
+{
+    open_client("10.0.0.1:7001", 2 * SECOND, KV_LASTING);
+    SUCCEEDS(KV_GET); /* the answer to the survey that follows stays unread */
+    world.now_ns += 60 * SECOND;
+    start_other(1, OWN);
+    world.servers[2].is_down = world.servers[3].is_down = true;
+    cr_assert_neq(call(KV_PUT), DGRAFT_KV_DONE);
+    cr_assert_eq(world.servers[1].requests, 0);
+}
+
+Test(lasting, a_watch_stays_if_only_one_of_the_two_addresses_of_its_name_answers_for_another_cluster)
+{
+    world.second_address = 2;
+    for (unsigned round = 0; round < 40; round++) {
+        struct kv_client *before = world.client;
+        open_client("db1:7001", SECOND, KV_BRIEF);
+        kv_client_watch(world.client, before);
+        kv_client_close(before);
+        (void)foreign_servers(1);
+        cr_assert_eq(world.client->cluster.number, OWN, "%u", round);
+        if (round == 2) {
+            restore_at(1, OTHER);
+        }
+    }
+}
