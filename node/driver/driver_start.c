@@ -164,7 +164,7 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     }
     status = dgraft_applier_check_bookmark(&driver->applier, &found, why);
     if (status == DGRAFT_OK && driver->base.turns == 0 && found.snapshot.position.index != 0) {
-        status = dgraft_peers_load_origin(&driver->peers, why);
+        status = dgraft_peers_load_marks(&driver->peers, driver->applier.disk_id, why);
     }
     if (status == DGRAFT_OK) {
         status = dgraft_snapshotter_load_stored(&driver->snapshotter, &found, why);

@@ -85,7 +85,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
 
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)
 {
-    return driver->peers.admission.commit_seen ? driver->peers.admission.fingerprint : 0;
+    return dgraft_peers_fingerprint(&driver->peers);
 }
 
 struct metrics *dgraft_driver_recorded(struct dgraft_driver *driver)

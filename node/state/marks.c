@@ -1,6 +1,5 @@
-/* Reads and writes the marks of a directory (marks.h). A mark is a magic, a CRC32C of the payload, and the payload. The
- * program and the origin are written in place: one that a crash has torn counts as missing, and is written again at the
- * next start. */
+/* Reads and writes the marks of a directory (marks.h). A mark is a magic, a CRC32C of the payload, and the payload. All
+ * but the extras are written in place: one that a crash has torn counts as missing, and is written again. */
 #include "marks.h"
 
 #include "file_read.h"
@@ -13,11 +12,12 @@
 
 #define PROGRAM_MAGIC 0x67706764u /* "dgpg" */
 #define ORIGIN_MAGIC  0x726f6764u /* "dgor" */
+#define CLUSTER_MAGIC 0x6c636764u /* "dgcl" */
 #define EXTRAS_MAGIC  0x78656764u /* "dgex" */
 
 #define EXTRAS_DRAFT DGRAFT_EXTRAS_FILE ".new"
 
-enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, EXTRAS_BYTES = 32, PATH_BYTES = 4096 };
+enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, CLUSTER_BYTES = 16, EXTRAS_BYTES = 32, PATH_BYTES = 4096 };
 
 static size_t put_head(uint32_t magic, size_t payload_bytes, uint8_t *out)
 {
@@ -52,6 +52,20 @@ size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_
 {
     dgraft_put_u64(out + HEAD_BYTES, fingerprint);
     return put_head(ORIGIN_MAGIC, ORIGIN_BYTES, out);
+}
+
+size_t dgraft_fingerprint_encode(uint64_t disk_id, uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX])
+{
+    dgraft_put_u64(out + HEAD_BYTES, disk_id);
+    dgraft_put_u64(out + HEAD_BYTES + 8, fingerprint);
+    return put_head(CLUSTER_MAGIC, CLUSTER_BYTES, out);
+}
+
+uint64_t dgraft_fingerprint_decode(uint64_t disk_id, const uint8_t *bytes, size_t size)
+{
+    const bool valid = size == HEAD_BYTES + CLUSTER_BYTES && is_intact(CLUSTER_MAGIC, bytes, size) &&
+                       dgraft_get_u64(bytes + HEAD_BYTES) == disk_id;
+    return valid ? dgraft_get_u64(bytes + HEAD_BYTES + 8) : 0;
 }
 
 size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras, uint8_t out[DGRAFT_MARK_BYTES_MAX])
@@ -224,6 +238,29 @@ enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directo
     uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
     const struct iovec mark = {bytes, dgraft_origin_encode(fingerprint, bytes)};
     return write_mark(fs, directory, DGRAFT_ORIGIN_FILE, mark, why);
+}
+
+enum dgraft_status dgraft_fingerprint_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                           uint64_t *fingerprint, struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    size_t size;
+    const enum dgraft_status status = read_mark(fs, directory, DGRAFT_CLUSTER_FILE, bytes, &size, why);
+    *fingerprint = dgraft_fingerprint_decode(disk_id, bytes, size);
+    return status;
+}
+
+enum dgraft_status dgraft_fingerprint_save(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                           uint64_t fingerprint, struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint64_t saved;
+    if (fingerprint == 0 ||
+        (dgraft_fingerprint_read(fs, directory, disk_id, &saved, NULL) == DGRAFT_OK && saved == fingerprint)) {
+        return DGRAFT_OK;
+    }
+    const struct iovec mark = {bytes, dgraft_fingerprint_encode(disk_id, fingerprint, bytes)};
+    return write_mark(fs, directory, DGRAFT_CLUSTER_FILE, mark, why);
 }
 
 enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,

@@ -1,6 +1,6 @@
-/* Small files that describe a directory's data, and that older versions ignore: the program that it belongs to, the
- * fingerprint of the state that a restored initial member began with, and what its snapshot had no place for
- * (docs/log-format.md, "Marks"). */
+/* Small files that describe a directory's data, and that older versions ignore: the program that it belongs to, its
+ * cluster's fingerprint, that of the state that a restored initial member began with, and what its snapshot had no
+ * place for (docs/log-format.md, "Marks"). */
 #ifndef DGRAFT_NODE_MARKS_H
 #define DGRAFT_NODE_MARKS_H
 
@@ -9,6 +9,7 @@
 #include <dgraft/program.h>
 
 #define DGRAFT_ORIGIN_FILE    "origin.mark"
+#define DGRAFT_CLUSTER_FILE   "cluster.mark"
 #define DGRAFT_EXTRAS_FILE    "extras.mark"
 #define DGRAFT_MARK_BYTES_MAX (8u + DGRAFT_PROGRAM_NAME_BYTES)
 
@@ -21,9 +22,11 @@ struct snapshot_extras {
 /* Encode a mark, and return its size. */
 size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
 size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
+size_t dgraft_fingerprint_encode(uint64_t disk_id, uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
 size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
 
-/* Decode a mark. Invalid bytes count as no mark: not `marked`, or all zero. So do the extras of another disk. */
+/* Decode a mark. Invalid bytes count as no mark: not `marked`, or all zero. So does a mark of another disk. */
+uint64_t dgraft_fingerprint_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct snapshot_extras dgraft_extras_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size);
 uint64_t dgraft_origin_decode(const uint8_t *bytes, size_t size);
@@ -44,6 +47,16 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, co
 /* Writes a restored initial member's fingerprint durably. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory,
                                                        uint64_t fingerprint, struct dgraft_why *why);
+
+/* Reads the cluster fingerprint, which is 0 if none was saved. Returns OK, or as dgraft_program_read. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_fingerprint_read(struct dgraft_fs *fs, const char *directory,
+                                                           uint64_t disk_id, uint64_t *fingerprint,
+                                                           struct dgraft_why *why);
+
+/* Saves the cluster fingerprint durably, unless it is 0 or saved already. Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_fingerprint_save(struct dgraft_fs *fs, const char *directory,
+                                                           uint64_t disk_id, uint64_t fingerprint,
+                                                           struct dgraft_why *why);
 
 /* Reads the extras, which are all zero if none were saved. Returns OK, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,

@@ -127,7 +127,7 @@ static bool is_nodes_own(const char *name)
 {
     return strcmp(name, "moved") == 0 || strcmp(name, "moved.new") == 0 || strcmp(name, "program.mark") == 0 ||
            strcmp(name, "origin.mark") == 0 || strcmp(name, "apply.mark") == 0 || strcmp(name, "extras.mark") == 0 ||
-           strcmp(name, "extras.mark.new") == 0;
+           strcmp(name, "extras.mark.new") == 0 || strcmp(name, "cluster.mark") == 0;
 }
 
 static int note_name(void *context, const char *name)

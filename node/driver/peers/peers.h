@@ -212,8 +212,10 @@ dgraft_node_set dgraft_peers_applied_ids(const struct peers *peers);
 
 /* peers_admission.c */
 
-/* Reads the fingerprint of the state that this node was restored with, if it was. */
-enum dgraft_status dgraft_peers_load_origin(struct peers *peers, struct dgraft_why *why);
+/* Reads the cluster fingerprint, and that of the state that this node was restored with. `disk_id` is its first one. */
+enum dgraft_status dgraft_peers_load_marks(struct peers *peers, uint64_t disk_id, struct dgraft_why *why);
+/* Returns the cluster fingerprint; 0 until this node knows that its entry is committed. */
+uint64_t dgraft_peers_fingerprint(const struct peers *peers);
 /* Takes what a storage that was just opened says about its cluster. */
 void dgraft_peers_load_cluster(struct peers *peers, const struct dgraft_found *found);
 /* Handles an ABOUT, and answers it. */

@@ -712,9 +712,19 @@ dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers)
     return trip_ns != UINT64_MAX ? trip_ns : 0;
 }
 
-enum dgraft_status dgraft_peers_load_origin(struct peers *peers, struct dgraft_why *why)
+enum dgraft_status dgraft_peers_load_marks(struct peers *peers, uint64_t disk_id, struct dgraft_why *why)
 {
-    return dgraft_origin_read(peers->base->options.fs, peers->base->options.directory, &peers->admission.origin, why);
+    const struct dgraft_driver_options *options = &peers->base->options;
+    struct admission_state *admission = &peers->admission;
+    const enum dgraft_status status = dgraft_origin_read(options->fs, options->directory, &admission->origin, why);
+    return status != DGRAFT_OK
+               ? status
+               : dgraft_fingerprint_read(options->fs, options->directory, disk_id, &admission->fingerprint, why);
+}
+
+uint64_t dgraft_peers_fingerprint(const struct peers *peers)
+{
+    return peers->admission.commit_seen ? peers->admission.fingerprint : 0;
 }
 
 void dgraft_peers_load_cluster(struct peers *peers, const struct dgraft_found *found)

@@ -135,6 +135,7 @@ bool dgraft_snapshotter_plan(struct snapshotter *snapshotter, struct dgraft_why 
     job->kind = !poisoned ? next_job(snapshotter) : snapshotter->drop ? FILE_DROP : FILE_NONE;
     if (job->kind != FILE_NONE) {
         job->aside = dgraft_extras_for_job(snapshotter, job->kind);
+        job->fingerprint = dgraft_peers_fingerprint(snapshotter->peers);
         atomic_store_explicit(&job->state, FILE_READY, memory_order_release);
     }
     return true;

@@ -68,6 +68,7 @@ struct snapshot_job {
     bool done;
     struct dgraft_why why;
     struct snapshot_extras aside; /* FILE_PUBLISH and FILE_TAKE: to store beside the snapshot; all zero: it has them */
+    uint64_t fingerprint;         /* the cluster's, to store as well: the log loses its entry; 0: unknown */
 };
 
 /* This node's next snapshot. */

@@ -40,10 +40,12 @@ static enum dgraft_status publish(struct snapshotter *snapshotter, enum dgraft_s
 {
     const struct dgraft_driver_options *options = &snapshotter->base->options;
     struct snapshot_job *job = &snapshotter->job;
-    const enum dgraft_status status = has_extras(&job->aside)
-                                          ? dgraft_extras_write(options->fs, options->directory,
-                                                                snapshotter->applier->disk_id, &job->aside, &job->why)
-                                          : DGRAFT_OK;
+    const uint64_t disk_id = snapshotter->applier->disk_id;
+    enum dgraft_status status =
+        dgraft_fingerprint_save(options->fs, options->directory, disk_id, job->fingerprint, &job->why);
+    if (status == DGRAFT_OK && has_extras(&job->aside)) {
+        status = dgraft_extras_write(options->fs, options->directory, disk_id, &job->aside, &job->why);
+    }
     return status == DGRAFT_OK ? dgraft_storage_snapshot_publish(snapshotter->log->storage, which, &job->why) : status;
 }
 

@@ -255,6 +255,8 @@ static void replace_all(void)
     rig_kill(&cluster, 2, NULL, NULL);
     rig_commit(&cluster, 30);
     rig_kill(&cluster, 3, NULL, NULL);
+    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[3].disk);
+    cr_assert_eq(fs->ops->unlink(fs, "node/cluster.mark"), 0); /* version 0.2.0 writes none */
     start(3);
     rig_commit(&cluster, 1);
     cr_assert_eq(cluster.nodes[3].driver->peers.admission.fingerprint, 0u);
@@ -394,6 +396,30 @@ Test(initial_members, that_begin_with_a_snapshot_learn_the_fingerprint)
     cr_assert(rig_installed(&cluster, 3));
     cr_assert_neq(fingerprint_of(1), 0u);
     cr_assert_eq(fingerprint_of(3), fingerprint_of(1));
+    rig_close(&cluster);
+}
+
+Test(members, remember_the_fingerprint_when_all_have_dropped_its_entry_and_were_down)
+{
+    rig_open(&cluster, 3, 10, 0, 700);
+    rig_start_all(&cluster);
+    cluster.payload_bytes = 1000;
+    rig_commit(&cluster, 200);
+    cr_assert(rig_settled(&cluster, 3000));
+    rig_run(&cluster, 1000);
+    const uint64_t fingerprint = fingerprint_of(1);
+    cr_assert_neq(fingerprint, 0u);
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        rig_kill(&cluster, id, NULL, NULL);
+    }
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        start(id);
+    }
+    rig_commit(&cluster, 1);
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        cr_assert_gt(rig_status(&cluster, id).core.compacted.index, 2);
+        cr_assert_eq(fingerprint_of(id), fingerprint, "node %u", id);
+    }
     rig_close(&cluster);
 }
 

@@ -159,3 +159,24 @@ Test(extras_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
         bytes[i] ^= 1;
     }
 }
+
+/* As version 0.3.0 writes it. */
+static const uint8_t stored_cluster[] = {0x64, 0x67, 0x63, 0x6c, 0xad, 0x05, 0x69, 0x85, 0x88, 0x77, 0x66, 0x55,
+                                         0x44, 0x33, 0x22, 0x11, 0xef, 0xcd, 0xab, 0x89, 0x67, 0x45, 0x23, 0x01};
+
+Test(cluster_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
+{
+    const uint64_t disk_id = UINT64_C(0x1122334455667788);
+    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    const uint64_t fingerprint = dgraft_fingerprint_decode(disk_id, stored_cluster, sizeof stored_cluster);
+    cr_assert_eq(fingerprint, UINT64_C(0x0123456789abcdef));
+    cr_assert_eq(dgraft_fingerprint_encode(disk_id, fingerprint, bytes), sizeof stored_cluster);
+    cr_assert_arr_eq(bytes, stored_cluster, sizeof stored_cluster);
+    cr_assert_eq(dgraft_fingerprint_decode(disk_id + 1, bytes, sizeof stored_cluster), 0);
+    for (size_t i = 0; i < sizeof stored_cluster; i++) {
+        cr_assert_eq(dgraft_fingerprint_decode(disk_id, bytes, i), 0);
+        bytes[i] ^= 1;
+        cr_assert_eq(dgraft_fingerprint_decode(disk_id, bytes, sizeof stored_cluster), 0, "byte %zu", i);
+        bytes[i] ^= 1;
+    }
+}

@@ -50,8 +50,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 /* Returns whether the path is, or would be, a file of a node's directory. Any other file there may be a backup. */
 static bool is_nodes_file(const char *path)
 {
-    static const char *const names[] = {"state",   "lock",         "log-",        "spare",      "snapshot",   "moved",
-                                        "partial", "program.mark", "origin.mark", "apply.mark", "extras.mark"};
+    static const char *const names[] = {"state",       "lock",       "log-",        "spare",
+                                        "snapshot",    "moved",      "partial",     "program.mark",
+                                        "origin.mark", "apply.mark", "extras.mark", "cluster.mark"};
     const char *slash = strrchr(path, '/');
     const int parent = slash != NULL ? (int)(slash - path) + 1 : 0;
     char state[PATH_MAX];
