@@ -76,6 +76,11 @@ enum dgraft_status kv_client_open(const char *servers, const char *key_file, dgr
     return DGRAFT_STATUS_ADDRESS;
 }
 
+void kv_client_linger(struct kv_client *client)
+{
+    (void)client;
+}
+
 void kv_client_close(struct kv_client *client)
 {
     free(client);
