@@ -88,6 +88,8 @@ struct sim_term {
     uint64_t sent[SIM_NODES_MAX];           /* bytes of it */
     uint64_t stamp_ns;                      /* a log time of this term */
     uint64_t stamped_by_ns;                 /* the leader had reached it by then; 0: none is known */
+    uint64_t stream[SIM_NODES_MAX];         /* in each node's newest FORWARD; 0: it has sent none */
+    dgraft_node_set restarted;              /* the nodes that have forwarded from more than one process */
 };
 
 /* The effect of a command, as shown by the first node that handled it. */

@@ -300,6 +300,21 @@ static bool check_message(struct sim_check *check, const struct dgraft_frame *fr
     return true;
 }
 
+/* A FORWARD promises nothing: its term only names the leader that it is meant for. */
+static void note_forward(struct sim_check *check, const struct dgraft_frame *frame)
+{
+    const dgraft_node_id from = frame->header.from;
+    struct sim_term *term = sim_check_term(check, frame->header.term);
+    check->counts->of[SIM_COUNT_ACT_FORWARD]++;
+    if (term == NULL) {
+        return;
+    }
+    if (term->stream[from] != 0 && term->stream[from] != frame->forward.stream) {
+        term->restarted |= dgraft_node_set_of(from);
+    }
+    term->stream[from] = frame->forward.stream;
+}
+
 /* Checks the frames in a message. Returns the size of their records and chunks. */
 static size_t check_frames(struct sim_check *check, dgraft_node_id from, dgraft_node_id to, const uint8_t *bytes,
                            size_t size)
@@ -332,9 +347,9 @@ static size_t check_frames(struct sim_check *check, dgraft_node_id from, dgraft_
             sim_check_fail(check, "I-DEC: node %u sends a frame of node %u", from, frame.header.from);
             break;
         }
-        /* A FORWARD promises nothing: its term only names the leader that it is meant for. */
-        check->counts->of[SIM_COUNT_ACT_FORWARD] += frame.header.type == DGRAFT_FRAME_FORWARD;
-        if (frame.header.type != DGRAFT_FRAME_FORWARD && frame.header.term > check->ghosts[from].state_term) {
+        if (frame.header.type == DGRAFT_FRAME_FORWARD) {
+            note_forward(check, &frame);
+        } else if (frame.header.term > check->ghosts[from].state_term) {
             sim_check_fail(check, "I-DURVOTE: node %u sends term %llu, its disk has %llu", from,
                            (unsigned long long)frame.header.term, (unsigned long long)check->ghosts[from].state_term);
             break;

@@ -47,13 +47,15 @@ bool sim_forward_check_order(struct sim_run *run)
     return true;
 }
 
-/* Only a node's first process is judged: a late frame of an earlier one makes the leader request items again. */
+/* A leader follows one stream of each node. If frames of two processes overtake each other, it may store items of
+ * either again, and only their sessions keep them from being applied twice. */
 bool sim_forward_check_copies(struct sim_run *run)
 {
     for (dgraft_index index = 1; index <= run->check.committed_last; index++) {
         const struct sim_committed *committed = &run->check.committed[index];
         struct sim_operation *operation = committed->operation != 0 ? run->operations[committed->operation - 1] : NULL;
-        if (operation == NULL || operation->proposal.answered == NULL || operation->incarnation > 1) {
+        if (operation == NULL || operation->proposal.answered == NULL ||
+            dgraft_node_set_has(run->check.terms[committed->term].restarted, operation->node)) {
             continue;
         }
         if (operation->stored_in == committed->term) {
