@@ -147,8 +147,13 @@ dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver);
 /* Returns the cluster fingerprint (`birth` in frame.h); 0 until this node knows that it is committed. */
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver);
 
-/* Returns the index of the members in force if they are committed, and a node was removed from them; otherwise 0. */
-dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft_node_id id);
+/* Returns whether a member of the status has this address there, or in the log. They differ if the program gives one. */
+bool dgraft_driver_has_address(const struct dgraft_driver *driver, const struct dgraft_member *member,
+                               const char *address);
+
+/* Returns the index of the members in force if they are committed, and a node was removed from them, or they name
+ * another disk for it than `disk_id` (0: any will do); otherwise 0. */
+dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft_node_id id, uint64_t disk_id);
 
 /* Takes another member's dgraft_driver_removal_of for this node. It counts until this node has a newer list. */
 void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index);

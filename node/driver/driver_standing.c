@@ -9,13 +9,13 @@ dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver)
     return known & ~dgraft_membership_all(dgraft_core_membership(driver->core));
 }
 
-dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft_node_id id)
+dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft_node_id id, uint64_t disk_id)
 {
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
-    const bool removed = !dgraft_node_set_has(dgraft_membership_all(members), id) &&
-                         members->index <= driver->base.commit &&
-                         dgraft_node_set_has(dgraft_driver_removed(driver), id);
-    return removed ? members->index : 0;
+    const uint64_t named = dgraft_membership_store(members, id);
+    const bool replaced = disk_id != 0 && named != 0 && named != disk_id;
+    const bool removed = replaced || dgraft_node_set_has(dgraft_driver_removed(driver), id);
+    return removed && members->index <= driver->base.commit ? members->index : 0;
 }
 
 void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index)
@@ -35,7 +35,7 @@ static bool is_removed(const struct dgraft_driver *driver)
     const bool listed = dgraft_node_set_has(dgraft_membership_all(members), self);
     const bool told = driver->removed_at > members->index || (driver->removed_at != 0 && !listed);
     const bool logged =
-        !listed && members->index <= driver->applier.applied && dgraft_driver_removal_of(driver, self) != 0;
+        !listed && members->index <= driver->applier.applied && dgraft_driver_removal_of(driver, self, 0) != 0;
     return (told || logged) && (driver->progress.caught_up || !dgraft_driver_hears_leader(driver));
 }
 

@@ -83,6 +83,13 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     dgraft_driver_judge_health(driver, status);
 }
 
+bool dgraft_driver_has_address(const struct dgraft_driver *driver, const struct dgraft_member *member,
+                               const char *address)
+{
+    const char *in_log = dgraft_peers_address_in_log(&driver->peers, member->id);
+    return strcmp(member->address, address) == 0 || (in_log != NULL && strcmp(in_log, address) == 0);
+}
+
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)
 {
     return dgraft_peers_fingerprint(&driver->peers);

@@ -23,7 +23,8 @@
 /* The `kind` of a client's request, besides those of enum replica_first_kind. */
 enum replica_operate_kind {
     REPLICA_OPERATE = 0x64670006, /* carries a CHANGE, TRANSFER or UPGRADE of node/admin to the leader */
-    REPLICA_REMOVED = 0x64670007  /* was the sender removed? The answer's index is that of the members, or 0 if not */
+    REPLICA_REMOVED = 0x64670007  /* was the sender removed? The answer's index is that of the members, or 0 if not.
+                                     The payload is its disk id u64, if its log names that */
 };
 
 /* The payload of OPERATE: a mark u64 of all that follows, the cluster's number u64, the kind of the request that is
@@ -90,7 +91,7 @@ struct operation_progress {
     bool read_done;  /* the same read */
     dgraft_time_ns began_ns;
     dgraft_time_ns due_ns;     /* when to send or read again */
-    dgraft_node_id old_leader; /* when the request was first sent, or a stale one continued */
+    dgraft_node_id old_leader; /* when the request was first sent */
     bool sent;                 /* by this call */
     bool continues;            /* the request is that of an earlier call, so the leader may repeat an old answer */
     bool is_stale;             /* that call has ended seconds ago, or the members have changed since */

@@ -8,7 +8,7 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
     save->save_index = save->save_index != 0 ? save->save_index : status->core.applied;
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_calls_release(call, 1);
-    } else if (status->core.snapshot.position.index >= save->save_index) {
+    } else if (status->core.snapshot.position.index >= save->save_index && !status->files_lost) {
         if (save->for_backup && dgraft_driver_snapshot_is_interim(driver)) {
             return false;
         }
@@ -17,8 +17,9 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, "this member cannot save its state: %.400s",
                            status->poisoned_why.text);
     } else if (save->save_requested && status->snapshots.failed > save->saves_failed) {
-        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE,
-                           "the state was not saved, because `save` failed or the disk is full: `log` has the cause");
+        dgraft_operate_end(
+            call, DGRAFT_REPLICA_NOT_DONE,
+            "the state was not saved, because `save` or a write to the directory failed: `log` has the cause");
     } else {
         if (!save->save_requested) {
             save->saves_failed = status->snapshots.failed;

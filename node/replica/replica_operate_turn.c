@@ -92,9 +92,9 @@ static bool is_in_force(const struct operation *operation, const struct operatio
     switch (operation->kind) {
     case OPERATION_ADD:
         return settled && member != NULL && (member->roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_PROMOTE)) != 0 &&
-               strcmp(member->address, operation->address) == 0;
+               (progress->stage == STAGE_ACCEPTED || dgraft_driver_has_address(driver, member, operation->address));
     case OPERATION_REMOVE:
-        return settled && dgraft_driver_removal_of(driver, operation->id) != 0;
+        return settled && dgraft_driver_removal_of(driver, operation->id, 0) != 0;
     case OPERATION_TRANSFER:
         return operation->id != 0 ? core->leader == operation->id
                                   : core->leader != 0 && core->leader != progress->old_leader;
@@ -262,7 +262,7 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
         progress->is_stale = progress->continues && is_stale(progress, &status.core);
         enter_stage(progress, STAGE_ASKING);
     }
-    if (progress->continues && progress->began_ns - progress->tries.newest_ns <= STALE_NS && !progress->sent) {
+    if (progress->continues && !progress->sent) {
         progress->old_leader = progress->tries.first_leader;
     } else if (!progress->sent && status.core.leader != 0) {
         progress->old_leader = status.core.leader;

@@ -5,14 +5,24 @@
 
 #define ASK_EVERY_NS (1000 * REPLICA_MS)
 
+/* A disk that the members have not accepted yet must not take the one that it replaces for its successor. */
 static void ask_members(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
-    const struct dgraft_client_request request = {.kind = REPLICA_REMOVED, .client = replica->id, .sequence = 1};
+    uint8_t disk_id[8];
     struct dgraft_driver_status status;
     dgraft_driver_status(driver, &status);
-    for (uint32_t i = 0; i < status.members.count; i++) {
-        if (status.members.items[i].id != replica->id) {
-            dgraft_driver_ask(driver, status.members.items[i].id, &request);
+    dgraft_put_u64(disk_id, status.identity.store);
+    const bool is_named = dgraft_membership_store(&status.core.membership, replica->id) == status.identity.store;
+    const struct dgraft_client_request request = {.kind = REPLICA_REMOVED,
+                                                  .client = replica->id,
+                                                  .sequence = 1,
+                                                  .payload = disk_id,
+                                                  .payload_bytes = is_named ? sizeof disk_id : 0};
+    /* A new member has no list until its first snapshot has arrived, but it can reach the leader that sent it. */
+    const struct dgraft_members *members = status.members.count > 0 ? &status.members : replica->list;
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->items[i].id != replica->id) {
+            dgraft_driver_ask(driver, members->items[i].id, &request);
         }
     }
 }
@@ -41,11 +51,13 @@ void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *
 void dgraft_removed_serve(struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     const uint64_t id = request->request.client;
+    const uint64_t disk_id =
+        request->request.payload_bytes == sizeof disk_id ? dgraft_get_u64(request->request.payload) : 0;
     const struct dgraft_client_answer answer = {
         .client = id,
         .sequence = request->request.sequence,
         .kind = REPLICA_REMOVED,
         .result = DGRAFT_CLIENT_OK,
-        .index = id <= DGRAFT_NODE_ID_MAX ? dgraft_driver_removal_of(driver, (dgraft_node_id)id) : 0};
+        .index = id <= DGRAFT_NODE_ID_MAX ? dgraft_driver_removal_of(driver, (dgraft_node_id)id, disk_id) : 0};
     dgraft_driver_answer(driver, &request->source, &answer);
 }

@@ -8,15 +8,13 @@
 
 #define NS_PER_S UINT64_C(1000000000)
 
-/* Gives a session up if it has ended or may end soon, or if one more command would make it forget an answer that a
- * retry needs. */
+/* Gives a session up if it has ended, or may end soon. */
 static void retire_if_spent(const struct forwarder *forwarder, struct forward_session *session)
 {
     const struct dgraft_session_head head = {session->id, session->next};
     session->kept &= ~session->retried;
     session->retried = 0;
-    if ((session->kept >> session->next % SESSION_WINDOW & 1) != 0 ||
-        forwarder->base->now_ns - session->used_at_ns > FORWARD_SESSION_NS / 2 ||
+    if (forwarder->base->now_ns - session->used_at_ns > FORWARD_SESSION_NS / 2 ||
         (session->id <= *forwarder->applied && dgraft_sessions_look(forwarder->table, &head, NULL) == SESSION_NONE)) {
         session->id = 0;
     }
@@ -45,16 +43,36 @@ static void begin_opening(struct forwarder *forwarder, struct forward_session *s
     dgraft_forwarder_link(forwarder, &session->opener);
 }
 
+/* Returns a free place for a session, or else that of the least recently used one which takes no command until a retry
+ * has fetched an answer. NULL: there is neither. */
+static struct forward_session *find_place(const struct forward_sessions *sessions)
+{
+    struct forward_session *oldest = NULL;
+    for (uint32_t i = 0; i < FORWARD_SESSIONS_MAX; i++) {
+        struct forward_session *session = &sessions->all[i];
+        if (session->id == 0 && session->to_close == 0 && !session->opening) {
+            return session;
+        }
+        if (session->id != 0 && (session->kept >> session->next % SESSION_WINDOW & 1) != 0 &&
+            (oldest == NULL || session->used_at_ns < oldest->used_at_ns)) {
+            oldest = session;
+        }
+    }
+    return oldest;
+}
+
 /* Begins to open as many sessions as the waiting commands need. */
 static void open_more(struct forwarder *forwarder)
 {
     struct forward_sessions *sessions = &forwarder->sessions;
-    for (uint32_t i = 0; i < FORWARD_SESSIONS_MAX && sessions->opening * SESSION_WINDOW < forwarder->waiting; i++) {
-        if (sessions->all[i].id == 0 && sessions->all[i].to_close == 0 && !sessions->all[i].opening) {
-            begin_opening(forwarder, &sessions->all[i]);
-            sessions->opening++;
-            sessions->count = i < sessions->count ? sessions->count : i + 1;
+    while (sessions->opening * SESSION_WINDOW < forwarder->waiting) {
+        struct forward_session *session = find_place(sessions);
+        if (session == NULL) {
+            return;
         }
+        begin_opening(forwarder, session);
+        sessions->opening++;
+        sessions->count += session == &sessions->all[sessions->count];
     }
 }
 

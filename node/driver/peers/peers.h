@@ -299,6 +299,8 @@ enum version_poll dgraft_peers_poll_version(struct peers *peers, uint32_t versio
 bool dgraft_peers_has_configured(const struct peers *peers);
 /* Returns whether a leader should write a configured address into the log: the member has answered there. */
 bool dgraft_peers_configured_due(const struct peers *peers);
+/* Returns the address that the log has instead of the given one; NULL: no configured address overrides it. */
+const char *dgraft_peers_address_in_log(const struct peers *peers, dgraft_node_id id);
 /* Returns the address to write into the log for a member in force. */
 const char *dgraft_peers_address_to_log(const struct peers *peers, const struct dgraft_member *member);
 

@@ -57,7 +57,5 @@ void dgraft_peers_asked_elsewhere(struct peers *peers, dgraft_node_id id);
 void dgraft_peers_follow_configured(struct peers *peers, const struct dgraft_members *in_log);
 /* Replaces the addresses that a configured address overrides. */
 void dgraft_peers_use_configured(const struct peers *peers, struct dgraft_members *members);
-/* Returns the address that the log has instead of the given one; NULL: no configured address overrides it. */
-const char *dgraft_peers_address_in_log(const struct peers *peers, dgraft_node_id id);
 
 #endif

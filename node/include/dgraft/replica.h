@@ -284,9 +284,10 @@ void dgraft_replica_get_status(struct dgraft_replica *replica, struct dgraft_rep
  * does; 65,536 bytes are always enough. It does not wait for your functions. A closed replica gives an empty text. */
 size_t dgraft_replica_metrics(struct dgraft_replica *replica, char *text, size_t text_bytes);
 
-/* Closes this member. Calls that still wait return first, as UNKNOWN or NOT_DONE; after that, your functions are not
- * called any more. It ends this member's sessions, except those with an UNKNOWN command. A leader then hands over to a
- * voter that answers, so that the others need not wait. Each of these two steps takes an election timeout at most.
+/* Closes this member. Calls that still wait return first, as UNKNOWN or NOT_DONE. A member that takes part ends its
+ * sessions, except those with an UNKNOWN command. A leader then hands over to a voter that answers, so that the others
+ * need not wait. Each of these two steps takes an election timeout at most, plus the time that `apply` needs for the
+ * batch under way, which has up to 256 commands. When it has returned, your functions are not called any more.
  * Nothing is lost if a program ends without this call, even if it is killed. NULL is ignored. */
 void dgraft_replica_close(struct dgraft_replica *replica);
 

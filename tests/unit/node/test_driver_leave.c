@@ -3,7 +3,7 @@
 
 #include <criterion/criterion.h>
 
-enum { COMMANDS = 200 };
+enum { COMMANDS = FORWARD_COMMANDS_MAX + 1 };
 
 struct command {
     struct driver_command command; /* first */
@@ -192,6 +192,34 @@ Test(leaving, ends_a_session_once_a_retry_has_had_its_answer)
     }
     (void)leave(lower);
     cr_assert_eq(open_sessions(leader), 0);
+}
+
+Test(leaving, ends_a_session_whose_retry_comes_after_many_other_commands)
+{
+    submit_many(lower, SESSION_WINDOW);
+    commands[0].unheard = true;
+    rig_run(&cluster, 100);
+    submit_many(lower, 1);
+    rig_run(&cluster, 100);
+    cr_assert_eq(open_sessions(leader), 2);
+    (void)submit(lower, commands[0].command.head);
+    rig_run(&cluster, 20);
+    (void)leave(lower);
+    cr_assert_eq(open_sessions(leader), 0);
+}
+
+Test(leaving, keeps_sessions_that_wait_for_retries_and_these_block_no_command)
+{
+    submit_many(lower, FORWARD_COMMANDS_MAX);
+    for (uint32_t i = 0; i < submitted; i++) {
+        commands[i].unheard = true;
+    }
+    rig_run(&cluster, 2000);
+    const struct command *next = submit(lower, (struct dgraft_session_head){0, 0});
+    rig_run(&cluster, 100);
+    cr_assert_eq(next->fate, DGRAFT_PROPOSAL_COMMITTED);
+    (void)leave(lower);
+    cr_assert_eq(open_sessions(leader), FORWARD_SESSIONS_MAX);
 }
 
 Test(leaving, waits_one_election_timeout_for_a_leader_that_does_not_answer)

@@ -233,6 +233,46 @@ Test(replica_calls, a_change_whose_time_is_up_after_it_was_sent_is_unknown)
     cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
 }
 
+/* Adds member 4 without hearing the answer. */
+static void add_unheard(void)
+{
+    struct outcome outcome;
+    start_operation(&outcome, caller, OPERATION_ADD, 4);
+    run_until_request();
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(end_within(&outcome, TIMEOUT_MS + 10), DGRAFT_REPLICA_UNKNOWN);
+}
+
+static void expect_committed(void *context, const struct dgraft_change_answer *answer)
+{
+    (void)context;
+    cr_assert_eq(answer->fate, DGRAFT_PROPOSAL_COMMITTED);
+}
+
+Test(replica_calls, a_repeated_addition_is_done_although_the_member_has_moved)
+{
+    struct dgraft_change move = {
+        .kind = DGRAFT_CHANGE_MOVE, .member = 4, .address = "name:4", .answered = expect_committed};
+    add_unheard();
+    cr_assert_eq(dgraft_driver_change(cluster.nodes[leader].driver, &move), DGRAFT_OK);
+    rig_run(&cluster, 1000);
+    cluster.cut = 0;
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
+}
+
+Test(replica_calls, a_repeated_addition_is_done_although_the_callers_list_has_another_address)
+{
+    static const struct dgraft_members given = {.count = 1, .items = {{.id = 4, .address = "name:4"}}};
+    cluster.nodes[caller].options.addresses = &given;
+    start(caller);
+    rig_run(&cluster, 500);
+    add_unheard();
+    start(leader); /* it forgets its answer */
+    rig_run(&cluster, 2000);
+    cluster.cut = 0;
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
+}
+
 Test(replica_calls, a_repeated_change_is_made_again_if_another_has_undone_it)
 {
     struct outcome outcome;
@@ -301,6 +341,7 @@ Test(replica_calls, a_repeated_transfer_to_any_voter_does_not_transfer_again)
     cr_assert_eq(end_within(&outcome, 260), DGRAFT_REPLICA_UNKNOWN);
     cr_assert_eq(rig_status(&cluster, third).core.role, DGRAFT_ROLE_LEADER);
     cluster.cut = 0;
+    rig_run(&cluster, 5000);
     operation_ms = TIMEOUT_MS;
     cr_assert_eq(operate(caller, OPERATION_TRANSFER, 0), DGRAFT_REPLICA_DONE);
     cr_assert_eq(rig_lead(&cluster), third);
@@ -421,6 +462,63 @@ Test(replica_calls, a_member_that_has_missed_its_removal_gives_up_its_retries)
     submit(&outcome, caller, &outcome.result);
     cr_assert_eq(end_within(&outcome, 3), DGRAFT_REPLICA_GIVEN_UP);
     assert_refuses_at_once(caller, "was removed");
+}
+
+Test(replica_calls, a_member_learns_of_its_removal_although_another_machine_has_its_number)
+{
+    struct dgraft_change addition = {.kind = DGRAFT_CHANGE_ADD_VOTER,
+                                     .member = caller,
+                                     .store = 77,
+                                     .address = "node:9",
+                                     .answered = expect_committed};
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(operate(third, OPERATION_REMOVE, caller), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 3000);
+    cr_assert_eq(dgraft_driver_change(cluster.nodes[leader].driver, &addition), DGRAFT_OK);
+    rig_run(&cluster, 1000);
+    cluster.cut = dgraft_node_set_of(leader); /* the new machine is silent, so the leader would turn to this one */
+    rig_run(&cluster, 1100);
+    assert_refuses_at_once(caller, "was removed");
+}
+
+Test(replica_calls, a_new_member_learns_of_its_removal_before_its_first_snapshot)
+{
+    struct rig_node *node = &cluster.nodes[caller];
+    struct dgraft_identity identity = rig_status(&cluster, caller).identity;
+    static struct dgraft_members list;
+    struct dgraft_why why;
+    list = rig_status(&cluster, caller).members;
+    cr_assert_eq(operate(third, OPERATION_REMOVE, caller), DGRAFT_REPLICA_DONE);
+    rig_kill(&cluster, caller, NULL, NULL);
+    dgraft_calls_close(&replicas[caller]);
+    cluster.payload_bytes = 4000;
+    rig_commit(&cluster, 20);
+    cr_assert_eq(operate(leader, OPERATION_SAVE, 0), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 3000);
+
+    memory_fs_free(node->disk);
+    node->disk = memory_fs_new();
+    identity.store++;
+    cr_assert_eq(dgraft_storage_format(memory_fs_seam(node->disk), "node", &identity, NULL, 0, &why), DGRAFT_OK);
+    node->files_stall = true;
+    cr_assert_eq(operate(third, OPERATION_ADD, caller), DGRAFT_REPLICA_DONE);
+    start(caller);
+    replicas[caller].list = &list;
+    rig_run(&cluster, 500);
+    cr_assert_eq(operate(third, OPERATION_REMOVE, caller), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 10000);
+    cr_assert_eq(rig_status(&cluster, caller).members.count, 0);
+    assert_refuses_at_once(caller, "was removed");
+    node->files_stall = false;
+}
+
+Test(replica_calls, a_save_is_not_done_once_the_files_are_lost)
+{
+    cr_assert_eq(operate(caller, OPERATION_SAVE, 0), DGRAFT_REPLICA_DONE);
+    const struct dgraft_why why = {.text = "the directory is gone"};
+    dgraft_driver_lose_files(cluster.nodes[caller].driver, &why);
+    dgraft_driver_poison(cluster.nodes[caller].driver, &why);
+    cr_assert_eq(operate(caller, OPERATION_SAVE, 0), DGRAFT_REPLICA_NOT_DONE);
 }
 
 Test(replica_calls, a_member_that_is_too_old_refuses_at_once)
