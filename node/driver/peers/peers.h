@@ -290,8 +290,10 @@ enum version_poll {
 };
 
 /* Asks the members that have not said after since_ns which process they run. Call it in each turn while it returns
- * OPEN. It returns PASSED when all of these processes have reported that they understand the version. */
-enum version_poll dgraft_peers_poll_version(struct peers *peers, uint32_t version, dgraft_time_ns since_ns);
+ * OPEN. It returns PASSED when all of these processes have reported that they understand the version, and have answered
+ * a round of heartbeats after `round`. Only for a leader. */
+enum version_poll dgraft_peers_poll_version(struct peers *peers, uint32_t version, dgraft_time_ns since_ns,
+                                            uint64_t round);
 
 /* peers_configured.c */
 

@@ -297,6 +297,12 @@ bool dgraft_peers_belongs(const struct peers *peers, dgraft_node_id id)
                                   (peer->has_about && of_this_cluster(peers, peer)));
 }
 
+bool dgraft_peers_is_other_disk(const struct peers *peers, dgraft_node_id id, uint32_t generation)
+{
+    const uint64_t named_disk_id = dgraft_membership_store(dgraft_core_membership(peers->base->core), id);
+    return generation == 0 && named_disk_id != 0 && named_disk_id != peers->of[id].handshake.disk_id;
+}
+
 /* Writes how to make a new directory for a member. Returns `advice`. */
 static const char *replacement_advice(dgraft_node_id id, char advice[ADVICE_BYTES])
 {
@@ -572,12 +578,15 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
     peer->about = frame->about;
     peer->has_about = true;
     peer->about_at_ns = peers->base->now_ns;
-    dgraft_peers_note_instance(peers, id, frame->about.instance);
+    if (!dgraft_peers_is_other_disk(peers, id, frame->header.generation)) {
+        dgraft_peers_note_instance(peers, id, frame->about.instance);
+    }
     if (!frame->about.asks && peer->asked_once) {
         peer->trip_ns = peers->base->now_ns - peer->asked_at_ns;
         peer->asked_once = false;
     }
-    if (dgraft_peers_belongs(peers, id) || !peers->admission.commit_seen) {
+    if ((dgraft_peers_belongs(peers, id) || !peers->admission.commit_seen) &&
+        !dgraft_peers_misleads(peers, id, frame->header.generation, source)) {
         dgraft_peers_hear_about(peers, id, source, &frame->about);
     }
     learn_fingerprint(peers, id);

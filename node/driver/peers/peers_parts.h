@@ -18,6 +18,9 @@ enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgra
                                           const struct dgraft_address *source);
 /* Returns whether the disk that uses an id is known to belong to this node's cluster. */
 bool dgraft_peers_belongs(const struct peers *peers, dgraft_node_id id);
+/* Returns whether the members name another disk for an id than the one that uses it, and that is no replacement for a
+ * lost one. It may be a removed machine whose id was given to another, unless this node's list is outdated. */
+bool dgraft_peers_is_other_disk(const struct peers *peers, dgraft_node_id id, uint32_t generation);
 /* Returns the number that tells this process from others with the same disk. */
 uint32_t dgraft_peers_own_instance(const struct peers *peers);
 /* Sends this node's ABOUT to an address; NULL: where the transport sends all messages for that node. */
@@ -44,6 +47,10 @@ void dgraft_peers_move_route(struct peers *peers, dgraft_node_id id);
 /* A message from a member of this cluster arrived from this address. Returns whether it counts: not while the listed
  * address may have another process than this source. */
 bool dgraft_peers_check_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source);
+/* Returns whether such a message only seems to confirm the address that the program gives: an old list leads to the
+ * machine that had the member's id before. */
+bool dgraft_peers_misleads(struct peers *peers, dgraft_node_id id, uint32_t generation,
+                           const struct dgraft_address *source);
 /* Notes which process an ABOUT from a member of this cluster came from. */
 void dgraft_peers_hear_about(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address,
                              const struct dgraft_about *about);

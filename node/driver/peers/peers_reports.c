@@ -86,8 +86,11 @@ bool dgraft_peers_take_report(struct peers *peers, const struct dgraft_frame *fr
 {
     const dgraft_node_id id = frame->header.from;
     struct peer_record *peer = &peers->of[id];
-    if (dgraft_members_find(&peers->members.now, id) == NULL || frame->header.store != peer->handshake.disk_id ||
-        !dgraft_peers_belongs(peers, id)) {
+    const bool is_named = frame->header.store == dgraft_membership_store(dgraft_core_membership(peers->base->core), id);
+    const bool may_be_named = frame->header.store == peer->handshake.disk_id && dgraft_peers_belongs(peers, id) &&
+                              !dgraft_peers_is_other_disk(peers, id, frame->header.generation);
+    if (dgraft_members_find(&peers->members.now, id) == NULL || frame->header.store == 0 ||
+        !(is_named || may_be_named)) {
         return false;
     }
     peer->report = (struct peer_report){
@@ -111,14 +114,18 @@ void dgraft_peers_note_instance(struct peers *peers, dgraft_node_id id, uint32_t
 }
 
 /* A member fails when it has been silent for two election timeouts. One that has just started reports within two
- * intervals: it may have to learn first that the leader takes reports. */
-static enum version_poll poll_member(struct peers *peers, dgraft_node_id id, uint32_t version, dgraft_time_ns since_ns)
+ * intervals: it may have to learn first that the leader takes reports. An ABOUT does not show when it was sent, and a
+ * removed machine may send one under the member's id. So the member's own disk must also answer a new round. */
+static enum version_poll poll_member(struct peers *peers, const struct dgraft_peer_status *member, uint32_t version,
+                                     dgraft_time_ns since_ns, uint64_t round)
 {
-    struct peer_record *peer = &peers->of[id];
+    struct peer_record *peer = &peers->of[member->id];
     const bool answered = peer->handshake.has_about && peer->handshake.about_at_ns > since_ns;
-    const uint32_t reported = dgraft_peers_version_of(peers, id);
-    if (id == peers->base->identity.node || (answered && is_older_version(&peer->handshake)) ||
-        (answered && reported != 0 && peer->report.instance == peer->handshake.about.instance)) {
+    const bool is_member = answered && (member->store == 0 || member->store == peer->handshake.disk_id);
+    const uint32_t reported = dgraft_peers_version_of(peers, member->id);
+    const bool is_known = is_member && (is_older_version(&peer->handshake) ||
+                                        (reported != 0 && peer->report.instance == peer->handshake.about.instance));
+    if (is_known && (reported < version || member->answered_round > round)) {
         return reported >= version ? VERSION_POLL_PASSED : VERSION_POLL_FAILED;
     }
     const dgraft_time_ns heard_ns = peer->route.heard_at_ns;
@@ -128,16 +135,22 @@ static enum version_poll poll_member(struct peers *peers, dgraft_node_id id, uin
         peer->report.version = 0;
         return VERSION_POLL_FAILED;
     }
-    dgraft_peers_ask_about(peers, id);
+    dgraft_peers_ask_about(peers, member->id);
     return VERSION_POLL_OPEN;
 }
 
-enum version_poll dgraft_peers_poll_version(struct peers *peers, uint32_t version, dgraft_time_ns since_ns)
+enum version_poll dgraft_peers_poll_version(struct peers *peers, uint32_t version, dgraft_time_ns since_ns,
+                                            uint64_t round)
 {
-    enum version_poll all = VERSION_POLL_PASSED;
-    for (uint32_t i = 0; i < peers->members.now.count && all != VERSION_POLL_FAILED; i++) {
-        const enum version_poll one = poll_member(peers, peers->members.now.items[i].id, version, since_ns);
-        all = one == VERSION_POLL_PASSED ? all : one;
+    struct dgraft_core_status core;
+    dgraft_core_status(peers->base->core, &core);
+    enum version_poll all =
+        dgraft_peers_version_of(peers, core.self) >= version ? VERSION_POLL_PASSED : VERSION_POLL_FAILED;
+    for (uint32_t i = 0; i < core.peer_count && all != VERSION_POLL_FAILED; i++) {
+        if (dgraft_members_find(&peers->members.now, core.peers[i].id) != NULL) {
+            const enum version_poll one = poll_member(peers, &core.peers[i], version, since_ns, round);
+            all = one == VERSION_POLL_PASSED ? all : one;
+        }
     }
     return all;
 }

@@ -140,6 +140,13 @@ static bool is_listed(struct peers *peers, dgraft_node_id id, const struct dgraf
     return dgraft_address_equal(source, &route->listed);
 }
 
+bool dgraft_peers_misleads(struct peers *peers, dgraft_node_id id, uint32_t generation,
+                           const struct dgraft_address *source)
+{
+    return dgraft_peers_address_in_log(peers, id) != NULL && dgraft_peers_is_other_disk(peers, id, generation) &&
+           is_listed(peers, id, source);
+}
+
 /* Notes that the member can be reached at the listed address. */
 static void use_listed(struct peers *peers, dgraft_node_id id)
 {

@@ -29,7 +29,10 @@ enum admission dgraft_peers_admit(struct peers *peers, const struct dgraft_messa
 {
     dgraft_peers_note_sender(peers, message->from, source);
     const enum admission admission = dgraft_peers_check_cluster(peers, message, source);
-    if (admission != ADMISSION_GRANTED) {
+    /* A leader knows the members better than this node. */
+    const bool leads = message->type == DGRAFT_MESSAGE_APPEND || message->type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK;
+    if (admission != ADMISSION_GRANTED ||
+        (!leads && dgraft_peers_misleads(peers, message->from, message->generation, source))) {
         return admission;
     }
     return dgraft_peers_check_source(peers, message->from, source) ? ADMISSION_GRANTED : ADMISSION_IGNORED;

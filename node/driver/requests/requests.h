@@ -92,8 +92,9 @@ struct pending_transfer {
 struct pending_upgrades {
     struct dgraft_proposal *asking; /* the members are being asked for these */
     struct dgraft_proposal *later;  /* those that were requested since */
-    dgraft_time_ns since_ns;        /* when the asking began, and the term and the last index at that time */
+    dgraft_time_ns since_ns;        /* when the asking began, and the term, round and last index at that time */
     dgraft_term term;
+    uint64_t round;
     dgraft_index last;
     const struct dgraft_proposal *approved; /* it may be appended, in this turn only */
     uint64_t approved_in_turn;

@@ -43,7 +43,9 @@ static void begin_asking(struct requests *requests)
     upgrades->since_ns = dgraft_base_clock_ns(requests->base);
     upgrades->since_ns = upgrades->since_ns > requests->base->now_ns ? upgrades->since_ns : requests->base->now_ns;
     upgrades->term = core.term;
+    upgrades->round = core.round;
     upgrades->last = core.last.index;
+    dgraft_reads_begin_round(requests);
 }
 
 /* Returns all upgrades to the list of those for which nobody was asked yet, in their order. */
@@ -95,7 +97,7 @@ static bool decide_oldest(struct requests *requests, dgraft_index applied, uint3
         .fate = DGRAFT_PROPOSAL_COMMITTED, .repeated = true, .leader = requests->base->identity.node};
     enum version_poll poll = VERSION_POLL_OPEN;
     if (version_of(proposal) > in_force) {
-        poll = dgraft_peers_poll_version(requests->peers, version_of(proposal), upgrades->since_ns);
+        poll = dgraft_peers_poll_version(requests->peers, version_of(proposal), upgrades->since_ns, upgrades->round);
         if (poll == VERSION_POLL_OPEN || applied < upgrades->last) {
             return false;
         }

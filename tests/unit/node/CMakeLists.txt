@@ -46,6 +46,7 @@ dgraft_unit_test(driver_sessions SOURCES test_driver_sessions.c LINKS driver_rig
 dgraft_unit_test(driver_compare SOURCES test_driver_compare.c LINKS driver_rig)
 dgraft_unit_test(comparison SOURCES test_comparison.c LINKS dgraft::node INCLUDES ${NODE_PRIVATE})
 dgraft_unit_test(driver_versions SOURCES test_driver_versions.c LINKS driver_rig)
+dgraft_unit_test(driver_reused_id SOURCES test_driver_reused_id.c LINKS driver_rig)
 dgraft_unit_test(forwarder SOURCES test_forwarder.c LINKS driver_rig)
 dgraft_unit_test(driver_leave SOURCES test_driver_leave.c LINKS driver_rig)
 dgraft_unit_test(driver_extras SOURCES test_driver_extras.c LINKS driver_rig)

@@ -132,6 +132,17 @@ Test(versions, do_not_rise_for_a_member_that_has_just_gone)
     cr_assert_eq(rig_status(&cluster, rig_lead(&cluster)).versions[gone - 1], 0, "the status names it");
 }
 
+Test(versions, do_not_rise_for_a_late_answer_of_a_member_that_has_gone)
+{
+    start(0, 3);
+    const dgraft_node_id leader = rig_lead(&cluster);
+    const dgraft_node_id gone = leader % RIG_NODES + 1;
+    rig_kill(&cluster, gone, NULL, NULL);
+    cluster.nodes[leader].driver->peers.of[gone].handshake.about_at_ns =
+        cluster.now_ns + 10 * RIG_MS; /* it arrives then */
+    cr_assert_eq(upgrade(2).reason, DGRAFT_OUTCOME_INVALID);
+}
+
 Test(versions, do_not_rise_for_a_member_that_has_just_started_with_an_older_program)
 {
     struct dgraft_why why;
