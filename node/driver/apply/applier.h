@@ -154,7 +154,7 @@ void dgraft_applier_end_period(struct applier *applier, uint64_t log_time_ns);
 void dgraft_applier_restart_checkpoints(struct applier *applier);
 /* Checks the digest of a state that was just loaded. It must be called before further entries are applied. */
 void dgraft_applier_check_loaded(struct applier *applier);
-/* Returns the digest for a snapshot of the current state, if there is one and all members understand it. */
+/* Returns the digest for a snapshot of the current state, if there is one. Version 0.1 ignores it. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
 /* Returns whether there is such a digest, without computing it. */
 bool dgraft_applier_saves_digest(const struct applier *applier);

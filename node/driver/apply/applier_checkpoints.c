@@ -100,7 +100,7 @@ void dgraft_applier_restart_checkpoints(struct applier *applier)
 
 bool dgraft_applier_saves_digest(const struct applier *applier)
 {
-    return can_digest(applier) && dgraft_peers_member_without(applier->peers, DGRAFT_UNDERSTANDS_REPORT) == 0;
+    return can_digest(applier);
 }
 
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier)

@@ -56,6 +56,7 @@ bool dgraft_snapshotter_take_result(struct snapshotter *snapshotter, struct dgra
     switch (snapshotter->job.kind) {
     case FILE_NONE:
     case FILE_AWAIT:
+    case FILE_MARK: /* if it has failed, the next snapshot tries again */
         break;
     case FILE_BEGIN:
     case FILE_WRITE:
@@ -114,6 +115,10 @@ static enum file_job next_job(struct snapshotter *snapshotter)
     }
     if (snapshotter->suspect) {
         return FILE_VERIFY;
+    }
+    if (snapshotter->marked != dgraft_peers_fingerprint(snapshotter->peers) && snapshotter->stats.installed > 0) {
+        snapshotter->marked = dgraft_peers_fingerprint(snapshotter->peers);
+        return FILE_MARK;
     }
     return dgraft_snapshotter_scrub_due(snapshotter) ? FILE_SCRUB : FILE_NONE;
 }

@@ -48,7 +48,8 @@ enum file_job {
     FILE_TAKE,
     FILE_DROP,
     FILE_VERIFY,
-    FILE_SCRUB
+    FILE_SCRUB,
+    FILE_MARK /* stores a fingerprint that was learned after a leader's snapshot */
 };
 
 /* A part of a leader's snapshot, in the datagram that brought it. */
@@ -184,6 +185,7 @@ struct snapshotter {
     struct snapshot_extras aside; /* those that the newest snapshot lacks; the mark beside it has them */
     struct bytes chunk;           /* for a part of the newest snapshot that is being sent */
     dgraft_node_set sent;         /* peers to which all of the newest snapshot was sent */
+    uint64_t marked;              /* the fingerprint of the last FILE_MARK */
     bool suspect;                 /* the newest snapshot must be checked */
     bool drop;                    /* there are files to remove */
     bool failed;                  /* the newest attempt to make a snapshot */

@@ -21,13 +21,8 @@ bool dgraft_extras_lack_room(const struct snapshotter *snapshotter)
 bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
-    if (!has_extras(&snapshotter->aside) || !dgraft_machine_saves(&base->options.machine) ||
-        (snapshotter->failed && base->now_ns < snapshotter->making.replace_at_ns)) {
-        return false;
-    }
-    /* After a start, no digest is saved until the members have said that they read it. */
-    const dgraft_node_id id = dgraft_peers_member_without(snapshotter->peers, DGRAFT_UNDERSTANDS_REPORT);
-    return id == 0 || dgraft_peers_lacks(snapshotter->peers, id, DGRAFT_UNDERSTANDS_REPORT);
+    return has_extras(&snapshotter->aside) && dgraft_machine_saves(&base->options.machine) &&
+           (!snapshotter->failed || base->now_ns >= snapshotter->making.replace_at_ns);
 }
 
 bool dgraft_extras_will_follow(const struct snapshotter *snapshotter)

@@ -36,13 +36,19 @@ static enum dgraft_status load(struct snapshotter *snapshotter)
                                           loader->bytes, loader->size, &snapshotter->job.why);
 }
 
+static enum dgraft_status save_fingerprint(struct snapshotter *snapshotter)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    return dgraft_fingerprint_save(options->fs, options->directory, snapshotter->applier->disk_id,
+                                   snapshotter->job.fingerprint, &snapshotter->job.why);
+}
+
 static enum dgraft_status publish(struct snapshotter *snapshotter, enum dgraft_snapshot_draft which)
 {
     const struct dgraft_driver_options *options = &snapshotter->base->options;
     struct snapshot_job *job = &snapshotter->job;
     const uint64_t disk_id = snapshotter->applier->disk_id;
-    enum dgraft_status status =
-        dgraft_fingerprint_save(options->fs, options->directory, disk_id, job->fingerprint, &job->why);
+    enum dgraft_status status = save_fingerprint(snapshotter);
     if (status == DGRAFT_OK && has_extras(&job->aside)) {
         status = dgraft_extras_write(options->fs, options->directory, disk_id, &job->aside, &job->why);
     }
@@ -81,6 +87,8 @@ static enum dgraft_status do_job(struct snapshotter *snapshotter)
         return dgraft_storage_snapshot_prove(storage, &job->done, &job->why);
     case FILE_SCRUB:
         return dgraft_storage_scrub(storage, &job->why);
+    case FILE_MARK:
+        return save_fingerprint(snapshotter);
     case FILE_DROP:
         dgraft_backups_close_file(snapshotter);
         job->done = !dgraft_storage_drop(storage);

@@ -386,6 +386,7 @@ Test(new_initial_members, are_answered_at_their_listed_address_too)
 Test(initial_members, that_begin_with_a_snapshot_learn_the_fingerprint)
 {
     rig_open(&cluster, 3, 10, 0, 700);
+    cluster.nodes[3].options.snapshot_every = 0;
     start(1);
     start(2);
     cluster.payload_bytes = 1000;
@@ -396,6 +397,10 @@ Test(initial_members, that_begin_with_a_snapshot_learn_the_fingerprint)
     cr_assert(rig_installed(&cluster, 3));
     cr_assert_neq(fingerprint_of(1), 0u);
     cr_assert_eq(fingerprint_of(3), fingerprint_of(1));
+    rig_commit(&cluster, 1);
+    rig_kill(&cluster, 3, NULL, NULL);
+    start(3);
+    cr_assert_eq(fingerprint_of(3), fingerprint_of(1), "and they store it");
     rig_close(&cluster);
 }
 

@@ -324,7 +324,7 @@ Test(full_table, is_saved_again_even_after_a_restart)
     expect_one_more_snapshot();
 }
 
-Test(full_table, is_not_saved_again_before_the_others_have_said_that_they_read_digests)
+Test(full_table, keeps_the_digest_when_it_is_saved_again_after_a_start)
 {
     save_without_a_majority();
     cluster.nodes[follower].files_stall = true;
@@ -333,6 +333,19 @@ Test(full_table, is_not_saved_again_before_the_others_have_said_that_they_read_d
     cluster.nodes[follower].files_stall = false;
     restart(follower);
     rig_run(&cluster, 1000);
+    cr_assert(has_digest(follower));
+}
+
+Test(full_table, keeps_the_digest_while_a_member_stays_down)
+{
+    start(FORWARDS | WITH_DIGEST);
+    fill_table();
+    rig_kill(&cluster, third, NULL, NULL);
+    cluster.cut = dgraft_node_set_of(follower);
+    (void)save(follower, 0);
+    restart(follower);
+    cluster.cut = 0;
+    rig_run(&cluster, 5000);
     cr_assert(has_digest(follower));
 }
 
