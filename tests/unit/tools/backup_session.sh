@@ -66,11 +66,11 @@ kill "$writer"
 # Two backups to one file, which a link names. The first one begins while no server answers, and stands still while the
 # second one is made.
 ln -s copy link
-kill -STOP "$pid1" "$pid2" "$pid3"
+suspend_processes "$pid1" "$pid2" "$pid3"
 "$raftctl" backup --timeout 30 link >out.first 2>&1 &
 first=$!
 await_part $first
-kill -STOP $first
+suspend_processes $first
 kill -CONT "$pid1" "$pid2" "$pid3"
 expect 0 "$raftctl" backup link
 kill -CONT $first
@@ -93,7 +93,7 @@ expect 0 "$raftctl" backup copy
 expect 0 "$raftctl" list --json --files copy
 says out '"key":"last","value":"4"'
 rmdir n{1,2,3}/snapshot.new
-kill -STOP "$pid1"
+suspend_processes "$pid1"
 expect 0 "$raftctl" backup copy --timeout 20
 kill -CONT "$pid1"
 
@@ -103,7 +103,7 @@ until_says 'last copy' cat log.3
 expect 0 "$raftctl" put last 5
 expect 0 "$raftctl" backup copy
 [ ! -s err ] || die 'the last resort was used although a majority runs'
-kill -STOP "$pid1" "$pid2"
+suspend_processes "$pid1" "$pid2"
 expect 1 "$raftctl" backup copy --timeout 2
 says err 'is kept'
 kill -CONT "$pid1" "$pid2"

@@ -19,7 +19,7 @@ until_says '^0$' sh -c "'$raftctl' transfer 1 >/dev/null; echo \$?"
 until_says '^0$' sh -c "'$raftctl' status >/dev/null; echo \$?"
 stop 2
 # shellcheck disable=SC2154 # set by start
-kill -STOP "$pid3" && kill -TERM "$pid1"
+suspend_processes "$pid3" && kill -TERM "$pid1"
 DGRAFT_SERVERS=$(at 4),$(at 5)
 until_says leader sh -c "'$raftctl' status --json | jq -r '.servers[].status.role'"
 expect 0 "$raftctl" put after stop

@@ -67,7 +67,7 @@ expect 1 "$raftctl" member add "3=$(at 3)"
 says err 'learner already'
 expect 1 "$raftctl" member add "2=$(at 2)" --learner
 says err 'voter already'
-kill -STOP "$pid3"
+suspend_processes "$pid3"
 until_says '^   3 .*unreachable' "$raftctl" member list
 expect 1 "$raftctl" member promote 3 --timeout 2
 says err 'not come further for 2 seconds'

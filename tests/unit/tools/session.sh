@@ -101,6 +101,16 @@ start() {
     ready "$1"
 }
 
+# suspend_processes PID...: stops them, and waits for that. On a busy machine, other threads run on for milliseconds
+# until the one that got the signal has its turn.
+suspend_processes() {
+    local process
+    kill -STOP "$@" || die "$* cannot be stopped"
+    for process; do
+        while grep -qsE '^State:\s[RSD]' /proc/"$process"/task/*/status; do sleep 0.01; done
+    done
+}
+
 # stop N [SIGNAL CODE]: ends node N, cleanly when nothing else is said, and expects its exit code.
 stop() {
     eval "pid=\$pid$1"

@@ -41,7 +41,7 @@ done
 well 3
 
 # A node that stands still, and one that comes back with much to fetch.
-kill -STOP "$pid3"
+suspend_processes "$pid3"
 until_says 'node 3 .*does not answer.*stop no other voter' "$raftctl" status
 expect 1 "$raftctl" status
 expect 0 "$raftctl" status --node 2 --wait --timeout 20
