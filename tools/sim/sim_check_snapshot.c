@@ -84,6 +84,9 @@ void sim_check_named(struct sim_check *check, dgraft_node_id node, const char *p
     }
     if (check_bytes(check, node, named, bytes + DGRAFT_BLOCK_BYTES, header.snapshot.size) &&
         named.index > ghost->snapshot.index) {
+        if (sim_ghost_term(check, ghost, named.index) != named.term) { /* it replaces the log */
+            ghost->shortened_at = check->pieces;
+        }
         ghost->snapshot = named;
         check->counts->of[SIM_COUNT_SNAPSHOT_NAMED]++;
         sim_trace_line(check->trace, node, "disk: snapshot of (%llu, %llu), %llu bytes", i,

@@ -236,6 +236,10 @@ static bool rebuild(const struct trial *trial)
     node->stored = node->stored_before = (struct sim_stored){.bookmark.cluster = 0};
     node->installs_healed = 0;
     const struct sim_node *wrong = await(trial, REBUILD_NS, reports_nothing);
+    if (wrong == node && !trial->loaded && trial->flaw == SIM_FLAW_RESULT && status_of(node).comparison.compared == 0) {
+        write_once(run); /* results are not compared for the period in which it has loaded a snapshot */
+        wrong = await(trial, REPORT_NS, reports_nothing);
+    }
     run->counts.of[SIM_COUNT_REBUILT]++;
     return wrong != NULL ? fail(trial, wrong, "after it was rebuilt,") : !sim_check_broken(&run->check);
 }

@@ -131,6 +131,17 @@ static struct sim_kv_node *settled_leader(struct sim_kv *world, struct dgraft_me
     return leader;
 }
 
+/* While a member is replaced, it shares one forwarded port with its successor. The operator points that at the leader. */
+static void forward_port_to(struct sim_kv *world, const struct sim_kv_node *leader)
+{
+    for (uint32_t seat = 0; seat < world->seats; seat++) {
+        if (world->seated[seat] == leader->slot) {
+            return;
+        }
+    }
+    world->seated[world->shared_seat] = leader->slot;
+}
+
 /* Asks the leaders for a change until it is in force. A disk that was replaced needs no request: kind 0. */
 static bool change_members(struct sim_kv *world, enum dgraft_change_kind kind, const struct sim_kv_node *member)
 {
@@ -144,6 +155,9 @@ static bool change_members(struct sim_kv *world, enum dgraft_change_kind kind, c
         const bool adds = kind != DGRAFT_CHANGE_REMOVE;
         if (leader != NULL && (adds ? votes : !is_listed)) {
             return true;
+        }
+        if (leader != NULL && !adds && world->access == SIM_KV_BY_FORWARDING) {
+            forward_port_to(world, leader);
         }
         if (leader != NULL && kind != 0 && adds != is_listed && !sim_kv_ask_change(world, leader, kind, member)) {
             return false;
@@ -161,6 +175,7 @@ static bool replace_member(struct sim_kv *world, uint32_t seat)
     struct sim_kv_node *old = &world->nodes[world->seated[seat]];
     struct sim_kv_node *new = &world->nodes[world->next_id++];
     sim_trace_line(&world->run->trace, old->slot, "kv: is to be replaced by node %u", new->id);
+    world->shared_seat = seat;
     sim_kv_node_format(new, world->number, SIM_DISK_JOINS);
     if (!change_members(world, DGRAFT_CHANGE_ADD_VOTER, new)) {
         return false;

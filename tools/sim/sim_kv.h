@@ -111,6 +111,7 @@ struct sim_kv {
     uint32_t seats;                   /* how many members there are */
     uint32_t given;                   /* the clients are given so many, from the first on */
     uint32_t seated[SIM_KV_SEATS];    /* the member in each seat */
+    uint32_t shared_seat;             /* that of the member which is being replaced */
     uint32_t next_id;                 /* for a new member */
     uint32_t next_host;               /* for a node that moves */
     uint32_t generation;              /* how often the cluster was restored */

@@ -118,7 +118,7 @@ static void replace(struct sim_run *run)
     const dgraft_node_id id = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.nodes);
     struct sim_node *node = &run->nodes[id];
     bool led = false;
-    bool changing = false;
+    bool changing = sim_calls_operating(run);
     for (dgraft_node_id other = 1; other <= run->plan.nodes; other++) {
         changing = changing || run->nodes[other].changing;
         led = led || (other != id && run->nodes[other].driver != NULL &&
@@ -141,7 +141,7 @@ static void move(struct sim_run *run)
 {
     const dgraft_node_id id = pick_non_member(run);
     struct sim_node *node = &run->nodes[id];
-    if (id == 0 || run->address_next >= SIM_ADDRESSES) {
+    if (id == 0 || sim_calls_operating(run) || run->address_next >= SIM_ADDRESSES) {
         return;
     }
     sim_node_crash(node, SIM_CRASH_PROCESS);
