@@ -48,7 +48,8 @@ static void ended(void *context, enum dgraft_outcome how, dgraft_node_id leader)
     struct admin_transfer *admin = context;
     struct dgraft_driver *driver = admin->driver;
     admin->driver = NULL;
-    switch (how) {
+    const bool deposed = leader == 0 && (how == DGRAFT_OUTCOME_EXPIRED || how == DGRAFT_OUTCOME_CHANGING);
+    switch (deposed ? DGRAFT_OUTCOME_UNKNOWN : how) { /* the target may have deposed this node, and lead */
     case DGRAFT_OUTCOME_DONE:
         answer(admin, driver, DGRAFT_CLIENT_OK, leader, "");
         return;

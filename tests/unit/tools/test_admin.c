@@ -206,6 +206,13 @@ static void ask_named_transfer(uint64_t sequence, uint32_t target, uint32_t tran
     arrive(1, sequence, DGRAFT_ADMIN_TRANSFER, payload, sizeof(payload));
 }
 
+Test(admin, does_not_refuse_a_transfer_that_has_deposed_this_node)
+{
+    ask_transfer(1, 3);
+    driver->transfer->ended(driver->transfer->context, DGRAFT_OUTCOME_EXPIRED, 0);
+    expect_answer(1, 1, DGRAFT_CLIENT_UNKNOWN);
+}
+
 Test(admin, carries_out_a_transfer_for_the_leadership_that_it_names)
 {
     driver->status.core = (struct dgraft_core_status){.self = 1, .role = DGRAFT_ROLE_LEADER, .term = 5};
