@@ -382,6 +382,17 @@ static void turn_from_silence(struct kv_client *client, struct kv_ask *ask, dgra
     }
 }
 
+/* Calls may be too short for a second try, so their silence adds up, and the next call begins at another server. A try
+ * that was sent just before its deadline says nothing about the server. */
+static void turn_at_deadline(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
+{
+    const struct kv_server *server = &client->servers[ask->sent_to];
+    const dgraft_time_ns since_ns = server->unanswered_since_ns[ask->sent_address];
+    if (server->foreign || (since_ns != 0 && now_ns - since_ns >= KV_WAIT_FIRST_NS)) {
+        turn_from_silence(client, ask, now_ns);
+    }
+}
+
 /* Ends a request to a server whose name does not exist. Returns whether it has ended. */
 static bool end_nameless(struct kv_client *client, struct kv_ask *ask)
 {
@@ -405,6 +416,7 @@ static dgraft_time_ns asks_wake(struct kv_client *client, dgraft_time_ns now_ns)
             next = now_ns;
         }
         if (now_ns >= ask->deadline_ns) {
+            turn_at_deadline(client, ask, now_ns);
             kv_client_expire(client, ask); /* removes it from the list */
             continue;
         }

@@ -30,6 +30,7 @@ target_compile_definitions(test_inspect_schema PRIVATE REFERENCE_MD="${PROJECT_S
 dgraft_unit_test(kv_client SOURCES test_kv_client.c fake_servers.c LINKS kv_client dgraft::dgraft)
 dgraft_unit_test(kv_client_names SOURCES test_kv_client_names.c fake_servers.c LINKS kv_client dgraft::dgraft)
 dgraft_unit_test(kv_client_lasting SOURCES test_kv_client_lasting.c client_world.c LINKS kv_client dgraft::dgraft)
+dgraft_unit_test(kv_client_search SOURCES test_kv_client_search.c client_world.c LINKS kv_client dgraft::dgraft)
 foreach(test status_view status_moved status_order status_empty status_refused status_advice status_health)
     dgraft_unit_test(${test} SOURCES test_${test}.c LINKS raftctl_status)
 endforeach()
