@@ -153,6 +153,25 @@ size_t kv_payload_begin(uint8_t *out, const void *key, uint32_t key_bytes)
     return 8 + (size_t)key_bytes;
 }
 
+static bool needs_fragments(const struct kv_client *client, const struct kv_ask *ask)
+{
+    return !ask->opens && ask->head_bytes + ask->payload_bytes + ask->padding > client->transport->datagram_bytes_max;
+}
+
+/* Stops sending a request that has ended, except to servers to which another one may be under way. */
+static void cancel_transfers(struct kv_client *client, const struct kv_ask *ended)
+{
+    uint64_t unused = needs_fragments(client, ended) ? ended->asked : 0;
+    for (unsigned i = 0; i < client->ask_count && unused != 0; i++) {
+        unused &= needs_fragments(client, client->asks[i]) ? ~client->asks[i]->asked : UINT64_MAX;
+    }
+    for (unsigned i = 0; i < client->server_count; i++) {
+        for (unsigned j = 0; (unused >> i & 1) != 0 && j < client->servers[i].address_count; j++) {
+            dgraft_fragments_cancel(client->fragments, &client->servers[i].addresses[j]);
+        }
+    }
+}
+
 void kv_client_finish(struct kv_client *client, struct kv_ask *ask, enum kv_fate fate, const char *format, ...)
 {
     unsigned place = 0;
@@ -162,6 +181,7 @@ void kv_client_finish(struct kv_client *client, struct kv_ask *ask, enum kv_fate
     assert(place < client->ask_count);
     memmove(&client->asks[place], &client->asks[place + 1], (client->ask_count - place - 1) * sizeof(client->asks[0]));
     client->ask_count--;
+    cancel_transfers(client, ask);
     ask->fate = fate;
     ask->why[0] = 0;
     if (format != NULL) {
@@ -234,6 +254,7 @@ static void leave_closed_port(struct kv_client *client, dgraft_time_ns now_ns)
             kv_server_address(&client->servers[ask->sent_to], &client->watched) == (int)ask->sent_address) {
             const dgraft_time_ns at_ns = kv_client_search_at(client, ask, now_ns);
             ask->retry_at_ns = at_ns < ask->retry_at_ns ? at_ns : ask->retry_at_ns;
+            client->servers[ask->sent_to].fragment_at_ns = 0;
         }
     }
 }
@@ -266,7 +287,6 @@ void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns
                                     {.iov_base = (void *)(uintptr_t)ask->payload, .iov_len = payload_bytes},
                                     {.iov_base = (void *)(uintptr_t)zeros, .iov_len = ask->padding}};
     const struct dgraft_address *address = &server->addresses[ask->sent_address];
-    size_t bytes = ask->head_bytes + payload_bytes + ask->padding;
     enum dgraft_status status;
     if (ask->server == KV_LEADER) {
         watch_port(client, address);
@@ -277,7 +297,7 @@ void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns
         ask->awaiting = true;
         return;
     }
-    if (bytes <= client->transport->datagram_bytes_max) {
+    if (!needs_fragments(client, ask)) {
         struct dgraft_outgoing outgoing = {
             .address = *address, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 3};
         status = client->transport->ops->send(client->transport, &outgoing);
@@ -382,6 +402,22 @@ static void turn_from_silence(struct kv_client *client, struct kv_ask *ask, dgra
     }
 }
 
+/* On a slow link, a server cannot answer before a transfer has ended, so its silence counts from the last fragment. A
+ * large request is not repeated meanwhile: the acknowledgements of its copies would hide a server that never answers. */
+static void retry_ask(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
+{
+    const struct kv_server *server = &client->servers[ask->sent_to];
+    const dgraft_time_ns silent_at_ns =
+        server->fragment_at_ns + KV_WAIT_FIRST_NS + (dgraft_time_ns)ask->payload_bytes * WAIT_PER_BYTE_NS;
+    if (!ask->awaiting || now_ns >= silent_at_ns) {
+        turn_from_silence(client, ask, now_ns);
+    } else if (needs_fragments(client, ask) && !ask->checks && server->heard_at_ns <= ask->sent_at_ns) {
+        ask->retry_at_ns = silent_at_ns;
+        return;
+    }
+    kv_client_send(client, ask, now_ns);
+}
+
 /* Calls may be too short for a second try, so their silence adds up, and the next call begins at another server. A try
  * that was sent just before its deadline says nothing about the server. */
 static void turn_at_deadline(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
@@ -427,8 +463,7 @@ static dgraft_time_ns asks_wake(struct kv_client *client, dgraft_time_ns now_ns)
             kv_client_probe(client, ask, now_ns);
         }
         if (now_ns >= ask->retry_at_ns) {
-            turn_from_silence(client, ask, now_ns);
-            kv_client_send(client, ask, now_ns);
+            retry_ask(client, ask, now_ns);
         }
         next = ask->retry_at_ns < next ? ask->retry_at_ns : next;
         const dgraft_time_ns end_ns = ask->probed ? ask->deadline_ns : ask->probe_at_ns;

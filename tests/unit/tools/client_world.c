@@ -26,7 +26,7 @@ static struct delayed {
     struct dgraft_address to;
     size_t size; /* 0: this place is free */
     uint8_t bytes[1400];
-} delayed[128];
+} delayed[512];
 
 static void delay(const struct dgraft_address *from, const struct dgraft_address *to, const uint8_t *bytes, size_t size)
 {
@@ -34,7 +34,10 @@ static void delay(const struct dgraft_address *from, const struct dgraft_address
     while (item->size != 0) {
         cr_assert_lt(++item, delayed + sizeof delayed / sizeof delayed[0]);
     }
-    *item = (struct delayed){world.now_ns + world.round_trip_ns, *from, *to, size, {0}};
+    world.sent_bytes += size;
+    world.link_free_at_ns =
+        (world.link_free_at_ns > world.now_ns ? world.link_free_at_ns : world.now_ns) + size * world.byte_ns;
+    *item = (struct delayed){world.link_free_at_ns + world.round_trip_ns, *from, *to, size, {0}};
     memcpy(item->bytes, bytes, size);
 }
 
@@ -131,15 +134,40 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
     server->transport->ops->flush(server->transport);
 }
 
+static void serve_message(struct server *server, const struct dgraft_datagram *message)
+{
+    struct dgraft_frame frame;
+    if (dgraft_frame_decode(message->bytes, message->size, NULL, 0, &frame) == DGRAFT_ACCEPT) {
+        serve(server, &frame, &message->source);
+    }
+}
+
+static void serve_fragment(struct server *server, const struct dgraft_datagram *datagram)
+{
+    static const struct dgraft_fragments_options options = {
+        .message_bytes_max = 2u << 20, .incoming_bytes_max = 32u << 20, .outgoing_bytes_max = 32u << 20};
+    struct dgraft_datagram message;
+    if (server->fragments == NULL) {
+        cr_assert_eq(dgraft_fragments_open(&options, server->transport, &server->fragments), DGRAFT_OK);
+    }
+    if (dgraft_fragments_receive(server->fragments, world.now_ns, datagram, &message, NULL)) {
+        serve_message(server, &message);
+        dgraft_buffer_release(message.buffer);
+    }
+    (void)dgraft_fragments_wake(server->fragments, world.now_ns);
+    server->transport->ops->flush(server->transport);
+}
+
 static void serve_all(void)
 {
     struct dgraft_datagram datagram;
-    struct dgraft_frame frame;
     release_delayed();
     for (struct server *server = world.servers + 1; server < world.servers + SERVERS; server++) {
         while (server->transport->ops->receive(server->transport, &datagram, 1) == 1) {
-            if (dgraft_frame_decode(datagram.bytes, datagram.size, NULL, 0, &frame) == DGRAFT_ACCEPT) {
-                serve(server, &frame, &datagram.source);
+            if (dgraft_fragments_claims(datagram.bytes, datagram.size)) {
+                serve_fragment(server, &datagram);
+            } else {
+                serve_message(server, &datagram);
             }
             dgraft_buffer_release(datagram.buffer);
         }
@@ -229,6 +257,7 @@ void world_end(void)
 {
     kv_client_close(world.client);
     for (unsigned i = 1; i < SERVERS; i++) {
+        dgraft_fragments_close(world.servers[i].fragments);
         world.servers[i].transport->ops->close(world.servers[i].transport);
     }
     dgraft_memory_hub_close(world.hub);
@@ -254,6 +283,7 @@ void elect(dgraft_node_id leader)
 void start_other(unsigned server, uint64_t cluster)
 {
     world.servers[server] = (struct server){.transport = world.servers[server].transport,
+                                            .fragments = world.servers[server].fragments,
                                             .cluster = cluster,
                                             .node = server,
                                             .disk = UINT64_C(10) * server,

@@ -3,6 +3,7 @@
 #ifndef CLIENT_WORLD_H
 #define CLIENT_WORLD_H
 
+#include <dgraft/fragment.h>
 #include <kv_client.h>
 
 #define MS     UINT64_C(1000000)
@@ -12,6 +13,7 @@ enum { SERVERS = 8, OWN = 100, OTHER = 200 };
 
 struct server {
     struct dgraft_transport *transport;
+    struct dgraft_fragments *fragments; /* NULL until it receives one */
     bool is_down;
     bool is_stuck; /* it answers only requests for its status */
     bool is_refusing;
@@ -40,6 +42,9 @@ struct world {
     unsigned lookups;             /* how many the client has begun */
     unsigned whole_statuses;      /* requests for more than the brief status */
     dgraft_time_ns round_trip_ns; /* how long datagrams to the servers are under way */
+    dgraft_time_ns byte_ns;       /* how long each byte to the servers occupies the link */
+    dgraft_time_ns link_free_at_ns;
+    size_t sent_bytes; /* to servers that run */
     dgraft_time_ns now_ns;
     struct dgraft_memory_hub *hub;
     struct kv_client *client;

@@ -667,6 +667,10 @@ static void put_while_acknowledged_by(unsigned place)
     for (struct kv_server *server = &world.client->servers[place]; ask.fate == KV_UNDER_WAY; world.now_ns += 5 * MS) {
         server->fragment_at_ns = world.now_ns;
         server->heard_at_ns = ask.sent_at_ns - 1;
+        if (ask.sent_to != 0) { /* a follower names the leader */
+            world.client->target = 0;
+            kv_client_send(world.client, &ask, world.now_ns);
+        }
         cr_assert_eq(
             dgraft_fragments_send(world.client->fragments, world.now_ns, server->addresses, ask.sequence, &piece, 1),
             DGRAFT_OK);

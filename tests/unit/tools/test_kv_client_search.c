@@ -47,3 +47,53 @@ Test(search, short_calls_stay_with_a_leader_that_had_no_time_to_answer)
     elect(3);
     expect_put_within(2);
 }
+
+enum { TWO_MBIT_BYTE_NS = 4000 };
+
+static enum dgraft_kv_end put_bytes(uint32_t bytes)
+{
+    static uint8_t payload[KV_VALUE_BYTES_MAX];
+    (void)kv_payload_begin(payload, "k", 1);
+    last = (struct kv_ask){.kind = KV_PUT, .payload = payload, .payload_bytes = bytes, .server = KV_LEADER};
+    cr_assert(kv_client_begin(world.client, &last));
+    finish(&last);
+    return kv_ask_end(&last);
+}
+
+Test(search, a_large_value_crosses_a_slow_link_once)
+{
+    meet_leader(10 * SECOND);
+    world.byte_ns = TWO_MBIT_BYTE_NS;
+    for (unsigned i = 0; i < 4; i++) {
+        world.round_trip_ns = 40 * MS * i;
+        world.sent_bytes = 0;
+        cr_assert_eq(put_bytes(KV_VALUE_BYTES_MAX), DGRAFT_KV_DONE, "%u: %s", i, last.why);
+        cr_assert_lt(world.sent_bytes, KV_VALUE_BYTES_MAX * 11 / 10, "%u: %zu", i, world.sent_bytes);
+    }
+}
+
+Test(search, leaves_a_server_that_only_acknowledges_fragments)
+{
+    meet_leader(SECOND);
+    world.servers[1].is_stuck = true;
+    elect(3);
+    cr_assert_eq(put_bytes(5000), DGRAFT_KV_DONE, "%s", last.why);
+}
+
+Test(search, a_transfer_ends_with_its_call)
+{
+    meet_leader(SECOND);
+    world.byte_ns = TWO_MBIT_BYTE_NS;
+    cr_assert_eq(put_bytes(KV_VALUE_BYTES_MAX), DGRAFT_KV_UNKNOWN);
+    world.sent_bytes = 0;
+    keep_reading(2 * SECOND);
+    cr_assert_lt(world.sent_bytes, 10000);
+}
+
+Test(search, a_large_value_reaches_a_leader_that_needs_a_new_socket)
+{
+    meet_leader(10 * SECOND);
+    world.byte_ns = TWO_MBIT_BYTE_NS;
+    world.stuck_socket = world.stuck_server = 1;
+    cr_assert_eq(put_bytes(100000), DGRAFT_KV_DONE, "%s", last.why);
+}
