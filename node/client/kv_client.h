@@ -171,9 +171,9 @@ bool kv_client_server_found(const struct kv_client *client, unsigned place);
 /* Returns when a fragment of a large answer last arrived from a server; 0: never. */
 dgraft_time_ns kv_client_fragment_at(const struct kv_client *client, unsigned place);
 
-/* Adds a server unless its address is known. Returns its index; -1 if the text is not an address, its host is unknown or
- * there is no room. A name that is not found at once is looked up in the background: the server is asked when its
- * address is known. */
+/* Adds a server unless a server for that host alone is known. Returns its index; -1 if the text is not an address, its
+ * host is unknown or there is no room. A name that is not found at once is looked up in the background: the server is
+ * asked when its address is known. */
 int kv_client_server_add(struct kv_client *client, const char *text);
 
 /* Adds the server of a member as kv_client_server_add does. If the member's name is not found at once, but the member

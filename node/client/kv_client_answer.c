@@ -79,7 +79,8 @@ static void follow(struct kv_client *client, struct kv_ask *ask, const struct dg
             client->target = (unsigned)place;
         } else {
             struct kv_server *server = &client->servers[ask->sent_to]; /* its name may stand for several nodes */
-            server->address = (server->address + 1) % server->address_count;
+            const bool is_at_leader = answer->leader != 0 && server->nodes[server->address] == answer->leader;
+            server->address = is_at_leader ? server->address : (server->address + 1) % server->address_count;
             kv_client_aim_next(client, now_ns);
         }
     }

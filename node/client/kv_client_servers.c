@@ -246,14 +246,31 @@ static void await_name(struct kv_client *client, struct kv_server *server)
     client->patience_ns = waited_ns < client->patience_ns ? client->patience_ns - waited_ns : 0;
 }
 
-/* Returns the index of the server that has one of these addresses; -1: none. */
+/* Returns whether a name may stand for several hosts: it has two addresses of one family, which lookups list together.
+ * Such a server cannot take the place of another, because only one of its addresses is asked at a time. */
+static bool is_shared_name(const struct kv_server *server)
+{
+    for (unsigned i = 1; i < server->found_count; i++) {
+        const struct dgraft_address *before = &server->addresses[i - 1];
+        if (before->size == server->addresses[i].size && !dgraft_address_equal(before, &server->addresses[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the index of the single host that has one of these addresses; -1: none. */
 static int server_like(const struct kv_client *client, const struct kv_server *server)
 {
-    int place = -1;
-    for (unsigned i = 0; i < server->address_count && place < 0; i++) {
-        place = kv_client_server_at(client, &server->addresses[i]);
+    for (unsigned i = 0; i < server->address_count; i++) {
+        for (unsigned place = 0; place < client->server_count; place++) {
+            const struct kv_server *known = &client->servers[place];
+            if (kv_server_address(known, &server->addresses[i]) >= 0 && !is_shared_name(known)) {
+                return (int)place;
+            }
+        }
     }
-    return place;
+    return -1;
 }
 
 /* Returns the index of the server with this text, and adds it if it is new; -1: it is invalid, or there is no room. */
@@ -329,7 +346,8 @@ int kv_client_member_add(struct kv_client *client, uint32_t node, const char *te
     char why[1];
     const unsigned count = client->server_count;
     const int known = kv_client_server_of(client, node, kv_client_now(client));
-    if (known < 0 || kv_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
+    if (known < 0 || is_shared_name(&client->servers[known]) ||
+        kv_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
         return kv_client_server_add(client, text);
     }
     const int place = client->patience_ns > 0 ? kv_client_server_add(client, text) : known;

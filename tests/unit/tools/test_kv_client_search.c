@@ -97,3 +97,32 @@ Test(search, a_large_value_reaches_a_leader_that_needs_a_new_socket)
     world.stuck_socket = world.stuck_server = 1;
     cr_assert_eq(put_bytes(100000), DGRAFT_KV_DONE, "%s", last.why);
 }
+
+/* The members' own addresses lead nowhere, so only the name can be used. */
+Test(search, follows_the_leader_among_the_addresses_of_one_name)
+{
+    world.members[1] = "10.9.0.1:7001";
+    world.members[2] = "10.9.0.2:7001";
+    world.second_address = 2;
+    world.members[3] = NULL;
+    open_client("db1:7001", SECOND, KV_LASTING);
+    keep_reading(SECOND);
+    for (unsigned i = 1; i <= 4; i++) {
+        const dgraft_time_ns begun_ns = world.now_ns;
+        elect(1 + i % 2);
+        SUCCEEDS(KV_PUT);
+        cr_assert_lt(world.now_ns - begun_ns, 100 * MS, "%u", i);
+    }
+}
+
+Test(search, a_name_for_several_hosts_does_not_stand_for_a_member)
+{
+    world.second_address = 2;
+    open_client("db1:7001", SECOND, KV_LASTING);
+    keep_reading(SECOND);
+    world.second_address = 0;
+    for (uint32_t node = 1; node <= 2; node++) {
+        cr_assert_eq(kv_client_member_add(world.client, node, world.members[node]), (int)node);
+    }
+    cr_assert_eq(kv_client_member_add(world.client, 2, "db2:7001"), 2);
+}
