@@ -297,6 +297,7 @@ void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns
         ask->awaiting = true;
         return;
     }
+    ask->sent = ask->sent || !ask->opens;
     if (!needs_fragments(client, ask)) {
         struct dgraft_outgoing outgoing = {
             .address = *address, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 3};
@@ -370,6 +371,7 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->checks = false;
     ask->foreign = false;
     ask->answered = false;
+    ask->sent = false;
     ask->timed_out = false;
     ask->may_be_done = false;
     kv_client_encode(client, ask);

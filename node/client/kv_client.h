@@ -74,6 +74,7 @@ struct kv_ask {
     bool awaiting;                     /* the last try has no answer yet */
     bool checks;                       /* the last try only asked for the server's status: see kv_client_check.c */
     bool answered;                     /* some server has answered at all */
+    bool sent;                         /* the request itself has left, not only a check or an OPEN */
     bool timed_out;
     bool may_be_done; /* an earlier try may have done it: its answer was lost, or did not say */
 };

@@ -144,7 +144,7 @@ void kv_client_expire(struct kv_client *client, struct kv_ask *ask)
     double seconds = (double)client->timeout_ns / 1e9;
     const bool reads = ask->kind == KV_GET || ask->kind == KV_STATUS || ask->kind == KV_LIST ||
                        ask->kind == KV_LIST_VALUES || ask->kind == KV_BACKUP;
-    const bool may_be_done = !ask->opens && !reads;
+    const bool may_be_done = ask->sent && !reads;
     const char *changes = may_be_done ? " (the change may have been made all the same)" : "";
     const char *look = dgraft_advice("check the cluster's status with raftctl", "see `raftctl status`");
     if (may_be_done) {

@@ -213,9 +213,10 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
     for (unsigned i = client->ask_count; i-- > 0;) {
         struct kv_ask *ask = client->asks[i];
         if (kv_kind_changes(ask->kind) && !ask->opens) {
-            kv_client_finish(client, ask, KV_IN_DOUBT,
-                             "not known to be done: another cluster has taken the place of the one that was asked, as "
-                             "after a restore; read the key, and try again");
+            kv_client_finish(client, ask, ask->sent ? KV_IN_DOUBT : KV_REFUSED,
+                             "%s: another cluster has taken the place of the one that was asked, as after a restore; "
+                             "read the key, and try again",
+                             ask->sent ? "not known to be done" : "not done");
         }
     }
     kv_client_resend(client, now_ns);

@@ -126,3 +126,20 @@ Test(search, a_name_for_several_hosts_does_not_stand_for_a_member)
     }
     cr_assert_eq(kv_client_member_add(world.client, 2, "db2:7001"), 2);
 }
+
+Test(search, a_change_that_was_never_sent_is_not_done)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        meet_leader(15 * SECOND);
+        world.now_ns += 6 * SECOND;
+        for (unsigned server = 1; server <= 3; server++) {
+            start_other(server, OTHER);
+            world.servers[server].is_down = i == 0;
+        }
+        cr_assert_eq(call(KV_PUT), DGRAFT_KV_NOT_DONE, "%u: %s", i, last.why);
+        cr_assert_neq(last.fate, KV_IN_DOUBT, "%u", i);
+        cr_assert_eq(world.servers[1].puts + world.servers[2].puts + world.servers[3].puts, 0);
+        world_end();
+        world_begin();
+    }
+}
