@@ -117,8 +117,9 @@ class Client:
 
     Making a client looks up names, but contacts no server; it raises OpenError. Each call finds the leader, and repeats
     its request until it is answered; a change is applied at most once. A read includes every change that was done
-    before it began. If the time is up, a call raises NotDone, or Unknown for a change that may still happen: read the
-    key to find out. A change that is cancelled or interrupted by Ctrl-C may still happen, too.
+    before it began. If the time is up, a call raises NotDone, or Unknown for a change that may still happen. To find
+    out, read the key after a later change of this client has succeeded. A change that is cancelled or interrupted by
+    Ctrl-C may still happen, too.
 
     A client may stay open, and idle, for any time: during calls it follows changes of members, names and the key file.
 
