@@ -65,6 +65,16 @@ static void note_leader(struct kv_client *client, const struct kv_ask *ask, cons
     leader->text[answer->payload_bytes] = 0;
 }
 
+/* Turns to the next server. The target's name may stand for several nodes, so its next address is used from now on,
+ * unless the present one is that of `leader`; 0: unknown. */
+static void leave_target(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns)
+{
+    struct kv_server *server = &client->servers[client->target];
+    const bool is_at_leader = leader != 0 && server->nodes[server->address] == leader;
+    server->address = is_at_leader ? server->address : (server->address + 1) % server->address_count;
+    kv_client_aim_next(client, now_ns);
+}
+
 /* Turns to the leader that a server names, or to the next server if it names none. */
 static void follow(struct kv_client *client, struct kv_ask *ask, const struct dgraft_client_answer *answer,
                    dgraft_time_ns now_ns)
@@ -78,10 +88,7 @@ static void follow(struct kv_client *client, struct kv_ask *ask, const struct dg
         if (leads_on) {
             client->target = (unsigned)place;
         } else {
-            struct kv_server *server = &client->servers[ask->sent_to]; /* its name may stand for several nodes */
-            const bool is_at_leader = answer->leader != 0 && server->nodes[server->address] == answer->leader;
-            server->address = is_at_leader ? server->address : (server->address + 1) % server->address_count;
-            kv_client_aim_next(client, now_ns);
+            leave_target(client, answer->leader, now_ns);
         }
     }
     /* Two servers may name each other until a leader is elected, but then the second one does not lead on. */
@@ -288,6 +295,10 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
         return;
     }
     back_off(ask, now_ns);
+    /* A follower that lags answers BUSY, too. If this server leads, the next one says so. */
+    if (ask->turned_away % 2 == 0 && ask->server == KV_LEADER && ask->sent_to == client->target) {
+        leave_target(client, 0, now_ns);
+    }
 }
 
 /* An answer of another cluster counts as none, unless a command of raftctl has asked that very server. */

@@ -115,6 +115,9 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
         write_status(server, text, sizeof text);
     } else if (server->is_stuck || source->monitor) {
         return;
+    } else if (server->busy_answers > 0) {
+        server->busy_answers--;
+        answer.result = DGRAFT_CLIENT_BUSY;
     } else if (server->leader != server->node) {
         answer.result = DGRAFT_CLIENT_NOT_LEADER;
         answer.leader = server->leader;

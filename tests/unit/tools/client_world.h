@@ -26,6 +26,7 @@ struct server {
     uint32_t generation;   /* not 0: its disk replaces another */
     dgraft_node_id leader; /* 0: it knows none */
     unsigned heard_ms;     /* how long it has not heard the other members */
+    unsigned busy_answers; /* it answers so many more requests with BUSY */
     unsigned requests;     /* that it has accepted, except for its status */
     unsigned puts;         /* that it has carried out */
 };

@@ -143,3 +143,21 @@ Test(search, a_change_that_was_never_sent_is_not_done)
         world_begin();
     }
 }
+
+Test(search, leaves_a_follower_that_stays_busy)
+{
+    meet_leader(SECOND);
+    elect(3);
+    world.servers[1].busy_answers = 1000;
+    SUCCEEDS(KV_PUT);
+}
+
+Test(search, returns_to_a_busy_leader)
+{
+    meet_leader(SECOND);
+    world.servers[1].busy_answers = 1;
+    SUCCEEDS(KV_PUT);
+    cr_assert_eq(world.servers[2].requests + world.servers[3].requests, 0);
+    world.servers[1].busy_answers = 5;
+    SUCCEEDS(KV_PUT);
+}
