@@ -372,6 +372,7 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->foreign = false;
     ask->answered = false;
     ask->sent = false;
+    ask->name_moved = false;
     ask->timed_out = false;
     ask->may_be_done = false;
     kv_client_encode(client, ask);

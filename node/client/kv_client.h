@@ -75,6 +75,7 @@ struct kv_ask {
     bool checks;                       /* the last try only asked for the server's status: see kv_client_check.c */
     bool answered;                     /* some server has answered at all */
     bool sent;                         /* the request itself has left, not only a check or an OPEN */
+    bool name_moved; /* since it began: an answer from an unknown address may come from the name's old one */
     bool timed_out;
     bool may_be_done; /* an earlier try may have done it: its answer was lost, or did not say */
 };
@@ -178,7 +179,7 @@ dgraft_time_ns kv_client_fragment_at(const struct kv_client *client, unsigned pl
 int kv_client_server_add(struct kv_client *client, const char *text);
 
 /* Adds the server of a member as kv_client_server_add does. If the member's name is not found at once, but the member
- * has answered from some server, returns that server instead. `node` 0: unknown. */
+ * still answers from some server, returns that server instead. `node` 0: unknown. */
 int kv_client_member_add(struct kv_client *client, uint32_t node, const char *text);
 
 /* Writes the part of a payload before the value: head and key. Returns its size: 8 + key_bytes. */

@@ -156,7 +156,7 @@ static bool is_current(struct kv_client *client, struct kv_ask *ask, const struc
                        dgraft_node_id from, dgraft_time_ns now_ns)
 {
     struct kv_server *server = &client->servers[ask->sent_to];
-    bool certain = true;
+    bool certain = !ask->name_moved;
     if (!ask->awaiting || kv_server_address(server, source) >= 0) {
         return ask->awaiting;
     }

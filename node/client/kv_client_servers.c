@@ -142,6 +142,9 @@ static void take_lookup(struct kv_client *client, struct kv_server *server, dgra
     release_lookup(client, server);
     server->lookup_error = found.error;
     if (found.count > 0 && has_changed(server, &found)) {
+        for (unsigned i = 0; i < client->ask_count && server->address_count > 0; i++) {
+            client->asks[i]->name_moved = true;
+        }
         replace_addresses(server, &found);
         kv_client_survey_void(client);
     }
@@ -340,13 +343,19 @@ int kv_client_server_add(struct kv_client *client, const char *text)
     return known;
 }
 
+/* Returns whether a server from which a member has answered can replace its name. A silent member may have moved. */
+static bool stands_for_member(const struct kv_server *server)
+{
+    return !is_shared_name(server) && server->unanswered_since_ns[server->address] == 0;
+}
+
 int kv_client_member_add(struct kv_client *client, uint32_t node, const char *text)
 {
     struct dgraft_address address;
     char why[1];
     const unsigned count = client->server_count;
     const int known = kv_client_server_of(client, node, kv_client_now(client));
-    if (known < 0 || is_shared_name(&client->servers[known]) ||
+    if (known < 0 || !stands_for_member(&client->servers[known]) ||
         kv_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
         return kv_client_server_add(client, text);
     }

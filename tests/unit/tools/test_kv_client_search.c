@@ -2,6 +2,7 @@
 #include "client_world.h"
 
 #include <criterion/criterion.h>
+#include <kv_client_state.h>
 
 #define ALL "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"
 
@@ -160,4 +161,38 @@ Test(search, returns_to_a_busy_leader)
     cr_assert_eq(world.servers[2].requests + world.servers[3].requests, 0);
     world.servers[1].busy_answers = 5;
     SUCCEEDS(KV_PUT);
+}
+
+/* Returns the node that answers at a server; 0: none. */
+static uint32_t node_at(int server)
+{
+    struct kv_ask ask = {.kind = KV_STATUS, .server = server};
+    cr_assert(server >= 0 && kv_client_begin(world.client, &ask));
+    finish(&ask);
+    return ask.node;
+}
+
+Test(search, a_watch_forgets_the_old_address_of_a_name_although_it_answers)
+{
+    open_client("db1:7001", SECOND, KV_WATCHING);
+    world.round_trip_ns = 20 * MS;
+    cr_assert_eq(node_at(0), 1);
+    world.names[1] = 2;
+    world.now_ns += 11 * SECOND;
+    (void)node_at(0);
+    cr_assert_eq(node_at(0), 2);
+}
+
+Test(search, a_watch_looks_up_the_name_of_a_member_that_has_fallen_silent)
+{
+    open_client(ALL, SECOND, KV_WATCHING);
+    cr_assert_eq(node_at(1), 2);
+    world.client->patience_ns = 0;
+    world.servers[2].is_down = true;
+    world.servers[4].is_down = false;
+    world.servers[4].node = 2;
+    world.servers[4].disk = world.servers[2].disk;
+    world.names[2] = 4;
+    cr_assert_eq(node_at(1), 0);
+    cr_assert_eq(node_at(kv_client_member_add(world.client, 2, "db2:7001")), 2);
 }
