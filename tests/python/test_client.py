@@ -90,6 +90,17 @@ class Client(Case):
             os.waitpid(self.raftd.pid, os.WUNTRACED)
             self.assertRaises(dgraft.Unknown, client.put, 'key', 'perhaps')
 
+    def test_a_blocking_call_does_not_wait_for_queued_async_calls(self) -> None:
+        async def run() -> None:
+            async with dgraft.Client(SERVER, timeout=0.2) as client:
+                calls = [asyncio.create_task(client.get_async('key')) for _ in range(3200)]
+                await asyncio.sleep(0)
+                self.assertRaises(dgraft.NotDone, client.get, 'key')
+            ends = await asyncio.gather(*calls, return_exceptions=True)
+            self.assertGreater(sum('closed' in str(end) for end in ends), 64)
+
+        asyncio.run(run())
+
     def test_closing_ends_calls_and_threads(self) -> None:
         async def run() -> None:
             async with dgraft.Client(SERVER, timeout=999) as client:

@@ -48,7 +48,9 @@ class _Connection:
     def __init__(self, handle: int) -> None:
         self.handle = handle
         self.workers = Workers(WORKERS_MAX)
-        for finalizer in weakref.finalize(self, c.close, handle), weakref.finalize(self, self.workers.end):
+        self.main_workers = Workers(WORKERS_MAX)  # calls of the main thread must not queue behind the `_async` ones
+        for finalizer in (weakref.finalize(self, c.close, handle), weakref.finalize(self, self.workers.end),
+                          weakref.finalize(self, self.main_workers.end)):
             finalizer.atexit = False  # daemon threads may still begin calls
 
     def call(self, function: Any, *arguments: object) -> bool:
@@ -223,7 +225,7 @@ class Client:
         connection = self._usable()
         if threading.current_thread() is not threading.main_thread():
             return request(connection)
-        return connection.workers.submit(lambda: request(connection)).result()
+        return connection.main_workers.submit(lambda: request(connection)).result()
 
     async def _await(self, request: Request[T]) -> T:
         connection = self._usable()
