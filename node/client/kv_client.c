@@ -406,7 +406,7 @@ static void turn_from_silence(struct kv_client *client, struct kv_ask *ask, dgra
 }
 
 /* On a slow link, a server cannot answer before a transfer has ended, so its silence counts from the last fragment. A
- * large request is not repeated meanwhile: the acknowledgements of its copies would hide a server that never answers. */
+ * large request is not repeated meanwhile: acknowledgements of its copies would hide a server that never answers. */
 static void retry_ask(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     const struct kv_server *server = &client->servers[ask->sent_to];
