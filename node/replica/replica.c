@@ -1,9 +1,8 @@
-/* Opens and closes a replica (replica_state.h). */
+/* Opens and closes a replica (replica_top.h). */
 #include "listen_default.h"
 #include "node_private.h"
-#include "replica_call.h"
-#include "replica_first.h"
 #include "replica_save.h"
+#include "replica_top.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -206,7 +205,10 @@ static void free_parts(struct dgraft_replica *replica)
     dgraft_node_close(replica->node);
     dgraft_calls_close(replica);
     explicit_bzero(&replica->key, sizeof replica->key);
-    explicit_bzero(replica->operating.markers, sizeof replica->operating.markers);
+    if (replica->operating != NULL) {
+        explicit_bzero(replica->operating->markers, sizeof replica->operating->markers);
+    }
+    free(replica->operating);
     free((void *)(uintptr_t)replica->program.directory);
     free((void *)(uintptr_t)replica->program.listen);
     free((void *)(uintptr_t)replica->program.flight_path);
@@ -235,10 +237,10 @@ static void attach_calls(struct dgraft_replica *replica)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
-    replica->operating.sequence = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    replica->operating->sequence = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
     replica->host =
         (struct replica_host){.clock = read_clock, .wake = wake_node, .status = read_status, .context = replica->node};
-    const struct driver_caller caller = dgraft_calls_attach(replica, dgraft_node_recorded(replica->node));
+    const struct driver_caller caller = dgraft_operate_attach(replica, dgraft_node_recorded(replica->node));
     dgraft_node_set_caller(replica->node, &caller);
 }
 
@@ -249,10 +251,11 @@ static struct dgraft_replica *open_replica(const struct dgraft_replica_options *
     if (replica != NULL) {
         dgraft_replica_note_process(replica);
         replica->list = calloc(1, sizeof *replica->list);
+        replica->operating = calloc(1, sizeof *replica->operating);
         (void)pthread_mutex_init(&replica->lock, NULL);
         dgraft_replica_condition(&replica->changed);
-        if (replica->list != NULL && dgraft_calls_open(replica) && take_options(replica, options, &cause) &&
-            open_with_key(replica, &cause)) {
+        if (replica->list != NULL && replica->operating != NULL && dgraft_calls_open(replica) &&
+            take_options(replica, options, &cause) && open_with_key(replica, &cause)) {
             attach_calls(replica);
             return replica;
         }

@@ -1,8 +1,8 @@
 /* Makes a member's directory from a backup or an old directory, with the program's own functions. They are called
  * through a replica that has no node. */
 #include "marks.h"
-#include "replica_call.h"
 #include "replica_save.h"
+#include "replica_top.h"
 
 #include <dgraft/restore.h>
 

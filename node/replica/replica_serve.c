@@ -1,9 +1,8 @@
 /* Answers requests of other members: those that start for the first time, and those of version 0.1.1, which forward
- * each command as a request (replica_state.h). */
+ * each command as a request (replica_top.h). */
 #include "driver_private.h"
 #include "replica_answer.h"
-#include "replica_first.h"
-#include "replica_state.h"
+#include "replica_top.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,17 +1,20 @@
 #!/bin/bash
-# modules.sh BUILD [--include FOLDER | --object MODULE FILE | --source FILE]: the driver's modules keep their order.
-#   - A module finds the headers of the modules below it, and of no others; the rest of the node finds none of them.
-#   - No object of a module uses a symbol of a higher one, so their calls form no cycle. Only the top steps the core.
-#   - No file assigns to a field of another module.
+# modules.sh BUILD [--include FOLDER | --file FOLDER FILE | --object FOLDER FILE | --source FILE]: the folders of node/
+# keep their order.
+#   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
+#   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
+#   - No file assigns to a field of another of the driver's modules.
+#   - Tools include exactly the private headers that private_headers.txt lists.
 # The options add a fault, for the test of this check.
 set -euo pipefail
+shopt -s nullglob
 cd "$(dirname "$0")/../.."
 export LC_ALL=C
 build=$1
-MODULES=(base log peers send requests forward apply snapshot) # from the bottom up
-FOLDERS=("${MODULES[@]/#/node/driver/}" node/driver node node/replica)
-TOP=${#MODULES[@]}
-objects=$build/node/CMakeFiles/dgraft_node_objects.dir
+FOLDERS=(metrics state flight directory driver/{private,base,log,peers,send,requests,forward,apply,snapshot} driver
+    restore admin client runtime replica/{base,calls,bootstrap,operate} replica replica/{check,abi}) # from the bottom up
+FOLDERS=("${FOLDERS[@]/#/node/}")
+PRIVATE=tests/checks/private_headers.txt
 status=0
 
 complain() {
@@ -20,49 +23,70 @@ complain() {
     done
 }
 
-# finds FOLDER HEADER: whether the sources of a folder find a header by its name.
-finds() {
-    local flags
-    flags=$(grep -m 1 -E "\"command\".* -c [^ ]*/$1/[^/ ]+\.c\"" "$build/compile_commands.json" | grep -oE -- '-I[^ ]+')
-    grep -qxF -- "-I$PWD/${2%/*}" <<<"$flags"$'\n'"$extra_include"
+# in_order PROGRAM: runs awk with the `level` of each folder, and the function `sees`.
+in_order() {
+    awk -v "folders=${FOLDERS[*]}" '
+        BEGIN { for (i = split(folders, names); i > 0; i--) level[names[i]] = i }
+        function sees(user, owner) {
+            return level[owner] <= level[user] && (user ~ /driver/ || owner !~ /driver/ || owner ~ /private/)
+        }'"$1"
 }
 
-extra_include=
-[ "${2:-}" != --include ] || extra_include=-I$PWD/$3
-for user in "${!FOLDERS[@]}"; do
-    for owner in $(seq 0 "$TOP"); do
-        header=$(find "${FOLDERS[owner]}" -maxdepth 1 -name '*.h' | sort | head -n 1)
-        if ((user <= TOP && owner < user)); then
-            finds "${FOLDERS[user]}" "$header" || complain <<<"${FOLDERS[user]} does not find $header"
-        elif ((owner != user)) && finds "${FOLDERS[user]}" "$header"; then
-            complain <<<"${FOLDERS[user]} finds $header"
-        fi
-    done
-done
+complain < <(find node -name '*.[ch]' -not -path 'node/include/*' -printf '%h\n' | sort -u |
+    grep -vxFf <(printf '%s\n' "${FOLDERS[@]}") | sed 's/$/ has no place in the order of tests\/checks\/modules.sh/')
 
-# Prints "LEVEL FOLDER TYPE SYMBOL" for all external symbols. The folders that every module may use have level -1.
+# Prints "FOLDER FOLDER_ON_ITS_PATH".
+include_paths() {
+    jq -r --arg top "$PWD/" '.[] | select(.command | contains("dgraft_node_objects")) | (.file | ltrimstr($top)) as $file |
+        .command | split(" -I")[1:][] | ltrimstr("\"") | ltrimstr($top) | "\($file | split("/")[:-1] | join("/")) \(.)"' \
+        "$build/compile_commands.json" | tr -d '"' | sort -u
+    [ "${2:-}" != --include ] || echo "node/driver/log $3"
+}
+# shellcheck disable=SC2016 # for awk
+complain < <(include_paths "$@" | in_order '
+    $2 in level { count++; if (!sees($1, $2)) print $1 " finds the headers of " $2 }
+    END { if (count < length(level)) print "too few include paths were found" }')
+
+# Prints "FOLDER FOLDER_OF_THE_HEADER HEADER FILE" for each include of a private header of the library.
+private_includes() {
+    local pattern='^ *# *include *["<][^">]+'
+    {
+        grep -roE --include '*.[ch]' "$pattern" node tools
+        [ "${2:-}" != --file ] || grep -HoE --label "$3/${4##*/}" "$pattern" <"$4"
+    } | sed -E '/["<](dgraft|sys|linux)\//d; s|^((.*)/[^/]*):.*["</]|\2 \1 |' |
+        awk 'FNR == NR { owner[$1] = $2; next } $3 in owner { print $1, owner[$3], $3, $2 }' \
+            <(find core wire storage node -name '*.h' -not -path '*/include/*' -printf '%f %h\n') -
+}
+includes=$(private_includes "$@")
+# shellcheck disable=SC2016 # for awk
+complain < <(in_order '$1 in level && $2 in level && (!sees($1, $2) || $1 ~ /replica/ && $3 == "node_loop.h") {
+    print $4 " includes " $2 "/" $3 ", which " $1 " must not see" }' <<<"$includes")
+complain < <(comm -3 <(awk '/^tools/ { print $1, $3 }' <<<"$includes" | sort -u) \
+    <(awk '/^tools/ { for (i = 2; i <= NF; i++) print $1, $i }' $PRIVATE | sort -u) |
+    sed -E "s|^\t(.*) (.*)|\1 no longer includes \2: delete it from $PRIVATE|; t; s| (.*)| includes \1, which is private|")
+
+# Prints "FOLDER TYPE SYMBOL" for all external symbols.
 symbols() {
-    local level folder source
-    for folder in node/common node/metrics node/state node/flight "${FOLDERS[@]}"; do
-        level=$(printf '%s\n' "${FOLDERS[@]}" | awk -v "folder=$folder" '$0 == folder { at = NR } END { print at - 1 }')
-        {
-            for source in "$folder"/*.c; do nm -gP "$objects/${source#node/}.o"; done
-            [ "${2:-} node/driver/${3:-}" != "--object $folder" ] || nm -gP "$4"
-        } | awk -v "where=$level $folder" '{ print where, $2, $1 }'
+    local folder objects
+    for folder in "${FOLDERS[@]}"; do
+        objects=("$folder"/*.c)
+        objects=("${objects[@]/#node/$build/node/CMakeFiles/dgraft_node_objects.dir}")
+        objects=("${objects[@]/%/.o}")
+        [ "${2:-} node/${3:-}" != "--object $folder" ] || objects+=("$4")
+        [ ${#objects[@]} -eq 0 ] || nm -gP "${objects[@]}" | awk -v "folder=$folder" '!/:$/ { print folder, $2, $1 }' || return 1
     done
 }
 found=$(symbols "$@")
-complain < <(awk -v "top=$TOP" '
-    $3 != "U" { level[$4] = $1; folder[$4] = $2 }
-    $3 == "U" { used[$1 " " $2 " " $4] }
+# shellcheck disable=SC2016 # for awk
+complain < <(in_order '
+    $2 != "U" { home[$3] = $1 }
+    $2 == "U" { used[$1 " " $3] }
     END {
         for (use in used) {
             split(use, part, " ")
-            if (part[3] in level && level[part[3]] > part[1]) print part[2] " uses " part[3] " of " folder[part[3]]
-            if (part[3] ~ /^dgraft_step(_layout|$)/ && part[1] != top && part[2] != "node/flight") print part[2] " steps the core"
-            modules[part[2]]
+            if (part[2] in home && level[home[part[2]]] > level[part[1]]) print part[1] " uses " part[2] " of " home[part[2]]
+            if (part[2] ~ /^dgraft_step(_layout|$)/ && part[1] !~ /(driver|flight)$/) print part[1] " steps the core"
         }
-        if (length(modules) < top + 1) print "too few objects were found"
     }' <<<"$found" | sort)
 
 sources=(node/driver/*.[ch] node/driver/*/*.[ch])
@@ -70,5 +94,4 @@ sources=(node/driver/*.[ch] node/driver/*/*.[ch])
 owners='(base|log|peers|sender|requests|forwarder|applier|snapshotter)'
 complain < <(grep -nE "(driver->$owners\.|[a-z]->$owners->)[][a-z_.>-]+( [-+|&]?= |\+\+|--;)" "${sources[@]}" |
     sed 's/$/  <- assigns to another module/')
-complain < <(grep -n '"node_loop.h"' node/replica/* | sed "s/$/  <- uses the node's loop/")
 exit $status

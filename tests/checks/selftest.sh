@@ -54,8 +54,13 @@ expect refuse 'a core that sees records' $here/arrows.sh "$build" -Iwire/record/
 archive upwards <<<'void dgraft_sender_flush(void); void dgraft_e(void); void dgraft_e(void) { dgraft_sender_flush(); }'
 printf 'void a(void) { sender->log->durable = 0; }\n' >"$work/assigns.c"
 expect pass 'the modules as they are' $here/modules.sh "$build"
-expect pass 'a call downwards' $here/modules.sh "$build" --object apply "$work/upwards.o"
-expect refuse 'a call upwards' $here/modules.sh "$build" --object log "$work/upwards.o"
+expect pass 'a call downwards' $here/modules.sh "$build" --object driver/apply "$work/upwards.o"
+expect refuse 'a call upwards' $here/modules.sh "$build" --object driver/log "$work/upwards.o"
+expect refuse 'a call into the driver from below' $here/modules.sh "$build" --object directory "$work/upwards.o"
+printf '#include "replica_operate.h"\n' >"$work/includes.c"
+expect pass 'an include downwards' $here/modules.sh "$build" --file node/replica "$work/includes.c"
+expect refuse 'an include upwards' $here/modules.sh "$build" --file node/replica/calls "$work/includes.c"
+expect refuse 'a private header that is not listed' $here/modules.sh "$build" --file tools/raftd "$work/includes.c"
 expect refuse "a higher module's header" $here/modules.sh "$build" --include node/driver/apply
 expect refuse "an assignment to another module's field" $here/modules.sh "$build" --source "$work/assigns.c"
 

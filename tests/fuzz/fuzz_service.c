@@ -19,7 +19,7 @@
 #include <driver_private.h>
 #include <kv_protocol.h>
 #include <kv_service.h>
-#include <replica_state.h>
+#include <replica_top.h>
 
 enum { PROPOSALS = 12, FRAME_BYTES = 1400 };
 
@@ -32,6 +32,7 @@ struct proposal {
 /* What runs on top of a node. */
 struct program {
     struct dgraft_replica replica;
+    struct replica_operating operating;
     struct kv_service *service;
     struct dgraft_admin *admin;
     struct proposal proposals[PROPOSALS];
@@ -79,6 +80,7 @@ static void open_program(struct program *program, struct small_node *node)
     const struct kv_service_options limits = {.kv = node->kv, .requests_max = 4, .store_bytes_max = 600};
     *program = (struct program){.replica = {.id = node->options.core.self,
                                             .list = &list,
+                                            .operating = &program->operating,
                                             .list_sum = dgraft_members_checksum(&list),
                                             .lock = PTHREAD_MUTEX_INITIALIZER,
                                             .changed = PTHREAD_COND_INITIALIZER,

@@ -28,7 +28,7 @@ dgraft_fuzzer(node INPUT_BYTES_MAX 768 COVERS "a whole node with lying peers and
 
 dgraft_fuzzer(first_start INPUT_BYTES_MAX 5120 COVERS "messages that a member receives at its first start or while it joins"
               SOURCES fuzz_first_start.c LINKS dgraft::node PkgConfig::XXHASH
-              INCLUDES "${PROJECT_SOURCE_DIR}/node/replica")
+              INCLUDES ${DGRAFT_NODE_FOLDERS})
 
 dgraft_fuzzer(admin INPUT_BYTES_MAX 512 COVERS "raftctl's requests, as a node receives them"
               SOURCES fuzz_admin.c RIG ../unit/tools/fake_driver.c

@@ -47,7 +47,7 @@ set(small_cluster_rig small_cluster.c hostile_message.c ../unit/storage/memory_f
 dgraft_fuzzer(service INPUT_BYTES_MAX 384 COVERS "requests to raftd and replica.h, and forwarded commands, in a running cluster"
               SOURCES fuzz_service.c RIG ${small_cluster_rig}
               LINKS dgraft_kv PkgConfig::XXHASH
-              INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes} "${PROJECT_SOURCE_DIR}/node/replica")
+              INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
 dgraft_fuzzer(rescue INPUT_BYTES_MAX 256 COVERS "damaged backups and directories, as they are restored or rescued"
               SOURCES fuzz_rescue.c
               RIG ${small_cluster_rig} ${storage_fuzz_rig} printable_stream.c scratch_folder.c

@@ -47,7 +47,7 @@ class Package(Case):
         lines = ''.join(f'printf("%zu\\n", (size_t)({fact}));\n' for fact in facts)
         Path('facts.c').write_text('#include "replica_plain.c"\n#include <dgraft/kv.h>\n#include <stdio.h>\n'
                                    f'int main(void) {{\n{lines}}}\n')
-        includes = [f'-I{folder}' for folder in (TOP / 'node/replica', *TOP.glob('[nt]*/**/include'))]
+        includes = [f'-I{folder}' for folder in (TOP / 'node/replica/abi', *TOP.glob('[nt]*/**/include'))]
         library = Path(dgraft.__file__).with_name('libdgraft_shared.so.0')
         subprocess.run(['cc', *includes, 'facts.c', library, f'-Wl,-rpath,{library.parent}', '-o', 'facts'], check=True)
         self.assertEqual(facts, dict(zip(facts, map(int, subprocess.check_output(['./facts']).split()))))

@@ -29,10 +29,9 @@ target_link_options(replica_rules PRIVATE -Wl,--wrap=pthread_create,--wrap=pwrit
 # AddressSanitizer takes the end of a cancelled thread for an overflow if it gives threads a stack for signals.
 set_tests_properties(threads/replica_rules PROPERTIES ENVIRONMENT "ASAN_OPTIONS=use_sigaltstack=0:quarantine_size_mb=8")
 dgraft_threads_test(replica_answers)
-target_include_directories(replica_answers PRIVATE "${PROJECT_SOURCE_DIR}/node/replica"
-                           "${PROJECT_SOURCE_DIR}/node/admin")
+target_include_directories(replica_answers PRIVATE ${DGRAFT_NODE_FOLDERS})
 dgraft_threads_test(replica_saves)
-target_include_directories(replica_saves PRIVATE "${PROJECT_SOURCE_DIR}/node")
+target_include_directories(replica_saves PRIVATE ${DGRAFT_NODE_FOLDERS})
 target_link_options(replica_saves PRIVATE -Wl,--wrap=dgraft_node_open_replica)
 dgraft_threads_test(kv_callers)
 target_sources(kv_callers PRIVATE three_nodes.c)
@@ -69,7 +68,7 @@ foreach(name replica_metrics replica_forwarding replica_async replica_operations
     target_link_libraries(${name} PRIVATE three_replicas)
 endforeach()
 foreach(name replica_forwarding replica_operations replica_sessions)
-    target_include_directories(${name} PRIVATE "${PROJECT_SOURCE_DIR}/node/replica" "${PROJECT_SOURCE_DIR}/node/admin")
+    target_include_directories(${name} PRIVATE ${DGRAFT_NODE_FOLDERS})
 endforeach()
 target_sources(replica_async PRIVATE memory_phase.c)
 target_link_options(replica_async PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free)

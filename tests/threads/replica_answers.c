@@ -1,7 +1,7 @@
 /* Answers count only for the requests that they were given to: also in a cluster that was made again, and at the first
  * start. */
 #include "plain_check.h"
-#include "replica_state.h"
+#include "replica_top.h"
 #include "temp_directory.h"
 
 #include <dgraft/frame.h>

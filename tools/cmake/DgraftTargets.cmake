@@ -3,9 +3,8 @@
 #
 # A component is a set of objects (they go into libdgraft.a), a static library dgraft_NAME for whoever wants the
 # component alone, and the alias dgraft::NAME. It sees its own headers and those of the components named, so that a
-# wrong include does not compile. DGRAFT_NAME_FOLDERS lists its folders, for tests that look inside. With SHARED
-# folders..., its files find only the headers of those folders, of their own, and of those that dgraft_folder_sees
-# names.
+# wrong include does not compile. DGRAFT_NAME_FOLDERS lists its folders, for tests that look inside. With LAYERS
+# folders..., a file finds only the headers of its own folder, and of those that dgraft_folder_sees names.
 set(DGRAFT_WARNINGS
     -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wcast-align -Wcast-qual -Wstrict-prototypes
     -Wmissing-prototypes -Wundef -Wvla -Wformat=2 -Wswitch-enum -Wimplicit-fallthrough -Wnull-dereference)
@@ -31,7 +30,7 @@ function(dgraft_compile_options target)
 endfunction()
 
 function(dgraft_component name)
-    cmake_parse_arguments(COMPONENT "" "INCLUDE" "SOURCES;SEES;LINKS;SHARED" ${ARGN})
+    cmake_parse_arguments(COMPONENT "" "INCLUDE" "SOURCES;SEES;LINKS;LAYERS" ${ARGN})
     set(objects dgraft_${name}_objects)
     add_library(${objects} OBJECT ${COMPONENT_SOURCES})
     dgraft_compile_options(${objects})
@@ -39,7 +38,8 @@ function(dgraft_component name)
     if(NOT CMAKE_C_VISIBILITY_PRESET)
         set_target_properties(${objects} PROPERTIES C_VISIBILITY_PRESET hidden)
     endif()
-    set(folders "${CMAKE_CURRENT_SOURCE_DIR}")
+    list(TRANSFORM COMPONENT_LAYERS PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
+    set(folders "${CMAKE_CURRENT_SOURCE_DIR}" ${COMPONENT_LAYERS})
     foreach(source IN LISTS COMPONENT_SOURCES)
         cmake_path(GET source PARENT_PATH folder)
         list(APPEND folders "${CMAKE_CURRENT_SOURCE_DIR}/${folder}")
@@ -48,8 +48,8 @@ function(dgraft_component name)
     list(REMOVE_DUPLICATES folders)
     string(TOUPPER ${name} upper)
     set(DGRAFT_${upper}_FOLDERS ${folders} CACHE INTERNAL "folders of the component ${name}")
-    if(COMPONENT_SHARED)
-        list(TRANSFORM COMPONENT_SHARED PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/" OUTPUT_VARIABLE folders)
+    if(COMPONENT_LAYERS)
+        set(folders "")
     endif()
     target_include_directories(${objects} PRIVATE ${folders}
                                PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/${COMPONENT_INCLUDE}")
@@ -84,6 +84,13 @@ function(dgraft_folder_sees component folder)
     list(FILTER sources INCLUDE REGEX "^${folder}/[^/]+$")
     list(TRANSFORM ARGN PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
     set_property(SOURCE ${sources} APPEND PROPERTY INCLUDE_DIRECTORIES ${ARGN})
+endfunction()
+
+# dgraft_uses_private(TARGET SCOPE FOLDERS...): lets a tool find the private headers in these folders of node/.
+# tests/checks/private_headers.txt says which of them it may include.
+function(dgraft_uses_private target scope)
+    list(TRANSFORM ARGN PREPEND "${PROJECT_SOURCE_DIR}/node/")
+    target_include_directories(${target} ${scope} ${ARGN})
 endfunction()
 
 # dgraft_optimize(COMPONENT): for a component that runs through many small functions for each command. Inlining more of

@@ -21,8 +21,7 @@ raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE
     SOURCES input_files.c input_store.c input_unpack.c)
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
     SOURCES client_options.c field_names.c hex_value.c point_options.c)
-target_include_directories(raftctl_common PRIVATE # the kinds of requests
-    "${PROJECT_SOURCE_DIR}/node/admin" "${PROJECT_SOURCE_DIR}/node/common" "${PROJECT_SOURCE_DIR}/node/replica")
+dgraft_uses_private(raftctl_common PRIVATE admin metrics driver/private replica/base replica/calls replica/bootstrap replica/operate)
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
@@ -39,19 +38,19 @@ raftctl_folder(member LINKS raftctl_common
             member_view.c)
 raftctl_folder(backup LINKS raftctl_member raftctl_store
     SOURCES backup_check.c backup_fetch.c backup_source.c command_backup.c command_snapshot.c)
-target_include_directories(raftctl_backup PRIVATE "${PROJECT_SOURCE_DIR}/node/common" "${PROJECT_SOURCE_DIR}/node/state")
+dgraft_uses_private(raftctl_backup PRIVATE admin driver/private state)
 
 # Commands for files and directories
 raftctl_folder(format LINKS raftctl_member
     SOURCES command_format.c format_damaged.c format_from.c format_join.c format_other.c format_rest.c
             format_sessions.c format_snapshot.c)
-target_include_directories(raftctl_format PRIVATE "${PROJECT_SOURCE_DIR}/node/state") # the decoders of a snapshot
+dgraft_uses_private(raftctl_format PRIVATE directory restore state) # the decoders of a snapshot
 raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_format
     SOURCES command_inspect.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c inspect_payload.c
             inspect_history.c inspect_object.c inspect_row.c inspect_sessions.c inspect_text.c inspect_verdict.c)
-target_include_directories(raftctl_inspect PUBLIC "${PROJECT_SOURCE_DIR}/node/state") # the table of sessions, marks
+dgraft_uses_private(raftctl_inspect PUBLIC directory state) # the table of sessions, marks
 raftctl_folder(log LINKS raftctl_inspect
     SOURCES command_log.c log_decoder.c log_filter.c log_print.c log_show.c log_stats.c)
 target_include_directories(raftctl_log PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h

@@ -11,11 +11,9 @@ target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 # The checker reads what reached a disk with storage's own decoders of batches and slots.
 target_include_directories(simulator PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" PRIVATE ${DGRAFT_STORAGE_FOLDERS})
 # The act "calls" hosts a replica in place of a node.
-foreach(folder admin common metrics replica)
-    target_include_directories(simulator PRIVATE "${PROJECT_SOURCE_DIR}/node/${folder}")
-endforeach()
+dgraft_uses_private(simulator PRIVATE admin driver/private metrics
+                    replica replica/base replica/bootstrap replica/calls replica/operate)
 target_link_libraries(simulator PUBLIC dgraft::node PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_cli dgraft_kv)
-target_include_directories(simulator PRIVATE "${PROJECT_SOURCE_DIR}/node/common") # driver_private.h
 add_library(dgraft::sim ALIAS simulator)
 
 add_executable(dgraft_sim main.c)

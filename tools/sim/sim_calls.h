@@ -16,11 +16,12 @@
 #ifndef SIM_CALLS_H
 #define SIM_CALLS_H
 
-#include "replica_call.h"
+#include "replica_top.h"
 #include "sim_run.h"
 
 struct sim_replica {
     struct dgraft_replica replica;
+    struct replica_operating operating;
     struct sim_node *node;
     struct dgraft_members list;            /* empty: the program does not add members by its list */
     struct dgraft_driver_status published; /* what other threads would read */

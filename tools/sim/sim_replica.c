@@ -108,7 +108,8 @@ void sim_replica_options(struct sim_node *node, struct dgraft_driver_options *op
                     .list = &replica->list,
                     .lock = PTHREAD_MUTEX_INITIALIZER,
                     .changed = PTHREAD_COND_INITIALIZER,
-                    .operating.sequence = node->incarnation << 32},
+                    .operating = &replica->operating},
+        .operating.sequence = node->incarnation << 32,
         .node = node,
         .listener = options->listener,
         .requests = options->requests};
@@ -128,7 +129,7 @@ void sim_replica_opened(struct sim_node *node)
     if (replica == NULL) {
         return;
     }
-    const struct driver_caller caller = dgraft_calls_attach(&replica->replica, dgraft_driver_recorded(node->driver));
+    const struct driver_caller caller = dgraft_operate_attach(&replica->replica, dgraft_driver_recorded(node->driver));
     dgraft_driver_set_caller(node->driver, &caller);
     dgraft_driver_let_in(node->driver, &(struct driver_threads){.publish_status = publish_status, .context = replica});
     publish_status(replica);

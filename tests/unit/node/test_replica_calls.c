@@ -1,6 +1,6 @@
 /* The calls of replica.h on drivers in memory: every answer is true, and every call ends. */
 #include "driver_rig.h"
-#include "replica_call.h"
+#include "replica_top.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -26,6 +26,7 @@ static struct {
 
 static struct rig_cluster cluster;
 static struct dgraft_replica replicas[RIG_NODES + 1];
+static struct replica_operating operating[RIG_NODES + 1];
 static struct dgraft_members no_list;
 static dgraft_node_id leader;
 static dgraft_node_id caller;
@@ -76,11 +77,12 @@ static void start(dgraft_node_id id)
                                        .id = id,
                                        .list = &no_list,
                                        .lock = PTHREAD_MUTEX_INITIALIZER,
-                                       .operating.sequence = cluster.now_ns};
+                                       .operating = &operating[id]};
+    operating[id] = (struct replica_operating){.sequence = cluster.now_ns};
     node->options.forward = true;
     node->options.requests = (struct dgraft_request_handler){replica, dgraft_replica_serve};
     cr_assert(dgraft_calls_open(replica) && rig_start(&cluster, id, &why) == DGRAFT_OK);
-    const struct driver_caller calls = dgraft_calls_attach(replica, dgraft_driver_recorded(node->driver));
+    const struct driver_caller calls = dgraft_operate_attach(replica, dgraft_driver_recorded(node->driver));
     dgraft_driver_set_caller(node->driver, &calls);
 }
 

@@ -1,5 +1,5 @@
 /* Takes the operations that save the state to their end (replica_operate.h). */
-#include "replica_call.h"
+#include "replica_operate.h"
 
 /* Returns whether the call has ended. */
 static bool step_save(struct call *call, struct dgraft_driver *driver, const struct dgraft_driver_status *status)
@@ -32,7 +32,7 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
 
 void dgraft_operate_step_saves(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
-    struct replica_operating *operating = &replica->operating;
+    struct replica_operating *operating = replica->operating;
     struct dgraft_driver_status status;
     if (operating->saves.first == NULL) {
         return;

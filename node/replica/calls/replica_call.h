@@ -2,6 +2,8 @@
  * the pool, and queues it. The node's next turn passes it to the driver. The result is stored in the struct, and the
  * caller is woken or called back.
  *
+ *   replica_submit.c       the functions of replica.h that submit and read
+ *   replica_calls.c        counts the calls that are under way, for closing
  *   replica_call_pool.c    the structs and the copies of commands, and their limits
  *   replica_call_turn.c    all that happens on the node's threads
  *   replica_call_wait.c    how callers sleep, and are woken
@@ -53,6 +55,20 @@ struct call {
     unsigned char bytes[DGRAFT_REPLICA_RESULT_BYTES_MAX];
 };
 
+struct call_list {
+    struct call *first;
+    struct call *last;
+};
+
+/* What carries out the calls of the kind CALL_OPERATION. */
+struct call_hooks {
+    void (*watch)(struct dgraft_replica *replica, struct dgraft_driver *driver); /* before new calls are taken */
+    void (*start)(struct call *call);                                            /* takes over a call */
+    void (*step)(struct dgraft_replica *replica, struct dgraft_driver *driver);  /* takes all as far as they go now */
+    dgraft_time_ns (*due_at)(const struct dgraft_replica *replica); /* of the next step; UINT64_MAX: not due */
+    void (*answered)(void *replica, const struct dgraft_client_answer *answer); /* as in struct driver_caller */
+};
+
 struct call_pool {
     /* Protected by the replica's lock. */
     struct call *free;
@@ -62,6 +78,7 @@ struct call_pool {
     unsigned waiting[PLACE_KINDS]; /* callers that wait for `room` */
     pthread_cond_t room[PLACE_KINDS];
 
+    const struct call_hooks *hooks;
     struct metrics *metrics;         /* the node's */
     atomic_uint count;               /* of the calls that were ever used */
     _Atomic(struct call *) incoming; /* newest first */
@@ -87,6 +104,36 @@ struct call_pool {
     struct call calls[PLACE_KINDS * DGRAFT_REPLICA_CALLS_MAX];
 };
 
+/* replica_calls.c */
+
+/* Notes that the replica belongs to this process, and not to children that it forks. */
+void dgraft_replica_note_process(struct dgraft_replica *replica);
+bool dgraft_replica_in_child(const struct dgraft_replica *replica);
+
+/* Protects a call of the program until dgraft_replica_release: the thread cannot be cancelled, which would leave locks
+ * behind. Returns false if a signal handler made this call, and interrupted another one on the same thread. That one
+ * may hold the lock that this one needs. */
+bool dgraft_replica_hold(void);
+void dgraft_replica_release(void);
+
+/* As dgraft_replica_begin, for a call that waits. Returns false if it is refused. */
+bool dgraft_replica_begin_waiting(struct dgraft_replica *replica, const char **why);
+
+/* Holds a call of the program, and lets closing wait for it. After STARTED, dgraft_replica_leave ends
+ * it. Otherwise *why is a sentence. */
+enum dgraft_replica_start dgraft_replica_begin(struct dgraft_replica *replica, const char **why);
+void dgraft_replica_leave(struct dgraft_replica *replica);
+
+/* Ends a call that was started without waiting: dgraft_replica_release has ended the rest of dgraft_replica_begin. */
+void dgraft_replica_count_down(struct dgraft_replica *replica);
+
+/* Lets no further call begin, and waits for those under way. Returns false if another thread closes the replica, after
+ * it has done so. */
+bool dgraft_replica_end_calls(struct dgraft_replica *replica);
+
+/* Called when everything in the replica has been freed. The struct itself is never freed. */
+void dgraft_replica_keep_closed(struct dgraft_replica *replica);
+
 /* replica_call_pool.c */
 
 /* Returns false if there is no memory. */
@@ -103,7 +150,8 @@ void dgraft_calls_release(struct call *call, unsigned holders);
 /* replica_call_turn.c */
 
 /* Returns the functions with which a driver serves the calls. The replica must have its host. */
-struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics);
+struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics,
+                                         const struct call_hooks *hooks);
 /* Passes a call to the node. */
 void dgraft_calls_queue(struct call *call);
 /* Ends a call that is in no list, and has its caller told. Returns false if the caller has left. */

@@ -5,7 +5,6 @@
  *   replica_operate_turn.c       asks the leader, one operation at a time
  *   replica_operate_serve.c      the leader's side
  *   replica_operate_save.c       waits for snapshots
- *   replica_operate_unsettled.c  remembers the requests that may still take effect
  *   replica_removed.c            asks the other members whether this one was removed
  *   replica_backup.c             writes a backup */
 #ifndef REPLICA_OPERATE_H
@@ -14,11 +13,7 @@
 #include "admin_change.h"
 #include "admin_transfer.h"
 #include "admin_upgrade.h"
-
-#include <dgraft/node.h>
-#include <dgraft/replica.h>
-
-#include <stdatomic.h>
+#include "replica_call.h"
 
 /* The `kind` of a client's request, besides those of enum replica_first_kind. */
 enum replica_operate_kind {
@@ -37,52 +32,12 @@ enum {
         OPERATE_HEAD_BYTES + DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES
 };
 
-enum operation_kind { OPERATION_ADD = 1, OPERATION_REMOVE, OPERATION_TRANSFER, OPERATION_UPGRADE, OPERATION_SAVE };
-
-struct operation {
-    enum operation_kind kind;
-    dgraft_node_id id;
-    uint32_t version;
-    char address[DGRAFT_ADDRESS_TEXT_BYTES];
-
-    bool for_backup; /* a SAVE whose snapshot must be complete without the directory */
-
-    /* The state of a SAVE, for the node's threads. */
-    dgraft_index save_index; /* the snapshot must reach this far; 0: the operation has not begun */
-    bool save_requested;
-    uint64_t saves_failed; /* before the request */
-
-    /* The result, once the call has ENDED. */
-    enum dgraft_replica_end end;
-    char why[DGRAFT_REPLICA_WHY_BYTES];
-};
-
-struct call;
-
-struct call_list {
-    struct call *first;
-    struct call *last;
-};
-
 /*     IDLE --> READING --read done--> ASKING --OK--> ACCEPTED
  *                                        \--> REFUSED
  *
  * ASKING and ACCEPTED end as DONE as soon as this member sees the result. ACCEPTED also ends after another read,
  * because somebody else may have undone the result. */
 enum operation_stage { STAGE_IDLE = 0, STAGE_READING, STAGE_ASKING, STAGE_ACCEPTED, STAGE_REFUSED };
-
-/* The tries of one request. */
-struct operation_tries {
-    uint64_t sequence; /* 0: none was sent */
-    dgraft_time_ns first_ns;
-    dgraft_time_ns newest_ns;
-    dgraft_node_id leader; /* the receiver of the newest, and what that was meant for */
-    dgraft_term term;
-    dgraft_index membership;
-    dgraft_node_id first_leader; /* the receiver of the first */
-    bool is_renewed;             /* it replaces a request whose refusal was stale, so its own counts however late */
-    bool in_doubt;               /* one went to an earlier leadership, which may have carried it out */
-};
 
 /* How far the oldest operation is. */
 struct operation_progress {
@@ -99,21 +54,8 @@ struct operation_progress {
     char refusal[DGRAFT_REPLICA_WHY_BYTES];
 };
 
-#define UNSETTLED_MAX 16u
-
-struct unsettled_operation {
-    enum operation_kind kind; /* 0: the place is free */
-    dgraft_node_id id;
-    uint32_t version;
-    uint32_t address_sum;
-    struct operation_tries tries;
-};
-
 struct replica_operating {
     struct dgraft_sealer markers[2]; /* for the cluster's two keys, if the replica is sealed */
-    atomic_bool removed;             /* this member is known to be removed */
-
-    struct unsettled_operation unsettled[UNSETTLED_MAX]; /* protected by the replica's lock */
 
     /* For the node's threads, one at a time. */
     struct call_list queue; /* the operations for the leader */
@@ -137,26 +79,13 @@ struct replica_operating {
 
 /* replica_operate_turn.c */
 
-/* Takes over a call of the kind CALL_OPERATION. */
-void dgraft_operate_start(struct call *call);
-/* Takes all operations as far as they can go now. */
-void dgraft_operate_step(struct dgraft_replica *replica, struct dgraft_driver *driver);
-/* Returns when to call it again; UINT64_MAX: not before something happens. */
-dgraft_time_ns dgraft_operate_due_at(const struct dgraft_replica *replica);
+/* As dgraft_calls_attach, for a replica that carries out operations. It must have `operating`. */
+struct driver_caller dgraft_operate_attach(struct dgraft_replica *replica, struct metrics *metrics);
 /* The `answered` of struct driver_caller. */
 void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer *answer);
 /* Ends a call that has left its list, with a sentence for its caller. */
 __attribute__((format(printf, 3, 4))) void dgraft_operate_end(struct call *call, enum dgraft_replica_end end,
                                                               const char *format, ...);
-
-/* replica_operate_unsettled.c. Any thread may call these. */
-
-/* Returns whether a request for the same operation may still take effect, and copies its tries unless that is NULL. */
-bool dgraft_unsettled_find(struct dgraft_replica *replica, const struct operation *operation,
-                           struct operation_tries *tries);
-void dgraft_unsettled_note(struct dgraft_replica *replica, const struct operation *operation,
-                           const struct operation_tries *tries);
-void dgraft_unsettled_forget(struct dgraft_replica *replica, const struct operation *operation);
 
 /* replica_operate_serve.c */
 
@@ -176,10 +105,6 @@ void dgraft_operate_serve(struct dgraft_replica *replica, struct dgraft_driver *
 void dgraft_operate_step_saves(struct dgraft_replica *replica, struct dgraft_driver *driver);
 
 /* replica_removed.c */
-
-#define REPLICA_REMOVED_TEXT                                                                                           \
-    "member %u was removed from the cluster, and takes no part: stop it, or add it again with "                        \
-    "dgraft_replica_add_member"
 
 /* Notes whether this member was removed, and asks the others while it hears no leader. Called in each turn. */
 void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *driver);

@@ -1,23 +1,9 @@
-/* Types and functions that the implementation of dgraft/replica.h shares.
- *
- * A replica is a node that forwards, and the calls that wait for it:
- *
- *   replica.c         opening and closing
- *   replica_calls.c   counts the calls that are under way, for closing
- *   replica_first.c   the first start: is this a new cluster, or one to join?
- *   replica_submit.c  the functions that submit and read; replica_call.h says what follows
- *   replica_operate.c changes of members, and backups; see replica_operate.h
- *   replica_save.c    the program's `save` and `load`
- *   replica_serve.c   requests of other members to this one
- *   replica_status.c  the status */
+/* The struct of a replica, and the functions that all folders of node/replica use. A replica is a node that forwards,
+ * and the calls that wait for it. docs/architecture.md lists the folders. */
 #ifndef REPLICA_STATE_H
 #define REPLICA_STATE_H
 
-#include "replica_first.h"
-#include "replica_operate.h"
-
-#include <dgraft/node.h>
-#include <dgraft/replica.h>
+#include "replica_operation.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -26,7 +12,12 @@
 
 #define REPLICA_TIMEOUT_MS 10000u /* of a call that names none */
 
+#define REPLICA_REMOVED_TEXT                                                                                           \
+    "member %u was removed from the cluster, and takes no part: stop it, or add it again with "                        \
+    "dgraft_replica_add_member"
+
 struct call_pool;
+struct replica_operating;
 
 /* What runs the replica's driver: its node, or the simulator. Any thread may call these. */
 struct replica_host {
@@ -50,6 +41,7 @@ struct dgraft_replica {
     bool sealed;
     struct dgraft_key key; /* the clients' key */
     atomic_uint leader;    /* 0: unknown */
+    atomic_bool removed;   /* this member is known to be removed */
 
     pthread_mutex_t lock;
     pthread_cond_t changed; /* a call or the hand-over has ended while the replica closes, or it has closed */
@@ -61,11 +53,9 @@ struct dgraft_replica {
     unsigned forks; /* belongs to replica_calls.c */
     bool handing_over;
     struct call_pool *pool;
-    struct replica_operating operating;
+    struct replica_operating *operating;
+    struct unsettled_operation unsettled[UNSETTLED_MAX]; /* protected by the lock, and still read after closing */
 };
-
-/* Returns a sentence if the options cannot work; otherwise NULL. */
-const char *dgraft_replica_options_fault(const struct dgraft_replica_options *options);
 
 /* Reads the monotonic clock, for threads that wait. */
 dgraft_time_ns dgraft_replica_now_ns(void);
@@ -93,46 +83,11 @@ void dgraft_replica_return(struct dgraft_replica *replica);
 bool dgraft_replica_entered(const struct dgraft_replica *replica);
 bool dgraft_replica_entered_any(void);
 
-/* Notes that the replica belongs to this process, and not to children that it forks. */
-void dgraft_replica_note_process(struct dgraft_replica *replica);
-bool dgraft_replica_in_child(const struct dgraft_replica *replica);
-
-/* Protects a call of the program until dgraft_replica_release: the thread cannot be cancelled, which would leave locks
- * behind. Returns false if a signal handler made this call, and interrupted another one on the same thread. That one
- * may hold the lock that this one needs. */
-bool dgraft_replica_hold(void);
-void dgraft_replica_release(void);
-
-/* As dgraft_replica_begin, for a call that waits. Returns false if it is refused. */
-bool dgraft_replica_begin_waiting(struct dgraft_replica *replica, const char **why);
-
-/* Holds a call of the program, and lets closing wait for it. After STARTED, dgraft_replica_leave ends
- * it. Otherwise *why is a sentence. */
-enum dgraft_replica_start dgraft_replica_begin(struct dgraft_replica *replica, const char **why);
-void dgraft_replica_leave(struct dgraft_replica *replica);
-
-/* Ends a call that was started without waiting: dgraft_replica_release has ended the rest of dgraft_replica_begin. */
-void dgraft_replica_count_down(struct dgraft_replica *replica);
-
-/* Lets no further call begin, and waits for those under way. Returns false if another thread closes the replica, after
- * it has done so. */
-bool dgraft_replica_end_calls(struct dgraft_replica *replica);
-
-/* Called when everything in the replica has been freed. The struct itself is never freed. */
-void dgraft_replica_keep_closed(struct dgraft_replica *replica);
-
 __attribute__((format(printf, 2, 3))) void dgraft_replica_log(const struct dgraft_replica *replica, const char *format,
                                                               ...);
 
-/* Hands over leadership, if this member leads and another one can: the others then need no election timeout. Takes an
- * election timeout at most. Called with the lock held. */
-void dgraft_replica_hand_over(struct dgraft_replica *replica);
-
 /* As dgraft_replica_get_status, within a call. */
 void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_replica_status *status);
-
-/* Answers other members' requests. */
-void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request);
 
 /* NAME_own does the work of a function of replica.h, on this library's own structs. replica_sized.c calls it. */
 #define REPLICA_OWN(name, type, return_, parameters, ...) type dgraft_replica_##name##_own parameters;

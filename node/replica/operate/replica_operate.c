@@ -1,6 +1,6 @@
 /* The functions that add and remove members, transfer the leadership, raise the version, and save the state
  * (replica_operate.h). */
-#include "replica_call.h"
+#include "replica_operate.h"
 
 #include <string.h>
 

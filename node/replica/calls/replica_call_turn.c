@@ -206,7 +206,7 @@ static void start_call(struct call_pool *pool, struct call *call, dgraft_time_ns
     } else if (call->kind == CALL_READ) {
         start_read(call);
     } else if (call->kind == CALL_OPERATION) {
-        dgraft_operate_start(call);
+        pool->hooks->start(call);
     } else {
         call->command.ended = command_ended;
         dgraft_driver_submit(call->replica->driver, &call->command);
@@ -266,9 +266,9 @@ static bool collect(void *context, struct dgraft_driver *driver)
     struct call_pool *pool = replica->pool;
     replica->driver = driver;
     const bool withdrawn = atomic_load(&pool->withdrawn) && atomic_exchange(&pool->withdrawn, false);
-    dgraft_removed_watch(replica, driver);
+    pool->hooks->watch(replica, driver);
     start_incoming(replica);
-    dgraft_operate_step(replica, driver);
+    pool->hooks->step(replica, driver);
     if (withdrawn) {
         dgraft_driver_drop_withdrawn(driver);
     }
@@ -293,7 +293,7 @@ static dgraft_time_ns due_in_ns(void *context)
     const dgraft_time_ns stalled_ns = stalled_due_in_ns(replica);
     const dgraft_time_ns expiry_ns = expiry_due_in_ns(replica);
     const dgraft_time_ns calls_ns = stalled_ns < expiry_ns ? stalled_ns : expiry_ns;
-    const dgraft_time_ns operate_at_ns = dgraft_operate_due_at(replica);
+    const dgraft_time_ns operate_at_ns = pool->hooks->due_at(replica);
     const dgraft_time_ns operate_ns = operate_at_ns != UINT64_MAX ? until(replica, operate_at_ns) : UINT64_MAX;
     return calls_ns < operate_ns ? calls_ns : operate_ns;
 }
@@ -387,12 +387,14 @@ static void deliver(void *context)
     dgraft_replica_return(replica);
 }
 
-struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics)
+struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics,
+                                         const struct call_hooks *hooks)
 {
+    replica->pool->hooks = hooks;
     replica->pool->metrics = metrics;
     return (struct driver_caller){.collect = collect,
                                   .deliver = deliver,
                                   .due_in_ns = due_in_ns,
-                                  .answered = dgraft_operate_take_answer,
+                                  .answered = hooks->answered,
                                   .context = replica};
 }

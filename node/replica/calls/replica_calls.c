@@ -1,4 +1,4 @@
-/* Counts the calls that are under way, so that closing can wait for them (replica_state.h).
+/* Counts the calls that are under way, so that closing can wait for them (replica_call.h).
  *
  * Counting is not enough: a thread may enter a function just before dgraft_replica_close returns, and be suspended
  * there before it is counted. So the struct of a closed replica, which is small, stays in memory. Such a call finds the

@@ -6,7 +6,7 @@
  * refusal is final. Otherwise an earlier leader may have carried the request out, and the call ends as UNKNOWN.
  *
  * A call that repeats an UNKNOWN one continues its request, so the leader's answer settles both. */
-#include "replica_call.h"
+#include "replica_operate.h"
 
 #include <dgraft/record.h>
 
@@ -22,9 +22,9 @@
 /* The refusal of a request that was last sent so long ago may have lost its reason. */
 #define STALE_NS (2000 * REPLICA_MS)
 
-void dgraft_operate_start(struct call *call)
+static void start_operation(struct call *call)
 {
-    struct replica_operating *operating = &call->replica->operating;
+    struct replica_operating *operating = call->replica->operating;
     const bool saves = dgraft_calls_operation(call)->kind == OPERATION_SAVE;
     dgraft_calls_push(saves ? &operating->saves : &operating->queue, call);
 }
@@ -60,9 +60,9 @@ static void enter_stage(struct operation_progress *progress, enum operation_stag
 static void read_ready(void *context, enum dgraft_status status, dgraft_node_id leader)
 {
     struct dgraft_replica *replica = context;
-    struct operation_progress *progress = &replica->operating.progress;
+    struct operation_progress *progress = &replica->operating->progress;
     (void)leader;
-    replica->operating.reading = false;
+    replica->operating->reading = false;
     if (progress->read_begun) {
         progress->read_done = status == DGRAFT_OK;
         progress->read_begun = progress->read_done;
@@ -72,7 +72,7 @@ static void read_ready(void *context, enum dgraft_status status, dgraft_node_id 
 
 static void begin_read(struct dgraft_replica *replica, struct dgraft_driver *driver, dgraft_time_ns now_ns)
 {
-    struct replica_operating *operating = &replica->operating;
+    struct replica_operating *operating = replica->operating;
     if (operating->reading || now_ns < operating->progress.due_ns) {
         return;
     }
@@ -145,7 +145,7 @@ static uint64_t client_for(const struct dgraft_replica *replica, dgraft_term ter
 static void ask_leader(struct dgraft_replica *replica, struct dgraft_driver *driver,
                        const struct dgraft_driver_status *status, dgraft_time_ns now_ns)
 {
-    struct replica_operating *operating = &replica->operating;
+    struct replica_operating *operating = replica->operating;
     struct operation_progress *progress = &operating->progress;
     struct operation_tries *tries = &progress->tries;
     const struct operation *operation = dgraft_calls_operation(operating->queue.first);
@@ -190,15 +190,15 @@ static void ask_leader(struct dgraft_replica *replica, struct dgraft_driver *dri
 /* Ends the oldest operation, whose request can no longer take effect. */
 static void settle(struct dgraft_replica *replica, enum dgraft_replica_end end, const char *why, const char *rest)
 {
-    dgraft_unsettled_forget(replica, dgraft_calls_operation(replica->operating.queue.first));
-    dgraft_operate_end(pop_oldest(&replica->operating), end, "%s%s", why, rest);
+    dgraft_unsettled_forget(replica, dgraft_calls_operation(replica->operating->queue.first));
+    dgraft_operate_end(pop_oldest(replica->operating), end, "%s%s", why, rest);
 }
 
 /* Ends the oldest operation on a member that takes no part. */
 static void give_up(struct dgraft_replica *replica, enum driver_standing standing,
                     const struct dgraft_driver_status *status)
 {
-    struct replica_operating *operating = &replica->operating;
+    struct replica_operating *operating = replica->operating;
     const struct operation *operation = dgraft_calls_operation(operating->queue.first);
     const enum dgraft_replica_end end = operating->progress.sent                          ? DGRAFT_REPLICA_UNKNOWN
                                         : dgraft_unsettled_find(replica, operation, NULL) ? DGRAFT_REPLICA_GIVEN_UP
@@ -230,7 +230,7 @@ static bool asks_again(const struct call *call, const struct operation_progress 
 
 static void end_refused(struct dgraft_replica *replica)
 {
-    const struct operation_progress progress = replica->operating.progress;
+    const struct operation_progress progress = replica->operating->progress;
     settle(replica, progress.tries.in_doubt ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE, progress.refusal,
            progress.tries.in_doubt ? "; an earlier leader may have done it: call this again to find out" : "");
 }
@@ -246,7 +246,7 @@ static bool is_stale(const struct operation_progress *progress, const struct dgr
 
 static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
-    struct replica_operating *operating = &replica->operating;
+    struct replica_operating *operating = replica->operating;
     struct operation_progress *progress = &operating->progress;
     const struct operation *operation = dgraft_calls_operation(operating->queue.first);
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
@@ -302,9 +302,9 @@ static void drop_withdrawn(struct replica_operating *operating)
     }
 }
 
-void dgraft_operate_step(struct dgraft_replica *replica, struct dgraft_driver *driver)
+static void step_operations(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
-    struct replica_operating *operating = &replica->operating;
+    struct replica_operating *operating = replica->operating;
     dgraft_operate_step_saves(replica, driver);
     if (operating->queue.first != NULL) {
         drop_withdrawn(operating);
@@ -314,9 +314,9 @@ void dgraft_operate_step(struct dgraft_replica *replica, struct dgraft_driver *d
     }
 }
 
-dgraft_time_ns dgraft_operate_due_at(const struct dgraft_replica *replica)
+static dgraft_time_ns next_step_at(const struct dgraft_replica *replica)
 {
-    const struct replica_operating *operating = &replica->operating;
+    const struct replica_operating *operating = replica->operating;
     const struct operation_progress *progress = &operating->progress;
     const bool waits_for_read =
         operating->reading && (progress->stage == STAGE_READING || progress->stage == STAGE_ACCEPTED);
@@ -346,7 +346,7 @@ static void take_refusal(struct operation_progress *progress, const struct dgraf
 void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer *answer)
 {
     struct dgraft_replica *replica = context;
-    struct operation_progress *progress = &replica->operating.progress;
+    struct operation_progress *progress = &replica->operating->progress;
     if (answer->kind == REPLICA_REMOVED && answer->result == DGRAFT_CLIENT_OK && answer->client == replica->id &&
         replica->driver != NULL) {
         dgraft_driver_note_removal(replica->driver, answer->index);
@@ -363,4 +363,11 @@ void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer
                answer->client == client_for(replica, progress->tries.term)) {
         take_refusal(progress, answer);
     }
+}
+
+struct driver_caller dgraft_operate_attach(struct dgraft_replica *replica, struct metrics *metrics)
+{
+    static const struct call_hooks hooks = {dgraft_removed_watch, start_operation, step_operations, next_step_at,
+                                            dgraft_operate_take_answer};
+    return dgraft_calls_attach(replica, metrics, &hooks);
 }

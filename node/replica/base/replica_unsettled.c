@@ -1,5 +1,5 @@
-/* Remembers the operations that were sent, and have had no final answer (replica_operate.h). The program repeats such a
- * call. That call must not end as NOT_DONE while the earlier request can still take effect. */
+/* Remembers the operations that were sent, and have had no final answer (replica_operation.h). The program repeats such
+ * a call. That call must not end as NOT_DONE while the earlier request can still take effect. */
 #include "replica_state.h"
 
 #include <string.h>
@@ -14,7 +14,7 @@ static bool is_for(const struct unsettled_operation *unsettled, const struct ope
 /* Returns the place of an operation; if it has none, the one that was tried longest ago. Called with the lock held. */
 static struct unsettled_operation *place_of(struct dgraft_replica *replica, const struct operation *operation)
 {
-    struct unsettled_operation *all = replica->operating.unsettled;
+    struct unsettled_operation *all = replica->unsettled;
     struct unsettled_operation *oldest = all;
     for (size_t i = 0; i < UNSETTLED_MAX; i++) {
         if (is_for(&all[i], operation)) {

@@ -2,7 +2,7 @@
  *
  * A backup is a copy of this member's snapshot file. The calling thread copies it through a descriptor of its own, so
  * the node neither waits for the copy, nor has to keep the file when it makes a newer one. */
-#include "replica_call.h"
+#include "replica_operate.h"
 
 #include <dgraft/inspect.h>
 

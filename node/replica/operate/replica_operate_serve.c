@@ -1,6 +1,6 @@
 /* The leader's side of an operation (replica_operate.h). It uses the handlers of node/admin, whether or not these also
  * answer raftctl. */
-#include "replica_state.h"
+#include "replica_operate.h"
 
 #include <dgraft/record.h>
 
@@ -11,7 +11,7 @@ bool dgraft_operate_set_keys(struct dgraft_replica *replica, const struct dgraft
     for (size_t i = 0; i < 2; i++) {
         const struct dgraft_key *key = keys[i].kind == DGRAFT_KEY_CLUSTER ? &keys[i] : &keys[0];
         /* Opening the node explains a key of the wrong kind. */
-        if (dgraft_sealer_init(&replica->operating.markers[i], key, DGRAFT_SEAL_PEERS, 0) ==
+        if (dgraft_sealer_init(&replica->operating->markers[i], key, DGRAFT_SEAL_PEERS, 0) ==
             DGRAFT_STATUS_UNSUPPORTED) {
             (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                                  "the system provides no random numbers: allow getrandom");
@@ -23,7 +23,7 @@ bool dgraft_operate_set_keys(struct dgraft_replica *replica, const struct dgraft
 
 uint64_t dgraft_operate_mark(const struct dgraft_replica *replica, size_t key, const uint8_t *payload, size_t size)
 {
-    return replica->sealed ? dgraft_sealer_mark(&replica->operating.markers[key], payload + 8, size - 8) : 0;
+    return replica->sealed ? dgraft_sealer_mark(&replica->operating->markers[key], payload + 8, size - 8) : 0;
 }
 
 /* Two fields of the carried request are filled in here, because only the leader knows them: its count of transfers, and
@@ -46,7 +46,7 @@ void dgraft_operate_serve(struct dgraft_replica *replica, struct dgraft_driver *
     if (term != 0 && term != status.core.term) {
         return; /* the sender repeats it when it knows the leader of this term */
     }
-    struct replica_operating *operating = &replica->operating;
+    struct replica_operating *operating = replica->operating;
     struct dgraft_request carried = *request;
     carried.request.payload = bytes;
     carried.request.payload_bytes = (uint32_t)(size - OPERATE_HEAD_BYTES);

@@ -1,7 +1,7 @@
 /* Finds out that this member was removed (replica_operate.h). Its own log says so if it was running at the time.
  * Otherwise no leader talks to it any more, so a member that hears none asks the others. */
 #include "driver_private.h"
-#include "replica_state.h"
+#include "replica_operate.h"
 
 #define ASK_EVERY_NS (1000 * REPLICA_MS)
 
@@ -29,10 +29,10 @@ static void ask_members(struct dgraft_replica *replica, struct dgraft_driver *dr
 
 void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
-    struct replica_operating *operating = &replica->operating;
+    struct replica_operating *operating = replica->operating;
     const bool removed = dgraft_driver_standing(driver) == STANDING_REMOVED;
-    if (removed != atomic_load_explicit(&operating->removed, memory_order_relaxed)) {
-        atomic_store(&operating->removed, removed);
+    if (removed != atomic_load_explicit(&replica->removed, memory_order_relaxed)) {
+        atomic_store(&replica->removed, removed);
         if (removed) {
             dgraft_driver_log(driver, DGRAFT_LOG_WARNING, REPLICA_REMOVED_TEXT, replica->id);
         }
