@@ -33,13 +33,13 @@ struct dgraft_kv *dgraft_kv_open(const char *servers, const char *key_file, unsi
 {
     const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : TIMEOUT_DEFAULT_MS) * UINT64_C(1000000);
     const struct kv_client_options options = {servers != NULL ? servers : "", key_file, timeout_ns, KV_LASTING,
-                                              kv_system_host()};
+                                              dgraft_client_system_host()};
     char text[KV_WHY_BYTES] = "";
     struct kv_client *client = NULL;
     struct dgraft_kv *kv = NULL;
     int cancel;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
-    if (kv_client_open_with(&options, &client, text, sizeof text) != DGRAFT_OK) {
+    if (dgraft_client_open_with(&options, &client, text, sizeof text) != DGRAFT_OK) {
         say(DGRAFT_KV_NOT_DONE, why, "%s", text);
     } else if ((kv = dgraft_client_share(client, timeout_ns)) == NULL) {
         say(DGRAFT_KV_NOT_DONE, why, "cannot open a client: %s", strerror(errno));
@@ -99,7 +99,7 @@ static enum dgraft_kv_end ask(struct dgraft_kv *kv, const struct kv_request *req
         return DGRAFT_KV_NOT_DONE;
     }
     *call = (struct kv_call){.ask = {.kind = request->kind, .fate = KV_REFUSED, .why = "out of memory"}};
-    uint8_t *payload = kv_request_encode(request, &call->ask.payload_bytes);
+    uint8_t *payload = dgraft_client_request_encode(request, &call->ask.payload_bytes);
     if (payload != NULL) {
         call->ask.payload = payload;
         dgraft_client_perform(kv, call);
@@ -107,7 +107,7 @@ static enum dgraft_kv_end ask(struct dgraft_kv *kv, const struct kv_request *req
     }
     leave(kv, cancel);
     if (call->ask.fate != KV_DONE) {
-        return say(kv_ask_end(&call->ask), why, "%s", call->ask.why);
+        return say(dgraft_client_ask_end(&call->ask), why, "%s", call->ask.why);
     }
     if (call->answer == NULL && call->answer_bytes > 0) {
         return say(kv_kind_changes(request->kind) ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE, why,
@@ -153,10 +153,10 @@ static enum dgraft_kv_end change(struct dgraft_kv *kv, const struct kv_request *
     if (end != DGRAFT_KV_DONE) {
         return end;
     }
-    const enum kv_outcome outcome = kv_outcome_read(request->kind, call.answer, call.answer_bytes);
+    const enum kv_outcome outcome = dgraft_client_outcome_read(request->kind, call.answer, call.answer_bytes);
     free(call.answer);
     if (outcome == KV_CONDITION_FAILED) {
-        return say(DGRAFT_KV_CONDITION_FAILED, why, "%s", kv_condition_failure(request->kind));
+        return say(DGRAFT_KV_CONDITION_FAILED, why, "%s", dgraft_client_condition_failure(request->kind));
     }
     return outcome == KV_CONDITION_HELD ? DGRAFT_KV_DONE : say(DGRAFT_KV_UNKNOWN, why, NONSENSE);
 }
@@ -210,10 +210,10 @@ static bool visit_page(struct listing *listing, const uint8_t *page, size_t size
 {
     struct kv_list_reader reader;
     struct kv_pair pair;
-    if (!kv_list_read_begin(&reader, listing->request.kind, page, size, &listing->more)) {
+    if (!dgraft_client_list_read_begin(&reader, listing->request.kind, page, size, &listing->more)) {
         return false;
     }
-    while (kv_list_read_next(&reader, &pair)) {
+    while (dgraft_client_list_read_next(&reader, &pair)) {
         if (is_before(&pair, listing)) {
             return false;
         }

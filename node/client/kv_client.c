@@ -59,11 +59,11 @@ static enum dgraft_status servers_parse(struct kv_client *client, const char *li
         if (dgraft_address_check(text, why, why_bytes) != DGRAFT_OK) {
             return DGRAFT_STATUS_ADDRESS;
         }
-        const enum dgraft_status status = kv_address_read(text, &address, why, why_bytes);
+        const enum dgraft_status status = dgraft_client_address_read(text, &address, why, why_bytes);
         if (status != DGRAFT_OK && status != DGRAFT_STATUS_NOT_FOUND) {
             return status;
         }
-        if (kv_client_server_begin(client, text) < 0) {
+        if (dgraft_client_server_begin(client, text) < 0) {
             (void)snprintf(why, why_bytes, "more than %u servers: name some of them, the others are found",
                            KV_SERVERS_MAX);
             return DGRAFT_STATUS_ADDRESS;
@@ -84,8 +84,8 @@ static enum dgraft_status draw_numbers(struct kv_client *client, char *why, size
     return DGRAFT_OK;
 }
 
-enum dgraft_status kv_client_open_with(const struct kv_client_options *options, struct kv_client **out, char *why,
-                                       size_t why_bytes)
+enum dgraft_status dgraft_client_open_with(const struct kv_client_options *options, struct kv_client **out, char *why,
+                                           size_t why_bytes)
 {
     struct kv_client *client = calloc(1, sizeof *client);
     if (client == NULL) {
@@ -103,36 +103,36 @@ enum dgraft_status kv_client_open_with(const struct kv_client_options *options, 
         status = draw_numbers(client, why, why_bytes);
     }
     if (status == DGRAFT_OK) {
-        status = kv_client_socket_open(client, options->key_file, why, why_bytes);
+        status = dgraft_client_socket_open(client, options->key_file, why, why_bytes);
     }
     if (status == DGRAFT_OK) {
-        status = kv_client_servers_await(client, begun_ns, why, why_bytes);
+        status = dgraft_client_servers_await(client, begun_ns, why, why_bytes);
     }
     if (status != DGRAFT_OK) {
-        kv_client_close(client);
+        dgraft_client_close(client);
         return status;
     }
     *out = client;
     return DGRAFT_OK;
 }
 
-enum dgraft_status kv_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
-                                  struct kv_client **out, char *why, size_t why_bytes)
+enum dgraft_status dgraft_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
+                                      struct kv_client **out, char *why, size_t why_bytes)
 {
-    const struct kv_client_options options = {servers, key_file, timeout_ns, KV_BRIEF, kv_system_host()};
-    return kv_client_open_with(&options, out, why, why_bytes);
+    const struct kv_client_options options = {servers, key_file, timeout_ns, KV_BRIEF, dgraft_client_system_host()};
+    return dgraft_client_open_with(&options, out, why, why_bytes);
 }
 
 /* Closes the session. If the message is lost or not understood, the session ends by its timeout. */
 static void close_session(struct kv_client *client)
 {
     struct kv_ask goodbye = {.kind = KV_CLOSE, .server = KV_LEADER, .sequence = ++client->sequence};
-    kv_client_encode(client, &goodbye);
-    kv_client_send(client, &goodbye, kv_client_now(client));
+    dgraft_client_encode(client, &goodbye);
+    dgraft_client_send(client, &goodbye, kv_client_now(client));
     client->transport->ops->flush(client->transport);
 }
 
-void kv_client_close(struct kv_client *client)
+void dgraft_client_close(struct kv_client *client)
 {
     if (client == NULL) {
         return;
@@ -140,12 +140,12 @@ void kv_client_close(struct kv_client *client)
     if (client->session != 0) {
         close_session(client);
     }
-    kv_client_socket_close(client);
-    kv_client_servers_clear(client);
+    dgraft_client_socket_close(client);
+    dgraft_client_servers_clear(client);
     free(client);
 }
 
-size_t kv_payload_begin(uint8_t *out, const void *key, uint32_t key_bytes)
+size_t dgraft_client_payload_begin(uint8_t *out, const void *key, uint32_t key_bytes)
 {
     dgraft_put_u32(out, key_bytes);
     dgraft_put_u32(out + 4, 0);
@@ -172,7 +172,7 @@ static void cancel_transfers(struct kv_client *client, const struct kv_ask *ende
     }
 }
 
-void kv_client_finish(struct kv_client *client, struct kv_ask *ask, enum kv_fate fate, const char *format, ...)
+void dgraft_client_finish(struct kv_client *client, struct kv_ask *ask, enum kv_fate fate, const char *format, ...)
 {
     unsigned place = 0;
     while (place < client->ask_count && client->asks[place] != ask) {
@@ -192,14 +192,14 @@ void kv_client_finish(struct kv_client *client, struct kv_ask *ask, enum kv_fate
     }
 }
 
-void kv_client_drop(struct kv_client *client, struct kv_ask *ask)
+void dgraft_client_drop(struct kv_client *client, struct kv_ask *ask)
 {
     if (ask->fate == KV_UNDER_WAY) {
-        kv_client_finish(client, ask, KV_IN_DOUBT, "given up");
+        dgraft_client_finish(client, ask, KV_IN_DOUBT, "given up");
     }
 }
 
-void kv_client_encode(const struct kv_client *client, struct kv_ask *ask)
+void dgraft_client_encode(const struct kv_client *client, struct kv_ask *ask)
 {
     /* A server drops a request that names another cluster. */
     const struct dgraft_frame_header header = {.cluster = ask->server == KV_LEADER ? client->cluster.number : 0};
@@ -218,7 +218,7 @@ void kv_client_encode(const struct kv_client *client, struct kv_ask *ask)
 
 /* The pause is a sixteenth of the search so far, so a request goes on soon after an election of any length, and a
  * cluster without a leader is not flooded. Many or large requests pause longer. */
-dgraft_time_ns kv_client_search_at(const struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
+dgraft_time_ns dgraft_client_search_at(const struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     ask->searching_since_ns = ask->searching_since_ns != 0 ? ask->searching_since_ns : now_ns;
     const dgraft_time_ns load_ns = SEARCH_PER_ASK_NS + (dgraft_time_ns)ask->payload_bytes * WAIT_PER_BYTE_NS;
@@ -251,20 +251,20 @@ static void leave_closed_port(struct kv_client *client, dgraft_time_ns now_ns)
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
         if (ask->awaiting && ask->server == KV_LEADER &&
-            kv_server_address(&client->servers[ask->sent_to], &client->watched) == (int)ask->sent_address) {
-            const dgraft_time_ns at_ns = kv_client_search_at(client, ask, now_ns);
+            dgraft_client_server_address(&client->servers[ask->sent_to], &client->watched) == (int)ask->sent_address) {
+            const dgraft_time_ns at_ns = dgraft_client_search_at(client, ask, now_ns);
             ask->retry_at_ns = at_ns < ask->retry_at_ns ? at_ns : ask->retry_at_ns;
             client->servers[ask->sent_to].fragment_at_ns = 0;
         }
     }
 }
 
-void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
+void dgraft_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     static const uint8_t zeros[8];
     ask->may_be_done = ask->may_be_done || (ask->awaiting && !ask->opens && !ask->checks);
     if (client->servers[client->target].address_count == 0) {
-        kv_client_aim_next(client, now_ns);
+        dgraft_client_aim_next(client, now_ns);
     }
     ask->sent_to = ask->server == KV_LEADER ? client->target : (unsigned)ask->server;
     ask->sent_at_ns = now_ns;
@@ -291,9 +291,9 @@ void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns
     if (ask->server == KV_LEADER) {
         watch_port(client, address);
     }
-    ask->checks = kv_client_check_is_due(client, ask, now_ns);
+    ask->checks = dgraft_client_check_is_due(client, ask, now_ns);
     if (ask->checks) {
-        kv_client_check_begin(client, ask);
+        dgraft_client_check_begin(client, ask);
         ask->awaiting = true;
         return;
     }
@@ -309,15 +309,15 @@ void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns
     ask->awaiting = status == DGRAFT_OK; /* otherwise nothing was sent, and the retry comes anyway */
 }
 
-void kv_client_resend(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_resend(struct kv_client *client, dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
         if (ask->name == client->id) { /* a change stays in its session */
-            kv_client_encode(client, ask);
+            dgraft_client_encode(client, ask);
         }
         ask->wait_ns = KV_WAIT_FIRST_NS;
-        kv_client_send(client, ask, now_ns);
+        dgraft_client_send(client, ask, now_ns);
     }
 }
 
@@ -333,7 +333,7 @@ static bool session_has_free_slot(const struct kv_client *client)
     return true;
 }
 
-bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
+bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
 {
     const dgraft_time_ns now = kv_client_now(client);
     const bool changes = kv_kind_changes(ask->kind);
@@ -341,7 +341,7 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
         return false;
     }
     if (client->ask_count == 0 && now - client->emptied_at_ns > WAIT_MAX_NS) {
-        kv_client_receive(client, now); /* old answers, so that new ones count as fresh */
+        dgraft_client_receive(client, now); /* old answers, so that new ones count as fresh */
     }
     if (kv_client_session_now(client) - client->used_at_ns > KV_SESSION_TIMEOUT_NS / 2) {
         client->session = 0; /* it may end at any time, and its answers with it */
@@ -375,14 +375,14 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->name_moved = false;
     ask->timed_out = false;
     ask->may_be_done = false;
-    kv_client_encode(client, ask);
-    kv_client_survey_resume(client, now);
+    dgraft_client_encode(client, ask);
+    dgraft_client_survey_resume(client, now);
     client->asks[client->ask_count++] = ask;
     if (ask->kind == KV_STATUS) {
-        kv_client_survey_expect(client, now);
+        dgraft_client_survey_expect(client, now);
     }
-    kv_client_servers_refresh(client, now);
-    kv_client_send(client, ask, now);
+    dgraft_client_servers_refresh(client, now);
+    dgraft_client_send(client, ask, now);
     return true;
 }
 
@@ -394,13 +394,13 @@ static void turn_from_silence(struct kv_client *client, struct kv_ask *ask, dgra
     if (!ask->awaiting || server->heard_at_ns >= ask->sent_at_ns) {
         return;
     }
-    kv_client_look_up(client, server, KV_NAME_DOUBTED_NS, now_ns);
-    if (kv_server_silent(server, ask->sent_address, now_ns)) {
+    dgraft_client_look_up(client, server, KV_NAME_DOUBTED_NS, now_ns);
+    if (dgraft_client_server_silent(server, ask->sent_address, now_ns)) {
         ask->wait_ns = KV_WAIT_FIRST_NS;
     } else if (ask->server == KV_LEADER) {
         ask->wait_ns = KV_WAIT_FIRST_NS;
         if (ask->sent_to == client->target) { /* otherwise another request has already changed the target */
-            kv_client_aim_next(client, now_ns);
+            dgraft_client_aim_next(client, now_ns);
         }
     }
 }
@@ -418,7 +418,7 @@ static void retry_ask(struct kv_client *client, struct kv_ask *ask, dgraft_time_
         ask->retry_at_ns = silent_at_ns;
         return;
     }
-    kv_client_send(client, ask, now_ns);
+    dgraft_client_send(client, ask, now_ns);
 }
 
 /* Calls may be too short for a second try, so their silence adds up, and the next call begins at another server. A try
@@ -439,8 +439,8 @@ static bool end_nameless(struct kv_client *client, struct kv_ask *ask)
     if (server == NULL || server->address_count > 0 || server->lookup_error == 0) {
         return false;
     }
-    kv_client_finish(client, ask, KV_UNREACHABLE, "the host in %.80s is unknown: %s", server->text,
-                     gai_strerror(server->lookup_error));
+    dgraft_client_finish(client, ask, KV_UNREACHABLE, "the host in %.80s is unknown: %s", server->text,
+                         gai_strerror(server->lookup_error));
     return true;
 }
 
@@ -450,20 +450,21 @@ static dgraft_time_ns asks_wake(struct kv_client *client, dgraft_time_ns now_ns)
     dgraft_time_ns next = UINT64_MAX;
     for (unsigned i = 0; i < client->ask_count;) {
         struct kv_ask *ask = client->asks[i];
-        if ((now_ns >= ask->retry_at_ns || now_ns >= ask->deadline_ns) && kv_client_socket_renew(client, ask, now_ns)) {
-            kv_client_resend(client, now_ns);
+        if ((now_ns >= ask->retry_at_ns || now_ns >= ask->deadline_ns) &&
+            dgraft_client_socket_renew(client, ask, now_ns)) {
+            dgraft_client_resend(client, now_ns);
             next = now_ns;
         }
         if (now_ns >= ask->deadline_ns) {
             turn_at_deadline(client, ask, now_ns);
-            kv_client_expire(client, ask); /* removes it from the list */
+            dgraft_client_expire(client, ask); /* removes it from the list */
             continue;
         }
         if (end_nameless(client, ask)) {
             continue;
         }
         if (!ask->probed && now_ns >= ask->probe_at_ns) {
-            kv_client_probe(client, ask, now_ns);
+            dgraft_client_probe(client, ask, now_ns);
         }
         if (now_ns >= ask->retry_at_ns) {
             retry_ask(client, ask, now_ns);
@@ -480,8 +481,8 @@ static dgraft_time_ns asks_wake(struct kv_client *client, dgraft_time_ns now_ns)
 static dgraft_time_ns send_due(struct kv_client *client, dgraft_time_ns now_ns)
 {
     client->waited_ns = 0;
-    kv_client_servers_wake(client, now_ns);
-    const dgraft_time_ns survey_ns = kv_client_survey_wake(client, now_ns);
+    dgraft_client_servers_wake(client, now_ns);
+    const dgraft_time_ns survey_ns = dgraft_client_survey_wake(client, now_ns);
     const dgraft_time_ns asks_ns = asks_wake(client, now_ns);
     if (now_ns >= client->fragments_at_ns) {
         client->fragments_at_ns = dgraft_fragments_wake(client->fragments, now_ns);
@@ -494,18 +495,18 @@ static dgraft_time_ns send_due(struct kv_client *client, dgraft_time_ns now_ns)
 static void receive_all(struct kv_client *client)
 {
     const dgraft_time_ns now_ns = kv_client_now(client);
-    kv_client_receive(client, now_ns);
+    dgraft_client_receive(client, now_ns);
     leave_closed_port(client, now_ns);
     client->transport->ops->flush(client->transport); /* acknowledgements of fragments */
 }
 
-dgraft_time_ns kv_client_step(struct kv_client *client)
+dgraft_time_ns dgraft_client_step(struct kv_client *client)
 {
     receive_all(client);
     return send_due(client, kv_client_now(client));
 }
 
-void kv_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
+void dgraft_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
 {
     const dgraft_time_ns now = kv_client_now(client);
     const unsigned under_way = client->ask_count;
@@ -526,7 +527,7 @@ void kv_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
     receive_all(client);
 }
 
-void kv_client_linger(struct kv_client *client)
+void dgraft_client_linger(struct kv_client *client)
 {
     const struct kv_survey *survey = &client->survey;
     struct pollfd ready = {.fd = client->transport->ops->descriptor(client->transport), .events = POLLIN};
@@ -534,38 +535,38 @@ void kv_client_linger(struct kv_client *client)
     while (survey->unanswered > 0 && now_ns < survey->answered_by_ns) {
         (void)poll(&ready, 1, (int)((survey->answered_by_ns - now_ns + MS - 1) / MS));
         now_ns = kv_client_now(client);
-        kv_client_receive(client, now_ns);
+        dgraft_client_receive(client, now_ns);
         (void)dgraft_fragments_wake(client->fragments, now_ns);
         client->transport->ops->flush(client->transport);
     }
 }
 
-void kv_client_interrupt_by(struct kv_client *client, int descriptor)
+void dgraft_client_interrupt_by(struct kv_client *client, int descriptor)
 {
     client->interrupt = descriptor;
 }
 
-void kv_client_flush(struct kv_client *client)
+void dgraft_client_flush(struct kv_client *client)
 {
     client->transport->ops->flush(client->transport);
 }
 
-void kv_client_call(struct kv_client *client, struct kv_ask *ask)
+void dgraft_client_call(struct kv_client *client, struct kv_ask *ask)
 {
-    bool begun = kv_client_begin(client, ask);
+    bool begun = dgraft_client_begin(client, ask);
     assert(begun); /* no other request is under way */
     (void)begun;
     while (ask->fate == KV_UNDER_WAY) {
-        kv_client_turn(client, UINT64_MAX);
+        dgraft_client_turn(client, UINT64_MAX);
     }
 }
 
-bool kv_ask_timed_out(const struct kv_ask *ask)
+bool dgraft_client_ask_timed_out(const struct kv_ask *ask)
 {
     return ask->timed_out;
 }
 
-void kv_ask_clear(struct kv_ask *ask)
+void dgraft_client_ask_clear(struct kv_ask *ask)
 {
     dgraft_buffer_release(ask->buffer);
     ask->buffer = NULL;

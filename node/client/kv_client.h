@@ -5,10 +5,10 @@
  * Requests for the leader go only to the cluster that first showed a leader (kv_cluster.h).
  * The client is for one thread, and works only during calls: kv_threads.h shares it between threads.
  *
- *     kv_client_begin(client, &ask);            any number up to KV_ASKS_MAX
- *     while (ask.fate == KV_UNDER_WAY) kv_client_turn(client, wait);
+ *     dgraft_client_begin(client, &ask);            any number up to KV_ASKS_MAX
+ *     while (ask.fate == KV_UNDER_WAY) dgraft_client_turn(client, wait);
  *     ... ask.answer ...
- *     kv_ask_clear(&ask); */
+ *     dgraft_client_ask_clear(&ask); */
 #ifndef KV_CLIENT_H
 #define KV_CLIENT_H
 
@@ -46,7 +46,7 @@ struct kv_ask {
     enum kv_fate fate;
     const uint8_t *answer; /* view into buffer */
     size_t answer_bytes;
-    struct dgraft_buffer *buffer; /* a reference that belongs to the caller: kv_ask_clear releases it */
+    struct dgraft_buffer *buffer; /* a reference that belongs to the caller: dgraft_client_ask_clear releases it */
     uint64_t index;               /* of the entry that did it; 0: none. KV_REFUSED: not 0 if the request is outdated */
     uint32_t leader;              /* from the answer; 0: unknown */
     uint32_t node;                /* KV_DONE: the node that did it; 0: unknown */
@@ -86,8 +86,9 @@ struct kv_ask {
  * timeout_ns, which the first requests then have less. `key_file` has the clients' key, or the cluster's; NULL:
  * datagrams are not sealed. *why gets one sentence on failure. Returns OK, ADDRESS, NETWORK, NO_MEMORY, or as
  * dgraft_key_read. */
-DGRAFT_MUST_USE enum dgraft_status kv_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
-                                                  struct kv_client **out, char *why, size_t why_bytes);
+DGRAFT_MUST_USE enum dgraft_status dgraft_client_open(const char *servers, const char *key_file,
+                                                      dgraft_time_ns timeout_ns, struct kv_client **out, char *why,
+                                                      size_t why_bytes);
 
 /* How much a client does to keep up with its surroundings. */
 enum kv_life {
@@ -105,84 +106,84 @@ struct kv_client_options {
     const struct kv_host *host; /* retained until close */
 };
 
-/* As kv_client_open, which opens a KV_BRIEF client on the system's host. */
-DGRAFT_MUST_USE enum dgraft_status kv_client_open_with(const struct kv_client_options *options, struct kv_client **out,
-                                                       char *why, size_t why_bytes);
+/* As dgraft_client_open, which opens a KV_BRIEF client on the system's host. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_client_open_with(const struct kv_client_options *options,
+                                                           struct kv_client **out, char *why, size_t why_bytes);
 
 /* Makes a client that was just opened KV_WATCHING. It keeps the cluster and the key of `before`; NULL: none. */
-void kv_client_watch(struct kv_client *client, const struct kv_client *before);
+void dgraft_client_watch(struct kv_client *client, const struct kv_client *before);
 
 /* Waits for the statuses that the client has just asked for, at most for two round trips. Call it before closing: a
  * server repeats an answer in fragments until it is acknowledged, and has room for few of those. */
-void kv_client_linger(struct kv_client *client);
+void dgraft_client_linger(struct kv_client *client);
 
 /* Closes the session, without waiting for an answer, and discards the requests under way. NULL is ignored. */
-void kv_client_close(struct kv_client *client);
+void dgraft_client_close(struct kv_client *client);
 
 /* Begins a request, which ends within the client's timeout. Returns false, and retains nothing, if no further request
  * may begin now: KV_ASKS_MAX are under way; one is so old that its session could forget it if newer ones were done
  * first; or, for a change, the session is being opened. */
-bool kv_client_begin(struct kv_client *client, struct kv_ask *ask);
+bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask);
 
 /* Sends, waits at most wait_ns for a message, and receives. */
-void kv_client_turn(struct kv_client *client, dgraft_time_ns wait_ns);
+void dgraft_client_turn(struct kv_client *client, dgraft_time_ns wait_ns);
 
 /* Receives and sends, for an owner that does the waiting itself. Returns when to call it again if nothing arrives. */
-dgraft_time_ns kv_client_step(struct kv_client *client);
+dgraft_time_ns dgraft_client_step(struct kv_client *client);
 
 /* Makes turns stop waiting when another thread writes to this eventfd, which is retained until close. */
-void kv_client_interrupt_by(struct kv_client *client, int descriptor);
+void dgraft_client_interrupt_by(struct kv_client *client, int descriptor);
 
 /* Sends what is queued, without waiting. */
-void kv_client_flush(struct kv_client *client);
+void dgraft_client_flush(struct kv_client *client);
 
 /* Begins a request and waits for its result. */
-void kv_client_call(struct kv_client *client, struct kv_ask *ask);
+void dgraft_client_call(struct kv_client *client, struct kv_ask *ask);
 
 /* Discards a request under way, whose result is then unknown. */
-void kv_client_drop(struct kv_client *client, struct kv_ask *ask);
+void dgraft_client_drop(struct kv_client *client, struct kv_ask *ask);
 
 /* Returns whether a request ended because its time was up, not because of an answer. */
-bool kv_ask_timed_out(const struct kv_ask *ask);
+bool dgraft_client_ask_timed_out(const struct kv_ask *ask);
 
 /* Returns what kv.h reports for a request that has ended: DONE, NOT_DONE or UNKNOWN. */
-enum dgraft_kv_end kv_ask_end(const struct kv_ask *ask);
+enum dgraft_kv_end dgraft_client_ask_end(const struct kv_ask *ask);
 
 /* Returns whether any server has answered anything since the client was opened. */
-bool kv_client_heard(const struct kv_client *client);
+bool dgraft_client_heard(const struct kv_client *client);
 
-/* Returns whether a server has refused to give its status. kv_client_silence then explains that. */
-bool kv_client_status_refused(const struct kv_client *client);
+/* Returns whether a server has refused to give its status. dgraft_client_silence then explains that. */
+bool dgraft_client_status_refused(const struct kv_client *client);
 
 /* Returns a question for people that names the likely cause if no server answers. */
-const char *kv_client_silence(const struct kv_client *client);
+const char *dgraft_client_silence(const struct kv_client *client);
 
 /* Returns the time of the system's clock, in nanoseconds that never step back. */
-dgraft_time_ns kv_clock(void);
+dgraft_time_ns dgraft_client_clock(void);
 
 /* Releases the answer's buffer. */
-void kv_ask_clear(struct kv_ask *ask);
+void dgraft_client_ask_clear(struct kv_ask *ask);
 
 /* Return the known servers: those given at opening, and those that servers have named since. */
-unsigned kv_client_server_count(const struct kv_client *client);
-const char *kv_client_server(const struct kv_client *client, unsigned place);
+unsigned dgraft_client_server_count(const struct kv_client *client);
+const char *dgraft_client_server(const struct kv_client *client, unsigned place);
 
 /* Returns whether a server's address is known, not only its name. */
-bool kv_client_server_found(const struct kv_client *client, unsigned place);
+bool dgraft_client_server_found(const struct kv_client *client, unsigned place);
 
 /* Returns when a fragment of a large answer last arrived from a server; 0: never. */
-dgraft_time_ns kv_client_fragment_at(const struct kv_client *client, unsigned place);
+dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned place);
 
 /* Adds a server unless a server for that host alone is known. Returns its index; -1 if the text is not an address, its
  * host is unknown or there is no room. A name that is not found at once is looked up in the background: the server is
  * asked when its address is known. */
-int kv_client_server_add(struct kv_client *client, const char *text);
+int dgraft_client_server_add(struct kv_client *client, const char *text);
 
-/* Adds the server of a member as kv_client_server_add does. If the member's name is not found at once, but the member
+/* Adds the server of a member as dgraft_client_server_add does. If the member's name is not found at once, but the member
  * still answers from some server, returns that server instead. `node` 0: unknown. */
-int kv_client_member_add(struct kv_client *client, uint32_t node, const char *text);
+int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char *text);
 
 /* Writes the part of a payload before the value: head and key. Returns its size: 8 + key_bytes. */
-size_t kv_payload_begin(uint8_t *out, const void *key, uint32_t key_bytes);
+size_t dgraft_client_payload_begin(uint8_t *out, const void *key, uint32_t key_bytes);
 
 #endif

@@ -40,13 +40,13 @@ static bool is_ready(const struct kv_client *client, int place, dgraft_time_ns n
 static int leader_named(struct kv_client *client, const struct dgraft_client_answer *answer, dgraft_time_ns now_ns)
 {
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
-    const int known = kv_client_server_of(client, answer->leader, now_ns);
+    const int known = dgraft_client_server_of(client, answer->leader, now_ns);
     if (is_ready(client, known, now_ns) || answer->payload_bytes == 0 || answer->payload_bytes >= sizeof text) {
         return known;
     }
     memcpy(text, answer->payload, answer->payload_bytes);
     text[answer->payload_bytes] = 0;
-    return kv_client_server_add(client, text);
+    return dgraft_client_server_add(client, text);
 }
 
 /* Notes whom a server names as leader, for the message if that one never answers. */
@@ -72,7 +72,7 @@ static void leave_target(struct kv_client *client, dgraft_node_id leader, dgraft
     struct kv_server *server = &client->servers[client->target];
     const bool is_at_leader = leader != 0 && server->nodes[server->address] == leader;
     server->address = is_at_leader ? server->address : (server->address + 1) % server->address_count;
-    kv_client_aim_next(client, now_ns);
+    dgraft_client_aim_next(client, now_ns);
 }
 
 /* Turns to the leader that a server names, or to the next server if it names none. */
@@ -81,7 +81,7 @@ static void follow(struct kv_client *client, struct kv_ask *ask, const struct dg
 {
     const int place = leader_named(client, answer, now_ns);
     note_leader(client, ask, answer, place, now_ns);
-    kv_client_look_up(client, &client->servers[ask->sent_to], KV_NAME_DOUBTED_NS, now_ns);
+    dgraft_client_look_up(client, &client->servers[ask->sent_to], KV_NAME_DOUBTED_NS, now_ns);
     client->turned_away |= UINT64_C(1) << ask->sent_to;
     const bool leads_on = is_ready(client, place, now_ns) && (client->turned_away >> place & 1) == 0;
     if (client->target == ask->sent_to) { /* otherwise another request has already changed the target */
@@ -92,7 +92,7 @@ static void follow(struct kv_client *client, struct kv_ask *ask, const struct dg
         }
     }
     /* Two servers may name each other until a leader is elected, but then the second one does not lead on. */
-    ask->retry_at_ns = leads_on ? now_ns : kv_client_search_at(client, ask, now_ns);
+    ask->retry_at_ns = leads_on ? now_ns : dgraft_client_search_at(client, ask, now_ns);
     ask->wait_ns = KV_WAIT_FIRST_NS;
 }
 
@@ -117,7 +117,7 @@ static void note_done(struct kv_client *client, struct kv_ask *ask, const struct
     client->turned_away = 0;
     client->turn = client->life == KV_LASTING ? client->server_count - 1 : client->turn; /* given servers come next */
     for (unsigned i = 0; i < client->server_count; i++) {
-        const int address = kv_server_address(&client->servers[i], source);
+        const int address = dgraft_client_server_address(&client->servers[i], source);
         if (address >= 0) {
             client->servers[i].address = (unsigned)address;
             client->target = i;
@@ -134,8 +134,8 @@ static void take_session(struct kv_client *client, struct kv_ask *ask, uint64_t 
     client->used_at_ns = kv_client_session_now(client);
     ask->awaiting = false;
     ask->asked = 0;
-    kv_client_encode(client, ask);
-    kv_client_send(client, ask, now_ns);
+    dgraft_client_encode(client, ask);
+    dgraft_client_send(client, ask, now_ns);
 }
 
 /* Ends all requests of a lost session: they will not be done any more, and it is unknown whether they were. */
@@ -144,9 +144,10 @@ static void end_session(struct kv_client *client, struct kv_ask *ask)
     if (ask->name == client->session) {
         client->session = 0;
     }
-    kv_client_finish(client, ask, KV_IN_DOUBT,
-                     "not known to be done: its session had ended when it was answered (the change may have been made "
-                     "before); look, and try again");
+    dgraft_client_finish(
+        client, ask, KV_IN_DOUBT,
+        "not known to be done: its session had ended when it was answered (the change may have been made "
+        "before); look, and try again");
 }
 
 /* Decides whether an answer is to the last try of its request, or a late one to an earlier try. A server with several
@@ -157,20 +158,20 @@ static bool is_current(struct kv_client *client, struct kv_ask *ask, const struc
 {
     struct kv_server *server = &client->servers[ask->sent_to];
     bool certain = !ask->name_moved;
-    if (!ask->awaiting || kv_server_address(server, source) >= 0) {
+    if (!ask->awaiting || dgraft_client_server_address(server, source) >= 0) {
         return ask->awaiting;
     }
     for (unsigned i = 0; i < client->server_count; i++) {
         const struct kv_server *other = &client->servers[i];
         if (other != server && (ask->asked >> i & 1) != 0) {
-            if (kv_server_address(other, source) >= 0) {
+            if (dgraft_client_server_address(other, source) >= 0) {
                 return false;
             }
             certain = certain && other->heard_at_ns != 0; /* otherwise nobody knows from where it answers */
         }
     }
     if (certain) {
-        kv_server_learn(server, source, from, now_ns);
+        dgraft_client_server_learn(server, source, from, now_ns);
     } else {
         ask->may_be_done = ask->may_be_done || !ask->opens;
     }
@@ -181,12 +182,12 @@ static bool is_current(struct kv_client *client, struct kv_ask *ask, const struc
  * the present members only if the leader is of a newer version. */
 static bool is_unaware(const struct kv_ask *ask, const struct dgraft_client_answer *answer)
 {
-    if (ask->kind != KV_CHANGE || answer->leader != 0 || ask->payload_bytes < KV_CHANGE_HEAD_BYTES ||
+    if (ask->kind != KV_CHANGE || answer->leader != 0 || ask->payload_bytes < DGRAFT_ADMIN_CHANGE_HEAD_BYTES ||
         dgraft_get_u32(ask->payload) != DGRAFT_CHANGE_MOVE) {
         return false;
     }
-    const size_t rest = ask->payload_bytes - KV_CHANGE_HEAD_BYTES;
-    return strnlen((const char *)ask->payload + KV_CHANGE_HEAD_BYTES, rest) < rest;
+    const size_t rest = ask->payload_bytes - DGRAFT_ADMIN_CHANGE_HEAD_BYTES;
+    return strnlen((const char *)ask->payload + DGRAFT_ADMIN_CHANGE_HEAD_BYTES, rest) < rest;
 }
 
 static void take_refusal(struct kv_client *client, struct kv_ask *ask, const struct dgraft_client_answer *answer)
@@ -200,14 +201,14 @@ static void take_refusal(struct kv_client *client, struct kv_ask *ask, const str
     ask->index = answer->index;
     ask->leader = answer->leader;
     if (kv_kind_has_condition(ask->kind) && !ask->opens && answer->index < KV_VERSION_CONDITIONS) {
-        kv_client_finish(client, ask, fate,
-                         "the raftd at %s is too old for conditions: install a newer one on all members, then run "
-                         "`raftctl upgrade`",
-                         client->servers[ask->sent_to].text);
+        dgraft_client_finish(client, ask, fate,
+                             "the raftd at %s is too old for conditions: install a newer one on all members, then run "
+                             "`raftctl upgrade`",
+                             client->servers[ask->sent_to].text);
         return;
     }
-    kv_client_finish(client, ask, fate, "%.*s", (int)(answer->payload_bytes < 400 ? answer->payload_bytes : 400),
-                     (const char *)answer->payload);
+    dgraft_client_finish(client, ask, fate, "%.*s", (int)(answer->payload_bytes < 400 ? answer->payload_bytes : 400),
+                         (const char *)answer->payload);
 }
 
 /* Makes the first cluster that shows a leader the client's own. From now on the requests name it. */
@@ -217,14 +218,14 @@ static void meet_cluster(struct kv_client *client, const struct kv_ask *ask, con
     if (client->cluster.number != 0 || frame->header.cluster == 0) {
         return;
     }
-    kv_cluster_meet(&client->cluster, &frame->header);
-    kv_client_check_take(client, frame, source, KV_SENDER_OWN, now_ns);
+    dgraft_client_cluster_meet(&client->cluster, &frame->header);
+    dgraft_client_check_take(client, frame, source, KV_SENDER_OWN, now_ns);
     for (unsigned i = 0; i < client->ask_count; i++) {
-        kv_client_encode(client, client->asks[i]);
+        dgraft_client_encode(client, client->asks[i]);
     }
     if (frame->answer.result == DGRAFT_CLIENT_NOT_LEADER) {
-        const int place = kv_client_server_at(client, source);
-        kv_client_survey_follower(client, place >= 0 ? (unsigned)place : ask->sent_to, now_ns);
+        const int place = dgraft_client_server_at(client, source);
+        dgraft_client_survey_follower(client, place >= 0 ? (unsigned)place : ask->sent_to, now_ns);
     }
 }
 
@@ -243,7 +244,7 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
         meet_cluster(client, ask, frame, &message->source, now_ns);
     }
     for (unsigned i = 0; i < client->server_count; i++) {
-        if (kv_server_address(&client->servers[i], &message->source) >= 0) {
+        if (dgraft_client_server_address(&client->servers[i], &message->source) >= 0) {
             ask->silent &= ~(UINT64_C(1) << i);
         }
     }
@@ -254,7 +255,7 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
         note_done(client, ask, &message->source, frame->header.from);
     }
     if (answer->result == DGRAFT_CLIENT_OK && ask->server == KV_LEADER) {
-        kv_client_survey_leader(client, frame->header.from, now_ns);
+        dgraft_client_survey_leader(client, frame->header.from, now_ns);
     }
     if (answer->result == DGRAFT_CLIENT_OK && ask->opens) {
         if (answer->index != 0) { /* otherwise the answer is invalid: ask again */
@@ -264,13 +265,13 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
     }
     if (answer->result == DGRAFT_CLIENT_OK) {
         keep_answer(ask, answer, message->buffer);
-        kv_client_finish(client, ask, KV_DONE, NULL);
+        dgraft_client_finish(client, ask, KV_DONE, NULL);
         return;
     }
     if (answer->result == DGRAFT_CLIENT_REFUSED && is_unaware(ask, answer)) {
         if (current) {
             ask->awaiting = false;
-            kv_client_aim_next(client, now_ns);
+            dgraft_client_aim_next(client, now_ns);
             back_off(ask, now_ns);
         }
         return;
@@ -307,21 +308,21 @@ static void sort_answer(struct kv_client *client, const struct dgraft_frame *fra
 {
     struct kv_ask *ask = find(client, &frame->answer);
     const bool takes_any = client->life == KV_BRIEF && ask != NULL && ask->server != KV_LEADER;
-    const enum kv_sender sender = kv_client_survey_take(client, frame, now_ns);
+    const enum kv_sender sender = dgraft_client_survey_take(client, frame, now_ns);
     const bool is_own = sender == KV_SENDER_OWN || sender == KV_SENDER_LIKELY;
-    kv_client_check_take(client, frame, &message->source, sender, now_ns);
-    if (is_own && kv_client_key_confirm(client, &message->source)) {
-        kv_client_resend(client, now_ns);
+    dgraft_client_check_take(client, frame, &message->source, sender, now_ns);
+    if (is_own && dgraft_client_key_confirm(client, &message->source)) {
+        dgraft_client_resend(client, now_ns);
     }
-    if (kv_client_survey_asked(client, &frame->answer)) {
+    if (dgraft_client_survey_asked(client, &frame->answer)) {
         return; /* a server that answers only surveys must not seem to work on a request */
     }
     if (sender == KV_SENDER_LIKELY && ask != NULL && ask->server == KV_LEADER &&
-        kv_client_check_again(client, &message->source, frame->header.from)) {
+        dgraft_client_check_again(client, &message->source, frame->header.from)) {
         return;
     }
     if (is_own || takes_any) {
-        kv_client_server_heard(client, &message->source, frame->header.from, now_ns);
+        dgraft_client_server_heard(client, &message->source, frame->header.from, now_ns);
         take_answer(client, frame, message, now_ns);
         return;
     }
@@ -331,7 +332,7 @@ static void sort_answer(struct kv_client *client, const struct dgraft_frame *fra
     }
     for (unsigned i = 0; i < client->server_count && sender == KV_SENDER_OTHER; i++) {
         struct kv_server *server = &client->servers[i];
-        server->foreign = server->foreign || kv_server_address(server, &message->source) >= 0;
+        server->foreign = server->foreign || dgraft_client_server_address(server, &message->source) >= 0;
     }
 }
 
@@ -360,7 +361,7 @@ static void take_datagram(struct kv_client *client, const struct dgraft_datagram
     }
     client->fragments_at_ns = 0;
     for (unsigned i = 0; i < client->server_count; i++) {
-        const int address = kv_server_address(&client->servers[i], &datagram->source);
+        const int address = dgraft_client_server_address(&client->servers[i], &datagram->source);
         if (address >= 0) {
             client->servers[i].unanswered_since_ns[address] = 0;
             client->servers[i].fragment_at_ns = now_ns;
@@ -372,7 +373,7 @@ static void take_datagram(struct kv_client *client, const struct dgraft_datagram
     }
 }
 
-void kv_client_receive(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_receive(struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct dgraft_datagram batch[BATCH];
     size_t count;

@@ -8,14 +8,15 @@
 
 #define TRUSTED_NS UINT64_C(5000000000) /* a change needs an answer that is no older; a read does no harm */
 
-bool kv_client_check_is_due(const struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
+bool dgraft_client_check_is_due(const struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns own_at_ns = client->servers[ask->sent_to].own_at_ns[ask->sent_address];
     const bool is_trusted = own_at_ns != 0 && (!kv_kind_changes(ask->kind) || now_ns < own_at_ns + TRUSTED_NS);
-    return !is_trusted && ask->server == KV_LEADER && ask->kind != KV_CLOSE && kv_cluster_has_disks(&client->cluster);
+    return !is_trusted && ask->server == KV_LEADER && ask->kind != KV_CLOSE &&
+           dgraft_client_cluster_has_disks(&client->cluster);
 }
 
-void kv_client_check_begin(struct kv_client *client, const struct kv_ask *ask)
+void dgraft_client_check_begin(struct kv_client *client, const struct kv_ask *ask)
 {
     for (unsigned i = 0; i < client->ask_count; i++) {
         const struct kv_ask *other = client->asks[i];
@@ -24,7 +25,7 @@ void kv_client_check_begin(struct kv_client *client, const struct kv_ask *ask)
             return;
         }
     }
-    kv_client_survey_one(client, ask->sent_to);
+    dgraft_client_survey_one(client, ask->sent_to);
 }
 
 /* A server with several addresses may answer from another one than it was asked at. */
@@ -32,14 +33,14 @@ static void note_address(struct kv_client *client, const struct dgraft_frame *fr
                          const struct dgraft_address *source, dgraft_time_ns own_at_ns)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
-        const int address = kv_server_address(&client->servers[i], source);
+        const int address = dgraft_client_server_address(&client->servers[i], source);
         if (address >= 0) {
             client->servers[i].own_at_ns[address] = own_at_ns;
         }
     }
     unsigned asked = 0;
-    struct kv_server *server = kv_client_survey_asked(client, &frame->answer)
-                                   ? kv_client_survey_server(client, frame->answer.sequence, &asked)
+    struct kv_server *server = dgraft_client_survey_asked(client, &frame->answer)
+                                   ? dgraft_client_survey_server(client, frame->answer.sequence, &asked)
                                    : NULL;
     if (server != NULL) {
         server->own_at_ns[asked] = own_at_ns;
@@ -47,12 +48,12 @@ static void note_address(struct kv_client *client, const struct dgraft_frame *fr
     }
 }
 
-bool kv_client_check_again(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node)
+bool dgraft_client_check_again(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node)
 {
     bool is_new = false;
-    for (unsigned i = 0; i < client->server_count && kv_cluster_has_disks(&client->cluster); i++) {
+    for (unsigned i = 0; i < client->server_count && dgraft_client_cluster_has_disks(&client->cluster); i++) {
         struct kv_server *server = &client->servers[i];
-        const int address = kv_server_address(server, source);
+        const int address = dgraft_client_server_address(server, source);
         if (address >= 0 && server->nodes[address] != 0 && server->nodes[address] != node) {
             server->own_at_ns[address] = 0;
             is_new = true;
@@ -66,28 +67,29 @@ bool kv_client_check_again(struct kv_client *client, const struct dgraft_address
 static int checked_leader(const struct kv_client *client, const struct dgraft_frame *frame,
                           const struct dgraft_address *source, dgraft_time_ns now_ns)
 {
-    const int place = kv_client_server_at(client, source);
-    if (place < 0 || frame->header.from != client->survey.leader || !kv_client_survey_asked(client, &frame->answer)) {
+    const int place = dgraft_client_server_at(client, source);
+    if (place < 0 || frame->header.from != client->survey.leader ||
+        !dgraft_client_survey_asked(client, &frame->answer)) {
         return -1;
     }
     const struct kv_server *server = &client->servers[place];
-    return now_ns >= server->own_at_ns[kv_server_address(server, source)] + TRUSTED_NS ? place : -1;
+    return now_ns >= server->own_at_ns[dgraft_client_server_address(server, source)] + TRUSTED_NS ? place : -1;
 }
 
-void kv_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
-                          const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns)
+void dgraft_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
+                              const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns)
 {
     if (sender != KV_SENDER_OWN && sender != KV_SENDER_OTHER) {
         return;
     }
     const int leader = sender == KV_SENDER_OWN ? checked_leader(client, frame, source, now_ns) : -1;
     note_address(client, frame, source, sender == KV_SENDER_OWN ? client->emptied_at_ns : 0);
-    kv_client_survey_confirm(client);
+    dgraft_client_survey_confirm(client);
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
         const bool returns = leader >= 0 && ask->server == KV_LEADER && ask->sent_to != (unsigned)leader &&
                              (ask->asked >> leader & 1) != 0;
-        if (returns || (ask->checks && ask->awaiting && !kv_client_check_is_due(client, ask, now_ns))) {
+        if (returns || (ask->checks && ask->awaiting && !dgraft_client_check_is_due(client, ask, now_ns))) {
             client->target = returns ? (unsigned)leader : client->target;
             ask->may_be_done = ask->may_be_done || (ask->awaiting && !ask->opens && !ask->checks);
             ask->awaiting = false;

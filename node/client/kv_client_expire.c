@@ -17,7 +17,7 @@ static const struct kv_server *foreign_server(const struct kv_client *client)
     return NULL;
 }
 
-const char *kv_client_silence(const struct kv_client *client)
+const char *dgraft_client_silence(const struct kv_client *client)
 {
     if (foreign_server(client) != NULL) {
         return "a server answers for another cluster than the one that this client met first. The client changes to "
@@ -44,12 +44,12 @@ const char *kv_client_silence(const struct kv_client *client)
         "address right? If the cluster has a key, name it with --key FILE or DGRAFT_KEY");
 }
 
-bool kv_client_status_refused(const struct kv_client *client)
+bool dgraft_client_status_refused(const struct kv_client *client)
 {
     return client->status_refused;
 }
 
-bool kv_client_heard(const struct kv_client *client)
+bool dgraft_client_heard(const struct kv_client *client)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         if (client->servers[i].heard_at_ns != 0) {
@@ -91,14 +91,14 @@ static bool hidden_leader(const struct kv_client *client, const struct kv_ask *a
     return true;
 }
 
-void kv_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
+void dgraft_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     ask->probed = true;
     for (unsigned i = 0; i < client->server_count; i++) {
         if ((ask->silent >> i & 1) != 0) {
             struct kv_ask probe = {.kind = KV_STATUS, .server = (int)i, .sequence = ++client->sequence};
-            kv_client_encode(client, &probe);
-            kv_client_send(client, &probe, now_ns);
+            dgraft_client_encode(client, &probe);
+            dgraft_client_send(client, &probe, now_ns);
             client->transport->ops->flush(client->transport);
         }
     }
@@ -132,7 +132,7 @@ static bool other_cluster(const struct kv_client *client, char *text, size_t byt
     return server != NULL;
 }
 
-void kv_client_expire(struct kv_client *client, struct kv_ask *ask)
+void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
 {
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
     char reason[2 * DGRAFT_ADDRESS_TEXT_BYTES + 100];
@@ -152,15 +152,16 @@ void kv_client_expire(struct kv_client *client, struct kv_ask *ask)
     }
     if (asked[0] == '\0') {
         list_servers(client, ask, false, asked, sizeof asked);
-        kv_client_finish(client, ask, KV_UNREACHABLE, "no address was found within %g s for %s", seconds, asked);
+        dgraft_client_finish(client, ask, KV_UNREACHABLE, "no address was found within %g s for %s", seconds, asked);
     } else if (!ask->answered && !stuck) {
-        kv_client_finish(client, ask, KV_UNREACHABLE, "no answer within %g s from %s%s: %s", seconds, asked, changes,
-                         kv_client_silence(client));
+        dgraft_client_finish(client, ask, KV_UNREACHABLE, "no answer within %g s from %s%s: %s", seconds, asked,
+                             changes, dgraft_client_silence(client));
     } else if (may_be_done) {
-        kv_client_finish(client, ask, KV_IN_DOUBT, "not known to be done within %g s%s: %s%sasked %s; try again, or %s",
-                         seconds, changes, known ? reason : "", known ? "; " : "", asked, look);
+        dgraft_client_finish(client, ask, KV_IN_DOUBT,
+                             "not known to be done within %g s%s: %s%sasked %s; try again, or %s", seconds, changes,
+                             known ? reason : "", known ? "; " : "", asked, look);
     } else {
-        kv_client_finish(client, ask, KV_REFUSED, "not done within %g s: %s; asked %s; %s", seconds,
-                         known ? reason : "there is no leader, or it has no room or is too slow", asked, look);
+        dgraft_client_finish(client, ask, KV_REFUSED, "not done within %g s: %s; asked %s; %s", seconds,
+                             known ? reason : "there is no leader, or it has no room or is too slow", asked, look);
     }
 }

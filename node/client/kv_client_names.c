@@ -51,7 +51,7 @@ static bool is_numeric(const char *host)
     return true;
 }
 
-enum dgraft_status kv_address_read(const char *text, struct dgraft_address *out, char *why, size_t why_bytes)
+enum dgraft_status dgraft_client_address_read(const char *text, struct dgraft_address *out, char *why, size_t why_bytes)
 {
     char host[DGRAFT_ADDRESS_TEXT_BYTES];
     char numbers[DGRAFT_ADDRESS_TEXT_BYTES + 16];
@@ -97,11 +97,11 @@ static void *look_up(void *argument)
         freeaddrinfo(list);
     }
     atomic_store(&lookup->ended, true);
-    kv_lookup_release(NULL, lookup);
+    dgraft_client_lookup_release(NULL, lookup);
     return NULL;
 }
 
-void *kv_lookup_begin(void *context, const char *text)
+void *dgraft_client_lookup_begin(void *context, const char *text)
 {
     struct kv_lookup *lookup = calloc(1, sizeof *lookup);
     const char *port = lookup != NULL ? split(text, lookup->host) : NULL;
@@ -130,7 +130,7 @@ void *kv_lookup_begin(void *context, const char *text)
     return lookup;
 }
 
-bool kv_lookup_result(void *context, const void *handle, struct kv_found *out)
+bool dgraft_client_lookup_result(void *context, const void *handle, struct kv_found *out)
 {
     const struct kv_lookup *lookup = handle;
     (void)context;
@@ -141,7 +141,7 @@ bool kv_lookup_result(void *context, const void *handle, struct kv_found *out)
     return true;
 }
 
-void kv_lookup_release(void *context, void *handle)
+void dgraft_client_lookup_release(void *context, void *handle)
 {
     struct kv_lookup *lookup = handle;
     (void)context;

@@ -12,27 +12,27 @@
 #define REFRESH_NS  (1000 * MS) /* the longest that requests wait for a name that has an address */
 #define PATIENCE_NS (50 * MS)
 
-unsigned kv_client_server_count(const struct kv_client *client)
+unsigned dgraft_client_server_count(const struct kv_client *client)
 {
     return client->server_count;
 }
 
-const char *kv_client_server(const struct kv_client *client, unsigned place)
+const char *dgraft_client_server(const struct kv_client *client, unsigned place)
 {
     return client->servers[place].text;
 }
 
-bool kv_client_server_found(const struct kv_client *client, unsigned place)
+bool dgraft_client_server_found(const struct kv_client *client, unsigned place)
 {
     return client->servers[place].address_count > 0;
 }
 
-dgraft_time_ns kv_client_fragment_at(const struct kv_client *client, unsigned place)
+dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned place)
 {
     return client->servers[place].fragment_at_ns;
 }
 
-int kv_server_address(const struct kv_server *server, const struct dgraft_address *address)
+int dgraft_client_server_address(const struct kv_server *server, const struct dgraft_address *address)
 {
     for (unsigned i = 0; i < server->address_count; i++) {
         if (dgraft_address_equal(&server->addresses[i], address)) {
@@ -42,10 +42,10 @@ int kv_server_address(const struct kv_server *server, const struct dgraft_addres
     return -1;
 }
 
-int kv_client_server_at(const struct kv_client *client, const struct dgraft_address *address)
+int dgraft_client_server_at(const struct kv_client *client, const struct dgraft_address *address)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
-        if (kv_server_address(&client->servers[i], address) >= 0) {
+        if (dgraft_client_server_address(&client->servers[i], address) >= 0) {
             return (int)i;
         }
     }
@@ -69,7 +69,7 @@ static bool is_better(const struct kv_client *client, unsigned place, unsigned e
     return (place < client->given_count || earlier >= client->given_count) && server->heard_at_ns > other->heard_at_ns;
 }
 
-int kv_client_server_of(struct kv_client *client, dgraft_node_id node, dgraft_time_ns now_ns)
+int dgraft_client_server_of(struct kv_client *client, dgraft_node_id node, dgraft_time_ns now_ns)
 {
     int best = -1;
     for (unsigned i = 0; i < client->server_count && node != 0; i++) {
@@ -106,7 +106,7 @@ static void release_lookup(const struct kv_client *client, struct kv_server *ser
 static bool has_changed(const struct kv_server *server, const struct kv_found *found)
 {
     for (unsigned i = 0; i < found->count; i++) {
-        const int before = kv_server_address(server, &found->addresses[i]);
+        const int before = dgraft_client_server_address(server, &found->addresses[i]);
         if (before < 0 || (unsigned)before >= server->found_count) {
             return true;
         }
@@ -122,7 +122,7 @@ static void replace_addresses(struct kv_server *server, const struct kv_found *f
     server->silent_addresses = 0;
     server->silent_until_ns = 0;
     for (unsigned i = 0; i < found->count; i++) {
-        const int before = kv_server_address(&known, &found->addresses[i]);
+        const int before = dgraft_client_server_address(&known, &found->addresses[i]);
         server->addresses[i] = found->addresses[i];
         server->nodes[i] = before >= 0 ? known.nodes[before] : 0;
         server->other_clusters[i] = before >= 0 ? known.other_clusters[before] : 0;
@@ -146,7 +146,7 @@ static void take_lookup(struct kv_client *client, struct kv_server *server, dgra
             client->asks[i]->name_moved = true;
         }
         replace_addresses(server, &found);
-        kv_client_survey_void(client);
+        dgraft_client_survey_void(client);
     }
     if (found.count > 0) {
         server->found_at_ns = server->looked_up_at_ns;
@@ -155,7 +155,8 @@ static void take_lookup(struct kv_client *client, struct kv_server *server, dgra
     }
 }
 
-void kv_client_look_up(struct kv_client *client, struct kv_server *server, dgraft_time_ns age_ns, dgraft_time_ns now_ns)
+void dgraft_client_look_up(struct kv_client *client, struct kv_server *server, dgraft_time_ns age_ns,
+                           dgraft_time_ns now_ns)
 {
     if (server->is_name && server->lookup == NULL && now_ns >= server->looked_up_at_ns + age_ns) {
         server->lookup = client->host->lookup_begin(client->host->context, server->text);
@@ -163,7 +164,7 @@ void kv_client_look_up(struct kv_client *client, struct kv_server *server, dgraf
     }
 }
 
-void kv_client_servers_refresh(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_servers_refresh(struct kv_client *client, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns wait_ns = client->timeout_ns / 2 < REFRESH_NS ? client->timeout_ns / 2 : REFRESH_NS;
     for (unsigned i = 0; i < client->given_count && client->life == KV_LASTING && client->cluster.number == 0; i++) {
@@ -171,22 +172,22 @@ void kv_client_servers_refresh(struct kv_client *client, dgraft_time_ns now_ns)
         if (server->is_name && now_ns >= server->looked_up_at_ns + KV_NAME_DOUBTED_NS) {
             take_lookup(client, server, server->looked_up_at_ns);
             client->names_until_ns = server->lookup == NULL ? now_ns + wait_ns : client->names_until_ns;
-            kv_client_look_up(client, server, 0, now_ns);
+            dgraft_client_look_up(client, server, 0, now_ns);
         }
     }
 }
 
-void kv_client_servers_wake(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_servers_wake(struct kv_client *client, dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         struct kv_server *server = &client->servers[i];
         const bool is_missed = server->address_count == 0 && client->life != KV_LASTING; /* or surveys look for it */
         take_lookup(client, server, now_ns);
-        kv_client_look_up(client, server, is_missed ? KV_NAME_DOUBTED_NS : KV_NAME_TRUSTED_NS, now_ns);
+        dgraft_client_look_up(client, server, is_missed ? KV_NAME_DOUBTED_NS : KV_NAME_TRUSTED_NS, now_ns);
     }
 }
 
-void kv_client_servers_clear(struct kv_client *client)
+void dgraft_client_servers_clear(struct kv_client *client)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         release_lookup(client, &client->servers[i]);
@@ -206,7 +207,7 @@ static unsigned index_after_move(unsigned index, unsigned last, unsigned place)
     return index == place ? 0 : index == last ? place : index;
 }
 
-void kv_client_server_remove(struct kv_client *client, unsigned place)
+void dgraft_client_server_remove(struct kv_client *client, unsigned place)
 {
     assert(place >= client->given_count && place < client->server_count);
     const unsigned last = --client->server_count;
@@ -268,7 +269,7 @@ static int server_like(const struct kv_client *client, const struct kv_server *s
     for (unsigned i = 0; i < server->address_count; i++) {
         for (unsigned place = 0; place < client->server_count; place++) {
             const struct kv_server *known = &client->servers[place];
-            if (kv_server_address(known, &server->addresses[i]) >= 0 && !is_shared_name(known)) {
+            if (dgraft_client_server_address(known, &server->addresses[i]) >= 0 && !is_shared_name(known)) {
                 return (int)place;
             }
         }
@@ -284,7 +285,7 @@ static int find_or_add(struct kv_client *client, const char *text)
     const size_t size = strlen(text);
     const enum dgraft_status status = size >= sizeof server.text
                                           ? DGRAFT_STATUS_ADDRESS
-                                          : kv_address_read(text, &server.addresses[0], why, sizeof why);
+                                          : dgraft_client_address_read(text, &server.addresses[0], why, sizeof why);
     if (status != DGRAFT_OK && status != DGRAFT_STATUS_NOT_FOUND) {
         return -1;
     }
@@ -299,21 +300,21 @@ static int find_or_add(struct kv_client *client, const char *text)
     return (int)client->server_count++;
 }
 
-int kv_client_server_begin(struct kv_client *client, const char *text)
+int dgraft_client_server_begin(struct kv_client *client, const char *text)
 {
     const unsigned count = client->server_count;
     const int place = find_or_add(client, text);
     if (client->server_count > count) {
         struct kv_server *server = &client->servers[count];
-        kv_client_look_up(client, server, 0, kv_client_now(client));
+        dgraft_client_look_up(client, server, 0, kv_client_now(client));
         server->lookup_error = server->is_name && server->lookup == NULL ? EAI_MEMORY : 0;
     } else if (place >= 0 && client->servers[place].address_count == 0) {
-        kv_client_look_up(client, &client->servers[place], KV_NAME_DOUBTED_NS, kv_client_now(client));
+        dgraft_client_look_up(client, &client->servers[place], KV_NAME_DOUBTED_NS, kv_client_now(client));
     }
     return place;
 }
 
-int kv_client_server_note(struct kv_client *client, const char *text)
+int dgraft_client_server_note(struct kv_client *client, const char *text)
 {
     const unsigned count = client->server_count;
     const int place = find_or_add(client, text);
@@ -325,10 +326,10 @@ int kv_client_server_note(struct kv_client *client, const char *text)
     return place;
 }
 
-int kv_client_server_add(struct kv_client *client, const char *text)
+int dgraft_client_server_add(struct kv_client *client, const char *text)
 {
     const unsigned count = client->server_count;
-    const int place = kv_client_server_begin(client, text);
+    const int place = dgraft_client_server_begin(client, text);
     if (client->server_count == count || client->servers[place].lookup == NULL) {
         return place;
     }
@@ -349,17 +350,17 @@ static bool stands_for_member(const struct kv_server *server)
     return !is_shared_name(server) && server->unanswered_since_ns[server->address] == 0;
 }
 
-int kv_client_member_add(struct kv_client *client, uint32_t node, const char *text)
+int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char *text)
 {
     struct dgraft_address address;
     char why[1];
     const unsigned count = client->server_count;
-    const int known = kv_client_server_of(client, node, kv_client_now(client));
+    const int known = dgraft_client_server_of(client, node, kv_client_now(client));
     if (known < 0 || !stands_for_member(&client->servers[known]) ||
-        kv_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
-        return kv_client_server_add(client, text);
+        dgraft_client_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
+        return dgraft_client_server_add(client, text);
     }
-    const int place = client->patience_ns > 0 ? kv_client_server_add(client, text) : known;
+    const int place = client->patience_ns > 0 ? dgraft_client_server_add(client, text) : known;
     if (place >= (int)count && client->servers[place].address_count == 0) {
         release_lookup(client, &client->servers[place]);
         client->server_count = count;
@@ -383,8 +384,8 @@ static void drop_useless(struct kv_client *client)
     }
 }
 
-enum dgraft_status kv_client_servers_await(struct kv_client *client, dgraft_time_ns begun_ns, char *why,
-                                           size_t why_bytes)
+enum dgraft_status dgraft_client_servers_await(struct kv_client *client, dgraft_time_ns begun_ns, char *why,
+                                               size_t why_bytes)
 {
     const struct kv_server *first = &client->servers[0];
     unsigned found;
@@ -418,12 +419,12 @@ enum dgraft_status kv_client_servers_await(struct kv_client *client, dgraft_time
     return DGRAFT_OK;
 }
 
-void kv_client_server_heard(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node,
-                            dgraft_time_ns now_ns)
+void dgraft_client_server_heard(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node,
+                                dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         struct kv_server *server = &client->servers[i];
-        const int address = kv_server_address(server, source);
+        const int address = dgraft_client_server_address(server, source);
         if (address >= 0) {
             server->nodes[address] = node;
             server->unanswered_since_ns[address] = 0;
@@ -436,8 +437,8 @@ void kv_client_server_heard(struct kv_client *client, const struct dgraft_addres
     }
 }
 
-void kv_server_learn(struct kv_server *server, const struct dgraft_address *source, dgraft_node_id node,
-                     dgraft_time_ns now_ns)
+void dgraft_client_server_learn(struct kv_server *server, const struct dgraft_address *source, dgraft_node_id node,
+                                dgraft_time_ns now_ns)
 {
     server->unanswered_since_ns[server->address] = 0;
     if (server->address_count < KV_ADDRESSES_MAX) {
@@ -453,7 +454,7 @@ void kv_server_learn(struct kv_server *server, const struct dgraft_address *sour
     server->silent_addresses = 0;
 }
 
-bool kv_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns now_ns)
+bool dgraft_client_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns now_ns)
 {
     if (address != server->address) {
         return true; /* another request has turned to the next address already */
@@ -468,7 +469,7 @@ bool kv_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns
     return false;
 }
 
-void kv_client_aim_next(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_aim_next(struct kv_client *client, dgraft_time_ns now_ns)
 {
     assert(client->server_count > 0);
     const unsigned left = client->target;

@@ -76,7 +76,8 @@ static void close_layers(struct kv_client *client)
     }
 }
 
-enum dgraft_status kv_client_socket_open(struct kv_client *client, const char *key_file, char *why, size_t why_bytes)
+enum dgraft_status dgraft_client_socket_open(struct kv_client *client, const char *key_file, char *why,
+                                             size_t why_bytes)
 {
     if (key_file != NULL) {
         const enum dgraft_status status = read_key(client, key_file, &client->key, why, why_bytes);
@@ -89,7 +90,7 @@ enum dgraft_status kv_client_socket_open(struct kv_client *client, const char *k
     return open_layers(client, &client->transport, &client->fragments, why, why_bytes);
 }
 
-void kv_client_socket_close(struct kv_client *client)
+void dgraft_client_socket_close(struct kv_client *client)
 {
     close_layers(client);
     free(client->key_file);
@@ -130,7 +131,7 @@ static bool is_in_use(const struct kv_client *client, dgraft_time_ns now_ns)
 }
 
 /* A firewall or a translator may keep dropping the datagrams of one pair of ports, even if other servers answer. */
-bool kv_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
+bool dgraft_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns since_ns = client->servers[ask->sent_to].unanswered_since_ns[ask->sent_address];
     struct dgraft_transport *transport = NULL;
@@ -186,7 +187,7 @@ static bool offer_key(struct kv_client *client, const struct dgraft_key *key)
     return (!allows_less || client->life == KV_WATCHING) && use_keys(client, &client->key, key);
 }
 
-bool kv_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns)
+bool dgraft_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct dgraft_key key = {.kind = 0};
     char why[1];
@@ -201,7 +202,7 @@ bool kv_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns)
     return is_candidate;
 }
 
-void kv_client_key_inherit(struct kv_client *client, const struct kv_client *before)
+void dgraft_client_key_inherit(struct kv_client *client, const struct kv_client *before)
 {
     struct dgraft_key from_file = client->key;
     if (from_file.kind != 0 && before->key.kind != 0 && use_keys(client, &before->key, &before->next_key)) {
@@ -210,7 +211,7 @@ void kv_client_key_inherit(struct kv_client *client, const struct kv_client *bef
     explicit_bzero(&from_file, sizeof from_file);
 }
 
-bool kv_client_key_confirm(struct kv_client *client, const struct dgraft_address *source)
+bool dgraft_client_key_confirm(struct kv_client *client, const struct dgraft_address *source)
 {
     static const struct dgraft_key none;
     return client->next_key.kind != 0 && source->key == client->transport->keys[1] &&

@@ -132,146 +132,148 @@ static inline dgraft_time_ns kv_client_session_now(const struct kv_client *clien
 }
 
 /* Ends a request. The format says why; NULL if it is done. */
-__attribute__((format(printf, 4, 5))) void kv_client_finish(struct kv_client *client, struct kv_ask *ask,
-                                                            enum kv_fate fate, const char *format, ...);
+__attribute__((format(printf, 4, 5))) void dgraft_client_finish(struct kv_client *client, struct kv_ask *ask,
+                                                                enum kv_fate fate, const char *format, ...);
 
 /* Asks the servers that have not answered a request for their status. A leader that cannot commit answers only that. */
-void kv_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns);
+void dgraft_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns);
 
 /* Ends a request whose time is up, and describes what is known about it. */
-void kv_client_expire(struct kv_client *client, struct kv_ask *ask);
+void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask);
 
 /* Numbers and encodes a request. If it needs a session and there is none, encodes the request to open one instead. */
-void kv_client_encode(const struct kv_client *client, struct kv_ask *ask);
+void dgraft_client_encode(const struct kv_client *client, struct kv_ask *ask);
 
 /* Sends a request, for the first time or again. */
-void kv_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns);
+void dgraft_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns);
 
 /* Sends all requests again at once, because the socket, the key or the cluster has changed. */
-void kv_client_resend(struct kv_client *client, dgraft_time_ns now_ns);
+void dgraft_client_resend(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Returns when a request that has missed the leader should try the next server. */
-dgraft_time_ns kv_client_search_at(const struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns);
+dgraft_time_ns dgraft_client_search_at(const struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns);
 
-/* Adds a server as kv_client_server_add does, but does not wait for its name. */
-int kv_client_server_begin(struct kv_client *client, const char *text);
+/* Adds a server as dgraft_client_server_add does, but does not wait for its name. */
+int dgraft_client_server_begin(struct kv_client *client, const char *text);
 
 /* Adds a member's address. Its name is looked up when the server is needed, or in ten seconds: each lookup takes a
- * thread, and most clients that are closed soon never need it. Returns as kv_client_server_begin does. */
-int kv_client_server_note(struct kv_client *client, const char *text);
+ * thread, and most clients that are closed soon never need it. Returns as dgraft_client_server_begin does. */
+int dgraft_client_server_note(struct kv_client *client, const char *text);
 
 /* Waits until the name of some server is found, at most for the client's timeout after begun_ns. Unless the client is
  * KV_LASTING, drops the servers whose names do not exist. Returns OK; or ADDRESS and a sentence if no server has an
  * address. */
-enum dgraft_status kv_client_servers_await(struct kv_client *client, dgraft_time_ns begun_ns, char *why,
-                                           size_t why_bytes);
+enum dgraft_status dgraft_client_servers_await(struct kv_client *client, dgraft_time_ns begun_ns, char *why,
+                                               size_t why_bytes);
 
 /* Removes a learned server. The last one takes its index. */
-void kv_client_server_remove(struct kv_client *client, unsigned place);
+void dgraft_client_server_remove(struct kv_client *client, unsigned place);
 
 /* Begins to look up a server's name again, if the last lookup is at least so old. */
-void kv_client_look_up(struct kv_client *client, struct kv_server *server, dgraft_time_ns age_ns,
-                       dgraft_time_ns now_ns);
+void dgraft_client_look_up(struct kv_client *client, struct kv_server *server, dgraft_time_ns age_ns,
+                           dgraft_time_ns now_ns);
 
 /* Before a request: if the client has met no cluster and its names are old, makes requests wait for new lookups. An old
  * address could bind it to another cluster. */
-void kv_client_servers_refresh(struct kv_client *client, dgraft_time_ns now_ns);
+void dgraft_client_servers_refresh(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Uses the addresses that were found for names, and looks up names again when that is due. */
-void kv_client_servers_wake(struct kv_client *client, dgraft_time_ns now_ns);
+void dgraft_client_servers_wake(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Abandons the lookups under way. */
-void kv_client_servers_clear(struct kv_client *client);
+void dgraft_client_servers_clear(struct kv_client *client);
 
 /* Returns which of a server's addresses this is; -1: none. */
-int kv_server_address(const struct kv_server *server, const struct dgraft_address *address);
+int dgraft_client_server_address(const struct kv_server *server, const struct dgraft_address *address);
 
 /* Returns the index of the server that has this address; -1: none. */
-int kv_client_server_at(const struct kv_client *client, const struct dgraft_address *address);
+int dgraft_client_server_at(const struct kv_client *client, const struct dgraft_address *address);
 
 /* Returns the index of the best server from which a node has answered, and makes it use that address; -1: none. */
-int kv_client_server_of(struct kv_client *client, dgraft_node_id node, dgraft_time_ns now_ns);
+int dgraft_client_server_of(struct kv_client *client, dgraft_node_id node, dgraft_time_ns now_ns);
 
 /* Notes who answered from an address. `node` 0: unknown. */
-void kv_client_server_heard(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node,
-                            dgraft_time_ns now_ns);
+void dgraft_client_server_heard(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node,
+                                dgraft_time_ns now_ns);
 
 /* Makes a server use the address from which it answered. */
-void kv_server_learn(struct kv_server *server, const struct dgraft_address *source, dgraft_node_id node,
-                     dgraft_time_ns now_ns);
+void dgraft_client_server_learn(struct kv_server *server, const struct dgraft_address *source, dgraft_node_id node,
+                                dgraft_time_ns now_ns);
 
 /* Notes that a server did not answer at one of its addresses, and turns to the next one. Returns false if all of them
  * were tried: then other servers are preferred for a while. */
-bool kv_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns now_ns);
+bool dgraft_client_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns now_ns);
 
 /* Turns to the next server: servers that others wrongly named as leader do not change the order. Those that did not
  * answer are skipped, unless none of them did. */
-void kv_client_aim_next(struct kv_client *client, dgraft_time_ns now_ns);
+void dgraft_client_aim_next(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Receives and handles messages. */
-void kv_client_receive(struct kv_client *client, dgraft_time_ns now_ns);
+void dgraft_client_receive(struct kv_client *client, dgraft_time_ns now_ns);
 
-/* kv_client_socket.c. Opening returns as kv_client_open does. Closing is allowed after it has failed. */
-enum dgraft_status kv_client_socket_open(struct kv_client *client, const char *key_file, char *why, size_t why_bytes);
-void kv_client_socket_close(struct kv_client *client);
+/* kv_client_socket.c. Opening returns as dgraft_client_open does. Closing is allowed after it has failed. */
+enum dgraft_status dgraft_client_socket_open(struct kv_client *client, const char *key_file, char *why,
+                                             size_t why_bytes);
+void dgraft_client_socket_close(struct kv_client *client);
 
 /* Takes a new socket if the address of a request without an answer has been silent for five seconds, unless other
  * servers are using the old one. Returns whether it did. */
-bool kv_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns);
+bool dgraft_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns);
 
 /* Reads the key file, at most once a second. Returns whether it has a new key, which servers must confirm. */
-bool kv_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns);
+bool dgraft_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Goes on with the keys of the client that this one replaces. The key from the file becomes a candidate. */
-void kv_client_key_inherit(struct kv_client *client, const struct kv_client *before);
+void dgraft_client_key_inherit(struct kv_client *client, const struct kv_client *before);
 
 /* Changes to the new key if an answer of the own cluster was sealed with it. Returns whether it did. */
-bool kv_client_key_confirm(struct kv_client *client, const struct dgraft_address *source);
+bool dgraft_client_key_confirm(struct kv_client *client, const struct dgraft_address *source);
 
 /* kv_client_check.c. Returns whether the server of this try must show its status before it gets the request. */
-bool kv_client_check_is_due(const struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns);
+bool dgraft_client_check_is_due(const struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns);
 
 /* Asks for that status, unless another request just did. */
-void kv_client_check_begin(struct kv_client *client, const struct kv_ask *ask);
+void dgraft_client_check_begin(struct kv_client *client, const struct kv_ask *ask);
 
 /* Returns whether an unknown node answers from the address of a known one. That address must be checked again. */
-bool kv_client_check_again(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node);
+bool dgraft_client_check_again(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node);
 
 /* Notes which cluster has answered from an address, and makes the requests due that have waited for it. */
-void kv_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
-                          const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns);
+void dgraft_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
+                              const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns);
 
 /* kv_client_survey.c. Sends the survey that is due, and may change the cluster. Returns when the next step is due. */
-dgraft_time_ns kv_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns);
+dgraft_time_ns dgraft_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Notes that a request begins. Call it before the request is in the list. */
-void kv_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns);
+void dgraft_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Notes that the client waits for a sign of a leader. */
-void kv_client_survey_expect(struct kv_client *client, dgraft_time_ns now_ns);
+void dgraft_client_survey_expect(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Notes that the target has carried out a request as the leader. */
-void kv_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns);
+void dgraft_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns);
 
 /* Returns whether an answer is to a survey. */
-bool kv_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer);
+bool dgraft_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer);
 
 /* Makes the answers to all surveys so far count for no address, because the indexes have changed. */
-void kv_client_survey_void(struct kv_client *client);
+void dgraft_client_survey_void(struct kv_client *client);
 
 /* Notes if most given servers have answered for the own cluster. */
-void kv_client_survey_confirm(struct kv_client *client);
+void dgraft_client_survey_confirm(struct kv_client *client);
 
 /* Asks a server for its status, at the address in use. */
-void kv_client_survey_one(struct kv_client *client, unsigned place);
+void dgraft_client_survey_one(struct kv_client *client, unsigned place);
 
 /* Asks the follower through which the client has just met its cluster for the disks of the other members. */
-void kv_client_survey_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns);
+void dgraft_client_survey_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns);
 
 /* Returns the server that a survey's answer was asked from, and *address; NULL: it is no longer known. */
-struct kv_server *kv_client_survey_server(struct kv_client *client, uint64_t sequence, unsigned *address);
+struct kv_server *dgraft_client_survey_server(struct kv_client *client, uint64_t sequence, unsigned *address);
 
 /* Returns which cluster an answer comes from, and learns from it if it is a status. */
-enum kv_sender kv_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame, dgraft_time_ns now_ns);
+enum kv_sender dgraft_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame,
+                                         dgraft_time_ns now_ns);
 
 #endif

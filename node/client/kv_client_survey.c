@@ -67,13 +67,13 @@ static void next_round(struct kv_survey *survey)
     survey->judge_at_ns = 0;
 }
 
-void kv_client_survey_void(struct kv_client *client)
+void dgraft_client_survey_void(struct kv_client *client)
 {
     client->survey.void_round = client->survey.round;
     next_round(&client->survey);
 }
 
-void kv_client_survey_one(struct kv_client *client, unsigned place)
+void dgraft_client_survey_one(struct kv_client *client, unsigned place)
 {
     if (client->survey.round == 0) {
         next_round(&client->survey);
@@ -86,11 +86,11 @@ static dgraft_time_ns answer_due_ns(const struct kv_client *client, dgraft_time_
     return now_ns + (client->timeout_ns / 2 < ANSWER_NS ? client->timeout_ns / 2 : ANSWER_NS);
 }
 
-void kv_client_survey_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns)
+void dgraft_client_survey_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns)
 {
-    if (kv_cluster_has_disks(&client->cluster)) {
+    if (dgraft_client_cluster_has_disks(&client->cluster)) {
         client->survey.list_until_ns = answer_due_ns(client, now_ns);
-        kv_client_survey_one(client, place);
+        dgraft_client_survey_one(client, place);
     }
 }
 
@@ -112,7 +112,7 @@ static void survey_all(struct kv_client *client, dgraft_time_ns now_ns)
         struct kv_server *server = &client->servers[i];
         server->doubted = i >= client->given_count;
         memset(server->other_clusters, 0, sizeof server->other_clusters);
-        kv_client_look_up(client, server, KV_NAME_DOUBTED_NS, now_ns);
+        dgraft_client_look_up(client, server, KV_NAME_DOUBTED_NS, now_ns);
         for (unsigned j = 0; j < server->address_count; j++) {
             ask_status(client, i, j, 0);
             if (client->next_key.kind != 0) {
@@ -165,11 +165,11 @@ static void forget_servers(struct kv_client *client, uint64_t kept)
     const unsigned count = client->server_count;
     for (unsigned i = count; i-- > client->given_count && client->life == KV_LASTING;) {
         if ((kept >> i & 1) == 0) {
-            kv_client_server_remove(client, i);
+            dgraft_client_server_remove(client, i);
         }
     }
     if (client->server_count != count) {
-        kv_client_survey_void(client);
+        dgraft_client_survey_void(client);
     }
 }
 
@@ -191,7 +191,7 @@ static void withdraw_meeting(struct kv_client *client)
 {
     forget_cluster(client);
     for (unsigned i = 0; i < client->ask_count; i++) {
-        kv_client_encode(client, client->asks[i]);
+        dgraft_client_encode(client, client->asks[i]);
     }
 }
 
@@ -209,17 +209,18 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
     forget_cluster(client);
     const struct dgraft_frame_header *stranger = &client->servers[client->target].stranger;
     client->cluster.number = stranger->cluster == number ? 0 : number;
-    kv_cluster_meet(&client->cluster, stranger);
+    dgraft_client_cluster_meet(&client->cluster, stranger);
     for (unsigned i = client->ask_count; i-- > 0;) {
         struct kv_ask *ask = client->asks[i];
         if (kv_kind_changes(ask->kind) && !ask->opens) {
-            kv_client_finish(client, ask, ask->sent ? KV_IN_DOUBT : KV_REFUSED,
-                             "%s: another cluster has taken the place of the one that was asked, as after a restore; "
-                             "read the key, and try again",
-                             ask->sent ? "not known to be done" : "not done");
+            dgraft_client_finish(
+                client, ask, ask->sent ? KV_IN_DOUBT : KV_REFUSED,
+                "%s: another cluster has taken the place of the one that was asked, as after a restore; "
+                "read the key, and try again",
+                ask->sent ? "not known to be done" : "not done");
         }
     }
-    kv_client_resend(client, now_ns);
+    dgraft_client_resend(client, now_ns);
 }
 
 /* Returns whether a watch may have met a stray node first. It then changes at once to the cluster for which most given
@@ -233,7 +234,7 @@ static bool may_be_astray(const struct kv_client *client)
     return has_foreign && client->life == KV_WATCHING && !client->survey.is_confirmed;
 }
 
-void kv_client_survey_confirm(struct kv_client *client)
+void dgraft_client_survey_confirm(struct kv_client *client)
 {
     unsigned count = 0;
     for (const struct kv_server *server = client->servers; server < client->servers + client->given_count; server++) {
@@ -249,10 +250,10 @@ static void note_new_disk(struct kv_client *client, const struct dgraft_frame_he
                           const struct kv_report *report)
 {
     struct kv_new_disks *disks = &client->survey.new_disks;
-    if (!kv_cluster_has_new_disk(&client->cluster, sender)) {
+    if (!dgraft_client_cluster_has_new_disk(&client->cluster, sender)) {
         return;
     }
-    if (sender->generation == 0 || kv_cluster_is_contradicted(&client->cluster, report)) {
+    if (sender->generation == 0 || dgraft_client_cluster_is_contradicted(&client->cluster, report)) {
         disks->is_refuted = true;
     } else if (report->leader != 0 && !dgraft_node_set_has(disks->nodes, sender->from)) {
         disks->nodes |= dgraft_node_set_of(sender->from);
@@ -270,10 +271,10 @@ static bool accept_new_disks(struct kv_client *client, dgraft_time_ns now_ns)
         return false;
     }
     client->cluster = (struct kv_cluster){.number = 0};
-    kv_cluster_meet(&client->cluster, &disks->sender);
+    dgraft_client_cluster_meet(&client->cluster, &disks->sender);
     end_search(&client->survey);
     survey_all(client, now_ns);
-    kv_client_resend(client, now_ns);
+    dgraft_client_resend(client, now_ns);
     return true;
 }
 
@@ -327,7 +328,7 @@ static dgraft_time_ns all_due_ns(const struct kv_client *client)
 /* The cluster may have had a leader while the client was idle or suspended, so that time does not count as leaderless.
  * The time before it still does: otherwise a client with rare, short calls would never follow a restore. A watch asks
  * all the time, with short pauses. */
-void kv_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct kv_survey *survey = &client->survey;
     const dgraft_time_ns pause_ns = now_ns - survey->asking_at_ns;
@@ -338,13 +339,13 @@ void kv_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns)
     survey->asking_at_ns = now_ns;
 }
 
-dgraft_time_ns kv_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns)
+dgraft_time_ns dgraft_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns)
 {
     struct kv_survey *survey = &client->survey;
     if (client->life == KV_BRIEF || client->ask_count == 0) {
         return UINT64_MAX;
     }
-    kv_client_survey_resume(client, now_ns);
+    dgraft_client_survey_resume(client, now_ns);
     if (survey->judge_at_ns != 0 && now_ns >= survey->judge_at_ns) {
         judge_survey(client, JUDGE_EARLY, now_ns);
     }
@@ -352,23 +353,23 @@ dgraft_time_ns kv_client_survey_wake(struct kv_client *client, dgraft_time_ns no
         judge_survey(client, JUDGE_AT_END, now_ns);
     }
     if (client->life == KV_LASTING && client->ask_count > 0) {
-        kv_client_survey_expect(client, now_ns);
+        dgraft_client_survey_expect(client, now_ns);
     }
-    if (kv_client_key_reread(client, now_ns) || now_ns >= all_due_ns(client)) {
+    if (dgraft_client_key_reread(client, now_ns) || now_ns >= all_due_ns(client)) {
         survey_all(client, now_ns);
     }
     const dgraft_time_ns due_ns = all_due_ns(client);
     return survey->judge_at_ns != 0 && survey->judge_at_ns < due_ns ? survey->judge_at_ns : due_ns;
 }
 
-void kv_client_survey_expect(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_survey_expect(struct kv_client *client, dgraft_time_ns now_ns)
 {
     if (client->survey.leaderless_since_ns == 0) {
         client->survey.leaderless_since_ns = now_ns;
     }
 }
 
-void kv_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns)
+void dgraft_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns)
 {
     struct kv_survey *survey = &client->survey;
     const bool is_new = leader != survey->leader;
@@ -381,7 +382,7 @@ void kv_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dg
         survey_all(client, now_ns); /* now, because the program may not call again before this server dies */
     } else if (is_new || now_ns - survey->leader_at_ns >= MEMBERS_EVERY_NS) {
         survey->leader_at_ns = now_ns;
-        kv_client_survey_one(client, client->target);
+        dgraft_client_survey_one(client, client->target);
     }
 }
 
@@ -392,7 +393,7 @@ static void learn_members(struct kv_client *client, const struct kv_report *repo
     for (unsigned i = 0; i < report->member_count && !report->clients_apart; i++) {
         char text[DGRAFT_ADDRESS_TEXT_BYTES] = "";
         memcpy(text, report->members[i].address, report->members[i].address_bytes);
-        const int place = kv_client_server_note(client, text);
+        const int place = dgraft_client_server_note(client, text);
         listed |= place >= 0 ? UINT64_C(1) << place : 0;
     }
     if (report->leader == sender && report->member_count > 0) {
@@ -400,7 +401,7 @@ static void learn_members(struct kv_client *client, const struct kv_report *repo
     }
 }
 
-struct kv_server *kv_client_survey_server(struct kv_client *client, uint64_t sequence, unsigned *address)
+struct kv_server *dgraft_client_survey_server(struct kv_client *client, uint64_t sequence, unsigned *address)
 {
     const unsigned place = (unsigned)(sequence % PLACES / KV_ADDRESSES_MAX);
     *address = (unsigned)(sequence % KV_ADDRESSES_MAX);
@@ -412,7 +413,7 @@ struct kv_server *kv_client_survey_server(struct kv_client *client, uint64_t seq
 static void note_surveyed(struct kv_client *client, const struct dgraft_frame *frame, bool is_own)
 {
     unsigned address = 0;
-    struct kv_server *server = kv_client_survey_server(client, frame->answer.sequence, &address);
+    struct kv_server *server = dgraft_client_survey_server(client, frame->answer.sequence, &address);
     if (server == NULL || frame->answer.sequence / PLACES != client->survey.round) {
         return;
     }
@@ -424,7 +425,7 @@ static void note_surveyed(struct kv_client *client, const struct dgraft_frame *f
     server->stranger = is_own ? server->stranger : frame->header;
 }
 
-bool kv_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer)
+bool dgraft_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer)
 {
     return answer->client == client->id && answer->sequence / PLACES <= ROUNDS_MAX;
 }
@@ -435,38 +436,42 @@ static enum kv_sender judge_header(const struct kv_client *client, const struct 
     const struct dgraft_client_answer *answer = &frame->answer;
     const bool shows_no_more =
         answer->kind == KV_STATUS && (answer->result == DGRAFT_CLIENT_OK || answer->result == DGRAFT_CLIENT_REFUSED);
-    if (!kv_cluster_has(&client->cluster, &frame->header)) {
+    if (!dgraft_client_cluster_has(&client->cluster, &frame->header)) {
         return KV_SENDER_OTHER;
     }
     const bool is_own =
-        kv_cluster_knows(&client->cluster, &frame->header) || (shows_no_more && client->cluster.number != 0);
+        dgraft_client_cluster_knows(&client->cluster, &frame->header) || (shows_no_more && client->cluster.number != 0);
     return is_own ? KV_SENDER_OWN : KV_SENDER_LIKELY;
 }
 
-enum kv_sender kv_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame, dgraft_time_ns now_ns)
+enum kv_sender dgraft_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame,
+                                         dgraft_time_ns now_ns)
 {
     const struct dgraft_client_answer *answer = &frame->answer;
     struct kv_report report;
     if (answer->client != client->id || answer->kind != KV_STATUS) {
         return judge_header(client, frame);
     }
-    const bool is_of_first = client->survey.list_until_ns != 0 && kv_cluster_knows(&client->cluster, &frame->header);
+    const bool is_of_first =
+        client->survey.list_until_ns != 0 && dgraft_client_cluster_knows(&client->cluster, &frame->header);
     client->survey.list_until_ns = is_of_first ? 0 : client->survey.list_until_ns;
-    client->survey.unanswered -= client->survey.unanswered > 0 && kv_client_survey_asked(client, answer) ? 1 : 0;
-    if (answer->result != DGRAFT_CLIENT_OK || !kv_report_read(answer->payload, answer->payload_bytes, &report)) {
+    client->survey.unanswered -= client->survey.unanswered > 0 && dgraft_client_survey_asked(client, answer) ? 1 : 0;
+    if (answer->result != DGRAFT_CLIENT_OK ||
+        !dgraft_client_report_read(answer->payload, answer->payload_bytes, &report)) {
         return judge_header(client, frame);
     }
     if (is_of_first && report.leader == 0 && client->survey.leader == 0) {
         withdraw_meeting(client);
         return KV_SENDER_UNDECIDED;
     }
-    if (now_ns < client->survey.list_until_ns && !kv_cluster_is_named(&client->cluster, &frame->header, &report)) {
+    if (now_ns < client->survey.list_until_ns &&
+        !dgraft_client_cluster_is_named(&client->cluster, &frame->header, &report)) {
         return KV_SENDER_UNDECIDED;
     }
     if (client->life == KV_WATCHING && report.leader != 0) {
-        kv_cluster_meet(&client->cluster, &frame->header);
+        dgraft_client_cluster_meet(&client->cluster, &frame->header);
     }
-    const bool is_own = kv_cluster_take_report(&client->cluster, &frame->header, &report);
+    const bool is_own = dgraft_client_cluster_take_report(&client->cluster, &frame->header, &report);
     note_surveyed(client, frame, is_own);
     if (is_own) {
         client->survey.new_disks.is_refuted = true;
@@ -486,19 +491,19 @@ enum kv_sender kv_client_survey_take(struct kv_client *client, const struct dgra
 static void inherit_addresses(struct kv_server *server, const struct kv_client *before)
 {
     for (unsigned i = 0; i < server->address_count; i++) {
-        const int place = kv_client_server_at(before, &server->addresses[i]);
+        const int place = dgraft_client_server_at(before, &server->addresses[i]);
         if (place >= 0) {
             const struct kv_server *known = &before->servers[place];
-            server->own_at_ns[i] = known->own_at_ns[kv_server_address(known, &server->addresses[i])];
+            server->own_at_ns[i] = known->own_at_ns[dgraft_client_server_address(known, &server->addresses[i])];
         }
     }
 }
 
-void kv_client_watch(struct kv_client *client, const struct kv_client *before)
+void dgraft_client_watch(struct kv_client *client, const struct kv_client *before)
 {
     client->life = KV_WATCHING;
     if (before != NULL) {
-        kv_client_key_inherit(client, before);
+        dgraft_client_key_inherit(client, before);
         client->cluster = before->cluster;
         client->survey.is_confirmed = before->survey.is_confirmed;
         client->survey.leaderless_since_ns = before->survey.leaderless_since_ns;

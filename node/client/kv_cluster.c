@@ -11,7 +11,7 @@ static bool is_other_disk(const struct kv_cluster *cluster, dgraft_node_id node,
     return disk != 0 && cluster->disks[node - 1] != 0 && cluster->disks[node - 1] != disk;
 }
 
-void kv_cluster_meet(struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+void dgraft_client_cluster_meet(struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
 {
     if (cluster->number == 0) {
         cluster->number = sender->cluster;
@@ -19,23 +19,23 @@ void kv_cluster_meet(struct kv_cluster *cluster, const struct dgraft_frame_heade
     }
 }
 
-bool kv_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+bool dgraft_client_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
 {
     return cluster->number == 0 ||
            (sender->cluster == cluster->number && !is_other_disk(cluster, sender->from, sender->store));
 }
 
-bool kv_cluster_knows(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+bool dgraft_client_cluster_knows(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
 {
     return sender->cluster == cluster->number && is_same_disk(cluster, sender->from, sender->store);
 }
 
-bool kv_cluster_has_new_disk(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+bool dgraft_client_cluster_has_new_disk(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
 {
     return sender->cluster == cluster->number && is_other_disk(cluster, sender->from, sender->store);
 }
 
-bool kv_cluster_has_disks(const struct kv_cluster *cluster)
+bool dgraft_client_cluster_has_disks(const struct kv_cluster *cluster)
 {
     for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX; i++) {
         if (cluster->disks[i] != 0) {
@@ -45,13 +45,13 @@ bool kv_cluster_has_disks(const struct kv_cluster *cluster)
     return false;
 }
 
-bool kv_cluster_is_contradicted(const struct kv_cluster *cluster, const struct kv_report *report)
+bool dgraft_client_cluster_is_contradicted(const struct kv_cluster *cluster, const struct kv_report *report)
 {
     return cluster->fingerprint != 0 && report->fingerprint != 0 && report->fingerprint != cluster->fingerprint;
 }
 
-bool kv_cluster_is_named(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
-                         const struct kv_report *report)
+bool dgraft_client_cluster_is_named(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
+                                    const struct kv_report *report)
 {
     bool agrees = is_same_disk(cluster, sender->from, sender->store) ||
                   (report->fingerprint != 0 && report->fingerprint == cluster->fingerprint);
@@ -73,15 +73,16 @@ static void learn_disks(struct kv_cluster *cluster, const struct dgraft_frame_he
     cluster->disks[sender->from - 1] = sender->store;
 }
 
-bool kv_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
-                            const struct kv_report *report)
+bool dgraft_client_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
+                                       const struct kv_report *report)
 {
     if (cluster->number == 0 || sender->cluster != cluster->number) {
         return cluster->number == 0;
     }
-    const bool agrees = kv_cluster_is_named(cluster, sender, report);
+    const bool agrees = dgraft_client_cluster_is_named(cluster, sender, report);
     /* Without fingerprints, a status that names nothing known may be of members that joined during a pause. */
-    const bool could_agree = kv_cluster_has_disks(cluster) && (cluster->fingerprint != 0 || report->fingerprint != 0);
+    const bool could_agree =
+        dgraft_client_cluster_has_disks(cluster) && (cluster->fingerprint != 0 || report->fingerprint != 0);
     bool differs = could_agree || is_other_disk(cluster, sender->from, sender->store);
     for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
         differs = differs || is_other_disk(cluster, member->id, member->disk);

@@ -19,29 +19,29 @@ struct kv_cluster {
 };
 
 /* Makes the sender's cluster the client's own, unless it has one. */
-void kv_cluster_meet(struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
+void dgraft_client_cluster_meet(struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
 
 /* Returns whether an answer comes from the client's own cluster. */
-bool kv_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
+bool dgraft_client_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
 
 /* Returns whether the sender's disk is a known one. */
-bool kv_cluster_knows(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
+bool dgraft_client_cluster_knows(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
 
 /* Returns whether the sender has the cluster's number, but another disk than the one that is known for it. */
-bool kv_cluster_has_new_disk(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
+bool dgraft_client_cluster_has_new_disk(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender);
 
 /* Returns whether any disk is known, with which a status could be compared. */
-bool kv_cluster_has_disks(const struct kv_cluster *cluster);
+bool dgraft_client_cluster_has_disks(const struct kv_cluster *cluster);
 
 /* Returns whether a status has another fingerprint than the known one. */
-bool kv_cluster_is_contradicted(const struct kv_cluster *cluster, const struct kv_report *report);
+bool dgraft_client_cluster_is_contradicted(const struct kv_cluster *cluster, const struct kv_report *report);
 
 /* Returns whether a status names the known fingerprint or a known disk, its sender's included. */
-bool kv_cluster_is_named(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
-                         const struct kv_report *report);
+bool dgraft_client_cluster_is_named(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
+                                    const struct kv_report *report);
 
-/* As kv_cluster_has for an answer with a status, from which it also learns the disk ids. */
-bool kv_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
-                            const struct kv_report *report);
+/* As dgraft_client_cluster_has for an answer with a status, from which it also learns the disk ids. */
+bool dgraft_client_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
+                                       const struct kv_report *report);
 
 #endif

@@ -19,7 +19,7 @@ static dgraft_time_ns read_clock(clockid_t clock)
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-dgraft_time_ns kv_clock(void)
+dgraft_time_ns dgraft_client_clock(void)
 {
     return read_clock(CLOCK_MONOTONIC);
 }
@@ -27,7 +27,7 @@ dgraft_time_ns kv_clock(void)
 static dgraft_time_ns read_monotonic(void *context)
 {
     (void)context;
-    return kv_clock();
+    return dgraft_client_clock();
 }
 
 static dgraft_time_ns read_boot_time(void *context)
@@ -75,7 +75,7 @@ static char *absolute_path(void *context, const char *path)
     return size >= 0 ? absolute : NULL;
 }
 
-const struct kv_host *kv_system_host(void)
+const struct kv_host *dgraft_client_system_host(void)
 {
     static const struct kv_host system = {.clock = read_monotonic,
                                           .session_clock = read_boot_time,
@@ -83,8 +83,8 @@ const struct kv_host *kv_system_host(void)
                                           .open_socket = open_udp,
                                           .read_key = read_key_file,
                                           .lasting_path = absolute_path,
-                                          .lookup_begin = kv_lookup_begin,
-                                          .lookup_result = kv_lookup_result,
-                                          .lookup_release = kv_lookup_release};
+                                          .lookup_begin = dgraft_client_lookup_begin,
+                                          .lookup_result = dgraft_client_lookup_result,
+                                          .lookup_release = dgraft_client_lookup_release};
     return &system;
 }

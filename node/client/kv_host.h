@@ -2,8 +2,6 @@
 #ifndef KV_HOST_H
 #define KV_HOST_H
 
-#include "kv_link_names.h"
-
 #include <dgraft/sealing.h>
 
 #define KV_ADDRESSES_MAX 8u /* the most that are used of one name */
@@ -29,7 +27,7 @@ struct kv_host {
                                    size_t why_bytes);
     /* Returns a path by which a key file can be read again, transferred; NULL if it cannot, as with a pipe. */
     char *(*lasting_path)(void *context, const char *path);
-    /* Begins to look up the name in "HOST:PORT", which kv_address_read has accepted. Returns NULL if it cannot. */
+    /* Begins to look up the name in "HOST:PORT", which dgraft_client_address_read has accepted. Returns NULL if it cannot. */
     void *(*lookup_begin)(void *context, const char *text);
     /* Returns false while the lookup is under way. */
     bool (*lookup_result)(void *context, const void *lookup, struct kv_found *out);
@@ -38,6 +36,6 @@ struct kv_host {
 };
 
 /* Returns the operating system's clocks, sockets, files and name service. */
-const struct kv_host *kv_system_host(void);
+const struct kv_host *dgraft_client_system_host(void);
 
 #endif

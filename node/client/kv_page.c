@@ -3,7 +3,8 @@
 
 #include <dgraft/record.h>
 
-bool kv_list_read_begin(struct kv_list_reader *reader, uint32_t kind, const uint8_t *page, size_t size, bool *more)
+bool dgraft_client_list_read_begin(struct kv_list_reader *reader, uint32_t kind, const uint8_t *page, size_t size,
+                                   bool *more)
 {
     if (size < KV_LIST_HEAD_BYTES || page[0] > 1) {
         return false;
@@ -13,7 +14,7 @@ bool kv_list_read_begin(struct kv_list_reader *reader, uint32_t kind, const uint
     return reader->left > 0 || !*more; /* otherwise the listing would never end */
 }
 
-bool kv_list_read_next(struct kv_list_reader *reader, struct kv_pair *out)
+bool dgraft_client_list_read_next(struct kv_list_reader *reader, struct kv_pair *out)
 {
     if (reader->left < KV_LIST_PAIR_BYTES) {
         return false;

@@ -2,7 +2,6 @@
 #ifndef KV_PAGE_H
 #define KV_PAGE_H
 
-#include "kv_link_names.h"
 #include "kv_protocol.h"
 
 #define KV_LIST_HEAD_BYTES 8u
@@ -16,7 +15,8 @@ struct kv_list_reader {
     const uint8_t *at;
     size_t left;
 };
-bool kv_list_read_begin(struct kv_list_reader *reader, uint32_t kind, const uint8_t *page, size_t size, bool *more);
-bool kv_list_read_next(struct kv_list_reader *reader, struct kv_pair *out);
+bool dgraft_client_list_read_begin(struct kv_list_reader *reader, uint32_t kind, const uint8_t *page, size_t size,
+                                   bool *more);
+bool dgraft_client_list_read_next(struct kv_list_reader *reader, struct kv_pair *out);
 
 #endif

@@ -142,7 +142,7 @@ static dgraft_node_set read_members(struct span items, struct kv_report *report)
     return silent;
 }
 
-bool kv_report_read(const uint8_t *text, size_t size, struct kv_report *out)
+bool dgraft_client_report_read(const uint8_t *text, size_t size, struct kv_report *out)
 {
     const char *begin = size > 0 ? (const char *)text : ""; /* an empty answer has no pointer */
     struct span all = {begin, begin + size};

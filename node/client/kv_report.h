@@ -2,8 +2,6 @@
 #ifndef KV_REPORT_H
 #define KV_REPORT_H
 
-#include "kv_link_names.h"
-
 #include <dgraft/membership.h>
 
 struct kv_member {
@@ -23,6 +21,6 @@ struct kv_report {
 
 /* Returns false if the text is not a JSON object. Unknown fields and members without a valid id are skipped. Takes time
  * linear in `size`. */
-bool kv_report_read(const uint8_t *text, size_t size, struct kv_report *out);
+bool dgraft_client_report_read(const uint8_t *text, size_t size, struct kv_report *out);
 
 #endif

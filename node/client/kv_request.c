@@ -12,7 +12,7 @@ static uint8_t *append(uint8_t *out, const void *bytes, size_t size)
     return size > 0 ? (uint8_t *)memcpy(out, bytes, size) + size : out;
 }
 
-uint8_t *kv_request_encode(const struct kv_request *request, uint32_t *payload_bytes)
+uint8_t *dgraft_client_request_encode(const struct kv_request *request, uint32_t *payload_bytes)
 {
     *payload_bytes =
         (uint32_t)(KV_KEY_HEAD_BYTES + request->key_bytes + request->expected_bytes + request->value_bytes);
@@ -27,7 +27,7 @@ uint8_t *kv_request_encode(const struct kv_request *request, uint32_t *payload_b
     return payload;
 }
 
-enum kv_outcome kv_outcome_read(uint32_t kind, const uint8_t *answer, size_t size)
+enum kv_outcome dgraft_client_outcome_read(uint32_t kind, const uint8_t *answer, size_t size)
 {
     if (!kv_kind_has_condition(kind)) {
         return KV_CONDITION_HELD;
@@ -36,13 +36,13 @@ enum kv_outcome kv_outcome_read(uint32_t kind, const uint8_t *answer, size_t siz
     return valid ? (enum kv_outcome)answer[0] : KV_CONDITION_UNDECIDED;
 }
 
-const char *kv_condition_failure(uint32_t kind)
+const char *dgraft_client_condition_failure(uint32_t kind)
 {
     return kind == KV_PUT_IF_ABSENT ? "the key exists already, so nothing was changed"
                                     : "the key is missing or has another value, so nothing was changed";
 }
 
-enum dgraft_kv_end kv_ask_end(const struct kv_ask *ask)
+enum dgraft_kv_end dgraft_client_ask_end(const struct kv_ask *ask)
 {
     const bool may_have_changed = kv_kind_changes(ask->kind) && ask->sent && ask->fate != KV_REFUSED;
     return ask->fate == KV_DONE ? DGRAFT_KV_DONE : may_have_changed ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE;

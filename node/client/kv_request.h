@@ -2,7 +2,6 @@
 #ifndef KV_REQUEST_H
 #define KV_REQUEST_H
 
-#include "kv_link_names.h"
 #include "kv_protocol.h"
 
 /* A pointer may be NULL if its size is 0. */
@@ -17,12 +16,12 @@ struct kv_request {
 };
 
 /* Returns the payload of a request whose sizes are within the limits, transferred; NULL if there is no memory. */
-uint8_t *kv_request_encode(const struct kv_request *request, uint32_t *payload_bytes);
+uint8_t *dgraft_client_request_encode(const struct kv_request *request, uint32_t *payload_bytes);
 
 /* Reads the answer to a change. One without a condition has always HELD. Returns UNDECIDED if the answer is invalid. */
-enum kv_outcome kv_outcome_read(uint32_t kind, const uint8_t *answer, size_t size);
+enum kv_outcome dgraft_client_outcome_read(uint32_t kind, const uint8_t *answer, size_t size);
 
 /* Returns the sentence for a failed condition of this kind. */
-const char *kv_condition_failure(uint32_t kind);
+const char *dgraft_client_condition_failure(uint32_t kind);
 
 #endif

@@ -73,7 +73,7 @@ struct dgraft_kv *dgraft_client_share(struct kv_client *client, dgraft_time_ns t
     const int interrupt = kv != NULL ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
     if (interrupt < 0) {
         const int error = errno;
-        kv_client_close(client);
+        dgraft_client_close(client);
         free(kv);
         errno = error;
         return NULL;
@@ -84,7 +84,7 @@ struct dgraft_kv *dgraft_client_share(struct kv_client *client, dgraft_time_ns t
     kv->client = client;
     atomic_init(&kv->users, 1);
     (void)pthread_mutex_init(&kv->lock, NULL);
-    kv_client_interrupt_by(client, interrupt);
+    dgraft_client_interrupt_by(client, interrupt);
     return kv;
 }
 
@@ -100,8 +100,8 @@ bool dgraft_client_enter(struct dgraft_kv *kv)
 void dgraft_client_leave(struct dgraft_kv *kv)
 {
     if (atomic_fetch_sub(&kv->users, 1) == 1) {
-        kv_client_linger(kv->client);
-        kv_client_close(kv->client);
+        dgraft_client_linger(kv->client);
+        dgraft_client_close(kv->client);
         (void)close(kv->interrupt);
         (void)pthread_mutex_destroy(&kv->lock);
         free(kv);
@@ -136,14 +136,14 @@ static void refuse_call(struct kv_call *call, const char *why)
  * older, and so end before their time is up. */
 static void begin_queued(struct dgraft_kv *kv, bool stopped, struct call_list *ended)
 {
-    const dgraft_time_ns now_ns = kv_clock();
+    const dgraft_time_ns now_ns = dgraft_client_clock();
     while (kv->queued.first != NULL) {
         struct kv_call *call = kv->queued.first;
         if (stopped) {
             refuse_call(call, "the client was stopped or closed");
         } else if (now_ns >= call->ask.until_ns) {
             refuse_call(call, "the time was up before the request was sent, because earlier ones had no answer yet");
-        } else if (!kv_client_begin(kv->client, &call->ask)) {
+        } else if (!dgraft_client_begin(kv->client, &call->ask)) {
             return;
         }
         kv->queued.first = call->next;
@@ -154,7 +154,7 @@ static void begin_queued(struct dgraft_kv *kv, bool stopped, struct call_list *e
 static void drop_begun(struct dgraft_kv *kv)
 {
     for (struct kv_call *call = kv->begun.first; call != NULL; call = call->next) {
-        kv_client_drop(kv->client, &call->ask);
+        dgraft_client_drop(kv->client, &call->ask);
         (void)snprintf(call->ask.why, sizeof call->ask.why, "the client was stopped or closed before the answer came");
     }
 }
@@ -168,7 +168,7 @@ static void copy_answer(struct kv_call *call)
         memcpy(call->answer, call->ask.answer, call->answer_bytes);
         call->answer[call->answer_bytes] = 0;
     }
-    kv_ask_clear(&call->ask);
+    dgraft_client_ask_clear(&call->ask);
 }
 
 static void collect_ended(struct dgraft_kv *kv, struct call_list *ended)
@@ -200,7 +200,7 @@ static void run_client(struct dgraft_kv *kv, struct call_list *ended)
         if (stopped) {
             drop_begun(kv);
         } else {
-            kv_client_turn(kv->client, ended->first == NULL ? UINT64_MAX : 0);
+            dgraft_client_turn(kv->client, ended->first == NULL ? UINT64_MAX : 0);
         }
         collect_ended(kv, ended);
     }
@@ -250,7 +250,7 @@ void dgraft_client_perform(struct dgraft_kv *kv, struct kv_call *call)
     call->ask.fate = KV_UNDER_WAY;
     (void)sem_init(&call->woken, 0, 0);
     (void)pthread_mutex_lock(&kv->lock);
-    call->ask.until_ns = kv_clock() + kv->timeout_ns;
+    call->ask.until_ns = dgraft_client_clock() + kv->timeout_ns;
     list_add(&kv->arrived, call);
     const bool waits = kv->has_runner;
     kv->has_runner = true;

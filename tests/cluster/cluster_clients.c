@@ -89,7 +89,7 @@ static void operate(struct client *client)
     const bool anywhere = kind == KV_GET && draw(client, 3) == 0;
     uint64_t value = 0;
     (void)snprintf(key, sizeof key, "key%u", chosen);
-    size_t bytes = kv_payload_begin(payload, key, (uint32_t)strlen(key));
+    size_t bytes = dgraft_client_payload_begin(payload, key, (uint32_t)strlen(key));
     if (kind == KV_PUT) {
         value = ++client->operations * CLIENTS_MAX + client->number;
         bytes += value_write(value, payload + bytes);
@@ -97,34 +97,34 @@ static void operate(struct client *client)
     struct kv_ask ask = {.kind = kind,
                          .payload = payload,
                          .payload_bytes = (uint32_t)bytes,
-                         .server = anywhere ? (int)draw(client, kv_client_server_count(client->kv)) : KV_LEADER};
-    const uint64_t begin = kv_clock();
-    kv_client_call(client->kv, &ask);
+                         .server = anywhere ? (int)draw(client, dgraft_client_server_count(client->kv)) : KV_LEADER};
+    const uint64_t begin = dgraft_client_clock();
+    dgraft_client_call(client->kv, &ask);
     if (ask.fate == KV_REFUSED) {
         return;
     }
     if (ask.fate == KV_DONE) {
-        (void)snprintf(end, sizeof end, "%" PRIu64, kv_clock());
+        (void)snprintf(end, sizeof end, "%" PRIu64, dgraft_client_clock());
         value = kind == KV_GET ? value_read(&ask) : value;
     }
     CHECK(fprintf(history, "%u %" PRIu64 " %s %s %u %" PRIu64 "\n", client->number, begin, end, names[kind], chosen,
                   value) > 0,
           "the history cannot be written");
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
 }
 
 static void *run(void *argument)
 {
     struct client *client = argument;
     char why[KV_WHY_BYTES];
-    CHECK(kv_client_open(servers, getenv("DGRAFT_KEY"), TIMEOUT_NS, &client->kv, why, sizeof why) == DGRAFT_OK, "%s",
-          why);
+    CHECK(dgraft_client_open(servers, getenv("DGRAFT_KEY"), TIMEOUT_NS, &client->kv, why, sizeof why) == DGRAFT_OK,
+          "%s", why);
     while (!over) {
         operate(client);
         const struct timespec nap = {.tv_nsec = (long)draw(client, 30) * 1000000};
         (void)nanosleep(&nap, NULL);
     }
-    kv_client_close(client->kv);
+    dgraft_client_close(client->kv);
     return NULL;
 }
 

@@ -122,7 +122,7 @@ static void arrive(struct scene *scene, unsigned which, const uint8_t *bytes, si
     memcpy(buffer->bytes, bytes, size);
     scene->arriving =
         (struct dgraft_datagram){.bytes = buffer->bytes, .size = size, .buffer = buffer, .source = source_of(which)};
-    kv_client_receive(scene->client, scene->now_ns);
+    dgraft_client_receive(scene->client, scene->now_ns);
     require(scene->arriving.buffer == NULL);
 }
 
@@ -181,7 +181,7 @@ static void begin(struct scene *scene, unsigned which)
             scene->asks[i] = (struct kv_ask){.kind = kind, .payload = payload, .payload_bytes = bytes};
             const bool by_index = (which & 4) != 0 && scene->client->life != KV_LASTING;
             scene->asks[i].server = by_index ? (int)(which >> 3) % (int)scene->client->server_count : KV_LEADER;
-            scene->begun[i] = kv_client_begin(scene->client, &scene->asks[i]);
+            scene->begun[i] = dgraft_client_begin(scene->client, &scene->asks[i]);
             return;
         }
     }
@@ -190,14 +190,14 @@ static void begin(struct scene *scene, unsigned which)
 static void pass(struct scene *scene, unsigned which)
 {
     scene->now_ns += which * 10 * MS;
-    (void)kv_client_step(scene->client);
+    (void)dgraft_client_step(scene->client);
 }
 
 static void take(struct scene *scene, unsigned which)
 {
     struct kv_ask *ask = &scene->asks[which % ASKS];
     if (scene->begun[which % ASKS] && ask->fate != KV_UNDER_WAY) {
-        kv_ask_clear(ask);
+        dgraft_client_ask_clear(ask);
         scene->begun[which % ASKS] = false;
     }
 }
@@ -250,7 +250,7 @@ static void scene_begin(struct scene *scene, enum kv_life life)
     scene->host = (struct kv_host){scene, read_clock, read_clock,   draw_seven,   open_socket,
                                    NULL,  NULL,       begin_lookup, find_nothing, release_lookup};
     scene->now_ns = 1000 * MS;
-    require(kv_client_open_with(&options, &scene->client, why, sizeof why) == DGRAFT_OK);
+    require(dgraft_client_open_with(&options, &scene->client, why, sizeof why) == DGRAFT_OK);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -281,8 +281,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
     }
     for (unsigned i = 0; i < ASKS; i++) {
-        kv_ask_clear(&scene.asks[i]);
+        dgraft_client_ask_clear(&scene.asks[i]);
     }
-    kv_client_close(scene.client);
+    dgraft_client_close(scene.client);
     return 0;
 }

@@ -24,7 +24,7 @@ static void compare_member(const struct kv_member *member, const json_t *members
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct kv_report report;
-    const bool is_read = kv_report_read(data, size, &report);
+    const bool is_read = dgraft_client_report_read(data, size, &report);
     json_t *json = json_loadb((const char *)data, size, JSON_REJECT_DUPLICATES, NULL);
     require(is_read || !json_is_object(json));
     require(report.member_count <= DGRAFT_NODE_ID_MAX && report.leader <= DGRAFT_NODE_ID_MAX);
@@ -37,7 +37,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     const struct dgraft_frame_header sender = {.cluster = 5, .from = 1, .store = 1};
     struct kv_cluster cluster = {.number = 5, .disks = {2, 2}};
-    require(kv_cluster_take_report(&cluster, &sender, &report) == kv_cluster_has(&cluster, &sender));
+    require(dgraft_client_cluster_take_report(&cluster, &sender, &report) ==
+            dgraft_client_cluster_has(&cluster, &sender));
     json_decref(json);
     return 0;
 }

@@ -62,7 +62,7 @@ static void try_addresses(const char *text)
     char why[WHY_BYTES];
     (void)http_address_matches(&http, text);
     require(!http_address_parse(text, &http) || http.host[0] != '\0');
-    require(kv_address_read(text, &address, why, sizeof why) != DGRAFT_OK || address.size > 0);
+    require(dgraft_client_address_read(text, &address, why, sizeof why) != DGRAFT_OK || address.size > 0);
 #ifdef FUZZ_BUS
     char url[BUS_URL_BYTES];
     const char *scheme = NULL;

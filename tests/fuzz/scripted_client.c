@@ -29,7 +29,7 @@ void scripted_client_reset(struct input script)
     now_ns = 1000 * SECOND_NS;
 }
 
-dgraft_time_ns kv_clock(void)
+dgraft_time_ns dgraft_client_clock(void)
 {
     return now_ns;
 }
@@ -41,7 +41,7 @@ int nanosleep(const struct timespec *requested_time, struct timespec *remaining)
     return 0;
 }
 
-int kv_client_server_add(struct kv_client *client, const char *text)
+int dgraft_client_server_add(struct kv_client *client, const char *text)
 {
     unsigned place = 0;
     while (place < client->server_count && strcmp(client->servers[place], text) != 0) {
@@ -55,19 +55,19 @@ int kv_client_server_add(struct kv_client *client, const char *text)
     return (int)place;
 }
 
-int kv_client_member_add(struct kv_client *client, uint32_t node, const char *text)
+int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char *text)
 {
     (void)node;
-    return kv_client_server_add(client, text);
+    return dgraft_client_server_add(client, text);
 }
 
-enum dgraft_status kv_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
-                                  struct kv_client **out, char *why, size_t why_bytes)
+enum dgraft_status dgraft_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
+                                      struct kv_client **out, char *why, size_t why_bytes)
 {
     (void)key_file, (void)timeout_ns;
     *out = calloc(1, sizeof **out);
     require(*out != NULL);
-    if (kv_client_server_add(*out, servers) == 0) {
+    if (dgraft_client_server_add(*out, servers) == 0) {
         return DGRAFT_OK;
     }
     free(*out);
@@ -76,17 +76,17 @@ enum dgraft_status kv_client_open(const char *servers, const char *key_file, dgr
     return DGRAFT_STATUS_ADDRESS;
 }
 
-void kv_client_linger(struct kv_client *client)
+void dgraft_client_linger(struct kv_client *client)
 {
     (void)client;
 }
 
-void kv_client_close(struct kv_client *client)
+void dgraft_client_close(struct kv_client *client)
 {
     free(client);
 }
 
-bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
+bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
 {
     require(ask->server < (int)client->server_count && client->ask_count < KV_ASKS_MAX);
     *ask = (struct kv_ask){.kind = ask->kind,
@@ -99,7 +99,7 @@ bool kv_client_begin(struct kv_client *client, struct kv_ask *ask)
     return true;
 }
 
-void kv_client_drop(struct kv_client *client, struct kv_ask *ask)
+void dgraft_client_drop(struct kv_client *client, struct kv_ask *ask)
 {
     unsigned kept = 0;
     for (unsigned i = 0; i < client->ask_count; i++) {
@@ -136,47 +136,47 @@ static void answer(struct kv_client *client, struct kv_ask *ask)
 }
 
 /* Answers the oldest request, so others stay under way for a while. */
-void kv_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
+void dgraft_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
 {
     (void)wait_ns;
     now_ns += SECOND_NS / 20;
     if (client->ask_count > 0) {
         struct kv_ask *ask = client->asks[0];
-        kv_client_drop(client, ask);
+        dgraft_client_drop(client, ask);
         answer(client, ask);
     }
 }
 
-void kv_client_call(struct kv_client *client, struct kv_ask *ask)
+void dgraft_client_call(struct kv_client *client, struct kv_ask *ask)
 {
-    (void)kv_client_begin(client, ask);
+    (void)dgraft_client_begin(client, ask);
     while (ask->fate == KV_UNDER_WAY) {
-        kv_client_turn(client, 0);
+        dgraft_client_turn(client, 0);
     }
 }
 
-const struct kv_host *kv_system_host(void)
+const struct kv_host *dgraft_client_system_host(void)
 {
     return NULL; /* a script needs none */
 }
 
-enum dgraft_status kv_client_open_with(const struct kv_client_options *options, struct kv_client **out, char *why,
-                                       size_t why_bytes)
+enum dgraft_status dgraft_client_open_with(const struct kv_client_options *options, struct kv_client **out, char *why,
+                                           size_t why_bytes)
 {
-    return kv_client_open(options->servers, options->key_file, options->timeout_ns, out, why, why_bytes);
+    return dgraft_client_open(options->servers, options->key_file, options->timeout_ns, out, why, why_bytes);
 }
 
-void kv_client_interrupt_by(struct kv_client *client, int descriptor)
+void dgraft_client_interrupt_by(struct kv_client *client, int descriptor)
 {
     (void)client, (void)descriptor;
 }
 
-void kv_client_flush(struct kv_client *client)
+void dgraft_client_flush(struct kv_client *client)
 {
     (void)client;
 }
 
-void kv_ask_clear(struct kv_ask *ask)
+void dgraft_client_ask_clear(struct kv_ask *ask)
 {
     dgraft_buffer_release(ask->buffer);
     ask->buffer = NULL;
@@ -184,51 +184,51 @@ void kv_ask_clear(struct kv_ask *ask)
     ask->answer_bytes = 0;
 }
 
-bool kv_ask_timed_out(const struct kv_ask *ask)
+bool dgraft_client_ask_timed_out(const struct kv_ask *ask)
 {
     return ask->timed_out;
 }
 
-bool kv_client_heard(const struct kv_client *client)
+bool dgraft_client_heard(const struct kv_client *client)
 {
     return client->heard;
 }
 
-bool kv_client_status_refused(const struct kv_client *client)
+bool dgraft_client_status_refused(const struct kv_client *client)
 {
     (void)client;
     return false;
 }
 
-const char *kv_client_silence(const struct kv_client *client)
+const char *dgraft_client_silence(const struct kv_client *client)
 {
     (void)client;
     return "is it running?";
 }
 
-unsigned kv_client_server_count(const struct kv_client *client)
+unsigned dgraft_client_server_count(const struct kv_client *client)
 {
     return client->server_count;
 }
 
-const char *kv_client_server(const struct kv_client *client, unsigned place)
+const char *dgraft_client_server(const struct kv_client *client, unsigned place)
 {
     require(place < client->server_count);
     return client->servers[place];
 }
 
-bool kv_client_server_found(const struct kv_client *client, unsigned place)
+bool dgraft_client_server_found(const struct kv_client *client, unsigned place)
 {
     return place < client->server_count;
 }
 
-dgraft_time_ns kv_client_fragment_at(const struct kv_client *client, unsigned place)
+dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned place)
 {
     (void)client;
     return place == 1 && answers.left > 0 ? now_ns : 0;
 }
 
-size_t kv_payload_begin(uint8_t *out, const void *key, uint32_t key_bytes)
+size_t dgraft_client_payload_begin(uint8_t *out, const void *key, uint32_t key_bytes)
 {
     dgraft_put_u64(out, key_bytes);
     memcpy(out + 8, key, key_bytes);

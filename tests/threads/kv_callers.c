@@ -54,13 +54,13 @@ static void upgrade(void)
     uint8_t payload[16] = {2};
     struct kv_ask ask = {.kind = KV_UPGRADE, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
     dgraft_put_u64(payload + 8, three_nodes_status(&three, 0).identity.cluster);
-    CHECK(kv_client_open(servers, NULL, PATIENCE_MS * UINT64_C(1000000), &client, why, sizeof why) == DGRAFT_OK, "%s",
-          why);
-    for (kv_client_call(client, &ask); ask.fate != KV_DONE; kv_client_call(client, &ask)) {
+    CHECK(dgraft_client_open(servers, NULL, PATIENCE_MS * UINT64_C(1000000), &client, why, sizeof why) == DGRAFT_OK,
+          "%s", why);
+    for (dgraft_client_call(client, &ask); ask.fate != KV_DONE; dgraft_client_call(client, &ask)) {
         nap_ms(50); /* not all members have reported their versions yet */
     }
-    kv_ask_clear(&ask);
-    kv_client_close(client);
+    dgraft_client_ask_clear(&ask);
+    dgraft_client_close(client);
 }
 
 static void check_limits(void)
@@ -192,12 +192,12 @@ static void check_stop(void)
         nap_ms(1);
     }
     nap_ms(100);
-    const dgraft_time_ns stopped_ns = kv_clock();
+    const dgraft_time_ns stopped_ns = dgraft_client_clock();
     dgraft_kv_stop(kv);
     for (int i = 0; i < THREADS; i++) {
         (void)pthread_join(threads[i], NULL);
     }
-    CHECK(kv_clock() - stopped_ns < PATIENCE_MS * UINT64_C(1000000) / 2, "the calls went on");
+    CHECK(dgraft_client_clock() - stopped_ns < PATIENCE_MS * UINT64_C(1000000) / 2, "the calls went on");
     CHECK(unknown > 0 && unknown < THREADS, "%u calls have sent their requests", unknown);
     EXPECT(NOT_DONE, dgraft_kv_get(kv, "a", 1, NULL, NULL, why));
 }

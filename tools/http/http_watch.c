@@ -51,21 +51,21 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
     struct kv_client *client = NULL;
     size_t place;
     const json_t *member;
-    if (kv_client_open(watch->options.servers, watch->options.key_file, watch->timeout_ns, &client, why, why_bytes) !=
-        DGRAFT_OK) {
+    if (dgraft_client_open(watch->options.servers, watch->options.key_file, watch->timeout_ns, &client, why,
+                           why_bytes) != DGRAFT_OK) {
         return;
     }
     if (watch->node == 0) {
-        kv_client_watch(client, watch->client);
+        dgraft_client_watch(client, watch->client);
     }
     json_array_foreach(watch->members, place, member)
     {
         const char *address = json_string_value(json_object_get(member, "address"));
         if (address != NULL && watch->node == 0) {
-            (void)kv_client_server_add(client, address);
+            (void)dgraft_client_server_add(client, address);
         }
     }
-    kv_client_close(watch->client);
+    dgraft_client_close(watch->client);
     watch->client = client;
 }
 
@@ -91,8 +91,8 @@ static int metrics_server(const struct http_watch *watch, const struct status_ro
         strcmp(row->cluster_id, watch->judged.best->cluster_id) != 0) {
         return -1;
     }
-    for (unsigned i = 0; i < kv_client_server_count(watch->client); i++) {
-        if (strcmp(kv_client_server(watch->client, i), row->server) == 0) {
+    for (unsigned i = 0; i < dgraft_client_server_count(watch->client); i++) {
+        if (strcmp(dgraft_client_server(watch->client, i), row->server) == 0) {
             return (int)i;
         }
     }
@@ -106,16 +106,16 @@ static void add_node_metrics(struct http_watch *watch, const struct status_view 
     for (unsigned i = 0; i < view->count; i++) {
         struct kv_ask *ask = &watch->asks[count];
         *ask = (struct kv_ask){.kind = DGRAFT_ADMIN_METRICS, .server = metrics_server(watch, &view->rows[i])};
-        count += ask->server >= 0 && kv_client_begin(watch->client, ask) ? 1 : 0;
+        count += ask->server >= 0 && dgraft_client_begin(watch->client, ask) ? 1 : 0;
     }
     for (struct kv_ask *ask = watch->asks; ask < watch->asks + count; ask++) {
         while (ask->fate == KV_UNDER_WAY) {
-            kv_client_turn(watch->client, UINT64_MAX);
+            dgraft_client_turn(watch->client, UINT64_MAX);
         }
         if (ask->fate == KV_DONE) {
             (void)http_metrics_add(families, (const char *)ask->answer, ask->answer_bytes);
         }
-        kv_ask_clear(ask);
+        dgraft_client_ask_clear(ask);
     }
 }
 
@@ -154,7 +154,7 @@ static uint64_t commit_of(const struct status_row *row, const json_t *families)
 static void measure(struct http_watch *watch, const struct status_view *view)
 {
     const struct status_row *best = watch->judged.best;
-    struct http_point point = {.at_ns = kv_clock(), .healthy = watch->judged.healthy};
+    struct http_point point = {.at_ns = dgraft_client_clock(), .healthy = watch->judged.healthy};
     json_t *families = json_object();
     add_own_metrics(watch, families);
     if (best != NULL) {
@@ -173,11 +173,11 @@ static char *state_text(const struct http_watch *watch, const char *verdict)
     const struct status_judgement *judged = &watch->judged;
     const struct status_row *best = judged->best;
     const uint64_t leader = best != NULL && (judged->led || watch->node != 0) ? best->leader : 0;
-    json_t *state =
-        json_pack("{sO? si sb sI sI sb sO so so}", "cluster", watch->cluster, "node", (int)watch->node, "healthy",
-                  judged->healthy, "leader", (json_int_t)leader, "term", (json_int_t)(best != NULL ? best->term : 0),
-                  "measured", json_object_get(watch->families, LATENCY) != NULL, "members", watch->members, "causes",
-                  http_causes_json(judged, verdict), "history", http_history_json(&watch->history, kv_clock()));
+    json_t *state = json_pack(
+        "{sO? si sb sI sI sb sO so so}", "cluster", watch->cluster, "node", (int)watch->node, "healthy",
+        judged->healthy, "leader", (json_int_t)leader, "term", (json_int_t)(best != NULL ? best->term : 0), "measured",
+        json_object_get(watch->families, LATENCY) != NULL, "members", watch->members, "causes",
+        http_causes_json(judged, verdict), "history", http_history_json(&watch->history, dgraft_client_clock()));
     char *text = json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(5));
     json_decref(state);
     return text;
@@ -196,7 +196,7 @@ static void publish(struct http_watch *watch, const char *verdict)
         watch->texts[i] = texts[i];
     }
     watch->healthy = watch->judged.healthy;
-    watch->published_ns = kv_clock();
+    watch->published_ns = dgraft_client_clock();
     (void)pthread_cond_broadcast(&watch->changed);
     (void)pthread_mutex_unlock(&watch->mutex);
 }
@@ -227,7 +227,7 @@ static void run_round(struct http_watch *watch)
     }
     if (watch->client != NULL) {
         view = status_ask(watch->client, watch->node, &watch->looks, &watch->judged);
-        status_verdict(&watch->judged, kv_client_silence(watch->client), verdict, sizeof(verdict));
+        status_verdict(&watch->judged, dgraft_client_silence(watch->client), verdict, sizeof(verdict));
     } else {
         (void)cli_escape_text(why, verdict, sizeof(verdict));
     }
@@ -259,7 +259,7 @@ static void *run_watch(void *context)
 
 static void free_watch(struct http_watch *watch)
 {
-    kv_client_close(watch->client);
+    dgraft_client_close(watch->client);
     json_decref(watch->cluster);
     json_decref(watch->members);
     json_decref(watch->families);
@@ -275,7 +275,7 @@ struct http_watch *http_watch_open(const struct client_options *asked, struct kv
 {
     struct http_watch *watch = calloc(1, sizeof(*watch));
     if (watch == NULL) {
-        kv_client_close(client);
+        dgraft_client_close(client);
         return NULL;
     }
     watch->options = *asked;
@@ -283,7 +283,7 @@ struct http_watch *http_watch_open(const struct client_options *asked, struct kv
     watch->timeout_ns = (dgraft_time_ns)(asked->timeout_seconds * 1e9);
     watch->client = client;
     if (client != NULL && node == 0) {
-        kv_client_watch(client, NULL);
+        dgraft_client_watch(client, NULL);
     }
     watch->members = json_array();
     (void)pthread_mutex_init(&watch->mutex, NULL);
@@ -309,8 +309,8 @@ struct http_answer http_watch_answer(void *context, enum http_resource resource)
     struct http_watch *watch = context;
     (void)pthread_mutex_lock(&watch->mutex);
     /* A round takes a few timeouts at most, unless the thread hangs, for example in reading the key file. */
-    const bool fresh =
-        watch->texts[resource] != NULL && kv_clock() - watch->published_ns < 10 * (watch->timeout_ns + SECOND_NS);
+    const bool fresh = watch->texts[resource] != NULL &&
+                       dgraft_client_clock() - watch->published_ns < 10 * (watch->timeout_ns + SECOND_NS);
     const struct http_answer answer = {.text = strdup(fresh ? watch->texts[resource] : "no recent status is known\n"),
                                        .ok = fresh && (resource != HTTP_HEALTH || watch->healthy)};
     (void)pthread_mutex_unlock(&watch->mutex);

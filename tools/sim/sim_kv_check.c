@@ -94,9 +94,9 @@ static void check_done(struct sim_kv *world, const struct sim_kv_call *call)
 void sim_kv_check_ended(struct sim_kv *world, struct sim_kv_call *call)
 {
     const struct kv_ask *ask = &call->ask;
-    const bool is_refused = ask->fate == KV_REFUSED && !kv_ask_timed_out(ask);
+    const bool is_refused = ask->fate == KV_REFUSED && !dgraft_client_ask_timed_out(ask);
     call->ended = true;
-    call->end = kv_ask_end(ask);
+    call->end = dgraft_client_ask_end(ask);
     call->ended_after = world->call_count;
     call->may_come_late = is_refused && world->store_bytes_max != 0 && world->doubled != call->doubled_before;
     const uint64_t shown[2] = {call->number, (uint64_t)call->end};
@@ -114,7 +114,7 @@ bool sim_kv_check_history(struct sim_kv *world)
 {
     for (uint64_t i = 0; i < world->call_count; i++) {
         const struct sim_kv_call *call = world->calls[i];
-        if (call->ended && (kv_ask_end(&call->ask) != call->end || call->ask.buffer != NULL)) {
+        if (call->ended && (dgraft_client_ask_end(&call->ask) != call->end || call->ask.buffer != NULL)) {
             return FAIL(world, "I-KV-END", call, "ends twice");
         }
     }

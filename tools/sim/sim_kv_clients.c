@@ -120,7 +120,7 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client)
                                               .timeout_ns = timeouts_ms[sim_random_below(world->random, 3)] * SIM_MS,
                                               .life = KV_LASTING,
                                               .host = &client->host};
-    if (kv_client_open_with(&options, &client->client, why, sizeof why) != DGRAFT_OK) {
+    if (dgraft_client_open_with(&options, &client->client, why, sizeof why) != DGRAFT_OK) {
         return sim_check_fail(&world->run->check, "kv: a client does not open: %s", why);
     }
     sim_kv_client_wake(client, world->now_ns);
@@ -182,7 +182,7 @@ static struct sim_kv_call *draw_call(struct sim_kv_client *client, uint32_t thre
     const size_t value_bytes = is_large ? sim_random_between(world->random, 8, sizeof value) : 8;
     const struct kv_request request = {puts ? KV_PUT : KV_GET, &key, 1, value, puts ? value_bytes : 0, NULL, 0};
     call->ask = (struct kv_ask){.kind = request.kind, .server = KV_LEADER};
-    call->ask.payload = call->payload = kv_request_encode(&request, &call->ask.payload_bytes);
+    call->ask.payload = call->payload = dgraft_client_request_encode(&request, &call->ask.payload_bytes);
     return call;
 }
 
@@ -191,7 +191,7 @@ static bool begin_call(struct sim_kv_client *client, uint32_t thread)
 {
     struct sim_kv *world = client->world;
     struct sim_kv_call *call = draw_call(client, thread);
-    if (call == NULL || call->payload == NULL || !kv_client_begin(client->client, &call->ask)) {
+    if (call == NULL || call->payload == NULL || !dgraft_client_begin(client->client, &call->ask)) {
         free_call(call);
         return false;
     }
@@ -205,7 +205,7 @@ static void end_call(struct sim_kv_client *client, uint32_t thread)
     struct sim_kv *world = client->world;
     struct sim_kv_call *call = client->calls[thread];
     sim_kv_check_ended(world, call);
-    kv_ask_clear(&call->ask);
+    dgraft_client_ask_clear(&call->ask);
     if (call->end == DGRAFT_KV_DONE) {
         *(call->ask.kind == KV_PUT ? &client->put_ns : &client->get_ns) = call->begun_ns;
         world->run->counts.of[SIM_COUNT_ACT_KV]++;
@@ -224,7 +224,7 @@ void sim_kv_client_step(struct sim_kv_client *client)
         const bool is_due = client->calls[thread] == NULL && world->now_ns >= client->next_ns[thread];
         is_called = (is_due && begin_call(client, thread)) || client->calls[thread] != NULL || is_called;
     }
-    uint64_t due_ns = is_called ? kv_client_step(client->client) : UINT64_MAX;
+    uint64_t due_ns = is_called ? dgraft_client_step(client->client) : UINT64_MAX;
     for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
         if (client->calls[thread] != NULL && client->calls[thread]->ask.fate != KV_UNDER_WAY) {
             end_call(client, thread);
@@ -244,12 +244,12 @@ void sim_kv_client_step(struct sim_kv_client *client)
 void sim_kv_clients_close(struct sim_kv *world)
 {
     for (uint32_t i = 0; i < SIM_KV_CLIENTS; i++) {
-        kv_client_close(world->clients[i].client);
+        dgraft_client_close(world->clients[i].client);
     }
     for (uint64_t i = 0; i < world->call_count; i++) {
-        kv_ask_clear(&world->calls[i]->ask);
+        dgraft_client_ask_clear(&world->calls[i]->ask);
         free_call(world->calls[i]);
     }
-    kv_ask_clear(&world->operating.ask);
+    dgraft_client_ask_clear(&world->operating.ask);
     free((void *)world->calls);
 }

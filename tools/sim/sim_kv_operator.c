@@ -15,10 +15,10 @@ static bool ask_leader(struct sim_kv *world, uint32_t kind, size_t size)
 {
     struct sim_kv_client *client = &world->clients[0];
     struct kv_ask *ask = &world->operating.ask;
-    kv_ask_clear(ask);
+    dgraft_client_ask_clear(ask);
     *ask = (struct kv_ask){
         .kind = kind, .payload = world->operating.payload, .payload_bytes = (uint32_t)size, .server = KV_LEADER};
-    world->operating.waits = kv_client_begin(client->client, ask);
+    world->operating.waits = dgraft_client_begin(client->client, ask);
     sim_kv_client_wake(client, world->now_ns);
     while (world->operating.waits && ask->fate == KV_UNDER_WAY) {
         if (world->now_ns > ask->deadline_ns + POLL_NS) {

@@ -258,7 +258,7 @@ void world_begin(void)
 
 void world_end(void)
 {
-    kv_client_close(world.client);
+    dgraft_client_close(world.client);
     for (unsigned i = 1; i < SERVERS; i++) {
         dgraft_fragments_close(world.servers[i].fragments);
         world.servers[i].transport->ops->close(world.servers[i].transport);
@@ -273,7 +273,7 @@ void open_client(const char *servers, dgraft_time_ns timeout_ns, enum kv_life li
     const struct kv_client_options options = {servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life,
                                               &host};
     char why[KV_WHY_BYTES] = "";
-    cr_assert_eq(kv_client_open_with(&options, &world.client, why, sizeof why), DGRAFT_OK, "%s", why);
+    cr_assert_eq(dgraft_client_open_with(&options, &world.client, why, sizeof why), DGRAFT_OK, "%s", why);
 }
 
 void elect(dgraft_node_id leader)
@@ -315,20 +315,20 @@ void use_keys(uint8_t first, uint8_t second)
 void finish(struct kv_ask *ask)
 {
     while (ask->fate == KV_UNDER_WAY) {
-        (void)kv_client_step(world.client);
+        (void)dgraft_client_step(world.client);
         serve_all();
         world.now_ns += 5 * MS;
     }
-    kv_ask_clear(ask);
+    dgraft_client_ask_clear(ask);
 }
 
 enum dgraft_kv_end call(uint32_t kind)
 {
     static const uint8_t payload[] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
     last = (struct kv_ask){.kind = kind, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
-    cr_assert(kv_client_begin(world.client, &last));
+    cr_assert(dgraft_client_begin(world.client, &last));
     finish(&last);
-    return kv_ask_end(&last);
+    return dgraft_client_ask_end(&last);
 }
 
 void keep_reading(dgraft_time_ns duration_ns)

@@ -44,7 +44,8 @@ static void fake_send(struct fake *fake, const struct dgraft_address *to, const 
                               {.iov_base = (void *)(uintptr_t)zeros, .iov_len = padding}};
     if (head_bytes + answer->payload_bytes + padding > 1400) {
         /* On a slow machine the client asks again while the first answer is on its way: there is no room for two. */
-        const enum dgraft_status status = dgraft_fragments_send(fake->fragments, kv_clock(), to, 0, pieces, 3);
+        const enum dgraft_status status =
+            dgraft_fragments_send(fake->fragments, dgraft_client_clock(), to, 0, pieces, 3);
         cr_assert(status == DGRAFT_OK || status == DGRAFT_STATUS_BUSY, "%d", (int)status);
         return;
     }
@@ -169,13 +170,13 @@ void fake_turn(struct fake *fake)
         struct dgraft_datagram message;
         if (!dgraft_fragments_claims(datagram.bytes, datagram.size)) {
             fake_frame(fake, &datagram);
-        } else if (dgraft_fragments_receive(fake->fragments, kv_clock(), &datagram, &message, NULL)) {
+        } else if (dgraft_fragments_receive(fake->fragments, dgraft_client_clock(), &datagram, &message, NULL)) {
             fake_frame(fake, &message);
             dgraft_buffer_release(message.buffer);
         }
         dgraft_buffer_release(datagram.buffer);
     }
-    (void)dgraft_fragments_wake(fake->fragments, kv_clock());
+    (void)dgraft_fragments_wake(fake->fragments, dgraft_client_clock());
     fake->transport->ops->flush(fake->transport);
 }
 
@@ -191,13 +192,13 @@ struct kv_client *open_new(unsigned count, unsigned known, dgraft_time_ns timeou
             snprintf(list + used, sizeof list - used, "%s%s", i == 0 ? "" : ",", fakes[i].address);
         }
     }
-    cr_assert_eq(kv_client_open(list, NULL, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
+    cr_assert_eq(dgraft_client_open(list, NULL, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
     return client;
 }
 
 void close_all(struct kv_client *client, unsigned count)
 {
-    kv_client_close(client);
+    dgraft_client_close(client);
     for (unsigned i = 0; i < count; i++) {
         fake_close(&fakes[i]);
     }
@@ -205,7 +206,7 @@ void close_all(struct kv_client *client, unsigned count)
 
 void turn_all(struct kv_client *client, unsigned count)
 {
-    kv_client_turn(client, MS);
+    dgraft_client_turn(client, MS);
     for (unsigned i = 0; i < count; i++) {
         fake_turn(&fakes[i]);
     }
@@ -213,7 +214,7 @@ void turn_all(struct kv_client *client, unsigned count)
 
 void run(struct kv_client *client, unsigned count, struct kv_ask *ask)
 {
-    cr_assert(kv_client_begin(client, ask));
+    cr_assert(dgraft_client_begin(client, ask));
     while (ask->fate == KV_UNDER_WAY) {
         turn_all(client, count);
     }
@@ -222,7 +223,7 @@ void run(struct kv_client *client, unsigned count, struct kv_ask *ask)
 struct kv_ask put_ask(void)
 {
     static uint8_t payload[64];
-    size_t bytes = kv_payload_begin(payload, "key", 3);
+    size_t bytes = dgraft_client_payload_begin(payload, "key", 3);
     memcpy(payload + bytes, "value", 5);
     return (struct kv_ask){
         .kind = KV_PUT, .payload = payload, .payload_bytes = (uint32_t)bytes + 5, .server = KV_LEADER};
@@ -234,7 +235,7 @@ struct kv_client *open_all(unsigned count, unsigned known, dgraft_time_ns timeou
     struct kv_ask first = put_ask();
     run(client, count, &first);
     cr_assert_eq(first.fate, KV_DONE, "%s", first.why);
-    kv_ask_clear(&first);
+    dgraft_client_ask_clear(&first);
     fakes[0].requests = 0;
     return client;
 }

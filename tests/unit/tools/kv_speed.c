@@ -41,7 +41,7 @@ static void *put_until_end(void *kv)
 {
     char key[16];
     char why[DGRAFT_KV_WHY_BYTES];
-    while (kv_clock() < end_ns) {
+    while (dgraft_client_clock() < end_ns) {
         must(dgraft_kv_put(kv, next_key(key), KEY_BYTES, value, sizeof value, why) == DGRAFT_KV_DONE, why);
     }
     return NULL;
@@ -75,7 +75,7 @@ static void send_next(struct generated *client)
     char key[16];
     size_t padding;
     const bool opens = client->session == 0;
-    kv_payload_begin(payload, next_key(key), KEY_BYTES);
+    dgraft_client_payload_begin(payload, next_key(key), KEY_BYTES);
     const struct dgraft_client_request request = {.client =
                                                       opens ? UINT64_MAX - (uint64_t)client->socket : client->session,
                                                   .sequence = ++client->sequence,
@@ -117,7 +117,7 @@ static void run_generator(int poller, unsigned count)
             if (!receive_answer(events[i].data.ptr)) {
                 continue;
             }
-            if (kv_clock() < end_ns) {
+            if (dgraft_client_clock() < end_ns) {
                 send_next(events[i].data.ptr);
             } else {
                 waiting--;
@@ -168,11 +168,11 @@ int main(int count, char **words)
     for (unsigned round = 0; round < ROUNDS; round++) {
         double rates[2];
         for (unsigned turn = round; turn < round + 2; turn++) {
-            const dgraft_time_ns begun_ns = kv_clock();
+            const dgraft_time_ns begun_ns = dgraft_client_clock();
             const unsigned before = puts_begun;
             end_ns = begun_ns + ROUND_NS;
             turn % 2 == 0 ? run_threads(kv, threads) : run_generator(poller, threads);
-            rates[turn % 2] = (puts_begun - before) * 1e9 / (double)(kv_clock() - begun_ns);
+            rates[turn % 2] = (puts_begun - before) * 1e9 / (double)(dgraft_client_clock() - begun_ns);
         }
         ratios[round] = rates[0] / rates[1];
         (void)printf("puts a second: kv.h %.0f, generator %.0f\n", rates[0], rates[1]);

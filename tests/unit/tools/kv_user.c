@@ -65,10 +65,11 @@ static uint64_t send_condition(struct kv_client *client, uint32_t kind, enum kv_
 {
     static const uint8_t payload[] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'}; /* both values are empty */
     struct kv_ask ask = {.kind = kind, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
-    kv_client_call(client, &ask);
+    dgraft_client_call(client, &ask);
     must(ask.fate == KV_DONE, ask.why);
-    must(kv_outcome_read(kind, ask.answer, ask.answer_bytes) == outcome, "a condition has the wrong outcome");
-    kv_ask_clear(&ask);
+    must(dgraft_client_outcome_read(kind, ask.answer, ask.answer_bytes) == outcome,
+         "a condition has the wrong outcome");
+    dgraft_client_ask_clear(&ask);
     return ask.sequence;
 }
 
@@ -80,7 +81,7 @@ int main(int count, char **words)
     must(count == 3, "usage: kv_user SERVERS KEYFILE");
     struct dgraft_kv *kv = dgraft_kv_open(words[1], words[2], TIMEOUT_MS, why);
     must(kv != NULL, why);
-    must(kv_client_open(words[1], words[2], TIMEOUT_MS * UINT64_C(1000000), &client, why, sizeof why) == DGRAFT_OK,
+    must(dgraft_client_open(words[1], words[2], TIMEOUT_MS * UINT64_C(1000000), &client, why, sizeof why) == DGRAFT_OK,
          why);
     const uint64_t failed = send_condition(client, KV_DELETE_IF_VALUE, KV_CONDITION_FAILED);
     const uint64_t held = send_condition(client, KV_PUT_IF_ABSENT, KV_CONDITION_HELD);
@@ -95,7 +96,7 @@ int main(int count, char **words)
     send_condition(client, KV_DELETE_IF_VALUE, KV_CONDITION_FAILED);
     client->sequence = held - 1;
     send_condition(client, KV_PUT_IF_ABSENT, KV_CONDITION_HELD);
-    kv_client_close(client);
+    dgraft_client_close(client);
     dgraft_kv_close(kv);
     (void)printf("%u %u\n", commands, raised);
     return 0;

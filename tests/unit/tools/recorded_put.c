@@ -21,12 +21,12 @@ int main(int argc, char **argv)
     uint8_t payload[1024];
     char why[KV_WHY_BYTES];
     require(argc == 5 && strlen(argv[3]) + strlen(argv[4]) < sizeof payload - 8, "SERVERS FILE KEY VALUE");
-    require(kv_client_open(argv[1], NULL, UINT64_C(10000000000), &client, why, sizeof why) == DGRAFT_OK, why);
-    size_t bytes = kv_payload_begin(payload, argv[3], (uint32_t)strlen(argv[3]));
+    require(dgraft_client_open(argv[1], NULL, UINT64_C(10000000000), &client, why, sizeof why) == DGRAFT_OK, why);
+    size_t bytes = dgraft_client_payload_begin(payload, argv[3], (uint32_t)strlen(argv[3]));
     memcpy(payload + bytes, argv[4], strlen(argv[4]));
     bytes += strlen(argv[4]);
     struct kv_ask ask = {.kind = KV_PUT, .payload = payload, .payload_bytes = (uint32_t)bytes, .server = KV_LEADER};
-    kv_client_call(client, &ask);
+    dgraft_client_call(client, &ask);
     require(ask.fate == KV_DONE, ask.why);
     static const uint8_t zeros[8];
     FILE *file = fopen(argv[2], "wb");
@@ -35,6 +35,6 @@ int main(int argc, char **argv)
                 fwrite(zeros, 1, ask.padding, file) == ask.padding,
             "the file cannot be written");
     require(fclose(file) == 0, "the file cannot be written");
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     return EXIT_SUCCESS;
 }

@@ -76,7 +76,7 @@ Test(admin, tells_a_brief_status_that_fits_a_datagram)
     arrive(1, 1, DGRAFT_ADMIN_STATUS, (const uint8_t[]){DGRAFT_ADMIN_STATUS_BRIEF, 0, 0, 0}, 4);
     expect_answer(1, 1, DGRAFT_CLIENT_OK);
     cr_assert_lt(last_answer()->answer.payload_bytes, 1000);
-    cr_assert(kv_report_read(last_answer()->payload, last_answer()->answer.payload_bytes, &report));
+    cr_assert(dgraft_client_report_read(last_answer()->payload, last_answer()->answer.payload_bytes, &report));
     cr_assert(report.leader == 2 && report.fingerprint == 0xabd && report.member_count == 9);
     cr_assert(report.members[8].id == 9 && report.members[8].disk == 58 && report.members[8].address_bytes == 19);
 }

@@ -43,11 +43,11 @@ static enum kv_fate ask(const char *key_file, uint32_t kind, dgraft_time_ns time
     char why[KV_WHY_BYTES];
     struct kv_client *client = NULL;
     struct kv_ask request = {.kind = kind, .server = 0};
-    cr_assert_eq(kv_client_open(address, key_file, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
-    kv_client_call(client, &request);
+    cr_assert_eq(dgraft_client_open(address, key_file, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
+    dgraft_client_call(client, &request);
     const enum kv_fate fate = request.fate;
-    kv_ask_clear(&request);
-    kv_client_close(client);
+    dgraft_client_ask_clear(&request);
+    dgraft_client_close(client);
     return fate;
 }
 
@@ -260,10 +260,10 @@ Test(access, a_monitor_sends_neither_answers_nor_fragments)
     char why[KV_WHY_BYTES];
     struct kv_client *client = NULL;
     struct kv_ask request = {.kind = DGRAFT_ADMIN_STATUS, .payload = large, .payload_bytes = sizeof large};
-    cr_assert_eq(kv_client_open(address, "monitor", SILENCE_NS, &client, why, sizeof why), DGRAFT_OK);
-    kv_client_call(client, &request);
+    cr_assert_eq(dgraft_client_open(address, "monitor", SILENCE_NS, &client, why, sizeof why), DGRAFT_OK);
+    dgraft_client_call(client, &request);
     cr_assert_neq(request.fate, KV_DONE);
-    kv_ask_clear(&request);
-    kv_client_close(client);
+    dgraft_client_ask_clear(&request);
+    dgraft_client_close(client);
     dgraft_node_close(node);
 }

@@ -13,8 +13,8 @@ Test(kv_client, opens_a_session_with_its_first_change_and_closes_it_at_the_end)
     struct kv_client *client = open_new(1, 1, 5000 * MS);
     struct kv_ask ask = put_ask();
     struct kv_ask other = put_ask();
-    cr_assert(kv_client_begin(client, &ask));
-    cr_assert_not(kv_client_begin(client, &other), "one is enough to open it");
+    cr_assert(dgraft_client_begin(client, &ask));
+    cr_assert_not(dgraft_client_begin(client, &other), "one is enough to open it");
     while (fakes[0].requests == 0) {
         turn_all(client, 1);
     }
@@ -30,9 +30,9 @@ Test(kv_client, opens_a_session_with_its_first_change_and_closes_it_at_the_end)
     cr_assert_eq(fakes[0].last_client, 5);
     run(client, 1, &other);
     cr_assert_eq(fakes[0].requests, 3);
-    kv_ask_clear(&ask);
-    kv_ask_clear(&other);
-    kv_client_close(client);
+    dgraft_client_ask_clear(&ask);
+    dgraft_client_ask_clear(&other);
+    dgraft_client_close(client);
     while (fakes[0].requests == 3) {
         fake_turn(&fakes[0]);
     }
@@ -49,12 +49,12 @@ Test(kv_client, is_in_doubt_when_its_session_ended_and_opens_another)
     struct kv_ask ask = put_ask();
     run(client, 1, &ask);
     cr_assert_eq(ask.fate, KV_IN_DOUBT);
-    cr_assert_not(kv_ask_timed_out(&ask));
+    cr_assert_not(dgraft_client_ask_timed_out(&ask));
     fakes[0].manner = ANSWERS;
     run(client, 1, &ask);
     cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
     cr_assert_eq(fakes[0].last_client, 6);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     close_all(client, 1);
 }
 
@@ -64,7 +64,7 @@ static uint64_t token_of_change(struct kv_client *client, enum kv_fate fate)
     struct kv_ask ask = put_ask();
     run(client, 1, &ask);
     cr_assert_eq(ask.fate, fate, "%s", ask.why);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     return dgraft_session_token(fakes[0].last_sequence);
 }
 
@@ -122,7 +122,7 @@ Test(kv_client, leaves_a_change_in_doubt_a_window_behind)
     cr_assert_eq(later.fate, KV_DONE);
     cr_assert_eq(later.name, lost.name, "in the same session");
     cr_assert_geq(later.sequence, lost.sequence + 64);
-    kv_ask_clear(&later);
+    dgraft_client_ask_clear(&later);
     close_all(client, 1);
 }
 
@@ -137,7 +137,7 @@ Test(kv_client, gets_an_answer_from_the_leader)
     cr_assert_eq(fakes[0].last_payload_bytes, 16);
     static const uint8_t expected[16] = {3, 0, 0, 0, 0, 0, 0, 0, 'k', 'e', 'y', 'v', 'a', 'l', 'u', 'e'};
     cr_assert_eq(memcmp(fakes[0].last_payload, expected, sizeof expected), 0);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     close_all(client, 1);
 }
 
@@ -150,11 +150,11 @@ Test(kv_client, follows_a_pointer_to_a_leader_it_did_not_know_and_stays_there)
         struct kv_ask ask = put_ask();
         run(client, 3, &ask);
         cr_assert_eq(ask.fate, KV_DONE);
-        kv_ask_clear(&ask);
+        dgraft_client_ask_clear(&ask);
     }
     cr_assert_eq(fakes[0].requests, 1, "only the first time");
     cr_assert_eq(fakes[2].requests, 5);
-    cr_assert_eq(kv_client_server_count(client), 2);
+    cr_assert_eq(dgraft_client_server_count(client), 2);
     close_all(client, 3);
 }
 
@@ -169,7 +169,7 @@ Test(kv_client, turns_from_a_silent_server_to_the_next_with_the_same_sequence)
     cr_assert_eq(fakes[0].last_sequence, ask.sequence);
     cr_assert_eq(fakes[1].last_sequence, ask.sequence);
     cr_assert_eq(fakes[2].last_sequence, ask.sequence);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     close_all(client, 3);
 }
 
@@ -180,23 +180,23 @@ Test(kv_client, knows_which_server_sent_a_late_answer)
     fakes[0].node = 3;
     fakes[1].manner = IS_SILENT;
     struct kv_ask ask = put_ask();
-    cr_assert(kv_client_begin(client, &ask));
+    cr_assert(dgraft_client_begin(client, &ask));
     while (fakes[1].requests == 0) {
-        kv_client_turn(client, MS);
+        dgraft_client_turn(client, MS);
         fake_turn(&fakes[1]);
     }
     while (ask.fate == KV_UNDER_WAY) {
         fake_turn(&fakes[0]);
-        kv_client_turn(client, MS);
+        dgraft_client_turn(client, MS);
     }
     cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
     cr_assert_eq(ask.sent_to, 0);
     cr_assert_eq(ask.node, 3);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     const unsigned before = fakes[1].requests;
     run(client, 2, &ask);
     cr_assert_eq(fakes[1].requests, before, "the next request goes to the leader at once");
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     close_all(client, 2);
 }
 
@@ -213,7 +213,7 @@ Test(kv_client, asks_all_servers_although_others_name_the_wrong_leader)
         run(client, 3, &ask);
         cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
         cr_assert_leq(fakes[0].requests, 1);
-        kv_ask_clear(&ask);
+        dgraft_client_ask_clear(&ask);
         close_all(client, 3);
     }
 }
@@ -226,13 +226,13 @@ Test(kv_client, waits_through_an_election_in_which_servers_point_at_each_other)
     fakes[1].points_to = fakes[0].address;
     fakes[1].until = 5;
     fakes[1].later = ANSWERS;
-    dgraft_time_ns begun = kv_clock();
+    dgraft_time_ns begun = dgraft_client_clock();
     struct kv_ask ask = put_ask();
     run(client, 2, &ask);
     cr_assert_eq(ask.fate, KV_DONE);
     cr_assert_leq(fakes[0].requests + fakes[1].requests, 10, "it backs off");
-    cr_assert_geq(kv_clock() - begun, 6 * MS, "it pauses");
-    kv_ask_clear(&ask);
+    cr_assert_geq(dgraft_client_clock() - begun, 6 * MS, "it pauses");
+    dgraft_client_ask_clear(&ask);
     close_all(client, 2);
 }
 
@@ -240,16 +240,16 @@ Test(kv_client, pauses_for_a_small_part_of_the_time_without_a_leader)
 {
     struct kv_client *client = open_all(2, 2, 10000 * MS);
     fakes[0].manner = fakes[1].manner = KNOWS_NOBODY;
-    const dgraft_time_ns begun = kv_clock();
+    const dgraft_time_ns begun = dgraft_client_clock();
     struct kv_ask ask = put_ask();
-    cr_assert(kv_client_begin(client, &ask));
-    while (kv_clock() - begun < 300 * MS || ask.awaiting) {
+    cr_assert(dgraft_client_begin(client, &ask));
+    while (dgraft_client_clock() - begun < 300 * MS || ask.awaiting) {
         turn_all(client, 2);
     }
-    const dgraft_time_ns now = kv_clock();
+    const dgraft_time_ns now = dgraft_client_clock();
     cr_assert_leq(ask.retry_at_ns, now + 3 * MS + (now - begun) / 16);
     cr_assert_leq(fakes[0].requests + fakes[1].requests, 70);
-    kv_client_drop(client, &ask);
+    dgraft_client_drop(client, &ask);
     close_all(client, 2);
 }
 
@@ -258,16 +258,16 @@ Test(kv_client, does_not_wait_for_a_server_whose_port_is_closed)
     struct kv_client *client = open_all(2, 2, 10000 * MS);
     dgraft_udp_close_sockets(fakes[0].transport);
     struct kv_ask ask = put_ask();
-    cr_assert(kv_client_begin(client, &ask));
+    cr_assert(dgraft_client_begin(client, &ask));
     const dgraft_time_ns usual_ns = ask.retry_at_ns;
-    kv_client_turn(client, 1000 * MS);
-    cr_assert(ask.retry_at_ns < usual_ns || kv_clock() + 3 * MS >= usual_ns);
+    dgraft_client_turn(client, 1000 * MS);
+    cr_assert(ask.retry_at_ns < usual_ns || dgraft_client_clock() + 3 * MS >= usual_ns);
     while (ask.fate == KV_UNDER_WAY) {
-        kv_client_turn(client, MS);
+        dgraft_client_turn(client, MS);
         fake_turn(&fakes[1]);
     }
     cr_assert_eq(ask.fate, KV_DONE);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     close_all(client, 2);
 }
 
@@ -283,7 +283,7 @@ Test(kv_client, asks_again_when_the_server_is_busy_or_does_not_know)
         run(client, 1, &ask);
         cr_assert_eq(ask.fate, KV_DONE);
         cr_assert_eq(fakes[0].requests, 4);
-        kv_ask_clear(&ask);
+        dgraft_client_ask_clear(&ask);
         close_all(client, 1);
     }
 }
@@ -296,7 +296,7 @@ Test(kv_client, takes_a_refusal_as_final_and_repeats_the_reason)
     run(client, 1, &ask);
     cr_assert_eq(ask.fate, KV_REFUSED);
     cr_assert_str_eq(ask.why, "because of the weather");
-    cr_assert_not(kv_ask_timed_out(&ask));
+    cr_assert_not(dgraft_client_ask_timed_out(&ask));
     close_all(client, 1);
 }
 
@@ -346,13 +346,13 @@ Test(kv_client, tells_unreachable_in_doubt_and_not_done_apart)
         fakes[0].manner = cases[i].first;
         fakes[0].until = 2;
         fakes[0].later = cases[i].later;
-        dgraft_time_ns begun = kv_clock();
+        dgraft_time_ns begun = dgraft_client_clock();
         struct kv_ask ask = put_ask();
         run(client, 1, &ask);
         cr_assert_eq(ask.fate, cases[i].fate, "case %zu: %d, %s", i, (int)ask.fate, ask.why);
         cr_assert_not_null(strstr(ask.why, fakes[0].address), "%s", ask.why);
-        cr_assert(kv_ask_timed_out(&ask));
-        cr_assert_geq(kv_clock() - begun, 700 * MS);
+        cr_assert(dgraft_client_ask_timed_out(&ask));
+        cr_assert_geq(dgraft_client_clock() - begun, 700 * MS);
         close_all(client, 1);
     }
 }
@@ -388,7 +388,7 @@ Test(kv_client, tells_a_leader_that_cannot_commit_from_one_that_does_not_answer)
         cr_assert_not_null(runs, "%s", ask.why);
         const char *address = fakes[named].address;
         cr_assert_eq(strncmp(runs - strlen(address), address, strlen(address)), 0, "%s", ask.why);
-        cr_assert(kv_ask_timed_out(&ask));
+        cr_assert(dgraft_client_ask_timed_out(&ask));
         close_all(client, 2);
     }
 }
@@ -397,7 +397,7 @@ static void carry_a_megabyte(struct kv_client *client, unsigned count, struct fa
 {
     uint8_t *payload = malloc(16 + KV_VALUE_BYTES_MAX);
     cr_assert_not_null(payload);
-    size_t head = kv_payload_begin(payload, "large", 5);
+    size_t head = dgraft_client_payload_begin(payload, "large", 5);
     for (size_t i = 0; i < KV_VALUE_BYTES_MAX; i++) {
         payload[head + i] = pattern_at(i);
     }
@@ -415,8 +415,8 @@ static void carry_a_megabyte(struct kv_client *client, unsigned count, struct fa
     cr_assert_eq(get.fate, KV_DONE, "%s", get.why);
     cr_assert_eq(get.answer_bytes, 8 + KV_VALUE_BYTES_MAX);
     cr_assert_eq(memcmp(get.answer + 8, payload + head, KV_VALUE_BYTES_MAX), 0);
-    kv_ask_clear(&put);
-    kv_ask_clear(&get);
+    dgraft_client_ask_clear(&put);
+    dgraft_client_ask_clear(&get);
     free(payload);
 }
 
@@ -434,7 +434,7 @@ static struct kv_client *open_second_addresses(void)
     (void)snprintf(leader, sizeof leader, "127.0.0.2%s", strchr(fakes[1].address, ':'));
     fakes[0].manner = POINTS;
     fakes[0].points_to = leader;
-    cr_assert_eq(kv_client_open(follower, NULL, 20000 * MS, &client, why, sizeof why), DGRAFT_OK, "%s", why);
+    cr_assert_eq(dgraft_client_open(follower, NULL, 20000 * MS, &client, why, sizeof why), DGRAFT_OK, "%s", why);
     return client;
 }
 
@@ -469,7 +469,7 @@ Test(kv_client, has_many_requests_under_way_but_keeps_the_oldest_among_those_tha
     while (done < COUNT) {
         while (begun < COUNT) {
             asks[begun] = put_ask();
-            if (!kv_client_begin(client, &asks[begun])) {
+            if (!dgraft_client_begin(client, &asks[begun])) {
                 break;
             }
             begun++;
@@ -491,7 +491,7 @@ Test(kv_client, has_many_requests_under_way_but_keeps_the_oldest_among_those_tha
     cr_assert_eq(fakes[1].deaf_times, 0);
     for (unsigned i = 0; i < COUNT; i++) {
         cr_assert_eq(asks[i].sequence, first + i);
-        kv_ask_clear(&asks[i]);
+        dgraft_client_ask_clear(&asks[i]);
     }
     close_all(client, 2);
 }
@@ -503,12 +503,12 @@ Test(kv_client, is_not_moved_by_answers_to_others_nor_by_garbage)
     struct kv_ask ask = put_ask();
     run(client, 1, &ask);
     cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     /* Garbage to the very port of the client: what a fake heard from is where it sends to. */
     fakes[0].manner = IS_SILENT;
     struct kv_ask second = put_ask();
-    cr_assert(kv_client_begin(client, &second));
-    kv_client_turn(client, 0);
+    cr_assert(dgraft_client_begin(client, &second));
+    dgraft_client_turn(client, 0);
     struct dgraft_datagram question;
     while (fakes[0].transport->ops->receive(fakes[0].transport, &question, 1) == 0) {
     }
@@ -523,7 +523,7 @@ Test(kv_client, is_not_moved_by_answers_to_others_nor_by_garbage)
             .address = question.source, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
         cr_assert_eq(fakes[0].transport->ops->send(fakes[0].transport, &outgoing), DGRAFT_OK);
         fakes[0].transport->ops->flush(fakes[0].transport);
-        kv_client_turn(client, 0);
+        dgraft_client_turn(client, 0);
         cr_assert_eq(second.fate, KV_UNDER_WAY);
     }
     dgraft_buffer_release(question.buffer);
@@ -532,7 +532,7 @@ Test(kv_client, is_not_moved_by_answers_to_others_nor_by_garbage)
         turn_all(client, 1);
     }
     cr_assert_eq(second.fate, KV_DONE);
-    kv_ask_clear(&second);
+    dgraft_client_ask_clear(&second);
     close_all(client, 1);
 }
 
@@ -542,8 +542,8 @@ Test(kv_client, asks_one_server_only_when_it_is_told_to)
     fakes[1].manner = IS_SILENT;
     struct kv_ask first = {.kind = KV_STATUS, .server = 0};
     struct kv_ask second = {.kind = KV_STATUS, .server = 1};
-    cr_assert(kv_client_begin(client, &first));
-    cr_assert(kv_client_begin(client, &second));
+    cr_assert(dgraft_client_begin(client, &first));
+    cr_assert(dgraft_client_begin(client, &second));
     while (first.fate == KV_UNDER_WAY || second.fate == KV_UNDER_WAY) {
         turn_all(client, 2);
     }
@@ -552,7 +552,7 @@ Test(kv_client, asks_one_server_only_when_it_is_told_to)
     cr_assert_null(strstr(second.why, fakes[0].address), "%s", second.why);
     cr_assert_eq(fakes[0].requests, 1);
     cr_assert_geq(fakes[1].requests, 2);
-    kv_ask_clear(&first);
+    dgraft_client_ask_clear(&first);
     close_all(client, 2);
 }
 
@@ -563,7 +563,7 @@ Test(kv_client, says_which_address_of_the_list_is_wrong)
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         struct kv_client *client = NULL;
         char why[200] = "";
-        cr_assert_eq(kv_client_open(lists[i], NULL, MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS, "%s",
+        cr_assert_eq(dgraft_client_open(lists[i], NULL, MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS, "%s",
                      lists[i]);
         cr_assert_gt(strlen(why), 10);
     }
@@ -573,15 +573,16 @@ Test(kv_client, takes_a_list_of_members_for_one_of_servers)
 {
     struct kv_client *client = NULL;
     char why[200] = "";
-    cr_assert_eq(kv_client_open("1=127.0.0.1:7001, 2=[::1]:7002,", NULL, MS, &client, why, sizeof why), DGRAFT_OK, "%s",
-                 why);
-    kv_client_close(client);
-    cr_assert_eq(kv_client_open("\n127.0.0.1:1 127.0.0.1:2\r\n\t3=127.0.0.1:3 ,\n", NULL, MS, &client, why, sizeof why),
-                 DGRAFT_OK);
-    cr_assert_eq(kv_client_server_count(client), 3);
-    cr_assert_str_eq(kv_client_server(client, 2), "127.0.0.1:3");
-    kv_client_close(client);
-    cr_assert_eq(kv_client_open("one=127.0.0.1:7001", NULL, MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
+    cr_assert_eq(dgraft_client_open("1=127.0.0.1:7001, 2=[::1]:7002,", NULL, MS, &client, why, sizeof why), DGRAFT_OK,
+                 "%s", why);
+    dgraft_client_close(client);
+    cr_assert_eq(
+        dgraft_client_open("\n127.0.0.1:1 127.0.0.1:2\r\n\t3=127.0.0.1:3 ,\n", NULL, MS, &client, why, sizeof why),
+        DGRAFT_OK);
+    cr_assert_eq(dgraft_client_server_count(client), 3);
+    cr_assert_str_eq(dgraft_client_server(client, 2), "127.0.0.1:3");
+    dgraft_client_close(client);
+    cr_assert_eq(dgraft_client_open("one=127.0.0.1:7001", NULL, MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
 }
 
 Test(kv_client, opens_another_session_after_a_long_idle_time)
@@ -593,7 +594,7 @@ Test(kv_client, opens_another_session_after_a_long_idle_time)
     run(client, 1, &ask);
     cr_assert_eq(ask.fate, KV_DONE);
     cr_assert_eq(fakes[0].last_client, fakes[0].session);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     close_all(client, 1);
 }
 
@@ -614,15 +615,16 @@ Test(kv_client, lingers_until_it_has_acknowledged_the_status_that_it_asked_for)
     struct kv_client *client = open_new(1, 1, 5000 * MS);
     struct dgraft_fragments_stats stats = {.messages_sent = 0};
     fakes[0].value_bytes = 3000;
-    kv_client_survey_one(client, 0);
-    kv_client_flush(client);
+    dgraft_client_survey_one(client, 0);
+    dgraft_client_flush(client);
     while (fakes[0].requests == 0) {
         fake_turn(&fakes[0]);
     }
     client->survey.answered_by_ns += 60000 * MS; /* a busy machine may have taken that time */
-    kv_client_linger(client);
-    kv_client_close(client);
-    for (const dgraft_time_ns end_ns = kv_clock() + 3000 * MS; stats.messages_sent == 0 && kv_clock() < end_ns;) {
+    dgraft_client_linger(client);
+    dgraft_client_close(client);
+    for (const dgraft_time_ns end_ns = dgraft_client_clock() + 3000 * MS;
+         stats.messages_sent == 0 && dgraft_client_clock() < end_ns;) {
         fake_turn(&fakes[0]);
         dgraft_fragments_stats(fakes[0].fragments, &stats);
     }
@@ -633,10 +635,10 @@ Test(kv_client, lingers_until_it_has_acknowledged_the_status_that_it_asked_for)
 Test(kv_client, lingers_only_for_a_moment_for_a_silent_server)
 {
     struct kv_client *client = open_new(1, 1, 60000 * MS);
-    const dgraft_time_ns begun_ns = kv_clock();
-    kv_client_survey_one(client, 0);
-    cr_assert_leq(client->survey.answered_by_ns, kv_clock() + 5 * MS);
-    kv_client_linger(client);
-    cr_assert_geq(kv_clock() - begun_ns, 5 * MS);
+    const dgraft_time_ns begun_ns = dgraft_client_clock();
+    dgraft_client_survey_one(client, 0);
+    cr_assert_leq(client->survey.answered_by_ns, dgraft_client_clock() + 5 * MS);
+    dgraft_client_linger(client);
+    cr_assert_geq(dgraft_client_clock() - begun_ns, 5 * MS);
     close_all(client, 1);
 }

@@ -44,8 +44,8 @@ Test(lasting, follows_more_replacements_than_it_has_room_for_servers)
     world.members[4] = "10.0.0.4:7001";
     world.servers[4].is_down = false;
     keep_reading(2200 * MS);
-    cr_assert_eq(kv_client_server_count(world.client), 3);
-    cr_assert_str_eq(kv_client_server(world.client, 0), "10.0.0.1:7001");
+    cr_assert_eq(dgraft_client_server_count(world.client), 3);
+    cr_assert_str_eq(dgraft_client_server(world.client, 0), "10.0.0.1:7001");
     stop_members();
     elect(4);
     SUCCEEDS(KV_PUT);
@@ -223,7 +223,7 @@ Test(lasting, does_not_repeat_a_change_in_a_restored_cluster)
     start_other(1, OTHER);
     start_other(2, OTHER);
     cr_assert_eq(call(KV_PUT), DGRAFT_KV_UNKNOWN);
-    cr_assert_not(kv_ask_timed_out(&last));
+    cr_assert_not(dgraft_client_ask_timed_out(&last));
     cr_assert_eq(world.servers[1].requests + world.servers[2].requests, 0);
     SUCCEEDS(KV_PUT);
 }
@@ -269,9 +269,9 @@ static bool watch_once(void)
     struct kv_client *before = world.client;
     struct kv_ask ask = {.kind = KV_STATUS, .server = 0};
     open_client("10.0.0.1:7001", SECOND, KV_BRIEF);
-    kv_client_watch(world.client, before);
-    kv_client_close(before);
-    cr_assert(kv_client_begin(world.client, &ask));
+    dgraft_client_watch(world.client, before);
+    dgraft_client_close(before);
+    cr_assert(dgraft_client_begin(world.client, &ask));
     finish(&ask);
     return ask.fate == KV_DONE;
 }
@@ -455,7 +455,7 @@ static unsigned foreign_servers(unsigned count)
     unsigned foreign = 0;
     for (unsigned i = 0; i < count; i++) {
         asks[i] = (struct kv_ask){.kind = KV_STATUS, .server = (int)i};
-        cr_assert(kv_client_begin(world.client, &asks[i]));
+        cr_assert(dgraft_client_begin(world.client, &asks[i]));
     }
     for (unsigned i = 0; i < count; i++) {
         finish(&asks[i]);
@@ -558,12 +558,12 @@ Test(report, has_only_the_fields_of_the_outer_object)
                                "\"members\": [{\"id\": 65}, {\"store\": null, \"id\": 1, \"address\": \"a\\\\b:1\"},\n"
                                "{\"id\": 2, \"address\": \"[::1]:7002\", \"store\": \"00000000000000a1\"}]}";
     struct kv_report report;
-    cr_assert(kv_report_read((const uint8_t *)text, strlen(text), &report));
+    cr_assert(dgraft_client_report_read((const uint8_t *)text, strlen(text), &report));
     cr_assert(report.leader == 2 && report.member_count == 2 && !report.clients_apart);
     cr_assert(report.members[0].id == 1 && report.members[0].disk == 0 && report.members[0].address_bytes == 0);
     cr_assert(report.members[1].disk == 0xa1 && report.members[1].address_bytes == 10);
     for (size_t size = 0; size < strlen(text); size++) {
-        cr_assert_not(kv_report_read((const uint8_t *)text, size, &report), "%zu", size);
+        cr_assert_not(dgraft_client_report_read((const uint8_t *)text, size, &report), "%zu", size);
     }
 }
 
@@ -663,18 +663,18 @@ static void put_while_acknowledged_by(unsigned place)
     SUCCEEDS(KV_PUT);
     keep_reading(SECOND);
     stop_members();
-    cr_assert(kv_client_begin(world.client, &ask));
+    cr_assert(dgraft_client_begin(world.client, &ask));
     for (struct kv_server *server = &world.client->servers[place]; ask.fate == KV_UNDER_WAY; world.now_ns += 5 * MS) {
         server->fragment_at_ns = world.now_ns;
         server->heard_at_ns = ask.sent_at_ns - 1;
         if (ask.sent_to != 0) { /* a follower names the leader */
             world.client->target = 0;
-            kv_client_send(world.client, &ask, world.now_ns);
+            dgraft_client_send(world.client, &ask, world.now_ns);
         }
         cr_assert_eq(
             dgraft_fragments_send(world.client->fragments, world.now_ns, server->addresses, ask.sequence, &piece, 1),
             DGRAFT_OK);
-        (void)kv_client_step(world.client);
+        (void)dgraft_client_step(world.client);
     }
 }
 
@@ -693,11 +693,11 @@ Test(lasting, takes_a_new_socket_although_a_follower_acknowledges_a_large_value)
 Test(lasting, a_watch_takes_a_new_socket_only_when_no_answer_is_under_way)
 {
     open_client("10.0.0.1:7001,10.0.0.7:7001", SECOND, KV_BRIEF);
-    kv_client_watch(world.client, NULL);
+    dgraft_client_watch(world.client, NULL);
     world.round_trip_ns = 600 * MS;
     for (unsigned i = 0; i < 20; i++) {
         struct kv_ask asks[2] = {{.kind = KV_STATUS, .server = 0}, {.kind = KV_STATUS, .server = 1}};
-        cr_assert(kv_client_begin(world.client, &asks[0]) && kv_client_begin(world.client, &asks[1]));
+        cr_assert(dgraft_client_begin(world.client, &asks[0]) && dgraft_client_begin(world.client, &asks[1]));
         finish(&asks[0]);
         finish(&asks[1]);
         cr_assert_eq(asks[0].fate, KV_DONE, "%u: %s", i, asks[0].why);
@@ -778,8 +778,8 @@ Test(lasting, a_watch_stays_if_only_one_of_the_two_addresses_of_its_name_answers
     for (unsigned round = 0; round < 40; round++) {
         struct kv_client *before = world.client;
         open_client("db1:7001", SECOND, KV_BRIEF);
-        kv_client_watch(world.client, before);
-        kv_client_close(before);
+        dgraft_client_watch(world.client, before);
+        dgraft_client_close(before);
         (void)foreign_servers(1);
         cr_assert_eq(world.client->cluster.number, OWN, "%u", round);
         if (round == 2) {

@@ -49,7 +49,7 @@ static struct kv_client *open_list(unsigned count, const char *format, dgraft_ti
     const char *port = strchr(fakes[0].address, ':');
     const char *place = strstr(format, "%s");
     (void)snprintf(list, sizeof list, "%.*s%s%s", (int)(place - format), format, port, place + 2);
-    cr_assert_eq(kv_client_open(list, NULL, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
+    cr_assert_eq(dgraft_client_open(list, NULL, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
     return client;
 }
 
@@ -58,7 +58,7 @@ static void put(struct kv_client *client, unsigned count)
     struct kv_ask ask = put_ask();
     run(client, count, &ask);
     cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
 }
 
 Test(kv_client_names, a_leader_with_an_unknown_name_is_found_among_the_known_servers)
@@ -82,15 +82,15 @@ Test(kv_client_names, a_leader_that_answered_before_is_known_by_its_number)
         struct kv_ask look = {.kind = KV_STATUS, .server = (int)i};
         fakes[i].node = i + 1;
         run(client, 4, &look);
-        kv_ask_clear(&look);
+        dgraft_client_ask_clear(&look);
         fakes[i].leader = 4;
         fakes[i].points_to = "silent.example:7001";
         fakes[i].manner = i < 3 ? POINTS : ANSWERS;
     }
     put(client, 4);
     cr_assert_eq(fakes[1].requests + fakes[2].requests, 2, "only for their status");
-    cr_assert_eq(kv_client_member_add(client, 2, "silent.example:7002"), 1);
-    cr_assert_eq(kv_client_server_count(client), 4);
+    cr_assert_eq(dgraft_client_member_add(client, 2, "silent.example:7002"), 1);
+    cr_assert_eq(dgraft_client_server_count(client), 4);
     close_all(client, 4);
 }
 
@@ -108,10 +108,10 @@ Test(kv_client_names, says_that_the_leader_has_an_unknown_name)
 
 Test(kv_client_names, silent_names_do_not_delay_a_server_with_an_address)
 {
-    const dgraft_time_ns begun = kv_clock();
+    const dgraft_time_ns begun = dgraft_client_clock();
     struct kv_client *client = open_list(1, "silent1:7001,silent2:7001,127.0.0.1%s", 5000 * MS);
     put(client, 1);
-    cr_assert_lt(kv_clock() - begun, 5000 * MS);
+    cr_assert_lt(dgraft_client_clock() - begun, 5000 * MS);
     close_all(client, 1);
 }
 
@@ -119,25 +119,25 @@ Test(kv_client_names, waits_for_a_name_no_longer_than_for_an_answer)
 {
     struct kv_client *client = NULL;
     char why[200] = "";
-    cr_assert_eq(kv_client_open("silent:7001", NULL, 100 * MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
+    cr_assert_eq(dgraft_client_open("silent:7001", NULL, 100 * MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "silent:7001"), "%s", why);
-    const dgraft_time_ns begun = kv_clock();
-    cr_assert_eq(kv_client_open("missing:7001", NULL, 60000 * MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
+    const dgraft_time_ns begun = dgraft_client_clock();
+    cr_assert_eq(dgraft_client_open("missing:7001", NULL, 60000 * MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "missing:7001"), "%s", why);
-    cr_assert_lt(kv_clock() - begun, 30000 * MS, "a name that does not exist is reported at once");
+    cr_assert_lt(dgraft_client_clock() - begun, 30000 * MS, "a name that does not exist is reported at once");
 }
 
 Test(kv_client_names, the_time_spent_on_a_name_is_part_of_the_timeout)
 {
-    const dgraft_time_ns begun = kv_clock();
+    const dgraft_time_ns begun = dgraft_client_clock();
     struct kv_client *client = open_list(1, "late%s", 30000 * MS);
-    const dgraft_time_ns opened = kv_clock();
+    const dgraft_time_ns opened = dgraft_client_clock();
     fakes[0].manner = IS_SILENT;
     struct kv_ask ask = put_ask();
     cr_assert_geq(opened - begun, 200 * MS);
-    cr_assert(kv_client_begin(client, &ask));
-    cr_assert_leq(ask.deadline_ns, kv_clock() + 29900 * MS);
-    kv_client_drop(client, &ask);
+    cr_assert(dgraft_client_begin(client, &ask));
+    cr_assert_leq(ask.deadline_ns, dgraft_client_clock() + 29900 * MS);
+    dgraft_client_drop(client, &ask);
     fakes[0].manner = ANSWERS;
     put(client, 1);
     close_all(client, 1);
@@ -149,7 +149,7 @@ Test(kv_client_names, tries_every_address_of_a_name)
     struct kv_ask look = {.kind = KV_STATUS, .server = 0};
     run(client, 1, &look);
     cr_assert_eq(look.fate, KV_DONE, "%s", look.why);
-    kv_ask_clear(&look);
+    dgraft_client_ask_clear(&look);
     put(client, 1);
     close_all(client, 1);
     client = open_list(1, "two%s", 5000 * MS);
@@ -160,7 +160,7 @@ Test(kv_client_names, tries_every_address_of_a_name)
 Test(kv_client_names, leaves_out_a_name_that_does_not_exist)
 {
     struct kv_client *client = open_list(1, "missing:7001,127.0.0.1%s", 5000 * MS);
-    cr_assert_eq(kv_client_server_count(client), 1);
+    cr_assert_eq(dgraft_client_server_count(client), 1);
     put(client, 1);
     close_all(client, 1);
 }

@@ -54,11 +54,11 @@ enum { TWO_MBIT_BYTE_NS = 4000 };
 static enum dgraft_kv_end put_bytes(uint32_t bytes)
 {
     static uint8_t payload[KV_VALUE_BYTES_MAX];
-    (void)kv_payload_begin(payload, "k", 1);
+    (void)dgraft_client_payload_begin(payload, "k", 1);
     last = (struct kv_ask){.kind = KV_PUT, .payload = payload, .payload_bytes = bytes, .server = KV_LEADER};
-    cr_assert(kv_client_begin(world.client, &last));
+    cr_assert(dgraft_client_begin(world.client, &last));
     finish(&last);
-    return kv_ask_end(&last);
+    return dgraft_client_ask_end(&last);
 }
 
 Test(search, a_large_value_crosses_a_slow_link_once)
@@ -123,9 +123,9 @@ Test(search, a_name_for_several_hosts_does_not_stand_for_a_member)
     keep_reading(SECOND);
     world.second_address = 0;
     for (uint32_t node = 1; node <= 2; node++) {
-        cr_assert_eq(kv_client_member_add(world.client, node, world.members[node]), (int)node);
+        cr_assert_eq(dgraft_client_member_add(world.client, node, world.members[node]), (int)node);
     }
-    cr_assert_eq(kv_client_member_add(world.client, 2, "db2:7001"), 2);
+    cr_assert_eq(dgraft_client_member_add(world.client, 2, "db2:7001"), 2);
 }
 
 Test(search, a_change_that_was_never_sent_is_not_done)
@@ -167,7 +167,7 @@ Test(search, returns_to_a_busy_leader)
 static uint32_t node_at(int server)
 {
     struct kv_ask ask = {.kind = KV_STATUS, .server = server};
-    cr_assert(server >= 0 && kv_client_begin(world.client, &ask));
+    cr_assert(server >= 0 && dgraft_client_begin(world.client, &ask));
     finish(&ask);
     return ask.node;
 }
@@ -194,5 +194,5 @@ Test(search, a_watch_looks_up_the_name_of_a_member_that_has_fallen_silent)
     world.servers[4].disk = world.servers[2].disk;
     world.names[2] = 4;
     cr_assert_eq(node_at(1), 0);
-    cr_assert_eq(node_at(kv_client_member_add(world.client, 2, "db2:7001")), 2);
+    cr_assert_eq(node_at(dgraft_client_member_add(world.client, 2, "db2:7001")), 2);
 }

@@ -64,8 +64,8 @@ static void next_page(struct place *place, uint32_t kind, const char *prefix, ui
     struct kv_pair pair = {.key_bytes = 0};
     uint32_t keys = 0;
     cr_assert_leq(size, KV_LIST_BYTES_MAX);
-    cr_assert(kv_list_read_begin(&reader, kind, page, size, &place->more));
-    while (kv_list_read_next(&reader, &pair)) {
+    cr_assert(dgraft_client_list_read_begin(&reader, kind, page, size, &place->more));
+    while (dgraft_client_list_read_next(&reader, &pair)) {
         const size_t shorter = pair.key_bytes < place->from_bytes ? pair.key_bytes : place->from_bytes;
         const int order = memcmp(pair.key, place->from, shorter);
         cr_assert(order > 0 || (order == 0 && pair.key_bytes >= place->from_bytes), "not in order");
@@ -210,8 +210,8 @@ Test(kv_list, a_page_of_any_bytes_is_read_to_its_end_at_most)
         if (size > 0) {
             cut[draw((uint32_t)size)] = (uint8_t)draw(256);
         }
-        if (kv_list_read_begin(&reader, kind, cut, size, &more)) {
-            while (kv_list_read_next(&reader, &pair)) {
+        if (dgraft_client_list_read_begin(&reader, kind, cut, size, &more)) {
+            while (dgraft_client_list_read_next(&reader, &pair)) {
                 cr_assert(pair.key >= cut && pair.key + pair.key_bytes <= cut + size);
                 cr_assert(pair.value == NULL || pair.value + pair.value_bytes <= cut + size);
             }

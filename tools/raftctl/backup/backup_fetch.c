@@ -137,7 +137,7 @@ static bool step_sources(struct fetch *fetch, dgraft_time_ns now_ns)
 {
     struct backup *backup = fetch->backup;
     const bool copies = fetch->writer != NULL && is_working(fetch, fetch->writer, now_ns);
-    for (; fetch->count < kv_client_server_count(backup->client); fetch->count++) {
+    for (; fetch->count < dgraft_client_server_count(backup->client); fetch->count++) {
         fetch->sources[fetch->count] = (struct source){.client = backup->client, .place = (int)fetch->count};
     }
     for (unsigned i = 0; i < fetch->count; i++) {
@@ -188,8 +188,8 @@ static bool report_failure(const struct fetch *fetch, bool timed_out)
     erase_progress();
     if (timed_out) {
         (void)fprintf(stderr, "%s: no progress for %g s: %s\n", backup->program, (double)backup->timeout_ns / 1e9,
-                      kv_client_heard(backup->client) ? "see `raftctl status`, or give a longer --timeout"
-                                                      : kv_client_silence(backup->client));
+                      dgraft_client_heard(backup->client) ? "see `raftctl status`, or give a longer --timeout"
+                                                          : dgraft_client_silence(backup->client));
     } else {
         (void)fprintf(stderr, "%s: no server can make a backup\n", backup->program);
     }
@@ -199,7 +199,8 @@ static bool report_failure(const struct fetch *fetch, bool timed_out)
                           : source->advanced_ns > source->begun_ns && source->stage != SOURCE_IDLE ? "it has stalled"
                           : source->why[0] != '\0'                                                 ? source->why
                                                                                                    : "no answer";
-        (void)fprintf(stderr, "  %s: ", cli_escape_text(kv_client_server(backup->client, i), escaped, sizeof escaped));
+        (void)fprintf(stderr,
+                      "  %s: ", cli_escape_text(dgraft_client_server(backup->client, i), escaped, sizeof escaped));
         (void)fprintf(stderr, "%s\n", cli_escape_text(why, escaped, sizeof escaped));
     }
     return false;
@@ -237,7 +238,7 @@ static bool is_intact(struct fetch *fetch)
     writer->avoids_disk = !writer->avoids_disk;
     source_fail(writer, "what it sent is damaged, or was written by a newer version");
     fetch->writer = NULL;
-    fetch->advanced_ns = kv_clock();
+    fetch->advanced_ns = dgraft_client_clock();
     return false;
 }
 
@@ -249,7 +250,7 @@ static void wait_for_answers(const struct fetch *fetch)
         asks = asks || fetch->sources[i].asks;
     }
     if (asks) {
-        kv_client_turn(fetch->backup->client, TURN_NS);
+        dgraft_client_turn(fetch->backup->client, TURN_NS);
     } else {
         (void)nanosleep(&pause, NULL);
     }
@@ -259,7 +260,7 @@ static bool run(struct fetch *fetch)
 {
     struct backup *backup = fetch->backup;
     for (;;) {
-        const dgraft_time_ns now_ns = kv_clock();
+        const dgraft_time_ns now_ns = dgraft_client_clock();
         if (!step_sources(fetch, now_ns)) {
             return backup_file_error(backup, "write", cli_part_name());
         }
@@ -267,7 +268,7 @@ static bool run(struct fetch *fetch)
             return true;
         }
         const bool timed_out = now_ns >= fetch->advanced_ns + backup->timeout_ns;
-        const bool discovered = fetch->count == kv_client_server_count(backup->client);
+        const bool discovered = fetch->count == dgraft_client_server_count(backup->client);
         if ((timed_out || (discovered && is_exhausted(fetch))) && !begin_last_resort(fetch, now_ns)) {
             return report_failure(fetch, timed_out);
         }
@@ -281,7 +282,7 @@ bool backup_fetch(struct backup *backup)
 {
     static struct fetch fetch;
     fetch = (struct fetch){.backup = backup};
-    fetch.advanced_ns = kv_clock();
+    fetch.advanced_ns = dgraft_client_clock();
     fetch.patience_ns = backup->timeout_ns / 4 < PATIENCE_MAX_NS ? backup->timeout_ns / 4 : PATIENCE_MAX_NS;
     fetch.on_terminal = isatty(STDERR_FILENO) != 0;
     const bool fetched = run(&fetch);

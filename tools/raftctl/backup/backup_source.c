@@ -28,9 +28,9 @@
 static void enter(struct source *source, enum source_stage stage)
 {
     if (source->asks) {
-        kv_client_drop(source->client, &source->ask);
+        dgraft_client_drop(source->client, &source->ask);
     }
-    kv_ask_clear(&source->ask);
+    dgraft_client_ask_clear(&source->ask);
     source->asks = false;
     source->stage = stage;
     source->ask_at_ns = 0;
@@ -51,9 +51,9 @@ static void send_request(struct source *source, uint32_t kind, size_t payload_by
                                   .payload_bytes = (uint32_t)payload_bytes,
                                   .server = source->place,
                                   .until_ns = UINT64_MAX / 2};
-    source->asks = kv_client_begin(source->client, &source->ask);
-    kv_client_flush(source->client); /* the queue refers to `ask`, which may be used again before the next turn */
-    source->asked_ns = kv_clock();
+    source->asks = dgraft_client_begin(source->client, &source->ask);
+    dgraft_client_flush(source->client); /* the queue refers to `ask`, which may be used again before the next turn */
+    source->asked_ns = dgraft_client_clock();
     source->busy_answers = 0;
 }
 
@@ -108,12 +108,12 @@ static void ask_next(struct source *source)
         send_request(source, KV_STATUS, 0);
         return;
     case SOURCE_OLD_READ: /* once it is answered, the server has applied every write that was confirmed before */
-        send_request(source, KV_GET, kv_payload_begin(source->payload, "x", 1));
+        send_request(source, KV_GET, dgraft_client_payload_begin(source->payload, "x", 1));
         return;
     case SOURCE_OLD_SNAPSHOT:
         dgraft_put_u64(source->payload, source->old_first.store);
         dgraft_put_u64(source->payload + 8, source->old_first.applied);
-        send_request(source, KV_SNAPSHOT, KV_SNAPSHOT_BYTES);
+        send_request(source, KV_SNAPSHOT, DGRAFT_ADMIN_SNAPSHOT_BYTES);
         return;
     case SOURCE_TICKET:
     case SOURCE_PREPARE:
@@ -157,7 +157,7 @@ static void take_status(struct source *source)
     {
         const uint64_t id = member_json_number(member, "id");
         if (first && id != source->status.node && !json_is_true(json_object_get(json, "clients_apart"))) {
-            (void)kv_client_member_add(source->client, (uint32_t)id, member_json_string(member, "address"));
+            (void)dgraft_client_member_add(source->client, (uint32_t)id, member_json_string(member, "address"));
         }
     }
     if (source->status.stopped && source->failures == 0) {
@@ -204,7 +204,7 @@ static bool write_piece(struct source *source, int file, size_t head_bytes)
         bytes += wrote;
         left -= (size_t)wrote;
         source->offset += (uint64_t)wrote;
-        source->advanced_ns = kv_clock();
+        source->advanced_ns = dgraft_client_clock();
     }
     return true;
 }
@@ -223,10 +223,10 @@ static bool take_old_piece(struct source *source, int file)
         source->offset = source->file_bytes = 0;
         return ftruncate(file, 0) == 0;
     }
-    if (source->ask.answer_bytes < KV_BACKUP_HEAD_BYTES + KV_BACKUP_BYTES_MAX) {
+    if (source->ask.answer_bytes < DGRAFT_ADMIN_BACKUP_HEAD_BYTES + DGRAFT_ADMIN_BACKUP_BYTES_MAX) {
         source->stage = SOURCE_DONE;
     }
-    return write_piece(source, file, KV_BACKUP_HEAD_BYTES);
+    return write_piece(source, file, DGRAFT_ADMIN_BACKUP_HEAD_BYTES);
 }
 
 static bool take_piece(struct source *source, int file, dgraft_time_ns now_ns)
@@ -248,7 +248,7 @@ static bool take_piece(struct source *source, int file, dgraft_time_ns now_ns)
         source->stage = SOURCE_HEADER;
     } else if (source->ask.answer_bytes == BACKUP_ANSWER_BYTES) { /* the program pauses */
         source->ask_at_ns = now_ns + POLL_NS;
-    } else if (took_ns < PIECE_FAST_NS && source->piece_bytes < KV_BACKUP_BYTES_MAX) {
+    } else if (took_ns < PIECE_FAST_NS && source->piece_bytes < DGRAFT_ADMIN_BACKUP_BYTES_MAX) {
         source->piece_bytes *= 2;
     } else if (took_ns > PIECE_SLOW_NS && source->piece_bytes > BACKUP_HEADER_BYTES) {
         source->piece_bytes /= 2;
@@ -288,7 +288,7 @@ static bool take_answer(struct source *source, int file, dgraft_time_ns now_ns)
 {
     const bool old = source->ticket == 0 && source->stage == SOURCE_COPY;
     if (source->ask.kind == KV_BACKUP &&
-        source->ask.answer_bytes < (old ? KV_BACKUP_HEAD_BYTES : BACKUP_ANSWER_BYTES)) {
+        source->ask.answer_bytes < (old ? DGRAFT_ADMIN_BACKUP_HEAD_BYTES : BACKUP_ANSWER_BYTES)) {
         source_fail(source, "its answer is invalid");
         return true;
     }
@@ -327,7 +327,7 @@ static bool take_answer(struct source *source, int file, dgraft_time_ns now_ns)
 /* Notes progress that shows before the answer: fragments of a piece, and BUSY from a server whose program saves. */
 static void watch_request(struct source *source, dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns fragment_ns = kv_client_fragment_at(source->client, (unsigned)source->place);
+    const dgraft_time_ns fragment_ns = dgraft_client_fragment_at(source->client, (unsigned)source->place);
     if (source->stage >= SOURCE_COPY && fragment_ns > source->advanced_ns &&
         now_ns - source->asked_ns < PIECE_LIMIT_NS) {
         source->advanced_ns = fragment_ns;
@@ -351,7 +351,7 @@ bool source_step(struct source *source, int file, dgraft_time_ns now_ns)
         } else if (!take_answer(source, file, now_ns)) {
             return false;
         }
-        kv_ask_clear(&source->ask);
+        dgraft_client_ask_clear(&source->ask);
     }
     if (now_ns >= source->ask_at_ns) {
         ask_next(source);

@@ -196,6 +196,6 @@ int command_backup(int argc, char **argv)
     } else {
         (void)backup_file_error(&backup, "make a file beside", backup.target);
     }
-    kv_client_close(backup.client);
+    dgraft_client_close(backup.client);
     return exit_code;
 }

@@ -26,7 +26,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 /* What is asked of one server: first its status, then a snapshot of everything that it has applied. */
 struct part {
     struct kv_ask ask;
-    uint8_t payload[KV_SNAPSHOT_BYTES];
+    uint8_t payload[DGRAFT_ADMIN_SNAPSHOT_BYTES];
     const char *needless; /* why there is nothing to write; NULL: there is */
 };
 
@@ -43,7 +43,7 @@ static void proceed(struct kv_client *client, struct part *part)
         part->needless = view.applied == 0 ? "there is nothing to write yet" : "its newest snapshot has everything";
         return;
     }
-    kv_ask_clear(ask);
+    dgraft_client_ask_clear(ask);
     dgraft_put_u64(part->payload, strtoull(view.store, NULL, 16));
     dgraft_put_u64(part->payload + 8, view.applied);
     *ask = (struct kv_ask){.kind = KV_SNAPSHOT,
@@ -51,7 +51,7 @@ static void proceed(struct kv_client *client, struct part *part)
                            .payload_bytes = sizeof(part->payload),
                            .server = ask->server,
                            .until_ns = ask->deadline_ns};
-    (void)kv_client_begin(client, ask); /* there is room: the request for the status has ended */
+    (void)dgraft_client_begin(client, ask); /* there is room: the request for the status has ended */
 }
 
 /* Asks all servers at once, so that silent ones do not delay the others. */
@@ -60,10 +60,10 @@ static void ask_all(struct kv_client *client, struct part *parts, unsigned count
     unsigned waiting = count;
     for (unsigned i = 0; i < count; i++) {
         parts[i] = (struct part){.ask = {.kind = KV_STATUS, .server = (int)i}};
-        (void)kv_client_begin(client, &parts[i].ask); /* no other request is under way */
+        (void)dgraft_client_begin(client, &parts[i].ask); /* no other request is under way */
     }
     while (waiting > 0) {
-        kv_client_turn(client, UINT64_MAX);
+        dgraft_client_turn(client, UINT64_MAX);
         waiting = 0;
         for (unsigned i = 0; i < count; i++) {
             proceed(client, &parts[i]);
@@ -78,15 +78,15 @@ static int report(const char *program, const struct kv_client *client, const str
 {
     const unsigned place = (unsigned)part->ask.server;
     if (part->needless != NULL) {
-        (void)printf("%s: %s\n", kv_client_server(client, place), part->needless);
+        (void)printf("%s: %s\n", dgraft_client_server(client, place), part->needless);
         return EXIT_SUCCESS;
     }
     if (part->ask.kind == KV_SNAPSHOT && part->ask.fate == KV_DONE) {
-        (void)printf("%s: a snapshot is begun\n", kv_client_server(client, place));
+        (void)printf("%s: a snapshot is begun\n", dgraft_client_server(client, place));
         return EXIT_SUCCESS;
     }
     const int exit_code = client_failed(program, &part->ask);
-    return kv_client_server_found(client, place) ? exit_code : EXIT_SUCCESS;
+    return dgraft_client_server_found(client, place) ? exit_code : EXIT_SUCCESS;
 }
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};
@@ -115,14 +115,14 @@ int command_snapshot(int argc, char **argv)
     if (client == NULL) {
         return exit_code;
     }
-    const unsigned count = kv_client_server_count(client);
+    const unsigned count = dgraft_client_server_count(client);
     ask_all(client, parts, count);
     for (unsigned i = 0; i < count; i++) {
         if (report(argv[0], client, &parts[i]) != EXIT_SUCCESS) {
             exit_code = EXIT_FAILURE;
         }
-        kv_ask_clear(&parts[i].ask);
+        dgraft_client_ask_clear(&parts[i].ask);
     }
-    kv_client_close(client);
+    dgraft_client_close(client);
     return exit_code;
 }

@@ -79,7 +79,7 @@ struct kv_client *client_open(const char *program, const struct client_options *
     struct kv_client *opened = NULL;
     char why[KV_WHY_BYTES] = "";
     char escaped[2 * KV_WHY_BYTES];
-    enum dgraft_status status = kv_client_open(
+    enum dgraft_status status = dgraft_client_open(
         client->servers, client->key_file, (dgraft_time_ns)(client->timeout_seconds * 1e9), &opened, why, sizeof(why));
     if (status == DGRAFT_OK) {
         return opened;

@@ -210,7 +210,8 @@ static void add_outcome(const struct dgraft_frame *frame, char *line, size_t lin
     const struct dgraft_client_answer *answer = &frame->answer;
     if (frame->header.type == DGRAFT_FRAME_CLIENT_ANSWER && answer->result == DGRAFT_CLIENT_OK &&
         kv_kind_has_condition(answer->kind)) {
-        const enum kv_outcome outcome = kv_outcome_read(answer->kind, answer->payload, answer->payload_bytes);
+        const enum kv_outcome outcome =
+            dgraft_client_outcome_read(answer->kind, answer->payload, answer->payload_bytes);
         const size_t used = strlen(line);
         (void)snprintf(line + used, line_bytes - used, " condition=%s",
                        outcome == KV_CONDITION_HELD     ? "held"

@@ -11,15 +11,15 @@
 static bool ask_any(struct kv_client *client, struct member_view *view)
 {
     static struct kv_ask asks[KV_SERVERS_MAX];
-    const unsigned count = kv_client_server_count(client);
+    const unsigned count = dgraft_client_server_count(client);
     unsigned waiting = count;
     bool found = false;
     for (unsigned i = 0; i < count; i++) {
         asks[i] = (struct kv_ask){.kind = KV_STATUS, .server = (int)i};
-        (void)kv_client_begin(client, &asks[i]); /* no other request is under way */
+        (void)dgraft_client_begin(client, &asks[i]); /* no other request is under way */
     }
     while (waiting > 0 && !found) {
-        kv_client_turn(client, UINT64_MAX);
+        dgraft_client_turn(client, UINT64_MAX);
         waiting = 0;
         for (unsigned i = 0; i < count && !found; i++) {
             found = member_view_read(&asks[i], view);
@@ -27,8 +27,8 @@ static bool ask_any(struct kv_client *client, struct member_view *view)
         }
     }
     for (unsigned i = 0; i < count; i++) {
-        kv_client_drop(client, &asks[i]);
-        kv_ask_clear(&asks[i]);
+        dgraft_client_drop(client, &asks[i]);
+        dgraft_client_ask_clear(&asks[i]);
     }
     return found;
 }
@@ -37,16 +37,17 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
 {
     struct kv_client *client = NULL;
     struct member_view view = {.node = 0};
-    enum dgraft_status status = kv_client_open(join->servers, client_key_file(join->key_file), UINT64_C(3000000000),
-                                               &client, why->text, sizeof(why->text));
+    enum dgraft_status status = dgraft_client_open(join->servers, client_key_file(join->key_file), UINT64_C(3000000000),
+                                                   &client, why->text, sizeof(why->text));
     if (status != DGRAFT_OK) {
         return DGRAFT_STATUS_CONFIG;
     }
     if (join->replace) {
         const char *wrong = member_view_lost(client, client_key_file(join->key_file), join->node, &view, join->address,
                                              sizeof(join->address));
-        const char *refusal = kv_client_status_refused(client) && view.node == 0 ? kv_client_silence(client) : NULL;
-        kv_client_close(client);
+        const char *refusal =
+            dgraft_client_status_refused(client) && view.node == 0 ? dgraft_client_silence(client) : NULL;
+        dgraft_client_close(client);
         join->raftd = view.raftd;
         if (refusal != NULL) {
             return dgraft_why_set(why, DGRAFT_STATUS_TIMEOUT, "cannot ask the leader: %s", refusal);
@@ -59,8 +60,8 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
                                               (dgraft_node_id)join->node, why);
     }
     const bool found = ask_any(client, &view);
-    const char *silence = kv_client_silence(client);
-    kv_client_close(client);
+    const char *silence = dgraft_client_silence(client);
+    dgraft_client_close(client);
     join->raftd = view.raftd;
     join->taken = (view.members >> (join->node - 1) & 1) != 0;
     if (!found) {

@@ -244,6 +244,6 @@ int command_member(int argc, char **argv)
         return exit_code;
     }
     exit_code = list ? member_report_list(argv[0], client) : change(argv[0], client, &arguments);
-    kv_client_close(client);
+    dgraft_client_close(client);
     return exit_code;
 }

@@ -41,7 +41,7 @@ static uint32_t encode(uint64_t node, const struct member_view *leader, uint8_t 
     dgraft_put_u32(out, (uint32_t)node);
     dgraft_put_u32(out + 4, older ? 0 : (uint32_t)leader->transfers);
     dgraft_put_u64(out + 8, leader->term);
-    return older ? KV_TRANSFER_ANY_BYTES : KV_TRANSFER_BYTES;
+    return older ? DGRAFT_ADMIN_TRANSFER_ANY_BYTES : DGRAFT_ADMIN_TRANSFER_BYTES;
 }
 
 /* Asks the leader to hand over. If another node leads when the request arrives, and it is not the requested one, asks
@@ -51,7 +51,7 @@ static int transfer(const char *program, struct kv_client *client, uint64_t node
     uint64_t first = 0;
     bool unnamed = false;
     for (;;) {
-        uint8_t payload[KV_TRANSFER_BYTES];
+        uint8_t payload[DGRAFT_ADMIN_TRANSFER_BYTES];
         struct member_view leader;
         if (!member_view_of_leader(client, deadline_ns, &leader)) {
             return member_view_no_leader(program, client);
@@ -66,15 +66,15 @@ static int transfer(const char *program, struct kv_client *client, uint64_t node
                              .payload = payload,
                              .payload_bytes = encode(node, &leader, payload),
                              .server = KV_LEADER};
-        kv_client_call(client, &ask);
-        if (kv_clock() < deadline_ns && member_view_ask_again(&ask, &unnamed)) {
+        dgraft_client_call(client, &ask);
+        if (dgraft_client_clock() < deadline_ns && member_view_ask_again(&ask, &unnamed)) {
             continue;
         }
         if (ask.fate == KV_DONE) {
             (void)printf("node %u leads\n", ask.leader);
         }
         const int exit_code = ask.fate == KV_DONE ? EXIT_SUCCESS : client_failed(program, &ask);
-        kv_ask_clear(&ask);
+        dgraft_client_ask_clear(&ask);
         return exit_code;
     }
 }
@@ -109,8 +109,8 @@ int command_transfer(int argc, char **argv)
     if (client == NULL) {
         return exit_code;
     }
-    const dgraft_time_ns deadline = kv_clock() + (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
+    const dgraft_time_ns deadline = dgraft_client_clock() + (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
     exit_code = transfer(argv[0], client, node, deadline);
-    kv_client_close(client);
+    dgraft_client_close(client);
     return exit_code;
 }

@@ -50,8 +50,8 @@ static struct kv_ask request(struct kv_client *client, const struct member_view 
     struct kv_ask ask = {.kind = KV_UPGRADE, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
     dgraft_put_u32(payload, (uint32_t)version);
     dgraft_put_u64(payload + 8, strtoull(leader->cluster_id, NULL, 16));
-    kv_client_call(client, &ask);
-    kv_ask_clear(&ask);
+    dgraft_client_call(client, &ask);
+    dgraft_client_ask_clear(&ask);
     return ask;
 }
 
@@ -59,7 +59,8 @@ static struct kv_ask request(struct kv_client *client, const struct member_view 
 static int upgrade(const char *program, struct kv_client *client, const struct arguments *arguments)
 {
     const struct timespec pause = {.tv_nsec = (long)LOOK_EVERY_NS};
-    const dgraft_time_ns deadline_ns = kv_clock() + (dgraft_time_ns)(arguments->client.timeout_seconds * 1e9);
+    const dgraft_time_ns deadline_ns =
+        dgraft_client_clock() + (dgraft_time_ns)(arguments->client.timeout_seconds * 1e9);
     for (dgraft_time_ns final_ns = 0;; (void)nanosleep(&pause, NULL)) {
         struct member_view leader;
         if (!member_view_of_leader(client, deadline_ns, &leader)) {
@@ -70,8 +71,8 @@ static int upgrade(const char *program, struct kv_client *client, const struct a
                           program, leader.node);
             return EXIT_FAILURE;
         }
-        final_ns = final_ns != 0 ? final_ns : kv_clock() + REPORTS_NS;
-        const bool final = kv_clock() >= final_ns || kv_clock() >= deadline_ns;
+        final_ns = final_ns != 0 ? final_ns : dgraft_client_clock() + REPORTS_NS;
+        const bool final = dgraft_client_clock() >= final_ns || dgraft_client_clock() >= deadline_ns;
         const uint64_t version = arguments->version != 0 ? arguments->version : default_version(&leader);
         if (version <= leader.version) {
             (void)printf("nothing to change: the cluster uses version %" PRIu64 " of the commands\n", leader.version);
@@ -114,6 +115,6 @@ int command_upgrade(int argc, char **argv)
         return exit_code;
     }
     exit_code = upgrade(argv[0], client, &arguments);
-    kv_client_close(client);
+    dgraft_client_close(client);
     return exit_code;
 }

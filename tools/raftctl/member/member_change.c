@@ -57,7 +57,7 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
         return false;
     }
     if (change->answers) { /* the leader itself may have moved there, where the other members do not know it */
-        (void)kv_client_server_add(client, change->address);
+        (void)dgraft_client_server_add(client, change->address);
     }
     const bool led = member_view_of_leader(client, 0, &cluster);
     if (there.node != node) {
@@ -94,19 +94,19 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
 static uint32_t encode(const struct member_change *change, const struct member_view *leader, bool force, uint8_t *out)
 {
     const size_t address_bytes = strlen(change->address);
-    uint8_t *tail = out + KV_CHANGE_HEAD_BYTES + address_bytes;
+    uint8_t *tail = out + DGRAFT_ADMIN_CHANGE_HEAD_BYTES + address_bytes;
     dgraft_put_u32(out, change->kind);
     dgraft_put_u32(out + 4, (uint32_t)change->node);
     dgraft_put_u64(out + 8, change->store);
-    memcpy(out + KV_CHANGE_HEAD_BYTES, change->address, address_bytes);
+    memcpy(out + DGRAFT_ADMIN_CHANGE_HEAD_BYTES, change->address, address_bytes);
     if (leader->membership == 0) { /* an older server */
-        return (uint32_t)(KV_CHANGE_HEAD_BYTES + address_bytes);
+        return (uint32_t)(DGRAFT_ADMIN_CHANGE_HEAD_BYTES + address_bytes);
     }
-    memset(tail, 0, KV_CHANGE_TAIL_BYTES);
-    tail[1] = force ? KV_CHANGE_FORCE : 0;
+    memset(tail, 0, DGRAFT_ADMIN_CHANGE_TAIL_BYTES);
+    tail[1] = force ? DGRAFT_ADMIN_CHANGE_FORCE : 0;
     dgraft_put_u32(tail + 4, leader->membership_checksum);
     dgraft_put_u64(tail + 8, leader->membership);
-    return (uint32_t)(KV_CHANGE_HEAD_BYTES + address_bytes + KV_CHANGE_TAIL_BYTES);
+    return (uint32_t)(DGRAFT_ADMIN_CHANGE_HEAD_BYTES + address_bytes + DGRAFT_ADMIN_CHANGE_TAIL_BYTES);
 }
 
 /* Asks the leader whether a refused change is in force already, for instance because the answer to an earlier request
@@ -114,7 +114,7 @@ static uint32_t encode(const struct member_change *change, const struct member_v
  * requested. A node that is no member may also be a mistyped number, so `remove` fails. */
 static bool is_in_force(struct kv_client *client, const struct member_change *change, const struct member_view *leader)
 {
-    uint8_t payload[KV_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + KV_CHANGE_TAIL_BYTES];
+    uint8_t payload[DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES];
     struct member_view other = *leader;
     if (change->kind == DGRAFT_CHANGE_REMOVE || leader->membership == 0) {
         return false;
@@ -124,16 +124,16 @@ static bool is_in_force(struct kv_client *client, const struct member_change *ch
                          .payload = payload,
                          .payload_bytes = encode(change, &other, false, payload),
                          .server = KV_LEADER};
-    kv_client_call(client, &ask);
-    kv_ask_clear(&ask);
+    dgraft_client_call(client, &ask);
+    dgraft_client_ask_clear(&ask);
     return ask.fate == KV_DONE;
 }
 
 int member_change_request(const char *program, struct kv_client *client, double timeout_seconds,
                           const struct member_change *change, bool *already)
 {
-    uint8_t payload[KV_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + KV_CHANGE_TAIL_BYTES];
-    const dgraft_time_ns deadline = kv_clock() + (dgraft_time_ns)(timeout_seconds * 1e9);
+    uint8_t payload[DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES];
+    const dgraft_time_ns deadline = dgraft_client_clock() + (dgraft_time_ns)(timeout_seconds * 1e9);
     bool unnamed = false;
     bool may_be_made = false; /* by a request that has become outdated; somebody else may have undone it since */
     for (;;) {
@@ -146,9 +146,9 @@ int member_change_request(const char *program, struct kv_client *client, double 
                              .payload = payload,
                              .payload_bytes = encode(change, &leader, change->force, payload),
                              .server = KV_LEADER};
-        kv_client_call(client, &ask);
+        dgraft_client_call(client, &ask);
         may_be_made = may_be_made || (ask.fate == KV_REFUSED && ask.index != 0 && ask.may_be_done);
-        if (kv_clock() < deadline && member_view_ask_again(&ask, &unnamed)) {
+        if (dgraft_client_clock() < deadline && member_view_ask_again(&ask, &unnamed)) {
             continue;
         }
         if (ask.fate == KV_REFUSED && ask.leader == 0 && change->kind == DGRAFT_CHANGE_MOVE) {
@@ -163,7 +163,7 @@ int member_change_request(const char *program, struct kv_client *client, double 
             ask.fate = KV_IN_DOUBT;
         }
         const int exit_code = ask.fate == KV_DONE || *already ? EXIT_SUCCESS : client_failed(program, &ask);
-        kv_ask_clear(&ask);
+        dgraft_client_ask_clear(&ask);
         return exit_code;
     }
 }

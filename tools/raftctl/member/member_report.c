@@ -60,7 +60,7 @@ static void print_member(const json_t *member, uint64_t leader, uint64_t last)
 
 int member_report_list(const char *program, struct kv_client *client)
 {
-    json_t *json = member_view_leader_json(client, kv_clock() + ELECTION_NS);
+    json_t *json = member_view_leader_json(client, dgraft_client_clock() + ELECTION_NS);
     const json_t *member;
     size_t place;
     if (json == NULL) {
@@ -91,7 +91,7 @@ struct wait {
 static dgraft_time_ns print_progress(struct wait *wait, uint64_t node, const struct wait *seen, uint64_t last)
 {
     char text[sizeof(wait->said)];
-    const dgraft_time_ns now = kv_clock();
+    const dgraft_time_ns now = dgraft_client_clock();
     char have[32];
     char all[32];
     if (seen->match != wait->match || seen->snapshot_bytes != wait->snapshot_bytes || wait->progress_ns == 0) {
@@ -118,7 +118,7 @@ int member_report_wait(const char *program, struct kv_client *client, uint64_t n
     struct wait wait = {.match = 0};
     const struct timespec pause = {.tv_nsec = (long)LOOK_EVERY_NS};
     for (;;) {
-        json_t *json = member_view_leader_json(client, kv_clock() + patience_ns);
+        json_t *json = member_view_leader_json(client, dgraft_client_clock() + patience_ns);
         const json_t *member = member_json_find(json, node);
         const uint64_t last = member_json_number(json, "last");
         const struct wait seen = {.match = member_json_number(member, "match"),

@@ -81,9 +81,9 @@ bool member_view_read(const struct kv_ask *ask, struct member_view *view)
 bool member_view_ask(struct kv_client *client, int place, struct member_view *view)
 {
     struct kv_ask ask = {.kind = KV_STATUS, .server = place};
-    kv_client_call(client, &ask);
+    dgraft_client_call(client, &ask);
     const bool answered = member_view_read(&ask, view);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     return answered;
 }
 
@@ -92,11 +92,11 @@ bool member_view_ask_at(const char *address, const char *key_file, struct member
 {
     struct kv_client *probe = NULL; /* a client of its own, with a shorter timeout */
     why[0] = '\0';
-    if (kv_client_open(address, key_file, MOMENT_NS, &probe, why, why_bytes) != DGRAFT_OK) {
+    if (dgraft_client_open(address, key_file, MOMENT_NS, &probe, why, why_bytes) != DGRAFT_OK) {
         return false;
     }
     const bool answers = member_view_ask(probe, 0, view);
-    kv_client_close(probe);
+    dgraft_client_close(probe);
     return answers;
 }
 
@@ -108,14 +108,14 @@ static json_t *take_if(struct kv_client *client, struct kv_ask *ask, uint64_t no
     const uint64_t leader = member_json_number(json, "leader");
     const json_t *member;
     size_t nth;
-    kv_ask_clear(ask);
+    dgraft_client_ask_clear(ask);
     if (member_json_number(json, "node") != 0 && member_json_number(json, "node") == (node != 0 ? node : leader)) {
         return json;
     }
     json_array_foreach(json_object_get(json, "members"), nth, member)
     {
         if (leader != 0 && member_json_number(member, "id") == leader) {
-            (void)kv_client_server_add(client, member_json_string(member, "address"));
+            (void)dgraft_client_server_add(client, member_json_string(member, "address"));
         }
     }
     json_decref(json);
@@ -127,19 +127,19 @@ static json_t *take_if(struct kv_client *client, struct kv_ask *ask, uint64_t no
 static json_t *node_json(struct kv_client *client, uint64_t node)
 {
     static struct kv_ask asks[KV_SERVERS_MAX];
-    const dgraft_time_ns end_ns = kv_clock() + ROUND_NS;
+    const dgraft_time_ns end_ns = dgraft_client_clock() + ROUND_NS;
     json_t *found = NULL;
     unsigned begun = 0;
     unsigned read = 0;
-    while (found == NULL && kv_clock() < end_ns) {
-        for (; begun < kv_client_server_count(client); begun++) {
+    while (found == NULL && dgraft_client_clock() < end_ns) {
+        for (; begun < dgraft_client_server_count(client); begun++) {
             asks[begun] = (struct kv_ask){.kind = KV_STATUS, .server = (int)begun};
-            (void)kv_client_begin(client, &asks[begun]); /* no other request is under way */
+            (void)dgraft_client_begin(client, &asks[begun]); /* no other request is under way */
         }
         if (read == begun) {
             break;
         }
-        kv_client_turn(client, end_ns - kv_clock());
+        dgraft_client_turn(client, end_ns - dgraft_client_clock());
         for (unsigned i = 0; i < begun && found == NULL; i++) {
             if (asks[i].kind != 0 && asks[i].fate != KV_UNDER_WAY) {
                 found = take_if(client, &asks[i], node);
@@ -149,8 +149,8 @@ static json_t *node_json(struct kv_client *client, uint64_t node)
         }
     }
     for (unsigned i = 0; i < begun; i++) {
-        kv_client_drop(client, &asks[i]);
-        kv_ask_clear(&asks[i]);
+        dgraft_client_drop(client, &asks[i]);
+        dgraft_client_ask_clear(&asks[i]);
     }
     return found;
 }
@@ -159,7 +159,7 @@ json_t *member_view_leader_json(struct kv_client *client, dgraft_time_ns deadlin
 {
     const struct timespec pause = {.tv_nsec = (long)LOOK_EVERY_NS};
     json_t *json = node_json(client, 0);
-    while (json == NULL && kv_clock() < deadline_ns) {
+    while (json == NULL && dgraft_client_clock() < deadline_ns) {
         (void)nanosleep(&pause, NULL);
         json = node_json(client, 0);
     }
@@ -189,9 +189,9 @@ bool member_view_ask_again(const struct kv_ask *ask, bool *unnamed)
 static bool still_heard(struct kv_client *client, uint64_t node)
 {
     const struct timespec pause = {.tv_nsec = (long)LOOK_EVERY_NS};
-    const dgraft_time_ns deadline_ns = kv_clock() + ELECTION_NS;
+    const dgraft_time_ns deadline_ns = dgraft_client_clock() + ELECTION_NS;
     bool heard = true;
-    while (heard && kv_clock() < deadline_ns) {
+    while (heard && dgraft_client_clock() < deadline_ns) {
         json_t *json = member_view_leader_json(client, deadline_ns);
         heard = json_is_true(json_object_get(member_json_find(json, node), "reachable"));
         json_decref(json);
@@ -207,7 +207,7 @@ const char *member_view_lost(struct kv_client *client, const char *key_file, uin
 {
     static const char runs[] = "is running: check with `raftctl status` that the other nodes have its data before you "
                                "stop it and replace its disk";
-    json_t *json = member_view_leader_json(client, kv_clock() + ELECTION_NS);
+    json_t *json = member_view_leader_json(client, dgraft_client_clock() + ELECTION_NS);
     const json_t *member = member_json_find(json, node);
     const bool known = member != NULL;
     struct member_view view;
@@ -227,12 +227,12 @@ const char *member_view_lost(struct kv_client *client, const char *key_file, uin
 
 int member_view_no_leader(const char *program, const struct kv_client *client)
 {
-    if (kv_client_status_refused(client)) {
-        (void)fprintf(stderr, "%s: cannot ask the leader: %s\n", program, kv_client_silence(client));
+    if (dgraft_client_status_refused(client)) {
+        (void)fprintf(stderr, "%s: cannot ask the leader: %s\n", program, dgraft_client_silence(client));
         return EXIT_FAILURE;
     }
-    (void)fprintf(stderr, "%s: %s%s\n", program, kv_client_heard(client) ? "" : "no answer: ",
-                  kv_client_heard(client) ? "there is no leader, or none that can be reached; see `raftctl status`"
-                                          : kv_client_silence(client));
+    (void)fprintf(stderr, "%s: %s%s\n", program, dgraft_client_heard(client) ? "" : "no answer: ",
+                  dgraft_client_heard(client) ? "there is no leader, or none that can be reached; see `raftctl status`"
+                                              : dgraft_client_silence(client));
     return EXIT_FAILURE;
 }

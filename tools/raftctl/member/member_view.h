@@ -46,7 +46,7 @@ bool member_view_ask_at(const char *address, const char *key_file, struct member
                         size_t why_bytes);
 
 /* Asks all servers at once, and those that they name, until the leader answers, and repeats this until the deadline
- * (kv_clock). Returns false if no leader answers. */
+ * (dgraft_client_clock). Returns false if no leader answers. */
 bool member_view_of_leader(struct kv_client *client, dgraft_time_ns deadline_ns, struct member_view *view);
 
 /* As member_view_of_leader, but returns the leader's whole status, which the caller releases; NULL: no leader. */

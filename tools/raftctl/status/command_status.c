@@ -118,14 +118,14 @@ int command_status(int argc, char **argv)
     if (arguments.client.timeout_seconds <= 0) {
         arguments.client.timeout_seconds = arguments.waits ? WAIT_SECONDS : 1;
     }
-    const dgraft_time_ns end_ns = kv_clock() + (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
+    const dgraft_time_ns end_ns = dgraft_client_clock() + (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
     struct kv_client *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }
     const struct status_view *view = arguments.waits ? status_await(client, arguments.node, end_ns, &looks, &judged)
                                                      : status_ask(client, arguments.node, &looks, &judged);
-    status_verdict(&judged, kv_client_silence(client), verdict, sizeof(verdict));
+    status_verdict(&judged, dgraft_client_silence(client), verdict, sizeof(verdict));
     if (arguments.json) {
         print_json(view, verdict, &judged);
     } else {
@@ -133,6 +133,6 @@ int command_status(int argc, char **argv)
         (void)printf("%s\n", verdict);
     }
     status_looks_clear(&looks);
-    kv_client_close(client);
+    dgraft_client_close(client);
     return judged.healthy ? EXIT_SUCCESS : EXIT_FAILURE;
 }

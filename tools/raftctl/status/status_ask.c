@@ -42,7 +42,7 @@ static void forget(struct status_view *view)
 /* Returns until when the servers may answer; 0: the client's timeout decides. */
 static dgraft_time_ns answer_until_ns(const struct status_looks *looks)
 {
-    const dgraft_time_ns now_ns = kv_clock();
+    const dgraft_time_ns now_ns = dgraft_client_clock();
     return looks->answer_ns != 0 ? clamp(looks->end_ns, now_ns + ANSWER_LAST_NS, now_ns + looks->answer_ns) : 0;
 }
 
@@ -57,13 +57,13 @@ static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id n
     uint64_t waiting = 0;
     for (unsigned i = first; i < end; i++) {
         looks->asks[i] = (struct kv_ask){.kind = KV_STATUS, .server = (int)i, .until_ns = until_ns};
-        waiting |= kv_client_begin(client, &looks->asks[i]) ? UINT64_C(1) << i : 0;
-        view->rows[i] = (struct status_row){.server = kv_client_server(client, i)};
+        waiting |= dgraft_client_begin(client, &looks->asks[i]) ? UINT64_C(1) << i : 0;
+        view->rows[i] = (struct status_row){.server = dgraft_client_server(client, i)};
         status_row_read(&view->rows[i]);
     }
     view->count = end;
     while (waiting != 0 && found == NULL) {
-        kv_client_turn(client, UINT64_MAX);
+        dgraft_client_turn(client, UINT64_MAX);
         for (unsigned i = first; i < end; i++) {
             struct status_row *row = &view->rows[i];
             if ((waiting >> i & 1) != 0 && looks->asks[i].fate != KV_UNDER_WAY) {
@@ -78,9 +78,9 @@ static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id n
     }
     for (unsigned i = first; i < end; i++) {
         if ((waiting >> i & 1) != 0) {
-            kv_client_drop(client, &looks->asks[i]);
+            dgraft_client_drop(client, &looks->asks[i]);
         }
-        kv_ask_clear(&looks->asks[i]);
+        dgraft_client_ask_clear(&looks->asks[i]);
     }
     if (found != NULL) {
         const struct status_row only = *found;
@@ -104,7 +104,8 @@ static void add_members(struct kv_client *client, struct status_view *view)
     {
         const char *address = json_string_value(json_object_get(member, "address"));
         const uint32_t id = (uint32_t)json_integer_value(json_object_get(member, "id"));
-        const int server = address != NULL && place < STATUS_ROWS_MAX ? kv_client_member_add(client, id, address) : -1;
+        const int server =
+            address != NULL && place < STATUS_ROWS_MAX ? dgraft_client_member_add(client, id, address) : -1;
         if (server >= 0 && (unsigned)server < view->count) {
             view->rows[server].member_address = address;
         }
@@ -123,7 +124,7 @@ static void look(struct kv_client *client, unsigned given, dgraft_node_id node, 
             return;
         }
         add_members(client, view);
-        end = kv_client_server_count(client);
+        end = dgraft_client_server_count(client);
     } while (end > view->count);
     status_view_order(view);
 }
@@ -147,9 +148,9 @@ const struct status_view *status_ask(struct kv_client *client, dgraft_node_id no
                                      struct status_judgement *judged)
 {
     struct status_judgement before;
-    const unsigned given = kv_client_server_count(client);
+    const unsigned given = dgraft_client_server_count(client);
     const dgraft_time_ns end_ns =
-        clamp(kv_clock() + PATIENCE_NS, 0, looks->answer_ns != 0 ? looks->end_ns : UINT64_MAX);
+        clamp(dgraft_client_clock() + PATIENCE_NS, 0, looks->answer_ns != 0 ? looks->end_ns : UINT64_MAX);
     look(client, given, node, looks, &looks->first);
     judge(node, &looks->first, &looks->first, judged);
     /* A probe is not kept waiting for a node that has judged itself. */
@@ -162,18 +163,18 @@ const struct status_view *status_ask(struct kv_client *client, dgraft_node_id no
         pause_briefly();
         look(client, given, node, looks, &looks->last);
         judge(node, &looks->first, &looks->last, judged);
-    } while (!status_is_stable(&before, judged) && kv_clock() < end_ns);
+    } while (!status_is_stable(&before, judged) && dgraft_client_clock() < end_ns);
     return &looks->last;
 }
 
 const struct status_view *status_await(struct kv_client *client, dgraft_node_id node, dgraft_time_ns end_ns,
                                        struct status_looks *looks, struct status_judgement *judged)
 {
-    const dgraft_time_ns now_ns = kv_clock();
+    const dgraft_time_ns now_ns = dgraft_client_clock();
     looks->answer_ns = clamp(end_ns > now_ns ? (end_ns - now_ns) / 10 : 0, ANSWER_MIN_NS, ANSWER_MAX_NS);
     looks->end_ns = end_ns;
     const struct status_view *view = status_ask(client, node, looks, judged);
-    while (!judged->healthy && kv_clock() < end_ns) {
+    while (!judged->healthy && dgraft_client_clock() < end_ns) {
         status_looks_clear(looks);
         pause_briefly();
         view = status_ask(client, node, looks, judged);

@@ -12,7 +12,7 @@ struct status_looks {
     struct status_view last; /* empty if the servers were asked only once */
     struct kv_ask asks[KV_SERVERS_MAX];
     dgraft_time_ns answer_ns; /* how long a server may take to answer; 0: the client's timeout */
-    dgraft_time_ns end_ns;    /* with answer_ns: when to stop asking, on kv_clock */
+    dgraft_time_ns end_ns;    /* with answer_ns: when to stop asking, on dgraft_client_clock */
 };
 
 /* Judges one node, or the cluster if `node` is 0. Looks again for up to three seconds while the judgement is not
@@ -21,7 +21,7 @@ struct status_looks {
 const struct status_view *status_ask(struct kv_client *client, dgraft_node_id node, struct status_looks *looks,
                                      struct status_judgement *judged);
 
-/* Asks as status_ask does until the judgement is healthy, or `end_ns` on kv_clock has come. */
+/* Asks as status_ask does until the judgement is healthy, or `end_ns` on dgraft_client_clock has come. */
 const struct status_view *status_await(struct kv_client *client, dgraft_node_id node, dgraft_time_ns end_ns,
                                        struct status_looks *looks, struct status_judgement *judged);
 

@@ -132,11 +132,11 @@ int command_get(int argc, char **argv)
     if (client == NULL) {
         return exit_code;
     }
-    size_t bytes = kv_payload_begin(payload, arguments.key, (uint32_t)strlen(arguments.key));
+    size_t bytes = dgraft_client_payload_begin(payload, arguments.key, (uint32_t)strlen(arguments.key));
     struct kv_ask ask = {.kind = KV_GET, .payload = payload, .payload_bytes = (uint32_t)bytes, .server = KV_LEADER};
-    kv_client_call(client, &ask);
+    dgraft_client_call(client, &ask);
     exit_code = take_answer(argv[0], &arguments, &ask);
-    kv_ask_clear(&ask);
-    kv_client_close(client);
+    dgraft_client_ask_clear(&ask);
+    dgraft_client_close(client);
     return exit_code;
 }

@@ -92,7 +92,7 @@ static void listing_begin(struct listing *listing, const struct arguments *argum
     const bool values = arguments->form == LIST_FORM_JSON && !arguments->sizes;
     listing->arguments = arguments;
     listing->kind = values ? KV_LIST_VALUES : KV_LIST;
-    listing->prefix_end = kv_payload_begin(listing->payload, prefix, (uint32_t)strlen(prefix));
+    listing->prefix_end = dgraft_client_payload_begin(listing->payload, prefix, (uint32_t)strlen(prefix));
     listing->payload_end = listing->prefix_end;
 }
 
@@ -104,8 +104,8 @@ static bool take_page(const char *program, struct listing *listing, const uint8_
     struct kv_list_reader reader = {.left = 1};
     struct kv_pair pair = {.key_bytes = 0};
     bool written = true;
-    if (kv_list_read_begin(&reader, listing->kind, page, size, more)) {
-        while (written && kv_list_read_next(&reader, &pair)) {
+    if (dgraft_client_list_read_begin(&reader, listing->kind, page, size, more)) {
+        while (written && dgraft_client_list_read_next(&reader, &pair)) {
             written = list_print(stdout, arguments->form, arguments->sizes, &pair);
         }
     }
@@ -132,8 +132,8 @@ static bool ask_page(const char *program, struct kv_client *client, struct listi
                          .payload = listing->payload,
                          .payload_bytes = (uint32_t)listing->payload_end,
                          .server = KV_LEADER};
-    kv_client_call(client, &ask);
-    if (ask.fate == KV_REFUSED && !kv_ask_timed_out(&ask)) { /* older servers refuse unknown requests */
+    dgraft_client_call(client, &ask);
+    if (ask.fate == KV_REFUSED && !dgraft_client_ask_timed_out(&ask)) { /* older servers refuse unknown requests */
         char escaped[2 * KV_WHY_BYTES];
         (void)fprintf(stderr, "%s: the server cannot list keys; is raftd there as new as this command? It says: %s\n",
                       program, cli_escape_text(ask.why, escaped, sizeof(escaped)));
@@ -141,7 +141,7 @@ static bool ask_page(const char *program, struct kv_client *client, struct listi
         (void)client_failed(program, &ask);
     }
     const bool taken = ask.fate == KV_DONE && take_page(program, listing, ask.answer, ask.answer_bytes, more);
-    kv_ask_clear(&ask);
+    dgraft_client_ask_clear(&ask);
     return taken;
 }
 
@@ -152,7 +152,7 @@ static int list_servers(const char *program, const struct arguments *arguments, 
     for (bool more = client != NULL; more && exit_code == EXIT_SUCCESS;) {
         exit_code = ask_page(program, client, listing, &more) ? EXIT_SUCCESS : EXIT_FAILURE;
     }
-    kv_client_close(client);
+    dgraft_client_close(client);
     return exit_code;
 }
 

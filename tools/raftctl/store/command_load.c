@@ -161,7 +161,7 @@ static bool payload_key(struct load *load, const struct load_entry *entry, uint8
         print_failed(load, entry->path, strerror(ENOMEM));
         return false;
     }
-    *bytes = kv_payload_begin(*payload, entry->path, (uint32_t)key_bytes);
+    *bytes = dgraft_client_payload_begin(*payload, entry->path, (uint32_t)key_bytes);
     return true;
 }
 
@@ -251,7 +251,7 @@ static bool lane_prepare_pair(struct load *load, struct lane *lane)
 static void lane_free(struct load *load, struct lane *lane)
 {
     load->lane_bytes -= lane->file_bytes;
-    kv_ask_clear(&lane->ask);
+    dgraft_client_ask_clear(&lane->ask);
     free(lane->payload);
     free(lane->path);
     *lane = (struct lane){.busy = false};
@@ -310,7 +310,8 @@ static void lane_end(struct load *load, struct lane *lane)
 {
     char escaped[2 * KV_WHY_BYTES];
     if (lane->ask.fate != KV_DONE) {
-        bool known = load->stopped && kv_ask_timed_out(&lane->ask); /* the whole sentence was printed before */
+        bool known =
+            load->stopped && dgraft_client_ask_timed_out(&lane->ask); /* the whole sentence was printed before */
         (void)cli_escape_text(lane->ask.why, escaped, sizeof(escaped));
         print_failed(load, lane->path,
                      !known                         ? escaped
@@ -318,7 +319,7 @@ static void lane_end(struct load *load, struct lane *lane)
                                                     : "not known to be done");
         /* If no server answers, or there is no leader, the other files would fail in the same way, after as long a
          * wait. */
-        load->stopped = load->stopped || lane->ask.fate != KV_REFUSED || kv_ask_timed_out(&lane->ask);
+        load->stopped = load->stopped || lane->ask.fate != KV_REFUSED || dgraft_client_ask_timed_out(&lane->ask);
         load->ended = load->ended || load->stopped;
     } else if (!load->check || compare(load, lane)) {
         load->progress.files++;
@@ -358,7 +359,7 @@ static bool lane_prepare_next(struct load *load, struct lane *lane)
 /* Prepares the next request. Returns false at the end, or if it is too early. */
 static bool lane_fill(struct load *load, struct lane *lane)
 {
-    const uint64_t now_ns = kv_clock();
+    const uint64_t now_ns = dgraft_client_clock();
     if (load->ended || now_ns < load->next_ns ||
         !(load->import != NULL ? lane_prepare_pair(load, lane) : lane_prepare_next(load, lane))) {
         return false;
@@ -382,7 +383,7 @@ static unsigned lanes_begin(struct load *load)
             continue;
         }
         if (!lane->begun) {
-            lane->begun = kv_client_begin(load->client, &lane->ask);
+            lane->begun = dgraft_client_begin(load->client, &lane->ask);
         }
         busy++;
     }
@@ -395,14 +396,14 @@ static void run(struct load *load)
         if (busy == 0) {
             (void)nanosleep(&(struct timespec){.tv_nsec = BURST_NS / 2}, NULL);
         }
-        kv_client_turn(load->client, TURN_NS);
+        dgraft_client_turn(load->client, TURN_NS);
         for (unsigned i = 0; i < LANES; i++) {
             struct lane *lane = &load->lanes[i];
             if (lane->begun && lane->ask.fate != KV_UNDER_WAY) {
                 lane_end(load, lane);
             }
         }
-        load_progress_draw(&load->progress, kv_clock());
+        load_progress_draw(&load->progress, dgraft_client_clock());
     }
     load_progress_hide(&load->progress);
 }
@@ -412,7 +413,7 @@ static int conclude(const struct load *load)
 {
     char bytes[32];
     char rate[32];
-    double seconds = (double)(kv_clock() - load->progress.begun_ns) / 1e9;
+    double seconds = (double)(dgraft_client_clock() - load->progress.begun_ns) / 1e9;
     bool whole = load->skipped == 0 && load->failed == 0 && load->differ == 0;
     load_progress_bytes((double)load->progress.bytes, bytes, sizeof(bytes));
     load_progress_bytes(seconds > 0 ? (double)load->progress.bytes / seconds : 0, rate, sizeof(rate));
@@ -476,10 +477,10 @@ int command_load(int argc, char **argv)
         (void)fprintf(stderr, "%s: the paths cannot be walked: %s\n", argv[0], strerror(errno));
     }
     if (load.walk == NULL && load.import == NULL) {
-        kv_client_close(load.client);
+        dgraft_client_close(load.client);
         return EXIT_FAILURE;
     }
-    load.progress.begun_ns = kv_clock();
+    load.progress.begun_ns = dgraft_client_clock();
     run(&load);
     if (arguments.json) {
         free(load.next.payload);
@@ -487,6 +488,6 @@ int command_load(int argc, char **argv)
     } else {
         load_walk_close(load.walk);
     }
-    kv_client_close(load.client);
+    dgraft_client_close(load.client);
     return conclude(&load);
 }

@@ -78,7 +78,7 @@ static enum value_file_result copy_text(const char *key, const char *value, uint
     if (*payload == NULL) {
         return VALUE_FILE_ERROR;
     }
-    size_t head = kv_payload_begin(*payload, key, (uint32_t)key_bytes);
+    size_t head = dgraft_client_payload_begin(*payload, key, (uint32_t)key_bytes);
     memcpy(*payload + head, value, size);
     *payload_bytes = head + size;
     return VALUE_FILE_OK;

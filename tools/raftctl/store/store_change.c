@@ -9,11 +9,11 @@ static int take_answer(const char *program, const struct kv_ask *ask)
     if (ask->fate != KV_DONE) {
         return client_failed(program, ask);
     }
-    switch (kv_outcome_read(ask->kind, ask->answer, ask->answer_bytes)) {
+    switch (dgraft_client_outcome_read(ask->kind, ask->answer, ask->answer_bytes)) {
     case KV_CONDITION_HELD:
         return EXIT_SUCCESS;
     case KV_CONDITION_FAILED:
-        (void)fprintf(stderr, "%s: condition failed: %s\n", program, kv_condition_failure(ask->kind));
+        (void)fprintf(stderr, "%s: condition failed: %s\n", program, dgraft_client_condition_failure(ask->kind));
         return EXIT_CONDITION_FAILED;
     case KV_CONDITION_UNDECIDED:
         break;
@@ -32,7 +32,7 @@ int store_change(const char *program, const struct client_options *options, cons
                       program, KV_VALUE_BYTES_MAX);
         return EXIT_MISUSE;
     }
-    uint8_t *payload = kv_request_encode(request, &ask.payload_bytes);
+    uint8_t *payload = dgraft_client_request_encode(request, &ask.payload_bytes);
     if (payload == NULL) {
         (void)fprintf(stderr, "%s: out of memory\n", program);
         return EXIT_FAILURE;
@@ -40,11 +40,11 @@ int store_change(const char *program, const struct client_options *options, cons
     struct kv_client *client = client_open(program, options, &exit_code);
     if (client != NULL) {
         ask.payload = payload;
-        kv_client_call(client, &ask);
+        dgraft_client_call(client, &ask);
         exit_code = take_answer(program, &ask);
         *index = ask.index;
-        kv_ask_clear(&ask);
-        kv_client_close(client);
+        dgraft_client_ask_clear(&ask);
+        dgraft_client_close(client);
     }
     free(payload);
     return exit_code;

@@ -55,7 +55,7 @@ enum value_file_result value_file_read(int descriptor, const char *key, size_t e
         }
         capacity = capacity < KV_VALUE_BYTES_MAX / 2 ? capacity * 2 : (size_t)KV_VALUE_BYTES_MAX + 1;
     }
-    (void)kv_payload_begin(bytes, key, (uint32_t)strlen(key));
+    (void)dgraft_client_payload_begin(bytes, key, (uint32_t)strlen(key));
     *payload = bytes;
     *payload_bytes = head + got;
     return VALUE_FILE_OK;
