@@ -1,11 +1,8 @@
 /* Passes each request to the part that answers it, or to the program (dgraft/admin.h). */
-#include "admin_answer.h"
 #include "admin_backup.h"
-#include "admin_change.h"
+#include "admin_operations.h"
 #include "admin_private.h"
 #include "admin_status.h"
-#include "admin_transfer.h"
-#include "admin_upgrade.h"
 #include "driver_private.h"
 
 #include <dgraft/metrics.h>
@@ -16,10 +13,7 @@ struct dgraft_admin {
     struct dgraft_admin_options options;
     struct admin_since since;
     uint64_t arrived; /* requests, including the program's */
-    struct admin_verdicts verdicts;
-    struct admin_transfer transfer;
-    struct admin_change change;
-    struct admin_upgrade upgrade;
+    struct admin_operations operations;
 };
 
 static dgraft_time_ns now_ns(const struct dgraft_admin *admin)
@@ -52,7 +46,7 @@ static char *status_text(const struct dgraft_admin *admin, struct dgraft_driver 
                                         .since = admin->since,
                                         .fingerprint = dgraft_driver_fingerprint(driver),
                                         .arrived = admin->arrived,
-                                        .transfers = admin->transfer.transfers,
+                                        .transfers = admin->operations.transfers,
                                         .clients_apart = admin->options.clients_apart,
                                         .fields = admin->options.fields};
     const bool is_brief =
@@ -84,9 +78,9 @@ char *dgraft_admin_answer_meanwhile(struct dgraft_admin *admin, struct dgraft_dr
 }
 
 /* `text` is transferred; NULL: there was no memory for it. */
-static void answer_report(struct dgraft_driver *driver, const struct dgraft_request *request, char *text)
+static void answer_report(struct reply reply, char *text)
 {
-    admin_answer_text(driver, request, text != NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, text != NULL ? text : "");
+    reply_text(reply, text != NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, text != NULL ? text : "");
     free(text);
 }
 
@@ -115,39 +109,44 @@ static const char *begin_snapshot(struct dgraft_driver *driver, const struct dgr
 }
 
 /* Answers that the snapshot was begun, not that it is complete: the status shows that. */
-static void answer_snapshot(struct dgraft_driver *driver, const struct dgraft_request *request)
+static void answer_snapshot(struct reply reply, const struct dgraft_client_request *asked)
 {
-    const char *refusal = begin_snapshot(driver, &request->request);
-    admin_answer_text(driver, request, refusal == NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_REFUSED,
-                      refusal == NULL ? "" : refusal);
+    const char *refusal = begin_snapshot(reply.driver, asked);
+    reply_text(reply, refusal == NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_REFUSED, refusal == NULL ? "" : refusal);
 }
 
 static void dispatch(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     struct dgraft_admin *admin = context;
     const struct dgraft_request_handler *program = &admin->options.requests;
+    const struct reply reply = reply_to(driver, request);
+    const uint8_t *payload = request->request.payload;
+    const size_t size = request->request.payload_bytes;
     admin->arrived++;
     switch (request->request.kind) {
     case DGRAFT_ADMIN_STATUS:
-        answer_report(driver, request, status_text(admin, driver, &request->request));
+        answer_report(reply, status_text(admin, driver, &request->request));
         return;
     case DGRAFT_ADMIN_METRICS:
-        answer_report(driver, request, metrics_text(driver));
+        answer_report(reply, metrics_text(driver));
         return;
     case DGRAFT_ADMIN_TRANSFER:
-        dgraft_admin_transfer(&admin->transfer, &admin->verdicts, driver, request);
+        dgraft_admin_transfer(&admin->operations, reply,
+                              dgraft_transfer_payload_decode(payload, size, &(struct transfer_payload){0}));
         return;
     case DGRAFT_ADMIN_CHANGE:
-        dgraft_admin_change(&admin->change, &admin->verdicts, driver, request);
+        dgraft_admin_change(&admin->operations, reply,
+                            dgraft_change_payload_decode(payload, size, &(struct change_payload){0}));
         return;
     case DGRAFT_ADMIN_UPGRADE:
-        dgraft_admin_upgrade(&admin->upgrade, &admin->verdicts, driver, request);
+        dgraft_admin_upgrade(&admin->operations, reply,
+                             dgraft_upgrade_payload_decode(payload, size, &(struct upgrade_payload){0}));
         return;
     case DGRAFT_ADMIN_SNAPSHOT:
-        answer_snapshot(driver, request);
+        answer_snapshot(reply, &request->request);
         return;
     case DGRAFT_ADMIN_BACKUP:
-        dgraft_admin_backup(driver, request);
+        dgraft_admin_backup(reply, &request->request);
         return;
     default:
         break;
@@ -155,8 +154,8 @@ static void dispatch(void *context, struct dgraft_driver *driver, const struct d
     if (program->request != NULL) {
         program->request(program->context, driver, request);
     } else {
-        admin_answer_text(driver, request, DGRAFT_CLIENT_REFUSED,
-                          "this node's program is not raftd: it stores no keys and values for clients");
+        reply_text(reply, DGRAFT_CLIENT_REFUSED,
+                   "this node's program is not raftd: it stores no keys and values for clients");
     }
 }
 

@@ -1,26 +1,18 @@
 /* Answers BACKUP (backup_request.h), and its older form, which only has an offset (dgraft/admin.h). */
 #include "admin_backup.h"
 
-#include "admin_answer.h"
 #include "backup_request.h"
 
 #include <stdlib.h>
 
-static void refuse_backup(struct dgraft_driver *driver, const struct dgraft_request *request, enum dgraft_status status,
-                          const char *text)
+static void refuse_backup(struct reply reply, enum dgraft_status status, const char *text)
 {
     const bool passes = status == DGRAFT_STATUS_NOT_LEADER || status == DGRAFT_STATUS_BUSY;
-    const struct dgraft_client_answer answer = {.client = request->request.client,
-                                                .sequence = request->request.sequence,
-                                                .kind = request->request.kind,
-                                                .result = DGRAFT_CLIENT_REFUSED,
-                                                .index = passes                                ? BACKUP_REFUSAL_NOT_NOW
-                                                         : status == DGRAFT_STATUS_GONE        ? BACKUP_REFUSAL_GONE
-                                                         : status == DGRAFT_STATUS_UNSUPPORTED ? BACKUP_REFUSAL_NEVER
-                                                                                               : BACKUP_REFUSAL_FAILED,
-                                                .payload = (const uint8_t *)text,
-                                                .payload_bytes = (uint32_t)strlen(text)};
-    dgraft_driver_answer(driver, &request->source, &answer);
+    reply.answer.index = passes                                ? BACKUP_REFUSAL_NOT_NOW
+                         : status == DGRAFT_STATUS_GONE        ? BACKUP_REFUSAL_GONE
+                         : status == DGRAFT_STATUS_UNSUPPORTED ? BACKUP_REFUSAL_NEVER
+                                                               : BACKUP_REFUSAL_FAILED;
+    reply_text(reply, DGRAFT_CLIENT_REFUSED, text);
 }
 
 /* Carries out a request that has a ticket. Returns OK, or why it is refused. */
@@ -50,53 +42,53 @@ static enum dgraft_status take_step(struct dgraft_driver *driver, const struct d
     return status == DGRAFT_STATUS_BUSY ? DGRAFT_OK : status;
 }
 
-static void answer_kept(struct dgraft_driver *driver, const struct dgraft_request *request, uint8_t *answer)
+static void answer_kept(struct reply reply, const struct dgraft_client_request *request, uint8_t *answer)
 {
-    const uint8_t *payload = request->request.payload;
+    const uint8_t *payload = request->payload;
     const uint64_t ticket = dgraft_get_u64(payload + 8);
     const uint32_t size = ticket != 0 ? dgraft_get_u32(payload + 16) : 0;
     struct dgraft_why why = {.text = ""};
     struct backup_piece piece = {.offset = dgraft_get_u64(payload),
                                  .bytes = answer + BACKUP_ANSWER_BYTES,
                                  .size = size < DGRAFT_ADMIN_BACKUP_BYTES_MAX ? size : DGRAFT_ADMIN_BACKUP_BYTES_MAX};
-    const enum dgraft_status status = ticket != 0 ? take_step(driver, &request->request, &piece, &why) : DGRAFT_OK;
+    const enum dgraft_status status = ticket != 0 ? take_step(reply.driver, request, &piece, &why) : DGRAFT_OK;
     if (status != DGRAFT_OK) {
-        refuse_backup(driver, request, status, why.text);
+        refuse_backup(reply, status, why.text);
         return;
     }
     dgraft_put_u64(answer, piece.index);
     dgraft_put_u64(answer + 8, piece.file_bytes);
     dgraft_put_u64(answer + 16, piece.progress);
-    dgraft_put_u64(answer + 24, ticket != 0 ? ticket : dgraft_driver_backup_clock(driver) + 1);
-    admin_answer_bytes(driver, request, DGRAFT_CLIENT_OK, answer, BACKUP_ANSWER_BYTES + piece.size);
+    dgraft_put_u64(answer + 24, ticket != 0 ? ticket : dgraft_driver_backup_clock(reply.driver) + 1);
+    reply_bytes(reply, DGRAFT_CLIENT_OK, answer, BACKUP_ANSWER_BYTES + piece.size);
 }
 
-static void answer_newest(struct dgraft_driver *driver, const struct dgraft_request *request, uint8_t *answer)
+static void answer_newest(struct reply reply, const struct dgraft_client_request *request, uint8_t *answer)
 {
     struct dgraft_why why = {.text = ""};
     dgraft_index index = 0;
     size_t got = 0;
-    const enum dgraft_status status = dgraft_driver_copy_snapshot(driver, dgraft_get_u64(request->request.payload),
+    const enum dgraft_status status = dgraft_driver_copy_snapshot(reply.driver, dgraft_get_u64(request->payload),
                                                                   answer + DGRAFT_ADMIN_BACKUP_HEAD_BYTES,
                                                                   DGRAFT_ADMIN_BACKUP_BYTES_MAX, &got, &index, &why);
     if (status == DGRAFT_OK || status == DGRAFT_STATUS_GONE) {
         dgraft_put_u64(answer, index);
-        admin_answer_bytes(driver, request, DGRAFT_CLIENT_OK, answer, DGRAFT_ADMIN_BACKUP_HEAD_BYTES + got);
+        reply_bytes(reply, DGRAFT_CLIENT_OK, answer, DGRAFT_ADMIN_BACKUP_HEAD_BYTES + got);
     } else {
-        admin_answer_text(driver, request, DGRAFT_CLIENT_REFUSED, why.text);
+        reply_text(reply, DGRAFT_CLIENT_REFUSED, why.text);
     }
 }
 
-void dgraft_admin_backup(struct dgraft_driver *driver, const struct dgraft_request *request)
+void dgraft_admin_backup(struct reply reply, const struct dgraft_client_request *request)
 {
-    const uint32_t payload_bytes = request->request.payload_bytes;
+    const uint32_t payload_bytes = request->payload_bytes;
     if (payload_bytes != 8 && payload_bytes != BACKUP_REQUEST_BYTES) {
-        admin_answer_text(driver, request, DGRAFT_CLIENT_REFUSED, "a backup's payload has 8 or 24 bytes");
+        reply_text(reply, DGRAFT_CLIENT_REFUSED, "a backup's payload has 8 or 24 bytes");
         return;
     }
     uint8_t *answer = malloc(BACKUP_ANSWER_BYTES + DGRAFT_ADMIN_BACKUP_BYTES_MAX);
     if (answer != NULL) { /* otherwise the client repeats its request */
-        (payload_bytes == 8 ? answer_newest : answer_kept)(driver, request, answer);
+        (payload_bytes == 8 ? answer_newest : answer_kept)(reply, request, answer);
     }
     free(answer);
 }

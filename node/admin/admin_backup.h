@@ -2,8 +2,10 @@
 #ifndef DGRAFT_ADMIN_BACKUP_H
 #define DGRAFT_ADMIN_BACKUP_H
 
+#include "reply.h"
+
 #include <dgraft/admin.h>
 
-void dgraft_admin_backup(struct dgraft_driver *driver, const struct dgraft_request *request);
+void dgraft_admin_backup(struct reply reply, const struct dgraft_client_request *request);
 
 #endif

@@ -1,7 +1,5 @@
-/* Answers requests to raise the version of the cluster's commands (admin_upgrade.h). */
-#include "admin_upgrade.h"
-
-#include "admin_answer.h"
+/* Answers requests to raise the version of the cluster's commands (admin_operations.h). */
+#include "admin_operations.h"
 
 #include <stdio.h>
 
@@ -27,63 +25,47 @@ static bool explain_refusal(const struct dgraft_driver_status *status, uint32_t 
     return false;
 }
 
-static void answered(void *context, const struct dgraft_proposal_answer *said)
+static void answer_upgrade(void *context, const struct dgraft_proposal_answer *said)
 {
-    struct admin_upgrade *upgrade = context;
-    struct dgraft_driver *driver = upgrade->driver;
+    struct admin_operations *admin = context;
+    struct reply reply = admin_take_reply(&admin->upgrade_reply);
     struct dgraft_driver_status status;
     char text[DGRAFT_WHY_BYTES];
-    const char *leader_address = admin_leader_address(driver, said->leader, &status);
-    struct dgraft_client_answer answer = {.client = upgrade->request.request.client,
-                                          .sequence = upgrade->request.request.sequence,
-                                          .kind = DGRAFT_ADMIN_UPGRADE,
-                                          .result = DGRAFT_CLIENT_BUSY,
-                                          .leader = said->leader};
-    const char *payload = "";
-    upgrade->driver = NULL;
+    dgraft_driver_status(reply.driver, &status);
+    reply.answer.leader = said->leader;
     if (said->fate == DGRAFT_PROPOSAL_COMMITTED) {
-        answer.result = DGRAFT_CLIENT_OK;
+        dgraft_verdicts_answer(&admin->verdicts, reply, DGRAFT_CLIENT_OK, "");
     } else if (said->fate == DGRAFT_PROPOSAL_UNKNOWN) {
-        answer.result = DGRAFT_CLIENT_UNKNOWN;
+        reply_text(reply, DGRAFT_CLIENT_UNKNOWN, "");
     } else if (said->reason == DGRAFT_OUTCOME_NOT_LEADER || said->reason == DGRAFT_OUTCOME_DISK) {
-        answer.result = DGRAFT_CLIENT_NOT_LEADER;
-        payload = leader_address;
-    } else if (said->reason == DGRAFT_OUTCOME_INVALID && explain_refusal(&status, upgrade->version, text)) {
-        answer.result = DGRAFT_CLIENT_REFUSED;
-        payload = text;
+        reply_not_leader(reply, said->leader);
+    } else if (said->reason == DGRAFT_OUTCOME_INVALID && explain_refusal(&status, admin->version, text)) {
+        dgraft_verdicts_answer(&admin->verdicts, reply, DGRAFT_CLIENT_REFUSED, text);
+    } else {
+        reply_text(reply, DGRAFT_CLIENT_BUSY, "");
     }
-    answer.payload = (const uint8_t *)payload;
-    answer.payload_bytes = (uint32_t)strlen(payload);
-    dgraft_verdicts_answer(upgrade->verdicts, driver, &upgrade->request.source, &answer);
 }
 
-void dgraft_admin_upgrade(struct admin_upgrade *upgrade, struct admin_verdicts *verdicts, struct dgraft_driver *driver,
-                          const struct dgraft_request *request)
+void dgraft_admin_upgrade(struct admin_operations *admin, struct reply reply, const struct upgrade_payload *payload)
 {
-    const struct dgraft_client_request *asked = &request->request;
     struct dgraft_driver_status status;
-    dgraft_driver_status(driver, &status);
-    if (asked->payload_bytes != DGRAFT_ADMIN_UPGRADE_BYTES || dgraft_get_u32(asked->payload) == 0 ||
-        dgraft_get_u32(asked->payload + 4) != 0 || dgraft_get_u64(asked->payload + 8) != status.identity.cluster) {
-        admin_answer_text(driver, request, DGRAFT_CLIENT_REFUSED,
-                          "an upgrade's payload is a version from 1 on, and the number of this cluster");
+    dgraft_driver_status(reply.driver, &status);
+    if (payload == NULL || payload->cluster != status.identity.cluster) {
+        reply_text(reply, DGRAFT_CLIENT_REFUSED,
+                   "an upgrade's payload is a version from 1 on, and the number of this cluster");
         return;
     }
-    if (dgraft_verdicts_repeat(verdicts, driver, request)) {
+    if (dgraft_verdicts_repeat(&admin->verdicts, NULL, reply)) {
         return;
     }
-    if (dgraft_get_u32(asked->payload) == 1 || upgrade->driver != NULL) {
-        admin_answer_text(driver, request, upgrade->driver == NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, "");
+    if (payload->version == 1 || admin->upgrade_reply.driver != NULL) {
+        reply_text(reply, admin->upgrade_reply.driver == NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, "");
         return;
     }
-    *upgrade = (struct admin_upgrade){
-        .driver = driver,
-        .verdicts = verdicts,
-        .request = {.request = {.client = asked->client, .sequence = asked->sequence}, .source = request->source},
-        .version = dgraft_get_u32(asked->payload),
-        .proposal = {.context = upgrade, .answered = answered}};
-    if (dgraft_driver_upgrade(driver, &upgrade->proposal, upgrade->version) != DGRAFT_OK) {
-        upgrade->driver = NULL;
-        admin_answer_text(driver, request, DGRAFT_CLIENT_BUSY, "");
+    admin->upgrade_reply = reply;
+    admin->version = payload->version;
+    admin->upgrade = (struct dgraft_proposal){.context = admin, .answered = answer_upgrade};
+    if (dgraft_driver_upgrade(reply.driver, &admin->upgrade, admin->version) != DGRAFT_OK) {
+        reply_text(admin_take_reply(&admin->upgrade_reply), DGRAFT_CLIENT_BUSY, "");
     }
 }

@@ -1,46 +1,38 @@
-/* Remembers final answers (admin_verdicts.h). */
-#include "admin_verdicts.h"
+/* Remembers final answers (admin_operations.h). */
+#include "admin_operations.h"
 
 #include <stdio.h>
-#include <string.h>
 
-void dgraft_verdicts_answer(struct admin_verdicts *verdicts, struct dgraft_driver *driver,
-                            const struct dgraft_address *to, const struct dgraft_client_answer *answer)
+void dgraft_verdicts_answer(struct admin_verdicts *verdicts, struct reply reply, enum dgraft_client_result result,
+                            const char *text)
 {
-    if (answer->result == DGRAFT_CLIENT_OK || (answer->result == DGRAFT_CLIENT_REFUSED && answer->index == 0)) {
+    const struct dgraft_client_answer *answer = &reply.answer;
+    if (result == DGRAFT_CLIENT_OK || (result == DGRAFT_CLIENT_REFUSED && answer->index == 0)) {
         verdicts->newest = (verdicts->newest + 1) % ADMIN_VERDICTS_MAX;
-        verdicts->ring[verdicts->newest] = (struct admin_verdict){.client = answer->client,
-                                                                  .sequence = answer->sequence,
-                                                                  .kind = answer->kind,
-                                                                  .result = answer->result,
-                                                                  .leader = answer->leader};
-        (void)snprintf(verdicts->text, sizeof verdicts->text, "%.*s", (int)answer->payload_bytes,
-                       (const char *)answer->payload);
+        verdicts->ring[verdicts->newest] =
+            (struct admin_verdict){answer->client, answer->sequence, answer->kind, result, answer->leader};
+        (void)snprintf(verdicts->text, sizeof verdicts->text, "%s", text);
     }
-    dgraft_driver_answer(driver, to, answer);
+    reply_text(reply, result, text);
 }
 
-bool dgraft_verdicts_repeat(const struct admin_verdicts *verdicts, struct dgraft_driver *driver,
-                            const struct dgraft_request *request)
+bool dgraft_verdicts_repeat(const struct admin_verdicts *verdicts, struct reply *under_way, struct reply reply)
 {
-    const struct dgraft_client_request *asked = &request->request;
+    const struct dgraft_client_answer *named = &reply.answer;
+    if (under_way != NULL && under_way->driver != NULL && under_way->answer.client == named->client &&
+        under_way->answer.sequence == named->sequence) {
+        under_way->to = reply.to;
+        return true;
+    }
     for (uint32_t i = 0; i < ADMIN_VERDICTS_MAX; i++) {
         const struct admin_verdict *verdict = &verdicts->ring[i];
-        if (verdict->kind != asked->kind || verdict->client != asked->client || verdict->sequence != asked->sequence) {
-            continue;
+        if (verdict->kind == named->kind && verdict->client == named->client && verdict->sequence == named->sequence) {
+            const char *reason =
+                i == verdicts->newest ? verdicts->text : "the leader has refused this: ask again for the reason";
+            reply.answer.leader = verdict->leader;
+            reply_text(reply, verdict->result, verdict->result == DGRAFT_CLIENT_OK ? "" : reason);
+            return true;
         }
-        const char *text = verdict->result == DGRAFT_CLIENT_OK ? ""
-                           : i == verdicts->newest             ? verdicts->text
-                                                   : "the leader has refused this: ask again for the reason";
-        const struct dgraft_client_answer answer = {.client = asked->client,
-                                                    .sequence = asked->sequence,
-                                                    .kind = asked->kind,
-                                                    .result = verdict->result,
-                                                    .leader = verdict->leader,
-                                                    .payload = (const uint8_t *)text,
-                                                    .payload_bytes = (uint32_t)strlen(text)};
-        dgraft_driver_answer(driver, &request->source, &answer);
-        return true;
     }
     return false;
 }

@@ -361,7 +361,7 @@ bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
     if (ask->probe_at_ns + PROBE_NS < ask->deadline_ns) {
         ask->probe_at_ns = ask->deadline_ns - PROBE_NS;
     }
-    ask->probed = ask->kind == KV_STATUS;
+    ask->probed = ask->kind == DGRAFT_ADMIN_STATUS;
     ask->silent = 0;
     ask->wait_ns = KV_WAIT_FIRST_NS;
     ask->searching_since_ns = 0;
@@ -378,7 +378,7 @@ bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
     dgraft_client_encode(client, ask);
     dgraft_client_survey_resume(client, now);
     client->asks[client->ask_count++] = ask;
-    if (ask->kind == KV_STATUS) {
+    if (ask->kind == DGRAFT_ADMIN_STATUS) {
         dgraft_client_survey_expect(client, now);
     }
     dgraft_client_servers_refresh(client, now);

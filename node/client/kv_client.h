@@ -37,7 +37,7 @@ enum kv_fate {
 /* A request. The first fields are the caller's. The struct and the payload are retained until fate is no longer
  * KV_UNDER_WAY. */
 struct kv_ask {
-    uint32_t kind; /* enum kv_kind */
+    uint32_t kind; /* enum request_kind */
     const uint8_t *payload;
     uint32_t payload_bytes;
     int server;              /* KV_LEADER, or the index of the only server to ask */

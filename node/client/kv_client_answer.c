@@ -182,8 +182,8 @@ static bool is_current(struct kv_client *client, struct kv_ask *ask, const struc
  * the present members only if the leader is of a newer version. */
 static bool is_unaware(const struct kv_ask *ask, const struct dgraft_client_answer *answer)
 {
-    if (ask->kind != KV_CHANGE || answer->leader != 0 || ask->payload_bytes < DGRAFT_ADMIN_CHANGE_HEAD_BYTES ||
-        dgraft_get_u32(ask->payload) != DGRAFT_CHANGE_MOVE) {
+    if (ask->kind != DGRAFT_ADMIN_CHANGE || answer->leader != 0 ||
+        ask->payload_bytes < DGRAFT_ADMIN_CHANGE_HEAD_BYTES || dgraft_get_u32(ask->payload) != DGRAFT_CHANGE_MOVE) {
         return false;
     }
     const size_t rest = ask->payload_bytes - DGRAFT_ADMIN_CHANGE_HEAD_BYTES;
@@ -197,7 +197,7 @@ static void take_refusal(struct kv_client *client, struct kv_ask *ask, const str
     const bool passing = kv_kind_puts(ask->kind) || kv_kind_has_condition(ask->kind);
     const enum kv_fate fate = kv_kind_changes(ask->kind) && ask->may_be_done ? KV_IN_DOUBT : KV_REFUSED;
     client->sequence += passing ? KV_SESSION_WINDOW : 0;
-    client->status_refused = client->status_refused || ask->kind == KV_STATUS;
+    client->status_refused = client->status_refused || ask->kind == DGRAFT_ADMIN_STATUS;
     ask->index = answer->index;
     ask->leader = answer->leader;
     if (kv_kind_has_condition(ask->kind) && !ask->opens && answer->index < KV_VERSION_CONDITIONS) {

@@ -96,7 +96,7 @@ void dgraft_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_ti
     ask->probed = true;
     for (unsigned i = 0; i < client->server_count; i++) {
         if ((ask->silent >> i & 1) != 0) {
-            struct kv_ask probe = {.kind = KV_STATUS, .server = (int)i, .sequence = ++client->sequence};
+            struct kv_ask probe = {.kind = DGRAFT_ADMIN_STATUS, .server = (int)i, .sequence = ++client->sequence};
             dgraft_client_encode(client, &probe);
             dgraft_client_send(client, &probe, now_ns);
             client->transport->ops->flush(client->transport);
@@ -107,7 +107,8 @@ void dgraft_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_ti
 /* Returns whether a server runs, but has not answered a request, and describes it. */
 static bool stuck_server(const struct kv_client *client, const struct kv_ask *ask, char *text, size_t bytes)
 {
-    const bool commits = kv_kind_changes(ask->kind) || ask->kind == KV_CHANGE || ask->kind == KV_UPGRADE;
+    const bool commits =
+        kv_kind_changes(ask->kind) || ask->kind == DGRAFT_ADMIN_CHANGE || ask->kind == DGRAFT_ADMIN_UPGRADE;
     for (unsigned i = 0; i < client->server_count; i++) {
         const struct kv_server *server = &client->servers[i];
         if (ask->probed && (ask->silent >> i & 1) != 0 && server->heard_at_ns >= ask->probe_at_ns) {
@@ -142,8 +143,8 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
     const bool known =
         stuck || hidden_leader(client, ask, reason, sizeof reason) || other_cluster(client, reason, sizeof reason);
     double seconds = (double)client->timeout_ns / 1e9;
-    const bool reads = ask->kind == KV_GET || ask->kind == KV_STATUS || ask->kind == KV_LIST ||
-                       ask->kind == KV_LIST_VALUES || ask->kind == KV_BACKUP;
+    const bool reads = ask->kind == KV_GET || ask->kind == DGRAFT_ADMIN_STATUS || ask->kind == KV_LIST ||
+                       ask->kind == KV_LIST_VALUES || ask->kind == DGRAFT_ADMIN_BACKUP;
     const bool may_be_done = ask->sent && !reads;
     const char *changes = may_be_done ? " (the change may have been made all the same)" : "";
     const char *look = dgraft_advice("check the cluster's status with raftctl", "see `raftctl status`");

@@ -46,7 +46,7 @@ static void ask_status(struct kv_client *client, unsigned place, unsigned addres
                                                   .payload_bytes = sizeof(uint32_t),
                                                   .sequence = client->survey.round * PLACES +
                                                               (uint64_t)place * KV_ADDRESSES_MAX + address,
-                                                  .kind = KV_STATUS};
+                                                  .kind = DGRAFT_ADMIN_STATUS};
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
     const struct iovec pieces[2] = {{head, dgraft_frame_encode_request(&header, &request, head, &padding)},
@@ -434,8 +434,8 @@ bool dgraft_client_survey_asked(const struct kv_client *client, const struct dgr
 static enum kv_sender judge_header(const struct kv_client *client, const struct dgraft_frame *frame)
 {
     const struct dgraft_client_answer *answer = &frame->answer;
-    const bool shows_no_more =
-        answer->kind == KV_STATUS && (answer->result == DGRAFT_CLIENT_OK || answer->result == DGRAFT_CLIENT_REFUSED);
+    const bool shows_no_more = answer->kind == DGRAFT_ADMIN_STATUS &&
+                               (answer->result == DGRAFT_CLIENT_OK || answer->result == DGRAFT_CLIENT_REFUSED);
     if (!dgraft_client_cluster_has(&client->cluster, &frame->header)) {
         return KV_SENDER_OTHER;
     }
@@ -449,7 +449,7 @@ enum kv_sender dgraft_client_survey_take(struct kv_client *client, const struct 
 {
     const struct dgraft_client_answer *answer = &frame->answer;
     struct kv_report report;
-    if (answer->client != client->id || answer->kind != KV_STATUS) {
+    if (answer->client != client->id || answer->kind != DGRAFT_ADMIN_STATUS) {
         return judge_header(client, frame);
     }
     const bool is_of_first =

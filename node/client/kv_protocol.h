@@ -1,31 +1,13 @@
 /* What clients ask raftd, inside CLIENT_REQUEST and CLIENT_ANSWER frames (frame.h), and the commands in raftd's log.
+ * request_kinds.h has the payloads.
  *
- *   request.kind  payload of the request                     payload of the answer (result OK)
- *   PUT           key length u32, 0 u32, key, value          -
- *   DELETE        key length u32, 0 u32, key                 -
- *   GET           key length u32, 0 u32, key                 found u8 (0 or 1), seven zeros, value
- *   LIST          prefix length u32, 0 u32, prefix, from     more u8 (0 or 1: keys follow behind these), seven zeros; for
- *                                                            each key: its length u32, the value's length u32, key
- *   LIST_VALUES   the same                                   the same, with the value behind each key
- *   OPEN          -                                          -; `index` is the number of the session opened
- *   CLOSE         -                                          -; no command of the session takes effect any more
- *
- * From version 2 of the commands on, a change may have a condition. The answer is one byte, an enum kv_outcome:
- *
- *   PUT_IF_ABSENT    as PUT
- *   PUT_IF_VALUE     key length u32, length of the expected value u32, key, expected value, value
- *   DELETE_IF_VALUE  key length u32, length of the expected value u32, key, expected value
- *
+ * From version 2 of the commands on, a change may have a condition. The answer is one byte, an enum kv_outcome.
  * The two values together have at most KV_VALUE_BYTES_MAX, so the largest command is the same in both versions. If a
  * server knows these kinds, its REFUSED has KV_VERSION as `index`; older servers send 0.
  *
- * LIST gives the keys that begin with the prefix, in the order of their bytes, from the key `from` on: some hundred at a
+ * LIST gives the keys that begin with the prefix, in the order of their bytes, from the first key on: some hundred at a
  * time, and the next page begins at the last key with a byte of 0 added. Each page is as true as an answer to GET, and keys
  * that are there all the while come once. Servers of before it refuse it as unknown.
- *
- * The library answers the other kinds: see dgraft/admin.h.
- *
- * The answer NOT_LEADER carries the leader's address as text, when it is known; REFUSED carries a sentence.
  *
  * Changes and CLOSE belong to a session: `client` is its number, and a sequence takes effect at most once, as long
  * as it is less than KV_SESSION_WINDOW behind the newest, and never beyond. All other requests have as `client` a
@@ -42,27 +24,10 @@
 #ifndef KV_PROTOCOL_H
 #define KV_PROTOCOL_H
 
-#include <dgraft/admin.h>
-#include <dgraft/kv.h>
+#include "admin_payload.h"
+#include "request_kinds.h"
 
-enum kv_kind {
-    KV_PUT = 1,
-    KV_GET = 2,
-    KV_DELETE = 3,
-    KV_STATUS = DGRAFT_ADMIN_STATUS,
-    KV_TRANSFER = DGRAFT_ADMIN_TRANSFER,
-    KV_CHANGE = DGRAFT_ADMIN_CHANGE,
-    KV_SNAPSHOT = DGRAFT_ADMIN_SNAPSHOT,
-    KV_OPEN = 8,
-    KV_CLOSE = 9,
-    KV_LIST = 10,
-    KV_LIST_VALUES = 11,
-    KV_BACKUP = DGRAFT_ADMIN_BACKUP,
-    KV_UPGRADE = DGRAFT_ADMIN_UPGRADE,
-    KV_PUT_IF_ABSENT = 20,
-    KV_PUT_IF_VALUE = 21,
-    KV_DELETE_IF_VALUE = 22
-};
+#include <dgraft/kv.h>
 
 enum kv_outcome { KV_CONDITION_UNDECIDED = 0, KV_CONDITION_HELD = 1, KV_CONDITION_FAILED = 2 };
 

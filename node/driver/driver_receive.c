@@ -1,8 +1,7 @@
 /* Turns datagrams into events: reassembles fragments, decodes and checks frames, steps peers' messages, and passes on
  * clients' requests. Nothing is copied: entries that the core appends keep a reference to the datagram's buffer. */
 #include "driver_top.h"
-
-#include <dgraft/admin.h>
+#include "reply.h"
 
 #include <stdlib.h>
 
@@ -145,15 +144,10 @@ static bool admit_monitor(struct dgraft_driver *driver, const struct dgraft_fram
     static const char text[] = "a monitors' key allows only status and metrics: use the clients' key";
     if (frame->header.type == DGRAFT_FRAME_CLIENT_REQUEST) {
         const struct dgraft_client_request *request = &frame->request;
-        if (request->kind == DGRAFT_ADMIN_STATUS || request->kind == DGRAFT_ADMIN_METRICS) {
+        if (request_key_of(request->kind) == REQUEST_KEY_MONITOR) {
             return true;
         }
-        const struct dgraft_client_answer answer = {.client = request->client,
-                                                    .sequence = request->sequence,
-                                                    .kind = request->kind,
-                                                    .result = DGRAFT_CLIENT_REFUSED,
-                                                    .payload = (const uint8_t *)text,
-                                                    .payload_bytes = sizeof text - 1};
+        const struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_REFUSED, text, sizeof text - 1);
         dgraft_driver_answer(driver, source, &answer);
     }
     refuse_frame(driver, DGRAFT_REFUSAL_KEY, source);

@@ -1,7 +1,6 @@
 /* Answers requests of other members: those that start for the first time, and those of version 0.1.1, which forward
  * each command as a request (replica_top.h). */
 #include "driver_private.h"
-#include "replica_answer.h"
 #include "replica_top.h"
 
 #include <stdlib.h>
@@ -9,9 +8,7 @@
 
 /* A request of another member that is being carried out. */
 struct served {
-    struct dgraft_driver *driver;
-    struct dgraft_address source;
-    struct dgraft_client_answer answer; /* identifies the request */
+    struct reply reply;
     struct dgraft_proposal proposal;
     struct iovec piece;
     uint8_t bytes[];
@@ -22,9 +19,7 @@ static struct served *serve_later(struct dgraft_driver *driver, const struct dgr
 {
     struct served *served = calloc(1, sizeof *served + request->request.payload_bytes + 1);
     if (served != NULL) {
-        served->driver = driver;
-        served->source = request->source;
-        served->answer = answer_to(request, DGRAFT_CLIENT_BUSY);
+        served->reply = reply_to(driver, request);
         served->piece = (struct iovec){.iov_base = served->bytes, .iov_len = request->request.payload_bytes};
         if (request->request.payload_bytes > 0) {
             memcpy(served->bytes, request->request.payload, request->request.payload_bytes);
@@ -33,36 +28,28 @@ static struct served *serve_later(struct dgraft_driver *driver, const struct dgr
     return served;
 }
 
-static void served_end(struct served *served, enum dgraft_client_result result)
-{
-    served->answer.result = result;
-    dgraft_driver_answer(served->driver, &served->source, &served->answer);
-    free(served);
-}
-
-static void proposal_answered(void *context, const struct dgraft_proposal_answer *reply)
+static void proposal_answered(void *context, const struct dgraft_proposal_answer *answer)
 {
     struct served *served = context;
-    switch (reply->fate) {
+    const struct dgraft_remembered *result = answer->remembered;
+    switch (answer->fate) {
     case DGRAFT_PROPOSAL_COMMITTED:
-        served->answer.index = reply->position.index;
-        if (reply->remembered != NULL) {
-            served->answer.payload = reply->remembered->bytes;
-            served->answer.payload_bytes = reply->remembered->size;
-        }
-        served_end(served, DGRAFT_CLIENT_OK);
-        return;
+        served->reply.answer.index = answer->position.index;
+        reply_bytes(served->reply, DGRAFT_CLIENT_OK, result != NULL ? result->bytes : NULL,
+                    result != NULL ? result->size : 0);
+        break;
     case DGRAFT_PROPOSAL_REFUSED:
-        served_end(served, DGRAFT_CLIENT_NOT_LEADER);
-        return;
+        reply_not_leader(served->reply, 0);
+        break;
     case DGRAFT_PROPOSAL_NO_SESSION:
     case DGRAFT_PROPOSAL_FORGOTTEN:
-        served_end(served, DGRAFT_CLIENT_NO_SESSION);
-        return;
+        reply_text(served->reply, DGRAFT_CLIENT_NO_SESSION, "");
+        break;
     case DGRAFT_PROPOSAL_UNKNOWN:
-        served_end(served, DGRAFT_CLIENT_UNKNOWN);
-        return;
+        reply_text(served->reply, DGRAFT_CLIENT_UNKNOWN, "");
+        break;
     }
+    free(served);
 }
 
 static void propose(struct dgraft_driver *driver, const struct dgraft_request *request)
@@ -85,14 +72,14 @@ static void propose(struct dgraft_driver *driver, const struct dgraft_request *r
         status = dgraft_driver_propose(driver, &served->proposal);
     }
     if (status != DGRAFT_OK) {
-        served_end(served, DGRAFT_CLIENT_BUSY);
+        reply_text(served->reply, DGRAFT_CLIENT_BUSY, "");
+        free(served);
     }
 }
 
 void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     struct dgraft_replica *replica = context;
-    struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_REFUSED);
     switch (request->request.kind) {
     case REPLICA_WHO:
         dgraft_replica_answer_who(replica, driver, request);
@@ -117,11 +104,11 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
         if (atomic_load(&replica->leader) == replica->id) {
             propose(driver, request);
         } else {
-            answer.result = DGRAFT_CLIENT_NOT_LEADER;
-            dgraft_driver_answer(driver, &request->source, &answer);
+            reply_not_leader(reply_to(driver, request), 0);
         }
         return;
     default:
-        answer_text(driver, &request->source, &answer, "this is a member of a program that uses dgraft/replica.h");
+        reply_text(reply_to(driver, request), DGRAFT_CLIENT_REFUSED,
+                   "this is a member of a program that uses dgraft/replica.h");
     }
 }

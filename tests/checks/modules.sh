@@ -11,7 +11,7 @@ shopt -s nullglob
 cd "$(dirname "$0")/../.."
 export LC_ALL=C
 build=$1
-FOLDERS=(metrics state flight directory driver/{private,base,log,peers,send,requests,forward,apply,snapshot} driver
+FOLDERS=(metrics protocol state flight directory driver/{private,base,log,peers,send,requests,forward,apply,snapshot} driver
     restore admin client runtime replica/{base,calls,bootstrap,operate} replica replica/{check,abi}) # from the bottom up
 FOLDERS=("${FOLDERS[@]/#/node/}")
 PRIVATE=tests/checks/private_headers.txt

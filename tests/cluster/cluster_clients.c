@@ -79,13 +79,13 @@ static uint64_t value_read(const struct kv_ask *ask)
 static void operate(struct client *client)
 {
     static const char *const names[] = {[KV_PUT] = "put", [KV_GET] = "get", [KV_DELETE] = "delete"};
-    static const enum kv_kind kinds[] = {KV_PUT, KV_PUT, KV_PUT, KV_PUT, KV_GET,
-                                         KV_GET, KV_GET, KV_GET, KV_GET, KV_DELETE};
+    static const enum request_kind kinds[] = {KV_PUT, KV_PUT, KV_PUT, KV_PUT, KV_GET,
+                                              KV_GET, KV_GET, KV_GET, KV_GET, KV_DELETE};
     uint8_t payload[8 + 16 + VALUE_BYTES];
     char key[16];
     char end[24] = "-";
     const uint32_t chosen = draw(client, keys);
-    const enum kv_kind kind = kinds[draw(client, sizeof kinds / sizeof *kinds)];
+    const enum request_kind kind = kinds[draw(client, sizeof kinds / sizeof *kinds)];
     const bool anywhere = kind == KV_GET && draw(client, 3) == 0;
     uint64_t value = 0;
     (void)snprintf(key, sizeof key, "key%u", chosen);

@@ -159,7 +159,7 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
                                               .index = 9,
                                               .payload = bytes + DGRAFT_FRAME_HEAD_MAX,
                                               .payload_bytes = (uint32_t)length,
-                                              .kind = surveyed     ? KV_STATUS
+                                              .kind = surveyed     ? DGRAFT_ADMIN_STATUS
                                                       : ask->opens ? KV_OPEN
                                                                    : ask->kind,
                                               .result = 1 + data[1] % 6u,
@@ -175,7 +175,7 @@ static void begin(struct scene *scene, unsigned which)
 {
     static const uint8_t payload[MESSAGE_BYTES_MAX / 8] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
     const uint32_t kind = which >= 240 ? KV_PUT_IF_ABSENT + which % 3 : 1 + which % 4;
-    const uint32_t bytes = kind == KV_STATUS ? 0 : kind == KV_PUT ? sizeof payload : KV_KEY_HEAD_BYTES + 1;
+    const uint32_t bytes = kind == DGRAFT_ADMIN_STATUS ? 0 : kind == KV_PUT ? sizeof payload : KV_KEY_HEAD_BYTES + 1;
     for (unsigned i = 0; i < ASKS; i++) {
         if (!scene->begun[i]) {
             scene->asks[i] = (struct kv_ask){.kind = kind, .payload = payload, .payload_bytes = bytes};

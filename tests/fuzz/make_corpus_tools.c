@@ -88,7 +88,7 @@ static void save_commands(void)
 }
 
 /* Steps of fuzz_answer.c: begin a request of a kind, and answer request `place`. */
-static size_t put_begin(uint8_t *at, enum kv_kind kind)
+static size_t put_begin(uint8_t *at, enum request_kind kind)
 {
     at[0] = 4;
     at[1] = (uint8_t)(kind - 1);
@@ -121,7 +121,7 @@ static void save_answers(void)
         bytes[size++] = 0;
         save("answer", names[i], bytes, size);
     }
-    size_t size = put_begin(bytes, KV_STATUS);
+    size_t size = put_begin(bytes, DGRAFT_ADMIN_STATUS);
     size += put_begin(bytes + size, KV_DELETE);
     for (int i = 0; i < 3; i++) { /* until all is given up */
         bytes[size++] = 5;

@@ -52,7 +52,8 @@ static void upgrade(void)
     struct kv_client *client = NULL;
     char why[KV_WHY_BYTES];
     uint8_t payload[16] = {2};
-    struct kv_ask ask = {.kind = KV_UPGRADE, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
+    struct kv_ask ask = {
+        .kind = DGRAFT_ADMIN_UPGRADE, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
     dgraft_put_u64(payload + 8, three_nodes_status(&three, 0).identity.cluster);
     CHECK(dgraft_client_open(servers, NULL, PATIENCE_MS * UINT64_C(1000000), &client, why, sizeof why) == DGRAFT_OK,
           "%s", why);

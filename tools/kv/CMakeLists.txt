@@ -4,7 +4,7 @@ add_library(dgraft_kv STATIC kv_command.c kv_heap.c kv_items.c kv_list.c kv_load
 dgraft_compile_options(dgraft_kv)
 target_compile_definitions(dgraft_kv PRIVATE _GNU_SOURCE)
 target_include_directories(dgraft_kv PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
-dgraft_uses_private(dgraft_kv PUBLIC client)
+dgraft_uses_private(dgraft_kv PUBLIC client protocol)
 dgraft_uses_private(dgraft_kv PRIVATE state) # where the store begins in a snapshot
 target_link_libraries(dgraft_kv PUBLIC dgraft::dgraft PRIVATE dgraft_cli PkgConfig::DGRAFT_XXHASH)
 set_source_files_properties(kv_command.c PROPERTIES COMPILE_OPTIONS -fno-semantic-interposition) # allows inlining

@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <reply.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,11 +31,10 @@ struct name {
 /* A request under way. */
 struct context {
     struct kv_service *service;
-    struct dgraft_driver *driver;
+    struct reply reply;
     struct name name;
     uint32_t kind;
-    struct kv_command command; /* has views of `buffer` */
-    struct dgraft_address source;
+    struct kv_command command;    /* has views of `buffer` */
     struct dgraft_buffer *buffer; /* kept until the proposal's bytes are released, or the read is answered */
     size_t bytes;                 /* size of the payload */
     uint64_t put_bytes;           /* the most that it adds to the store */
@@ -118,10 +118,9 @@ static struct context *context_take(struct kv_service *service, struct dgraft_dr
     service->free = context->next;
     *context = (struct context){
         .service = service,
-        .driver = driver,
+        .reply = reply_to(driver, request),
         .name = {.client = request->request.client, .sequence = request->request.sequence},
         .kind = request->request.kind,
-        .source = request->source,
         .buffer = dgraft_buffer_keep(request->buffer),
         .bytes = bytes,
         .put_bytes = put_bytes,
@@ -165,44 +164,10 @@ static void context_give(struct context *context)
     service->stats.under_way--;
 }
 
-/* Sends an answer without a payload, or with a sentence. */
-static void answer_text(struct dgraft_driver *driver, const struct dgraft_address *to,
-                        struct dgraft_client_answer *answer, const char *text)
+static void refuse_request(struct reply reply, const char *text)
 {
-    if (answer->result == DGRAFT_CLIENT_REFUSED && kv_kind_has_condition(answer->kind)) {
-        answer->index = KV_VERSION; /* the client can tell that this server knows the kind */
-    }
-    answer->payload = (const uint8_t *)text;
-    answer->payload_bytes = (uint32_t)strlen(text);
-    dgraft_driver_answer(driver, to, answer);
-}
-
-static void answer_context(const struct context *context, enum dgraft_client_result result, uint64_t index,
-                           const char *text)
-{
-    struct dgraft_client_answer answer = {.client = context->name.client,
-                                          .sequence = context->name.sequence,
-                                          .kind = context->kind,
-                                          .result = result,
-                                          .index = index};
-    answer_text(context->driver, &context->source, &answer, text);
-}
-
-/* Answers with the leader and its address, if they are known. leader 0: the client should ask another server. */
-static void answer_not_leader(const struct context *context, dgraft_node_id leader)
-{
-    struct dgraft_client_answer answer = {.client = context->name.client,
-                                          .sequence = context->name.sequence,
-                                          .kind = context->kind,
-                                          .result = DGRAFT_CLIENT_NOT_LEADER,
-                                          .leader = leader};
-    struct dgraft_driver_status status;
-    const struct dgraft_member *member = NULL;
-    if (leader != 0) {
-        dgraft_driver_status(context->driver, &status);
-        member = dgraft_members_find(&status.members, leader);
-    }
-    answer_text(context->driver, &context->source, &answer, member == NULL ? "" : member->address);
+    reply.answer.index = kv_kind_has_condition(reply.answer.kind) ? KV_VERSION : 0; /* this server knows the kind */
+    reply_text(reply, DGRAFT_CLIENT_REFUSED, text);
 }
 
 static void answer_refused_proposal(const struct context *context, const struct dgraft_proposal_answer *fate)
@@ -210,13 +175,13 @@ static void answer_refused_proposal(const struct context *context, const struct 
     switch (fate->reason) {
     case DGRAFT_OUTCOME_NOT_LEADER:
     case DGRAFT_OUTCOME_LOST:
-        answer_not_leader(context, fate->leader);
+        reply_not_leader(context->reply, fate->leader);
         return;
     case DGRAFT_OUTCOME_DISK:
-        answer_not_leader(context, 0); /* nothing was done, and another node can do it */
+        reply_not_leader(context->reply, 0); /* nothing was done, and another node can do it */
         return;
     case DGRAFT_OUTCOME_TOO_LARGE:
-        answer_context(context, DGRAFT_CLIENT_REFUSED, 0, "larger than this node takes into its log");
+        refuse_request(context->reply, "larger than this node takes into its log");
         return;
     case DGRAFT_OUTCOME_BUSY:
     case DGRAFT_OUTCOME_UNKNOWN:
@@ -228,25 +193,17 @@ static void answer_refused_proposal(const struct context *context, const struct 
     case DGRAFT_OUTCOME_EXPIRED:
         break;
     }
-    answer_context(context, DGRAFT_CLIENT_BUSY, 0, "");
+    reply_text(context->reply, DGRAFT_CLIENT_BUSY, "");
 }
 
 /* The payload is what the store has remembered: the outcome of a condition, or nothing. */
 static void answer_committed(const struct context *context, const struct dgraft_proposal_answer *fate)
 {
-    const bool has_outcome = fate->remembered != NULL && fate->remembered->size > 0;
-    if (kv_kind_has_condition(context->kind) && !has_outcome) { /* the store was partial: the client asks again */
-        answer_context(context, DGRAFT_CLIENT_UNKNOWN, fate->position.index, "");
-        return;
+    if (fate->remembered != NULL && fate->remembered->size > 0) {
+        reply_bytes(context->reply, DGRAFT_CLIENT_OK, fate->remembered->bytes, fate->remembered->size);
+    } else { /* with a condition, the store was partial: the client asks again */
+        reply_text(context->reply, kv_kind_has_condition(context->kind) ? DGRAFT_CLIENT_UNKNOWN : DGRAFT_CLIENT_OK, "");
     }
-    const struct dgraft_client_answer answer = {.client = context->name.client,
-                                                .sequence = context->name.sequence,
-                                                .kind = context->kind,
-                                                .result = DGRAFT_CLIENT_OK,
-                                                .index = fate->position.index,
-                                                .payload = has_outcome ? fate->remembered->bytes : (const uint8_t *)"",
-                                                .payload_bytes = has_outcome ? fate->remembered->size : 0};
-    dgraft_driver_answer(context->driver, &context->source, &answer);
 }
 
 /* Frees a proposal's context after its result was reported and its bytes were released, in any order. */
@@ -257,17 +214,19 @@ static void proposal_answered(void *argument, const struct dgraft_proposal_answe
     switch (fate->fate) {
     case DGRAFT_PROPOSAL_COMMITTED:
         context->service->stats.repeated += fate->repeated ? 1 : 0;
+        context->reply.answer.index = fate->position.index;
         answer_committed(context, fate);
         break;
     case DGRAFT_PROPOSAL_REFUSED:
         answer_refused_proposal(context, fate);
         break;
     case DGRAFT_PROPOSAL_UNKNOWN:
-        answer_context(context, DGRAFT_CLIENT_UNKNOWN, fate->position.index, "");
+        context->reply.answer.index = fate->position.index;
+        reply_text(context->reply, DGRAFT_CLIENT_UNKNOWN, "");
         break;
     case DGRAFT_PROPOSAL_NO_SESSION:
     case DGRAFT_PROPOSAL_FORGOTTEN:
-        answer_context(context, DGRAFT_CLIENT_NO_SESSION, 0, "");
+        reply_text(context->reply, DGRAFT_CLIENT_NO_SESSION, "");
         break;
     }
     context_answered(context);
@@ -305,31 +264,25 @@ static void answer_read(const struct context *context)
 {
     struct kv_service *service = context->service;
     if (!kv_whole(service->options.kv)) {
-        answer_not_leader(context, 0); /* another node can answer it */
+        reply_not_leader(context->reply, 0); /* another node can answer it */
         return;
     }
     const size_t size = context->kind == KV_GET
                             ? write_found(service, &context->command)
                             : kv_list_write(service->options.kv, context->kind, &context->command, service->found);
-    struct dgraft_client_answer answer = {.client = context->name.client,
-                                          .sequence = context->name.sequence,
-                                          .kind = context->kind,
-                                          .result = DGRAFT_CLIENT_OK,
-                                          .payload = service->found,
-                                          .payload_bytes = (uint32_t)size};
-    dgraft_driver_answer(context->driver, &context->source, &answer);
+    reply_bytes(context->reply, DGRAFT_CLIENT_OK, service->found, size);
 }
 
 /* Answers a request that the driver did not accept, and forgets it. */
 static void not_taken(struct context *context, enum dgraft_status status)
 {
     if (status == DGRAFT_STATUS_TOO_LARGE) {
-        answer_context(context, DGRAFT_CLIENT_REFUSED, 0, "larger than this node takes into its log");
+        refuse_request(context->reply, "larger than this node takes into its log");
     } else if (status == DGRAFT_STATUS_BUSY) {
         context->service->stats.busy++;
-        answer_context(context, DGRAFT_CLIENT_BUSY, 0, "");
+        reply_text(context->reply, DGRAFT_CLIENT_BUSY, "");
     } else {
-        answer_not_leader(context, 0);
+        reply_not_leader(context->reply, 0);
     }
     context_answered(context);
     context_give(context);
@@ -342,7 +295,7 @@ static enum dgraft_status propose_command(struct context *context)
     context->proposal.tag = (uint16_t)context->kind;
     context->proposal.session = context->name.client;
     context->proposal.sequence = context->name.sequence;
-    return dgraft_driver_propose(context->driver, &context->proposal);
+    return dgraft_driver_propose(context->reply.driver, &context->proposal);
 }
 
 static void propose(struct context *context)
@@ -353,8 +306,8 @@ static void propose(struct context *context)
                                          .released = proposal_released,
                                          .session_token = dgraft_session_token(context->name.sequence)};
     const enum dgraft_status status =
-        context->kind == KV_OPEN    ? dgraft_driver_session_open(context->driver, proposal, KV_SESSION_TIMEOUT_NS)
-        : context->kind == KV_CLOSE ? dgraft_driver_session_close(context->driver, proposal, context->name.client)
+        context->kind == KV_OPEN    ? dgraft_driver_session_open(context->reply.driver, proposal, KV_SESSION_TIMEOUT_NS)
+        : context->kind == KV_CLOSE ? dgraft_driver_session_close(context->reply.driver, proposal, context->name.client)
                                     : propose_command(context);
     if (status != DGRAFT_OK) {
         not_taken(context, status);
@@ -376,22 +329,22 @@ static void read_ready(void *argument, enum dgraft_status status, dgraft_node_id
 {
     struct context *context = argument;
     const bool has_condition = kv_kind_has_condition(context->kind);
-    if (status == DGRAFT_OK && has_condition && allows_conditions(context->service, context->driver)) {
+    if (status == DGRAFT_OK && has_condition && allows_conditions(context->service, context->reply.driver)) {
         propose(context);
         return;
     }
     if (status == DGRAFT_OK && has_condition) {
-        answer_context(context, DGRAFT_CLIENT_REFUSED, 0,
+        refuse_request(context->reply,
                        "conditions need version 2 of raftd's commands, and this cluster has version 1: run `raftctl "
                        "upgrade` once");
     } else if (status == DGRAFT_OK) {
         answer_read(context);
     } else if (status == DGRAFT_STATUS_BUSY) {
-        answer_context(context, DGRAFT_CLIENT_BUSY, 0, "");
+        reply_text(context->reply, DGRAFT_CLIENT_BUSY, "");
     } else if (status == DGRAFT_STATUS_NOT_LEADER) {
-        answer_not_leader(context, leader);
+        reply_not_leader(context->reply, leader);
     } else {
-        answer_not_leader(context, 0);
+        reply_not_leader(context->reply, 0);
     }
     context_answered(context);
     context_give(context);
@@ -400,7 +353,7 @@ static void read_ready(void *argument, enum dgraft_status status, dgraft_node_id
 static void read_begin(struct context *context)
 {
     context->read = (struct dgraft_read){.context = context, .ready = read_ready};
-    enum dgraft_status status = dgraft_driver_read(context->driver, &context->read);
+    enum dgraft_status status = dgraft_driver_read(context->reply.driver, &context->read);
     if (status != DGRAFT_OK) {
         not_taken(context, status);
     }
@@ -446,12 +399,10 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
     struct kv_service *service = argument;
     const struct dgraft_client_request *asked = &request->request;
     struct kv_command command = {.key = NULL};
-    struct dgraft_client_answer answer = {.client = asked->client, .sequence = asked->sequence, .kind = asked->kind};
     const char *wrong = wrong_with(asked, &command);
     if (wrong != NULL) {
         service->stats.malformed++;
-        answer.result = DGRAFT_CLIENT_REFUSED;
-        answer_text(driver, &request->source, &answer, wrong);
+        refuse_request(reply_to(driver, request), wrong);
         return;
     }
     struct name name = {.client = asked->client, .sequence = asked->sequence};
@@ -459,22 +410,20 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
     HASH_FIND(hh, service->waiting, &name, sizeof(name), context);
     if (context != NULL) {
         service->stats.duplicate++;
-        context->source = request->source; /* the client may have another address than at its first try */
+        context->reply.to = request->source; /* the client may have another address than at its first try */
         return;
     }
     if (kv_kind_puts(asked->kind) && store_is_full(service, driver, &command)) { /* not for a copy of one under way */
         service->stats.full++;
-        answer.result = DGRAFT_CLIENT_REFUSED;
-        answer_text(
-            driver, &request->source, &answer,
+        refuse_request(
+            reply_to(driver, request),
             "the store is full: give all nodes more memory (raftd --store-mib), or delete keys you no longer need");
         return;
     }
     context = context_take(service, driver, request);
     if (context == NULL) {
-        answer.result = DGRAFT_CLIENT_BUSY;
         service->stats.busy++;
-        answer_text(driver, &request->source, &answer, "");
+        reply_text(reply_to(driver, request), DGRAFT_CLIENT_BUSY, "");
         return;
     }
     context->command = command;

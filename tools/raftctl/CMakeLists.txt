@@ -21,7 +21,6 @@ raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE
     SOURCES input_files.c input_store.c input_unpack.c)
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
     SOURCES client_options.c field_names.c hex_value.c point_options.c)
-dgraft_uses_private(raftctl_common PRIVATE admin metrics driver/private replica/base replica/calls replica/bootstrap replica/operate)
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common

@@ -85,7 +85,7 @@ enum sim_kv_access {
 /* The operator's request, and what the members have shown. */
 struct sim_kv_operator {
     struct kv_ask ask;
-    uint8_t payload[DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES];
+    uint8_t payload[ADMIN_PAYLOAD_BYTES_MAX];
     bool waits;
     struct dgraft_membership members; /* the newest that are committed */
     struct dgraft_membership newest;  /* in the log of the newest leader, whose term follows */

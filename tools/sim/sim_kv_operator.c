@@ -5,8 +5,6 @@
  * datagram, or a try is unanswered. */
 #include "sim_kv.h"
 
-#include <string.h>
-
 #define POLL_NS (5 * SIM_MS)
 
 /* Sends a request to the leader, and waits for its end. Returns false after a finding. Its fate stays UNDER_WAY if the
@@ -71,19 +69,16 @@ bool sim_kv_ask_change(struct sim_kv *world, const struct sim_kv_node *leader, e
     struct sim_kv_operator *operating = &world->operating;
     const bool adds = kind != DGRAFT_CHANGE_REMOVE;
     struct dgraft_driver_status status;
-    char address[DGRAFT_ADDRESS_TEXT_BYTES];
     dgraft_driver_status(leader->driver, &status);
-    sim_kv_member_address(world, member->slot, address);
-    const size_t address_bytes = adds ? strlen(address) : 0;
-    uint8_t *tail = operating->payload + DGRAFT_ADMIN_CHANGE_HEAD_BYTES + address_bytes;
-    memset(operating->payload, 0, sizeof operating->payload);
-    dgraft_put_u32(operating->payload, kind);
-    dgraft_put_u32(operating->payload + 4, member->id);
-    dgraft_put_u64(operating->payload + 8, adds ? member->disk_id : 0);
-    memcpy(operating->payload + DGRAFT_ADMIN_CHANGE_HEAD_BYTES, address, address_bytes);
-    dgraft_put_u32(tail + 4, dgraft_members_checksum(&status.members));
-    dgraft_put_u64(tail + 8, status.core.membership.index);
-    if (!ask_leader(world, KV_CHANGE, (size_t)(tail - operating->payload) + DGRAFT_ADMIN_CHANGE_TAIL_BYTES)) {
+    struct change_payload change = {.kind = kind,
+                                    .member = member->id,
+                                    .membership = status.core.membership.index,
+                                    .membership_checksum = dgraft_members_checksum(&status.members)};
+    if (adds) {
+        change.disk_id = member->disk_id;
+        sim_kv_member_address(world, member->slot, change.address);
+    }
+    if (!ask_leader(world, DGRAFT_ADMIN_CHANGE, dgraft_change_payload_encode(&change, operating->payload))) {
         return false;
     }
     return operating->ask.fate != KV_DONE ||
@@ -97,11 +92,10 @@ bool sim_kv_ask_transfer(struct sim_kv *world, const struct sim_kv_node *leader,
     struct sim_kv_operator *operating = &world->operating;
     struct dgraft_driver_status status;
     dgraft_driver_status(leader->driver, &status);
-    dgraft_put_u32(operating->payload, target);
-    dgraft_put_u32(operating->payload + 4, 0); /* a node that has begun a transfer before calls this outdated */
-    dgraft_put_u64(operating->payload + 8, status.core.term);
+    /* A node that has begun a transfer before calls this outdated. */
+    const struct transfer_payload transfer = {.target = target, .term = status.core.term};
     operating->leaders = dgraft_node_set_of(leader->id);
-    return ask_leader(world, KV_TRANSFER, DGRAFT_ADMIN_TRANSFER_BYTES) &&
+    return ask_leader(world, DGRAFT_ADMIN_TRANSFER, dgraft_transfer_payload_encode(&transfer, operating->payload)) &&
            (operating->ask.fate != KV_DONE || dgraft_node_set_has(operating->leaders, target) ||
             sim_check_fail(&world->run->check, "I-KV-OPERATE: a transfer to node %u is done, which has not led",
                            target));
@@ -112,10 +106,9 @@ bool sim_kv_ask_upgrade(struct sim_kv *world)
     struct sim_kv_operator *operating = &world->operating;
     const bool might_before = operating->may_upgrade;
     const uint64_t doubled = world->doubled;
-    dgraft_put_u64(operating->payload, KV_VERSION);
-    dgraft_put_u64(operating->payload + 8, world->number);
+    const struct upgrade_payload upgrade = {KV_VERSION, world->number};
     operating->may_upgrade = true;
-    if (!ask_leader(world, KV_UPGRADE, DGRAFT_ADMIN_UPGRADE_BYTES)) {
+    if (!ask_leader(world, DGRAFT_ADMIN_UPGRADE, dgraft_upgrade_payload_encode(&upgrade, operating->payload))) {
         return false;
     }
     if (operating->ask.fate == KV_REFUSED && operating->version == KV_VERSION) {

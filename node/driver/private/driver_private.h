@@ -2,6 +2,8 @@
 #ifndef DGRAFT_NODE_DRIVER_PRIVATE_H
 #define DGRAFT_NODE_DRIVER_PRIVATE_H
 
+#include "request_kinds.h"
+
 #include <dgraft/driver.h>
 
 #include <stdatomic.h>
@@ -43,12 +45,6 @@ void dgraft_driver_stop_saving(struct dgraft_driver *driver);
  * voter that took over, or 0. Any thread, once; a turn must follow. */
 void dgraft_driver_leave(struct dgraft_driver *driver, void (*left)(void *context, dgraft_node_id successor),
                          void *context);
-
-/* Requests with which members of version 0.1.1 forward: the `kind` of a client's request. */
-enum legacy_kind {
-    LEGACY_SESSION = 0x64670003, /* open a session */
-    LEGACY_COMMAND = 0x64670004  /* client and sequence are those of a session */
-};
 
 /* How long the sessions of forwarded commands may stay unused. */
 #define FORWARD_SESSION_NS UINT64_C(3600000000000)

@@ -1,5 +1,6 @@
 /* Sends answers to clients. An answer that the state machine gives while it applies is kept until it has returned,
  * because another thread may be using the transport. */
+#include "reply.h"
 #include "sender_parts.h"
 
 #include <stdlib.h>
@@ -67,12 +68,7 @@ void dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to
 void dgraft_sender_answer_now(struct sender *sender, const struct dgraft_request *request,
                               enum dgraft_client_result result, const char *text)
 {
-    const struct dgraft_client_answer answer = {.client = request->request.client,
-                                                .sequence = request->request.sequence,
-                                                .kind = request->request.kind,
-                                                .result = result,
-                                                .payload = (const uint8_t *)text,
-                                                .payload_bytes = (uint32_t)strlen(text)};
+    const struct dgraft_client_answer answer = answer_to(&request->request, result, text, strlen(text));
     send_answer(sender, &request->source, &answer);
 }
 

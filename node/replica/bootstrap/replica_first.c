@@ -81,7 +81,7 @@ static bool await_own_name(const struct dgraft_replica *replica, struct patience
 }
 
 /* Returns an inquiry that has an outcome, which the caller frees; or NULL and a sentence. `keys` are for WHO only. */
-static struct inquiry *inquire(const struct dgraft_replica *replica, enum replica_first_kind kind,
+static struct inquiry *inquire(const struct dgraft_replica *replica, enum request_kind kind,
                                const struct dgraft_key *keys, struct patience *patience, struct dgraft_why *why)
 {
     const struct first_sockets_options options = {.listen = kind == REPLICA_WHO ? replica->program.listen : NULL,

@@ -8,18 +8,11 @@
 #ifndef REPLICA_FIRST_H
 #define REPLICA_FIRST_H
 
+#include "request_kinds.h"
+
 #include <dgraft/node.h>
 
 struct dgraft_replica;
-
-/* The `kind` of a client's request. They differ from raftd's, in case an address is wrong. So do those of enum
- * legacy_kind. */
-enum replica_first_kind {
-    REPLICA_WHO = 0x64670001,  /* before a first start: is there a cluster, and does it know the sender? */
-    REPLICA_JOIN = 0x64670002, /* add the sender as a member; the payload is its `version` u64, unless that is 1 */
-    REPLICA_INITIAL_MEMBERS = 0x64670005, /* who are the initial members of a cluster that has not begun yet? */
-    REPLICA_NEWCOMER = 0x64670008 /* as WHO, with the checksum of the list without the sender; only for a non-member */
-};
 
 #define REPLICA_CLUSTER "replica" /* the name of every cluster; its number distinguishes it from others */
 

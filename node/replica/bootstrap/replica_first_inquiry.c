@@ -1,6 +1,8 @@
 /* The messages of a first start, and the decision that follows from them (replica_first_inquiry.h). */
 #include "replica_first_inquiry.h"
 
+#include "reply.h"
+
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>
 
@@ -9,7 +11,7 @@
 
 #define SEAL_WAY_OFFSET 5u
 
-void dgraft_inquiry_init(struct inquiry *inquiry, enum replica_first_kind kind, const struct dgraft_members *list,
+void dgraft_inquiry_init(struct inquiry *inquiry, enum request_kind kind, const struct dgraft_members *list,
                          dgraft_node_id self, uint64_t sequence)
 {
     struct dgraft_members others = {.count = 0};
@@ -31,8 +33,8 @@ void dgraft_inquiry_init(struct inquiry *inquiry, enum replica_first_kind kind, 
     inquiry->others_sum = dgraft_members_checksum(&others);
 }
 
-size_t dgraft_inquiry_request(const struct inquiry *inquiry, const struct inquiry_peer *peer,
-                              enum replica_first_kind kind, uint8_t out[INQUIRY_FRAME_BYTES])
+size_t dgraft_inquiry_request(const struct inquiry *inquiry, const struct inquiry_peer *peer, enum request_kind kind,
+                              uint8_t out[INQUIRY_FRAME_BYTES])
 {
     uint8_t payload[REPLICA_WHO_BYTES];
     size_t padding = 0;
@@ -61,12 +63,8 @@ static size_t answer_who(const struct inquiry *inquiry, const struct dgraft_clie
     const bool same =
         request->payload_bytes == REPLICA_WHO_BYTES && dgraft_get_u64(request->payload) == inquiry->list_sum;
     const struct dgraft_frame_header header = {.from = inquiry->self};
-    const struct dgraft_client_answer answer = {.client = request->client,
-                                                .sequence = request->sequence,
-                                                .kind = REPLICA_WHO,
-                                                .result = same ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY,
-                                                .payload = nothing,
-                                                .payload_bytes = same ? sizeof nothing : 0};
+    const struct dgraft_client_answer answer =
+        answer_to(request, same ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, nothing, same ? sizeof nothing : 0);
     const size_t head_bytes = dgraft_frame_encode_answer(&header, &answer, out, &padding);
     memcpy(out + head_bytes, nothing, answer.payload_bytes);
     return head_bytes + answer.payload_bytes;
@@ -242,7 +240,7 @@ size_t dgraft_inquiry_take(struct inquiry *inquiry, const struct dgraft_datagram
                            uint8_t reply[INQUIRY_FRAME_BYTES])
 {
     struct dgraft_frame frame;
-    size_t reply_bytes = 0;
+    size_t reply_size = 0;
     const char *mismatch = key_mismatch(message);
     if (mismatch != NULL) {
         note_key_mismatch(inquiry, &message->source, mismatch);
@@ -253,7 +251,7 @@ size_t dgraft_inquiry_take(struct inquiry *inquiry, const struct dgraft_datagram
         }
         if (frame.header.type == DGRAFT_FRAME_CLIENT_REQUEST && frame.request.kind == REPLICA_WHO &&
             inquiry->kind == REPLICA_WHO) {
-            reply_bytes = answer_who(inquiry, &frame.request, reply);
+            reply_size = answer_who(inquiry, &frame.request, reply);
         }
         struct inquiry_peer *peer =
             frame.header.type == DGRAFT_FRAME_CLIENT_ANSWER ? peer_of_answer(inquiry, &frame.answer) : NULL;
@@ -261,7 +259,7 @@ size_t dgraft_inquiry_take(struct inquiry *inquiry, const struct dgraft_datagram
             take_answer(inquiry, peer, &frame);
         }
     }
-    return reply_bytes;
+    return reply_size;
 }
 
 /* Returns the member whose obstacle tells the most. Among silent ones, that is one whose name is unknown. */

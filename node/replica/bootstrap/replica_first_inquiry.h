@@ -62,7 +62,7 @@ enum inquiry_outcome {
 };
 
 struct inquiry {
-    enum replica_first_kind kind; /* WHO or JOIN */
+    enum request_kind kind; /* WHO or JOIN */
     dgraft_node_id self;
     uint32_t version; /* that the program understands; the caller may set it. 0: 1 */
     uint64_t sequence;
@@ -79,12 +79,12 @@ struct inquiry {
 };
 
 /* `list` has at least two members, and is retained. `sequence` must be random. */
-void dgraft_inquiry_init(struct inquiry *inquiry, enum replica_first_kind kind, const struct dgraft_members *list,
+void dgraft_inquiry_init(struct inquiry *inquiry, enum request_kind kind, const struct dgraft_members *list,
                          dgraft_node_id self, uint64_t sequence);
 
 /* Writes a request to a member, and returns its size. */
-size_t dgraft_inquiry_request(const struct inquiry *inquiry, const struct inquiry_peer *peer,
-                              enum replica_first_kind kind, uint8_t out[INQUIRY_FRAME_BYTES]);
+size_t dgraft_inquiry_request(const struct inquiry *inquiry, const struct inquiry_peer *peer, enum request_kind kind,
+                              uint8_t out[INQUIRY_FRAME_BYTES]);
 
 /* Takes a datagram, which may be a refused one, or a reassembled message. Returns the size of the reply to its source
  * that it has written, or 0 if no request is due. */

@@ -1,8 +1,8 @@
 /* Answers members that start for the first time, or want to join (replica_first.h). */
 #include "driver_private.h"
-#include "replica_answer.h"
 #include "replica_first.h"
 #include "replica_state.h"
+#include "reply.h"
 
 #include <dgraft/record.h>
 
@@ -17,17 +17,15 @@
 
 /* A member that is being added. */
 struct addition {
-    struct dgraft_driver *driver;
-    struct dgraft_address source;
-    struct dgraft_client_answer answer; /* identifies the request */
+    struct reply reply;
     struct dgraft_change change;
 };
 
-static void addition_answered(void *context, const struct dgraft_change_answer *reply)
+static void addition_answered(void *context, const struct dgraft_change_answer *answer)
 {
     struct addition *addition = context;
-    addition->answer.result = reply->fate == DGRAFT_PROPOSAL_COMMITTED ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_NOT_LEADER;
-    answer_text(addition->driver, &addition->source, &addition->answer, reply->why != NULL ? reply->why : "");
+    reply_text(addition->reply, answer->fate == DGRAFT_PROPOSAL_COMMITTED ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_NOT_LEADER,
+               answer->why != NULL ? answer->why : "");
     free(addition);
 }
 
@@ -38,16 +36,14 @@ static void add_voter(struct dgraft_driver *driver, const struct dgraft_request 
     if (addition == NULL) {
         return; /* the request will be repeated */
     }
-    *addition = (struct addition){.driver = driver,
-                                  .source = request->source,
-                                  .answer = answer_to(request, DGRAFT_CLIENT_BUSY),
+    *addition = (struct addition){.reply = reply_to(driver, request),
                                   .change = {.kind = DGRAFT_CHANGE_ADD_VOTER,
                                              .member = member->id,
                                              .address = member->address,
                                              .context = addition,
                                              .answered = addition_answered}};
     if (dgraft_driver_change(driver, &addition->change) != DGRAFT_OK) {
-        dgraft_driver_answer(driver, &addition->source, &addition->answer);
+        reply_text(addition->reply, DGRAFT_CLIENT_BUSY, "");
         free(addition);
     }
 }
@@ -64,14 +60,14 @@ static bool never_led(const struct dgraft_driver *driver)
 static bool object_to_removed(struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     const dgraft_node_id id = (dgraft_node_id)request->request.client;
-    struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_BUSY);
+    struct reply reply = reply_to(driver, request);
     char text[DGRAFT_WHY_BYTES];
     if (!dgraft_node_set_has(dgraft_driver_removed(driver), id)) {
         return false;
     }
     (void)snprintf(text, sizeof text, REPLICA_REMOVED_TEXT, id);
-    answer.index = REPLICA_OBJECTS_REMOVED;
-    answer_text(driver, &request->source, &answer, text);
+    reply.answer.index = REPLICA_OBJECTS_REMOVED;
+    reply_text(reply, DGRAFT_CLIENT_BUSY, text);
     return true;
 }
 
@@ -80,7 +76,7 @@ static bool object_to_old(struct dgraft_driver *driver, const struct dgraft_requ
 {
     const struct dgraft_client_request *asked = &request->request;
     const uint64_t understands = asked->payload_bytes == sizeof(uint64_t) ? dgraft_get_u64(asked->payload) : 1;
-    struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_BUSY);
+    struct reply reply = reply_to(driver, request);
     char text[DGRAFT_WHY_BYTES];
     if (understands >= version) {
         return false;
@@ -89,7 +85,7 @@ static bool object_to_old(struct dgraft_driver *driver, const struct dgraft_requ
                    "your program is too old: it understands version %u of the commands, and the cluster uses version "
                    "%u; start a newer program with the same directory",
                    (unsigned)understands, version);
-    answer_text(driver, &request->source, &answer, text);
+    reply_text(reply, DGRAFT_CLIENT_BUSY, text);
     return true;
 }
 
@@ -99,49 +95,52 @@ void dgraft_replica_answer_join(const struct dgraft_replica *replica, struct dgr
 {
     const dgraft_node_id id = (dgraft_node_id)request->request.client;
     const struct dgraft_member *wanted = dgraft_members_find(replica->list, id);
-    struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_OK);
+    struct reply reply = reply_to(driver, request);
     struct dgraft_driver_status status;
     dgraft_driver_status(driver, &status);
     if (status.members.count == 0) { /* this one waits as well: others know why */
-        answer.result = DGRAFT_CLIENT_BUSY;
-        dgraft_driver_answer(driver, &request->source, &answer);
+        reply_text(reply, DGRAFT_CLIENT_BUSY, "");
         return;
     }
     if (object_to_old(driver, request, status.version)) {
         return;
     }
     if (dgraft_driver_has_member(driver, id) && never_led(driver)) {
-        answer.result = DGRAFT_CLIENT_BUSY;
-        answer_text(driver, &request->source, &answer,
-                    "no member has ever led, and a disk that joins cannot vote. If this lasts, move the new "
-                    "member's directory away, and start it again");
+        reply_text(reply, DGRAFT_CLIENT_BUSY,
+                   "no member has ever led, and a disk that joins cannot vote. If this lasts, move the new "
+                   "member's directory away, and start it again");
         return;
     }
     if (dgraft_driver_has_member(driver, id)) {
-        dgraft_driver_answer(driver, &request->source, &answer);
+        reply_text(reply, DGRAFT_CLIENT_OK, "");
         return;
     }
     if (dgraft_members_find(&status.members, id) != NULL) {
-        answer.result = DGRAFT_CLIENT_BUSY;
-        answer_text(driver, &request->source, &answer, "most of the old members have not agreed yet: they must run");
+        reply_text(reply, DGRAFT_CLIENT_BUSY, "most of the old members have not agreed yet: they must run");
         return;
     }
     if (object_to_removed(driver, request)) {
         return;
     }
     if (status.core.role == DGRAFT_ROLE_LEADER && status.core.applied < status.core.membership.index) {
-        answer.result = DGRAFT_CLIENT_BUSY; /* it does not know yet who was removed */
-        dgraft_driver_answer(driver, &request->source, &answer);
+        reply_text(reply, DGRAFT_CLIENT_BUSY, ""); /* it does not know yet who was removed */
         return;
     }
     if (wanted == NULL) {
-        answer.result = DGRAFT_CLIENT_BUSY;
-        answer_text(driver, &request->source, &answer,
-                    "its list of members is an older one: start it again with yours, or add this member with "
-                    "dgraft_replica_add_member");
+        reply_text(reply, DGRAFT_CLIENT_BUSY,
+                   "its list of members is an older one: start it again with yours, or add this member with "
+                   "dgraft_replica_add_member");
         return;
     }
     add_voter(driver, request, wanted);
+}
+
+static void reply_known(struct reply reply, uint64_t cluster, enum replica_known known)
+{
+    uint8_t bytes[REPLICA_KNOWN_BYTES];
+    dgraft_put_u64(bytes, cluster);
+    dgraft_put_u64(bytes + 8, known);
+    reply_bytes(reply, DGRAFT_CLIENT_OK, bytes, sizeof bytes);
 }
 
 /* Answers whether there is a cluster, and whether it knows the disk of the member that asks. */
@@ -149,8 +148,7 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
                                const struct dgraft_request *request)
 {
     struct dgraft_driver_status status;
-    uint8_t reply[REPLICA_KNOWN_BYTES];
-    struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_OK);
+    struct reply reply = reply_to(driver, request);
     dgraft_driver_status(driver, &status);
     const dgraft_node_id id = (dgraft_node_id)request->request.client;
     const struct dgraft_member *member = dgraft_members_find(&status.members, id);
@@ -162,21 +160,17 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
         if (object_to_removed(driver, request)) {
             return;
         }
-        answer.result = DGRAFT_CLIENT_BUSY;
-        answer_text(driver, &request->source, &answer,
-                    member != NULL ? "it was started with another list of members"
-                                   : "it was started with another list of members: correct the list, or add this "
-                                     "member with dgraft_replica_add_member");
+        reply_text(reply, DGRAFT_CLIENT_BUSY,
+                   member != NULL ? "it was started with another list of members"
+                                  : "it was started with another list of members: correct the list, or add this "
+                                    "member with dgraft_replica_add_member");
         return;
     }
-    dgraft_put_u64(reply, status.identity.cluster);
-    dgraft_put_u64(reply + 8, status.members.count == 0   ? REPLICA_UNSURE
-                              : member == NULL || awaited ? REPLICA_NOT_MEMBER
-                              : member->store == 0        ? REPLICA_EXPECTED
-                                                          : REPLICA_HAD_DISK);
-    answer.payload = reply;
-    answer.payload_bytes = sizeof reply;
-    dgraft_driver_answer(driver, &request->source, &answer);
+    reply_known(reply, status.identity.cluster,
+                status.members.count == 0   ? REPLICA_UNSURE
+                : member == NULL || awaited ? REPLICA_NOT_MEMBER
+                : member->store == 0        ? REPLICA_EXPECTED
+                                            : REPLICA_HAD_DISK);
 }
 
 /* Returns the checksum of the members in force, as it would be for a program's list of them. */
@@ -195,8 +189,7 @@ void dgraft_replica_answer_newcomer(const struct dgraft_replica *replica, struct
                                     const struct dgraft_request *request)
 {
     struct dgraft_driver_status status;
-    uint8_t reply[REPLICA_KNOWN_BYTES];
-    struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_OK);
+    struct reply reply = reply_to(driver, request);
     const uint64_t sum =
         request->request.payload_bytes == REPLICA_WHO_BYTES ? dgraft_get_u64(request->request.payload) : 0;
     dgraft_driver_status(driver, &status);
@@ -204,11 +197,7 @@ void dgraft_replica_answer_newcomer(const struct dgraft_replica *replica, struct
         never_led(driver) || dgraft_members_find(&status.members, (dgraft_node_id)request->request.client) != NULL) {
         return;
     }
-    dgraft_put_u64(reply, status.identity.cluster);
-    dgraft_put_u64(reply + 8, REPLICA_NOT_MEMBER);
-    answer.payload = reply;
-    answer.payload_bytes = sizeof reply;
-    dgraft_driver_answer(driver, &request->source, &answer);
+    reply_known(reply, status.identity.cluster, REPLICA_NOT_MEMBER);
 }
 
 /* Answers with the initial list of members if there has been no leader yet, as far as this member knows. Otherwise the
@@ -218,12 +207,12 @@ void dgraft_replica_answer_initial_members(struct dgraft_driver *driver, const s
     char list[REPLICA_LIST_BYTES] = "";
     size_t used = 0;
     struct dgraft_members initial;
-    struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_OK);
+    struct reply reply = reply_to(driver, request);
     if (never_led(driver) && dgraft_driver_read_members(driver, INITIAL_INDEX, &initial)) {
         for (uint32_t i = 0; i < initial.count; i++) {
             used += (size_t)snprintf(list + used, sizeof list - used, "%s%u=%s", i > 0 ? "," : "", initial.items[i].id,
                                      initial.items[i].address);
         }
     }
-    answer_text(driver, &request->source, &answer, list);
+    reply_text(reply, DGRAFT_CLIENT_OK, list);
 }

@@ -143,7 +143,7 @@ static void send_datagram(struct dgraft_transport *transport, const struct dgraf
     transport->ops->flush(transport);
 }
 
-static void ask_peer(const struct first_sockets *sockets, const struct inquiry_peer *peer, enum replica_first_kind kind,
+static void ask_peer(const struct first_sockets *sockets, const struct inquiry_peer *peer, enum request_kind kind,
                      dgraft_time_ns now_ns)
 {
     uint8_t bytes[INQUIRY_FRAME_BYTES];

@@ -10,17 +10,8 @@
 #ifndef REPLICA_OPERATE_H
 #define REPLICA_OPERATE_H
 
-#include "admin_change.h"
-#include "admin_transfer.h"
-#include "admin_upgrade.h"
+#include "admin_operations.h"
 #include "replica_call.h"
-
-/* The `kind` of a client's request, besides those of enum replica_first_kind. */
-enum replica_operate_kind {
-    REPLICA_OPERATE = 0x64670006, /* carries a CHANGE, TRANSFER or UPGRADE of node/admin to the leader */
-    REPLICA_REMOVED = 0x64670007  /* was the sender removed? The answer's index is that of the members, or 0 if not.
-                                     The payload is its disk id u64, if its log names that */
-};
 
 /* The payload of OPERATE: a mark u64 of all that follows, the cluster's number u64, the kind of the request that is
  * carried u64, and its payload. The mark needs the cluster's key, so clients cannot use this request. Its `client` has
@@ -28,8 +19,7 @@ enum replica_operate_kind {
 enum {
     OPERATE_TERM_SHIFT = 8,
     OPERATE_HEAD_BYTES = 24,
-    OPERATE_BYTES_MAX =
-        OPERATE_HEAD_BYTES + DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES
+    OPERATE_BYTES_MAX = OPERATE_HEAD_BYTES + ADMIN_PAYLOAD_BYTES_MAX
 };
 
 /*     IDLE --> READING --read done--> ASKING --OK--> ACCEPTED
@@ -68,10 +58,7 @@ struct replica_operating {
     dgraft_time_ns ask_at_ns;  /* when to send REMOVED next; 0: a leader is heard */
 
     /* The same, at the leader. */
-    struct admin_verdicts verdicts;
-    struct admin_change change;
-    struct admin_transfer transfer;
-    struct admin_upgrade upgrade;
+    struct admin_operations admin;
 };
 
 /* How long to wait after the driver has refused a read or a snapshot. */

@@ -4,8 +4,6 @@
 
 #include <dgraft/record.h>
 
-#include <string.h>
-
 bool dgraft_operate_set_keys(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -28,40 +26,43 @@ uint64_t dgraft_operate_mark(const struct dgraft_replica *replica, size_t key, c
 
 /* Two fields of the carried request are filled in here, because only the leader knows them: its count of transfers, and
  * the checksum of the members, whose addresses each member takes from its own list. */
+static void serve_carried(struct admin_operations *admin, struct reply reply, const struct dgraft_members *members,
+                          const uint8_t *bytes, size_t size)
+{
+    if (reply.answer.kind == DGRAFT_ADMIN_TRANSFER) {
+        struct transfer_payload transfer;
+        const struct transfer_payload *decoded = dgraft_transfer_payload_decode(bytes, size, &transfer);
+        transfer.transfers = admin->transfers;
+        dgraft_admin_transfer(admin, reply, decoded);
+    } else if (reply.answer.kind == DGRAFT_ADMIN_CHANGE) {
+        struct change_payload change;
+        const struct change_payload *decoded = dgraft_change_payload_decode(bytes, size, &change);
+        change.membership_checksum = dgraft_members_checksum(members);
+        dgraft_admin_change(admin, reply, decoded);
+    } else if (reply.answer.kind == DGRAFT_ADMIN_UPGRADE) {
+        dgraft_admin_upgrade(admin, reply, dgraft_upgrade_payload_decode(bytes, size, &(struct upgrade_payload){0}));
+    }
+}
+
 void dgraft_operate_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
                           const struct dgraft_request *request)
 {
     const uint8_t *payload = request->request.payload;
     const size_t size = request->request.payload_bytes;
     struct dgraft_driver_status status;
-    uint8_t bytes[OPERATE_BYTES_MAX];
     dgraft_driver_status(driver, &status);
     if (size < OPERATE_HEAD_BYTES + DGRAFT_ADMIN_TRANSFER_BYTES || size > OPERATE_BYTES_MAX ||
         (dgraft_get_u64(payload) != dgraft_operate_mark(replica, 0, payload, size) &&
          dgraft_get_u64(payload) != dgraft_operate_mark(replica, 1, payload, size)) ||
-        dgraft_get_u64(payload + 8) != status.identity.cluster) {
+        dgraft_get_u64(payload + 8) != status.identity.cluster || dgraft_get_u64(payload + 16) > UINT32_MAX) {
         return;
     }
     const dgraft_term term = request->request.client >> OPERATE_TERM_SHIFT;
     if (term != 0 && term != status.core.term) {
         return; /* the sender repeats it when it knows the leader of this term */
     }
-    struct replica_operating *operating = replica->operating;
-    struct dgraft_request carried = *request;
-    carried.request.payload = bytes;
-    carried.request.payload_bytes = (uint32_t)(size - OPERATE_HEAD_BYTES);
-    memcpy(bytes, payload + OPERATE_HEAD_BYTES, carried.request.payload_bytes);
-    if (dgraft_get_u64(payload + 16) == DGRAFT_ADMIN_TRANSFER) {
-        carried.request.kind = DGRAFT_ADMIN_TRANSFER;
-        dgraft_put_u32(bytes + 4, operating->transfer.transfers);
-        dgraft_admin_transfer(&operating->transfer, &operating->verdicts, driver, &carried);
-    } else if (dgraft_get_u64(payload + 16) == DGRAFT_ADMIN_CHANGE) {
-        carried.request.kind = DGRAFT_ADMIN_CHANGE;
-        dgraft_put_u32(bytes + carried.request.payload_bytes - DGRAFT_ADMIN_CHANGE_TAIL_BYTES + 4,
-                       dgraft_members_checksum(&status.members));
-        dgraft_admin_change(&operating->change, &operating->verdicts, driver, &carried);
-    } else if (dgraft_get_u64(payload + 16) == DGRAFT_ADMIN_UPGRADE) {
-        carried.request.kind = DGRAFT_ADMIN_UPGRADE;
-        dgraft_admin_upgrade(&operating->upgrade, &operating->verdicts, driver, &carried);
-    }
+    struct reply reply = reply_to(driver, request);
+    reply.answer.kind = dgraft_get_u32(payload + 16);
+    serve_carried(&replica->operating->admin, reply, &status.members, payload + OPERATE_HEAD_BYTES,
+                  size - OPERATE_HEAD_BYTES);
 }

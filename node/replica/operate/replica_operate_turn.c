@@ -111,26 +111,23 @@ static uint32_t encode_request(const struct dgraft_replica *replica, const struc
 {
     uint8_t *carried = payload + OPERATE_HEAD_BYTES;
     size_t size = OPERATE_HEAD_BYTES;
-    memset(payload, 0, OPERATE_BYTES_MAX);
     dgraft_put_u64(payload + 8, status->identity.cluster);
     if (operation->kind == OPERATION_UPGRADE) {
         dgraft_put_u64(payload + 16, DGRAFT_ADMIN_UPGRADE);
-        dgraft_put_u32(carried, operation->version);
-        dgraft_put_u64(carried + 8, status->identity.cluster);
-        size += DGRAFT_ADMIN_UPGRADE_BYTES;
+        size += dgraft_upgrade_payload_encode(&(struct upgrade_payload){operation->version, status->identity.cluster},
+                                              carried);
     } else if (operation->kind == OPERATION_TRANSFER) {
         dgraft_put_u64(payload + 16, DGRAFT_ADMIN_TRANSFER);
-        dgraft_put_u32(carried, operation->id);
-        dgraft_put_u64(carried + 8, status->core.term);
-        size += DGRAFT_ADMIN_TRANSFER_BYTES;
+        size += dgraft_transfer_payload_encode(
+            &(struct transfer_payload){.target = operation->id, .term = status->core.term}, carried);
     } else {
-        const size_t length = strlen(operation->address);
+        const bool adds = operation->kind == OPERATION_ADD;
+        struct change_payload change = {.kind = adds ? DGRAFT_CHANGE_ADD_VOTER : DGRAFT_CHANGE_REMOVE,
+                                        .member = operation->id,
+                                        .membership = status->core.membership.index};
+        memcpy(change.address, operation->address, sizeof change.address);
         dgraft_put_u64(payload + 16, DGRAFT_ADMIN_CHANGE);
-        dgraft_put_u32(carried, operation->kind == OPERATION_ADD ? DGRAFT_CHANGE_ADD_VOTER : DGRAFT_CHANGE_REMOVE);
-        dgraft_put_u32(carried + 4, operation->id);
-        memcpy(carried + DGRAFT_ADMIN_CHANGE_HEAD_BYTES, operation->address, length);
-        size += DGRAFT_ADMIN_CHANGE_HEAD_BYTES + length + DGRAFT_ADMIN_CHANGE_TAIL_BYTES;
-        dgraft_put_u64(payload + size - 8, status->core.membership.index);
+        size += dgraft_change_payload_encode(&change, carried);
     }
     dgraft_put_u64(payload, dgraft_operate_mark(replica, 0, payload, size));
     return (uint32_t)size;

@@ -53,11 +53,7 @@ void dgraft_removed_serve(struct dgraft_driver *driver, const struct dgraft_requ
     const uint64_t id = request->request.client;
     const uint64_t disk_id =
         request->request.payload_bytes == sizeof disk_id ? dgraft_get_u64(request->request.payload) : 0;
-    const struct dgraft_client_answer answer = {
-        .client = id,
-        .sequence = request->request.sequence,
-        .kind = REPLICA_REMOVED,
-        .result = DGRAFT_CLIENT_OK,
-        .index = id <= DGRAFT_NODE_ID_MAX ? dgraft_driver_removal_of(driver, (dgraft_node_id)id, disk_id) : 0};
-    dgraft_driver_answer(driver, &request->source, &answer);
+    struct reply reply = reply_to(driver, request);
+    reply.answer.index = id <= DGRAFT_NODE_ID_MAX ? dgraft_driver_removal_of(driver, (dgraft_node_id)id, disk_id) : 0;
+    reply_text(reply, DGRAFT_CLIENT_OK, "");
 }

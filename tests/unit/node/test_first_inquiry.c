@@ -21,7 +21,7 @@ static uint64_t cluster_of(const char *text, struct dgraft_members *members)
     return dgraft_cluster_id(REPLICA_CLUSTER, members);
 }
 
-static void begin(enum replica_first_kind kind)
+static void begin(enum request_kind kind)
 {
     (void)cluster_of(LIST, &list);
     dgraft_inquiry_init(&inquiry, kind, &list, 1, SEQUENCE);
@@ -60,7 +60,7 @@ static void who(dgraft_node_id from, uint64_t cluster, enum replica_known known)
     who_from(from, from, cluster, known);
 }
 
-static void text(dgraft_node_id from, enum replica_first_kind kind, enum dgraft_client_result result, const char *words)
+static void text(dgraft_node_id from, enum request_kind kind, enum dgraft_client_result result, const char *words)
 {
     deliver(from, from,
             (struct dgraft_client_answer){.kind = kind,

@@ -108,8 +108,8 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
     if (frame->header.cluster != 0 && frame->header.cluster != server->cluster) {
         return;
     }
-    server->requests += request->kind != KV_STATUS ? 1 : 0;
-    if (request->kind == KV_STATUS) {
+    server->requests += request->kind != DGRAFT_ADMIN_STATUS ? 1 : 0;
+    if (request->kind == DGRAFT_ADMIN_STATUS) {
         answer.result = server->hides_status ? DGRAFT_CLIENT_REFUSED : DGRAFT_CLIENT_OK;
         world.whole_statuses += request->payload_bytes == 0 ? 1 : 0;
         write_status(server, text, sizeof text);

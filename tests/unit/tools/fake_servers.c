@@ -73,7 +73,7 @@ static void fake_send_text(struct fake *fake, const struct dgraft_address *to,
 
 static void fake_answer(struct fake *fake, const struct dgraft_address *to, const struct dgraft_client_request *request)
 {
-    if ((request->kind != KV_GET && request->kind != KV_STATUS) || fake->value_bytes == 0) {
+    if ((request->kind != KV_GET && request->kind != DGRAFT_ADMIN_STATUS) || fake->value_bytes == 0) {
         fake_send_text(fake, to, request, DGRAFT_CLIENT_OK, "");
         return;
     }
@@ -119,7 +119,7 @@ static void fake_request(struct fake *fake, const struct dgraft_address *to,
         struct dgraft_client_request other = *request;
         other.sequence += i % 3 == 0 ? 1000 : 0;
         other.client += i % 3 == 1 ? 2 : 0;
-        other.kind = i % 3 == 2 ? (uint32_t)KV_STATUS : other.kind;
+        other.kind = i % 3 == 2 ? (uint32_t)DGRAFT_ADMIN_STATUS : other.kind;
         fake_send_text(fake, to, &other, DGRAFT_CLIENT_REFUSED, "not yours");
     }
     switch (fake->manner) {
@@ -145,7 +145,7 @@ static void fake_request(struct fake *fake, const struct dgraft_address *to,
         fake_send_text(fake, to, request, DGRAFT_CLIENT_NO_SESSION, "");
         break;
     case IS_STUCK:
-        if (request->kind == KV_STATUS) {
+        if (request->kind == DGRAFT_ADMIN_STATUS) {
             fake_answer(fake, to, request);
         }
         break;

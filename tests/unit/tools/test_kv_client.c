@@ -540,8 +540,8 @@ Test(kv_client, asks_one_server_only_when_it_is_told_to)
 {
     struct kv_client *client = open_all(2, 2, 600 * MS);
     fakes[1].manner = IS_SILENT;
-    struct kv_ask first = {.kind = KV_STATUS, .server = 0};
-    struct kv_ask second = {.kind = KV_STATUS, .server = 1};
+    struct kv_ask first = {.kind = DGRAFT_ADMIN_STATUS, .server = 0};
+    struct kv_ask second = {.kind = DGRAFT_ADMIN_STATUS, .server = 1};
     cr_assert(dgraft_client_begin(client, &first));
     cr_assert(dgraft_client_begin(client, &second));
     while (first.fate == KV_UNDER_WAY || second.fate == KV_UNDER_WAY) {

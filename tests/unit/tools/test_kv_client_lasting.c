@@ -267,7 +267,7 @@ Test(lasting, a_command_of_raftctl_follows_no_redirect_into_another_cluster)
 static bool watch_once(void)
 {
     struct kv_client *before = world.client;
-    struct kv_ask ask = {.kind = KV_STATUS, .server = 0};
+    struct kv_ask ask = {.kind = DGRAFT_ADMIN_STATUS, .server = 0};
     open_client("10.0.0.1:7001", SECOND, KV_BRIEF);
     dgraft_client_watch(world.client, before);
     dgraft_client_close(before);
@@ -454,7 +454,7 @@ static unsigned foreign_servers(unsigned count)
     struct kv_ask asks[4];
     unsigned foreign = 0;
     for (unsigned i = 0; i < count; i++) {
-        asks[i] = (struct kv_ask){.kind = KV_STATUS, .server = (int)i};
+        asks[i] = (struct kv_ask){.kind = DGRAFT_ADMIN_STATUS, .server = (int)i};
         cr_assert(dgraft_client_begin(world.client, &asks[i]));
     }
     for (unsigned i = 0; i < count; i++) {
@@ -696,7 +696,8 @@ Test(lasting, a_watch_takes_a_new_socket_only_when_no_answer_is_under_way)
     dgraft_client_watch(world.client, NULL);
     world.round_trip_ns = 600 * MS;
     for (unsigned i = 0; i < 20; i++) {
-        struct kv_ask asks[2] = {{.kind = KV_STATUS, .server = 0}, {.kind = KV_STATUS, .server = 1}};
+        struct kv_ask asks[2] = {{.kind = DGRAFT_ADMIN_STATUS, .server = 0},
+                                 {.kind = DGRAFT_ADMIN_STATUS, .server = 1}};
         cr_assert(dgraft_client_begin(world.client, &asks[0]) && dgraft_client_begin(world.client, &asks[1]));
         finish(&asks[0]);
         finish(&asks[1]);

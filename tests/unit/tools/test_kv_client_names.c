@@ -79,7 +79,7 @@ Test(kv_client_names, a_leader_that_answered_before_is_known_by_its_number)
 {
     struct kv_client *client = open_new(4, 4, 3000 * MS);
     for (unsigned i = 0; i < 4; i++) {
-        struct kv_ask look = {.kind = KV_STATUS, .server = (int)i};
+        struct kv_ask look = {.kind = DGRAFT_ADMIN_STATUS, .server = (int)i};
         fakes[i].node = i + 1;
         run(client, 4, &look);
         dgraft_client_ask_clear(&look);
@@ -146,7 +146,7 @@ Test(kv_client_names, the_time_spent_on_a_name_is_part_of_the_timeout)
 Test(kv_client_names, tries_every_address_of_a_name)
 {
     struct kv_client *client = open_list(1, "two%s", 5000 * MS);
-    struct kv_ask look = {.kind = KV_STATUS, .server = 0};
+    struct kv_ask look = {.kind = DGRAFT_ADMIN_STATUS, .server = 0};
     run(client, 1, &look);
     cr_assert_eq(look.fate, KV_DONE, "%s", look.why);
     dgraft_client_ask_clear(&look);

@@ -166,7 +166,7 @@ Test(search, returns_to_a_busy_leader)
 /* Returns the node that answers at a server; 0: none. */
 static uint32_t node_at(int server)
 {
-    struct kv_ask ask = {.kind = KV_STATUS, .server = server};
+    struct kv_ask ask = {.kind = DGRAFT_ADMIN_STATUS, .server = server};
     cr_assert(server >= 0 && dgraft_client_begin(world.client, &ask));
     finish(&ask);
     return ask.node;

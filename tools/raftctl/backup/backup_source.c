@@ -79,7 +79,7 @@ void source_end(struct source *source)
     enter(source, SOURCE_IDLE);
     if (source->ticket != 0) { /* if this is lost, the server releases it after a while */
         encode_step(source, 0, 0, BACKUP_STEP_END);
-        send_request(source, KV_BACKUP, BACKUP_REQUEST_BYTES);
+        send_request(source, DGRAFT_ADMIN_BACKUP, BACKUP_REQUEST_BYTES);
         enter(source, SOURCE_IDLE);
     }
     source->ticket = 0;
@@ -105,15 +105,15 @@ static void ask_next(struct source *source)
     switch (source->stage) {
     case SOURCE_IDLE:
     case SOURCE_OLD_LOOK:
-        send_request(source, KV_STATUS, 0);
+        send_request(source, DGRAFT_ADMIN_STATUS, 0);
         return;
     case SOURCE_OLD_READ: /* once it is answered, the server has applied every write that was confirmed before */
         send_request(source, KV_GET, dgraft_client_payload_begin(source->payload, "x", 1));
         return;
     case SOURCE_OLD_SNAPSHOT:
-        dgraft_put_u64(source->payload, source->old_first.store);
-        dgraft_put_u64(source->payload + 8, source->old_first.applied);
-        send_request(source, KV_SNAPSHOT, DGRAFT_ADMIN_SNAPSHOT_BYTES);
+        send_request(
+            source, DGRAFT_ADMIN_SNAPSHOT,
+            dgraft_snapshot_payload_encode(source->old_first.store, source->old_first.applied, source->payload));
         return;
     case SOURCE_TICKET:
     case SOURCE_PREPARE:
@@ -129,7 +129,7 @@ static void ask_next(struct source *source)
     case SOURCE_DONE:
         return;
     }
-    send_request(source, KV_BACKUP, old && source->stage == SOURCE_COPY ? 8 : BACKUP_REQUEST_BYTES);
+    send_request(source, DGRAFT_ADMIN_BACKUP, old && source->stage == SOURCE_COPY ? 8 : BACKUP_REQUEST_BYTES);
 }
 
 /* Reads a status, and adds the members that it names to the client's servers. */
@@ -287,7 +287,7 @@ static void take_refusal(struct source *source)
 static bool take_answer(struct source *source, int file, dgraft_time_ns now_ns)
 {
     const bool old = source->ticket == 0 && source->stage == SOURCE_COPY;
-    if (source->ask.kind == KV_BACKUP &&
+    if (source->ask.kind == DGRAFT_ADMIN_BACKUP &&
         source->ask.answer_bytes < (old ? DGRAFT_ADMIN_BACKUP_HEAD_BYTES : BACKUP_ANSWER_BYTES)) {
         source_fail(source, "its answer is invalid");
         return true;
@@ -332,7 +332,7 @@ static void watch_request(struct source *source, dgraft_time_ns now_ns)
         now_ns - source->asked_ns < PIECE_LIMIT_NS) {
         source->advanced_ns = fragment_ns;
     }
-    if (source->ask.kind == KV_BACKUP && source->ask.turned_away != source->busy_answers) {
+    if (source->ask.kind == DGRAFT_ADMIN_BACKUP && source->ask.turned_away != source->busy_answers) {
         source->busy_answers = source->ask.turned_away;
         source->advanced_ns = now_ns;
     }

@@ -35,7 +35,7 @@ static void proceed(struct kv_client *client, struct part *part)
 {
     struct member_view view;
     struct kv_ask *ask = &part->ask;
-    if (ask->fate == KV_UNDER_WAY || ask->kind != KV_STATUS || part->needless != NULL ||
+    if (ask->fate == KV_UNDER_WAY || ask->kind != DGRAFT_ADMIN_STATUS || part->needless != NULL ||
         !member_view_read(ask, &view)) {
         return;
     }
@@ -44,11 +44,10 @@ static void proceed(struct kv_client *client, struct part *part)
         return;
     }
     dgraft_client_ask_clear(ask);
-    dgraft_put_u64(part->payload, strtoull(view.store, NULL, 16));
-    dgraft_put_u64(part->payload + 8, view.applied);
-    *ask = (struct kv_ask){.kind = KV_SNAPSHOT,
+    const uint32_t size = dgraft_snapshot_payload_encode(strtoull(view.store, NULL, 16), view.applied, part->payload);
+    *ask = (struct kv_ask){.kind = DGRAFT_ADMIN_SNAPSHOT,
                            .payload = part->payload,
-                           .payload_bytes = sizeof(part->payload),
+                           .payload_bytes = size,
                            .server = ask->server,
                            .until_ns = ask->deadline_ns};
     (void)dgraft_client_begin(client, ask); /* there is room: the request for the status has ended */
@@ -59,7 +58,7 @@ static void ask_all(struct kv_client *client, struct part *parts, unsigned count
 {
     unsigned waiting = count;
     for (unsigned i = 0; i < count; i++) {
-        parts[i] = (struct part){.ask = {.kind = KV_STATUS, .server = (int)i}};
+        parts[i] = (struct part){.ask = {.kind = DGRAFT_ADMIN_STATUS, .server = (int)i}};
         (void)dgraft_client_begin(client, &parts[i].ask); /* no other request is under way */
     }
     while (waiting > 0) {
@@ -81,7 +80,7 @@ static int report(const char *program, const struct kv_client *client, const str
         (void)printf("%s: %s\n", dgraft_client_server(client, place), part->needless);
         return EXIT_SUCCESS;
     }
-    if (part->ask.kind == KV_SNAPSHOT && part->ask.fate == KV_DONE) {
+    if (part->ask.kind == DGRAFT_ADMIN_SNAPSHOT && part->ask.fate == KV_DONE) {
         (void)printf("%s: a snapshot is begun\n", dgraft_client_server(client, place));
         return EXIT_SUCCESS;
     }

@@ -3,10 +3,7 @@
 
 #include <dgraft/core.h>
 #include <dgraft/frame.h>
-#include <driver_private.h>
-#include <kv_protocol.h>
-#include <replica_first.h>
-#include <replica_operate.h>
+#include <request_kinds.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -14,70 +11,15 @@
     case prefix##name:                                                                                                 \
         return #name
 
-static const char *raftd_request(uint32_t value)
-{
-    switch ((enum kv_kind)value) {
-        NAME(KV_, PUT);
-        NAME(KV_, GET);
-        NAME(KV_, DELETE);
-        NAME(KV_, STATUS);
-        NAME(KV_, TRANSFER);
-        NAME(KV_, CHANGE);
-        NAME(KV_, SNAPSHOT);
-        NAME(KV_, OPEN);
-        NAME(KV_, CLOSE);
-        NAME(KV_, LIST);
-        NAME(KV_, LIST_VALUES);
-        NAME(KV_, BACKUP);
-        NAME(KV_, UPGRADE);
-        NAME(KV_, PUT_IF_ABSENT);
-        NAME(KV_, PUT_IF_VALUE);
-        NAME(KV_, DELETE_IF_VALUE);
-    }
-    return NULL;
-}
+#define REQUEST_NAME(prefix, name, ...) NAME(prefix, name);
 
-static const char *admin_request(uint32_t value)
+static const char *request_kind(uint32_t value)
 {
-    switch ((enum dgraft_admin_kind)value) {
-        NAME(DGRAFT_ADMIN_, STATUS);
-        NAME(DGRAFT_ADMIN_, TRANSFER);
-        NAME(DGRAFT_ADMIN_, CHANGE);
-        NAME(DGRAFT_ADMIN_, SNAPSHOT);
-        NAME(DGRAFT_ADMIN_, BACKUP);
-        NAME(DGRAFT_ADMIN_, METRICS);
-        NAME(DGRAFT_ADMIN_, UPGRADE);
+    switch (value) {
+        REQUEST_KINDS(REQUEST_NAME, REQUEST_NAME)
+    default:
+        return NULL;
     }
-    return NULL;
-}
-
-static const char *first_start_request(uint32_t value)
-{
-    switch ((enum replica_first_kind)value) {
-        NAME(REPLICA_, WHO);
-        NAME(REPLICA_, JOIN);
-        NAME(REPLICA_, INITIAL_MEMBERS);
-        NAME(REPLICA_, NEWCOMER);
-    }
-    return NULL;
-}
-
-static const char *member_request(uint32_t value)
-{
-    switch ((enum replica_operate_kind)value) {
-        NAME(REPLICA_, OPERATE);
-        NAME(REPLICA_, REMOVED);
-    }
-    return NULL;
-}
-
-static const char *legacy_request(uint32_t value)
-{
-    switch ((enum legacy_kind)value) {
-        NAME(LEGACY_, SESSION);
-        NAME(LEGACY_, COMMAND);
-    }
-    return NULL;
 }
 
 static const char *client_result(uint32_t value)
@@ -220,11 +162,7 @@ static const struct {
     const char *field;
     const char *(*name)(uint32_t value);
 } rows[] = {
-    {"CLIENT_", "kind", raftd_request},
-    {"CLIENT_", "kind", admin_request},
-    {"CLIENT_", "kind", first_start_request},
-    {"CLIENT_", "kind", member_request},
-    {"CLIENT_", "kind", legacy_request},
+    {"CLIENT_", "kind", request_kind},
     {"CLIENT_ANSWER", "result", client_result},
     {"", "reason", refuse_reason},
     {"", "verdict", fetch_verdict},

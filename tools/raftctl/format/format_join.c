@@ -15,7 +15,7 @@ static bool ask_any(struct kv_client *client, struct member_view *view)
     unsigned waiting = count;
     bool found = false;
     for (unsigned i = 0; i < count; i++) {
-        asks[i] = (struct kv_ask){.kind = KV_STATUS, .server = (int)i};
+        asks[i] = (struct kv_ask){.kind = DGRAFT_ADMIN_STATUS, .server = (int)i};
         (void)dgraft_client_begin(client, &asks[i]); /* no other request is under way */
     }
     while (waiting > 0 && !found) {

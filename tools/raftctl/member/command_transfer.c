@@ -38,10 +38,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 static uint32_t encode(uint64_t node, const struct member_view *leader, uint8_t *out)
 {
     const bool older = leader->membership == 0; /* this server reports neither, and expects only the node */
-    dgraft_put_u32(out, (uint32_t)node);
-    dgraft_put_u32(out + 4, older ? 0 : (uint32_t)leader->transfers);
-    dgraft_put_u64(out + 8, leader->term);
-    return older ? DGRAFT_ADMIN_TRANSFER_ANY_BYTES : DGRAFT_ADMIN_TRANSFER_BYTES;
+    const struct transfer_payload payload = {(dgraft_node_id)node, older, (uint32_t)leader->transfers, leader->term};
+    return dgraft_transfer_payload_encode(&payload, out);
 }
 
 /* Asks the leader to hand over. If another node leads when the request arrives, and it is not the requested one, asks
@@ -62,7 +60,7 @@ static int transfer(const char *program, struct kv_client *client, uint64_t node
         }
         first = first == 0 ? leader.node : first;
         leader.membership = unnamed ? 0 : leader.membership;
-        struct kv_ask ask = {.kind = KV_TRANSFER,
+        struct kv_ask ask = {.kind = DGRAFT_ADMIN_TRANSFER,
                              .payload = payload,
                              .payload_bytes = encode(node, &leader, payload),
                              .server = KV_LEADER};

@@ -47,9 +47,9 @@ static uint64_t default_version(const struct member_view *leader)
 static struct kv_ask request(struct kv_client *client, const struct member_view *leader, uint64_t version)
 {
     static uint8_t payload[DGRAFT_ADMIN_UPGRADE_BYTES];
-    struct kv_ask ask = {.kind = KV_UPGRADE, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
-    dgraft_put_u32(payload, (uint32_t)version);
-    dgraft_put_u64(payload + 8, strtoull(leader->cluster_id, NULL, 16));
+    struct kv_ask ask = {.kind = DGRAFT_ADMIN_UPGRADE, .payload = payload, .server = KV_LEADER};
+    const struct upgrade_payload upgrade = {(uint32_t)version, strtoull(leader->cluster_id, NULL, 16)};
+    ask.payload_bytes = dgraft_upgrade_payload_encode(&upgrade, payload);
     dgraft_client_call(client, &ask);
     dgraft_client_ask_clear(&ask);
     return ask;

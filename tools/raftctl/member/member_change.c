@@ -93,20 +93,14 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
 /* Writes a request that is valid only for the leader's present members. Returns its size. */
 static uint32_t encode(const struct member_change *change, const struct member_view *leader, bool force, uint8_t *out)
 {
-    const size_t address_bytes = strlen(change->address);
-    uint8_t *tail = out + DGRAFT_ADMIN_CHANGE_HEAD_BYTES + address_bytes;
-    dgraft_put_u32(out, change->kind);
-    dgraft_put_u32(out + 4, (uint32_t)change->node);
-    dgraft_put_u64(out + 8, change->store);
-    memcpy(out + DGRAFT_ADMIN_CHANGE_HEAD_BYTES, change->address, address_bytes);
-    if (leader->membership == 0) { /* an older server */
-        return (uint32_t)(DGRAFT_ADMIN_CHANGE_HEAD_BYTES + address_bytes);
-    }
-    memset(tail, 0, DGRAFT_ADMIN_CHANGE_TAIL_BYTES);
-    tail[1] = force ? DGRAFT_ADMIN_CHANGE_FORCE : 0;
-    dgraft_put_u32(tail + 4, leader->membership_checksum);
-    dgraft_put_u64(tail + 8, leader->membership);
-    return (uint32_t)(DGRAFT_ADMIN_CHANGE_HEAD_BYTES + address_bytes + DGRAFT_ADMIN_CHANGE_TAIL_BYTES);
+    struct change_payload payload = {.kind = change->kind,
+                                     .member = (dgraft_node_id)change->node,
+                                     .disk_id = change->store,
+                                     .membership = leader->membership,
+                                     .membership_checksum = leader->membership_checksum,
+                                     .force = force};
+    (void)snprintf(payload.address, sizeof payload.address, "%s", change->address);
+    return dgraft_change_payload_encode(&payload, out);
 }
 
 /* Asks the leader whether a refused change is in force already, for instance because the answer to an earlier request
@@ -114,13 +108,13 @@ static uint32_t encode(const struct member_change *change, const struct member_v
  * requested. A node that is no member may also be a mistyped number, so `remove` fails. */
 static bool is_in_force(struct kv_client *client, const struct member_change *change, const struct member_view *leader)
 {
-    uint8_t payload[DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES];
+    uint8_t payload[ADMIN_PAYLOAD_BYTES_MAX];
     struct member_view other = *leader;
     if (change->kind == DGRAFT_CHANGE_REMOVE || leader->membership == 0) {
         return false;
     }
     other.membership_checksum ^= 1;
-    struct kv_ask ask = {.kind = KV_CHANGE,
+    struct kv_ask ask = {.kind = DGRAFT_ADMIN_CHANGE,
                          .payload = payload,
                          .payload_bytes = encode(change, &other, false, payload),
                          .server = KV_LEADER};
@@ -132,7 +126,7 @@ static bool is_in_force(struct kv_client *client, const struct member_change *ch
 int member_change_request(const char *program, struct kv_client *client, double timeout_seconds,
                           const struct member_change *change, bool *already)
 {
-    uint8_t payload[DGRAFT_ADMIN_CHANGE_HEAD_BYTES + DGRAFT_ADDRESS_TEXT_BYTES + DGRAFT_ADMIN_CHANGE_TAIL_BYTES];
+    uint8_t payload[ADMIN_PAYLOAD_BYTES_MAX];
     const dgraft_time_ns deadline = dgraft_client_clock() + (dgraft_time_ns)(timeout_seconds * 1e9);
     bool unnamed = false;
     bool may_be_made = false; /* by a request that has become outdated; somebody else may have undone it since */
@@ -142,7 +136,7 @@ int member_change_request(const char *program, struct kv_client *client, double 
             return member_view_no_leader(program, client);
         }
         leader.membership = unnamed ? 0 : leader.membership;
-        struct kv_ask ask = {.kind = KV_CHANGE,
+        struct kv_ask ask = {.kind = DGRAFT_ADMIN_CHANGE,
                              .payload = payload,
                              .payload_bytes = encode(change, &leader, change->force, payload),
                              .server = KV_LEADER};

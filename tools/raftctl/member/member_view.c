@@ -80,7 +80,7 @@ bool member_view_read(const struct kv_ask *ask, struct member_view *view)
 
 bool member_view_ask(struct kv_client *client, int place, struct member_view *view)
 {
-    struct kv_ask ask = {.kind = KV_STATUS, .server = place};
+    struct kv_ask ask = {.kind = DGRAFT_ADMIN_STATUS, .server = place};
     dgraft_client_call(client, &ask);
     const bool answered = member_view_read(&ask, view);
     dgraft_client_ask_clear(&ask);
@@ -133,7 +133,7 @@ static json_t *node_json(struct kv_client *client, uint64_t node)
     unsigned read = 0;
     while (found == NULL && dgraft_client_clock() < end_ns) {
         for (; begun < dgraft_client_server_count(client); begun++) {
-            asks[begun] = (struct kv_ask){.kind = KV_STATUS, .server = (int)begun};
+            asks[begun] = (struct kv_ask){.kind = DGRAFT_ADMIN_STATUS, .server = (int)begun};
             (void)dgraft_client_begin(client, &asks[begun]); /* no other request is under way */
         }
         if (read == begun) {

@@ -34,7 +34,7 @@ struct member_view {
     uint64_t understood_max; /* the greatest */
 };
 
-/* Parses the answer to a KV_STATUS. Returns false if it is not valid. */
+/* Parses the answer to a DGRAFT_ADMIN_STATUS. Returns false if it is not valid. */
 bool member_view_read(const struct kv_ask *ask, struct member_view *view);
 
 /* Asks the server with this index. Returns false if it does not answer. */

@@ -56,7 +56,7 @@ static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id n
     const struct status_row *found = NULL;
     uint64_t waiting = 0;
     for (unsigned i = first; i < end; i++) {
-        looks->asks[i] = (struct kv_ask){.kind = KV_STATUS, .server = (int)i, .until_ns = until_ns};
+        looks->asks[i] = (struct kv_ask){.kind = DGRAFT_ADMIN_STATUS, .server = (int)i, .until_ns = until_ns};
         waiting |= dgraft_client_begin(client, &looks->asks[i]) ? UINT64_C(1) << i : 0;
         view->rows[i] = (struct status_row){.server = dgraft_client_server(client, i)};
         status_row_read(&view->rows[i]);
