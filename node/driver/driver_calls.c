@@ -151,6 +151,11 @@ void dgraft_driver_let_in(struct dgraft_driver *driver, const struct driver_thre
     dgraft_base_set_threads(&driver->base, threads);
 }
 
+void dgraft_driver_hook_apply(struct dgraft_driver *driver, apply_hook *hook, void *context)
+{
+    dgraft_applier_set_hook(&driver->applier, hook, context);
+}
+
 void dgraft_driver_stop_saving(struct dgraft_driver *driver)
 {
     atomic_store(&driver->snapshotter.making.stopped, true);

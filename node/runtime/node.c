@@ -427,6 +427,7 @@ static void watch_apply(const struct dgraft_node_options *options, struct dgraft
     if (files(options) == dgraft_fs_posix()) { /* other files cannot be mapped */
         dgraft_node_machine_watch(&node->machine, options->directory);
     }
+    dgraft_driver_hook_apply(node->loop.driver, dgraft_node_machine_apply, &node->machine);
     if (found->times != 0) {
         const bool warns = found->times > 1 || node->loop.snapshot_calls == SNAPSHOT_CALLS_LIKE_APPLY;
         dgraft_driver_log(node->loop.driver, warns ? DGRAFT_LOG_WARNING : DGRAFT_LOG_INFO, "%s",
@@ -496,7 +497,8 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     }
     driver_options(options, identity.node, node, &driver);
     dgraft_storage_found(storage, &found);
-    driver.machine = dgraft_node_machine_wrap(&node->machine, &options->machine, &found);
+    driver.machine = options->machine;
+    dgraft_node_machine_open(&node->machine, &options->machine, &found);
     driver.opened = storage;
     driver.addresses = options->addresses != NULL ? &given : NULL;
     status = dgraft_driver_open(&driver, dgraft_loop_now_ns(), &node->loop.driver, why);
@@ -537,6 +539,7 @@ static enum dgraft_status open_node(const struct dgraft_node_options *options, e
         return status;
     }
     node->loop.snapshot_calls = calls;
+    *out = calls == SNAPSHOT_CALLS_LIKE_APPLY ? node : NULL;
     dgraft_forks_add(&node->loop); /* before the sockets are opened: it may take long until the state is loaded */
     status = options->admin ? open_admin(node, options, why) : DGRAFT_OK;
     if (status == DGRAFT_OK) {
@@ -549,9 +552,12 @@ static enum dgraft_status open_node(const struct dgraft_node_options *options, e
         dgraft_admin_free(node->loop.admin);
         dgraft_node_machine_close(&node->machine);
         free(node);
+        *out = NULL;
         return status;
     }
-    *out = node;
+    if (*out == NULL) { /* a replica's `apply` may be reading it */
+        *out = node;
+    }
     return DGRAFT_OK;
 }
 
@@ -569,6 +575,11 @@ enum dgraft_status dgraft_node_open_replica(const struct dgraft_node_options *op
                                             struct dgraft_why *why)
 {
     return open_node(options, SNAPSHOT_CALLS_LIKE_APPLY, out, why); /* dgraft_replica_open has disabled cancellation */
+}
+
+struct apply_mark *dgraft_node_apply_mark(struct dgraft_node *node)
+{
+    return dgraft_node_machine_mark(&node->machine);
 }
 
 void dgraft_node_flight_save(const struct dgraft_node *node)

@@ -8,9 +8,12 @@
 struct driver_caller;
 
 /* As dgraft_node_open, for a state machine whose `snapshot` and `restore` may take long: SNAPSHOT_CALLS_LIKE_APPLY in
- * driver_private.h. */
+ * driver_private.h. *out is set before the first `apply`. */
 enum dgraft_status dgraft_node_open_replica(const struct dgraft_node_options *options, struct dgraft_node **out,
                                             struct dgraft_why *why);
+
+/* As dgraft_node_machine_mark. Only for `apply`. */
+struct apply_mark *dgraft_node_apply_mark(struct dgraft_node *node);
 
 /* As dgraft_driver_recorded. */
 struct metrics *dgraft_node_recorded(struct dgraft_node *node);

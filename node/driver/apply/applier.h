@@ -61,10 +61,12 @@ struct applier {
     dgraft_index to;                 /* the core wants entries applied up to here */
     bool put_off;                    /* applying was postponed in the last turn, because of a write */
     uint64_t arrived;                /* entries from a leader since the last applying */
-    uint32_t batch_max;              /* how many commands the state machine gets at once, depending on its speed */
-    bool in_sessions;                /* the batch has a command of a session */
-    bool keeps_room;                 /* see dgraft_applier_keep_room */
-    bool in_snapshot_call;           /* `snapshot` or `restore` runs, and another thread runs brief turns */
+    apply_hook *hook;                /* NULL: none */
+    void *hook_context;
+    uint32_t batch_max;    /* how many commands the state machine gets at once, depending on its speed */
+    bool in_sessions;      /* the batch has a command of a session */
+    bool keeps_room;       /* see dgraft_applier_keep_room */
+    bool in_snapshot_call; /* `snapshot` or `restore` runs, and another thread runs brief turns */
     dgraft_time_ns warn_at_ns;
     struct dgraft_applied *batch;
     struct dgraft_remembered *remembered; /* where it writes the answers to remember */
@@ -95,6 +97,7 @@ void dgraft_applier_close(struct applier *applier);
 void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply);
 /* Notes that entries have arrived from a leader. */
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count);
+void dgraft_applier_set_hook(struct applier *applier, apply_hook *hook, void *context);
 /* Makes applying pause before an entry that may take the last place in the session table, or ends that. */
 void dgraft_applier_keep_room(struct applier *applier);
 void dgraft_applier_release_room(struct applier *applier);

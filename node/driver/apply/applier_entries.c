@@ -75,6 +75,12 @@ static void adapt_batch(struct applier *applier, size_t commands, dgraft_time_ns
     }
 }
 
+void dgraft_applier_set_hook(struct applier *applier, apply_hook *hook, void *context)
+{
+    applier->hook = hook;
+    applier->hook_context = context;
+}
+
 /* Calls the state machine. Another thread may run brief turns meanwhile. */
 static void run_machine(struct applier *applier, size_t commands, const struct dgraft_bookmark *bookmark)
 {
@@ -83,7 +89,10 @@ static void run_machine(struct applier *applier, size_t commands, const struct d
         dgraft_base_before_answer(applier->base);
     }
     const bool beside = dgraft_base_begin_apply(applier->base);
-    if (machine->apply_durably != NULL) {
+    if (applier->hook != NULL) {
+        applier->hook(applier->hook_context, applier->batch, commands,
+                      machine->apply_durably != NULL ? bookmark : NULL);
+    } else if (machine->apply_durably != NULL) {
         machine->apply_durably(machine->context, applier->batch, commands, bookmark);
     } else {
         machine->apply(machine->context, applier->batch, commands);

@@ -35,6 +35,11 @@ struct driver_threads {
 /* Sets functions for a driver whose turns run on threads of their own. */
 void dgraft_driver_let_in(struct dgraft_driver *driver, const struct driver_threads *threads);
 
+/* A hook is called instead of the state machine's `apply` (`bookmark` is NULL) or `apply_durably`, and must call that. */
+typedef void apply_hook(void *context, const struct dgraft_applied *entries, size_t count,
+                        const struct dgraft_bookmark *bookmark);
+void dgraft_driver_hook_apply(struct dgraft_driver *driver, apply_hook *hook, void *context);
+
 /* With SNAPSHOT_CALLS_LIKE_APPLY: discards what `snapshot` writes from now on, and does not call it again, so that
  * closing does not wait for the disk. Any thread. */
 void dgraft_driver_stop_saving(struct dgraft_driver *driver);

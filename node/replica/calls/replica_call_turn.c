@@ -1,6 +1,7 @@
 /* Serves the calls on the node's threads: passes them to the driver, applies commands, and calls `look`, `done` and
  * `leader_changed` (replica_call.h). These functions run one at a time. */
-#include "node_machine.h"
+#include "apply_mark.h"
+#include "node_private.h"
 #include "replica_call.h"
 
 #include <assert.h>
@@ -67,7 +68,7 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
     struct dgraft_replica *replica = context;
     struct dgraft_remembered unheard = {.size = 0};
     struct applying now = {.pool = replica->pool};
-    struct apply_mark *mark = dgraft_node_machine_mark(entries);
+    struct apply_mark *mark = replica->node != NULL ? dgraft_node_apply_mark(replica->node) : NULL;
     dgraft_replica_enter(replica, "apply");
     applying = &now;
     for (size_t i = 0; i < count; i++) {

@@ -14,7 +14,6 @@ enum { ENTRIES = 20, FILE_BYTES = 4096 };
 static char room[] = "/tmp/dgraft-machine-XXXXXX";
 static struct node_machine machine;
 static struct dgraft_state_machine program;
-static struct dgraft_state_machine wrapped;
 static struct dgraft_found found;
 static dgraft_index deadly;
 static uint8_t left[FILE_BYTES]; /* the file when `deadly` was applied */
@@ -55,7 +54,7 @@ static void start(void)
 {
     dgraft_node_machine_close(&machine);
     memset(&machine, 0, sizeof machine);
-    wrapped = dgraft_node_machine_wrap(&machine, &program, &found);
+    dgraft_node_machine_open(&machine, &program, &found);
     dgraft_node_machine_watch(&machine, ".");
     calls[0] = 0;
     deadly = 0;
@@ -68,11 +67,7 @@ static void hand_over(dgraft_index first, dgraft_index last)
         entries[i] = (struct dgraft_applied){.position = {i, i / 2}, .log_time_ns = 100 + i};
     }
     const struct dgraft_bookmark bookmark = {5, 6, entries[last].position, entries[last].log_time_ns};
-    if (wrapped.apply != NULL) {
-        wrapped.apply(wrapped.context, &entries[first], last + 1 - first);
-    } else {
-        wrapped.apply_durably(wrapped.context, &entries[first], last + 1 - first, &bookmark);
-    }
+    dgraft_node_machine_apply(&machine, &entries[first], last + 1 - first, program.apply != NULL ? NULL : &bookmark);
 }
 
 static void end_at(dgraft_index index, dgraft_index first, dgraft_index last)
