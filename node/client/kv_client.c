@@ -5,7 +5,6 @@
 #include <dgraft/record.h>
 #include <dgraft/session_entry.h>
 #include <errno.h>
-#include <netdb.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -436,11 +435,10 @@ static void turn_at_deadline(struct kv_client *client, struct kv_ask *ask, dgraf
 static bool end_nameless(struct kv_client *client, struct kv_ask *ask)
 {
     const struct kv_server *server = ask->server == KV_LEADER ? NULL : &client->servers[ask->server];
-    if (server == NULL || server->address_count > 0 || server->lookup_error == 0) {
+    if (server == NULL || server->address_count > 0 || server->lookup_why[0] == '\0') {
         return false;
     }
-    dgraft_client_finish(client, ask, KV_UNREACHABLE, "the host in %.80s is unknown: %s", server->text,
-                         gai_strerror(server->lookup_error));
+    dgraft_client_finish(client, ask, KV_UNREACHABLE, "%s", server->lookup_why);
     return true;
 }
 

@@ -103,7 +103,7 @@ static void release_lookup(const struct kv_client *client, struct kv_server *ser
 }
 
 /* Name servers often rotate the addresses of a name. */
-static bool has_changed(const struct kv_server *server, const struct kv_found *found)
+static bool has_changed(const struct kv_server *server, const struct name_result *found)
 {
     for (unsigned i = 0; i < found->count; i++) {
         const int before = dgraft_client_server_address(server, &found->addresses[i]);
@@ -114,7 +114,7 @@ static bool has_changed(const struct kv_server *server, const struct kv_found *f
     return found->count != server->found_count;
 }
 
-static void replace_addresses(struct kv_server *server, const struct kv_found *found)
+static void replace_addresses(struct kv_server *server, const struct name_result *found)
 {
     const struct kv_server known = *server;
     server->address_count = server->found_count = found->count;
@@ -135,12 +135,12 @@ static void replace_addresses(struct kv_server *server, const struct kv_found *f
 /* Uses the result of a lookup if it has ended. If it found nothing, the addresses known so far may still be right. */
 static void take_lookup(struct kv_client *client, struct kv_server *server, dgraft_time_ns now_ns)
 {
-    struct kv_found found;
+    struct name_result found;
     if (server->lookup == NULL || !client->host->lookup_result(client->host->context, server->lookup, &found)) {
         return;
     }
     release_lookup(client, server);
-    server->lookup_error = found.error;
+    memcpy(server->lookup_why, found.why, sizeof found.why);
     if (found.count > 0 && has_changed(server, &found)) {
         for (unsigned i = 0; i < client->ask_count && server->address_count > 0; i++) {
             client->asks[i]->name_moved = true;
@@ -307,7 +307,10 @@ int dgraft_client_server_begin(struct kv_client *client, const char *text)
     if (client->server_count > count) {
         struct kv_server *server = &client->servers[count];
         dgraft_client_look_up(client, server, 0, kv_client_now(client));
-        server->lookup_error = server->is_name && server->lookup == NULL ? EAI_MEMORY : 0;
+        if (server->is_name && server->lookup == NULL) {
+            (void)snprintf(server->lookup_why, sizeof server->lookup_why, "the host in %.80s is unknown: %s", text,
+                           gai_strerror(EAI_MEMORY));
+        }
     } else if (place >= 0 && client->servers[place].address_count == 0) {
         dgraft_client_look_up(client, &client->servers[place], KV_NAME_DOUBTED_NS, kv_client_now(client));
     }
@@ -407,8 +410,9 @@ enum dgraft_status dgraft_client_servers_await(struct kv_client *client, dgraft_
         client->waited_ns = kv_client_now(client) - begun_ns;
     }
     if (found == 0) {
-        (void)snprintf(why, why_bytes, "the host in %.80s is unknown: %s", first->text,
-                       looking == 0 ? gai_strerror(first->lookup_error) : "the name server does not answer");
+        (void)snprintf(why, why_bytes,
+                       looking == 0 ? "%s" : "the host in %.80s is unknown: the name server does not answer",
+                       looking == 0 ? first->lookup_why : first->text);
         return DGRAFT_STATUS_ADDRESS;
     }
     if (client->life != KV_LASTING) { /* otherwise every name may matter later, and no call waits for another's name */
@@ -441,7 +445,7 @@ void dgraft_client_server_learn(struct kv_server *server, const struct dgraft_ad
                                 dgraft_time_ns now_ns)
 {
     server->unanswered_since_ns[server->address] = 0;
-    if (server->address_count < KV_ADDRESSES_MAX) {
+    if (server->address_count < NAME_ADDRESSES_MAX) {
         server->address_count++;
     }
     server->address = server->address_count - 1;

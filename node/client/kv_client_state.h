@@ -3,7 +3,6 @@
 #define KV_CLIENT_STATE_H
 
 #include "kv_client.h"
-#include "kv_client_names.h"
 #include "kv_cluster.h"
 
 #include <dgraft/fragment.h>
@@ -17,26 +16,26 @@
 
 struct kv_server {
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
-    struct dgraft_address addresses[KV_ADDRESSES_MAX];
-    dgraft_node_id nodes[KV_ADDRESSES_MAX];    /* which node answered from there; 0: unknown */
-    uint64_t other_clusters[KV_ADDRESSES_MAX]; /* the other cluster that answered the last survey there; 0: none */
-    dgraft_time_ns unanswered_since_ns[KV_ADDRESSES_MAX]; /* the oldest request since its last datagram; 0: none */
-    dgraft_time_ns own_at_ns[KV_ADDRESSES_MAX]; /* when the own cluster last answered there; 0: never, or not last */
+    struct dgraft_address addresses[NAME_ADDRESSES_MAX];
+    dgraft_node_id nodes[NAME_ADDRESSES_MAX];    /* which node answered from there; 0: unknown */
+    uint64_t other_clusters[NAME_ADDRESSES_MAX]; /* the other cluster that answered the last survey there; 0: none */
+    dgraft_time_ns unanswered_since_ns[NAME_ADDRESSES_MAX]; /* the oldest request since its last datagram; 0: none */
+    dgraft_time_ns own_at_ns[NAME_ADDRESSES_MAX]; /* when the own cluster last answered there; 0: never, or not last */
     unsigned found_count;      /* the first addresses are its own; the others are those that it has answered from */
     unsigned address_count;    /* 0: its name has not been found */
     unsigned address;          /* the one in use */
     unsigned silent_addresses; /* addresses asked since the last answer */
     struct dgraft_frame_header stranger; /* of its last answer to a survey for another cluster */
     bool is_name;
-    bool doubted;                   /* it was learned, and has not answered since, or since the last survey */
-    bool foreign;                   /* its last answer was for another cluster */
-    void *lookup;                   /* NULL: none is under way */
-    int lookup_error;               /* of the last one, from getaddrinfo */
-    dgraft_time_ns looked_up_at_ns; /* when the last one began, or failed */
-    dgraft_time_ns found_at_ns;     /* when the last one began that found it */
-    dgraft_time_ns heard_at_ns;     /* 0: never */
-    dgraft_time_ns fragment_at_ns;  /* 0: never */
-    dgraft_time_ns silent_until_ns; /* it did not answer: until then, other servers are preferred */
+    bool doubted;                    /* it was learned, and has not answered since, or since the last survey */
+    bool foreign;                    /* its last answer was for another cluster */
+    void *lookup;                    /* NULL: none is under way */
+    char lookup_why[NAME_WHY_BYTES]; /* empty unless the last one has failed */
+    dgraft_time_ns looked_up_at_ns;  /* when the last one began, or failed */
+    dgraft_time_ns found_at_ns;      /* when the last one began that found it */
+    dgraft_time_ns heard_at_ns;      /* 0: never */
+    dgraft_time_ns fragment_at_ns;   /* 0: never */
+    dgraft_time_ns silent_until_ns;  /* it did not answer: until then, other servers are preferred */
 };
 
 /* The leader according to the last answer that named one. */

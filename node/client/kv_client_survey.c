@@ -21,7 +21,7 @@
 
 /* A survey's sequences have its round, the server and the address. They stay below those of requests, and take nothing
  * from a session's window. */
-#define PLACES     ((uint64_t)KV_SERVERS_MAX * KV_ADDRESSES_MAX)
+#define PLACES     ((uint64_t)KV_SERVERS_MAX * NAME_ADDRESSES_MAX)
 #define ROUNDS_MAX (UINT64_C(1) << 30)
 
 /* Allows for twice the last round trip, and for servers that are busy for a moment. */
@@ -45,7 +45,7 @@ static void ask_status(struct kv_client *client, unsigned place, unsigned addres
                                                   .payload = payload,
                                                   .payload_bytes = sizeof(uint32_t),
                                                   .sequence = client->survey.round * PLACES +
-                                                              (uint64_t)place * KV_ADDRESSES_MAX + address,
+                                                              (uint64_t)place * NAME_ADDRESSES_MAX + address,
                                                   .kind = DGRAFT_ADMIN_STATUS};
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
@@ -403,8 +403,8 @@ static void learn_members(struct kv_client *client, const struct kv_report *repo
 
 struct kv_server *dgraft_client_survey_server(struct kv_client *client, uint64_t sequence, unsigned *address)
 {
-    const unsigned place = (unsigned)(sequence % PLACES / KV_ADDRESSES_MAX);
-    *address = (unsigned)(sequence % KV_ADDRESSES_MAX);
+    const unsigned place = (unsigned)(sequence % PLACES / NAME_ADDRESSES_MAX);
+    *address = (unsigned)(sequence % NAME_ADDRESSES_MAX);
     return sequence / PLACES > client->survey.void_round && place < client->server_count ? &client->servers[place]
                                                                                          : NULL;
 }

@@ -2,7 +2,6 @@
 #include "kv_host.h"
 
 #include "kv_client.h"
-#include "kv_client_names.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,8 +82,8 @@ const struct kv_host *dgraft_client_system_host(void)
                                           .open_socket = open_udp,
                                           .read_key = read_key_file,
                                           .lasting_path = absolute_path,
-                                          .lookup_begin = dgraft_client_lookup_begin,
-                                          .lookup_result = dgraft_client_lookup_result,
-                                          .lookup_release = dgraft_client_lookup_release};
+                                          .lookup_begin = dgraft_lookup_begin,
+                                          .lookup_result = dgraft_lookup_result,
+                                          .lookup_release = dgraft_lookup_release};
     return &system;
 }

@@ -2,16 +2,9 @@
 #ifndef KV_HOST_H
 #define KV_HOST_H
 
+#include "name_lookup.h"
+
 #include <dgraft/sealing.h>
-
-#define KV_ADDRESSES_MAX 8u /* the most that are used of one name */
-
-/* The result of a lookup. */
-struct kv_found {
-    struct dgraft_address addresses[KV_ADDRESSES_MAX]; /* IPv4 before IPv6 */
-    unsigned count;
-    int error; /* if count is 0: what getaddrinfo returned */
-};
 
 struct kv_host {
     void *context;
@@ -30,10 +23,15 @@ struct kv_host {
     /* Begins to look up the name in "HOST:PORT", which dgraft_client_address_read has accepted. Returns NULL if it cannot. */
     void *(*lookup_begin)(void *context, const char *text);
     /* Returns false while the lookup is under way. */
-    bool (*lookup_result)(void *context, const void *lookup, struct kv_found *out);
+    bool (*lookup_result)(void *context, const void *lookup, struct name_result *out);
     /* Frees a lookup, whether or not it has ended. */
     void (*lookup_release)(void *context, void *lookup);
 };
+
+/* Reads "HOST:PORT" without asking a name server. Returns OK and the address if HOST is numeric; NOT_FOUND if it is a
+ * name; otherwise ADDRESS and a sentence in `why`. */
+enum dgraft_status dgraft_client_address_read(const char *text, struct dgraft_address *out, char *why,
+                                              size_t why_bytes);
 
 /* Returns the operating system's clocks, sockets, files and name service. */
 const struct kv_host *dgraft_client_system_host(void);

@@ -153,7 +153,7 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
     memcpy(bytes + DGRAFT_FRAME_HEAD_MAX, data + 4, length);
     const struct dgraft_frame_header header = {
         .cluster = 5 + (which >> 2 & 1), .from = 1 + (which >> 3 & 3), .store = which >> 5 & 3};
-    const uint64_t round = scene->client->survey.round * KV_SERVERS_MAX * KV_ADDRESSES_MAX;
+    const uint64_t round = scene->client->survey.round * KV_SERVERS_MAX * NAME_ADDRESSES_MAX;
     const struct dgraft_client_answer made = {.client = surveyed ? scene->client->id : ask->name,
                                               .sequence = surveyed ? round + data[0] : ask->sequence,
                                               .index = 9,
@@ -230,9 +230,9 @@ static void *begin_lookup(void *context, const char *text)
     return context;
 }
 
-static bool find_nothing(void *context, const void *lookup, struct kv_found *out)
+static bool find_nothing(void *context, const void *lookup, struct name_result *out)
 {
-    *out = (struct kv_found){.error = EAI_NONAME};
+    *out = (struct name_result){.why = "the host is unknown"};
     return lookup == context;
 }
 

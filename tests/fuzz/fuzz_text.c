@@ -14,7 +14,7 @@
 #include <dgraft/sealing.h>
 #include <errno.h>
 #include <http_address.h>
-#include <kv_client_names.h>
+#include <kv_host.h>
 #include <marks.h>
 #include <setjmp.h>
 #include <stdarg.h>

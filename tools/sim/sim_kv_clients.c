@@ -10,7 +10,7 @@
 
 struct lookup {
     uint64_t ends_ns;
-    struct kv_found found;
+    struct name_result found;
 };
 
 static bool has_faults(const struct sim_kv *world)
@@ -69,14 +69,15 @@ static void *begin_lookup(void *context, const char *text)
     lookup->ends_ns = world->now_ns + (is_open ? sim_random_below(world->random, longest_ns) : 0);
     const bool fails = is_open && has_faults(world) && sim_random_chance(world->random, 300000);
     if (node->disk == NULL || fails) {
-        lookup->found.error = EAI_AGAIN;
+        (void)snprintf(lookup->found.why, NAME_WHY_BYTES, "the host in %.80s is unknown: %s", text,
+                       gai_strerror(EAI_AGAIN));
     } else {
         sim_kv_address(0, node->host, &lookup->found.addresses[lookup->found.count++]);
     }
     return lookup;
 }
 
-static bool lookup_result(void *context, const void *handle, struct kv_found *out)
+static bool lookup_result(void *context, const void *handle, struct name_result *out)
 {
     const struct sim_kv_client *client = context;
     const struct lookup *lookup = handle;

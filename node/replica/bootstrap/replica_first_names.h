@@ -1,26 +1,14 @@
-/* The addresses of "HOST:PORT". A name server may be slow or silent, and a lookup cannot be interrupted, so each lookup
- * of a name runs on a thread of its own. */
+/* The addresses of a member's "HOST:PORT", which are looked up once a second without blocking. */
 #ifndef REPLICA_FIRST_NAMES_H
 #define REPLICA_FIRST_NAMES_H
 
-#include <dgraft/transport.h>
-
-enum { NAME_ADDRESSES_MAX = 8, NAME_WHY_BYTES = 200 };
-
-struct name_result {
-    enum dgraft_status status; /* as from dgraft_udp_resolve_all */
-    size_t count;
-    struct dgraft_address addresses[NAME_ADDRESSES_MAX];
-    char why[NAME_WHY_BYTES];
-};
-
-struct name_lookup;
+#include "name_lookup.h"
 
 struct first_name {
     const char *text;
-    struct name_result result;  /* of the last lookup that found addresses, or else of the last one */
-    struct name_lookup *lookup; /* the one under way; NULL: none */
-    dgraft_time_ns due_ns;      /* no lookup begins before this time */
+    struct name_result result; /* of the last lookup that found addresses, or else of the last one */
+    void *lookup;              /* the one under way; NULL: none */
+    dgraft_time_ns due_ns;     /* no lookup begins before this time */
 };
 
 /* `text` is retained until dgraft_first_name_close. The status is NOT_FOUND until a lookup has ended. */

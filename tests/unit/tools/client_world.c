@@ -215,19 +215,23 @@ static char *copy_path(void *context, const char *path)
 
 static void *begin_lookup(void *context, const char *text)
 {
-    struct kv_found *found = calloc(1, sizeof *found);
+    struct name_result *found = calloc(1, sizeof *found);
     const unsigned server = world.names[text[2] - '0'];
     world.lookups++;
     (void)context;
     cr_assert_not_null(found);
-    *found = (struct kv_found){{address_of(server)}, server != 0 ? 1 : 0, server != 0 ? 0 : EAI_NONAME};
+    *found = (struct name_result){{address_of(server)}, server != 0 ? 1 : 0, DGRAFT_OK, ""};
+    if (server == 0) {
+        (void)snprintf(found->why, sizeof found->why, "the host in %.80s is unknown: %s", text,
+                       gai_strerror(EAI_NONAME));
+    }
     if (server != 0 && world.second_address != 0) {
         found->addresses[found->count++] = address_of(world.second_address);
     }
     return found;
 }
 
-static bool lookup_result(void *context, const void *lookup, struct kv_found *out)
+static bool lookup_result(void *context, const void *lookup, struct name_result *out)
 {
     (void)context;
     memcpy(out, lookup, sizeof *out);
