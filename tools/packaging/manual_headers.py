@@ -14,7 +14,7 @@ COMMENT = r"/\*(?:(?!\*/).)*\*/"
 # A declaration, a constant or a field, with its comments; or a comment that stands alone.
 PIECE = re.compile(rf"\s*(?:(?P<alone>{COMMENT})\n\n|(?P<before>{COMMENT})?\s*"
                    rf"(?P<code>#[^\n/]*|\w+ \w+ {{.*?\n}};|[A-Z_0-9]+ = \w+,?|[^;/#]+;) *(?P<after>{COMMENT})?)", re.S)
-END = re.compile(r"^#ifdef __cplusplus|^/\* ----.*Programs use nothing below", re.M)
+END = re.compile(r"^#ifdef __cplusplus", re.M)
 COLUMNS = 70
 
 

@@ -1,5 +1,5 @@
 /* Translates between the structs of a program, which may be older or newer than this library, and the library's own.
- * All calls that take a struct pass through here (see the end of replica.h), so no other file knows of other sizes. A
+ * All calls that take a struct pass through here (see replica_abi.h), so no other file knows of other sizes. A
  * struct of the library's own size is not copied. */
 #include "replica_call.h"
 
