@@ -44,10 +44,9 @@ node_folder(client kv_address.c kv_calls.c kv_client.c kv_client_answer.c kv_cli
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
     node_machine.c)
 node_folder(replica/base replica_base.c replica_describe.c replica_unsettled.c)
-node_folder(replica/calls replica_call_pool.c replica_call_result.c replica_call_turn.c replica_call_wait.c
-    replica_calls.c replica_submit.c)
-node_folder(replica/bootstrap replica_first.c replica_first_inquiry.c replica_first_names.c replica_first_serve.c
-    replica_first_sockets.c)
+node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c
+    replica_call_wait.c replica_submit.c)
+node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)
 node_folder(replica/operate replica_backup.c replica_operate.c replica_operate_save.c replica_operate_serve.c
     replica_operate_turn.c replica_removed.c)
 node_folder(replica replica.c replica_hand_over.c replica_restore.c replica_save.c replica_serve.c replica_status.c)

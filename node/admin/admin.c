@@ -115,7 +115,7 @@ static void answer_snapshot(struct reply reply, const struct dgraft_client_reque
     reply_text(reply, refusal == NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_REFUSED, refusal == NULL ? "" : refusal);
 }
 
-static void dispatch(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
+static void dispatch_request(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     struct dgraft_admin *admin = context;
     const struct dgraft_request_handler *program = &admin->options.requests;
@@ -161,7 +161,7 @@ static void dispatch(void *context, struct dgraft_driver *driver, const struct d
 
 struct dgraft_request_handler dgraft_admin_handler(struct dgraft_admin *admin)
 {
-    return (struct dgraft_request_handler){.context = admin, .request = dispatch};
+    return (struct dgraft_request_handler){.context = admin, .request = dispatch_request};
 }
 
 static void note_change(void *context, const struct dgraft_action_notice *notice)

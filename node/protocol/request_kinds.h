@@ -2,7 +2,7 @@
  *
  *   DGRAFT_ADMIN_  raftctl's, which node/admin answers for any program (dgraft/admin.h, backup_request.h)
  *   KV_            raftd's (kv_protocol.h)
- *   REPLICA_       between members of replica.h (replica_first.h, replica_operate.h). Their numbers are far from raftd's,
+ *   REPLICA_       between members of replica.h (bootstrap.h, replica_operate.h). Their numbers are far from raftd's,
  *                  in case an address is wrong
  *   LEGACY_        how such members forward commands if one of them runs version 0.1.1 */
 #ifndef DGRAFT_NODE_REQUEST_KINDS_H

@@ -170,7 +170,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
         .forward = true};
     struct dgraft_driver_status status;
     enum dgraft_status opened = dgraft_node_open_replica(&options, &replica->node, why);
-    if (opened == DGRAFT_STATUS_NOT_FOUND && dgraft_replica_first_start(replica, keys, why)) {
+    if (opened == DGRAFT_STATUS_NOT_FOUND && dgraft_replica_bootstrap(replica, keys, why)) {
         opened = dgraft_node_open_replica(&options, &replica->node, why);
     }
     if (opened != DGRAFT_OK) {
@@ -206,7 +206,7 @@ static void free_parts(struct dgraft_replica *replica)
     dgraft_calls_close(replica);
     explicit_bzero(&replica->key, sizeof replica->key);
     if (replica->operating != NULL) {
-        explicit_bzero(replica->operating->markers, sizeof replica->operating->markers);
+        explicit_bzero(replica->operating->mac_sealers, sizeof replica->operating->mac_sealers);
     }
     free(replica->operating);
     free((void *)(uintptr_t)replica->program.directory);

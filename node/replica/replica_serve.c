@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* A request of another member that is being carried out. */
-struct served {
+struct legacy_request {
     struct reply reply;
     struct dgraft_proposal proposal;
     struct iovec piece;
@@ -15,65 +15,65 @@ struct served {
 };
 
 /* Copies a request, followed by a zero. Returns NULL if there is no memory: it will be repeated. */
-static struct served *serve_later(struct dgraft_driver *driver, const struct dgraft_request *request)
+static struct legacy_request *copy_request(struct dgraft_driver *driver, const struct dgraft_request *request)
 {
-    struct served *served = calloc(1, sizeof *served + request->request.payload_bytes + 1);
-    if (served != NULL) {
-        served->reply = reply_to(driver, request);
-        served->piece = (struct iovec){.iov_base = served->bytes, .iov_len = request->request.payload_bytes};
+    struct legacy_request *legacy = calloc(1, sizeof *legacy + request->request.payload_bytes + 1);
+    if (legacy != NULL) {
+        legacy->reply = reply_to(driver, request);
+        legacy->piece = (struct iovec){.iov_base = legacy->bytes, .iov_len = request->request.payload_bytes};
         if (request->request.payload_bytes > 0) {
-            memcpy(served->bytes, request->request.payload, request->request.payload_bytes);
+            memcpy(legacy->bytes, request->request.payload, request->request.payload_bytes);
         }
     }
-    return served;
+    return legacy;
 }
 
 static void proposal_answered(void *context, const struct dgraft_proposal_answer *answer)
 {
-    struct served *served = context;
+    struct legacy_request *legacy = context;
     const struct dgraft_remembered *result = answer->remembered;
     switch (answer->fate) {
     case DGRAFT_PROPOSAL_COMMITTED:
-        served->reply.answer.index = answer->position.index;
-        reply_bytes(served->reply, DGRAFT_CLIENT_OK, result != NULL ? result->bytes : NULL,
+        legacy->reply.answer.index = answer->position.index;
+        reply_bytes(legacy->reply, DGRAFT_CLIENT_OK, result != NULL ? result->bytes : NULL,
                     result != NULL ? result->size : 0);
         break;
     case DGRAFT_PROPOSAL_REFUSED:
-        reply_not_leader(served->reply, 0);
+        reply_not_leader(legacy->reply, 0);
         break;
     case DGRAFT_PROPOSAL_NO_SESSION:
     case DGRAFT_PROPOSAL_FORGOTTEN:
-        reply_text(served->reply, DGRAFT_CLIENT_NO_SESSION, "");
+        reply_text(legacy->reply, DGRAFT_CLIENT_NO_SESSION, "");
         break;
     case DGRAFT_PROPOSAL_UNKNOWN:
-        reply_text(served->reply, DGRAFT_CLIENT_UNKNOWN, "");
+        reply_text(legacy->reply, DGRAFT_CLIENT_UNKNOWN, "");
         break;
     }
-    free(served);
+    free(legacy);
 }
 
-static void propose(struct dgraft_driver *driver, const struct dgraft_request *request)
+static void propose_forwarded(struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     const struct dgraft_client_request *asked = &request->request;
-    struct served *served = serve_later(driver, request);
-    if (served == NULL) {
+    struct legacy_request *legacy = copy_request(driver, request);
+    if (legacy == NULL) {
         return;
     }
-    served->proposal = (struct dgraft_proposal){
-        .context = served, .answered = proposal_answered, .session_token = dgraft_session_token(asked->sequence)};
+    legacy->proposal = (struct dgraft_proposal){
+        .context = legacy, .answered = proposal_answered, .session_token = dgraft_session_token(asked->sequence)};
     enum dgraft_status status;
     if (asked->kind == LEGACY_SESSION) {
-        status = dgraft_driver_session_open(driver, &served->proposal, FORWARD_SESSION_NS);
+        status = dgraft_driver_session_open(driver, &legacy->proposal, FORWARD_SESSION_NS);
     } else {
-        served->proposal.pieces = &served->piece;
-        served->proposal.piece_count = 1;
-        served->proposal.session = asked->client;
-        served->proposal.sequence = asked->sequence;
-        status = dgraft_driver_propose(driver, &served->proposal);
+        legacy->proposal.pieces = &legacy->piece;
+        legacy->proposal.piece_count = 1;
+        legacy->proposal.session = asked->client;
+        legacy->proposal.sequence = asked->sequence;
+        status = dgraft_driver_propose(driver, &legacy->proposal);
     }
     if (status != DGRAFT_OK) {
-        reply_text(served->reply, DGRAFT_CLIENT_BUSY, "");
-        free(served);
+        reply_text(legacy->reply, DGRAFT_CLIENT_BUSY, "");
+        free(legacy);
     }
 }
 
@@ -102,7 +102,7 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
     case LEGACY_SESSION:
     case LEGACY_COMMAND:
         if (atomic_load(&replica->leader) == replica->id) {
-            propose(driver, request);
+            propose_forwarded(driver, request);
         } else {
             reply_not_leader(reply_to(driver, request), 0);
         }

@@ -2,7 +2,7 @@
 #ifndef REPLICA_TOP_H
 #define REPLICA_TOP_H
 
-#include "replica_first.h"
+#include "bootstrap.h"
 #include "replica_operate.h"
 
 /* Returns a sentence if the options cannot work; otherwise NULL. */

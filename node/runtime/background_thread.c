@@ -40,7 +40,7 @@ static void wait_for_work(struct background_thread *background, uint64_t *seen)
 }
 
 /* Fills the pool in slices, as long as there are no writes. */
-static void fill(struct background_thread *background, uint64_t seen)
+static void fill_pool(struct background_thread *background, uint64_t seen)
 {
     bool more = true;
     while (more && !atomic_load(&background->woken) && !atomic_load(&background->stopping) &&
@@ -49,7 +49,7 @@ static void fill(struct background_thread *background, uint64_t seen)
     }
 }
 
-static void *prepare(void *context)
+static void *background_main(void *context)
 {
     struct background_thread *background = context;
     uint64_t seen = UINT64_MAX;
@@ -64,7 +64,7 @@ static void *prepare(void *context)
                 background->worked(background->worked_context);
             }
         } else {
-            fill(background, seen);
+            fill_pool(background, seen);
         }
         (void)pthread_mutex_lock(&background->lock);
         if (!atomic_load(&background->woken) && !atomic_load(&background->stopping)) {
@@ -97,10 +97,10 @@ bool dgraft_background_start(struct background_thread *background, struct dgraft
 {
     background->driver = driver;
     background->writes = writes;
-    return pthread_create(&background->thread, NULL, prepare, background) == 0;
+    return pthread_create(&background->thread, NULL, background_main, background) == 0;
 }
 
-static void set(struct background_thread *background, atomic_bool *what)
+static void set_and_signal(struct background_thread *background, atomic_bool *what)
 {
     (void)pthread_mutex_lock(&background->lock);
     atomic_store(what, true);
@@ -110,11 +110,11 @@ static void set(struct background_thread *background, atomic_bool *what)
 
 void dgraft_background_stop(struct background_thread *background)
 {
-    set(background, &background->stopping);
+    set_and_signal(background, &background->stopping);
     (void)pthread_join(background->thread, NULL);
 }
 
 void dgraft_background_wake(struct background_thread *background)
 {
-    set(background, &background->woken);
+    set_and_signal(background, &background->woken);
 }

@@ -8,7 +8,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct node_loop *first; /* of the open ones */
 static _Atomic dgraft_time_ns forked_at_ns;
 
-static void before(void)
+static void before_fork(void)
 {
     (void)pthread_mutex_lock(&lock);
 }
@@ -36,15 +36,16 @@ static void in_child(void)
     (void)pthread_mutex_unlock(&lock);
 }
 
-static void watch(void)
+static void watch_forks(void)
 {
-    (void)pthread_atfork(before, in_parent, in_child); /* fails only without memory: then a child keeps the ports */
+    /* This fails only without memory: then a child keeps the ports. */
+    (void)pthread_atfork(before_fork, in_parent, in_child);
 }
 
 void dgraft_forks_add(struct node_loop *loop)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, watch);
+    (void)pthread_once(&once, watch_forks);
     (void)pthread_mutex_lock(&lock);
     loop->next_open = first;
     first = loop;

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <time.h>
 
-#define PATIENCE_S 2 /* members that the name service does not find by then are unknown */
+#define TIMEOUT_S 2 /* members that the name service does not find by then are unknown */
 
 enum where { UNKNOWN, HERE, ELSEWHERE };
 
@@ -57,7 +57,7 @@ static bool means_loopback(const char *text)
 }
 
 /* Ends the use of a search, which is locked. */
-static void leave(struct search *search)
+static void release_search(struct search *search)
 {
     const bool last = --search->users == 0;
     (void)pthread_mutex_unlock(&search->lock);
@@ -89,12 +89,12 @@ static void *search_main(void *context)
     }
     search->done = true;
     (void)pthread_cond_signal(&search->ended);
-    leave(search);
+    release_search(search);
     return NULL;
 }
 
 /* Returns a search that has begun; NULL: that is impossible. */
-static struct search *begin(const struct dgraft_members *members, dgraft_node_id self)
+static struct search *begin_search(const struct dgraft_members *members, dgraft_node_id self)
 {
     struct search *search = calloc(1, sizeof *search);
     pthread_condattr_t monotonic;
@@ -123,12 +123,12 @@ bool dgraft_listen_default(const struct dgraft_members *members, dgraft_node_id 
     const struct dgraft_member *own = dgraft_members_find(members, self);
     struct timespec limit;
     dgraft_address_normalize(own != NULL ? own->address : "", text, DGRAFT_LISTEN_BYTES);
-    struct search *search = own != NULL && !means_loopback(text) ? begin(members, self) : NULL;
+    struct search *search = own != NULL && !means_loopback(text) ? begin_search(members, self) : NULL;
     if (search == NULL) {
         return false;
     }
     (void)clock_gettime(CLOCK_MONOTONIC, &limit);
-    limit.tv_sec += PATIENCE_S;
+    limit.tv_sec += TIMEOUT_S;
     (void)pthread_mutex_lock(&search->lock);
     while (!search->done && pthread_cond_timedwait(&search->ended, &search->lock, &limit) == 0) {
     }
@@ -137,6 +137,6 @@ bool dgraft_listen_default(const struct dgraft_members *members, dgraft_node_id 
         (void)snprintf(text, DGRAFT_LISTEN_BYTES, "%s%s", search->family == AF_INET6 ? "[::]" : "0.0.0.0",
                        strrchr(own->address, ':'));
     }
-    leave(search);
+    release_search(search);
     return apart;
 }

@@ -32,7 +32,7 @@ void dgraft_node_address(struct dgraft_node *node, char *text, size_t text_bytes
     transport->ops->local_address(transport, text, text_bytes);
 }
 
-static struct dgraft_fs *files(const struct dgraft_node_options *options)
+static struct dgraft_fs *fs_of(const struct dgraft_node_options *options)
 {
     return options->fs != NULL ? options->fs : dgraft_fs_posix();
 }
@@ -69,19 +69,19 @@ static enum dgraft_status open_directory(const struct dgraft_node_options *optio
     struct dgraft_why unread = {.text = ""};
     bool only_voter;
     bool alone;
-    enum dgraft_status status = dgraft_storage_open(files(options), options->directory, &defaults, storage, why);
+    enum dgraft_status status = dgraft_storage_open(fs_of(options), options->directory, &defaults, storage, why);
     if (status != DGRAFT_STATUS_DAMAGED) {
         return status;
     }
     const enum dgraft_status known =
-        dgraft_only_voter(files(options), options->directory, &only_voter, &alone, &unread);
+        dgraft_only_voter(fs_of(options), options->directory, &only_voter, &alone, &unread);
     if (known != DGRAFT_OK) { /* the next start may find out */
         *why = unread;
         return known;
     }
     defaults.complete = alone;
     if (only_voter && !alone) { /* learners can supply entries, but not the node's promises */
-        status = dgraft_storage_open(files(options), options->directory, &defaults, storage, why);
+        status = dgraft_storage_open(fs_of(options), options->directory, &defaults, storage, why);
         if (status != DGRAFT_STATUS_DAMAGED) {
             return status;
         }
@@ -98,18 +98,18 @@ static enum dgraft_status open_directory(const struct dgraft_node_options *optio
     /* Without random numbers there is no new disk id, and such a directory is refused. */
     const ssize_t drawn = getrandom(&defaults.successor, sizeof defaults.successor, 0);
     (void)drawn;
-    return dgraft_storage_open(files(options), options->directory, &defaults, storage, why);
+    return dgraft_storage_open(fs_of(options), options->directory, &defaults, storage, why);
 }
 
 /* Reads from the directory which node it belongs to, and the members. The caller must close *opened. */
-static enum dgraft_status ask_directory(const struct dgraft_node_options *options, struct dgraft_identity *identity,
-                                        struct dgraft_members *members, struct dgraft_storage **opened,
-                                        struct dgraft_why *why)
+static enum dgraft_status load_directory(const struct dgraft_node_options *options, struct dgraft_identity *identity,
+                                         struct dgraft_members *members, struct dgraft_storage **opened,
+                                         struct dgraft_why *why)
 {
     struct dgraft_storage *storage = NULL;
     struct dgraft_found found;
     bool moved;
-    enum dgraft_status status = dgraft_program_admit(files(options), options->directory, options->program, why);
+    enum dgraft_status status = dgraft_program_admit(fs_of(options), options->directory, options->program, why);
     if (status == DGRAFT_OK) {
         status = open_directory(options, &storage, why);
     }
@@ -122,7 +122,7 @@ static enum dgraft_status ask_directory(const struct dgraft_node_options *option
     dgraft_index index = 0;
     status = dgraft_newest_members(storage, members, &index, why);
     if (status == DGRAFT_OK) {
-        status = dgraft_moved_members(files(options), options->directory, index, members, &moved, why);
+        status = dgraft_moved_members(fs_of(options), options->directory, index, members, &moved, why);
     }
     if (status != DGRAFT_OK) {
         dgraft_storage_abandon(storage);
@@ -153,7 +153,7 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
     const struct dgraft_storage_options storage = {
         .segment_bytes = options->segment_bytes, .spares = options->spares, .successor = seeds[1]};
     *out = (struct dgraft_driver_options){
-        .fs = files(options),
+        .fs = fs_of(options),
         .directory = options->directory,
         .storage = storage,
         .transport = node->loop.transport,
@@ -219,7 +219,7 @@ static uint32_t socket_buffer_bytes(const struct dgraft_node_options *options)
 }
 
 /* Returns the buffer for a sentence, and clears the other fields. */
-static char *alone(struct dgraft_why *why)
+static char *clear_why(struct dgraft_why *why)
 {
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
     return why->text;
@@ -238,7 +238,7 @@ static void log_report(void *context, const char *text)
 static enum dgraft_status open_udp(const struct dgraft_udp_options *options, struct node_loop *loop,
                                    struct dgraft_transport **out, struct dgraft_why *why)
 {
-    const enum dgraft_status status = dgraft_udp_open(options, out, alone(why), sizeof why->text);
+    const enum dgraft_status status = dgraft_udp_open(options, out, clear_why(why), sizeof why->text);
     loop->udp = *out;
     return status;
 }
@@ -276,8 +276,8 @@ static enum dgraft_status open_transports(struct node_loop *loop, const struct d
                               listen, dgraft_advice("`listen_clients`", "raftd --listen-clients"));
     }
     enum dgraft_status status = options->carrier == DGRAFT_CARRIER_BUS
-                                    ? dgraft_bus_open(&bus, &loop->transport, alone(why), sizeof why->text)
-                                    : dgraft_survey_open(&bus, &loop->transport, alone(why), sizeof why->text);
+                                    ? dgraft_bus_open(&bus, &loop->transport, clear_why(why), sizeof why->text)
+                                    : dgraft_survey_open(&bus, &loop->transport, clear_why(why), sizeof why->text);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -413,7 +413,7 @@ static void claim_directory(const struct dgraft_node_options *options, struct dg
     struct dgraft_why why;
     const bool named = options->program != NULL && options->program[0] != '\0';
     if ((named || dgraft_driver_found_new(driver)) &&
-        dgraft_program_claim(files(options), options->directory, options->program, &why) != DGRAFT_OK) {
+        dgraft_program_claim(fs_of(options), options->directory, options->program, &why) != DGRAFT_OK) {
         dgraft_driver_log(driver, DGRAFT_LOG_WARNING, "the directory is not marked as this program's: %s", why.text);
     }
 }
@@ -424,7 +424,7 @@ static void watch_apply(const struct dgraft_node_options *options, struct dgraft
 {
     char text[APPLY_MARK_TEXT_BYTES];
     const struct apply_interruption *found = &node->machine.interruption;
-    if (files(options) == dgraft_fs_posix()) { /* other files cannot be mapped */
+    if (fs_of(options) == dgraft_fs_posix()) { /* other files cannot be mapped */
         dgraft_node_machine_watch(&node->machine, options->directory);
     }
     dgraft_driver_hook_apply(node->loop.driver, dgraft_node_machine_apply, &node->machine);
@@ -443,7 +443,7 @@ static enum dgraft_status check_given(const struct dgraft_members *stored, const
         const char *address = given->items[i].address;
         const struct dgraft_member *member = dgraft_members_find(stored, given->items[i].id);
         if ((member == NULL || strcmp(member->address, address) != 0) &&
-            dgraft_address_check(address, alone(why), sizeof why->text) != DGRAFT_OK) {
+            dgraft_address_check(address, clear_why(why), sizeof why->text) != DGRAFT_OK) {
             return DGRAFT_STATUS_CONFIG;
         }
     }
@@ -479,10 +479,10 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     struct dgraft_found found;
     struct dgraft_storage *storage = NULL;
     if (options->addresses != NULL &&
-        dgraft_members_parse_stored(options->addresses, &given, alone(why), sizeof why->text) != DGRAFT_OK) {
+        dgraft_members_parse_stored(options->addresses, &given, clear_why(why), sizeof why->text) != DGRAFT_OK) {
         return DGRAFT_STATUS_CONFIG;
     }
-    enum dgraft_status status = ask_directory(options, &identity, &members, &storage, why);
+    enum dgraft_status status = load_directory(options, &identity, &members, &storage, why);
     if (status != DGRAFT_OK) {
         return status;
     }

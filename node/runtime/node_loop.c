@@ -45,8 +45,8 @@
 
 /* How long a request for a status waits for the turn to end, before it gets an older one; and how often that is
  * updated. */
-#define STATUS_PATIENCE_NS UINT64_C(1000000)
-#define PUBLISH_EVERY_NS   UINT64_C(20000000)
+#define STATUS_TIMEOUT_NS UINT64_C(1000000)
+#define PUBLISH_EVERY_NS  UINT64_C(20000000)
 
 /* Values of node_loop.role. */
 #define OWNS(thread)  (2u * (thread))
@@ -104,7 +104,7 @@ void dgraft_loop_wake(struct node_loop *loop)
 
 /* Yields the processor if this thread did not do so just before. On a busy machine a thread may get it back late. Then
  * it does not yield again for a hundred times as long. */
-static void yield(void)
+static void yield_processor(void)
 {
     static _Thread_local dgraft_time_ns not_before_ns;
     const dgraft_time_ns begun_ns = read_clock(CLOCK_MONOTONIC);
@@ -123,7 +123,7 @@ void dgraft_loop_proposed(struct node_loop *loop)
 {
     dgraft_loop_wake(loop);
     if (inside != loop && dgraft_driver_answers_many(loop->driver)) {
-        yield();
+        yield_processor();
     }
 }
 
@@ -131,11 +131,11 @@ void dgraft_loop_proposed(struct node_loop *loop)
 static void let_propose(void *context)
 {
     (void)context;
-    yield();
+    yield_processor();
 }
 
 /* Polls for work without sleeping, and yields the processor to other threads. */
-static bool look(struct pollfd *files, nfds_t count, dgraft_time_ns until)
+static bool poll_briefly(struct pollfd *files, nfds_t count, dgraft_time_ns until)
 {
     static const struct timespec at_once = {0};
     do {
@@ -157,7 +157,8 @@ static bool await_peers(void *context, dgraft_time_ns until)
     if (until < not_before_ns) {
         return false;
     }
-    const bool arrived = look(&file, 1, until) || poll(&file, 1, 0) > 0; /* the last yield may have let it arrive */
+    const bool arrived =
+        poll_briefly(&file, 1, until) || poll(&file, 1, 0) > 0; /* the last yield may have let it arrive */
     const dgraft_time_ns now = dgraft_loop_now_ns();
     not_before_ns = now > until + YIELD_MOST_NS ? now + 100 * (now - until) : 0;
     return arrived;
@@ -172,7 +173,7 @@ static void wait_for_work(struct pollfd *files, nfds_t count, dgraft_time_ns bus
     const dgraft_time_ns look_until = busy_until > least ? busy_until : least;
     short_waits += short_waits < SHORT_WAITS_MIN ? 1 : 0;
     if (look_until > now) {
-        if (look(files, count, look_until < until ? look_until : until)) {
+        if (poll_briefly(files, count, look_until < until ? look_until : until)) {
             return;
         }
         now = dgraft_loop_now_ns();
@@ -214,7 +215,7 @@ static void be_watched(struct node_loop *loop)
     }
 }
 
-static void perform(struct node_loop *loop)
+static void perform_write(struct node_loop *loop)
 {
     dgraft_driver_perform(loop->driver);
     atomic_fetch_add_explicit(&loop->writes, 1, memory_order_relaxed);
@@ -229,7 +230,7 @@ static bool sync_here(struct node_loop *loop, uint32_t self)
     atomic_fetch_add(&loop->sync_count, 1);
     atomic_store(&loop->role, SYNCS(self));
     be_watched(loop);
-    perform(loop);
+    perform_write(loop);
     uint32_t expected = SYNCS(self);
     if (atomic_compare_exchange_strong(&loop->role, &expected, OWNS(self))) {
         return true;
@@ -240,7 +241,7 @@ static bool sync_here(struct node_loop *loop, uint32_t self)
 
 /* Called before the state machine applies commands on this thread. If that takes long, the standby thread takes over
  * the loop, as if the loop thread were syncing. */
-static void leave(void *context)
+static void leave_loop(void *context)
 {
     struct node_loop *loop = context;
     uint32_t expected = OWNS(this_thread);
@@ -251,7 +252,7 @@ static void leave(void *context)
     (void)pthread_mutex_unlock(&loop->turn);
 }
 
-static void reenter(void *context)
+static void reenter_loop(void *context)
 {
     struct node_loop *loop = context;
     uint32_t expected = SYNCS(this_thread);
@@ -265,7 +266,7 @@ static char *answer_meanwhile(void *context, const struct dgraft_client_request 
     return loop->admin != NULL ? dgraft_admin_answer_meanwhile(loop->admin, loop->driver, asked) : NULL;
 }
 
-static void publish(void *context)
+static void publish_status(void *context)
 {
     struct node_loop *loop = context;
     (void)pthread_mutex_lock(&loop->published_lock);
@@ -274,9 +275,9 @@ static void publish(void *context)
 }
 
 /* Returns false if the turn under way does not end in time. */
-static bool fresh_status(struct node_loop *loop, dgraft_time_ns patience_ns, struct dgraft_driver_status *status)
+static bool fresh_status(struct node_loop *loop, dgraft_time_ns timeout_ns, struct dgraft_driver_status *status)
 {
-    const uint64_t at = dgraft_loop_wall_clock_ns() + patience_ns;
+    const uint64_t at = dgraft_loop_wall_clock_ns() + timeout_ns;
     const struct timespec until = {.tv_sec = (time_t)(at / NS_PER_S), .tv_nsec = (long)(at % NS_PER_S)};
     if (pthread_mutex_timedlock(&loop->turn, &until) != 0) {
         return false;
@@ -288,7 +289,7 @@ static bool fresh_status(struct node_loop *loop, dgraft_time_ns patience_ns, str
 
 void dgraft_loop_status(struct node_loop *loop, struct dgraft_driver_status *status)
 {
-    if (fresh_status(loop, STATUS_PATIENCE_NS, status)) {
+    if (fresh_status(loop, STATUS_TIMEOUT_NS, status)) {
         return;
     }
     (void)pthread_mutex_lock(&loop->published_lock);
@@ -321,7 +322,7 @@ static void run_loop(struct node_loop *loop, uint32_t self)
     const dgraft_time_ns now_ns = dgraft_loop_now_ns();
     if (now_ns >= loop->publish_at_ns) {
         loop->publish_at_ns = now_ns + PUBLISH_EVERY_NS;
-        publish(loop);
+        publish_status(loop);
     }
     dgraft_driver_turn(loop->driver, now_ns, dgraft_loop_wall_clock_ns());
     if (atomic_load(&loop->role) != OWNS(self)) {
@@ -420,7 +421,7 @@ static void stand_by(struct node_loop *loop, uint32_t self)
     (void)pthread_mutex_unlock(&loop->standby_lock);
 }
 
-static void *run(void *context)
+static void *loop_main(void *context)
 {
     const struct loop_thread *thread = context;
     struct node_loop *loop = thread->loop;
@@ -494,24 +495,24 @@ static void end_threads(struct node_loop *loop, uint32_t count)
     dgraft_background_stop(&loop->background);
 }
 
-static void worked(void *loop)
+static void note_file_work(void *loop)
 {
     dgraft_loop_wake(loop);
 }
 
 enum dgraft_status dgraft_loop_start(struct node_loop *loop)
 {
-    const struct driver_threads threads = {.leave = leave,
-                                           .reenter = reenter,
+    const struct driver_threads threads = {.leave = leave_loop,
+                                           .reenter = reenter_loop,
                                            .yield_to_proposers = let_propose,
                                            .await_peers = await_peers,
                                            .answer_meanwhile = answer_meanwhile,
-                                           .publish_status = publish,
+                                           .publish_status = publish_status,
                                            .context = loop,
                                            .snapshot_calls = loop->snapshot_calls};
     dgraft_driver_let_in(loop->driver, &threads);
-    publish(loop);
-    loop->background.worked = worked;
+    publish_status(loop);
+    loop->background.worked = note_file_work;
     loop->background.worked_context = loop;
     if (!dgraft_background_start(&loop->background, loop->driver, &loop->writes)) {
         return DGRAFT_STATUS_NO_MEMORY;
@@ -523,7 +524,7 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
     for (uint32_t count = 0; count < LOOP_THREADS; count++) { /* the loop thread last */
         struct loop_thread *thread = &loop->threads[LOOP_THREADS - 1 - count];
         *thread = (struct loop_thread){.loop = loop, .number = LOOP_THREADS - 1 - count};
-        if (pthread_create(&thread->id, NULL, run, thread) != 0) {
+        if (pthread_create(&thread->id, NULL, loop_main, thread) != 0) {
             end_threads(loop, count);
             return DGRAFT_STATUS_NO_MEMORY;
         }

@@ -47,7 +47,7 @@ static size_t padded(size_t size)
     return (size + 7) / 8 * 8;
 }
 
-static bool has_carrier(const struct sessions *sessions)
+static bool has_metadata_session(const struct sessions *sessions)
 {
     return (sessions->removed != 0 || sessions->saved.index != 0) && dgraft_sessions_have_room(sessions);
 }
@@ -55,7 +55,7 @@ static bool has_carrier(const struct sessions *sessions)
 size_t dgraft_sessions_encoded_bytes(const struct sessions *sessions)
 {
     size_t bytes = HEAD_BYTES + TAIL_BYTES;
-    if (has_carrier(sessions)) {
+    if (has_metadata_session(sessions)) {
         bytes += SESSION_BYTES + DONE_BYTES + sizeof sessions->removed;
         bytes += sessions->saved.index != 0 ? DONE_BYTES + DIGEST_BYTES : 0;
     }
@@ -99,26 +99,26 @@ static uint8_t *encode_session(const struct session *session, uint8_t *at)
     return next;
 }
 
-static uint8_t *encode_carrier(const struct sessions *sessions, uint8_t *at)
+static uint8_t *encode_metadata_session(const struct sessions *sessions, uint8_t *at)
 {
-    struct session carrier = {.id = 1,
-                              .timeout_ns = DGRAFT_SESSION_TIMEOUT_MAX_NS,
-                              .heard_ns = sessions->time_ns - sessions->removed_age_ns,
-                              .heard = 2,
-                              .newest = 1,
-                              .done[1] = {.position = {2, 1}, .answer.size = sizeof sessions->removed}};
-    dgraft_put_u64(carrier.done[1].answer.bytes, sessions->removed);
+    struct session metadata = {.id = 1,
+                               .timeout_ns = DGRAFT_SESSION_TIMEOUT_MAX_NS,
+                               .heard_ns = sessions->time_ns - sessions->removed_age_ns,
+                               .heard = 2,
+                               .newest = 1,
+                               .done[1] = {.position = {2, 1}, .answer.size = sizeof sessions->removed}};
+    dgraft_put_u64(metadata.done[1].answer.bytes, sessions->removed);
     if (sessions->saved.index != 0) {
-        carrier.newest = 2;
-        carrier.done[2] = (struct session_done){.position = {2, 1}, .answer.size = DIGEST_BYTES};
-        dgraft_put_u64(carrier.done[2].answer.bytes, sessions->saved.index);
-        dgraft_put_u64(carrier.done[2].answer.bytes + 8, sessions->saved.value);
+        metadata.newest = 2;
+        metadata.done[2] = (struct session_done){.position = {2, 1}, .answer.size = DIGEST_BYTES};
+        dgraft_put_u64(metadata.done[2].answer.bytes, sessions->saved.index);
+        dgraft_put_u64(metadata.done[2].answer.bytes + 8, sessions->saved.value);
     }
-    return encode_session(&carrier, at);
+    return encode_session(&metadata, at);
 }
 
-/* Returns whether a valid session is one that encode_carrier writes. */
-static bool is_carrier(const struct session *session)
+/* Returns whether a valid session is one that encode_metadata_session writes. */
+static bool is_metadata_session(const struct session *session)
 {
     const struct session_done *last = &session->done[session->newest % SESSION_WINDOW];
     return session->id == 1 && session->timeout_ns == DGRAFT_SESSION_TIMEOUT_MAX_NS && session->heard == 2 &&
@@ -129,14 +129,14 @@ static bool is_carrier(const struct session *session)
 }
 
 /* Moves what the first session carries into the table, and removes the session. */
-static void take_carrier(struct sessions *sessions)
+static void take_metadata_session(struct sessions *sessions)
 {
-    const struct session *carrier = sessions->items[0];
-    sessions->removed = dgraft_get_u64(carrier->done[1].answer.bytes);
-    sessions->removed_age_ns = sessions->time_ns - carrier->heard_ns;
-    if (carrier->newest == 2) {
-        sessions->saved.index = dgraft_get_u64(carrier->done[2].answer.bytes);
-        sessions->saved.value = dgraft_get_u64(carrier->done[2].answer.bytes + 8);
+    const struct session *metadata = sessions->items[0];
+    sessions->removed = dgraft_get_u64(metadata->done[1].answer.bytes);
+    sessions->removed_age_ns = sessions->time_ns - metadata->heard_ns;
+    if (metadata->newest == 2) {
+        sessions->saved.index = dgraft_get_u64(metadata->done[2].answer.bytes);
+        sessions->saved.value = dgraft_get_u64(metadata->done[2].answer.bytes + 8);
     }
     free(sessions->items[0]);
     memmove(sessions->items, sessions->items + 1, --sessions->count * sizeof(struct session *));
@@ -149,10 +149,10 @@ void dgraft_sessions_encode(const struct sessions *sessions, uint8_t *out)
     dgraft_put_u32(out + 4, sessions->upgraded_to != 0 ? VERSION_UPGRADED : VERSION_FIRST);
     dgraft_put_u64(out + 8, sessions->log_time_ns);
     dgraft_put_u64(out + 16, sessions->time_ns);
-    dgraft_put_u32(out + 24, sessions->count + (has_carrier(sessions) ? 1 : 0));
+    dgraft_put_u32(out + 24, sessions->count + (has_metadata_session(sessions) ? 1 : 0));
     dgraft_put_u32(out + 28, sessions->upgraded_to);
-    if (has_carrier(sessions)) {
-        at = encode_carrier(sessions, at);
+    if (has_metadata_session(sessions)) {
+        at = encode_metadata_session(sessions, at);
     }
     for (uint32_t i = 0; i < sessions->count; i++) {
         at = encode_session(sessions->items[i], at);
@@ -297,8 +297,8 @@ static enum dgraft_refusal decode(const uint8_t *bytes, size_t size, struct sess
     if (reader.left != 0) {
         return DGRAFT_REFUSAL_LENGTH;
     }
-    if (out->count > 0 && is_carrier(out->items[0])) {
-        take_carrier(out);
+    if (out->count > 0 && is_metadata_session(out->items[0])) {
+        take_metadata_session(out);
     }
     return dgraft_sessions_order(out) ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_MEMORY;
 }

@@ -6,7 +6,7 @@
  *   2 bytes  size; then the datagram, or the answer's payload
  *
  * An outcome never changes, an initial list belongs to its cluster, and the explanation is printable. */
-#include "replica_first_inquiry.h"
+#include "bootstrap_discovery.h"
 
 #include <dgraft/record.h>
 
@@ -51,29 +51,30 @@ static size_t make_datagram(unsigned what, unsigned which, const uint8_t *data, 
     return head + size + padding;
 }
 
-static void deliver(struct inquiry *inquiry, const uint8_t *bytes, size_t size)
+static void deliver(struct discovery *discovery, const uint8_t *bytes, size_t size)
 {
-    uint8_t reply[INQUIRY_FRAME_BYTES];
+    uint8_t reply[DISCOVERY_FRAME_BYTES];
     struct dgraft_frame frame;
     struct dgraft_members initial;
     struct dgraft_why why;
-    const enum inquiry_outcome outcome = inquiry->outcome;
-    const uint64_t cluster = inquiry->cluster;
+    const enum discovery_outcome outcome = discovery->outcome;
+    const uint64_t cluster = discovery->cluster;
     uint8_t *exact = malloc(size > 0 ? size : 1); /* so that the sanitizer sees a read beyond the end */
     require(exact != NULL);
     memcpy(exact, bytes, size);
     const size_t reply_bytes =
-        dgraft_inquiry_take(inquiry, &(struct dgraft_datagram){.bytes = exact, .size = size}, reply);
+        dgraft_discovery_take(discovery, &(struct dgraft_datagram){.bytes = exact, .size = size}, reply);
     free(exact);
     require(reply_bytes == 0 || dgraft_frame_decode(reply, reply_bytes, NULL, 0, &frame) == DGRAFT_ACCEPT);
-    require(outcome == INQUIRY_OPEN || (inquiry->outcome == outcome && inquiry->cluster == cluster));
-    require((inquiry->outcome != INQUIRY_JOIN && inquiry->outcome != INQUIRY_REPLACE) || inquiry->cluster != 0);
-    if (inquiry->outcome == INQUIRY_FORM && inquiry->initial[0] != 0) {
-        require(dgraft_members_parse(inquiry->initial, &initial, NULL, 0) == DGRAFT_OK);
+    require(outcome == DISCOVERY_OPEN || (discovery->outcome == outcome && discovery->cluster == cluster));
+    require((discovery->outcome != DISCOVERY_JOIN && discovery->outcome != DISCOVERY_REPLACE) ||
+            discovery->cluster != 0);
+    if (discovery->outcome == DISCOVERY_FORM && discovery->initial[0] != 0) {
+        require(dgraft_members_parse(discovery->initial, &initial, NULL, 0) == DGRAFT_OK);
         const uint64_t formed = dgraft_cluster_id(REPLICA_CLUSTER, &initial);
-        require(formed == inquiry->cluster);
+        require(formed == discovery->cluster);
     }
-    dgraft_inquiry_explain(inquiry, &why);
+    dgraft_discovery_explain(discovery, &why);
     for (const char *at = why.text; *at != 0; at++) {
         require(*at >= ' ' && *at <= '~');
     }
@@ -83,15 +84,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static struct inquiry inquiry;
+    static struct discovery discovery;
     static struct dgraft_members list;
     static uint8_t bytes[DGRAFT_FRAME_HEAD_MAX + UINT16_MAX + 8];
     require(dgraft_members_parse(LIST, &list, NULL, 0) == DGRAFT_OK);
-    dgraft_inquiry_init(&inquiry, size > 0 && data[0] % 2 != 0 ? REPLICA_JOIN : REPLICA_WHO, &list, 1, SEQUENCE);
+    dgraft_discovery_init(&discovery, size > 0 && data[0] % 2 != 0 ? REPLICA_JOIN : REPLICA_WHO, &list, 1, SEQUENCE);
     for (size_t at = 1; at + 4 <= size;) {
         const size_t wanted = dgraft_get_u16(data + at + 2);
         const size_t length = wanted < size - at - 4 ? wanted : size - at - 4;
-        deliver(&inquiry, bytes, make_datagram(data[at] % 3U, data[at + 1], data + at + 4, length, bytes));
+        deliver(&discovery, bytes, make_datagram(data[at] % 3U, data[at + 1], data + at + 4, length, bytes));
         at += 4 + length;
     }
     return 0;

@@ -63,7 +63,7 @@ static void bad_calls_are_refused(void)
 static void clients_cannot_change_members(void)
 {
     struct member *follower = &members[three_replicas_leader() % MEMBERS + 1];
-    follower->replica->operating->markers[0].mark_key[0] ^= 1;
+    follower->replica->operating->mac_sealers[0].mark_key[0] ^= 1;
     CHECK(dgraft_replica_add_member(follower->replica, 9, "127.0.0.1:9", &result, 300) != DGRAFT_REPLICA_DONE &&
               status_of(follower).members == MEMBERS,
           "a member was added");

@@ -10,7 +10,7 @@
 #define TOO_NEW "the program sets a field that is newer than this libdgraft: install a newer one, or leave the field 0"
 
 /* A struct of the program, and one of the library's that can stand in for it. */
-struct pair {
+struct sized_pair {
     void *theirs; /* may be NULL */
     size_t their_bytes;
     void *own;
@@ -18,20 +18,20 @@ struct pair {
 };
 
 #define PAIR(kind, theirs, own)                                                                                        \
-    ((struct pair){(void *)(uintptr_t)(theirs), sizes->kind, (own), dgraft_replica_header_sizes.kind})
+    ((struct sized_pair){(void *)(uintptr_t)(theirs), sizes->kind, (own), dgraft_replica_header_sizes.kind})
 
-static size_t common_bytes(struct pair pair)
+static size_t common_bytes(struct sized_pair pair)
 {
     return pair.their_bytes < pair.own_bytes ? pair.their_bytes : pair.own_bytes;
 }
 
-static bool is_shared(struct pair pair)
+static bool is_shared(struct sized_pair pair)
 {
     return pair.their_bytes == pair.own_bytes || pair.theirs == NULL;
 }
 
 /* Returns the struct for the library to use: the program's, or a copy of it. */
-static void *take(struct pair pair)
+static void *copy_in(struct sized_pair pair)
 {
     if (is_shared(pair)) {
         return pair.theirs;
@@ -40,8 +40,8 @@ static void *take(struct pair pair)
     return memcpy(pair.own, pair.theirs, common_bytes(pair));
 }
 
-/* After `take`: writes the copy back. */
-static void give(struct pair pair)
+/* After copy_in: writes the copy back. */
+static void copy_out(struct sized_pair pair)
 {
     if (!is_shared(pair)) {
         memset(pair.theirs, 0, pair.their_bytes);
@@ -50,7 +50,7 @@ static void give(struct pair pair)
 }
 
 /* Returns whether the program sets a field that this library lacks. Added fields have no padding between them. */
-static bool is_too_new(struct pair pair)
+static bool is_too_new(struct sized_pair pair)
 {
     const unsigned char *bytes = pair.theirs;
     for (size_t i = pair.own_bytes; i < pair.their_bytes && bytes != NULL; i++) {
@@ -77,7 +77,7 @@ struct dgraft_replica *dgraft_replica_open_sized(const struct dgraft_replica_siz
         explain_too_new(why, why_bytes);
         return NULL;
     }
-    return dgraft_replica_open_own(take(PAIR(options, options, &own)), why, why_bytes);
+    return dgraft_replica_open_own(copy_in(PAIR(options, options, &own)), why, why_bytes);
 }
 
 bool dgraft_replica_restore_sized(const struct dgraft_replica_sizes *sizes,
@@ -90,23 +90,23 @@ bool dgraft_replica_restore_sized(const struct dgraft_replica_sizes *sizes,
         explain_too_new(why, why_bytes);
         return false;
     }
-    return dgraft_replica_restore_own(take(PAIR(options, options, &own_options)),
-                                      take(PAIR(source, source, &own_source)), why, why_bytes);
+    return dgraft_replica_restore_own(copy_in(PAIR(options, options, &own_options)),
+                                      copy_in(PAIR(source, source, &own_source)), why, why_bytes);
 }
 
 void dgraft_replica_get_status_sized(const struct dgraft_replica_sizes *sizes, struct dgraft_replica *replica,
                                      struct dgraft_replica_status *status)
 {
     struct dgraft_replica_status own;
-    dgraft_replica_get_status_own(replica, take(PAIR(status, status, &own)));
-    give(PAIR(status, status, &own));
+    dgraft_replica_get_status_own(replica, copy_in(PAIR(status, status, &own)));
+    copy_out(PAIR(status, status, &own));
 }
 
 bool dgraft_replica_get_context_sized(const struct dgraft_replica_sizes *sizes, struct dgraft_replica_context *context)
 {
     struct dgraft_replica_context own;
-    const bool found = dgraft_replica_get_context_own(take(PAIR(context, context, &own)));
-    give(PAIR(context, context, &own));
+    const bool found = dgraft_replica_get_context_own(copy_in(PAIR(context, context, &own)));
+    copy_out(PAIR(context, context, &own));
     return found;
 }
 
@@ -120,12 +120,12 @@ struct call_copy {
 static const struct dgraft_replica_call *take_call(const struct dgraft_replica_sizes *sizes,
                                                    const struct dgraft_replica_call *call, struct call_copy *copy)
 {
-    call = take(PAIR(call, call, &copy->call));
+    call = copy_in(PAIR(call, call, &copy->call));
     if (call == NULL || is_shared(PAIR(result, call->retry, &copy->retry))) {
         return call;
     }
     memmove(&copy->call, call, dgraft_replica_header_sizes.call);
-    copy->call.retry = take(PAIR(result, copy->call.retry, &copy->retry));
+    copy->call.retry = copy_in(PAIR(result, copy->call.retry, &copy->retry));
     return &copy->call;
 }
 
@@ -147,17 +147,17 @@ enum dgraft_replica_start dgraft_replica_read_async_sized(const struct dgraft_re
     struct dgraft_replica_call own;
     return is_too_new(PAIR(call, call, NULL))
                ? DGRAFT_REPLICA_INVALID
-               : dgraft_replica_read_async_own(replica, look, take(PAIR(call, call, &own)));
+               : dgraft_replica_read_async_own(replica, look, copy_in(PAIR(call, call, &own)));
 }
 
 /* Calls with a result. RETURN_END evaluates an expression in which `result` is the library's struct. */
 
 #define RETURN_END(expression)                                                                                         \
     struct dgraft_replica_result own_result;                                                                           \
-    const struct pair results = PAIR(result, result, &own_result);                                                     \
-    result = take(results);                                                                                            \
+    const struct sized_pair results = PAIR(result, result, &own_result);                                               \
+    result = copy_in(results);                                                                                         \
     const enum dgraft_replica_end end = (expression);                                                                  \
-    give(results);                                                                                                     \
+    copy_out(results);                                                                                                 \
     return end
 
 static enum dgraft_replica_end refuse_call(struct dgraft_replica_result *result, enum dgraft_replica_end end)
@@ -185,7 +185,7 @@ enum dgraft_replica_end dgraft_replica_read_with_sized(const struct dgraft_repli
     struct dgraft_replica_call own;
     RETURN_END(is_too_new(PAIR(call, call, NULL))
                    ? refuse_call(result, DGRAFT_REPLICA_NOT_DONE)
-                   : dgraft_replica_read_with_own(replica, look, take(PAIR(call, call, &own)), result));
+                   : dgraft_replica_read_with_own(replica, look, copy_in(PAIR(call, call, &own)), result));
 }
 
 enum dgraft_replica_end dgraft_replica_submit_sized(const struct dgraft_replica_sizes *sizes,
@@ -262,7 +262,7 @@ static bool take_commands(const struct dgraft_replica_sizes *sizes, const struct
     const size_t alignment = _Alignof(struct dgraft_replica_command);
     const size_t stride = (sizes->command + alignment - 1) / alignment * alignment;
     for (size_t i = 0; i < check->count; i++) {
-        const struct pair pair = PAIR(command, (const char *)check->commands + i * stride, &own[i]);
+        const struct sized_pair pair = PAIR(command, (const char *)check->commands + i * stride, &own[i]);
         if (is_too_new(pair)) {
             return false;
         }
@@ -289,15 +289,15 @@ static enum dgraft_replica_finding run_check(const struct dgraft_replica_sizes *
     struct dgraft_replica_options own_options;
     struct dgraft_replica_options own_older;
     struct dgraft_replica_check_options own = {.count = 0};
-    const struct pair checks = PAIR(check_options, check, &own);
+    const struct sized_pair checks = PAIR(check_options, check, &own);
     if (check != NULL) {
         memcpy(&own, check, common_bytes(checks));
     }
     if (is_too_new(checks) || is_too_new(PAIR(options, options, NULL)) || is_too_new(PAIR(options, own.older, NULL))) {
         return refuse_check(report, TOO_NEW);
     }
-    options = take(PAIR(options, options, &own_options));
-    own.older = take(PAIR(options, own.older, &own_older));
+    options = copy_in(PAIR(options, options, &own_options));
+    own.older = copy_in(PAIR(options, own.older, &own_older));
     if (is_shared(PAIR(command, own.commands, NULL)) || own.count == 0) {
         return dgraft_replica_check_own(options, &own, report);
     }
@@ -320,7 +320,7 @@ enum dgraft_replica_finding dgraft_replica_check_sized(const struct dgraft_repli
 {
     struct dgraft_replica_check_report own;
     const enum dgraft_replica_finding finding =
-        run_check(sizes, options, check, take(PAIR(check_report, report, &own)));
-    give(PAIR(check_report, report, &own));
+        run_check(sizes, options, check, copy_in(PAIR(check_report, report, &own)));
+    copy_out(PAIR(check_report, report, &own));
     return finding;
 }

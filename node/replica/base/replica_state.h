@@ -50,7 +50,7 @@ struct dgraft_replica {
     atomic_uint calls;              /* number of calls under way */
     _Atomic(const char *) function; /* the program's function that runs; NULL: none */
     struct dgraft_replica *next_closed;
-    unsigned forks; /* belongs to replica_calls.c */
+    unsigned forks; /* belongs to replica_call_count.c */
     bool handing_over;
     struct call_pool *pool;
     struct replica_operating *operating;

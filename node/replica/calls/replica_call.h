@@ -3,7 +3,7 @@
  * caller is woken or called back.
  *
  *   replica_submit.c       the functions of replica.h that submit and read
- *   replica_calls.c        counts the calls that are under way, for closing
+ *   replica_call_count.c   counts the calls that are under way, for closing
  *   replica_call_pool.c    the structs and the copies of commands, and their limits
  *   replica_call_turn.c    all that happens on the node's threads
  *   replica_call_wait.c    how callers sleep, and are woken
@@ -104,7 +104,7 @@ struct call_pool {
     struct call calls[PLACE_KINDS * DGRAFT_REPLICA_CALLS_MAX];
 };
 
-/* replica_calls.c */
+/* replica_call_count.c */
 
 /* Notes that the replica belongs to this process, and not to children that it forks. */
 void dgraft_replica_note_process(struct dgraft_replica *replica);

@@ -131,7 +131,7 @@ bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, cons
     return received;
 }
 
-static void stall(struct call *call)
+static void stall_read(struct call *call)
 {
     struct call_pool *pool = call->replica->pool;
     if (pool->stalled.first == NULL) {
@@ -149,7 +149,7 @@ static void read_ready(void *context, enum dgraft_status status, dgraft_node_id 
     if (dgraft_calls_is_withdrawn(call)) {
         dgraft_calls_release(call, 1);
     } else if (status != DGRAFT_OK) {
-        stall(call);
+        stall_read(call);
     } else if (call->kind == CALL_READ) {
         dgraft_calls_push(&pool->ready, call);
     } else {
@@ -165,7 +165,7 @@ static void start_read(struct call *call)
     } else if (dgraft_driver_standing(call->replica->driver) != STANDING_TAKES_PART) {
         (void)dgraft_calls_finish(call, DGRAFT_PROPOSAL_REFUSED, NULL);
     } else if (dgraft_driver_read(call->replica->driver, &call->read) != DGRAFT_OK) {
-        stall(call);
+        stall_read(call);
     }
 }
 
@@ -234,7 +234,7 @@ static void start_incoming(struct dgraft_replica *replica)
     }
 }
 
-static dgraft_time_ns until(const struct dgraft_replica *replica, dgraft_time_ns at_ns)
+static dgraft_time_ns time_until(const struct dgraft_replica *replica, dgraft_time_ns at_ns)
 {
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
     return at_ns > now_ns ? at_ns - now_ns : 0;
@@ -245,14 +245,14 @@ static dgraft_time_ns stalled_due_in_ns(struct dgraft_replica *replica)
     const struct call_pool *pool = replica->pool;
     return pool->stalled.first == NULL                             ? UINT64_MAX
            : pool->stalled_leader != atomic_load(&replica->leader) ? 0
-                                                                   : until(replica, pool->stalled_until_ns);
+                                                                   : time_until(replica, pool->stalled_until_ns);
 }
 
 static dgraft_time_ns expiry_due_in_ns(struct dgraft_replica *replica)
 {
     return replica->pool->timed == 0        ? UINT64_MAX
            : atomic_load(&replica->closing) ? 0
-                                            : until(replica, replica->pool->expire_at_ns);
+                                            : time_until(replica, replica->pool->expire_at_ns);
 }
 
 static bool has_new_leader(struct dgraft_replica *replica)
@@ -261,7 +261,7 @@ static bool has_new_leader(struct dgraft_replica *replica)
            !atomic_load(&replica->closing);
 }
 
-static bool collect(void *context, struct dgraft_driver *driver)
+static bool collect_calls(void *context, struct dgraft_driver *driver)
 {
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
@@ -295,7 +295,7 @@ static dgraft_time_ns due_in_ns(void *context)
     const dgraft_time_ns expiry_ns = expiry_due_in_ns(replica);
     const dgraft_time_ns calls_ns = stalled_ns < expiry_ns ? stalled_ns : expiry_ns;
     const dgraft_time_ns operate_at_ns = pool->hooks->due_at(replica);
-    const dgraft_time_ns operate_ns = operate_at_ns != UINT64_MAX ? until(replica, operate_at_ns) : UINT64_MAX;
+    const dgraft_time_ns operate_ns = operate_at_ns != UINT64_MAX ? time_until(replica, operate_at_ns) : UINT64_MAX;
     return calls_ns < operate_ns ? calls_ns : operate_ns;
 }
 
@@ -339,7 +339,7 @@ static bool run_look(struct call *call)
 
 /* Withdraws the calls whose time is up. Their `done` follows in the next round, when the driver has dropped them, so
  * that it finds room for another call. */
-static void expire(struct dgraft_replica *replica)
+static void expire_calls(struct dgraft_replica *replica)
 {
     struct call_pool *pool = replica->pool;
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
@@ -361,7 +361,7 @@ static void expire(struct dgraft_replica *replica)
     pool->expire_at_ns = withdrew ? now_ns : next_ns;
 }
 
-static void deliver(void *context)
+static void deliver_results(void *context)
 {
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
@@ -383,7 +383,7 @@ static void deliver(void *context)
     }
     dgraft_calls_wake(pool);
     if (expiry_due_in_ns(replica) == 0) {
-        expire(replica);
+        expire_calls(replica);
     }
     dgraft_replica_return(replica);
 }
@@ -393,8 +393,8 @@ struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct 
 {
     replica->pool->hooks = hooks;
     replica->pool->metrics = metrics;
-    return (struct driver_caller){.collect = collect,
-                                  .deliver = deliver,
+    return (struct driver_caller){.collect = collect_calls,
+                                  .deliver = deliver_results,
                                   .due_in_ns = due_in_ns,
                                   .answered = hooks->answered,
                                   .context = replica};

@@ -7,7 +7,7 @@
 #define THREAD_OF_CALLBACKS 1u
 
 /* What a call asks for. */
-struct order {
+struct call_arguments {
     enum call_kind kind;
     const void *command;
     size_t size;
@@ -20,29 +20,36 @@ static dgraft_time_ns timeout_of(const struct dgraft_replica_call *options)
     return (options->timeout_ms != 0 ? options->timeout_ms : REPLICA_TIMEOUT_MS) * REPLICA_MS;
 }
 
-static struct order command_order(const void *command, size_t size, const struct dgraft_replica_call *options)
+static struct call_arguments command_arguments(const void *command, size_t size,
+                                               const struct dgraft_replica_call *options)
 {
-    return (struct order){.kind = options->retry != NULL ? CALL_RETRY : CALL_COMMAND,
-                          .command = command,
-                          .size = size,
-                          .options = options};
+    return (struct call_arguments){.kind = options->retry != NULL ? CALL_RETRY : CALL_COMMAND,
+                                   .command = command,
+                                   .size = size,
+                                   .options = options};
 }
 
-static struct order read_order(void (*look)(void *state, void *argument), const struct dgraft_replica_call *options)
+static struct call_arguments read_arguments(void (*look)(void *state, void *argument),
+                                            const struct dgraft_replica_call *options)
 {
-    return (struct order){.kind = options->local ? CALL_LOCAL_READ : CALL_READ, .look = look, .options = options};
+    return (struct call_arguments){
+        .kind = options->local ? CALL_LOCAL_READ : CALL_READ, .look = look, .options = options};
 }
 
-static struct order operation_order(const struct operation *operation, const struct dgraft_replica_call *options)
+static struct call_arguments operation_arguments(const struct operation *operation,
+                                                 const struct dgraft_replica_call *options)
 {
-    return (struct order){.kind = CALL_OPERATION, .command = operation, .size = sizeof *operation, .options = options};
+    return (struct call_arguments){
+        .kind = CALL_OPERATION, .command = operation, .size = sizeof *operation, .options = options};
 }
 
 /* A save needs no other member, and a removal may be what lets the commands go on. */
-static struct call *take_call(struct dgraft_replica *replica, const struct order *order, dgraft_time_ns deadline_ns)
+static struct call *take_call(struct dgraft_replica *replica, const struct call_arguments *arguments,
+                              dgraft_time_ns deadline_ns)
 {
-    const bool apart = order->kind == CALL_LOCAL_READ || order->kind == CALL_OPERATION;
-    return dgraft_calls_take(replica, apart ? PLACE_LOCAL : PLACE_MAJORITY, order->command, order->size, deadline_ns);
+    const bool apart = arguments->kind == CALL_LOCAL_READ || arguments->kind == CALL_OPERATION;
+    return dgraft_calls_take(replica, apart ? PLACE_LOCAL : PLACE_MAJORITY, arguments->command, arguments->size,
+                             deadline_ns);
 }
 
 static bool can_retry(const struct dgraft_replica_result *earlier)
@@ -51,12 +58,12 @@ static bool can_retry(const struct dgraft_replica_result *earlier)
            earlier->sequence <= DGRAFT_RECORD_NUMBER_MAX;
 }
 
-static void fill_call(struct call *call, const struct order *order)
+static void fill_call(struct call *call, const struct call_arguments *arguments)
 {
-    const struct dgraft_replica_result *earlier = order->kind == CALL_RETRY ? order->options->retry : NULL;
+    const struct dgraft_replica_result *earlier = arguments->kind == CALL_RETRY ? arguments->options->retry : NULL;
     struct driver_command *command = &call->command;
     atomic_store_explicit(&command->state, COMMAND_UNSENT, memory_order_relaxed);
-    command->bytes = (uint32_t)order->size;
+    command->bytes = (uint32_t)arguments->size;
     command->pieces = &call->copy;
     command->piece_count = 1;
     command->context = call;
@@ -64,29 +71,29 @@ static void fill_call(struct call *call, const struct order *order)
     command->head.sequence = earlier != NULL ? earlier->sequence : 0;
     command->token = earlier != NULL ? earlier->token : 0;
     command->thread = dgraft_replica_entered_any() ? THREAD_OF_CALLBACKS : (uintptr_t)pthread_self();
-    call->kind = order->kind;
-    call->look = order->look;
-    call->argument = order->options->argument;
+    call->kind = arguments->kind;
+    call->look = arguments->look;
+    call->argument = arguments->options->argument;
     call->caught_up = false;
     call->delivered = false;
 }
 
-static enum dgraft_replica_start start_async(struct dgraft_replica *replica, const struct order *order)
+static enum dgraft_replica_start start_async(struct dgraft_replica *replica, const struct call_arguments *arguments)
 {
     const char *why = NULL;
     const enum dgraft_replica_start start = dgraft_replica_begin(replica, &why);
     if (start != DGRAFT_REPLICA_STARTED) {
         return start;
     }
-    struct call *call = take_call(replica, order, 0);
+    struct call *call = take_call(replica, arguments, 0);
     if (call == NULL) {
-        dgraft_calls_count_failure(replica->pool, order->kind, DGRAFT_REPLICA_NOT_DONE);
+        dgraft_calls_count_failure(replica->pool, arguments->kind, DGRAFT_REPLICA_NOT_DONE);
         dgraft_replica_leave(replica);
         return DGRAFT_REPLICA_BUSY;
     }
-    fill_call(call, order);
-    call->done = order->options->done;
-    call->timeout_ns = timeout_of(order->options);
+    fill_call(call, arguments);
+    call->done = arguments->options->done;
+    call->timeout_ns = timeout_of(arguments->options);
     /* `done` may end the call, and another thread close the replica, before this one has woken the node. */
     const bool apart = !dgraft_replica_entered(replica);
     if (apart) {
@@ -107,8 +114,8 @@ enum dgraft_replica_start dgraft_replica_submit_async_own(struct dgraft_replica 
         (call->retry != NULL && !can_retry(call->retry))) {
         return DGRAFT_REPLICA_INVALID;
     }
-    const struct order order = command_order(command, size, call);
-    return start_async(replica, &order);
+    const struct call_arguments arguments = command_arguments(command, size, call);
+    return start_async(replica, &arguments);
 }
 
 enum dgraft_replica_start dgraft_replica_read_async_own(struct dgraft_replica *replica,
@@ -118,42 +125,43 @@ enum dgraft_replica_start dgraft_replica_read_async_own(struct dgraft_replica *r
     if (call == NULL || call->done == NULL) {
         return DGRAFT_REPLICA_INVALID;
     }
-    const struct order order = read_order(look, call);
-    return start_async(replica, &order);
+    const struct call_arguments arguments = read_arguments(look, call);
+    return start_async(replica, &arguments);
 }
 
-static enum dgraft_replica_end end_without_place(struct dgraft_replica *replica, const struct order *order,
+static enum dgraft_replica_end end_without_place(struct dgraft_replica *replica, const struct call_arguments *arguments,
                                                  dgraft_time_ns deadline_ns, struct dgraft_replica_result *result)
 {
-    const enum dgraft_replica_end end = order->kind == CALL_RETRY ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
+    const enum dgraft_replica_end end =
+        arguments->kind == CALL_RETRY ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
     if (dgraft_replica_now_ns() < deadline_ns && !atomic_load(&replica->closing)) {
         (void)dgraft_calls_explain(result, end, "out of memory: try again later");
     } else {
         (void)dgraft_calls_explain_timeout(replica, end, result);
     }
-    return order->kind == CALL_OPERATION && dgraft_unsettled_find(replica, order->command, NULL)
+    return arguments->kind == CALL_OPERATION && dgraft_unsettled_find(replica, arguments->command, NULL)
                ? dgraft_calls_explain_unsettled(result)
                : end;
 }
 
-/* Carries out an order. A command whose session ended before it was applied gets another one: the thread has submitted
+/* Carries out a call. A command whose session ended before it was applied gets another one: the thread has submitted
  * nothing since. */
-static enum dgraft_replica_end carry_out(struct dgraft_replica *replica, const struct order *order,
-                                         dgraft_time_ns deadline_ns, struct dgraft_replica_result *result)
+static enum dgraft_replica_end run_call(struct dgraft_replica *replica, const struct call_arguments *arguments,
+                                        dgraft_time_ns deadline_ns, struct dgraft_replica_result *result)
 {
     for (;;) {
-        struct call *call = take_call(replica, order, deadline_ns);
+        struct call *call = take_call(replica, arguments, deadline_ns);
         if (call == NULL) {
-            return end_without_place(replica, order, deadline_ns, result);
+            return end_without_place(replica, arguments, deadline_ns, result);
         }
-        fill_call(call, order);
+        fill_call(call, arguments);
         call->done = NULL;
         call->deadline_ns = deadline_ns;
         dgraft_calls_queue(call);
         const enum command_state state = dgraft_calls_wait(call);
         const enum dgraft_replica_end end = dgraft_calls_report(call, state, result);
         const bool lost_session = state == COMMAND_ENDED && end == DGRAFT_REPLICA_NOT_DONE &&
-                                  order->kind == CALL_COMMAND && call->standing == STANDING_TAKES_PART;
+                                  arguments->kind == CALL_COMMAND && call->standing == STANDING_TAKES_PART;
         dgraft_calls_release(call, 1);
         if (!lost_session) {
             return end;
@@ -166,23 +174,24 @@ enum dgraft_replica_end dgraft_calls_read_and_save(struct dgraft_replica *replic
 {
     static const struct dgraft_replica_call defaults;
     static const struct operation saving = {.kind = OPERATION_SAVE, .for_backup = true};
-    const struct order read = read_order(NULL, &defaults);
-    const struct order save = operation_order(&saving, &defaults);
-    const enum dgraft_replica_end end = carry_out(replica, &read, deadline_ns, result);
-    return end == DGRAFT_REPLICA_DONE ? carry_out(replica, &save, deadline_ns, result) : end;
+    const struct call_arguments read = read_arguments(NULL, &defaults);
+    const struct call_arguments save = operation_arguments(&saving, &defaults);
+    const enum dgraft_replica_end end = run_call(replica, &read, deadline_ns, result);
+    return end == DGRAFT_REPLICA_DONE ? run_call(replica, &save, deadline_ns, result) : end;
 }
 
-static enum dgraft_replica_end wait_for(struct dgraft_replica *replica, const struct order *order,
-                                        struct dgraft_replica_result *result)
+static enum dgraft_replica_end make_blocking_call(struct dgraft_replica *replica,
+                                                  const struct call_arguments *arguments,
+                                                  struct dgraft_replica_result *result)
 {
     const char *why = NULL;
     if (!dgraft_replica_begin_waiting(replica, &why)) {
         return dgraft_calls_explain(
-            result, order->kind == CALL_RETRY ? DGRAFT_REPLICA_GIVEN_UP : DGRAFT_REPLICA_NOT_DONE, "%s", why);
+            result, arguments->kind == CALL_RETRY ? DGRAFT_REPLICA_GIVEN_UP : DGRAFT_REPLICA_NOT_DONE, "%s", why);
     }
     const enum dgraft_replica_end end =
-        carry_out(replica, order, dgraft_replica_now_ns() + timeout_of(order->options), result);
-    dgraft_calls_count_failure(replica->pool, order->kind, end);
+        run_call(replica, arguments, dgraft_replica_now_ns() + timeout_of(arguments->options), result);
+    dgraft_calls_count_failure(replica->pool, arguments->kind, end);
     dgraft_replica_leave(replica);
     return end;
 }
@@ -192,8 +201,8 @@ enum dgraft_replica_end dgraft_replica_submit_with_own(struct dgraft_replica *re
                                                        struct dgraft_replica_result *result)
 {
     static const struct dgraft_replica_call defaults;
-    const struct order order = command_order(command, size, call != NULL ? call : &defaults);
-    const struct dgraft_replica_result *earlier = order.options->retry;
+    const struct call_arguments arguments = command_arguments(command, size, call != NULL ? call : &defaults);
+    const struct dgraft_replica_result *earlier = arguments.options->retry;
     struct dgraft_replica_result own = {.size = 0};
     result = result != NULL ? result : &own;
     if (earlier == NULL) {
@@ -211,7 +220,7 @@ enum dgraft_replica_end dgraft_replica_submit_with_own(struct dgraft_replica *re
                                     "the command has %zu bytes, and at most %u are possible: submit it in parts", size,
                                     DGRAFT_REPLICA_COMMAND_BYTES_MAX);
     }
-    return wait_for(replica, &order, result);
+    return make_blocking_call(replica, &arguments, result);
 }
 
 enum dgraft_replica_end dgraft_replica_submit_own(struct dgraft_replica *replica, const void *command, size_t size,
@@ -237,9 +246,9 @@ enum dgraft_replica_end dgraft_replica_read_with_own(struct dgraft_replica *repl
                                                      struct dgraft_replica_result *result)
 {
     static const struct dgraft_replica_call defaults;
-    const struct order order = read_order(look, call != NULL ? call : &defaults);
+    const struct call_arguments arguments = read_arguments(look, call != NULL ? call : &defaults);
     struct dgraft_replica_result own = {.size = 0};
-    return wait_for(replica, &order, result != NULL ? result : &own);
+    return make_blocking_call(replica, &arguments, result != NULL ? result : &own);
 }
 
 enum dgraft_replica_end dgraft_replica_read_own(struct dgraft_replica *replica,
@@ -254,9 +263,9 @@ enum dgraft_replica_end dgraft_calls_operate(struct dgraft_replica *replica, con
                                              struct dgraft_replica_result *result, unsigned timeout_ms)
 {
     const struct dgraft_replica_call call = {.timeout_ms = timeout_ms};
-    const struct order order = operation_order(operation, &call);
+    const struct call_arguments arguments = operation_arguments(operation, &call);
     struct dgraft_replica_result own = {.size = 0};
-    const enum dgraft_replica_end end = wait_for(replica, &order, result != NULL ? result : &own);
+    const enum dgraft_replica_end end = make_blocking_call(replica, &arguments, result != NULL ? result : &own);
     if (end != DGRAFT_REPLICA_NOT_DONE || replica == NULL || dgraft_replica_in_child(replica) ||
         !atomic_load(&replica->closing) || !dgraft_replica_hold()) {
         return end;
@@ -269,6 +278,6 @@ enum dgraft_replica_end dgraft_calls_operate(struct dgraft_replica *replica, con
 enum dgraft_replica_start dgraft_calls_operate_async(struct dgraft_replica *replica, const struct operation *operation,
                                                      const struct dgraft_replica_call *call)
 {
-    const struct order order = operation_order(operation, call);
-    return start_async(replica, &order);
+    const struct call_arguments arguments = operation_arguments(operation, call);
+    return start_async(replica, &arguments);
 }

@@ -85,7 +85,7 @@ static bool is_bug(enum dgraft_replica_finding finding)
 }
 
 /* Returns false if the run has found a bug. Unset padding is reported, but the check goes on. */
-static bool passes(struct plan *plan, struct check_run run)
+static bool run_passes(struct plan *plan, struct check_run run)
 {
     plan->run = run;
     plan->outcome = dgraft_check_fork_run(plan->check, &run);
@@ -118,7 +118,7 @@ static bool differs_between(const struct check *check, struct check_run run, siz
 }
 
 /* Finds the command after which the states first differ, if digests were left out before the one that differed. */
-static void narrow(struct plan *plan)
+static void find_first_difference(struct plan *plan)
 {
     struct check_outcome *outcome = &plan->outcome;
     size_t width = CHECK_NO_POINT;
@@ -132,11 +132,11 @@ static void narrow(struct plan *plan)
 static bool apply_passes(struct plan *plan)
 {
     const struct check *check = plan->check;
-    if (!passes(plan, whole_run(check, CHECK_FIRST, CHECK_CURRENT))) {
+    if (!run_passes(plan, whole_run(check, CHECK_FIRST, CHECK_CURRENT))) {
         return false;
     }
     pause_for_clocks(check);
-    return passes(plan, whole_run(check, CHECK_SECOND, CHECK_CURRENT));
+    return run_passes(plan, whole_run(check, CHECK_SECOND, CHECK_CURRENT));
 }
 
 /* Loads each state that one program has saved into a fresh state. These runs go on to the end, because something that
@@ -150,7 +150,7 @@ static bool fresh_loads_pass(struct plan *plan, enum check_program saved_by, enu
         run.saved = check->shared->saved[saved_by][i];
         run.history = CHECK_NO_POINT;
         run.watch_to = i + 1 < check->point_count ? check->points[i + 1] : run.end;
-        if (run.saved.exists && run.saved.point <= run.end && !passes(plan, run)) {
+        if (run.saved.exists && run.saved.point <= run.end && !run_passes(plan, run)) {
             return false;
         }
     }
@@ -169,7 +169,8 @@ static bool used_loads_pass(struct plan *plan)
         struct check_run newer = older;
         older.history = point > 1 ? 1 + draw_below(plan, point - 1) : 0;
         newer.history = point > 0 && point < count ? point + 1 + draw_below(plan, count - point) : count;
-        if (older.saved.exists && ((point > 0 && !passes(plan, older)) || (point < count && !passes(plan, newer)))) {
+        if (older.saved.exists &&
+            ((point > 0 && !run_passes(plan, older)) || (point < count && !run_passes(plan, newer)))) {
             return false;
         }
     }
@@ -179,14 +180,14 @@ static bool used_loads_pass(struct plan *plan)
 static bool saving_passes(struct plan *plan)
 {
     return plan->check->programs[CHECK_CURRENT]->save == NULL ||
-           (passes(plan, whole_run(plan->check, CHECK_SAVER, CHECK_CURRENT)) &&
+           (run_passes(plan, whole_run(plan->check, CHECK_SAVER, CHECK_CURRENT)) &&
             fresh_loads_pass(plan, CHECK_CURRENT, CHECK_CURRENT) && used_loads_pass(plan));
 }
 
 static bool versions_pass(struct plan *plan)
 {
     return plan->check->older_end == 0 ||
-           (passes(plan, whole_run(plan->check, CHECK_SAVER, CHECK_OLDER)) &&
+           (run_passes(plan, whole_run(plan->check, CHECK_SAVER, CHECK_OLDER)) &&
             fresh_loads_pass(plan, CHECK_OLDER, CHECK_CURRENT) && fresh_loads_pass(plan, CHECK_CURRENT, CHECK_OLDER));
 }
 
@@ -195,7 +196,7 @@ static void blame_apply_if_it_differs(struct plan *plan)
 {
     struct plan control = *plan;
     const bool results_were_stable = plan->verdict->finding != DGRAFT_REPLICA_FOUND_RESULTS;
-    if (!passes(&control, whole_run(plan->check, CHECK_SECOND, CHECK_CURRENT)) ||
+    if (!run_passes(&control, whole_run(plan->check, CHECK_SECOND, CHECK_CURRENT)) ||
         (results_were_stable && control.outcome.result_set && plan->outcome.state_at == CHECK_NO_POINT &&
          plan->outcome.end == CHECK_COMPLETE)) {
         *plan = control;
@@ -212,7 +213,7 @@ void dgraft_check_make_runs(struct check *check, struct check_verdict *verdict)
         if (deterministic) {
             blame_apply_if_it_differs(&plan);
         }
-        narrow(&plan);
+        find_first_difference(&plan);
         dgraft_check_report_finding(check, &plan.run, &plan.outcome, &found);
     } else if (found.finding == DGRAFT_REPLICA_FOUND_NOTHING) {
         dgraft_check_report_nothing(check, &found);

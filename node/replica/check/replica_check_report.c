@@ -157,8 +157,8 @@ static const char *save_load_advice(const struct check_run *run, const struct ch
                                           : "The likely cause is that `load` does not reset a part of the state";
 }
 
-static const char *advice(enum dgraft_replica_finding finding, const struct check_run *run,
-                          const struct check_outcome *outcome)
+static const char *advice_for(enum dgraft_replica_finding finding, const struct check_run *run,
+                              const struct check_outcome *outcome)
 {
     switch (finding) {
     case DGRAFT_REPLICA_FOUND_APPLY:
@@ -198,7 +198,7 @@ void dgraft_check_report_finding(const struct check *check, const struct check_r
         add_failure(verdict, check, outcome);
     }
     add_circumstances(verdict, check, run, outcome);
-    add_text(verdict, ". %s", advice(verdict->finding, run, outcome));
+    add_text(verdict, ". %s", advice_for(verdict->finding, run, outcome));
 }
 
 void dgraft_check_report_nothing(const struct check *check, struct check_verdict *verdict)

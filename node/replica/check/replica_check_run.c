@@ -40,14 +40,14 @@ static _Noreturn void end_run(enum check_end end)
     _exit(EXIT_SUCCESS);
 }
 
-static void enter(enum check_function function, size_t point)
+static void enter_function(enum check_function function, size_t point)
 {
     self.outcome->function = function;
     self.outcome->point = point;
     (void)atomic_fetch_add_explicit(&self.check->shared->calls, 1, memory_order_relaxed);
 }
 
-static void *allocate(size_t size)
+static void *allocate_or_exit(size_t size)
 {
     void *memory = malloc(size != 0 ? size : 1);
     if (memory == NULL) {
@@ -57,7 +57,7 @@ static void *allocate(size_t size)
 }
 
 /* Makes the compiler believe that this memory is used. */
-static void keep(const void *memory)
+static void keep_allocated(const void *memory)
 {
     __asm__ volatile("" : : "r"(memory) : "memory");
 }
@@ -68,7 +68,7 @@ __attribute__((noinline, no_sanitize_address)) static void fill_stack(void)
 {
     uint8_t bytes[STACK_FILL_BYTES];
     memset(bytes, self.fill, sizeof bytes);
-    keep(bytes);
+    keep_allocated(bytes);
 }
 
 /* Stands between the replica and the program's `apply`, whose local variables then lie in the filled stack. */
@@ -88,7 +88,7 @@ static void apply_command(size_t point, struct dgraft_remembered *result)
 {
     struct dgraft_applied command = self.check->input.commands[point - 1];
     command.remembered = result;
-    enter(CHECK_IN_APPLY, point);
+    enter_function(CHECK_IN_APPLY, point);
     dgraft_calls_apply(self.check->replica, &command, 1);
 }
 
@@ -171,7 +171,7 @@ static void compare_digest(size_t point)
         return;
     }
     const dgraft_time_ns began_ns = dgraft_replica_now_ns();
-    enter(CHECK_IN_DIGEST, point);
+    enter_function(CHECK_IN_DIGEST, point);
     const uint64_t digest = dgraft_replica_call_digest(
         self.check->replica, point > 0 ? input->commands[point - 1].version : input->base_version);
     self.digests_ns += dgraft_replica_now_ns() - began_ns;
@@ -225,8 +225,8 @@ static void save_if_planned(size_t point)
     }
     struct dgraft_snapshot_writer writer = {.pass_on = take_saved_bytes};
     const uint64_t offset = shared->file_bytes;
-    self.buffer = self.buffer != NULL ? self.buffer : allocate(SAVE_BUFFER_BYTES);
-    enter(CHECK_IN_SAVE, point);
+    self.buffer = self.buffer != NULL ? self.buffer : allocate_or_exit(SAVE_BUFFER_BYTES);
+    enter_function(CHECK_IN_SAVE, point);
     const bool saved = dgraft_replica_call_save(self.check->replica, &writer);
     write_buffer();
     shared->saved[self.run->program][place] = (struct check_saved){
@@ -235,7 +235,7 @@ static void save_if_planned(size_t point)
 
 static void load_bytes(size_t point, const uint8_t *bytes, size_t size)
 {
-    enter(CHECK_IN_LOAD, point);
+    enter_function(CHECK_IN_LOAD, point);
     if (!dgraft_replica_call_load(self.check->replica, bytes, size)) {
         end_run(CHECK_LOAD_REFUSED);
     }
@@ -244,7 +244,7 @@ static void load_bytes(size_t point, const uint8_t *bytes, size_t size)
 /* The bytes are overwritten afterwards, in case `load` has kept a pointer to them. */
 static void load_saved(const struct check_saved *saved)
 {
-    uint8_t *bytes = allocate(saved->size);
+    uint8_t *bytes = allocate_or_exit(saved->size);
     for (size_t done = 0; done < saved->size;) {
         const ssize_t got = pread(self.check->file, bytes + done, saved->size - done, (off_t)(saved->offset + done));
         if (got <= 0) {
@@ -300,11 +300,11 @@ __attribute__((noinline, no_sanitize_address)) static void run_commands_elsewher
 {
     uint8_t gap[4096 + 48];
     for (size_t size = 8; size <= 1024 * 1024; size += size < 1024 ? 8 : size / 8) {
-        keep(malloc(size));
+        keep_allocated(malloc(size));
     }
-    keep(gap);
+    keep_allocated(gap);
     run_commands();
-    keep(gap);
+    keep_allocated(gap);
 }
 
 _Noreturn void dgraft_check_run(const struct check *check, const struct check_run *run)

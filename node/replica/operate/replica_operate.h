@@ -13,8 +13,8 @@
 #include "admin_operations.h"
 #include "replica_call.h"
 
-/* The payload of OPERATE: a mark u64 of all that follows, the cluster's number u64, the kind of the request that is
- * carried u64, and its payload. The mark needs the cluster's key, so clients cannot use this request. Its `client` has
+/* The payload of OPERATE: a MAC u64 of all that follows, the cluster's number u64, the kind of the request that is
+ * carried u64, and its payload. The MAC needs the cluster's key, so clients cannot use this request. Its `client` has
  * the sender's id in the lowest byte, and above it the only term in which the request is valid; 0: any. */
 enum {
     OPERATE_TERM_SHIFT = 8,
@@ -22,12 +22,12 @@ enum {
     OPERATE_BYTES_MAX = OPERATE_HEAD_BYTES + ADMIN_PAYLOAD_BYTES_MAX
 };
 
-/*     IDLE --> READING --read done--> ASKING --OK--> ACCEPTED
- *                                        \--> REFUSED
+/*     IDLE --> READING --read done--> REQUESTING --OK--> ACCEPTED
+ *                                            \--> REFUSED
  *
- * ASKING and ACCEPTED end as DONE as soon as this member sees the result. ACCEPTED also ends after another read,
+ * REQUESTING and ACCEPTED end as DONE as soon as this member sees the result. ACCEPTED also ends after another read,
  * because somebody else may have undone the result. */
-enum operation_stage { STAGE_IDLE = 0, STAGE_READING, STAGE_ASKING, STAGE_ACCEPTED, STAGE_REFUSED };
+enum operation_stage { STAGE_IDLE = 0, STAGE_READING, STAGE_REQUESTING, STAGE_ACCEPTED, STAGE_REFUSED };
 
 /* How far the oldest operation is. */
 struct operation_progress {
@@ -45,7 +45,7 @@ struct operation_progress {
 };
 
 struct replica_operating {
-    struct dgraft_sealer markers[2]; /* for the cluster's two keys, if the replica is sealed */
+    struct dgraft_sealer mac_sealers[2]; /* for the cluster's two keys, if the replica is sealed */
 
     /* For the node's threads, one at a time. */
     struct call_list queue; /* the operations for the leader */
@@ -54,8 +54,8 @@ struct replica_operating {
     struct dgraft_read read;
     bool reading; /* the driver has `read`, perhaps for an earlier stage */
     struct call_list saves;
-    dgraft_time_ns save_at_ns; /* when to request a snapshot again */
-    dgraft_time_ns ask_at_ns;  /* when to send REMOVED next; 0: a leader is heard */
+    dgraft_time_ns save_at_ns;  /* when to request a snapshot again */
+    dgraft_time_ns query_at_ns; /* when to send REMOVED next; 0: a leader is heard */
 
     /* The same, at the leader. */
     struct admin_operations admin;
@@ -76,10 +76,10 @@ __attribute__((format(printf, 3, 4))) void dgraft_operate_end(struct call *call,
 
 /* replica_operate_serve.c */
 
-/* Prepares the marks, before the node is opened. `keys` are the cluster's two keys. */
+/* Prepares the MACs, before the node is opened. `keys` are the cluster's two keys. */
 bool dgraft_operate_set_keys(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why);
-/* Returns the mark of an OPERATE under the first or second key. */
-uint64_t dgraft_operate_mark(const struct dgraft_replica *replica, size_t key, const uint8_t *payload, size_t size);
+/* Returns the MAC of an OPERATE under the first or second key. */
+uint64_t dgraft_operate_mac(const struct dgraft_replica *replica, size_t key, const uint8_t *payload, size_t size);
 /* Answers OPERATE. */
 void dgraft_operate_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
                           const struct dgraft_request *request);

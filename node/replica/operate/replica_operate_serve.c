@@ -9,7 +9,7 @@ bool dgraft_operate_set_keys(struct dgraft_replica *replica, const struct dgraft
     for (size_t i = 0; i < 2; i++) {
         const struct dgraft_key *key = keys[i].kind == DGRAFT_KEY_CLUSTER ? &keys[i] : &keys[0];
         /* Opening the node explains a key of the wrong kind. */
-        if (dgraft_sealer_init(&replica->operating->markers[i], key, DGRAFT_SEAL_PEERS, 0) ==
+        if (dgraft_sealer_init(&replica->operating->mac_sealers[i], key, DGRAFT_SEAL_PEERS, 0) ==
             DGRAFT_STATUS_UNSUPPORTED) {
             (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                                  "the system provides no random numbers: allow getrandom");
@@ -19,9 +19,9 @@ bool dgraft_operate_set_keys(struct dgraft_replica *replica, const struct dgraft
     return true;
 }
 
-uint64_t dgraft_operate_mark(const struct dgraft_replica *replica, size_t key, const uint8_t *payload, size_t size)
+uint64_t dgraft_operate_mac(const struct dgraft_replica *replica, size_t key, const uint8_t *payload, size_t size)
 {
-    return replica->sealed ? dgraft_sealer_mark(&replica->operating->markers[key], payload + 8, size - 8) : 0;
+    return replica->sealed ? dgraft_sealer_mark(&replica->operating->mac_sealers[key], payload + 8, size - 8) : 0;
 }
 
 /* Two fields of the carried request are filled in here, because only the leader knows them: its count of transfers, and
@@ -52,8 +52,8 @@ void dgraft_operate_serve(struct dgraft_replica *replica, struct dgraft_driver *
     struct dgraft_driver_status status;
     dgraft_driver_status(driver, &status);
     if (size < OPERATE_HEAD_BYTES + DGRAFT_ADMIN_TRANSFER_BYTES || size > OPERATE_BYTES_MAX ||
-        (dgraft_get_u64(payload) != dgraft_operate_mark(replica, 0, payload, size) &&
-         dgraft_get_u64(payload) != dgraft_operate_mark(replica, 1, payload, size)) ||
+        (dgraft_get_u64(payload) != dgraft_operate_mac(replica, 0, payload, size) &&
+         dgraft_get_u64(payload) != dgraft_operate_mac(replica, 1, payload, size)) ||
         dgraft_get_u64(payload + 8) != status.identity.cluster || dgraft_get_u64(payload + 16) > UINT32_MAX) {
         return;
     }

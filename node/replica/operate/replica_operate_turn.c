@@ -129,7 +129,7 @@ static uint32_t encode_request(const struct dgraft_replica *replica, const struc
         dgraft_put_u64(payload + 16, DGRAFT_ADMIN_CHANGE);
         size += dgraft_change_payload_encode(&change, carried);
     }
-    dgraft_put_u64(payload, dgraft_operate_mark(replica, 0, payload, size));
+    dgraft_put_u64(payload, dgraft_operate_mac(replica, 0, payload, size));
     return (uint32_t)size;
 }
 
@@ -139,8 +139,8 @@ static uint64_t client_for(const struct dgraft_replica *replica, dgraft_term ter
 }
 
 /* Sends the request if it is due, or if the leader or the members have changed. */
-static void ask_leader(struct dgraft_replica *replica, struct dgraft_driver *driver,
-                       const struct dgraft_driver_status *status, dgraft_time_ns now_ns)
+static void send_to_leader(struct dgraft_replica *replica, struct dgraft_driver *driver,
+                           const struct dgraft_driver_status *status, dgraft_time_ns now_ns)
 {
     struct replica_operating *operating = replica->operating;
     struct operation_progress *progress = &operating->progress;
@@ -185,15 +185,16 @@ static void ask_leader(struct dgraft_replica *replica, struct dgraft_driver *dri
 }
 
 /* Ends the oldest operation, whose request can no longer take effect. */
-static void settle(struct dgraft_replica *replica, enum dgraft_replica_end end, const char *why, const char *rest)
+static void settle_oldest(struct dgraft_replica *replica, enum dgraft_replica_end end, const char *why,
+                          const char *rest)
 {
     dgraft_unsettled_forget(replica, dgraft_calls_operation(replica->operating->queue.first));
     dgraft_operate_end(pop_oldest(replica->operating), end, "%s%s", why, rest);
 }
 
 /* Ends the oldest operation on a member that takes no part. */
-static void give_up(struct dgraft_replica *replica, enum driver_standing standing,
-                    const struct dgraft_driver_status *status)
+static void give_up_oldest(struct dgraft_replica *replica, enum driver_standing standing,
+                           const struct dgraft_driver_status *status)
 {
     struct replica_operating *operating = replica->operating;
     const struct operation *operation = dgraft_calls_operation(operating->queue.first);
@@ -202,7 +203,7 @@ static void give_up(struct dgraft_replica *replica, enum driver_standing standin
                                                                                           : DGRAFT_REPLICA_NOT_DONE;
     if ((operating->progress.stage == STAGE_ACCEPTED && !operating->progress.continues) ||
         (standing == STANDING_REMOVED && operation->kind == OPERATION_REMOVE && operation->id == replica->id)) {
-        settle(replica, DGRAFT_REPLICA_DONE, "", "");
+        settle_oldest(replica, DGRAFT_REPLICA_DONE, "", "");
     } else if (standing == STANDING_REMOVED) {
         dgraft_operate_end(pop_oldest(operating), end,
                            "member %u was removed from the cluster: make this call on a member", replica->id);
@@ -215,7 +216,7 @@ static void give_up(struct dgraft_replica *replica, enum driver_standing standin
 
 /* Returns whether the leader's answer does not count for this call, which then makes a new request. An upgrade does so
  * only if it can expect that answer before its deadline. */
-static bool asks_again(const struct call *call, const struct operation_progress *progress, dgraft_time_ns now_ns)
+static bool needs_new_request(const struct call *call, const struct operation_progress *progress, dgraft_time_ns now_ns)
 {
     if (progress->stage != STAGE_REFUSED || progress->tries.in_doubt) {
         return progress->stage == STAGE_ACCEPTED && progress->read_done && progress->continues; /* and undone since */
@@ -228,8 +229,8 @@ static bool asks_again(const struct call *call, const struct operation_progress 
 static void end_refused(struct dgraft_replica *replica)
 {
     const struct operation_progress progress = replica->operating->progress;
-    settle(replica, progress.tries.in_doubt ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE, progress.refusal,
-           progress.tries.in_doubt ? "; an earlier leader may have done it: call this again to find out" : "");
+    settle_oldest(replica, progress.tries.in_doubt ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE, progress.refusal,
+                  progress.tries.in_doubt ? "; an earlier leader may have done it: call this again to find out" : "");
 }
 
 /* Returns whether a refusal of the request that this call continues may have lost its reason. Time counts only once, or
@@ -257,7 +258,7 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
     }
     if (progress->stage == STAGE_READING && progress->read_done) {
         progress->is_stale = progress->continues && is_stale(progress, &status.core);
-        enter_stage(progress, STAGE_ASKING);
+        enter_stage(progress, STAGE_REQUESTING);
     }
     if (progress->continues && !progress->sent) {
         progress->old_leader = progress->tries.first_leader;
@@ -266,9 +267,9 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
     }
     if (progress->stage != STAGE_READING &&
         ((progress->read_done && !progress->continues) || is_in_force(operation, progress, driver, &status))) {
-        settle(replica, DGRAFT_REPLICA_DONE, "", "");
-    } else if (asks_again(operating->queue.first, progress, now_ns)) {
-        enter_stage(progress, STAGE_ASKING);
+        settle_oldest(replica, DGRAFT_REPLICA_DONE, "", "");
+    } else if (needs_new_request(operating->queue.first, progress, now_ns)) {
+        enter_stage(progress, STAGE_REQUESTING);
         progress->tries.sequence = 0;
         progress->tries.is_renewed = progress->is_stale;
         progress->due_ns = progress->continues ? 0 : now_ns + REPEAT_NS;
@@ -276,9 +277,9 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
     } else if (progress->stage == STAGE_REFUSED) {
         end_refused(replica);
     } else if (standing != STANDING_TAKES_PART) {
-        give_up(replica, standing, &status);
-    } else if (progress->stage == STAGE_ASKING) {
-        ask_leader(replica, driver, &status, now_ns);
+        give_up_oldest(replica, standing, &status);
+    } else if (progress->stage == STAGE_REQUESTING) {
+        send_to_leader(replica, driver, &status, now_ns);
     } else {
         begin_read(replica, driver, now_ns);
     }
@@ -321,7 +322,7 @@ static dgraft_time_ns next_step_at(const struct dgraft_replica *replica)
     if (operating->saves.first != NULL && operating->save_at_ns < at_ns) {
         at_ns = operating->save_at_ns;
     }
-    return operating->ask_at_ns != 0 && operating->ask_at_ns < at_ns ? operating->ask_at_ns : at_ns;
+    return operating->query_at_ns != 0 && operating->query_at_ns < at_ns ? operating->query_at_ns : at_ns;
 }
 
 static void take_refusal(struct operation_progress *progress, const struct dgraft_client_answer *answer)
@@ -350,7 +351,7 @@ void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer
     }
     if ((answer->kind != REPLICA_OPERATE && answer->kind != DGRAFT_ADMIN_CHANGE &&
          answer->kind != DGRAFT_ADMIN_TRANSFER && answer->kind != DGRAFT_ADMIN_UPGRADE) ||
-        progress->stage != STAGE_ASKING || progress->tries.sequence == 0 ||
+        progress->stage != STAGE_REQUESTING || progress->tries.sequence == 0 ||
         answer->sequence != progress->tries.sequence || (uint8_t)answer->client != replica->id) {
         return;
     }

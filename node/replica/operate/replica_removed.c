@@ -3,10 +3,10 @@
 #include "driver_private.h"
 #include "replica_operate.h"
 
-#define ASK_EVERY_NS (1000 * REPLICA_MS)
+#define QUERY_EVERY_NS (1000 * REPLICA_MS)
 
 /* A disk that the members have not accepted yet must not take the one that it replaces for its successor. */
-static void ask_members(struct dgraft_replica *replica, struct dgraft_driver *driver)
+static void query_members(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
     uint8_t disk_id[8];
     struct dgraft_driver_status status;
@@ -38,13 +38,13 @@ void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *
         }
     }
     if (removed || dgraft_driver_hears_leader(driver)) {
-        operating->ask_at_ns = 0;
+        operating->query_at_ns = 0;
         return;
     }
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
-    if (now_ns >= operating->ask_at_ns) {
-        operating->ask_at_ns = now_ns + ASK_EVERY_NS;
-        ask_members(replica, driver);
+    if (now_ns >= operating->query_at_ns) {
+        operating->query_at_ns = now_ns + QUERY_EVERY_NS;
+        query_members(replica, driver);
     }
 }
 

@@ -1,5 +1,5 @@
 /* What member 1 of three concludes from the answers at its first start, in whatever order they arrive. */
-#include "replica_first_inquiry.h"
+#include "bootstrap_discovery.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>
@@ -13,7 +13,7 @@
 enum { SEQUENCE = 5000, OTHER_CLUSTER = 77 };
 
 static struct dgraft_members list;
-static struct inquiry inquiry;
+static struct discovery discovery;
 
 static uint64_t cluster_of(const char *text, struct dgraft_members *members)
 {
@@ -24,9 +24,9 @@ static uint64_t cluster_of(const char *text, struct dgraft_members *members)
 static void begin(enum request_kind kind)
 {
     (void)cluster_of(LIST, &list);
-    dgraft_inquiry_init(&inquiry, kind, &list, 1, SEQUENCE);
-    for (uint32_t i = 0; i < inquiry.count; i++) {
-        cr_assert(dgraft_first_name_refresh(&inquiry.peers[i].name, 1));
+    dgraft_discovery_init(&discovery, kind, &list, 1, SEQUENCE);
+    for (uint32_t i = 0; i < discovery.count; i++) {
+        cr_assert(dgraft_bootstrap_name_refresh(&discovery.peers[i].name, 1));
     }
 }
 
@@ -34,7 +34,7 @@ static void begin(enum request_kind kind)
 static void deliver(dgraft_node_id asked, dgraft_node_id from, struct dgraft_client_answer answer)
 {
     uint8_t bytes[512] = {0};
-    uint8_t reply[INQUIRY_FRAME_BYTES];
+    uint8_t reply[DISCOVERY_FRAME_BYTES];
     size_t padding = 0;
     answer.client = 1;
     answer.sequence = SEQUENCE + asked;
@@ -42,7 +42,7 @@ static void deliver(dgraft_node_id asked, dgraft_node_id from, struct dgraft_cli
         dgraft_frame_encode_answer(&(struct dgraft_frame_header){.from = from}, &answer, bytes, &padding);
     memcpy(bytes + head, answer.payload, answer.payload_bytes);
     const struct dgraft_datagram datagram = {.bytes = bytes, .size = head + answer.payload_bytes + padding};
-    cr_assert_eq(dgraft_inquiry_take(&inquiry, &datagram, reply), 0);
+    cr_assert_eq(dgraft_discovery_take(&discovery, &datagram, reply), 0);
 }
 
 static void who_from(dgraft_node_id asked, dgraft_node_id from, uint64_t cluster, enum replica_known known)
@@ -72,8 +72,8 @@ static void text(dgraft_node_id from, enum request_kind kind, enum dgraft_client
 static void must_say(const char *words)
 {
     struct dgraft_why why;
-    cr_assert_eq(inquiry.outcome, INQUIRY_OPEN);
-    dgraft_inquiry_explain(&inquiry, &why);
+    cr_assert_eq(discovery.outcome, DISCOVERY_OPEN);
+    dgraft_discovery_explain(&discovery, &why);
     cr_assert_not_null(strstr(why.text, words), "%s", why.text);
 }
 
@@ -86,19 +86,20 @@ Test(first_start, forms_a_cluster_only_if_all_others_are_new)
     who_from(2, 3, 0, REPLICA_NOT_MEMBER);
     must_say("member 3 answers there");
     who(2, 0, REPLICA_NOT_MEMBER);
-    cr_assert_eq(inquiry.outcome, INQUIRY_FORM);
+    cr_assert_eq(discovery.outcome, DISCOVERY_FORM);
 }
 
 Test(first_start, follows_one_member_of_a_cluster_even_if_it_was_new_before)
 {
-    static const enum inquiry_outcome outcomes[] = {
-        [REPLICA_NOT_MEMBER] = INQUIRY_JOIN, [REPLICA_EXPECTED] = INQUIRY_FORM, [REPLICA_HAD_DISK] = INQUIRY_REPLACE};
+    static const enum discovery_outcome outcomes[] = {[REPLICA_NOT_MEMBER] = DISCOVERY_JOIN,
+                                                      [REPLICA_EXPECTED] = DISCOVERY_FORM,
+                                                      [REPLICA_HAD_DISK] = DISCOVERY_REPLACE};
     for (enum replica_known known = REPLICA_NOT_MEMBER; known <= REPLICA_HAD_DISK; known++) {
         begin(REPLICA_WHO);
         who(2, 0, REPLICA_NOT_MEMBER);
-        who(2, inquiry.list_cluster, known);
+        who(2, discovery.list_cluster, known);
         who(3, 0, REPLICA_NOT_MEMBER); /* too late to change the outcome */
-        cr_assert(inquiry.outcome == outcomes[known] && inquiry.cluster == inquiry.list_cluster, "%d", known);
+        cr_assert(discovery.outcome == outcomes[known] && discovery.cluster == discovery.list_cluster, "%d", known);
     }
 }
 
@@ -107,7 +108,7 @@ Test(first_start, joins_the_cluster_for_which_another_member_waits)
     begin(REPLICA_WHO);
     who(2, OTHER_CLUSTER, REPLICA_UNSURE);
     who(3, 0, REPLICA_NOT_MEMBER);
-    cr_assert(inquiry.outcome == INQUIRY_JOIN && inquiry.cluster == OTHER_CLUSTER);
+    cr_assert(discovery.outcome == DISCOVERY_JOIN && discovery.cluster == OTHER_CLUSTER);
 }
 
 Test(first_start, waits_for_the_initial_list_whatever_the_member_answered_earlier)
@@ -118,9 +119,9 @@ Test(first_start, waits_for_the_initial_list_whatever_the_member_answered_earlie
     who(2, cluster_of(OLD_LIST, &old), REPLICA_EXPECTED);
     who(2, 0, REPLICA_NOT_MEMBER); /* overtaken */
     who(3, 0, REPLICA_NOT_MEMBER);
-    cr_assert(inquiry.outcome == INQUIRY_OPEN && inquiry.peers[0].ask_initial_list);
+    cr_assert(discovery.outcome == DISCOVERY_OPEN && discovery.peers[0].wants_initial_list);
     text(2, REPLICA_INITIAL_MEMBERS, DGRAFT_CLIENT_OK, OLD_LIST);
-    cr_assert(inquiry.outcome == INQUIRY_FORM && strcmp(inquiry.initial, OLD_LIST) == 0);
+    cr_assert(discovery.outcome == DISCOVERY_FORM && strcmp(discovery.initial, OLD_LIST) == 0);
 }
 
 Test(first_start, joins_if_it_does_not_get_the_list_of_that_cluster)
@@ -129,7 +130,7 @@ Test(first_start, joins_if_it_does_not_get_the_list_of_that_cluster)
         begin(REPLICA_WHO);
         who(2, OTHER_CLUSTER, REPLICA_EXPECTED);
         text(2, REPLICA_INITIAL_MEMBERS, i == 0 ? DGRAFT_CLIENT_REFUSED : DGRAFT_CLIENT_OK, i == 1 ? "" : OLD_LIST);
-        cr_assert(inquiry.outcome == INQUIRY_JOIN && inquiry.cluster == OTHER_CLUSTER, "%u", i);
+        cr_assert(discovery.outcome == DISCOVERY_JOIN && discovery.cluster == OTHER_CLUSTER, "%u", i);
     }
 }
 
@@ -147,19 +148,19 @@ Test(first_start, names_an_objection_before_a_silent_member)
 Test(first_start, says_how_keys_differ)
 {
     uint8_t bytes[DGRAFT_SEAL_BYTES] = {[5] = DGRAFT_SEAL_PEERS};
-    uint8_t reply[INQUIRY_FRAME_BYTES];
+    uint8_t reply[DISCOVERY_FRAME_BYTES];
     struct dgraft_datagram datagram = {.bytes = bytes, .refusal = DGRAFT_REFUSAL_KEY};
     begin(REPLICA_WHO);
     dgraft_put_u32(bytes, DGRAFT_SEAL_MAGIC);
-    datagram.source = inquiry.peers[1].name.result.addresses[0];
-    (void)dgraft_inquiry_take(&inquiry, &datagram, reply);
+    datagram.source = discovery.peers[1].name.result.addresses[0];
+    (void)dgraft_discovery_take(&discovery, &datagram, reply);
     must_say("does not answer"); /* a running member's heartbeat says nothing about its key */
     datagram.refusal = DGRAFT_REFUSAL_UNSEALED;
-    (void)dgraft_inquiry_take(&inquiry, &datagram, reply);
+    (void)dgraft_discovery_take(&discovery, &datagram, reply);
     must_say("it has no key");
     datagram.refusal = DGRAFT_ACCEPT;
     datagram.size = sizeof bytes;
-    (void)dgraft_inquiry_take(&inquiry, &datagram, reply);
+    (void)dgraft_discovery_take(&discovery, &datagram, reply);
     must_say("it has a key");
 }
 
@@ -170,5 +171,5 @@ Test(joining, names_the_objection_of_the_leader_until_it_is_accepted)
     text(2, REPLICA_JOIN, DGRAFT_CLIENT_NOT_LEADER, "a follower's reason");
     must_say("the leader's reason");
     text(3, REPLICA_JOIN, DGRAFT_CLIENT_OK, "");
-    cr_assert_eq(inquiry.outcome, INQUIRY_ACCEPTED);
+    cr_assert_eq(discovery.outcome, DISCOVERY_ACCEPTED);
 }

@@ -1,5 +1,5 @@
-/* Sends and receives the datagrams of an inquiry (replica_first_sockets.h). */
-#include "replica_first_sockets.h"
+/* Sends and receives the datagrams of a discovery (bootstrap_sockets.h). */
+#include "bootstrap_sockets.h"
 
 #include "forks.h"
 
@@ -21,8 +21,8 @@ struct channel {
     struct dgraft_fragments *fragments;
 };
 
-struct first_sockets {
-    struct inquiry *inquiry;
+struct bootstrap_sockets {
+    struct discovery *discovery;
     struct channel client;
     struct channel own;
     struct dgraft_transport *server; /* the socket of `own`, for requests of others; without a key the same transport */
@@ -33,7 +33,7 @@ struct first_sockets {
 };
 
 /* Replaces *transport by a sealed one, if there is a key. */
-static enum dgraft_status seal(struct dgraft_transport **transport, const struct dgraft_seal_options *options)
+static enum dgraft_status seal_transport(struct dgraft_transport **transport, const struct dgraft_seal_options *options)
 {
     struct dgraft_transport *sealed = *transport;
     const enum dgraft_status status =
@@ -52,26 +52,27 @@ static enum dgraft_status open_fragments(struct channel *channel, uint64_t seed)
 }
 
 /* Seals the sockets, and prepares the channels. */
-static enum dgraft_status open_channels(struct first_sockets *sockets, const struct first_sockets_options *options)
+static enum dgraft_status open_channels(struct bootstrap_sockets *sockets,
+                                        const struct bootstrap_sockets_options *options)
 {
     const struct dgraft_seal_options client = {.side = DGRAFT_SIDE_CLIENT, .key = options->client_key};
     const struct dgraft_seal_options server = {.side = DGRAFT_SIDE_SERVER,
                                                .key = options->keys,
                                                .other_key = options->keys != NULL ? &options->keys[1] : NULL};
-    enum dgraft_status status = seal(&sockets->client.transport, &client);
+    enum dgraft_status status = seal_transport(&sockets->client.transport, &client);
     if (status == DGRAFT_OK) {
-        status = open_fragments(&sockets->client, sockets->inquiry->sequence);
+        status = open_fragments(&sockets->client, sockets->discovery->sequence);
     }
     if (status != DGRAFT_OK || sockets->server == NULL) {
         return status;
     }
-    status = seal(&sockets->server, &server);
+    status = seal_transport(&sockets->server, &server);
     if (status == DGRAFT_OK && options->keys != NULL) {
         status = dgraft_sealed_open_beside(sockets->server, &client, &sockets->own.transport);
     } else {
         sockets->own.transport = sockets->server;
     }
-    return status == DGRAFT_OK ? open_fragments(&sockets->own, sockets->inquiry->sequence) : status;
+    return status == DGRAFT_OK ? open_fragments(&sockets->own, sockets->discovery->sequence) : status;
 }
 
 static bool open_udp(const char *listen, struct dgraft_transport **out, struct dgraft_why *why)
@@ -81,15 +82,15 @@ static bool open_udp(const char *listen, struct dgraft_transport **out, struct d
     return dgraft_udp_open(&udp, out, why->text, sizeof why->text) == DGRAFT_OK;
 }
 
-struct first_sockets *dgraft_first_sockets_open(const struct first_sockets_options *options, struct inquiry *inquiry,
-                                                struct dgraft_why *why)
+struct bootstrap_sockets *dgraft_bootstrap_sockets_open(const struct bootstrap_sockets_options *options,
+                                                        struct discovery *discovery, struct dgraft_why *why)
 {
-    struct first_sockets *sockets = calloc(1, sizeof *sockets);
+    struct bootstrap_sockets *sockets = calloc(1, sizeof *sockets);
     if (sockets == NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return NULL;
     }
-    sockets->inquiry = inquiry;
+    sockets->discovery = discovery;
     sockets->pause_ns = PAUSE_FIRST_NS;
     if (open_udp(NULL, &sockets->client.transport, why) &&
         (options->listen == NULL || open_udp(options->listen, &sockets->server, why))) {
@@ -102,7 +103,7 @@ struct first_sockets *dgraft_first_sockets_open(const struct first_sockets_optio
         (void)dgraft_why_set(why, status, "cannot prepare the sockets for asking the other members: %s",
                              dgraft_status_text(status));
     }
-    dgraft_first_sockets_close(sockets);
+    dgraft_bootstrap_sockets_close(sockets);
     return NULL;
 }
 
@@ -116,13 +117,13 @@ static void close_channel(const struct channel *channel)
     }
 }
 
-void dgraft_first_sockets_close(struct first_sockets *sockets)
+void dgraft_bootstrap_sockets_close(struct bootstrap_sockets *sockets)
 {
     if (sockets == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < sockets->inquiry->count; i++) {
-        dgraft_first_name_close(&sockets->inquiry->peers[i].name);
+    for (uint32_t i = 0; i < sockets->discovery->count; i++) {
+        dgraft_bootstrap_name_close(&sockets->discovery->peers[i].name);
     }
     dgraft_forks_remove(&sockets->forks);
     if (sockets->server != NULL && sockets->server != sockets->own.transport) {
@@ -143,12 +144,12 @@ static void send_datagram(struct dgraft_transport *transport, const struct dgraf
     transport->ops->flush(transport);
 }
 
-static void ask_peer(const struct first_sockets *sockets, const struct inquiry_peer *peer, enum request_kind kind,
-                     dgraft_time_ns now_ns)
+static void send_request(const struct bootstrap_sockets *sockets, const struct discovery_peer *peer,
+                         enum request_kind kind, dgraft_time_ns now_ns)
 {
-    uint8_t bytes[INQUIRY_FRAME_BYTES];
+    uint8_t bytes[DISCOVERY_FRAME_BYTES];
     const struct iovec piece = {.iov_base = bytes,
-                                .iov_len = dgraft_inquiry_request(sockets->inquiry, peer, kind, bytes)};
+                                .iov_len = dgraft_discovery_request(sockets->discovery, peer, kind, bytes)};
     for (size_t i = 0; i < peer->name.result.count; i++) {
         send_datagram(sockets->client.transport, &peer->name.result.addresses[i], &piece);
         if (sockets->own.transport != NULL && now_ns - sockets->began_ns >= OWN_AFTER_NS) {
@@ -158,41 +159,41 @@ static void ask_peer(const struct first_sockets *sockets, const struct inquiry_p
 }
 
 /* Members that have answered are asked again, too: one of them may have heard all others, and formed the cluster. */
-static void ask_peers(struct first_sockets *sockets, dgraft_time_ns now_ns)
+static void send_due_requests(struct bootstrap_sockets *sockets, dgraft_time_ns now_ns)
 {
-    struct inquiry *inquiry = sockets->inquiry;
+    struct discovery *discovery = sockets->discovery;
     const bool due = now_ns >= sockets->due_ns;
     if (due) {
         sockets->due_ns = now_ns + sockets->pause_ns;
         sockets->pause_ns = 2 * sockets->pause_ns < PAUSE_MAX_NS ? 2 * sockets->pause_ns : PAUSE_MAX_NS;
     }
-    for (uint32_t i = 0; i < inquiry->count; i++) {
-        struct inquiry_peer *peer = &inquiry->peers[i];
-        const bool looked_up = !peer->is_new && dgraft_first_name_refresh(&peer->name, now_ns);
+    for (uint32_t i = 0; i < discovery->count; i++) {
+        struct discovery_peer *peer = &discovery->peers[i];
+        const bool looked_up = !peer->is_new && dgraft_bootstrap_name_refresh(&peer->name, now_ns);
         if (due || looked_up) {
-            ask_peer(sockets, peer, inquiry->kind, now_ns);
+            send_request(sockets, peer, discovery->kind, now_ns);
         }
-        if (due && inquiry->kind == REPLICA_WHO && peer->obstacle >= OBSTACLE_OBJECTION) {
-            ask_peer(sockets, peer, REPLICA_NEWCOMER, now_ns);
+        if (due && discovery->kind == REPLICA_WHO && peer->reason >= REASON_OBJECTION) {
+            send_request(sockets, peer, REPLICA_NEWCOMER, now_ns);
         }
-        if (peer->ask_initial_list) {
-            peer->ask_initial_list = false;
-            ask_peer(sockets, peer, REPLICA_INITIAL_MEMBERS, now_ns);
+        if (peer->wants_initial_list) {
+            peer->wants_initial_list = false;
+            send_request(sockets, peer, REPLICA_INITIAL_MEMBERS, now_ns);
         }
     }
 }
 
-static void take_datagram(struct inquiry *inquiry, const struct channel *channel,
+static void take_datagram(struct discovery *discovery, const struct channel *channel,
                           const struct dgraft_datagram *datagram, dgraft_time_ns now_ns)
 {
-    uint8_t reply[INQUIRY_FRAME_BYTES];
+    uint8_t reply[DISCOVERY_FRAME_BYTES];
     struct iovec piece = {.iov_base = reply};
     struct dgraft_datagram message;
     if (!dgraft_fragments_claims(datagram->bytes, datagram->size)) {
-        piece.iov_len = dgraft_inquiry_take(inquiry, datagram, reply);
+        piece.iov_len = dgraft_discovery_take(discovery, datagram, reply);
     } else if (channel->fragments != NULL &&
                dgraft_fragments_receive(channel->fragments, now_ns, datagram, &message, NULL)) {
-        piece.iov_len = dgraft_inquiry_take(inquiry, &message, reply);
+        piece.iov_len = dgraft_discovery_take(discovery, &message, reply);
         dgraft_buffer_release(message.buffer);
     }
     if (piece.iov_len > 0) {
@@ -201,7 +202,7 @@ static void take_datagram(struct inquiry *inquiry, const struct channel *channel
 }
 
 /* The number of batches is limited, so that a flood does not suspend the deadline. */
-static void receive_datagrams(struct inquiry *inquiry, const struct channel *channel, dgraft_time_ns now_ns)
+static void receive_datagrams(struct discovery *discovery, const struct channel *channel, dgraft_time_ns now_ns)
 {
     struct dgraft_datagram batch[BATCH];
     size_t count = BATCH;
@@ -211,7 +212,7 @@ static void receive_datagrams(struct inquiry *inquiry, const struct channel *cha
     for (unsigned batches = 0; batches < BATCHES_PER_TURN && count == BATCH; batches++) {
         count = channel->transport->ops->receive(channel->transport, batch, BATCH);
         for (size_t i = 0; i < count; i++) {
-            take_datagram(inquiry, channel, &batch[i], now_ns);
+            take_datagram(discovery, channel, &batch[i], now_ns);
             dgraft_buffer_release(batch[i].buffer);
         }
     }
@@ -221,20 +222,20 @@ static void receive_datagrams(struct inquiry *inquiry, const struct channel *cha
     }
 }
 
-static struct pollfd readable(const struct dgraft_transport *transport)
+static struct pollfd poll_for_input(const struct dgraft_transport *transport)
 {
     return (struct pollfd){.fd = transport != NULL ? transport->ops->descriptor(transport) : -1, .events = POLLIN};
 }
 
-void dgraft_first_sockets_turn(struct first_sockets *sockets, dgraft_time_ns now_ns)
+void dgraft_bootstrap_sockets_turn(struct bootstrap_sockets *sockets, dgraft_time_ns now_ns)
 {
-    struct pollfd ready[2] = {readable(sockets->client.transport), readable(sockets->server)};
+    struct pollfd ready[2] = {poll_for_input(sockets->client.transport), poll_for_input(sockets->server)};
     sockets->began_ns = sockets->began_ns != 0 ? sockets->began_ns : now_ns;
-    ask_peers(sockets, now_ns);
+    send_due_requests(sockets, now_ns);
     (void)poll(ready, 2, TURN_MS);
     if (sockets->server != sockets->own.transport) {
-        receive_datagrams(sockets->inquiry, &(struct channel){.transport = sockets->server}, now_ns);
+        receive_datagrams(sockets->discovery, &(struct channel){.transport = sockets->server}, now_ns);
     }
-    receive_datagrams(sockets->inquiry, &sockets->own, now_ns);
-    receive_datagrams(sockets->inquiry, &sockets->client, now_ns);
+    receive_datagrams(sockets->discovery, &sockets->own, now_ns);
+    receive_datagrams(sockets->discovery, &sockets->client, now_ns);
 }

@@ -1,5 +1,5 @@
-/* Repeats the lookup of a name (replica_first_names.h). */
-#include "replica_first_names.h"
+/* Repeats the lookup of a name (bootstrap_names.h). */
+#include "bootstrap_names.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,14 +11,14 @@ static bool is_numeric(const char *text)
     return text[0] == '[' || text[strspn(text, "0123456789.:")] == 0;
 }
 
-void dgraft_first_name_init(struct first_name *name, const char *text)
+void dgraft_bootstrap_name_init(struct bootstrap_name *name, const char *text)
 {
-    *name = (struct first_name){.text = text, .result = {.status = DGRAFT_STATUS_NOT_FOUND}};
+    *name = (struct bootstrap_name){.text = text, .result = {.status = DGRAFT_STATUS_NOT_FOUND}};
     (void)snprintf(name->result.why, sizeof name->result.why,
                    "the host in %.80s is unknown: the name server has not answered", text);
 }
 
-bool dgraft_first_name_refresh(struct first_name *name, dgraft_time_ns now_ns)
+bool dgraft_bootstrap_name_refresh(struct bootstrap_name *name, dgraft_time_ns now_ns)
 {
     struct name_result result = {.count = 0};
     if (now_ns < name->due_ns) {
@@ -30,7 +30,7 @@ bool dgraft_first_name_refresh(struct first_name *name, dgraft_time_ns now_ns)
     if (name->lookup == NULL) {
         dgraft_lookup_now(name->text, &result);
     } else if (dgraft_lookup_result(NULL, name->lookup, &result)) {
-        dgraft_first_name_close(name);
+        dgraft_bootstrap_name_close(name);
     } else {
         return false;
     }
@@ -41,7 +41,7 @@ bool dgraft_first_name_refresh(struct first_name *name, dgraft_time_ns now_ns)
     return true;
 }
 
-void dgraft_first_name_close(struct first_name *name)
+void dgraft_bootstrap_name_close(struct bootstrap_name *name)
 {
     if (name->lookup != NULL) {
         dgraft_lookup_release(NULL, name->lookup);

@@ -1,6 +1,6 @@
-/* Answers members that start for the first time, or want to join (replica_first.h). */
+/* Answers members that start for the first time, or want to join (bootstrap.h). */
+#include "bootstrap.h"
 #include "driver_private.h"
-#include "replica_first.h"
 #include "replica_state.h"
 #include "reply.h"
 

@@ -19,49 +19,49 @@
  * has entries. Otherwise this member may have had a disk that did so, and was lost: it joins, and does not vote until a
  * leader accepts its disk.
  *
- * All requests to one member have the same sequence, which is drawn for the inquiry. So an answer counts however late
+ * All requests to one member have the same sequence, which is drawn for the discovery. So an answer counts however late
  * it is, and an answer to an earlier start does not. */
-#ifndef REPLICA_FIRST_INQUIRY_H
-#define REPLICA_FIRST_INQUIRY_H
+#ifndef BOOTSTRAP_DISCOVERY_H
+#define BOOTSTRAP_DISCOVERY_H
 
-#include "replica_first.h"
-#include "replica_first_names.h"
+#include "bootstrap.h"
+#include "bootstrap_names.h"
 
 #include <dgraft/frame.h>
 
-enum { INQUIRY_FRAME_BYTES = DGRAFT_FRAME_HEAD_MAX + REPLICA_KNOWN_BYTES, INQUIRY_REASON_BYTES = 300 };
+enum { DISCOVERY_FRAME_BYTES = DGRAFT_FRAME_HEAD_MAX + REPLICA_KNOWN_BYTES, DISCOVERY_REASON_BYTES = 300 };
 
 /* Why a member has not given the answer that is needed. A greater value tells the user more. */
-enum obstacle {
-    OBSTACLE_NONE = 0,        /* it has not been heard, or it has answered */
-    OBSTACLE_KEY = 1,         /* `reason` says how the keys differ */
-    OBSTACLE_ADDRESS = 2,     /* another member answers at its address */
-    OBSTACLE_NOT_LEADING = 3, /* it could not change the membership */
-    OBSTACLE_OBJECTION = 4,
-    OBSTACLE_REMOVED = 5 /* `reason` says that this member was removed */
+enum wait_reason {
+    REASON_NONE = 0,        /* it has not been heard, or it has answered */
+    REASON_KEY = 1,         /* `reason_text` says how the keys differ */
+    REASON_ADDRESS = 2,     /* another member answers at its address */
+    REASON_NOT_LEADING = 3, /* it could not change the membership */
+    REASON_OBJECTION = 4,
+    REASON_REMOVED = 5 /* `reason_text` says that this member was removed */
 };
 
 /* Another member. */
-struct inquiry_peer {
+struct discovery_peer {
     const struct dgraft_member *member;
     char address[DGRAFT_ADDRESS_TEXT_BYTES]; /* normalized */
-    struct first_name name;
-    bool is_new;           /* it has no directory yet, or one without entries */
-    uint64_t cluster;      /* 0: it has not reported one */
-    bool ask_initial_list; /* INITIAL_MEMBERS should be sent; the sender clears this */
-    enum obstacle obstacle;
-    char reason[INQUIRY_REASON_BYTES]; /* printable ASCII */
+    struct bootstrap_name name;
+    bool is_new;             /* it has no directory yet, or one without entries */
+    uint64_t cluster;        /* 0: it has not reported one */
+    bool wants_initial_list; /* INITIAL_MEMBERS should be sent; the sender clears this */
+    enum wait_reason reason;
+    char reason_text[DISCOVERY_REASON_BYTES]; /* printable ASCII */
 };
 
-enum inquiry_outcome {
-    INQUIRY_OPEN = 0,
-    INQUIRY_FORM = 1,    /* this is an initial member: of `initial` or, if that is empty, of the program's list */
-    INQUIRY_JOIN = 2,    /* it must join `cluster` */
-    INQUIRY_REPLACE = 3, /* it had another disk in `cluster` */
-    INQUIRY_ACCEPTED = 4 /* the only outcome of JOIN */
+enum discovery_outcome {
+    DISCOVERY_OPEN = 0,
+    DISCOVERY_FORM = 1,    /* this is an initial member: of `initial` or, if that is empty, of the program's list */
+    DISCOVERY_JOIN = 2,    /* it must join `cluster` */
+    DISCOVERY_REPLACE = 3, /* it had another disk in `cluster` */
+    DISCOVERY_ACCEPTED = 4 /* the only outcome of JOIN */
 };
 
-struct inquiry {
+struct discovery {
     enum request_kind kind; /* WHO or JOIN */
     dgraft_node_id self;
     uint32_t version; /* that the program understands; the caller may set it. 0: 1 */
@@ -70,28 +70,28 @@ struct inquiry {
     uint32_t others_sum;   /* of the list without this member */
     uint64_t list_cluster; /* the cluster that the program's list forms */
     uint32_t count;
-    struct inquiry_peer peers[DGRAFT_MEMBERS_MAX];
-    char stray[INQUIRY_REASON_BYTES]; /* about a datagram with another key from an address that is not in the list */
+    struct discovery_peer peers[DGRAFT_MEMBERS_MAX];
+    char stray[DISCOVERY_REASON_BYTES]; /* about a datagram with another key from an address that is not in the list */
 
-    enum inquiry_outcome outcome; /* never changes once it is not OPEN */
+    enum discovery_outcome outcome; /* never changes once it is not OPEN */
     uint64_t cluster;
     char initial[REPLICA_LIST_BYTES];
 };
 
 /* `list` has at least two members, and is retained. `sequence` must be random. */
-void dgraft_inquiry_init(struct inquiry *inquiry, enum request_kind kind, const struct dgraft_members *list,
-                         dgraft_node_id self, uint64_t sequence);
+void dgraft_discovery_init(struct discovery *discovery, enum request_kind kind, const struct dgraft_members *list,
+                           dgraft_node_id self, uint64_t sequence);
 
 /* Writes a request to a member, and returns its size. */
-size_t dgraft_inquiry_request(const struct inquiry *inquiry, const struct inquiry_peer *peer, enum request_kind kind,
-                              uint8_t out[INQUIRY_FRAME_BYTES]);
+size_t dgraft_discovery_request(const struct discovery *discovery, const struct discovery_peer *peer,
+                                enum request_kind kind, uint8_t out[DISCOVERY_FRAME_BYTES]);
 
 /* Takes a datagram, which may be a refused one, or a reassembled message. Returns the size of the reply to its source
  * that it has written, or 0 if no request is due. */
-size_t dgraft_inquiry_take(struct inquiry *inquiry, const struct dgraft_datagram *message,
-                           uint8_t reply[INQUIRY_FRAME_BYTES]);
+size_t dgraft_discovery_take(struct discovery *discovery, const struct dgraft_datagram *message,
+                             uint8_t reply[DISCOVERY_FRAME_BYTES]);
 
-/* Says why an inquiry is still OPEN, and what to do. */
-void dgraft_inquiry_explain(const struct inquiry *inquiry, struct dgraft_why *why);
+/* Says why a discovery is still OPEN, and what to do. */
+void dgraft_discovery_explain(const struct discovery *discovery, struct dgraft_why *why);
 
 #endif

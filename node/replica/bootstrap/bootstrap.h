@@ -1,12 +1,12 @@
 /* The first start of a member, and how it joins a cluster.
  *
- *   replica_first.c          waits for a decision, and makes the directory
- *   replica_first_inquiry.c  the requests, and what follows from the answers: is this a new cluster, or one to join?
- *   replica_first_sockets.c  sends the requests to all members at once, and repeats them
- *   replica_first_names.c    looks up names without blocking
- *   replica_first_serve.c    answers such members once this one runs */
-#ifndef REPLICA_FIRST_H
-#define REPLICA_FIRST_H
+ *   bootstrap.c            waits for a decision, and makes the directory
+ *   bootstrap_discovery.c  the requests, and what follows from the answers: is this a new cluster, or one to join?
+ *   bootstrap_sockets.c    sends the requests to all members at once, and repeats them
+ *   bootstrap_names.c      looks up names without blocking
+ *   bootstrap_serve.c      answers such members once this one runs */
+#ifndef BOOTSTRAP_H
+#define BOOTSTRAP_H
 
 #include "request_kinds.h"
 
@@ -38,7 +38,7 @@ enum { REPLICA_WHO_BYTES = 8, REPLICA_KNOWN_BYTES = 16 };
 
 /* Determines what a first start should do, and makes the directory. `keys` are the cluster's two keys, or NULL. Returns
  * false and a sentence if it fails. */
-bool dgraft_replica_first_start(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why);
+bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why);
 
 /* Asks the leader to add this member, whose node is open, and waits until the members have accepted it. */
 bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why);

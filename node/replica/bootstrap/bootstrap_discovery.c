@@ -1,0 +1,306 @@
+/* The messages of a first start, and the decision that follows from them (bootstrap_discovery.h). */
+#include "bootstrap_discovery.h"
+
+#include "reply.h"
+
+#include <dgraft/record.h>
+#include <dgraft/sealing.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#define SEAL_WAY_OFFSET 5u
+
+void dgraft_discovery_init(struct discovery *discovery, enum request_kind kind, const struct dgraft_members *list,
+                           dgraft_node_id self, uint64_t sequence)
+{
+    struct dgraft_members others = {.count = 0};
+    memset(discovery, 0, sizeof *discovery);
+    discovery->kind = kind;
+    discovery->self = self;
+    discovery->sequence = sequence;
+    discovery->list_sum = dgraft_members_checksum(list);
+    discovery->list_cluster = dgraft_cluster_id(REPLICA_CLUSTER, list);
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (list->items[i].id != self) {
+            struct discovery_peer *peer = &discovery->peers[discovery->count++];
+            peer->member = &list->items[i];
+            dgraft_address_normalize(peer->member->address, peer->address, sizeof peer->address);
+            dgraft_bootstrap_name_init(&peer->name, peer->address);
+            others.items[others.count++] = list->items[i];
+        }
+    }
+    discovery->others_sum = dgraft_members_checksum(&others);
+}
+
+size_t dgraft_discovery_request(const struct discovery *discovery, const struct discovery_peer *peer,
+                                enum request_kind kind, uint8_t out[DISCOVERY_FRAME_BYTES])
+{
+    uint8_t payload[REPLICA_WHO_BYTES];
+    size_t padding = 0;
+    const bool has_payload =
+        kind == REPLICA_WHO || kind == REPLICA_NEWCOMER || (kind == REPLICA_JOIN && discovery->version > 1);
+    dgraft_put_u64(payload, kind == REPLICA_JOIN       ? discovery->version
+                            : kind == REPLICA_NEWCOMER ? discovery->others_sum
+                                                       : discovery->list_sum);
+    const struct dgraft_frame_header header = {.cluster = 0};
+    const struct dgraft_client_request request = {.client = discovery->self,
+                                                  .sequence = discovery->sequence + peer->member->id,
+                                                  .kind = kind,
+                                                  .payload = payload,
+                                                  .payload_bytes = has_payload ? sizeof payload : 0};
+    const size_t head_bytes = dgraft_frame_encode_request(&header, &request, out, &padding);
+    memcpy(out + head_bytes, payload, request.payload_bytes);
+    return head_bytes + request.payload_bytes;
+}
+
+/* Answers WHO for a member without a directory: it belongs to no cluster, 0. */
+static size_t answer_who(const struct discovery *discovery, const struct dgraft_client_request *request,
+                         uint8_t out[DISCOVERY_FRAME_BYTES])
+{
+    static const uint8_t nothing[REPLICA_KNOWN_BYTES];
+    size_t padding = 0;
+    const bool same =
+        request->payload_bytes == REPLICA_WHO_BYTES && dgraft_get_u64(request->payload) == discovery->list_sum;
+    const struct dgraft_frame_header header = {.from = discovery->self};
+    const struct dgraft_client_answer answer =
+        answer_to(request, same ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, nothing, same ? sizeof nothing : 0);
+    const size_t head_bytes = dgraft_frame_encode_answer(&header, &answer, out, &padding);
+    memcpy(out + head_bytes, nothing, answer.payload_bytes);
+    return head_bytes + answer.payload_bytes;
+}
+
+/* Keeps the newest reason. It may come from the network, so unprintable bytes are replaced. */
+static void note_reason(struct discovery_peer *peer, enum wait_reason reason, const void *text, size_t size)
+{
+    const uint8_t *bytes = text;
+    const size_t kept = size < sizeof peer->reason_text ? size : sizeof peer->reason_text - 1;
+    for (size_t i = 0; i < kept; i++) {
+        peer->reason_text[i] = (char)(bytes[i] >= ' ' && bytes[i] <= '~' ? bytes[i] : '?');
+    }
+    peer->reason_text[kept] = 0;
+    peer->reason = reason;
+}
+
+static void set_outcome(struct discovery *discovery, enum discovery_outcome outcome, uint64_t cluster)
+{
+    discovery->outcome = outcome;
+    discovery->cluster = cluster;
+}
+
+/* Decides once all others are new. */
+static void note_new(struct discovery *discovery, struct discovery_peer *peer)
+{
+    peer->is_new = true;
+    for (uint32_t i = 0; i < discovery->count; i++) {
+        if (!discovery->peers[i].is_new) {
+            return;
+        }
+    }
+    discovery->outcome = discovery->cluster != 0 && discovery->initial[0] == 0 ? DISCOVERY_JOIN : DISCOVERY_FORM;
+}
+
+static void take_who(struct discovery *discovery, struct discovery_peer *peer, uint64_t cluster, uint64_t known)
+{
+    if (cluster == 0) {
+        if (peer->cluster == 0) { /* otherwise the answer is from before it made its directory */
+            note_new(discovery, peer);
+        }
+    } else if (known == REPLICA_UNSURE) {
+        peer->cluster = cluster;
+        discovery->cluster = discovery->initial[0] == 0 ? cluster : discovery->cluster;
+        note_new(discovery, peer);
+    } else if (known == REPLICA_EXPECTED && cluster != discovery->list_cluster) {
+        peer->is_new = peer->is_new && peer->cluster == cluster;
+        peer->cluster = cluster;
+        peer->wants_initial_list = true;
+    } else if (known == REPLICA_EXPECTED) {
+        discovery->initial[0] = 0;
+        set_outcome(discovery, DISCOVERY_FORM, cluster);
+    } else {
+        set_outcome(discovery, known == REPLICA_HAD_DISK ? DISCOVERY_REPLACE : DISCOVERY_JOIN, cluster);
+    }
+}
+
+/* Without the initial list this member can only join. The answer is empty if the cluster has begun, and REFUSED if the
+ * member runs a version that does not know the request. */
+static void take_initial_list(struct discovery *discovery, struct discovery_peer *peer,
+                              const struct dgraft_client_answer *answer)
+{
+    struct dgraft_members initial;
+    char list[REPLICA_LIST_BYTES] = "";
+    if (answer->result == DGRAFT_CLIENT_OK && answer->payload_bytes > 0 && answer->payload_bytes < sizeof list) {
+        memcpy(list, answer->payload, answer->payload_bytes);
+    }
+    if (dgraft_members_parse(list, &initial, NULL, 0) != DGRAFT_OK ||
+        dgraft_cluster_id(REPLICA_CLUSTER, &initial) != peer->cluster) {
+        set_outcome(discovery, DISCOVERY_JOIN, peer->cluster);
+        return;
+    }
+    memcpy(discovery->initial, list, sizeof list);
+    discovery->cluster = peer->cluster;
+    note_new(discovery, peer);
+}
+
+/* An objection counts from any sender, because it tells the user that an address is wrong. */
+static void take_objection(struct discovery_peer *peer, const struct dgraft_client_answer *answer)
+{
+    static const char other_list[] = "it was started with another list of members";
+    if (answer->payload_bytes > 0 && answer->index == REPLICA_OBJECTS_REMOVED) {
+        note_reason(peer, REASON_REMOVED, answer->payload, answer->payload_bytes);
+    } else if (answer->payload_bytes > 0) {
+        note_reason(peer, answer->result == DGRAFT_CLIENT_NOT_LEADER ? REASON_NOT_LEADING : REASON_OBJECTION,
+                    answer->payload, answer->payload_bytes);
+    } else if (answer->kind == REPLICA_WHO) {
+        note_reason(peer, REASON_OBJECTION, other_list, strlen(other_list));
+    } else {
+        static const char busy[] = "it has not been accepted itself, or is busy with another change of members";
+        note_reason(peer, REASON_NOT_LEADING, busy, strlen(busy));
+    }
+}
+
+static void take_answer(struct discovery *discovery, struct discovery_peer *peer, const struct dgraft_frame *frame)
+{
+    const struct dgraft_client_answer *answer = &frame->answer;
+    const bool from_peer = frame->header.from == peer->member->id;
+    if (answer->kind == REPLICA_INITIAL_MEMBERS && peer->cluster != 0 && from_peer &&
+        (answer->result == DGRAFT_CLIENT_OK || answer->result == DGRAFT_CLIENT_REFUSED)) {
+        take_initial_list(discovery, peer, answer);
+    }
+    if (answer->kind == REPLICA_NEWCOMER && discovery->kind == REPLICA_WHO && from_peer &&
+        answer->result == DGRAFT_CLIENT_OK && answer->payload_bytes == REPLICA_KNOWN_BYTES &&
+        dgraft_get_u64(answer->payload) != 0) {
+        set_outcome(discovery, DISCOVERY_JOIN, dgraft_get_u64(answer->payload));
+    }
+    if (answer->kind != discovery->kind) {
+        return;
+    }
+    if (answer->result != DGRAFT_CLIENT_OK) {
+        take_objection(peer, answer);
+    } else if (!from_peer) {
+        peer->reason = REASON_ADDRESS;
+        (void)snprintf(peer->reason_text, sizeof peer->reason_text,
+                       "member %u answers there: correct the list, or `id` or `listen` of that member",
+                       frame->header.from);
+    } else if (discovery->kind == REPLICA_JOIN) {
+        discovery->outcome = DISCOVERY_ACCEPTED;
+    } else if (answer->payload_bytes == REPLICA_KNOWN_BYTES) {
+        peer->reason = REASON_NONE;
+        take_who(discovery, peer, dgraft_get_u64(answer->payload), dgraft_get_u64(answer->payload + 8));
+    }
+}
+
+/* Returns how a datagram shows that its sender's key differs from this member's; NULL: it does not. */
+static const char *key_mismatch(const struct dgraft_datagram *message)
+{
+    if (message->refusal == DGRAFT_REFUSAL_UNSEALED) {
+        return "has no key, and this member has one";
+    }
+    /* A refused datagram keeps its header. Datagrams between running nodes are refused here with any key. */
+    if (message->refusal == DGRAFT_REFUSAL_KEY && message->bytes[SEAL_WAY_OFFSET] == DGRAFT_SEAL_REQUESTS) {
+        return "has another key";
+    }
+    if (message->size >= DGRAFT_SEAL_BYTES && dgraft_get_u32(message->bytes) == DGRAFT_SEAL_MAGIC) {
+        return "has a key, and this member has none";
+    }
+    return NULL;
+}
+
+/* A member with another key answers nothing, but its own requests arrive here. Anybody can send such a datagram, so it
+ * changes only the explanation. */
+static void note_key_mismatch(struct discovery *discovery, const struct dgraft_address *source, const char *mismatch)
+{
+    char text[DGRAFT_ADDRESS_TEXT_BYTES];
+    for (uint32_t i = 0; i < discovery->count; i++) {
+        struct discovery_peer *peer = &discovery->peers[i];
+        for (size_t at = 0; at < peer->name.result.count; at++) {
+            if (dgraft_address_equal(&peer->name.result.addresses[at], source)) {
+                peer->reason = REASON_KEY;
+                (void)snprintf(peer->reason_text, sizeof peer->reason_text,
+                               "it %s: give all members the same `key_file`", mismatch);
+            }
+        }
+    }
+    dgraft_address_text(source, text, sizeof text);
+    (void)snprintf(discovery->stray, sizeof discovery->stray,
+                   "a sender at %.80s %s: if that is a member, give all members the same `key_file`", text, mismatch);
+}
+
+static struct discovery_peer *peer_of_answer(struct discovery *discovery, const struct dgraft_client_answer *answer)
+{
+    for (uint32_t i = 0; i < discovery->count && answer->client == discovery->self; i++) {
+        if (answer->sequence == discovery->sequence + discovery->peers[i].member->id) {
+            return &discovery->peers[i];
+        }
+    }
+    return NULL;
+}
+
+size_t dgraft_discovery_take(struct discovery *discovery, const struct dgraft_datagram *message,
+                             uint8_t reply[DISCOVERY_FRAME_BYTES])
+{
+    struct dgraft_frame frame;
+    size_t reply_size = 0;
+    const char *mismatch = key_mismatch(message);
+    if (mismatch != NULL) {
+        note_key_mismatch(discovery, &message->source, mismatch);
+    }
+    for (size_t at = 0; at < message->size; at += frame.frame_bytes) {
+        if (dgraft_frame_decode(message->bytes + at, message->size - at, NULL, 0, &frame) != DGRAFT_ACCEPT) {
+            break;
+        }
+        if (frame.header.type == DGRAFT_FRAME_CLIENT_REQUEST && frame.request.kind == REPLICA_WHO &&
+            discovery->kind == REPLICA_WHO) {
+            reply_size = answer_who(discovery, &frame.request, reply);
+        }
+        struct discovery_peer *peer =
+            frame.header.type == DGRAFT_FRAME_CLIENT_ANSWER ? peer_of_answer(discovery, &frame.answer) : NULL;
+        if (peer != NULL && discovery->outcome == DISCOVERY_OPEN) {
+            take_answer(discovery, peer, &frame);
+        }
+    }
+    return reply_size;
+}
+
+/* Returns the member whose reason tells the most. Among silent ones, that is one whose name is unknown. */
+static const struct discovery_peer *peer_to_explain(const struct discovery *discovery)
+{
+    const struct discovery_peer *found = &discovery->peers[0];
+    for (uint32_t i = 1; i < discovery->count; i++) {
+        const struct discovery_peer *peer = &discovery->peers[i];
+        const bool tells_more = peer->reason != found->reason
+                                    ? peer->reason > found->reason
+                                    : peer->name.result.count == 0 && found->name.result.count > 0;
+        found = !peer->is_new && (found->is_new || tells_more) ? peer : found;
+    }
+    return found;
+}
+
+void dgraft_discovery_explain(const struct discovery *discovery, struct dgraft_why *why)
+{
+    char subject[100];
+    const struct discovery_peer *peer = peer_to_explain(discovery);
+    const dgraft_node_id id = peer->member->id;
+    const bool joins = discovery->kind == REPLICA_JOIN;
+    (void)snprintf(subject, sizeof subject, "%s member %u, which needs %s",
+                   joins ? "cannot add" : "this is the first start of", discovery->self,
+                   joins ? "most of the old members, with the new list" : "all members");
+    if (peer->reason == REASON_REMOVED) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", peer->reason_text);
+    } else if (peer->reason != REASON_NONE) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s, and member %u at %.80s %s: %s", subject, id,
+                             peer->member->address, peer->reason >= REASON_NOT_LEADING ? "objects" : "is not reached",
+                             peer->reason_text);
+    } else if (peer->name.result.count == 0) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                             "%s, and member %u is not found: %s; make the name known, or correct it in the list",
+                             subject, id, peer->name.result.why);
+    } else {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                             "%s, and member %u does not answer at %.80s: start it, or correct its address in the "
+                             "list; %s",
+                             subject, id, peer->member->address,
+                             discovery->stray[0] != 0 ? discovery->stray
+                                                      : "either all have the same key, or none has one");
+    }
+}
