@@ -55,7 +55,7 @@ static const struct command commands[] = {
     {"member", "add, remove, move, promote, demote and list members", command_member, &command_member_argp, CONFIRMS},
     {"snapshot", "have nodes write a snapshot and drop the log before it", command_snapshot, &command_snapshot_argp,
      CONFIRMS},
-    {"backup", "copy the keys of a running cluster to a file", command_backup, &command_backup_argp, CONFIRMS},
+    {"backup", "copy the state of a running cluster to a file", command_backup, &command_backup_argp, CONFIRMS},
     {"transfer", "hand leadership to another node", command_transfer, &command_transfer_argp, CONFIRMS},
     {"upgrade", "raise the version of the cluster's commands", command_upgrade, &command_upgrade_argp, CONFIRMS},
     {"key", "make the keys of a cluster and of its clients", command_key, &command_key_argp, CONFIRMS},
