@@ -12,4 +12,4 @@ add_library(dgraft_http STATIC http_address.c http_metrics.c http_server.c http_
 dgraft_compile_options(dgraft_http)
 target_compile_definitions(dgraft_http PRIVATE _GNU_SOURCE)
 target_include_directories(dgraft_http PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
-target_link_libraries(dgraft_http PUBLIC raftctl_status PRIVATE PkgConfig::DGRAFT_MICROHTTPD)
+target_link_libraries(dgraft_http PUBLIC dgraft_status PRIVATE PkgConfig::DGRAFT_MICROHTTPD)

@@ -46,7 +46,7 @@ static json_t *member_json(const struct status_row *best, const json_t *member, 
 {
     const json_t *status = row != NULL ? row->json : NULL;
     const uint64_t id = status_number(member, "id");
-    const char *role = json_string_value(json_object_get(member, "role"));
+    const char *role = status_string(member, "role", NULL);
     /* A follower's times for other followers date from the last election. */
     const json_t *heard = best->leader == best->node || best->leader == id ? json_object_get(member, "heard_ms") : NULL;
     if (row != NULL && row->role != NULL && (row->leader == id || role == NULL || role[0] != 'l')) {
@@ -69,7 +69,7 @@ json_t *http_members_json(const struct status_view *view, struct status_judgemen
     json_array_foreach(json_object_get(judged->best->json, "members"), place, member)
     {
         const struct status_row *row = status_row_of(&look, view, status_number(member, "id"));
-        const bool down = alone != 0 ? json_is_true(json_object_get(member, "silent")) : row == NULL;
+        const bool down = alone != 0 ? status_flag(member, "silent") : row == NULL;
         (void)json_array_append_new(members, member_json(judged->best, member, row, down));
     }
     return members;

@@ -20,7 +20,8 @@
 #define LATENCY   "dgraft_commit_duration_seconds"
 
 struct http_watch {
-    struct client_options options;
+    const char *servers;
+    const char *key_file;
     dgraft_node_id node;
     dgraft_time_ns timeout_ns;
     pthread_t thread;
@@ -51,8 +52,7 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
     struct kv_client *client = NULL;
     size_t place;
     const json_t *member;
-    if (dgraft_client_open(watch->options.servers, watch->options.key_file, watch->timeout_ns, &client, why,
-                           why_bytes) != DGRAFT_OK) {
+    if (dgraft_client_open(watch->servers, watch->key_file, watch->timeout_ns, &client, why, why_bytes) != DGRAFT_OK) {
         return;
     }
     if (watch->node == 0) {
@@ -60,7 +60,7 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
     }
     json_array_foreach(watch->members, place, member)
     {
-        const char *address = json_string_value(json_object_get(member, "address"));
+        const char *address = status_string(member, "address", NULL);
         if (address != NULL && watch->node == 0) {
             (void)dgraft_client_server_add(client, address);
         }
@@ -86,7 +86,7 @@ static bool has_same_addresses(const json_t *members, const json_t *others)
 /* Returns the client's index of the server to ask for a row's metrics; -1: none. Version 0.1 has no metrics. */
 static int metrics_server(const struct http_watch *watch, const struct status_row *row)
 {
-    const char *version = json_string_value(json_object_get(row->json, "version"));
+    const char *version = status_string(row->json, "version", NULL);
     if (version == NULL || strncmp(version, "0.1.", 4) == 0 ||
         strcmp(row->cluster_id, watch->judged.best->cluster_id) != 0) {
         return -1;
@@ -135,7 +135,7 @@ static void add_own_metrics(const struct http_watch *watch, json_t *families)
         (void)snprintf(text, sizeof(text),
                        "# HELP dgraft_up 1 if the member answers raftctl serve.\n"
                        "# TYPE dgraft_up gauge\ndgraft_up{node=\"%" PRIu64 "\"} %d\n",
-                       status_number(member, "id"), !json_is_true(json_object_get(member, "down")));
+                       status_number(member, "id"), !status_flag(member, "down"));
         (void)http_metrics_add(families, text, strlen(text));
     }
 }
@@ -146,7 +146,7 @@ static uint64_t commit_of(const struct status_row *row, const json_t *families)
     char series[64];
     (void)snprintf(series, sizeof(series), COMMIT "{node=\"%" PRIu64 "\"}", row->node);
     const json_t *samples = json_object_get(json_object_get(families, COMMIT), "samples");
-    const char *value = json_string_value(json_object_get(samples, series));
+    const char *value = status_string(samples, series, NULL);
     return value != NULL ? strtoull(value, NULL, 10) : row->commit;
 }
 
@@ -271,16 +271,18 @@ static void free_watch(struct http_watch *watch)
     free(watch);
 }
 
-struct http_watch *http_watch_open(const struct client_options *asked, struct kv_client *client, dgraft_node_id node)
+struct http_watch *http_watch_open(const char *servers, const char *key_file, double timeout_seconds,
+                                   struct kv_client *client, dgraft_node_id node)
 {
     struct http_watch *watch = calloc(1, sizeof(*watch));
     if (watch == NULL) {
         dgraft_client_close(client);
         return NULL;
     }
-    watch->options = *asked;
+    watch->servers = servers;
+    watch->key_file = key_file;
     watch->node = node;
-    watch->timeout_ns = (dgraft_time_ns)(asked->timeout_seconds * 1e9);
+    watch->timeout_ns = (dgraft_time_ns)(timeout_seconds * 1e9);
     watch->client = client;
     if (client != NULL && node == 0) {
         dgraft_client_watch(client, NULL);

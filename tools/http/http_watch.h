@@ -5,13 +5,14 @@
 
 #include "http_server.h"
 
-#include <client_options.h>
+#include <status_round.h>
 
 struct http_watch; /* opaque */
 
-/* Starts the thread. The strings of `asked` are retained until the watch is closed. `client` is transferred; NULL:
+/* Starts the thread. The strings are retained until the watch is closed. `client` is transferred; NULL:
  * the thread opens one. `node` is the only node to ask and judge; 0: all. Returns NULL without memory or a thread. */
-struct http_watch *http_watch_open(const struct client_options *asked, struct kv_client *client, dgraft_node_id node);
+struct http_watch *http_watch_open(const char *servers, const char *key_file, double timeout_seconds,
+                                   struct kv_client *client, dgraft_node_id node);
 
 /* Waits for the results of the first round. */
 void http_watch_await(struct http_watch *watch);

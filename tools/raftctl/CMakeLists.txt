@@ -20,27 +20,24 @@ target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore dgraft::sim)
 raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE
     SOURCES input_files.c input_store.c input_unpack.c)
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
-    SOURCES client_options.c field_names.c hex_value.c point_options.c)
+    SOURCES client_options.c field_names.c json_output.c point_options.c)
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
     SOURCES command_delete.c command_get.c command_list.c command_load.c command_put.c
             list_print.c load_import.c load_json.c load_progress.c load_walk.c store_change.c value_file.c)
-raftctl_folder(status LINKS raftctl_common
-    SOURCES command_status.c status_ask.c status_judge.c status_judge_member.c status_judge_node.c
-            status_judge_program.c status_leaderless.c status_line.c status_look.c status_repair.c
-            status_text_address.c status_text_disk.c status_text_program.c status_verdict.c status_view.c)
-raftctl_folder(serve LINKS dgraft_http
+raftctl_folder(status LINKS raftctl_common dgraft_status
+    SOURCES command_status.c)
+raftctl_folder(serve LINKS raftctl_common dgraft_http
     SOURCES command_serve.c)
-raftctl_folder(member LINKS raftctl_common
-    SOURCES command_member.c command_transfer.c command_upgrade.c member_change.c member_json.c member_report.c
-            member_view.c)
+raftctl_folder(member LINKS raftctl_common dgraft_status
+    SOURCES command_member.c command_transfer.c command_upgrade.c member_change.c member_report.c)
 raftctl_folder(backup LINKS raftctl_member raftctl_store
     SOURCES backup_check.c backup_fetch.c backup_source.c command_backup.c command_snapshot.c)
 dgraft_uses_private(raftctl_backup PRIVATE admin driver/private state)
 
 # Commands for files and directories
-raftctl_folder(format LINKS raftctl_member
+raftctl_folder(format LINKS raftctl_common dgraft_status
     SOURCES command_format.c format_damaged.c format_from.c format_join.c format_other.c format_rest.c
             format_sessions.c format_snapshot.c)
 dgraft_uses_private(raftctl_format PRIVATE directory restore state) # the decoders of a snapshot

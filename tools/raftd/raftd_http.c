@@ -51,9 +51,8 @@ bool raftd_http_open(struct raftd_http *http, const struct http_address *address
                      struct raftd_log *log)
 {
     char line[2 * DGRAFT_WHY_BYTES] = "cannot start the HTTP server: out of memory or threads";
-    const struct client_options client = {.servers = http->node_address, .key_file = key_file, .timeout_seconds = 1};
     find_node(http);
-    http->watch = http_watch_open(&client, NULL, log->node);
+    http->watch = http_watch_open(http->node_address, key_file, 1, NULL, log->node);
     if (http->watch != NULL) {
         http->server = http_server_open(address, (struct http_source){http, answer}, line, sizeof(line));
     }

@@ -104,7 +104,7 @@ static void begin_next(struct fetch *fetch, dgraft_time_ns now_ns)
         if (is_working(fetch, source, now_ns)) {
             return;
         }
-        if (source->stage == SOURCE_IDLE && !source->status.outdated && is_usable(fetch, source) &&
+        if (source->stage == SOURCE_IDLE && !source->outdated && is_usable(fetch, source) &&
             (best == NULL || is_better(fetch, source, best))) {
             best = source;
         }

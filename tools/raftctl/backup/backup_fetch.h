@@ -4,8 +4,8 @@
 
 #include "backup_check.h"
 
-#include <kv_client.h>
 #include <limits.h>
+#include <member_view.h>
 
 struct backup {
     const char *program;

@@ -1,8 +1,6 @@
 /* The exchange with one server that may supply a backup (backup_source.h). */
 #include "backup_source.h"
 
-#include "member_json.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -90,7 +88,7 @@ static void give_up(struct source *source, const char *why)
 {
     (void)snprintf(source->why, sizeof source->why, "%s", why);
     source_end(source);
-    source->status.outdated = true;
+    source->outdated = true;
 }
 
 void source_fail(struct source *source, const char *why)
@@ -111,9 +109,9 @@ static void ask_next(struct source *source)
         send_request(source, KV_GET, dgraft_client_payload_begin(source->payload, "x", 1));
         return;
     case SOURCE_OLD_SNAPSHOT:
-        send_request(
-            source, DGRAFT_ADMIN_SNAPSHOT,
-            dgraft_snapshot_payload_encode(source->old_first.store, source->old_first.applied, source->payload));
+        send_request(source, DGRAFT_ADMIN_SNAPSHOT,
+                     dgraft_snapshot_payload_encode(strtoull(source->old_first.store, NULL, 16),
+                                                    source->old_first.applied, source->payload));
         return;
     case SOURCE_TICKET:
     case SOURCE_PREPARE:
@@ -135,29 +133,17 @@ static void ask_next(struct source *source)
 /* Reads a status, and adds the members that it names to the client's servers. */
 static void take_status(struct source *source)
 {
-    json_t *json = json_loadb((const char *)source->ask.answer, source->ask.answer_bytes, 0, NULL);
-    const json_t *snapshots = json_object_get(json, "snapshots");
-    const json_t *start = json_object_get(json_object_get(json, "since"), "start_ms");
+    json_t *json = status_parse(&source->ask, 0);
     const bool first = source->status.node == 0;
     const json_t *member;
     size_t nth;
-    source->status = (struct source_status){
-        .node = member_json_number(json, "node"),
-        .store = strtoull(member_json_string(json, "store"), NULL, 16),
-        .applied = member_json_number(json, "applied"),
-        .commit = member_json_number(json, "commit"),
-        .snapshot = member_json_number(snapshots, "index"),
-        .snapshot_bytes = member_json_number(snapshots, "bytes"),
-        .snapshots_failed = member_json_number(snapshots, "failed"),
-        .state_bytes = member_json_number(json_object_get(json, "kv"), "bytes"),
-        .runs_ms = json_is_integer(start) ? (uint64_t)json_integer_value(start) : UINT64_MAX,
-        .stopped = json_is_string(json_object_get(json, "poisoned")),
-        .files_lost = json_is_true(json_object_get(json_object_get(json, "disk"), "files_lost"))};
+    member_view_parse(json, &source->status);
+    source->outdated = false;
     json_array_foreach(json_object_get(json, "members"), nth, member)
     {
-        const uint64_t id = member_json_number(member, "id");
-        if (first && id != source->status.node && !json_is_true(json_object_get(json, "clients_apart"))) {
-            (void)dgraft_client_member_add(source->client, (uint32_t)id, member_json_string(member, "address"));
+        const uint64_t id = status_number(member, "id");
+        if (first && id != source->status.node && !source->status.clients_apart) {
+            (void)dgraft_client_member_add(source->client, (uint32_t)id, status_string(member, "address", ""));
         }
     }
     if (source->status.stopped && source->failures == 0) {
@@ -168,7 +154,7 @@ static void take_status(struct source *source)
 
 static void take_old_look(struct source *source, dgraft_time_ns now_ns)
 {
-    const struct source_status *status = &source->status;
+    const struct member_view *status = &source->status;
     const uint64_t node = status->node;
     take_status(source);
     if (status->node != node || status->runs_ms < (source->asked_ns - source->begun_ns) / MS) {

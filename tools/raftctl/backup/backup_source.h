@@ -9,7 +9,7 @@
 #define RAFTCTL_BACKUP_SOURCE_H
 
 #include <backup_request.h>
-#include <kv_client.h>
+#include <member_view.h>
 
 #define SOURCE_FAILURES_MAX 4u
 
@@ -26,30 +26,15 @@ enum source_stage {
     SOURCE_DONE
 };
 
-/* From the server's status. */
-struct source_status {
-    uint64_t node; /* 0: it has not answered */
-    uint64_t store;
-    dgraft_index applied;
-    dgraft_index commit;
-    dgraft_index snapshot;
-    uint64_t snapshot_bytes;
-    uint64_t snapshots_failed;
-    uint64_t state_bytes;
-    uint64_t runs_ms;
-    bool stopped; /* it takes no part in the cluster */
-    bool files_lost;
-    bool outdated; /* a try has failed since */
-};
-
 struct source {
     struct kv_client *client;
     int place;
     enum source_stage stage;
     enum backup_method method;
-    struct source_status status;
-    unsigned failures; /* SOURCE_FAILURES_MAX: it is not tried again */
-    bool avoids_disk;  /* the next try is from memory */
+    struct member_view status; /* node 0: it has not answered */
+    bool outdated;             /* a try has failed since that status */
+    unsigned failures;         /* SOURCE_FAILURES_MAX: it is not tried again */
+    bool avoids_disk;          /* the next try is from memory */
     char why[KV_WHY_BYTES];
     dgraft_time_ns begun_ns;    /* of its last try; 0: there was none */
     dgraft_time_ns advanced_ns; /* when it last made progress */
@@ -57,7 +42,7 @@ struct source {
     dgraft_time_ns ask_at_ns;
     uint64_t ticket; /* 0: it has none, or is of version 0.1.1 */
     uint64_t progress;
-    struct source_status old_first; /* version 0.1.1: the status after the read */
+    struct member_view old_first; /* version 0.1.1: the status after the read */
     unsigned old_restarts;
     dgraft_index index;
     uint64_t offset;

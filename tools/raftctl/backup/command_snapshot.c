@@ -25,66 +25,44 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 
 /* What is asked of one server: first its status, then a snapshot of everything that it has applied. */
 struct part {
-    struct kv_ask ask;
     uint8_t payload[DGRAFT_ADMIN_SNAPSHOT_BYTES];
     const char *needless; /* why there is nothing to write; NULL: there is */
 };
 
 /* Requests the snapshot if the server's status has arrived, and says that there is something to write. */
-static void proceed(struct kv_client *client, struct part *part)
+static void request_snapshot(struct status_round *round, const struct kv_ask *ask, struct part *part)
 {
     struct member_view view;
-    struct kv_ask *ask = &part->ask;
-    if (ask->fate == KV_UNDER_WAY || ask->kind != DGRAFT_ADMIN_STATUS || part->needless != NULL ||
-        !member_view_read(ask, &view)) {
+    if (ask->kind != DGRAFT_ADMIN_STATUS || !member_view_read(ask, &view)) {
         return;
     }
     if (view.applied <= view.snapshot) {
         part->needless = view.applied == 0 ? "there is nothing to write yet" : "its newest snapshot has everything";
         return;
     }
-    dgraft_client_ask_clear(ask);
     const uint32_t size = dgraft_snapshot_payload_encode(strtoull(view.store, NULL, 16), view.applied, part->payload);
-    *ask = (struct kv_ask){.kind = DGRAFT_ADMIN_SNAPSHOT,
-                           .payload = part->payload,
-                           .payload_bytes = size,
-                           .server = ask->server,
-                           .until_ns = ask->deadline_ns};
-    (void)dgraft_client_begin(client, ask); /* there is room: the request for the status has ended */
-}
-
-/* Asks all servers at once, so that silent ones do not delay the others. */
-static void ask_all(struct kv_client *client, struct part *parts, unsigned count)
-{
-    unsigned waiting = count;
-    for (unsigned i = 0; i < count; i++) {
-        parts[i] = (struct part){.ask = {.kind = DGRAFT_ADMIN_STATUS, .server = (int)i}};
-        (void)dgraft_client_begin(client, &parts[i].ask); /* no other request is under way */
-    }
-    while (waiting > 0) {
-        dgraft_client_turn(client, UINT64_MAX);
-        waiting = 0;
-        for (unsigned i = 0; i < count; i++) {
-            proceed(client, &parts[i]);
-            waiting += parts[i].ask.fate == KV_UNDER_WAY ? 1 : 0;
-        }
-    }
+    status_round_send(round, (struct kv_ask){.kind = DGRAFT_ADMIN_SNAPSHOT,
+                                             .payload = part->payload,
+                                             .payload_bytes = size,
+                                             .server = ask->server,
+                                             .until_ns = ask->deadline_ns});
 }
 
 /* Prints what a server answered. Returns the exit code. A server whose name does not exist does not count: the host may
  * be gone, together with its name. */
-static int report(const char *program, const struct kv_client *client, const struct part *part)
+static int report(const char *program, const struct kv_client *client, const struct kv_ask *ask,
+                  const struct part *part)
 {
-    const unsigned place = (unsigned)part->ask.server;
+    const unsigned place = (unsigned)ask->server;
     if (part->needless != NULL) {
         (void)printf("%s: %s\n", dgraft_client_server(client, place), part->needless);
         return EXIT_SUCCESS;
     }
-    if (part->ask.kind == DGRAFT_ADMIN_SNAPSHOT && part->ask.fate == KV_DONE) {
+    if (ask->kind == DGRAFT_ADMIN_SNAPSHOT && ask->fate == KV_DONE) {
         (void)printf("%s: a snapshot is begun\n", dgraft_client_server(client, place));
         return EXIT_SUCCESS;
     }
-    const int exit_code = client_failed(program, &part->ask);
+    const int exit_code = client_failed(program, ask);
     return dgraft_client_server_found(client, place) ? exit_code : EXIT_SUCCESS;
 }
 
@@ -106,7 +84,8 @@ const struct argp command_snapshot_argp = {
 
 int command_snapshot(int argc, char **argv)
 {
-    static struct part parts[KV_SERVERS_MAX];
+    static struct kv_ask asks[KV_SERVERS_MAX];
+    struct part parts[KV_SERVERS_MAX] = {{.needless = NULL}};
     struct arguments arguments = {.client = {.timeout_seconds = 10}};
     int exit_code = EXIT_SUCCESS;
     cli_parse(&command_snapshot_argp, argc, argv, &arguments);
@@ -115,13 +94,20 @@ int command_snapshot(int argc, char **argv)
         return exit_code;
     }
     const unsigned count = dgraft_client_server_count(client);
-    ask_all(client, parts, count);
+    struct status_round round = {.client = client, .asks = asks};
+    status_round_ask(&round, count, 0);
+    while (round.waiting != 0) {
+        dgraft_client_turn(client, UINT64_MAX);
+        for (const struct kv_ask *ask; (ask = status_round_take(&round)) != NULL;) {
+            request_snapshot(&round, ask, &parts[ask->server]);
+        }
+    }
     for (unsigned i = 0; i < count; i++) {
-        if (report(argv[0], client, &parts[i]) != EXIT_SUCCESS) {
+        if (report(argv[0], client, &asks[i], &parts[i]) != EXIT_SUCCESS) {
             exit_code = EXIT_FAILURE;
         }
-        dgraft_client_ask_clear(&parts[i].ask);
     }
+    status_round_end(&round);
     dgraft_client_close(client);
     return exit_code;
 }

@@ -3,6 +3,7 @@
 #include "decode_datagram.h"
 
 #include "inspect_hint.h"
+#include "json_output.h"
 
 #include <cli_rfc3339.h>
 #include <dgraft/membership.h>
@@ -161,9 +162,7 @@ static void show(const struct decode *decode, const struct decode_packet *packet
     } else {
         add_pairs(object, line);
     }
-    (void)json_dumpf(object, decode->stream, JSON_COMPACT | JSON_ENSURE_ASCII);
-    (void)fputc('\n', decode->stream);
-    json_decref(object);
+    output_print(decode->stream, object, JSON_COMPACT | JSON_ENSURE_ASCII);
 }
 
 static void show_records(const struct decode *decode, const struct decode_packet *packet,

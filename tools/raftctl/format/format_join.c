@@ -7,32 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Takes the status of the first server that answers. All are asked at once. Returns false if none answers. */
-static bool ask_any(struct kv_client *client, struct member_view *view)
-{
-    static struct kv_ask asks[KV_SERVERS_MAX];
-    const unsigned count = dgraft_client_server_count(client);
-    unsigned waiting = count;
-    bool found = false;
-    for (unsigned i = 0; i < count; i++) {
-        asks[i] = (struct kv_ask){.kind = DGRAFT_ADMIN_STATUS, .server = (int)i};
-        (void)dgraft_client_begin(client, &asks[i]); /* no other request is under way */
-    }
-    while (waiting > 0 && !found) {
-        dgraft_client_turn(client, UINT64_MAX);
-        waiting = 0;
-        for (unsigned i = 0; i < count && !found; i++) {
-            found = member_view_read(&asks[i], view);
-            waiting += asks[i].fate == KV_UNDER_WAY ? 1 : 0;
-        }
-    }
-    for (unsigned i = 0; i < count; i++) {
-        dgraft_client_drop(client, &asks[i]);
-        dgraft_client_ask_clear(&asks[i]);
-    }
-    return found;
-}
-
 enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
 {
     struct kv_client *client = NULL;
@@ -59,7 +33,7 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
         return dgraft_node_format_replacement(join->directory, view.cluster, strtoull(view.cluster_id, NULL, 16),
                                               (dgraft_node_id)join->node, why);
     }
-    const bool found = ask_any(client, &view);
+    const bool found = member_view_of_any(client, &view);
     const char *silence = dgraft_client_silence(client);
     dgraft_client_close(client);
     join->raftd = view.raftd;

@@ -1,13 +1,10 @@
 /* Prints one JSON object per line, in the order of the files, without keeping anything, so a log may have any size. */
-#include "hex_value.h"
 #include "inspect_hint.h"
 #include "inspect_object.h"
 #include "inspect_payload.h"
 #include "inspect_view.h"
+#include "json_output.h"
 
-#include <cli_escape.h>
-#include <inttypes.h>
-#include <jansson.h>
 #include <stdlib.h>
 
 struct json_view {
@@ -18,42 +15,12 @@ struct json_view {
     struct inspect_judge judge;
 };
 
-/* Numbers that JSON's readers cannot represent exactly are written as text. Only damage makes them that large. */
-static json_t *number(uint64_t value)
-{
-    char text[24];
-    if (value <= INT64_MAX) {
-        return json_integer((json_int_t)value);
-    }
-    (void)snprintf(text, sizeof(text), "%" PRIu64, value);
-    return json_string(text);
-}
-
-static json_t *identifier(uint64_t value)
-{
-    char hex[17];
-    (void)snprintf(hex, sizeof(hex), "%016" PRIx64, value);
-    return json_string(hex);
-}
-
-/* Paths and sentences may contain any bytes. Printable ASCII is always valid UTF-8. */
-static json_t *text(const char *string)
-{
-    char escaped[4096];
-    return json_string(cli_escape_text(string, escaped, sizeof(escaped)));
-}
-
 static json_t *object_begin(const char *type, const char *path)
 {
     json_t *object = json_object();
     json_object_set_new(object, "type", json_string(type));
-    json_object_set_new(object, "path", text(path));
+    json_object_set_new(object, "path", output_text(path));
     return object;
-}
-
-static void set(json_t *object, const char *name, uint64_t value)
-{
-    json_object_set_new(object, name, number(value));
 }
 
 static void set_verdict(json_t *object, enum dgraft_refusal refusal)
@@ -63,29 +30,29 @@ static void set_verdict(json_t *object, enum dgraft_refusal refusal)
 
 static void set_identity(json_t *object, const struct dgraft_identity *identity)
 {
-    json_object_set_new(object, "cluster", text(identity->cluster_name));
-    json_object_set_new(object, "cluster_id", identifier(identity->cluster));
-    json_object_set_new(object, "store", identifier(identity->store));
-    set(object, "node", identity->node);
-    set(object, "group", identity->group);
+    json_object_set_new(object, "cluster", output_text(identity->cluster_name));
+    json_object_set_new(object, "cluster_id", output_id(identity->cluster));
+    json_object_set_new(object, "store", output_id(identity->store));
+    output_set_number(object, "node", identity->node);
+    output_set_number(object, "group", identity->group);
 }
 
 static void on_slot(void *context, const char *path, const struct dgraft_state_slot *slot)
 {
     struct json_view *view = context;
     json_t *object = object_begin("state_slot", path);
-    set(object, "offset", slot->offset);
-    set(object, "slot", slot->slot);
+    output_set_number(object, "offset", slot->offset);
+    output_set_number(object, "slot", slot->slot);
     set_verdict(object, slot->refusal);
     if (slot->refusal == DGRAFT_ACCEPT) {
         set_identity(object, &slot->identity);
-        set(object, "version", slot->version);
-        set(object, "term", slot->term);
-        set(object, "vote", slot->vote);
-        set(object, "generation", slot->generation);
-        set(object, "batch", slot->batch);
-        set(object, "floor_index", slot->floor.index);
-        set(object, "floor_term", slot->floor.term);
+        output_set_number(object, "version", slot->version);
+        output_set_number(object, "term", slot->term);
+        output_set_number(object, "vote", slot->vote);
+        output_set_number(object, "generation", slot->generation);
+        output_set_number(object, "batch", slot->batch);
+        output_set_number(object, "floor_index", slot->floor.index);
+        output_set_number(object, "floor_term", slot->floor.term);
     }
     inspect_object_print(view->stream, object);
 }
@@ -96,14 +63,14 @@ static void on_segment(void *context, const char *path, const struct dgraft_segm
     json_t *object = object_begin("segment", path);
     inspect_judge_segment(&view->judge, header);
     set_verdict(object, header->refusal);
-    set(object, "file_bytes", header->file_bytes);
+    output_set_number(object, "file_bytes", header->file_bytes);
     if (header->refusal == DGRAFT_ACCEPT) {
         set_identity(object, &header->identity);
-        set(object, "sequence", header->sequence);
-        set(object, "first_batch", header->first_batch);
-        set(object, "follows", header->follows);
-        set(object, "chain", header->chain);
-        set(object, "first", header->first);
+        output_set_number(object, "sequence", header->sequence);
+        output_set_number(object, "first_batch", header->first_batch);
+        output_set_number(object, "follows", header->follows);
+        output_set_number(object, "chain", header->chain);
+        output_set_number(object, "first", header->first);
     }
     inspect_object_print(view->stream, object);
 }
@@ -115,13 +82,13 @@ static void on_snapshot(void *context, const char *path, const struct dgraft_sna
     json_t *object = object_begin("snapshot", path);
     inspect_judge_snapshot(&view->judge, view->fs, path, header);
     set_verdict(object, header->refusal);
-    set(object, "file_bytes", header->file_bytes);
+    output_set_number(object, "file_bytes", header->file_bytes);
     if (header->refusal == DGRAFT_ACCEPT) {
         set_identity(object, &header->identity);
-        set(object, "index", header->snapshot.position.index);
-        set(object, "term", header->snapshot.position.term);
-        set(object, "bytes", header->snapshot.size);
-        json_object_set_new(object, "digest", identifier(header->snapshot.digest));
+        output_set_number(object, "index", header->snapshot.position.index);
+        output_set_number(object, "term", header->snapshot.position.term);
+        output_set_number(object, "bytes", header->snapshot.size);
+        json_object_set_new(object, "digest", output_id(header->snapshot.digest));
         if (inspect_snapshot_members(view->fs, path, header, &members)) {
             json_object_set_new(object, "members", inspect_members_value(&members));
         }
@@ -132,23 +99,23 @@ static void on_snapshot(void *context, const char *path, const struct dgraft_sna
 void inspect_json_batch(FILE *stream, const char *path, const struct dgraft_batch *batch)
 {
     json_t *object = object_begin("batch", path);
-    set(object, "offset", batch->offset);
+    output_set_number(object, "offset", batch->offset);
     set_verdict(object, batch->refusal);
     if (batch->refusal == DGRAFT_ACCEPT) {
-        set(object, "length", batch->length);
-        set(object, "number", batch->number);
-        set(object, "checksum", batch->checksum);
-        set(object, "previous", batch->previous);
-        set(object, "keep", batch->keep);
-        set(object, "first", batch->first);
-        set(object, "count", batch->count);
-        set(object, "floor_index", batch->floor.index);
-        set(object, "floor_term", batch->floor.term);
-        set(object, "commit", batch->commit);
-        set(object, "membership", batch->membership);
-        set(object, "wall_clock_ns", batch->wall_clock_ns);
-        set(object, "state_version", batch->saves);
-        set(object, "state_term", batch->term);
+        output_set_number(object, "length", batch->length);
+        output_set_number(object, "number", batch->number);
+        output_set_number(object, "checksum", batch->checksum);
+        output_set_number(object, "previous", batch->previous);
+        output_set_number(object, "keep", batch->keep);
+        output_set_number(object, "first", batch->first);
+        output_set_number(object, "count", batch->count);
+        output_set_number(object, "floor_index", batch->floor.index);
+        output_set_number(object, "floor_term", batch->floor.term);
+        output_set_number(object, "commit", batch->commit);
+        output_set_number(object, "membership", batch->membership);
+        output_set_number(object, "wall_clock_ns", batch->wall_clock_ns);
+        output_set_number(object, "state_version", batch->saves);
+        output_set_number(object, "state_term", batch->term);
         json_object_set_new(object, "mends", json_boolean(batch->mends));
     }
     inspect_object_print(stream, object);
@@ -163,9 +130,9 @@ static void set_command(json_t *object, enum inspect_payload form, const struct 
         return;
     }
     if (form == INSPECT_PAYLOAD_HEX) {
-        json_object_set_new(object, "command_hex", hex_value(bytes, size));
+        json_object_set_new(object, "command_hex", output_hex(bytes, size));
     } else {
-        inspect_object_bytes(object, "command", bytes, size);
+        output_set_bytes(object, "command", bytes, size);
     }
 }
 
@@ -173,14 +140,14 @@ void inspect_json_record(FILE *stream, const struct inspect_options *options, co
                          const struct dgraft_record *record, enum dgraft_refusal refusal, enum inspect_status status)
 {
     json_t *object = object_begin("record", path);
-    set(object, "offset", offset);
+    output_set_number(object, "offset", offset);
     set_verdict(object, refusal);
-    set(object, "index", record->entry.index);
-    set(object, "term", record->entry.term);
+    output_set_number(object, "index", record->entry.index);
+    output_set_number(object, "term", record->entry.term);
     json_object_set_new(object, "kind", json_string(inspect_kind_name(record->entry.kind)));
-    set(object, "tag", record->tag);
-    set(object, "length", record->entry.payload_bytes);
-    set(object, "checksum", record->entry.checksum);
+    output_set_number(object, "tag", record->tag);
+    output_set_number(object, "length", record->entry.payload_bytes);
+    output_set_number(object, "checksum", record->entry.checksum);
     char *hint = inspect_hint_whole(options, record, refusal);
     json_object_set_new(object, "hint", json_string(hint == NULL ? "(out of memory)" : hint));
     free(hint);
@@ -221,13 +188,13 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
         return;
     }
     json_t *object = object_begin("finding", path);
-    set(object, "offset", offset);
+    output_set_number(object, "offset", offset);
     json_object_set_new(object, "severity",
                         json_string(severity == DGRAFT_SEVERITY_DAMAGE  ? "damage"
                                     : severity == DGRAFT_SEVERITY_NEWER ? "newer"
                                                                         : "note"));
-    json_object_set_new(object, "text", text(sentence));
-    json_object_set_new(object, "remedy", text(remedy));
+    json_object_set_new(object, "text", output_text(sentence));
+    json_object_set_new(object, "remedy", output_text(remedy));
     inspect_object_print(view->stream, object);
 }
 
@@ -236,8 +203,8 @@ static json_t *stretches(const struct dgraft_inspect_stretch *items, uint32_t co
     json_t *array = json_array();
     for (uint32_t i = 0; i < count; i++) {
         json_t *object = json_object();
-        set(object, "first", items[i].first);
-        set(object, "last", items[i].last);
+        output_set_number(object, "first", items[i].first);
+        output_set_number(object, "last", items[i].last);
         json_array_append_new(array, object);
     }
     return array;
@@ -250,9 +217,9 @@ static void set_interruption(json_t *summary, const struct apply_interruption *i
         return;
     }
     json_t *object = json_object();
-    set(object, "first", interruption->first);
-    set(object, "last", interruption->last);
-    set(object, "times", interruption->times);
+    output_set_number(object, "first", interruption->first);
+    output_set_number(object, "last", interruption->last);
+    output_set_number(object, "times", interruption->times);
     json_object_set_new(object, "text", json_string(dgraft_apply_mark_describe(interruption, sentence)));
     json_object_set_new(summary, "interrupted_apply", object);
 }
@@ -271,25 +238,25 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
             set_identity(object, &summary->identity);
         }
         json_object_set_new(object, "running", json_boolean(summary->running));
-        set(object, "term", summary->term);
-        set(object, "vote", summary->vote);
-        set(object, "snapshot", summary->snapshot.index);
-        set(object, "first", summary->first.index);
-        set(object, "last", summary->last.index);
-        set(object, "last_term", summary->last.term);
-        set(object, "floor_index", summary->floor.index);
-        set(object, "floor_term", summary->floor.term);
-        set(object, "commit", summary->commit);
-        set(object, "segments", summary->segments);
-        set(object, "spares", summary->spares);
-        set(object, "batches", summary->batches);
-        set(object, "records", summary->records);
-        set(object, "torn_bytes", summary->torn_bytes);
-        set(object, "notes", summary->notes);
-        set(object, "damages", summary->damages);
-        set(object, "mended", summary->mended);
+        output_set_number(object, "term", summary->term);
+        output_set_number(object, "vote", summary->vote);
+        output_set_number(object, "snapshot", summary->snapshot.index);
+        output_set_number(object, "first", summary->first.index);
+        output_set_number(object, "last", summary->last.index);
+        output_set_number(object, "last_term", summary->last.term);
+        output_set_number(object, "floor_index", summary->floor.index);
+        output_set_number(object, "floor_term", summary->floor.term);
+        output_set_number(object, "commit", summary->commit);
+        output_set_number(object, "segments", summary->segments);
+        output_set_number(object, "spares", summary->spares);
+        output_set_number(object, "batches", summary->batches);
+        output_set_number(object, "records", summary->records);
+        output_set_number(object, "torn_bytes", summary->torn_bytes);
+        output_set_number(object, "notes", summary->notes);
+        output_set_number(object, "damages", summary->damages);
+        output_set_number(object, "mended", summary->mended);
         json_object_set_new(object, "missing", stretches(summary->missing, summary->missing_count));
-        set(object, "salvaged", summary->salvaged);
+        output_set_number(object, "salvaged", summary->salvaged);
         json_object_set_new(object, "refused", json_boolean(summary->refused));
         json_object_set_new(object, "recovering", json_boolean(summary->recovering));
         json_object_set_new(object, "end_lost", json_boolean(summary->end_lost));

@@ -1,19 +1,10 @@
 /* The parts of entries that `raftctl inspect` and `raftctl log` print alike (inspect_object.h). */
 #include "inspect_object.h"
 
-#include "hex_value.h"
 #include "inspect_hint.h"
 
 #include <cli_escape.h>
 #include <cli_rfc3339.h>
-
-void inspect_object_bytes(json_t *object, const char *name, const uint8_t *bytes, size_t size)
-{
-    char hex_name[32];
-    json_t *text = json_stringn((const char *)bytes, size);
-    (void)snprintf(hex_name, sizeof hex_name, "%s_hex", name);
-    json_object_set_new(object, text != NULL ? name : hex_name, text != NULL ? text : hex_value(bytes, size));
-}
 
 void inspect_object_entry(json_t *object, const struct dgraft_record *record, enum dgraft_refusal refusal,
                           enum inspect_status status)

@@ -7,9 +7,6 @@
 #include <jansson.h>
 #include <stdio.h>
 
-/* Adds the exact bytes: as `name` if they are UTF-8, otherwise as `name`_hex. */
-void inspect_object_bytes(json_t *object, const char *name, const uint8_t *bytes, size_t size);
-
 /* Adds time, time_ns and status, and session and sequence if the record has them. */
 void inspect_object_entry(json_t *object, const struct dgraft_record *record, enum dgraft_refusal refusal,
                           enum inspect_status status);

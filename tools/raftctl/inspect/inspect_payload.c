@@ -1,8 +1,8 @@
 /* Prints a record's payload as text, hexadecimal digits or JSON (inspect_payload.h). */
 #include "inspect_payload.h"
 
-#include "hex_value.h"
 #include "inspect_object.h"
+#include "json_output.h"
 
 #include <cli_escape.h>
 #include <dgraft/membership.h>
@@ -82,12 +82,12 @@ void inspect_payload_add_command(json_t *object, const char *field, uint16_t tag
                        : tag == KV_PUT_IF_VALUE  ? "put_if_value"
                                                  : "delete_if_value";
     json_object_set_new(object, field, json_string(name));
-    inspect_object_bytes(object, "key", command->key, command->key_bytes);
+    output_set_bytes(object, "key", command->key, command->key_bytes);
     if (command->value != NULL) {
-        inspect_object_bytes(object, "value", command->value, command->value_bytes);
+        output_set_bytes(object, "value", command->value, command->value_bytes);
     }
     if (command->expected != NULL) {
-        inspect_object_bytes(object, "expected", command->expected, command->expected_bytes);
+        output_set_bytes(object, "expected", command->expected, command->expected_bytes);
     }
 }
 
@@ -104,7 +104,7 @@ static json_t *json_value(enum inspect_payload how, const struct dgraft_record *
                kv_entry_parse(record->tag, record->payload, size, &command) == NULL) {
         inspect_payload_add_command(object, "command", record->tag, &command);
     } else {
-        json_object_set_new(object, "hex", hex_value(record->payload, size));
+        json_object_set_new(object, "hex", output_hex(record->payload, size));
     }
     return object;
 }
@@ -119,7 +119,7 @@ json_t *inspect_payload_value(enum inspect_payload how, const struct dgraft_reco
     case INSPECT_PAYLOAD_HINT:
         return NULL;
     case INSPECT_PAYLOAD_HEX:
-        return hex_value(record->payload, size);
+        return output_hex(record->payload, size);
     case INSPECT_PAYLOAD_TEXT:
         return text_value(record->payload, size);
     case INSPECT_PAYLOAD_JSON:

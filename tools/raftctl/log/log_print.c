@@ -1,6 +1,8 @@
 /* Prints entries and messages for `raftctl log` (log_print.h). */
 #include "log_print.h"
 
+#include "json_output.h"
+
 #include <cli_escape.h>
 #include <cli_rfc3339.h>
 #include <inspect_hint.h>
@@ -63,19 +65,19 @@ static bool add_content(json_t *object, const struct log_line *line)
 {
     const struct log_entry *entry = &line->entry;
     if (line->decoded != NULL) {
-        inspect_object_bytes(object, "decoded", line->decoded, line->decoded_bytes);
+        output_set_bytes(object, "decoded", line->decoded, line->decoded_bytes);
     }
     if (log_entry_has_key(entry)) {
         inspect_payload_add_command(object, "operation", entry->record->tag, &entry->command);
         return true;
     }
     if (entry->kind == LOG_KIND_COMMAND) {
-        inspect_object_bytes(object, "command", entry->bytes, entry->size);
+        output_set_bytes(object, "command", entry->bytes, entry->size);
         return true;
     }
     char *text = describe(line);
     const bool added = json_object_set_new(object, "text", text == NULL ? NULL : json_string(text)) == 0;
-    inspect_object_bytes(object, "payload", entry->bytes, entry->size);
+    output_set_bytes(object, "payload", entry->bytes, entry->size);
     free(text);
     return added;
 }

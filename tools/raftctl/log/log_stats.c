@@ -4,6 +4,8 @@
  * ones are shortened and merged. So the counts stay exact, however many keys there are. */
 #include "log_stats.h"
 
+#include "json_output.h"
+
 #include <cli_escape.h>
 #include <inspect_object.h>
 #include <inttypes.h>
@@ -306,7 +308,7 @@ void log_stats_print_json(const struct log_stats *stats, FILE *stream, const cha
         const struct row *rows = sorted_rows(stats, (enum table)table, &count);
         for (size_t i = 0; i < count; i++) {
             json_t *object = stats_object(path, table_names[table], rows[i].amount);
-            inspect_object_bytes(object, "name", name, row_name(stats, (enum table)table, rows[i].number, name));
+            output_set_bytes(object, "name", name, row_name(stats, (enum table)table, rows[i].number, name));
             inspect_object_print(stream, object);
         }
     }

@@ -2,7 +2,6 @@
 #include "member_change.h"
 
 #include "client_options.h"
-#include "member_view.h"
 
 #include <cli_escape.h>
 #include <dgraft/node.h>

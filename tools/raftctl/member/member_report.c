@@ -1,9 +1,6 @@
 /* Prints the list of members, and the progress of a member that catches up (member_report.h). */
 #include "member_report.h"
 
-#include "member_json.h"
-#include "member_view.h"
-
 #include <cli_escape.h>
 #include <cli_standard.h>
 #include <dgraft/membership.h>
@@ -37,21 +34,21 @@ static void print_member(const json_t *member, uint64_t leader, uint64_t last)
     char match[32];
     char role[32];
     const bool foreign = json_is_string(json_object_get(member, "foreign_store"));
-    (void)printf("%4" PRIu64 "  %-24s %-9s", member_json_number(member, "id"),
-                 cli_escape_text(member_json_string(member, "address"), address, sizeof(address)),
-                 cli_escape_text(member_json_string(member, "role"), role, sizeof(role)));
-    if (member_json_number(member, "id") == leader) {
+    (void)printf("%4" PRIu64 "  %-24s %-9s", status_number(member, "id"),
+                 cli_escape_text(status_string(member, "address", ""), address, sizeof(address)),
+                 cli_escape_text(status_string(member, "role", ""), role, sizeof(role)));
+    if (status_number(member, "id") == leader) {
         (void)printf(" leads");
-    } else if (member_json_number(member, "match") < last) {
-        (void)printf(" %s entries behind", grouped(last - member_json_number(member, "match"), match, sizeof(match)));
+    } else if (status_number(member, "match") < last) {
+        (void)printf(" %s entries behind", grouped(last - status_number(member, "match"), match, sizeof(match)));
     }
-    if (json_is_true(json_object_get(member, "promote"))) {
+    if (status_flag(member, "promote")) {
         (void)printf(" becomes a voter when it has caught up");
     }
     if (json_is_false(json_object_get(member, "reachable"))) {
         (void)printf(" unreachable");
     }
-    if (json_is_true(json_object_get(member, "recovering"))) {
+    if (status_flag(member, "recovering")) {
         (void)printf(" RECOVERING: the leader adds it again by itself\n");
     } else {
         (void)printf("%s\n", foreign ? " ANOTHER DISK speaks for it: see `raftctl status`" : "");
@@ -69,9 +66,9 @@ int member_report_list(const char *program, struct kv_client *client)
     (void)printf("%4s  %-24s %s\n", "node", "address", "role");
     json_array_foreach(json_object_get(json, "members"), place, member)
     {
-        print_member(member, member_json_number(json, "leader"), member_json_number(json, "last"));
+        print_member(member, status_number(json, "leader"), status_number(json, "last"));
     }
-    if (json_is_true(json_object_get(json, "joint"))) {
+    if (status_flag(json, "joint")) {
         (void)printf("the voters are changing: a majority of the old and one of the new ones must agree for now\n");
     }
     json_decref(json);
@@ -119,13 +116,13 @@ int member_report_wait(const char *program, struct kv_client *client, uint64_t n
     const struct timespec pause = {.tv_nsec = (long)LOOK_EVERY_NS};
     for (;;) {
         json_t *json = member_view_leader_json(client, dgraft_client_clock() + patience_ns);
-        const json_t *member = member_json_find(json, node);
-        const uint64_t last = member_json_number(json, "last");
-        const struct wait seen = {.match = member_json_number(member, "match"),
-                                  .snapshot_bytes = member_json_number(member, "snapshot_bytes")};
+        const json_t *member = status_member_of(json, node);
+        const uint64_t last = status_number(json, "last");
+        const struct wait seen = {.match = status_number(member, "match"),
+                                  .snapshot_bytes = status_number(member, "snapshot_bytes")};
         const bool led = json != NULL;
-        const bool votes = strcmp(member_json_string(member, "role"), "voter") == 0;
-        const bool joint = json_is_true(json_object_get(json, "joint"));
+        const bool votes = strcmp(status_string(member, "role", ""), "voter") == 0;
+        const bool joint = status_flag(json, "joint");
         const bool gone = member == NULL;
         json_decref(json);
         if (votes && !joint) {

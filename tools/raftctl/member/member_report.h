@@ -2,7 +2,7 @@
 #ifndef RAFTCTL_MEMBER_REPORT_H
 #define RAFTCTL_MEMBER_REPORT_H
 
-#include <kv_client.h>
+#include <member_view.h>
 
 /* Prints the leader's list of members. Returns the exit code. */
 int member_report_list(const char *program, struct kv_client *client);

@@ -89,7 +89,8 @@ int command_serve(int argc, char **argv)
     if (client == NULL) {
         return exit_code;
     }
-    struct http_watch *watch = http_watch_open(&arguments.client, client, 0);
+    struct http_watch *watch = http_watch_open(arguments.client.servers, arguments.client.key_file,
+                                               arguments.client.timeout_seconds, client, 0);
     if (watch == NULL) {
         (void)fprintf(stderr, "%s: out of memory or threads\n", argv[0]);
         return EXIT_FAILURE;

@@ -1,6 +1,7 @@
 /* raftctl status: asks every server for its status, and reports whether the cluster, or one node, is healthy. */
 #include "client_options.h"
 #include "commands.h"
+#include "json_output.h"
 #include "status_ask.h"
 #include "status_verdict.h"
 
@@ -85,9 +86,7 @@ static void print_json(const struct status_view *view, const char *verdict, cons
     json_object_set_new(root, "verdict", json_string(verdict));
     json_object_set_new(root, "servers", servers);
     json_object_set_new(root, "causes", causes_json(judged, verdict));
-    (void)json_dumpf(root, stdout, JSON_INDENT(2) | JSON_ENSURE_ASCII);
-    (void)printf("\n");
-    json_decref(root);
+    output_print(stdout, root, JSON_INDENT(2) | JSON_ENSURE_ASCII);
 }
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};

@@ -1,25 +1,17 @@
 #include "list_print.h"
 
-#include "hex_value.h"
+#include "json_output.h"
 
 #include <cli_escape.h>
 #include <inttypes.h>
 #include <kv_protocol.h>
 
-/* Adds text as a string. Bytes that are not valid UTF-8 are added under another name, as hexadecimal digits. */
-static bool add_bytes(json_t *object, const char *name, const char *hex_name, const uint8_t *bytes, size_t size)
-{
-    json_t *text = json_stringn((const char *)bytes, size);
-    return text != NULL ? json_object_set_new(object, name, text) == 0
-                        : json_object_set_new(object, hex_name, hex_value(bytes, size)) == 0;
-}
-
 static bool print_json(FILE *stream, bool sizes, const struct kv_pair *pair)
 {
     json_t *object = json_object();
-    const bool made = add_bytes(object, "key", "key_hex", pair->key, pair->key_bytes) &&
+    const bool made = output_set_bytes(object, "key", pair->key, pair->key_bytes) &&
                       (sizes ? json_object_set_new(object, "bytes", json_integer(pair->value_bytes)) == 0
-                             : add_bytes(object, "value", "value_hex", pair->value, pair->value_bytes));
+                             : output_set_bytes(object, "value", pair->value, pair->value_bytes));
     const bool printed =
         made && json_dumpf(object, stream, JSON_COMPACT | JSON_ENSURE_ASCII) == 0 && fputc('\n', stream) != EOF;
     json_decref(object);

@@ -1,9 +1,6 @@
 /* Prints one JSON object per line: one for each directory, the findings in order, and a summary. */
+#include "json_output.h"
 #include "verify_view.h"
-
-#include <cli_escape.h>
-#include <inttypes.h>
-#include <jansson.h>
 
 struct json_view {
     FILE *stream;
@@ -48,45 +45,15 @@ static const char *kind_name(enum verify_kind kind)
     return "?";
 }
 
-/* Numbers that JSON's readers cannot represent exactly are written as text. Only damage makes them that large. */
-static void set(json_t *object, const char *name, uint64_t value)
-{
-    char text[24];
-    (void)snprintf(text, sizeof(text), "%" PRIu64, value);
-    json_object_set_new(object, name, value <= INT64_MAX ? json_integer((json_int_t)value) : json_string(text));
-}
-
-static void set_text(json_t *object, const char *name, const char *string)
-{
-    char escaped[4 * VERIFY_TEXT_BYTES];
-    json_object_set_new(object, name, json_string(cli_escape_text(string, escaped, sizeof(escaped))));
-}
-
-static void set_hex(json_t *object, const char *name, uint64_t value)
-{
-    char hex[17];
-    (void)snprintf(hex, sizeof(hex), "%016" PRIx64, value);
-    json_object_set_new(object, name, json_string(hex));
-}
-
 static void set_paths(json_t *object, const char *name, const struct verify_report *report, verify_set set_of)
 {
     json_t *list = json_array();
     for (unsigned i = 0; i < report->count; i++) {
-        char escaped[4096];
         if ((set_of >> i & 1) != 0) {
-            json_array_append_new(list,
-                                  json_string(cli_escape_text(report->replicas[i].path, escaped, sizeof(escaped))));
+            json_array_append_new(list, output_text(report->replicas[i].path));
         }
     }
     json_object_set_new(object, name, list);
-}
-
-static void object_end(FILE *stream, json_t *object)
-{
-    (void)json_dumpf(object, stream, JSON_COMPACT);
-    (void)fputc('\n', stream);
-    json_decref(object);
 }
 
 static json_t *object_begin(const char *type)
@@ -109,37 +76,37 @@ static void on_finding(void *context, const struct verify_finding *finding)
     set_paths(object, "of", view->report, finding->of);
     set_paths(object, "holders", view->report, finding->holders);
     if (finding->first != 0) {
-        set(object, "first", finding->first);
+        output_set_number(object, "first", finding->first);
         if (finding->last != UINT64_MAX) {
-            set(object, "last", finding->last);
+            output_set_number(object, "last", finding->last);
         }
     }
-    set_text(object, "text", finding->text);
-    set_text(object, "remedy", finding->remedy);
-    object_end(view->stream, object);
+    json_object_set_new(object, "text", output_text(finding->text));
+    json_object_set_new(object, "remedy", output_text(finding->remedy));
+    output_print(view->stream, object, JSON_COMPACT);
 }
 
 static void print_replica(FILE *stream, const struct verify_replica *replica)
 {
     const struct dgraft_inspect_summary *summary = &replica->summary;
     json_t *object = object_begin("replica");
-    set_text(object, "path", replica->path);
+    json_object_set_new(object, "path", output_text(replica->path));
     if (summary->has_identity) {
-        set_text(object, "cluster", summary->identity.cluster_name);
-        set_hex(object, "cluster_id", summary->identity.cluster);
-        set_hex(object, "store", summary->identity.store);
-        set(object, "node", summary->identity.node);
-        set(object, "group", summary->identity.group);
+        json_object_set_new(object, "cluster", output_text(summary->identity.cluster_name));
+        json_object_set_new(object, "cluster_id", output_id(summary->identity.cluster));
+        json_object_set_new(object, "store", output_id(summary->identity.store));
+        output_set_number(object, "node", summary->identity.node);
+        output_set_number(object, "group", summary->identity.group);
     }
     json_object_set_new(object, "running", json_boolean(summary->running));
-    set(object, "term", summary->term);
-    set(object, "first", summary->first.index);
-    set(object, "last", summary->last.index);
-    set(object, "last_term", summary->last.term);
-    set(object, "commit", summary->commit);
-    set(object, "snapshot", summary->snapshot.index);
-    set(object, "damages", replica->damages);
-    object_end(stream, object);
+    output_set_number(object, "term", summary->term);
+    output_set_number(object, "first", summary->first.index);
+    output_set_number(object, "last", summary->last.index);
+    output_set_number(object, "last_term", summary->last.term);
+    output_set_number(object, "commit", summary->commit);
+    output_set_number(object, "snapshot", summary->snapshot.index);
+    output_set_number(object, "damages", replica->damages);
+    output_print(stream, object, JSON_COMPACT);
 }
 
 enum verify_result verify_show_json(FILE *stream, struct dgraft_fs *fs, const char *const *paths, unsigned count,
@@ -160,15 +127,15 @@ enum verify_result verify_show_json(FILE *stream, struct dgraft_fs *fs, const ch
     }
     json_t *object = object_begin("summary");
     json_object_set_new(object, "verdict", json_string(verify_verdict_word(result)));
-    set_text(object, "text", verify_verdict(&report, result, &why, line, sizeof(line)));
+    json_object_set_new(object, "text", output_text(verify_verdict(&report, result, &why, line, sizeof(line))));
     if (result != VERIFY_IMPOSSIBLE) {
-        set(object, "directories", report.count);
-        set(object, "commit", report.commit);
-        set(object, "compared", report.compared);
-        set(object, "notes", report.notes);
-        set(object, "damages", report.damages);
+        output_set_number(object, "directories", report.count);
+        output_set_number(object, "commit", report.commit);
+        output_set_number(object, "compared", report.compared);
+        output_set_number(object, "notes", report.notes);
+        output_set_number(object, "damages", report.damages);
     }
-    object_end(stream, object);
+    output_print(stream, object, JSON_COMPACT);
     verify_close(&report);
     return result;
 }

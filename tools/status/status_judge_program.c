@@ -10,7 +10,7 @@ bool status_judge_version(struct look *look, const struct status_row *row)
     const struct status_row *best = status_view_best(look->now);
     const uint64_t understands = row->understands != 0 ? row->understands : 1;
     const bool older = best->version > understands;
-    if (!older && !json_is_true(json_object_get(json_object_get(row->json, "versions"), "too_old"))) {
+    if (!older && !status_flag(json_object_get(row->json, "versions"), "too_old")) {
         return true;
     }
     status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_TOO_OLD,
@@ -38,7 +38,8 @@ static bool is_judged(const struct look *look, const struct status_row *row)
     if (look->out->node != 0) {
         return row == look->out->best;
     }
-    return status_member_of(look->out->best, row->node) != NULL && status_row_of(look, look->now, row->node) == row;
+    return status_member_of(look->out->best->json, row->node) != NULL &&
+           status_row_of(look, look->now, row->node) == row;
 }
 
 static dgraft_node_set set_of(uint64_t node)

@@ -6,13 +6,13 @@
 /* Returns in which groups a member votes: a set of bits 1 << VOTERS_PRESENT and 1 << VOTERS_OUTGOING. */
 static unsigned votes_in(const struct status_row *best, const json_t *member)
 {
-    const char *role = json_string_value(json_object_get(member, "role"));
+    const char *role = status_string(member, "role", NULL);
     const json_t *outgoing = json_object_get(member, "outgoing");
     const bool learns = role != NULL && strcmp(role, "learner") == 0;
     const bool leaves = role != NULL && strcmp(role, "outgoing") == 0;
     /* An older server does not report whether a voter was one before. It was, unless it is just being promoted. */
     const bool before = outgoing != NULL ? json_is_true(outgoing) : !learns;
-    const bool joint = json_is_true(json_object_get(best->json, "joint"));
+    const bool joint = status_flag(best->json, "joint");
     return (learns || leaves ? 0u : 1u << VOTERS_PRESENT) | (joint && before ? 1u << VOTERS_OUTGOING : 0u);
 }
 
@@ -43,20 +43,19 @@ bool status_judge_disk(struct look *look, const struct status_row *row)
     struct status_cause cause = {
         .node = row->node, .since_ms = status_since(since_ms, "disk_ms"), .detail = row->poisoned};
     if (row->poisoned != NULL) {
-        cause.kind =
-            json_is_true(json_object_get(disk, "waits_for_room")) ? STATUS_CAUSE_DISK_FULL : STATUS_CAUSE_POISONED;
+        cause.kind = status_flag(disk, "waits_for_room") ? STATUS_CAUSE_DISK_FULL : STATUS_CAUSE_POISONED;
         cause.since_ms = status_since(since_ms, "poisoned_ms");
         status_look_add(look, cause);
         return false;
     }
-    if (json_is_true(json_object_get(disk, "lacks_room"))) {
+    if (status_flag(disk, "lacks_room")) {
         cause.kind = STATUS_CAUSE_DISK_SHORT;
         status_look_add(look, cause);
-    } else if (json_is_true(json_object_get(disk, "slow"))) {
+    } else if (status_flag(disk, "slow")) {
         cause.kind = STATUS_CAUSE_DISK_SLOW;
         status_look_add(look, cause);
     }
-    if (json_is_true(json_object_get(json_object_get(row->json, "snapshots"), "last_failed"))) {
+    if (status_flag(json_object_get(row->json, "snapshots"), "last_failed")) {
         status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_SNAPSHOT_FAILED,
                                                     .node = row->node,
                                                     .since_ms = STATUS_UNKNOWN_MS,
@@ -132,7 +131,7 @@ static bool judge_log(struct look *look, const struct status_row *row, const jso
     const struct status_row *best_first = status_view_best(look->first);
     const struct status_row *leader_first = status_row_of(look, look->first, leader->node);
     const struct status_row *row_first = status_row_of(look, look->first, row->node);
-    const json_t *member_first = leader_first != NULL ? status_member_of(leader_first, row->node) : NULL;
+    const json_t *member_first = leader_first != NULL ? status_member_of(leader_first->json, row->node) : NULL;
     /* A node of a newer term may have truncated what it had acknowledged. */
     const uint64_t acknowledged =
         leader_first != NULL && leader_first->term == row->term ? status_number(member_first, "match") : 0;
@@ -180,7 +179,7 @@ static bool judge_data(struct look *look, const struct status_row *row)
  * none. Returns false if `row` has another disk than the member, which one of the others has. */
 static bool judge_claims(struct look *look, const json_t *member, const struct status_row *row, unsigned *claims)
 {
-    const char *address = json_string_value(json_object_get(member, "address"));
+    const char *address = status_string(member, "address", NULL);
     bool own = true;
     for (unsigned i = 0; i < look->now->count; i++) {
         const struct status_row *other = &look->now->rows[i];
@@ -221,7 +220,7 @@ enum place { PLACE_OWN, PLACE_AWAY, PLACE_EXCHANGED };
  * this client may have to use other addresses than the members. */
 static enum place judge_address(struct look *look, const json_t *member, const struct status_row *row)
 {
-    const char *address = json_string_value(json_object_get(member, "address"));
+    const char *address = status_string(member, "address", NULL);
     const uint64_t there = status_member_at(look->out->best, row);
     const bool exchanged = there != 0 && there != row->node;
     look->at_home += status_row_is_at(row, address) ? 1 : 0;
@@ -248,7 +247,7 @@ static bool judge_disk_id(struct look *look, const json_t *member, const struct 
     const bool foreign = json_is_string(json_object_get(member, "foreign_store"));
     if (foreign && row != NULL && status_has_own_disk(row, member)) { /* so the other one is another node */
         cause.kind = STATUS_CAUSE_CLAIMED_UNSEEN;
-        cause.detail = json_string_value(json_object_get(member, "address"));
+        cause.detail = status_string(member, "address", NULL);
         if (claims == 0) {
             status_look_add(look, cause);
         }
@@ -256,12 +255,12 @@ static bool judge_disk_id(struct look *look, const json_t *member, const struct 
     }
     const bool exchanged =
         look->out->led && claims == 0 && row != NULL && row->generation == 0 && status_has_other_disk(row, member);
-    if (json_is_true(json_object_get(member, "recovering"))) {
+    if (status_flag(member, "recovering")) {
         cause.kind = STATUS_CAUSE_RECOVERING;
-    } else if (exchanged && !foreign && json_is_true(json_object_get(member, "reachable"))) {
+    } else if (exchanged && !foreign && status_flag(member, "reachable")) {
         cause.kind = STATUS_CAUSE_ELSEWHERE; /* the leader hears the member's own disk */
         cause.other = 1;
-        cause.other_detail = json_string_value(json_object_get(member, "address"));
+        cause.other_detail = status_string(member, "address", NULL);
     } else if (foreign || exchanged) {
         cause.kind = STATUS_CAUSE_FOREIGN_DISK;
     } else {
@@ -276,7 +275,7 @@ static bool judge_disk_id(struct look *look, const json_t *member, const struct 
 /* Describes a member that does not answer, with what the others report about it. */
 static struct status_cause silent(const struct status_view *view, const json_t *member, unsigned votes)
 {
-    const char *address = json_string_value(json_object_get(member, "address"));
+    const char *address = status_string(member, "address", NULL);
     struct status_cause cause = {.kind = STATUS_CAUSE_SILENT,
                                  .node = status_number(member, "id"),
                                  .since_ms = status_since(member, "heard_ms"),
@@ -285,7 +284,7 @@ static struct status_cause silent(const struct status_view *view, const json_t *
     for (unsigned i = 0; address != NULL && i < view->count; i++) {
         const struct status_row *row = &view->rows[i];
         const json_t *refused = json_object_get(row->json, "refused");
-        const char *from = json_string_value(json_object_get(row->json, "refused_from"));
+        const char *from = status_string(row->json, "refused_from", NULL);
         if (row->json != NULL && status_row_is_at(row, address)) {
             cause.other = row->node;
         }
@@ -306,16 +305,14 @@ static void judge_name(struct look *look, uint64_t node)
 {
     for (unsigned i = 0; i < look->now->count; i++) {
         const struct status_row *other = &look->now->rows[i];
-        const json_t *listed = status_member_of(other, node);
-        if (json_is_true(json_object_get(listed, "unresolved")) &&
-            status_row_of(look, look->now, other->node) == other &&
-            status_member_of(look->out->best, other->node) != NULL) {
-            status_look_add(look,
-                            (struct status_cause){.kind = STATUS_CAUSE_UNRESOLVED,
-                                                  .node = node,
-                                                  .other = other->node,
-                                                  .since_ms = STATUS_UNKNOWN_MS,
-                                                  .detail = json_string_value(json_object_get(listed, "address"))});
+        const json_t *listed = status_member_of(other->json, node);
+        if (status_flag(listed, "unresolved") && status_row_of(look, look->now, other->node) == other &&
+            status_member_of(look->out->best->json, other->node) != NULL) {
+            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_UNRESOLVED,
+                                                        .node = node,
+                                                        .other = other->node,
+                                                        .since_ms = STATUS_UNKNOWN_MS,
+                                                        .detail = status_string(listed, "address", NULL)});
             return;
         }
     }
@@ -323,14 +320,14 @@ static void judge_name(struct look *look, uint64_t node)
 
 static bool misses(const struct status_row *row, const struct status_row *other)
 {
-    return json_is_true(json_object_get(status_member_of(row, other->node), "silent"));
+    return status_flag(status_member_of(row->json, other->node), "silent");
 }
 
 /* Returns whether a server is a voter that follows the leader. Version 0.1 does not count: it may send no probes. */
 static bool is_probing_voter(const struct look *look, const struct status_row *row)
 {
     const struct status_row *leader = look->out->best;
-    const json_t *member = row != NULL ? status_member_of(leader, row->node) : NULL;
+    const json_t *member = row != NULL ? status_member_of(leader->json, row->node) : NULL;
     return member != NULL && votes_in(leader, member) != 0 && row->node != leader->node &&
            row->leader == leader->node && status_row_judges_itself(row);
 }
@@ -401,7 +398,7 @@ void status_judge_member(struct look *look, const json_t *member)
                (status_doubts_own_state(row) || status_judge_own_health(look, row));
         judge_paths(look, row);
     }
-    if (understands && json_is_true(json_object_get(member, "promote"))) {
+    if (understands && status_flag(member, "promote")) {
         status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_PROMOTING, .node = node});
     }
     count_answering(

@@ -7,28 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-static uint64_t number(const json_t *object, const char *name)
-{
-    const json_int_t value = json_integer_value(json_object_get(object, name));
-    return value > 0 ? (uint64_t)value : 0;
-}
-
-static bool has(const json_t *set, uint64_t node)
-{
-    size_t place;
-    const json_t *item;
-    json_array_foreach(set, place, item)
-    {
-        if (json_is_integer(item) && (uint64_t)json_integer_value(item) == node) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool status_repairs(const struct status_row *row)
 {
-    return json_is_true(json_object_get(json_object_get(row->json, "repair"), "under_way"));
+    return status_flag(json_object_get(row->json, "repair"), "under_way");
 }
 
 uint64_t status_repair_entries(const struct status_row *row)
@@ -38,8 +19,8 @@ uint64_t status_repair_entries(const struct status_row *row)
     const json_t *stretch;
     json_array_foreach(json_object_get(json_object_get(row->json, "repair"), "damage"), place, stretch)
     {
-        const uint64_t first = number(stretch, "first");
-        const uint64_t last = number(stretch, "last");
+        const uint64_t first = status_number(stretch, "first");
+        const uint64_t last = status_number(stretch, "last");
         entries += first != 0 && last >= first ? last - first + 1 : 0;
     }
     return entries;
@@ -89,9 +70,9 @@ static unsigned print_silent(const struct status_view *view, const struct status
     json_array_foreach(json_object_get(row->json, "members"), place, member)
     {
         char escaped[DGRAFT_ADDRESS_TEXT_BYTES];
-        const char *address = json_string_value(json_object_get(member, "address"));
-        const uint64_t node = number(member, "id");
-        if (has(waiting, node) && !answers(view, node)) {
+        const char *address = status_string(member, "address", NULL);
+        const uint64_t node = status_number(member, "id");
+        if (status_set_has(waiting, node) && !answers(view, node)) {
             (void)fprintf(stream, "%s %" PRIu64 " (%s)", silent == 0 ? "; start node" : ",", node,
                           cli_escape_text(address != NULL ? address : "?", escaped, sizeof(escaped)));
             silent++;
@@ -112,13 +93,13 @@ static bool majority_has_not(const struct status_row *row, const json_t *stretch
     const json_t *member;
     json_array_foreach(json_object_get(row->json, "members"), place, member)
     {
-        const char *role = json_string_value(json_object_get(member, "role"));
+        const char *role = status_string(member, "role", NULL);
         if (role != NULL && (strcmp(role, roles[0]) == 0 || strcmp(role, roles[1]) == 0)) {
             voters++;
-            without += has(have_not, number(member, "id")) ? 1 : 0;
+            without += status_set_has(have_not, status_number(member, "id")) ? 1 : 0;
         }
     }
-    return without > voters / 2 && !json_is_true(json_object_get(row->json, "joint"));
+    return without > voters / 2 && !status_flag(row->json, "joint");
 }
 
 /* Prints what would help: which nodes can supply entries, or may be able to. */
@@ -168,8 +149,8 @@ void status_repair_print(const struct status_view *view, const struct status_row
     }
     json_array_foreach(damage, place, stretch)
     {
-        const uint64_t first = number(stretch, "first");
-        const uint64_t last = number(stretch, "last");
+        const uint64_t first = status_number(stretch, "first");
+        const uint64_t last = status_number(stretch, "last");
         (void)fprintf(stream, "node %" PRIu64 " cannot read ", row->node);
         if (first == last) {
             (void)fprintf(stream, "entry %" PRIu64, first);

@@ -1,9 +1,10 @@
 /* The status of several servers: parsed, sorted and printed. These functions do not ask any server. */
-#ifndef RAFTCTL_STATUS_VIEW_H
-#define RAFTCTL_STATUS_VIEW_H
+#ifndef STATUS_VIEW_H
+#define STATUS_VIEW_H
+
+#include "status_json.h"
 
 #include <dgraft/types.h>
-#include <jansson.h>
 #include <stdio.h>
 
 #define STATUS_ROWS_MAX 64u

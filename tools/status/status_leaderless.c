@@ -10,7 +10,7 @@ static bool election_seen(const struct look *look)
     for (unsigned i = 0; i < look->now->count; i++) {
         const struct status_row *row = &look->now->rows[i];
         const struct status_row *before = row->json != NULL ? status_row_of(look, look->first, row->node) : NULL;
-        if (row->json == NULL || status_member_of(look->out->best, row->node) == NULL) {
+        if (row->json == NULL || status_member_of(look->out->best->json, row->node) == NULL) {
             continue;
         }
         if (strcasestr(row->role, "candidate") != NULL || (before != NULL && before->term != row->term)) {
@@ -72,7 +72,7 @@ static bool hears_leader(const struct look *look, const struct status_row *row)
         first != NULL ? status_since(json_object_get(first->json, "since"), "leader_ms") : since_ms;
     /* The last half of the time between the looks counts, because the leader may have ended after the first one. */
     return since_ms != STATUS_UNKNOWN_MS && first_ms < since_ms && first->leader == row->leader &&
-           status_since(status_member_of(row, row->leader), "heard_ms") < (since_ms - first_ms) / 2;
+           status_since(status_member_of(row->json, row->leader), "heard_ms") < (since_ms - first_ms) / 2;
 }
 
 /* Checks whether members follow a leader that does not answer here. Only a second look shows whether they hear it. */
@@ -81,7 +81,7 @@ static bool judge_hidden(const struct look *look, struct status_cause *cause)
     bool follow = false;
     for (unsigned i = 0; i < look->now->count; i++) {
         const struct status_row *row = &look->now->rows[i];
-        const json_t *leader = row->json != NULL ? status_member_of(look->out->best, row->leader) : NULL;
+        const json_t *leader = row->json != NULL ? status_member_of(look->out->best->json, row->leader) : NULL;
         const struct status_row *there = leader != NULL ? status_row_of(look, look->now, row->leader) : NULL;
         const bool other = there != NULL && status_has_other_disk(there, leader);
         if (leader == NULL || row->leader != look->out->best->leader || row->node > DGRAFT_NODE_ID_MAX ||
@@ -91,7 +91,7 @@ static bool judge_hidden(const struct look *look, struct status_cause *cause)
         follow = true;
         cause->node = row->leader;
         cause->other = other;
-        cause->detail = json_string_value(json_object_get(leader, "address"));
+        cause->detail = status_string(leader, "address", NULL);
         cause->amount |= hears_leader(look, row) ? UINT64_C(1) << (row->node - 1) : 0;
     }
     cause->kind = cause->amount != 0 ? STATUS_CAUSE_LEADER_HIDDEN : STATUS_CAUSE_LEADER_GONE;
@@ -101,7 +101,7 @@ static bool judge_hidden(const struct look *look, struct status_cause *cause)
 void status_judge_leaderless(struct look *look)
 {
     const struct status_row *best = look->out->best;
-    const bool apart = json_is_true(json_object_get(best->json, "clients_apart"));
+    const bool apart = status_flag(best->json, "clients_apart");
     /* A directory that was made with --replace is recovering from the start. */
     if (look->out->members == 0 && best->last == 0 && (!best->recovering || best->generation != 0)) {
         look->out->causes[0] = (struct status_cause){.kind = STATUS_CAUSE_EMPTY,

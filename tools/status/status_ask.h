@@ -1,10 +1,9 @@
 /* Asks the servers for their status, repeatedly if need be, and judges the answers. */
-#ifndef RAFTCTL_STATUS_ASK_H
-#define RAFTCTL_STATUS_ASK_H
+#ifndef STATUS_ASK_H
+#define STATUS_ASK_H
 
 #include "status_judge.h"
-
-#include <kv_client.h>
+#include "status_round.h"
 
 /* The first and the last answers of the servers. All zero at the beginning. */
 struct status_looks {

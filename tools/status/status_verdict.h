@@ -1,6 +1,6 @@
 /* Describes a judgement in words. */
-#ifndef RAFTCTL_STATUS_VERDICT_H
-#define RAFTCTL_STATUS_VERDICT_H
+#ifndef STATUS_VERDICT_H
+#define STATUS_VERDICT_H
 
 #include "status_judge.h"
 

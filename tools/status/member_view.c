@@ -1,65 +1,58 @@
 /* Asks servers about the members and the leader (member_view.h). */
 #include "member_view.h"
 
-#include "client_options.h"
-#include "member_json.h"
-
-#include <cli_escape.h>
 #include <dgraft/membership.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 #define MOMENT_NS UINT64_C(2000000000) /* for a node that may not exist */
 #define ROUND_NS  UINT64_C(2000000000) /* for the leader to answer */
 
-static void fill(const json_t *json, struct member_view *view)
+void member_view_parse(const json_t *json, struct member_view *view)
 {
     const json_t *membership = json_object_get(json, "membership");
     const json_t *start = json_object_get(json_object_get(json, "since"), "start_ms");
+    const json_t *snapshots = json_object_get(json, "snapshots");
     const json_t *versions = json_object_get(json, "versions");
     const json_t *member;
     size_t place;
-    *view = (struct member_view){.node = member_json_number(json, "node"),
-                                 .leader = member_json_number(json, "leader"),
-                                 .term = member_json_number(json, "term"),
-                                 .applied = member_json_number(json, "applied"),
-                                 .snapshot = member_json_number(json_object_get(json, "snapshots"), "index"),
-                                 .generation = member_json_number(json, "generation"),
+    *view = (struct member_view){.node = status_number(json, "node"),
+                                 .leader = status_number(json, "leader"),
+                                 .term = status_number(json, "term"),
+                                 .applied = status_number(json, "applied"),
+                                 .commit = status_number(json, "commit"),
+                                 .snapshot = status_number(snapshots, "index"),
+                                 .snapshot_bytes = status_number(snapshots, "bytes"),
+                                 .snapshots_failed = status_number(snapshots, "failed"),
+                                 .state_bytes = status_number(json_object_get(json, "kv"), "bytes"),
+                                 .stopped = json_is_string(json_object_get(json, "poisoned")),
+                                 .files_lost = status_flag(json_object_get(json, "disk"), "files_lost"),
+                                 .generation = status_number(json, "generation"),
                                  .raftd = json_object_get(json, "kv") != NULL,
-                                 .clients_apart = json_is_true(json_object_get(json, "clients_apart")),
+                                 .clients_apart = status_flag(json, "clients_apart"),
                                  .runs_ms = json_is_integer(start) ? (uint64_t)json_integer_value(start) : UINT64_MAX,
-                                 .transfers = member_json_number(json_object_get(json, "requests"), "transfers"),
-                                 .version = member_json_number(versions, "cluster"),
-                                 .understands = versions != NULL ? member_json_number(versions, "understands") : 1,
-                                 .membership = member_json_number(membership, "index"),
-                                 .membership_checksum = (uint32_t)member_json_number(membership, "checksum")};
+                                 .transfers = status_number(json_object_get(json, "requests"), "transfers"),
+                                 .version = status_number(versions, "cluster"),
+                                 .understands = versions != NULL ? status_number(versions, "understands") : 1,
+                                 .membership = status_number(membership, "index"),
+                                 .membership_checksum = (uint32_t)status_number(membership, "checksum")};
     json_array_foreach(json_object_get(json, "members"), place, member)
     {
-        const uint64_t id = member_json_number(member, "id");
-        const uint64_t understands = member_json_number(member, "understands");
+        const uint64_t id = status_number(member, "id");
+        const uint64_t understands = status_number(member, "understands");
         if (understands != 0 && (view->understood_min == 0 || understands < view->understood_min)) {
             view->understood_min = understands;
         }
         view->understood_max = understands > view->understood_max ? understands : view->understood_max;
         if (id >= 1 && id <= DGRAFT_NODE_ID_MAX) {
             view->members |= UINT64_C(1) << (id - 1);
-            view->stores[id - 1] = strtoull(member_json_string(member, "store"), NULL, 16);
+            view->stores[id - 1] = strtoull(status_string(member, "store", ""), NULL, 16);
         }
     }
-    (void)snprintf(view->cluster, sizeof(view->cluster), "%s", member_json_string(json, "cluster"));
-    (void)snprintf(view->cluster_id, sizeof(view->cluster_id), "%s", member_json_string(json, "cluster_id"));
-    (void)snprintf(view->store, sizeof(view->store), "%s", member_json_string(json, "store"));
-}
-
-static json_t *answer_json(const struct kv_ask *ask)
-{
-    if (ask->fate != KV_DONE || ask->answer_bytes == 0) {
-        return NULL;
-    }
-    return json_loadb((const char *)ask->answer, ask->answer_bytes, JSON_REJECT_DUPLICATES, NULL);
+    (void)snprintf(view->cluster, sizeof(view->cluster), "%s", status_string(json, "cluster", ""));
+    (void)snprintf(view->cluster_id, sizeof(view->cluster_id), "%s", status_string(json, "cluster_id", ""));
+    (void)snprintf(view->store, sizeof(view->store), "%s", status_string(json, "store", ""));
 }
 
 /* Parses a status and releases it. Returns false if no status arrived. */
@@ -68,14 +61,14 @@ static bool take_view(json_t *json, struct member_view *view)
     if (json == NULL) {
         return false;
     }
-    fill(json, view);
+    member_view_parse(json, view);
     json_decref(json);
     return true;
 }
 
 bool member_view_read(const struct kv_ask *ask, struct member_view *view)
 {
-    return take_view(answer_json(ask), view);
+    return take_view(status_parse(ask, JSON_REJECT_DUPLICATES), view);
 }
 
 bool member_view_ask(struct kv_client *client, int place, struct member_view *view)
@@ -102,20 +95,19 @@ bool member_view_ask_at(const char *address, const char *key_file, struct member
 
 /* Returns the status in an answer if its server is the node; 0: if it leads. Otherwise notes the leader that the answer
  * names. */
-static json_t *take_if(struct kv_client *client, struct kv_ask *ask, uint64_t node)
+static json_t *take_if(struct kv_client *client, const struct kv_ask *ask, uint64_t node)
 {
-    json_t *json = answer_json(ask);
-    const uint64_t leader = member_json_number(json, "leader");
+    json_t *json = status_parse(ask, JSON_REJECT_DUPLICATES);
+    const uint64_t leader = status_number(json, "leader");
     const json_t *member;
     size_t nth;
-    dgraft_client_ask_clear(ask);
-    if (member_json_number(json, "node") != 0 && member_json_number(json, "node") == (node != 0 ? node : leader)) {
+    if (status_number(json, "node") != 0 && status_number(json, "node") == (node != 0 ? node : leader)) {
         return json;
     }
     json_array_foreach(json_object_get(json, "members"), nth, member)
     {
-        if (leader != 0 && member_json_number(member, "id") == leader) {
-            (void)dgraft_client_server_add(client, member_json_string(member, "address"));
+        if (leader != 0 && status_number(member, "id") == leader) {
+            (void)dgraft_client_server_add(client, status_string(member, "address", ""));
         }
     }
     json_decref(json);
@@ -129,29 +121,34 @@ static json_t *node_json(struct kv_client *client, uint64_t node)
     static struct kv_ask asks[KV_SERVERS_MAX];
     const dgraft_time_ns end_ns = dgraft_client_clock() + ROUND_NS;
     json_t *found = NULL;
-    unsigned begun = 0;
-    unsigned read = 0;
+    struct status_round round = {.client = client, .asks = asks};
     while (found == NULL && dgraft_client_clock() < end_ns) {
-        for (; begun < dgraft_client_server_count(client); begun++) {
-            asks[begun] = (struct kv_ask){.kind = DGRAFT_ADMIN_STATUS, .server = (int)begun};
-            (void)dgraft_client_begin(client, &asks[begun]); /* no other request is under way */
-        }
-        if (read == begun) {
+        status_round_ask(&round, dgraft_client_server_count(client), 0);
+        if (round.waiting == 0) {
             break;
         }
         dgraft_client_turn(client, end_ns - dgraft_client_clock());
-        for (unsigned i = 0; i < begun && found == NULL; i++) {
-            if (asks[i].kind != 0 && asks[i].fate != KV_UNDER_WAY) {
-                found = take_if(client, &asks[i], node);
-                asks[i].kind = 0; /* it was read */
-                read++;
-            }
+        for (const struct kv_ask *ask; found == NULL && (ask = status_round_take(&round)) != NULL;) {
+            found = take_if(client, ask, node);
         }
     }
-    for (unsigned i = 0; i < begun; i++) {
-        dgraft_client_drop(client, &asks[i]);
-        dgraft_client_ask_clear(&asks[i]);
+    status_round_end(&round);
+    return found;
+}
+
+bool member_view_of_any(struct kv_client *client, struct member_view *view)
+{
+    static struct kv_ask asks[KV_SERVERS_MAX];
+    struct status_round round = {.client = client, .asks = asks};
+    bool found = false;
+    status_round_ask(&round, dgraft_client_server_count(client), 0);
+    while (round.waiting != 0 && !found) {
+        dgraft_client_turn(client, UINT64_MAX);
+        for (const struct kv_ask *ask; !found && (ask = status_round_take(&round)) != NULL;) {
+            found = member_view_read(ask, view);
+        }
     }
+    status_round_end(&round);
     return found;
 }
 
@@ -193,7 +190,7 @@ static bool still_heard(struct kv_client *client, uint64_t node)
     bool heard = true;
     while (heard && dgraft_client_clock() < deadline_ns) {
         json_t *json = member_view_leader_json(client, deadline_ns);
-        heard = json_is_true(json_object_get(member_json_find(json, node), "reachable"));
+        heard = status_flag(status_member_of(json, node), "reachable");
         json_decref(json);
         if (heard) {
             (void)nanosleep(&pause, NULL);
@@ -208,15 +205,15 @@ const char *member_view_lost(struct kv_client *client, const char *key_file, uin
     static const char runs[] = "is running: check with `raftctl status` that the other nodes have its data before you "
                                "stop it and replace its disk";
     json_t *json = member_view_leader_json(client, dgraft_client_clock() + ELECTION_NS);
-    const json_t *member = member_json_find(json, node);
+    const json_t *member = status_member_of(json, node);
     const bool known = member != NULL;
     struct member_view view;
     char why[KV_WHY_BYTES];
     if (json == NULL) {
         return "cannot get a new disk now, because no leader answers: see `raftctl status`";
     }
-    fill(json, leader);
-    dgraft_address_normalize(member_json_string(member, "address"), address, address_bytes);
+    member_view_parse(json, leader);
+    dgraft_address_normalize(status_string(member, "address", ""), address, address_bytes);
     json_decref(json);
     if (!known) {
         return "is not a member of this cluster: check --node, or use --join for a new member";

@@ -85,7 +85,7 @@ static void judge_memory(struct look *look)
 static bool leader_has_data_of(const struct look *look, const struct status_row *row)
 {
     const struct status_row *leader = look->out->best;
-    const json_t *member = status_member_of(leader, row->node);
+    const json_t *member = status_member_of(leader->json, row->node);
     const uint64_t lost_ms = status_since(json_object_get(row->json, "since"), "poisoned_ms");
     if (!look->out->led || leader->poisoned != NULL || status_repairs(leader) || lost_ms == STATUS_UNKNOWN_MS ||
         lost_ms < NOTICE_LOSS_MS) {
@@ -103,7 +103,7 @@ static void judge_lost_files(struct look *look)
 {
     for (unsigned i = 0; i < look->now->count; i++) {
         const struct status_row *row = &look->now->rows[i];
-        if (!json_is_true(json_object_get(json_object_get(row->json, "disk"), "files_lost"))) {
+        if (!status_flag(json_object_get(row->json, "disk"), "files_lost")) {
             continue;
         }
         const bool safe = leader_has_data_of(look, row);
@@ -150,7 +150,7 @@ static void judge_leader(struct look *look)
     if (sessions >= SESSIONS_MAX) {
         status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_CROWDED, .amount = sessions});
     }
-    if (json_is_true(json_object_get(leader->json, "joint"))) {
+    if (status_flag(leader->json, "joint")) {
         status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_JOINT});
     }
 }
@@ -172,7 +172,7 @@ static void judge_others(struct look *look)
     for (unsigned i = 0; i < look->now->count; i++) {
         const struct status_row *row = &look->now->rows[i];
         if (row->json != NULL && row->node != 0 && look->out->led &&
-            status_member_of(look->out->best, row->node) == NULL) {
+            status_member_of(look->out->best->json, row->node) == NULL) {
             status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_NO_MEMBER, .node = row->node});
         }
     }

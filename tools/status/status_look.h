@@ -1,6 +1,6 @@
 /* What the parts of the judgement of a cluster share: the input, the result, and how to find a member's answer. */
-#ifndef RAFTCTL_STATUS_LOOK_H
-#define RAFTCTL_STATUS_LOOK_H
+#ifndef STATUS_LOOK_H
+#define STATUS_LOOK_H
 
 #include "status_judge.h"
 
@@ -30,17 +30,11 @@ void status_look_add(struct look *look, struct status_cause cause);
 /* Notes the servers that run, but refuse to give their status. */
 void status_look_note_refusals(struct look *look);
 
-/* Returns a number that a server reported; 0: it did not report it. */
-uint64_t status_number(const json_t *object, const char *name);
-
 /* Returns how long ago something happened, as reported by a server. */
 uint64_t status_since(const json_t *object, const char *name);
 
 /* Returns for how long a node has had its leader, or none. */
 uint64_t status_since_leader(const struct status_row *row);
-
-/* Returns a member as `row` lists it; NULL: it does not. */
-const json_t *status_member_of(const struct status_row *row, uint64_t node);
 
 /* Returns the member, as `row` lists them, at whose address a server answers; 0: none. */
 uint64_t status_member_at(const struct status_row *row, const struct status_row *server);
@@ -54,9 +48,6 @@ bool status_has_other_disk(const struct status_row *row, const json_t *member);
 /* Returns the answer of a node; NULL: none. If several have the id of a member, that is the one at the member's address,
  * otherwise the one with the member's disk. */
 const struct status_row *status_row_of(const struct look *look, const struct status_view *view, uint64_t node);
-
-/* Returns whether an array of ids contains the node. */
-bool status_set_has(const json_t *set, uint64_t node);
 
 /* Returns an index up to which two nodes have applied different commands, as far as their hashes tell; 0: none. While
  * they apply more, they are compared at round indexes that both have passed. */

@@ -24,7 +24,8 @@ static const char *fault_of_old(const struct status_view *first, const struct st
     if (row->leader == 0) {
         return "it knows no leader: most of the members must run and reach each other";
     }
-    if (row->recovering || status_number(row->json, "remembered_by") != 0 || status_member_of(row, row->node) == NULL) {
+    if (row->recovering || status_number(row->json, "remembered_by") != 0 ||
+        status_member_of(row->json, row->node) == NULL) {
         return "the other members have not accepted it yet, or have removed it";
     }
     if (status_repairs(row) || status_number(json_object_get(row->json, "snapshots"), "receiving") > row->applied ||
@@ -39,11 +40,10 @@ bool status_judge_own_health(struct look *look, const struct status_row *row)
     if (!json_is_false(json_object_get(row->json, "healthy"))) {
         return true;
     }
-    status_look_add(look,
-                    (struct status_cause){.kind = STATUS_CAUSE_UNHEALTHY,
-                                          .node = row->node,
-                                          .since_ms = STATUS_UNKNOWN_MS,
-                                          .detail = json_string_value(json_object_get(row->json, "unhealthy_why"))});
+    status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_UNHEALTHY,
+                                                .node = row->node,
+                                                .since_ms = STATUS_UNKNOWN_MS,
+                                                .detail = status_string(row->json, "unhealthy_why", NULL)});
     return false;
 }
 
@@ -62,8 +62,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
         const struct status_row *other = status_view_best(now);
         cause.kind = other == NULL ? STATUS_CAUSE_NOBODY : cause.kind;
         cause.amount = now->count;
-        cause.detail =
-            other == NULL ? NULL : json_string_value(json_object_get(status_member_of(other, node), "address"));
+        cause.detail = other == NULL ? NULL : status_string(status_member_of(other->json, node), "address", NULL);
         status_look_add(&look, cause);
         return;
     }
@@ -87,7 +86,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
     status_judge_program(&look);
     json_array_foreach(json_object_get(out->best->json, "members"), place, member)
     {
-        if (json_is_true(json_object_get(member, "silent"))) {
+        if (status_flag(member, "silent")) {
             status_look_add(&look, (struct status_cause){.kind = STATUS_CAUSE_PEER_SILENT,
                                                          .node = status_number(member, "id"),
                                                          .other = node,

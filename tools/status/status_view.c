@@ -14,39 +14,26 @@
 /* Longer addresses exceed their column, so that they do not widen it for all lines. */
 #define SERVER_WIDTH_MAX 64
 
-static uint64_t number(const json_t *object, const char *name)
-{
-    const json_t *value = json_object_get(object, name);
-    json_int_t integer = json_is_integer(value) ? json_integer_value(value) : 0;
-    return integer > 0 ? (uint64_t)integer : 0;
-}
-
-static const char *string(const json_t *object, const char *name)
-{
-    const char *value = json_string_value(json_object_get(object, name));
-    return value != NULL ? value : "?";
-}
-
 void status_row_read(struct status_row *row)
 {
     const json_t *json = row->json;
-    row->node = number(json, "node");
-    row->term = number(json, "term");
-    row->leader = number(json, "leader");
-    row->commit = number(json, "commit");
-    row->applied = number(json, "applied");
-    row->last = number(json, "last");
-    row->durable = number(json, "durable");
-    row->role = string(json, "role");
-    row->cluster = string(json, "cluster");
-    row->cluster_id = string(json, "cluster_id");
-    row->poisoned = json_string_value(json_object_get(json, "poisoned"));
-    row->store = json_string_value(json_object_get(json, "store"));
-    row->process = json_string_value(json_object_get(json, "process"));
-    row->generation = number(json, "generation");
-    row->version = number(json_object_get(json, "versions"), "cluster");
-    row->understands = number(json_object_get(json, "versions"), "understands");
-    row->recovering = json_is_true(json_object_get(json, "recovering"));
+    row->node = status_number(json, "node");
+    row->term = status_number(json, "term");
+    row->leader = status_number(json, "leader");
+    row->commit = status_number(json, "commit");
+    row->applied = status_number(json, "applied");
+    row->last = status_number(json, "last");
+    row->durable = status_number(json, "durable");
+    row->role = status_string(json, "role", "?");
+    row->cluster = status_string(json, "cluster", "?");
+    row->cluster_id = status_string(json, "cluster_id", "?");
+    row->poisoned = status_string(json, "poisoned", NULL);
+    row->store = status_string(json, "store", NULL);
+    row->process = status_string(json, "process", NULL);
+    row->generation = status_number(json, "generation");
+    row->version = status_number(json_object_get(json, "versions"), "cluster");
+    row->understands = status_number(json_object_get(json, "versions"), "understands");
+    row->recovering = status_flag(json, "recovering");
 }
 
 bool status_row_judges_itself(const struct status_row *row)
@@ -99,8 +86,8 @@ static uint64_t silent_node(const struct status_view *view, const struct status_
     json_t *member;
     json_array_foreach(members, place, member)
     {
-        if (status_row_is_at(row, string(member, "address"))) {
-            return number(member, "id");
+        if (status_row_is_at(row, status_string(member, "address", "?"))) {
+            return status_number(member, "id");
         }
     }
     return 0;
@@ -183,36 +170,37 @@ static void print_dropped(const struct status_row *row, FILE *stream)
     }
     if (json_is_string(json_object_get(row->json, "refused_from"))) {
         (void)fprintf(stream, "node %" PRIu64 " dropped the last of them from %s\n", row->node,
-                      cli_escape_text(string(row->json, "refused_from"), escaped, sizeof(escaped)));
+                      cli_escape_text(status_string(row->json, "refused_from", "?"), escaped, sizeof(escaped)));
     }
-    if (number(transport, "dropped_overflow") != 0) {
+    if (status_number(transport, "dropped_overflow") != 0) {
         (void)fprintf(stream,
                       "node %" PRIu64 " lost %" PRIu64 " datagrams for want of room in its receive buffer of %" PRIu64
                       " bytes: raise net.core.rmem_max\n",
-                      row->node, number(transport, "dropped_overflow"), number(transport, "receive_buffer_bytes"));
+                      row->node, status_number(transport, "dropped_overflow"),
+                      status_number(transport, "receive_buffer_bytes"));
     }
-    if (number(transport, "send_failures") != 0) {
+    if (status_number(transport, "send_failures") != 0) {
         (void)fprintf(stream, "node %" PRIu64 " could not send %" PRIu64 " datagrams: refused by the system\n",
-                      row->node, number(transport, "send_failures"));
+                      row->node, status_number(transport, "send_failures"));
     }
 }
 
 static void print_snapshot(const struct status_row *row, FILE *stream)
 {
     const json_t *snapshots = json_object_get(row->json, "snapshots");
-    if (number(snapshots, "index") != 0) {
+    if (status_number(snapshots, "index") != 0) {
         (void)fprintf(stream,
                       "node %" PRIu64 " holds a snapshot of all up to entry %" PRIu64 " (%" PRIu64
                       " bytes), and the log from entry %" PRIu64 " on\n",
-                      row->node, number(snapshots, "index"), number(snapshots, "bytes"),
-                      number(snapshots, "compacted") + 1);
+                      row->node, status_number(snapshots, "index"), status_number(snapshots, "bytes"),
+                      status_number(snapshots, "compacted") + 1);
     }
-    if (number(snapshots, "receiving") != 0) {
+    if (status_number(snapshots, "receiving") != 0) {
         (void)fprintf(stream,
                       "node %" PRIu64 " is being sent a snapshot of all up to entry %" PRIu64 ": %" PRIu64
                       " of %" PRIu64 " bytes are there\n",
-                      row->node, number(snapshots, "receiving"), number(snapshots, "received_bytes"),
-                      number(snapshots, "receiving_bytes"));
+                      row->node, status_number(snapshots, "receiving"), status_number(snapshots, "received_bytes"),
+                      status_number(snapshots, "receiving_bytes"));
     }
 }
 

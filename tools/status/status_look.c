@@ -23,28 +23,9 @@ void status_look_note_refusals(struct look *look)
     }
 }
 
-uint64_t status_number(const json_t *object, const char *name)
-{
-    const json_int_t value = json_integer_value(json_object_get(object, name));
-    return value > 0 ? (uint64_t)value : 0;
-}
-
 uint64_t status_since(const json_t *object, const char *name)
 {
     return json_is_integer(json_object_get(object, name)) ? status_number(object, name) : STATUS_UNKNOWN_MS;
-}
-
-const json_t *status_member_of(const struct status_row *row, uint64_t node)
-{
-    size_t place;
-    const json_t *member;
-    json_array_foreach(json_object_get(row->json, "members"), place, member)
-    {
-        if (status_number(member, "id") == node) {
-            return member;
-        }
-    }
-    return NULL;
 }
 
 uint64_t status_member_at(const struct status_row *row, const struct status_row *server)
@@ -53,7 +34,7 @@ uint64_t status_member_at(const struct status_row *row, const struct status_row 
     const json_t *member;
     json_array_foreach(json_object_get(row->json, "members"), place, member)
     {
-        if (status_row_is_at(server, json_string_value(json_object_get(member, "address")))) {
+        if (status_row_is_at(server, status_string(member, "address", NULL))) {
             return status_number(member, "id");
         }
     }
@@ -62,7 +43,7 @@ uint64_t status_member_at(const struct status_row *row, const struct status_row 
 
 bool status_has_own_disk(const struct status_row *row, const json_t *member)
 {
-    const char *store = json_string_value(json_object_get(member, "store"));
+    const char *store = status_string(member, "store", NULL);
     return store != NULL && row->store != NULL && strcmp(row->store, store) == 0;
 }
 
@@ -81,8 +62,8 @@ static bool is_other(const struct look *look, const struct status_row *row, cons
 
 const struct status_row *status_row_of(const struct look *look, const struct status_view *view, uint64_t node)
 {
-    const json_t *member = status_member_of(look->out->best, node);
-    const char *address = json_string_value(json_object_get(member, "address"));
+    const json_t *member = status_member_of(look->out->best->json, node);
+    const char *address = status_string(member, "address", NULL);
     const struct status_row *found = NULL;
     unsigned found_rank = 0;
     for (unsigned i = 0; i < view->count; i++) {
@@ -108,19 +89,6 @@ uint64_t status_since_leader(const struct status_row *row)
 unsigned status_majority_of(const struct voters *voters)
 {
     return voters->all / 2 + 1;
-}
-
-bool status_set_has(const json_t *set, uint64_t node)
-{
-    size_t place;
-    const json_t *item;
-    json_array_foreach(set, place, item)
-    {
-        if (json_is_integer(item) && (uint64_t)json_integer_value(item) == node) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static bool differ(const json_t *hash, const json_t *other)

@@ -1,10 +1,9 @@
 /* Asks servers about the members: which there are, and how far they have caught up. */
-#ifndef RAFTCTL_MEMBER_VIEW_H
-#define RAFTCTL_MEMBER_VIEW_H
+#ifndef MEMBER_VIEW_H
+#define MEMBER_VIEW_H
 
-#include <dgraft/types.h>
-#include <jansson.h>
-#include <kv_client.h>
+#include "status_json.h"
+#include "status_round.h"
 
 #define ELECTION_NS   UINT64_C(3000000000) /* for an election */
 #define LOOK_EVERY_NS UINT64_C(200000000)
@@ -18,6 +17,10 @@ struct member_view {
     char store[24];
     uint64_t term;
     uint64_t applied;
+    uint64_t commit;
+    uint64_t state_bytes; /* of raftd's keys and values */
+    uint64_t snapshot_bytes;
+    uint64_t snapshots_failed;
     uint64_t snapshot;   /* the last entry in its newest snapshot; 0: it has no snapshot */
     uint64_t transfers;  /* number of transfers begun by this server since its start */
     uint64_t membership; /* index of the members in force; 0: an older server, which does not report it */
@@ -26,6 +29,8 @@ struct member_view {
     uint64_t stores[DGRAFT_NODE_ID_MAX]; /* the recorded disk of member id at id - 1; 0: unknown */
     uint64_t generation;                 /* how often its disk forgot its promises; not 0 if it is a replacement */
     bool clients_apart;                  /* members reach it at another address than clients, maybe not by UDP */
+    bool stopped;                        /* it takes no part in the cluster */
+    bool files_lost;                     /* its directory is gone */
     bool raftd;                          /* the server is raftd, not another program */
     uint64_t runs_ms;                    /* for how long its process has run; UINT64_MAX: unknown */
     uint64_t version;                    /* of the cluster's commands; 0: the server runs dgraft 0.1 */
@@ -33,6 +38,9 @@ struct member_view {
     uint64_t understood_min; /* the least of these among the members, as far as they have reported it; 0: none has */
     uint64_t understood_max; /* the greatest */
 };
+
+/* Reads a status, which may be NULL or contain anything. */
+void member_view_parse(const json_t *json, struct member_view *view);
 
 /* Parses the answer to a DGRAFT_ADMIN_STATUS. Returns false if it is not valid. */
 bool member_view_read(const struct kv_ask *ask, struct member_view *view);
@@ -54,6 +62,9 @@ json_t *member_view_leader_json(struct kv_client *client, dgraft_time_ns deadlin
 
 /* Asks all servers at once until one answers that is this node. Returns false if none is. */
 bool member_view_of_node(struct kv_client *client, uint64_t node, struct member_view *view);
+
+/* Asks all servers at once, and takes the first answer. Returns false if none answers. */
+bool member_view_of_any(struct kv_client *client, struct member_view *view);
 
 /* Returns whether a request that was valid only for a reported state of the leader should be repeated: because that
  * state is outdated; or because an older server does not understand such requests. Then *unnamed becomes true, and the

@@ -18,12 +18,9 @@ static dgraft_time_ns clamp(dgraft_time_ns value, dgraft_time_ns least, dgraft_t
     return value < least ? least : value > most ? most : value;
 }
 
-static json_t *answer_json(const struct kv_ask *ask)
+static json_t *answer_object(const struct kv_ask *ask)
 {
-    if (ask->fate != KV_DONE || ask->answer_bytes == 0) {
-        return NULL;
-    }
-    json_t *json = json_loadb((const char *)ask->answer, ask->answer_bytes, JSON_REJECT_DUPLICATES, NULL);
+    json_t *json = status_parse(ask, JSON_REJECT_DUPLICATES);
     if (!json_is_object(json)) {
         json_decref(json);
         return NULL;
@@ -51,37 +48,25 @@ static dgraft_time_ns answer_until_ns(const struct status_looks *looks)
 static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id node, struct status_looks *looks,
                         struct status_view *view)
 {
-    const unsigned first = view->count;
-    const dgraft_time_ns until_ns = answer_until_ns(looks);
+    struct status_round round = {.client = client, .asks = looks->asks, .next = view->count};
     const struct status_row *found = NULL;
-    uint64_t waiting = 0;
-    for (unsigned i = first; i < end; i++) {
-        looks->asks[i] = (struct kv_ask){.kind = DGRAFT_ADMIN_STATUS, .server = (int)i, .until_ns = until_ns};
-        waiting |= dgraft_client_begin(client, &looks->asks[i]) ? UINT64_C(1) << i : 0;
-        view->rows[i] = (struct status_row){.server = dgraft_client_server(client, i)};
-        status_row_read(&view->rows[i]);
+    status_round_ask(&round, end, answer_until_ns(looks));
+    for (; view->count < end; view->count++) {
+        view->rows[view->count] = (struct status_row){.server = dgraft_client_server(client, view->count)};
+        status_row_read(&view->rows[view->count]);
     }
-    view->count = end;
-    while (waiting != 0 && found == NULL) {
+    while (round.waiting != 0 && found == NULL) {
         dgraft_client_turn(client, UINT64_MAX);
-        for (unsigned i = first; i < end; i++) {
-            struct status_row *row = &view->rows[i];
-            if ((waiting >> i & 1) != 0 && looks->asks[i].fate != KV_UNDER_WAY) {
-                waiting &= ~(UINT64_C(1) << i);
-                row->json = answer_json(&looks->asks[i]);
-                row->refused = looks->asks[i].fate == KV_REFUSED;
-                row->foreign = row->json == NULL && looks->asks[i].foreign;
-                status_row_read(row);
-                found = node != 0 && row->node == node && status_row_judges_itself(row) ? row : found;
-            }
+        for (const struct kv_ask *ask; (ask = status_round_take(&round)) != NULL;) {
+            struct status_row *row = &view->rows[ask->server];
+            row->json = answer_object(ask);
+            row->refused = ask->fate == KV_REFUSED;
+            row->foreign = row->json == NULL && ask->foreign;
+            status_row_read(row);
+            found = node != 0 && row->node == node && status_row_judges_itself(row) ? row : found;
         }
     }
-    for (unsigned i = first; i < end; i++) {
-        if ((waiting >> i & 1) != 0) {
-            dgraft_client_drop(client, &looks->asks[i]);
-        }
-        dgraft_client_ask_clear(&looks->asks[i]);
-    }
+    status_round_end(&round);
     if (found != NULL) {
         const struct status_row only = *found;
         (void)json_incref(only.json);
@@ -102,7 +87,7 @@ static void add_members(struct kv_client *client, struct status_view *view)
     }
     json_array_foreach(json_object_get(best->json, "members"), place, member)
     {
-        const char *address = json_string_value(json_object_get(member, "address"));
+        const char *address = status_string(member, "address", NULL);
         const uint32_t id = (uint32_t)json_integer_value(json_object_get(member, "id"));
         const int server =
             address != NULL && place < STATUS_ROWS_MAX ? dgraft_client_member_add(client, id, address) : -1;

@@ -1,6 +1,6 @@
 /* Builds a line of text in a buffer of fixed size. */
-#ifndef RAFTCTL_STATUS_LINE_H
-#define RAFTCTL_STATUS_LINE_H
+#ifndef STATUS_LINE_H
+#define STATUS_LINE_H
 
 #include <dgraft/types.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
 /* Describes single causes, and what to do about them, for the verdict (status_verdict.c). */
-#ifndef RAFTCTL_STATUS_TEXT_H
-#define RAFTCTL_STATUS_TEXT_H
+#ifndef STATUS_TEXT_H
+#define STATUS_TEXT_H
 
 #include "status_judge.h"
 #include "status_line.h"

@@ -11,8 +11,8 @@
  * - Logs are compared across two looks: what one server said in the first with what the other says now.
  * - Other contradictions between servers (STATUS_CONFLICT) must appear in two consecutive looks.
  * The judgement of a single look is thus preliminary, unless status_is_stable. */
-#ifndef RAFTCTL_STATUS_JUDGE_H
-#define RAFTCTL_STATUS_JUDGE_H
+#ifndef STATUS_JUDGE_H
+#define STATUS_JUDGE_H
 
 #include "status_view.h"
 

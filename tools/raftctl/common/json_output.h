@@ -1,0 +1,28 @@
+/* Builds and prints the JSON output of commands. */
+#ifndef RAFTCTL_JSON_OUTPUT_H
+#define RAFTCTL_JSON_OUTPUT_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Returns a string of hexadecimal digits, two for each byte; NULL if there is no memory. */
+json_t *output_hex(const uint8_t *bytes, size_t size);
+
+/* Returns a number, or a string if it exceeds INT64_MAX: readers of JSON cannot represent that exactly. */
+json_t *output_number(uint64_t value);
+void output_set_number(json_t *object, const char *name, uint64_t value);
+
+/* Returns an id or a hash as 16 hexadecimal digits. */
+json_t *output_id(uint64_t value);
+
+/* Returns a path or a sentence, which may contain any bytes, as an escaped string. */
+json_t *output_text(const char *string);
+
+/* Adds the exact bytes: as `name` if they are UTF-8, otherwise as `name`_hex. Returns false if there is no memory. */
+bool output_set_bytes(json_t *object, const char *name, const uint8_t *bytes, size_t size);
+
+/* Prints an object, with these flags of Jansson, and a newline. Releases the object. */
+void output_print(FILE *stream, json_t *object, size_t flags);
+
+#endif

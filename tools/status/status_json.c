@@ -1,0 +1,44 @@
+#include "status_json.h"
+
+uint64_t status_number(const json_t *object, const char *name)
+{
+    const json_int_t value = json_integer_value(json_object_get(object, name));
+    return value > 0 ? (uint64_t)value : 0;
+}
+
+const char *status_string(const json_t *object, const char *name, const char *fallback)
+{
+    const char *value = json_string_value(json_object_get(object, name));
+    return value != NULL ? value : fallback;
+}
+
+bool status_flag(const json_t *object, const char *name)
+{
+    return json_is_true(json_object_get(object, name));
+}
+
+const json_t *status_member_of(const json_t *status, uint64_t node)
+{
+    size_t place;
+    const json_t *member;
+    json_array_foreach(json_object_get(status, "members"), place, member)
+    {
+        if (status_number(member, "id") == node) {
+            return member;
+        }
+    }
+    return NULL;
+}
+
+bool status_set_has(const json_t *set, uint64_t node)
+{
+    size_t place;
+    const json_t *item;
+    json_array_foreach(set, place, item)
+    {
+        if (json_is_integer(item) && (uint64_t)json_integer_value(item) == node) {
+            return true;
+        }
+    }
+    return false;
+}

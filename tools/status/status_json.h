@@ -1,0 +1,24 @@
+/* Reads fields of a server's status. An object may be NULL, and a field of the wrong type counts as missing. */
+#ifndef STATUS_JSON_H
+#define STATUS_JSON_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Returns a number; 0: it is missing or negative. */
+uint64_t status_number(const json_t *object, const char *name);
+
+/* Returns a view of a string; `fallback` if it is missing. */
+const char *status_string(const json_t *object, const char *name, const char *fallback);
+
+/* Returns whether a field is true. */
+bool status_flag(const json_t *object, const char *name);
+
+/* Returns a view of the member with this id; NULL: the status lists none. */
+const json_t *status_member_of(const json_t *status, uint64_t node);
+
+/* Returns whether an array of ids contains the node. */
+bool status_set_has(const json_t *set, uint64_t node);
+
+#endif

@@ -1,0 +1,43 @@
+#include "status_round.h"
+
+void status_round_send(struct status_round *round, struct kv_ask request)
+{
+    struct kv_ask *ask = &round->asks[request.server];
+    dgraft_client_ask_clear(ask);
+    *ask = request;
+    round->waiting |= dgraft_client_begin(round->client, ask) ? UINT64_C(1) << request.server : 0;
+}
+
+void status_round_ask(struct status_round *round, unsigned end, dgraft_time_ns until_ns)
+{
+    for (; round->next < end; round->next++) {
+        status_round_send(
+            round, (struct kv_ask){.kind = DGRAFT_ADMIN_STATUS, .server = (int)round->next, .until_ns = until_ns});
+    }
+}
+
+const struct kv_ask *status_round_take(struct status_round *round)
+{
+    for (unsigned i = 0; i < round->next; i++) {
+        if ((round->waiting >> i & 1) != 0 && round->asks[i].fate != KV_UNDER_WAY) {
+            round->waiting &= ~(UINT64_C(1) << i);
+            return &round->asks[i];
+        }
+    }
+    return NULL;
+}
+
+void status_round_end(struct status_round *round)
+{
+    for (unsigned i = 0; i < round->next; i++) {
+        if ((round->waiting >> i & 1) != 0) {
+            dgraft_client_drop(round->client, &round->asks[i]);
+        }
+        dgraft_client_ask_clear(&round->asks[i]);
+    }
+}
+
+json_t *status_parse(const struct kv_ask *ask, size_t flags)
+{
+    return ask->fate == KV_DONE ? json_loadb((const char *)ask->answer, ask->answer_bytes, flags, NULL) : NULL;
+}
