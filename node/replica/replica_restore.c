@@ -3,8 +3,7 @@
 #include "marks.h"
 #include "replica_save.h"
 #include "replica_top.h"
-
-#include <dgraft/restore.h>
+#include "restore_finish.h"
 
 #include <stdio.h>
 
@@ -49,9 +48,10 @@ static bool restore(struct dgraft_replica *replica, const struct dgraft_replica_
                                         .node = options->id != 0 ? options->id : 1,
                                         .machine = &machine,
                                         .origin = dgraft_restore_origin(&state.summary, &state.applied),
+                                        .fingerprint = dgraft_restore_fingerprint(fs, source->path, &state),
                                         .program = options->program,
                                         .version = state.version};
-    return dgraft_restore(&what, why) == DGRAFT_OK;
+    return dgraft_restore_and_finish(&what, NULL, why) == DGRAFT_OK;
 }
 
 bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,

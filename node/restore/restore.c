@@ -283,14 +283,9 @@ static enum dgraft_status prepare_directory(const char *directory, const char *p
 
 static enum dgraft_status write_marks(const struct dgraft_restore *what, const char *partial, struct dgraft_why *why)
 {
-    const struct last_load loaded = dgraft_last_load();
-    uint64_t fingerprint = what->fingerprint;
     enum dgraft_status status = DGRAFT_OK;
-    if (fingerprint == 0 && loaded.context == what->machine->context && loaded.origin == what->origin) {
-        fingerprint = loaded.fingerprint;
-    }
-    if (fingerprint != 0) {
-        status = dgraft_origin_write(dgraft_fs_posix(), partial, fingerprint, why);
+    if (what->fingerprint != 0) {
+        status = dgraft_origin_write(dgraft_fs_posix(), partial, what->fingerprint, why);
     }
     if (status == DGRAFT_OK && what->program != NULL && what->program[0] != '\0') {
         status = dgraft_program_claim(dgraft_fs_posix(), partial, what->program, why);
@@ -329,7 +324,12 @@ enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgra
     if (!dgraft_machine_saves(what->machine)) {
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the state machine does not save its state");
     }
-    return dgraft_restore_and_finish(what, NULL, why);
+    const struct last_load loaded = dgraft_last_load();
+    struct dgraft_restore completed = *what;
+    if (what->fingerprint == 0 && loaded.context == what->machine->context && loaded.origin == what->origin) {
+        completed.fingerprint = loaded.fingerprint;
+    }
+    return dgraft_restore_and_finish(&completed, NULL, why);
 }
 
 enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what, restore_finish *finish,

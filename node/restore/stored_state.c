@@ -9,6 +9,7 @@
 #include "file_read.h"
 #include "last_load.h"
 #include "marks.h"
+#include "restore_finish.h"
 #include "sessions.h"
 #include "snapshot_loader.h"
 
@@ -461,13 +462,11 @@ static enum dgraft_status load(struct stored *stored, struct dgraft_why *why)
 
 /* The time of an entry is the same on all nodes, and differs in every other cluster. A restored initial member that
  * never ran has no such entry, but a fingerprint of its own. */
-static uint64_t fingerprint_of(const struct stored *stored)
+uint64_t dgraft_restore_fingerprint(struct dgraft_fs *fs, const char *path, const struct dgraft_stored_state *state)
 {
-    uint64_t fingerprint = stored->state->log_time_ns;
+    uint64_t fingerprint = state->log_time_ns;
     struct dgraft_why why;
-    return fingerprint != 0 || dgraft_origin_read(stored->fs, stored->source->path, &fingerprint, &why) == DGRAFT_OK
-               ? fingerprint
-               : 0;
+    return fingerprint != 0 || dgraft_origin_read(fs, path, &fingerprint, &why) == DGRAFT_OK ? fingerprint : 0;
 }
 
 struct last_load dgraft_last_load(void)
@@ -507,7 +506,7 @@ enum dgraft_status dgraft_stored_state_load_to(struct dgraft_fs *fs, const struc
     last_load = (struct last_load){.fingerprint = 0};
     if (status == DGRAFT_OK && machine != NULL) {
         last_load = (struct last_load){machine->context, dgraft_restore_origin(&state->summary, &state->applied),
-                                       fingerprint_of(&stored)};
+                                       dgraft_restore_fingerprint(fs, source->path, state)};
     }
     return status;
 }

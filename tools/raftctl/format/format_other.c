@@ -13,7 +13,6 @@
 #include <input_files.h>
 #include <inttypes.h>
 #include <kv_owner.h>
-#include <last_load.h>
 #include <limits.h>
 #include <marks.h>
 #include <restore_finish.h>
@@ -284,7 +283,7 @@ static enum dgraft_status copy(const struct format_from *what, struct spool *spo
                                            .machine = &machine,
                                            .origin =
                                                origin_of(spool, dgraft_restore_origin(&state.summary, &state.applied)),
-                                           .fingerprint = dgraft_last_load().fingerprint,
+                                           .fingerprint = dgraft_restore_fingerprint(fs, what->source.path, &state),
                                            .version = spool->state_version};
     status = dgraft_restore_and_finish(&restore, finish, why);
     if (status == DGRAFT_OK) {
