@@ -6,7 +6,6 @@
  * called, and stay open until they have been read. */
 #include <dgraft/stored_state.h>
 
-#include "file_read.h"
 #include "last_load.h"
 #include "marks.h"
 #include "restore_finish.h"
@@ -92,13 +91,6 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
     stored->newer = stored->newer || severity == DGRAFT_SEVERITY_NEWER;
 }
 
-/* Reads the bytes that the loader requests next. */
-static bool read_part(struct stored *stored, int file, struct snapshot_loader *loader)
-{
-    const uint64_t offset = SNAPSHOT_FILE_HEADER_BYTES + loader->at;
-    return dgraft_file_read_at(stored->fs, file, loader->bytes, loader->size, offset) == (int64_t)loader->size;
-}
-
 static void close_snapshot(struct stored *stored, struct base *base)
 {
     if (base->file >= 0) {
@@ -130,7 +122,7 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct base *base
         step = LOADER_MACHINE;
     } else if (read && dgraft_loader_begin(&loader, machine, &base->snapshot)) {
         for (step = LOADER_MORE; read && step == LOADER_MORE;) {
-            read = read_part(stored, base->file, &loader);
+            read = dgraft_snapshot_contents_read(stored->fs, base->file, loader.at, loader.bytes, loader.size);
             step = read ? dgraft_loader_take(&loader) : step;
         }
     }

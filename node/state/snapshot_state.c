@@ -10,6 +10,8 @@
  *       32      -  members, sessions; all the rest is the state machine's state */
 #include "snapshot_state.h"
 
+#include "file_read.h"
+
 #include <dgraft/record.h>
 
 #include <stdio.h>
@@ -87,9 +89,20 @@ uint64_t dgraft_snapshot_front_bytes(const uint8_t *head)
            dgraft_get_u32(head + AT_SESSIONS);
 }
 
-uint32_t dgraft_snapshot_sessions_bytes(const uint8_t *head)
+bool dgraft_snapshot_contents_read(struct dgraft_fs *fs, int file, uint64_t offset, uint8_t *bytes, size_t size)
 {
-    return dgraft_get_u32(head + AT_MAGIC) == MAGIC ? dgraft_get_u32(head + AT_SESSIONS) : 0;
+    return dgraft_file_read_at(fs, file, bytes, size, SNAPSHOT_FILE_HEADER_BYTES + offset) == (int64_t)size;
+}
+
+struct snapshot_front dgraft_snapshot_front_find(struct dgraft_fs *fs, int file)
+{
+    uint8_t head[SNAPSHOT_STATE_HEAD_BYTES];
+    struct snapshot_front front = {.bytes = 0};
+    if (dgraft_snapshot_contents_read(fs, file, 0, head, sizeof head)) {
+        front.bytes = dgraft_snapshot_front_bytes(head);
+        front.sessions_bytes = dgraft_get_u32(head + AT_MAGIC) == MAGIC ? dgraft_get_u32(head + AT_SESSIONS) : 0;
+    }
+    return front;
 }
 
 enum dgraft_refusal dgraft_snapshot_members_decode(const uint8_t *bytes, size_t size, dgraft_index index,

@@ -40,10 +40,17 @@ bool dgraft_snapshot_state_begin(struct dgraft_snapshot_writer *writer, dgraft_i
 /* Returns the size of everything before the machine's state, from a snapshot's first SNAPSHOT_STATE_HEAD_BYTES. */
 uint64_t dgraft_snapshot_front_bytes(const uint8_t *head);
 
-/* Returns the size of the sessions, which end where the machine's state begins, from a snapshot's first
- * SNAPSHOT_STATE_HEAD_BYTES; 0 if the magic number is wrong. Nothing else is checked, so that the sessions of a damaged
- * snapshot can be found: they have a version and a checksum of their own. */
-uint32_t dgraft_snapshot_sessions_bytes(const uint8_t *head);
+/* Reads from an open snapshot file, at an offset in its contents. Returns whether it got all `size` bytes. */
+bool dgraft_snapshot_contents_read(struct dgraft_fs *fs, int file, uint64_t offset, uint8_t *bytes, size_t size);
+
+struct snapshot_front {
+    uint64_t bytes;          /* of everything before the machine's state; 0: the file cannot be read */
+    uint32_t sessions_bytes; /* of the sessions, with which the front ends; 0: the magic number is wrong */
+};
+
+/* Finds the front in an open snapshot file. The sizes are not checked, so that the sessions of a damaged snapshot can
+ * be found: they have a version and a checksum of their own. */
+struct snapshot_front dgraft_snapshot_front_find(struct dgraft_fs *fs, int file);
 
 /* Reads the first `size` bytes of a snapshot with `total` bytes and this index: at least everything before the
  * machine's state. Returns ACCEPT; SHORT, MAGIC, VERSION, LENGTH, FIELD, or why the members or the sessions were

@@ -10,7 +10,6 @@
 #include <dgraft/inspect.h>
 #include <dgraft/program.h>
 #include <errno.h>
-#include <file_read.h>
 #include <inttypes.h>
 #include <snapshot_state.h>
 #include <stdio.h>
@@ -29,17 +28,16 @@ struct evidence {
     bool foreign_snapshot;
 };
 
-/* Returns whether the state machine's part of a snapshot begins like a store. */
-static bool begins_as_store(struct dgraft_fs *fs, const char *path)
+bool kv_state_head_read(struct dgraft_fs *fs, const char *path, uint8_t *head, size_t size)
 {
-    uint8_t head[SNAPSHOT_STATE_HEAD_BYTES];
-    uint8_t magic[8];
-    if (dgraft_file_read(fs, path, head, sizeof head, SNAPSHOT_FILE_HEADER_BYTES) != (int64_t)sizeof head) {
+    const int file = fs->ops->open(fs, path, DGRAFT_FS_READ);
+    if (file < 0) {
         return false;
     }
-    const uint64_t store = SNAPSHOT_FILE_HEADER_BYTES + dgraft_snapshot_front_bytes(head);
-    return dgraft_file_read(fs, path, magic, sizeof magic, store) == (int64_t)sizeof magic &&
-           dgraft_get_u64(magic) == KV_SNAPSHOT_MAGIC;
+    const uint64_t front_bytes = dgraft_snapshot_front_find(fs, file).bytes;
+    const bool read = front_bytes != 0 && dgraft_snapshot_contents_read(fs, file, front_bytes, head, size);
+    (void)fs->ops->close(fs, file);
+    return read;
 }
 
 static void see_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
@@ -64,8 +62,11 @@ static void see_file(struct evidence *evidence, const char *path)
     const struct dgraft_inspect_visitor visitor = {.context = evidence, .record = see_record, .trust_batches = true};
     struct dgraft_inspect_summary summary;
     struct dgraft_why why;
-    if (!begins_as_store(evidence->fs, path) &&
-        dgraft_inspect(evidence->fs, path, &visitor, &summary, &why) == DGRAFT_OK && summary.snapshot.index != 0) {
+    uint8_t magic[8];
+    const bool store =
+        kv_state_head_read(evidence->fs, path, magic, sizeof magic) && dgraft_get_u64(magic) == KV_SNAPSHOT_MAGIC;
+    if (!store && dgraft_inspect(evidence->fs, path, &visitor, &summary, &why) == DGRAFT_OK &&
+        summary.snapshot.index != 0) {
         evidence->foreign_snapshot = true;
     }
 }

@@ -16,4 +16,7 @@ bool kv_foreign(struct dgraft_fs *fs, const char *path, struct dgraft_why *why);
 /* The same without reading a directory's log, for a caller that parses every command anyway. */
 bool kv_foreign_apart_from_log(struct dgraft_fs *fs, const char *path);
 
+/* Reads the first `size` bytes of the state machine's part of a snapshot file. Returns false if it cannot. */
+bool kv_state_head_read(struct dgraft_fs *fs, const char *path, uint8_t *head, size_t size);
+
 #endif

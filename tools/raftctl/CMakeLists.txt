@@ -34,7 +34,7 @@ raftctl_folder(member LINKS raftctl_common dgraft_status
     SOURCES command_member.c command_transfer.c command_upgrade.c member_change.c member_report.c)
 raftctl_folder(backup LINKS raftctl_member raftctl_store
     SOURCES backup_check.c backup_fetch.c backup_source.c command_backup.c command_snapshot.c)
-dgraft_uses_private(raftctl_backup PRIVATE admin driver/private state)
+dgraft_uses_private(raftctl_backup PRIVATE admin driver/private)
 
 # Commands for files and directories
 raftctl_folder(format LINKS raftctl_common dgraft_status

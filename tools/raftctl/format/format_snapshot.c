@@ -135,12 +135,9 @@ static bool read_items(const struct file *file, struct format_snapshot *out)
 /* Reads the bytes of the table of sessions. format_sessions_load checks them. */
 static void read_sessions(const struct file *file, struct format_snapshot *out)
 {
-    uint8_t head[SNAPSHOT_STATE_HEAD_BYTES];
-    if (!read_at(file, SNAPSHOT_FILE_HEADER_BYTES, head, sizeof head)) {
-        return;
-    }
-    const uint64_t end = SNAPSHOT_FILE_HEADER_BYTES + dgraft_snapshot_front_bytes(head);
-    const uint32_t size = dgraft_snapshot_sessions_bytes(head);
+    const struct snapshot_front front = dgraft_snapshot_front_find(file->fs, file->number);
+    const uint64_t end = SNAPSHOT_FILE_HEADER_BYTES + front.bytes;
+    const uint32_t size = front.sessions_bytes;
     if (size == 0 || size > SESSIONS_ENCODED_MAX || end > file->end) {
         return;
     }

@@ -4,7 +4,6 @@
  * pass the snapshot. Older sessions are known only from their commands, as when a damaged log is rescued. */
 #include "inspect_sessions.h"
 
-#include <file_read.h>
 #include <format_sessions.h>
 #include <snapshot_state.h>
 #include <stdlib.h>
@@ -38,17 +37,16 @@ static struct inspect_sessions *allocated(struct inspect_sessions **sessions)
 void inspect_sessions_load(struct inspect_sessions **sessions, struct dgraft_fs *fs, const char *path,
                            const struct dgraft_snapshot *snapshot)
 {
-    uint8_t head[SNAPSHOT_STATE_HEAD_BYTES];
     struct snapshot_state state;
     struct inspect_sessions *self = allocated(sessions);
-    if (self == NULL ||
-        dgraft_file_read(fs, path, head, sizeof head, SNAPSHOT_FILE_HEADER_BYTES) != (int64_t)sizeof head) {
+    const int file = self != NULL ? fs->ops->open(fs, path, DGRAFT_FS_READ) : -1;
+    if (file < 0) {
         return;
     }
-    const uint64_t size = dgraft_snapshot_front_bytes(head);
+    const uint64_t size = dgraft_snapshot_front_find(fs, file).bytes;
     const bool possible = size > 0 && size <= snapshot->size && size <= SNAPSHOT_STATE_FRONT_MAX + SESSIONS_ENCODED_MAX;
     uint8_t *front = possible ? malloc((size_t)size) : NULL;
-    if (front != NULL && dgraft_file_read(fs, path, front, (size_t)size, SNAPSHOT_FILE_HEADER_BYTES) == (int64_t)size &&
+    if (front != NULL && dgraft_snapshot_contents_read(fs, file, 0, front, (size_t)size) &&
         dgraft_snapshot_state_decode(front, (size_t)size, snapshot->size, snapshot->position.index, &state) ==
             DGRAFT_ACCEPT) {
         dgraft_sessions_free(&self->stored);
@@ -56,6 +54,7 @@ void inspect_sessions_load(struct inspect_sessions **sessions, struct dgraft_fs 
         self->stored_index = snapshot->position.index;
     }
     free(front);
+    (void)fs->ops->close(fs, file);
 }
 
 /* Prepares the table for the entry after `last`. */
