@@ -68,7 +68,8 @@ endforeach()
 
 # Appends and fragments share the arithmetic of flow control, which is not a public interface.
 target_include_directories(dgraft_node_objects PRIVATE ../wire/flow)
-target_include_directories(dgraft_node_objects PRIVATE ../storage/backup) # nor is this
+target_include_directories(dgraft_node_objects PRIVATE ../storage/backup ../storage/names) # nor are these
+set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_DIR}/storage/names") # for its headers
 dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_save.c replica/replica_status.c
               replica/calls/replica_call_result.c replica/abi/replica_plain.c replica/abi/replica_sized.c)

@@ -13,7 +13,7 @@ enum { WINDOW_BYTES = 65536, FORMAT_BATCHES = 2 };
 /* Ends the list with 1 at a name that a format does not make. */
 static int refuse_name(void *context, const char *name)
 {
-    const bool known = strcmp(name, "lock") == 0 || strcmp(name, DGRAFT_STATE_DRAFT) == 0 ||
+    const bool known = strcmp(name, DGRAFT_LOCK_FILE) == 0 || strcmp(name, DGRAFT_STATE_DRAFT) == 0 ||
                        dgraft_segment_sequence(name) == 1 ||
                        strcmp(name, "lost+found") == 0; /* in the root of a file system, for fsck */
     (void)context;
@@ -64,7 +64,7 @@ int dgraft_format_may_begin(struct dgraft_disk *disk)
         return result < 0 ? result : 0;
     }
     dgraft_segment_name(1, name);
-    result = is_leftover(disk, "lock", "\0\0\0", 0);
+    result = is_leftover(disk, DGRAFT_LOCK_FILE, "\0\0\0", 0);
     if (result == 1) {
         result = is_leftover(disk, DGRAFT_STATE_DRAFT, "dgst", DGRAFT_STATE_BYTES);
     }

@@ -6,10 +6,6 @@
 
 #include <dgraft/status.h>
 
-/* The name "state" is created last, by a rename from this one, when everything it refers to is durable. A directory
- * without it is not valid. */
-#define DGRAFT_STATE_DRAFT "state.new"
-
 /* Returns 1 if a directory is empty, or has only files that an unfinished format leaves: no `state`, and no file with
  * other contents than a format writes. Returns 0 if there is anything else, or a negative errno. */
 DGRAFT_MUST_USE int dgraft_format_may_begin(struct dgraft_disk *disk);

@@ -175,7 +175,7 @@ int dgraft_format_sync_names(struct dgraft_disk *disk)
 /* Checks whether a node's directory is there already. Returns 0 if it is not, 1, or a negative errno. */
 static int has_state(struct dgraft_disk *disk)
 {
-    const int file = dgraft_disk_open(disk, "state", DGRAFT_FS_READ);
+    const int file = dgraft_disk_open(disk, DGRAFT_STATE_FILE, DGRAFT_FS_READ);
     dgraft_disk_close(disk, file);
     return file >= 0 ? 1 : file == -ENOENT ? 0 : file;
 }
@@ -193,16 +193,16 @@ static enum dgraft_status refuse_directory(struct dgraft_disk *disk, struct dgra
  * directory at the same time. Returns the file or a negative errno. */
 static int lock_directory(struct dgraft_disk *disk)
 {
-    int file = dgraft_disk_open(disk, "lock", DGRAFT_FS_CREATE);
+    int file = dgraft_disk_open(disk, DGRAFT_LOCK_FILE, DGRAFT_FS_CREATE);
     if (file == -EEXIST) {
-        file = dgraft_disk_open(disk, "lock", DGRAFT_FS_WRITE);
+        file = dgraft_disk_open(disk, DGRAFT_LOCK_FILE, DGRAFT_FS_WRITE);
     }
     int result = file < 0 ? file : dgraft_disk_lock(disk, file);
     if (result == 0 && dgraft_disk_deleted(disk, file)) {
         result = -EWOULDBLOCK; /* the other process has just failed */
     }
     if (result < 0 && result != -EWOULDBLOCK && file >= 0) {
-        (void)dgraft_disk_unlink(disk, "lock");
+        (void)dgraft_disk_unlink(disk, DGRAFT_LOCK_FILE);
     }
     if (result < 0) {
         dgraft_disk_close(disk, file);
@@ -233,11 +233,11 @@ static enum dgraft_status make_directory(struct dgraft_disk *disk, int *lock_fil
     }
     const int state = has_state(disk);
     if (state < 0) {
-        (void)dgraft_disk_unlink(disk, "lock");
+        (void)dgraft_disk_unlink(disk, DGRAFT_LOCK_FILE);
     }
     if (state != 0) { /* another process may have formatted it before it was locked */
         dgraft_disk_close(disk, *lock_file);
-        return state < 0 ? dgraft_why_errno(why, disk, "open", "state", state) : refuse_directory(disk, why);
+        return state < 0 ? dgraft_why_errno(why, disk, "open", DGRAFT_STATE_FILE, state) : refuse_directory(disk, why);
     }
     dgraft_segment_name(1, name);
     (void)dgraft_disk_unlink(disk, DGRAFT_STATE_DRAFT);
@@ -274,7 +274,7 @@ static enum dgraft_status format(struct dgraft_fs *fs, const char *directory, co
         free(records);
         return status;
     }
-    const char *what = "lock";
+    const char *what = DGRAFT_LOCK_FILE;
     int result = dgraft_disk_sync(&disk, lock_file);
     if (result == 0) {
         what = name;
@@ -289,8 +289,8 @@ static enum dgraft_status format(struct dgraft_fs *fs, const char *directory, co
         result = dgraft_disk_sync_directory(&disk);
     }
     if (result == 0) {
-        what = "state";
-        result = dgraft_disk_rename(&disk, DGRAFT_STATE_DRAFT, "state");
+        what = DGRAFT_STATE_FILE;
+        result = dgraft_disk_rename(&disk, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE);
     }
     if (result == 0) {
         what = "";
@@ -301,10 +301,10 @@ static enum dgraft_status format(struct dgraft_fs *fs, const char *directory, co
         dgraft_disk_close(&disk, lock_file);
         return DGRAFT_OK;
     }
-    (void)dgraft_disk_unlink(&disk, "state");
+    (void)dgraft_disk_unlink(&disk, DGRAFT_STATE_FILE);
     (void)dgraft_disk_unlink(&disk, DGRAFT_STATE_DRAFT);
     (void)dgraft_disk_unlink(&disk, name);
-    (void)dgraft_disk_unlink(&disk, "lock");
+    (void)dgraft_disk_unlink(&disk, DGRAFT_LOCK_FILE);
     dgraft_disk_close(&disk, lock_file);
     return dgraft_why_errno(why, &disk, "write", what, result);
 }

@@ -17,24 +17,24 @@ enum { SEGMENT_BYTES_DEFAULT = 8 * 1024 * 1024, RUNS_MAX_DEFAULT = 256, DIRECTOR
 static enum dgraft_status lock_directory(struct dgraft_storage *storage, struct dgraft_why *why)
 {
     struct dgraft_disk *disk = &storage->disk;
-    const int state = dgraft_disk_open(disk, "state", DGRAFT_FS_READ);
+    const int state = dgraft_disk_open(disk, DGRAFT_STATE_FILE, DGRAFT_FS_READ);
     if (state < 0 && state != -ENOENT) {
-        return dgraft_why_errno(why, disk, "open", "state", state);
+        return dgraft_why_errno(why, disk, "open", DGRAFT_STATE_FILE, state);
     }
     const bool held = state >= 0 && dgraft_disk_still_locked(disk, state) > 0;
     dgraft_disk_close(disk, state);
     if (held) {
         return dgraft_why_errno(why, disk, "lock", "", -EWOULDBLOCK);
     }
-    int file = dgraft_disk_open(disk, "lock", DGRAFT_FS_WRITE);
+    int file = dgraft_disk_open(disk, DGRAFT_LOCK_FILE, DGRAFT_FS_WRITE);
     if (file == -ENOENT) {
         if (state < 0) {
             return dgraft_why_stateless(why, disk);
         }
-        file = dgraft_disk_open(disk, "lock", DGRAFT_FS_CREATE);
+        file = dgraft_disk_open(disk, DGRAFT_LOCK_FILE, DGRAFT_FS_CREATE);
     }
     if (file < 0) {
-        return dgraft_why_errno(why, disk, "open", "lock", file);
+        return dgraft_why_errno(why, disk, "open", DGRAFT_LOCK_FILE, file);
     }
     (void)dgraft_disk_still_locked(disk, file);
     const int result = dgraft_disk_lock(disk, file);
@@ -55,7 +55,7 @@ static void hold_state(struct dgraft_storage *storage)
 /* Creates the state file if it was lost. Its name becomes durable before its contents are used. */
 static int make_state(struct dgraft_disk *disk)
 {
-    const int file = dgraft_disk_open(disk, "state", DGRAFT_FS_CREATE);
+    const int file = dgraft_disk_open(disk, DGRAFT_STATE_FILE, DGRAFT_FS_CREATE);
     const int named = file < 0 ? file : dgraft_disk_sync_directory(disk);
     if (named < 0) {
         dgraft_disk_close(disk, file);
@@ -71,12 +71,12 @@ static enum dgraft_status open_files(struct dgraft_storage *storage, const struc
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     const struct dgraft_segment *tail = &recovery->segments[recovery->tail];
     const struct dgraft_segment *newest = &recovery->segments[recovery->segment_count - 1];
-    writer->state_file = dgraft_disk_open(&storage->disk, "state", DGRAFT_FS_WRITE);
+    writer->state_file = dgraft_disk_open(&storage->disk, DGRAFT_STATE_FILE, DGRAFT_FS_WRITE);
     if (writer->state_file == -ENOENT && recovery->forgot) {
         writer->state_file = make_state(&storage->disk);
     }
     if (writer->state_file < 0) {
-        return dgraft_why_errno(why, &storage->disk, "open", "state", writer->state_file);
+        return dgraft_why_errno(why, &storage->disk, "open", DGRAFT_STATE_FILE, writer->state_file);
     }
     hold_state(storage);
     if (newest->use == DGRAFT_USE_SPARE) {
@@ -530,8 +530,8 @@ static enum dgraft_status open_directory(struct dgraft_fs *fs, const char *direc
     storage->lock_file = -1;
     storage->snapshot_file = -1;
     storage->verification.file = -1;
-    storage->drafts[DGRAFT_SNAPSHOT_OWN] = (struct dgraft_draft){.name = "snapshot.new", .file = -1};
-    storage->drafts[DGRAFT_SNAPSHOT_RECEIVED] = (struct dgraft_draft){.name = "snapshot.part", .file = -1};
+    storage->drafts[DGRAFT_SNAPSHOT_OWN] = (struct dgraft_draft){.name = DGRAFT_SNAPSHOT_DRAFT, .file = -1};
+    storage->drafts[DGRAFT_SNAPSHOT_RECEIVED] = (struct dgraft_draft){.name = DGRAFT_SNAPSHOT_PART_FILE, .file = -1};
     storage->writer = (struct dgraft_writer){.disk = &storage->disk,
                                              .segment_bytes = options != NULL ? options->segment_bytes : 0,
                                              .state_file = -1,
@@ -653,7 +653,7 @@ static enum dgraft_status rewrite_end(struct dgraft_storage *storage, struct dgr
     if (storage->poisoned) {
         return dgraft_storage_poison(storage, why);
     }
-    int state = dgraft_disk_open(&storage->disk, "state", DGRAFT_FS_WRITE);
+    int state = dgraft_disk_open(&storage->disk, DGRAFT_STATE_FILE, DGRAFT_FS_WRITE);
     if (state == -ENOENT) {
         state = make_state(&storage->disk);
     }

@@ -316,7 +316,7 @@ static bool lacks_state(struct dgraft_disk *disk)
     if (disk->fs->ops->deleted == NULL || disk->fs->ops->hold == NULL) {
         return false;
     }
-    const int file = dgraft_disk_open(disk, "state", DGRAFT_FS_READ);
+    const int file = dgraft_disk_open(disk, DGRAFT_STATE_FILE, DGRAFT_FS_READ);
     dgraft_disk_close(disk, file);
     return file == -ENOENT;
 }
@@ -325,7 +325,7 @@ bool dgraft_storage_deleted(struct dgraft_storage *storage, struct dgraft_why *w
 {
     const bool deleted = dgraft_disk_deleted(&storage->disk, storage->writer.state_file) || lacks_state(&storage->disk);
     if (deleted) {
-        (void)dgraft_why_errno(why, &storage->disk, "go on with", "state", -EIDRM);
+        (void)dgraft_why_errno(why, &storage->disk, "go on with", DGRAFT_STATE_FILE, -EIDRM);
     }
     return deleted;
 }

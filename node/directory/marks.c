@@ -15,8 +15,6 @@
 #define CLUSTER_MAGIC 0x6c636764u /* "dgcl" */
 #define EXTRAS_MAGIC  0x78656764u /* "dgex" */
 
-#define EXTRAS_DRAFT DGRAFT_EXTRAS_FILE ".new"
-
 enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, CLUSTER_BYTES = 16, EXTRAS_BYTES = 32, PATH_BYTES = 4096 };
 
 static size_t put_head(uint32_t magic, size_t payload_bytes, uint8_t *out)
@@ -280,11 +278,11 @@ enum dgraft_status dgraft_extras_write(struct dgraft_fs *fs, const char *directo
     char draft[PATH_BYTES];
     char path[PATH_BYTES];
     const struct iovec mark = {bytes, dgraft_extras_encode(disk_id, extras, bytes)};
-    const enum dgraft_status status = write_mark(fs, directory, EXTRAS_DRAFT, mark, why);
+    const enum dgraft_status status = write_mark(fs, directory, DGRAFT_EXTRAS_DRAFT, mark, why);
     if (status != DGRAFT_OK) {
         return status;
     }
-    (void)snprintf(draft, sizeof draft, "%s/%s", directory, EXTRAS_DRAFT);
+    (void)snprintf(draft, sizeof draft, "%s/%s", directory, DGRAFT_EXTRAS_DRAFT);
     (void)snprintf(path, sizeof path, "%s/%s", directory, DGRAFT_EXTRAS_FILE);
     int result = fs->ops->rename(fs, draft, path);
     result = result < 0 ? result : fs->ops->sync_directory(fs, directory);

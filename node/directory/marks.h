@@ -4,13 +4,11 @@
 #ifndef DGRAFT_NODE_MARKS_H
 #define DGRAFT_NODE_MARKS_H
 
+#include "file_names.h"
 #include "sessions.h"
 
 #include <dgraft/program.h>
 
-#define DGRAFT_ORIGIN_FILE    "origin.mark"
-#define DGRAFT_CLUSTER_FILE   "cluster.mark"
-#define DGRAFT_EXTRAS_FILE    "extras.mark"
 #define DGRAFT_MARK_BYTES_MAX (8u + DGRAFT_PROGRAM_NAME_BYTES)
 
 /* What a snapshot's session table carries besides the sessions. */

@@ -1,6 +1,7 @@
 /* Reads and writes the file with changed addresses of members (moved_members.h). */
 #include "moved_members.h"
 
+#include "file_names.h"
 #include "file_read.h"
 #include "only_voter.h"
 #include "snapshot_state.h"
@@ -54,7 +55,7 @@ enum dgraft_status dgraft_moved_members(struct dgraft_fs *fs, const char *direct
     uint8_t bytes[FILE_BYTES];
     struct dgraft_members moved;
     *in_force = false;
-    (void)snprintf(path, sizeof path, "%s/moved", directory);
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_MOVED_FILE, directory);
     const int64_t got = members->count > 0 ? dgraft_file_read(fs, path, bytes, sizeof bytes, 0) : 0;
     if (got < 0 && got != -ENOENT) {
         return unread(path, (int)-got, why);
@@ -101,7 +102,7 @@ static int give_to_node(const char *directory, int file)
 {
     char path[PATH_BYTES];
     struct stat state;
-    (void)snprintf(path, sizeof path, "%s/state", directory);
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, directory);
     if (stat(path, &state) != 0) {
         return -errno;
     }
@@ -115,8 +116,8 @@ static int write_file(struct dgraft_fs *fs, const char *directory, uint8_t *byte
 {
     char path[PATH_BYTES];
     char made[PATH_BYTES];
-    (void)snprintf(path, sizeof path, "%s/moved", directory);
-    (void)snprintf(made, sizeof made, "%s/moved.new", directory);
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_MOVED_FILE, directory);
+    (void)snprintf(made, sizeof made, "%s/" DGRAFT_MOVED_DRAFT, directory);
     (void)fs->ops->unlink(fs, made);
     const int file = fs->ops->open(fs, made, DGRAFT_FS_CREATE);
     if (file < 0) {

@@ -2,6 +2,7 @@
  * (only_voter.h). */
 #include "only_voter.h"
 
+#include "file_names.h"
 #include "snapshot_state.h"
 
 #include <dgraft/log_walk.h>
@@ -36,8 +37,7 @@ static enum dgraft_status of_snapshot(struct dgraft_fs *fs, const char *director
                                       struct dgraft_members *members, dgraft_index *index, struct dgraft_why *why)
 {
     char path[PATH_BYTES];
-    (void)snprintf(path, sizeof path, "%.1000s/snapshot-%016llu-%016llu", directory, (unsigned long long)position.index,
-                   (unsigned long long)position.term);
+    (void)snprintf(path, sizeof path, "%.1000s/" DGRAFT_SNAPSHOT_FORMAT, directory, position.index, position.term);
     const int found = position.index == 0 ? 0 : dgraft_snapshot_members_find(fs, path, position.index, members, index);
     if (found <= 0) {
         *members = (struct dgraft_members){.count = 0};

@@ -1,6 +1,7 @@
 /* Makes the directory of an initial member of a new cluster from a saved state (restore.h). */
 #include <dgraft/restore.h>
 
+#include "file_names.h"
 #include "last_load.h"
 #include "machine_stream.h"
 #include "marks.h"
@@ -129,13 +130,13 @@ static enum dgraft_status fill(const char *directory, const struct dgraft_member
 static int refuse_name(void *context, const char *name)
 {
     (void)context;
-    return strcmp(name, "lost+found") != 0 && strcmp(name, "partial") != 0;
+    return strcmp(name, "lost+found") != 0 && strcmp(name, DGRAFT_RESTORE_FOLDER) != 0;
 }
 
 /* Copies the name of a file, except `state` and `lock`, and ends the list. */
 static int pick_file(void *context, const char *name)
 {
-    if (strcmp(name, "state") == 0 || strcmp(name, "lock") == 0) {
+    if (strcmp(name, DGRAFT_STATE_FILE) == 0 || strcmp(name, DGRAFT_LOCK_FILE) == 0) {
         return 0;
     }
     (void)snprintf(context, NAME_BYTES, "%s", name);
@@ -145,13 +146,7 @@ static int pick_file(void *context, const char *name)
 /* The same, only for names that the storage gives to its files. */
 static int pick_stored(void *context, const char *name)
 {
-    static const char *const begins[] = {"log-", "snapshot-", "spare", DGRAFT_PROGRAM_FILE, DGRAFT_ORIGIN_FILE};
-    for (size_t i = 0; i < sizeof begins / sizeof begins[0]; i++) {
-        if (strncmp(name, begins[i], strlen(begins[i])) == 0) {
-            return pick_file(context, name);
-        }
-    }
-    return 0;
+    return dgraft_name_is_restored(name) ? pick_file(context, name) : 0;
 }
 
 static int move_file(struct dgraft_fs *fs, const char *from, const char *name, const char *to)
@@ -169,7 +164,7 @@ static void remove_made(const char *directory)
     struct dgraft_fs *fs = dgraft_fs_posix();
     char name[NAME_BYTES];
     char path[PATH_BYTES + NAME_BYTES];
-    (void)snprintf(path, sizeof path, "%s/state", directory);
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, directory);
     (void)fs->ops->unlink(fs, path);
     while (fs->ops->list(fs, directory, pick_file, name) > 0) {
         (void)snprintf(path, sizeof path, "%s/%s", directory, name);
@@ -177,7 +172,7 @@ static void remove_made(const char *directory)
             return;
         }
     }
-    (void)snprintf(path, sizeof path, "%s/lock", directory);
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_LOCK_FILE, directory);
     (void)fs->ops->unlink(fs, path);
     (void)rmdir(directory);
 }
@@ -189,12 +184,12 @@ static enum dgraft_status appear(const char *partial, const char *directory, str
     struct dgraft_fs *fs = dgraft_fs_posix();
     char name[NAME_BYTES];
     char parent[PATH_BYTES + 4];
-    int result = move_file(fs, partial, "lock", directory);
+    int result = move_file(fs, partial, DGRAFT_LOCK_FILE, directory);
     while (result == 0 && (result = fs->ops->list(fs, partial, pick_file, name)) > 0 &&
            (result = move_file(fs, partial, name, directory)) == 0) {
     }
     result = result == 0 ? fs->ops->sync_directory(fs, directory) : result;
-    result = result == 0 ? move_file(fs, partial, "state", directory) : result;
+    result = result == 0 ? move_file(fs, partial, DGRAFT_STATE_FILE, directory) : result;
     result = result == 0 ? fs->ops->sync_directory(fs, directory) : result;
     if (result != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "the files in %.200s are whole, and cannot be moved to %.200s: %s",
@@ -231,7 +226,7 @@ static bool has_file(const char *directory, const char *name)
  * files are not a restore's. */
 static enum dgraft_status remove_leftovers(const char *partial, struct dgraft_why *why)
 {
-    if (has_file(partial, "lock")) {
+    if (has_file(partial, DGRAFT_LOCK_FILE)) {
         remove_made(partial);
     }
     if (rmdir(partial) == 0 || errno == ENOENT) {
@@ -247,7 +242,8 @@ static void move_back(const char *partial, const char *directory)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     char name[NAME_BYTES];
-    if (!has_file(partial, "state") || !has_file(directory, "lock") || has_file(directory, "state")) {
+    if (!has_file(partial, DGRAFT_STATE_FILE) || !has_file(directory, DGRAFT_LOCK_FILE) ||
+        has_file(directory, DGRAFT_STATE_FILE)) {
         return;
     }
     while (fs->ops->list(fs, directory, pick_stored, name) > 0) {
@@ -255,7 +251,7 @@ static void move_back(const char *partial, const char *directory)
             return;
         }
     }
-    (void)move_file(fs, directory, "lock", partial);
+    (void)move_file(fs, directory, DGRAFT_LOCK_FILE, partial);
 }
 
 /* Makes the directory, or checks that it is empty, and locks it. It may be a mount point, so it cannot be replaced by a
@@ -338,7 +334,7 @@ enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what, 
     char partial[PATH_BYTES];
     bool made = false;
     int lock = -1;
-    if ((size_t)snprintf(partial, sizeof partial, "%s/partial", what->directory) >= sizeof partial) {
+    if ((size_t)snprintf(partial, sizeof partial, "%s/" DGRAFT_RESTORE_FOLDER, what->directory) >= sizeof partial) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "the directory's name is too long");
     }
     enum dgraft_status status = dgraft_program_check_name(what->program, why);

@@ -4,6 +4,7 @@
  * is meant to be of one moment, and holds every write that was confirmed before it. */
 #include <dgraft/restore.h>
 
+#include "file_names.h"
 #include "only_voter.h"
 
 #include <errno.h>
@@ -87,7 +88,7 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
 static int is_log_file(void *context, const char *name)
 {
     (void)context;
-    return strcmp(name, "state") == 0 || strncmp(name, "log-0", strlen("log-0")) == 0;
+    return strcmp(name, DGRAFT_STATE_FILE) == 0 || dgraft_name_resembles_segment(name);
 }
 
 /* Returns whether a file is not a backup, but the snapshot of a node, and writes the path of that node's directory. */
@@ -97,7 +98,7 @@ static bool is_nodes_snapshot(struct dgraft_fs *fs, const char *path, char direc
         (void)snprintf(directory, PATH_MAX, "%s%s", strchr(path, '/') == NULL ? "./" : "", path);
     }
     char *slash = strrchr(directory, '/');
-    if (slash == NULL || strncmp(slash, "/snapshot-0", strlen("/snapshot-0")) != 0) {
+    if (slash == NULL || !dgraft_name_resembles_snapshot(slash + 1)) {
         return false;
     }
     slash[1] = '\0';

@@ -96,7 +96,7 @@ static void compare_state(struct dgraft_inspect_pass *pass, struct dgraft_state_
                                       ? pass->summary->last.term
                                       : pass->summary->snapshot.term;
     dgraft_decide_term(&best, pass->saves, pass->saved_term, last_term, &choice);
-    if (choice.lost && dgraft_recover_slots(&pass->disk, "state", slots, NULL) == DGRAFT_OK &&
+    if (choice.lost && dgraft_recover_slots(&pass->disk, DGRAFT_STATE_FILE, slots, NULL) == DGRAFT_OK &&
         dgraft_decide_state(slots, &which, &whole) == DGRAFT_STATE_USE) {
         best = slots[which];
         pass->summary->term = best.term;
@@ -104,7 +104,7 @@ static void compare_state(struct dgraft_inspect_pass *pass, struct dgraft_state_
         dgraft_decide_term(&best, pass->saves, pass->saved_term, last_term, &choice);
     }
     if (choice.lost) {
-        dgraft_disk_path(&pass->disk, "state", path);
+        dgraft_disk_path(&pass->disk, DGRAFT_STATE_FILE, path);
         dgraft_inspect_tell(pass, path, best.offset, DGRAFT_SEVERITY_DAMAGE,
                             "look at the disk, which lost a save that was synced; the next start goes on by itself",
                             "the newest save is lost: the log knows of save %" PRIu64 " in term %" PRIu64
@@ -122,30 +122,22 @@ struct names {
     bool lock;
 };
 
-/* Returns whether a node keeps this file beside its log: new addresses of members, or a mark. */
-static bool is_nodes_own(const char *name)
-{
-    return strcmp(name, "moved") == 0 || strcmp(name, "moved.new") == 0 || strcmp(name, "program.mark") == 0 ||
-           strcmp(name, "origin.mark") == 0 || strcmp(name, "apply.mark") == 0 || strcmp(name, "extras.mark") == 0 ||
-           strcmp(name, "extras.mark.new") == 0 || strcmp(name, "cluster.mark") == 0;
-}
-
 static int note_name(void *context, const char *name)
 {
     struct names *names = context;
     char path[DGRAFT_DISK_PATH_BYTES];
-    if (strcmp(name, "state") == 0) {
+    if (strcmp(name, DGRAFT_STATE_FILE) == 0) {
         names->state = true;
-    } else if (strcmp(name, "lock") == 0) {
+    } else if (strcmp(name, DGRAFT_LOCK_FILE) == 0) {
         names->lock = true;
     } else if (dgraft_segment_sequence(name) != 0) {
         names->segments = true;
     } else if (dgraft_pool_number(name) != 0) {
         names->pass->summary->spares += dgraft_pool_number(name) == UINT64_MAX ? 0 : 1;
-    } else if (dgraft_snapshot_named(name).index != 0 || strcmp(name, "snapshot.new") == 0 ||
-               strcmp(name, "snapshot.part") == 0) {
+    } else if (dgraft_snapshot_named(name).index != 0 || strcmp(name, DGRAFT_SNAPSHOT_DRAFT) == 0 ||
+               strcmp(name, DGRAFT_SNAPSHOT_PART_FILE) == 0) {
         names->snapshots = true;
-    } else if (!is_nodes_own(name)) {
+    } else if (!dgraft_name_is_metadata(name)) {
         dgraft_disk_path(&names->pass->disk, name, path);
         dgraft_inspect_tell(names->pass, path, 0, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_NOTHING,
                             "not a file of a node's directory: ignored");
@@ -476,14 +468,14 @@ static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
             pass->why, DGRAFT_STATUS_DAMAGED,
             "%.250s is not a node's directory: it has neither `state` nor segments of a log; check the path", path);
     }
-    pass->summary->running = is_locked(pass, "lock") || is_locked(pass, "state");
+    pass->summary->running = is_locked(pass, DGRAFT_LOCK_FILE) || is_locked(pass, DGRAFT_STATE_FILE);
     /* This comes before the snapshot is read. If a running node removes segments in between, it is known that they
      * existed. */
     const int listed = dgraft_recover_list(&pass->disk, &sequences, &count);
     if (listed != 0) {
         return dgraft_why_errno(pass->why, &pass->disk, "list", "", listed);
     }
-    enum dgraft_status status = inspect_state(pass, "state", &best);
+    enum dgraft_status status = inspect_state(pass, DGRAFT_STATE_FILE, &best);
     if (status == DGRAFT_OK && !names.segments) {
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_DAMAGE, "the log is missing");
     }
@@ -530,7 +522,8 @@ static const char *last_part(const char *path)
 /* Returns whether the name is that of a snapshot which is being made or received. */
 static bool is_draft(const char *path)
 {
-    return strcmp(last_part(path), "snapshot.new") == 0 || strcmp(last_part(path), "snapshot.part") == 0;
+    return strcmp(last_part(path), DGRAFT_SNAPSHOT_DRAFT) == 0 ||
+           strcmp(last_part(path), DGRAFT_SNAPSHOT_PART_FILE) == 0;
 }
 
 /* Determines the type of a single file by its first bytes, or by its name if these are damaged. */
@@ -544,7 +537,7 @@ static enum dgraft_file_type type_of(struct dgraft_inspect_pass *pass, const cha
     dgraft_disk_close(&pass->disk, file);
     *error = size < 0 ? (int)size : 0;
     *file_bytes = (uint64_t)size;
-    if (memcmp(magic, "dgst", 4) == 0 || strcmp(last_part(path), "state") == 0) {
+    if (memcmp(magic, "dgst", 4) == 0 || strcmp(last_part(path), DGRAFT_STATE_FILE) == 0) {
         return DGRAFT_FILE_STATE;
     }
     if (memcmp(magic, "dgsn", 4) == 0 || dgraft_snapshot_named(last_part(path)).index != 0 || is_draft(path)) {

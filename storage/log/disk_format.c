@@ -2,7 +2,6 @@
 #include "disk_format.h"
 
 #include <endian.h>
-#include <stdio.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -314,56 +313,4 @@ enum dgraft_refusal dgraft_batch_decode(const uint8_t bytes[DGRAFT_BATCH_HEADER_
     out->mends = dgraft_get_u32(bytes + BATCH_AT_KIND) == 2;
     const bool padded = (dgraft_get_u64(bytes + BATCH_AT_PADDING) | dgraft_get_u64(bytes + BATCH_AT_PADDING + 8)) == 0;
     return dgraft_get_u32(bytes + BATCH_AT_KIND) <= 2 && padded ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_VERSION;
-}
-
-void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES])
-{
-    (void)snprintf(name, DGRAFT_SEGMENT_NAME_BYTES, "log-%016llu",
-                   (unsigned long long)(sequence <= DGRAFT_SEQUENCE_MAX ? sequence : DGRAFT_SEQUENCE_MAX));
-}
-
-uint64_t dgraft_segment_sequence(const char *name)
-{
-    uint64_t sequence = 0;
-    if (strncmp(name, "log-", 4) != 0 || strlen(name) != 20) {
-        return 0;
-    }
-    for (const char *digit = name + 4; *digit != '\0'; digit++) {
-        if (*digit < '0' || *digit > '9') {
-            return 0;
-        }
-        sequence = sequence * 10 + (uint64_t)(*digit - '0');
-    }
-    return sequence;
-}
-
-void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES])
-{
-    (void)snprintf(name, DGRAFT_SNAPSHOT_NAME_BYTES, "snapshot-%016llu-%016llu", (unsigned long long)position.index,
-                   (unsigned long long)position.term);
-}
-
-/* Reads decimal digits up to `end`. Returns 0 if there are none, too many, or other characters. */
-static uint64_t number_until(const char *text, char end, const char **after)
-{
-    uint64_t number = 0;
-    size_t digits = 0;
-    for (; text[digits] >= '0' && text[digits] <= '9' && digits < 19; digits++) {
-        number = number * 10 + (uint64_t)(text[digits] - '0');
-    }
-    *after = text + digits;
-    return digits >= 16 && text[digits] == end ? number : 0;
-}
-
-struct dgraft_position dgraft_snapshot_named(const char *name)
-{
-    struct dgraft_position position = {0, 0};
-    char expected[DGRAFT_SNAPSHOT_NAME_BYTES];
-    if (strncmp(name, "snapshot-", 9) == 0) {
-        const char *after = NULL;
-        position.index = number_until(name + 9, '-', &after);
-        position.term = position.index == 0 ? 0 : number_until(after + 1, '\0', &after);
-    }
-    dgraft_snapshot_name(position, expected);
-    return position.term != 0 && strcmp(name, expected) == 0 ? position : (struct dgraft_position){0, 0};
 }

@@ -4,6 +4,8 @@
 #ifndef DGRAFT_DISK_FORMAT_H
 #define DGRAFT_DISK_FORMAT_H
 
+#include "file_names.h"
+
 #include <dgraft/inspect.h>
 
 #define DGRAFT_BLOCK_BYTES        4096u
@@ -85,23 +87,5 @@ void dgraft_snapshot_encode(const struct dgraft_snapshot_header *header, uint8_t
 void dgraft_snapshot_decode(const uint8_t *bytes, size_t size, struct dgraft_snapshot_header *out);
 
 bool dgraft_identity_equal(const struct dgraft_identity *a, const struct dgraft_identity *b);
-
-/* Space for a segment's name with its terminating zero: "log-" and 16 decimal digits. */
-#define DGRAFT_SEGMENT_NAME_BYTES 24u
-#define DGRAFT_SEQUENCE_MAX       UINT64_C(9999999999999999)
-
-void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES]);
-
-/* Returns the sequence in a segment's name; 0 if it is not one. */
-uint64_t dgraft_segment_sequence(const char *name);
-
-/* Space for a snapshot's name with its terminating zero: "snapshot-", index and term in at least 16 decimal digits
- * each. */
-#define DGRAFT_SNAPSHOT_NAME_BYTES 56u
-
-void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
-
-/* Returns the position in a snapshot's name; {0,0} if it is not one. */
-struct dgraft_position dgraft_snapshot_named(const char *name);
 
 #endif

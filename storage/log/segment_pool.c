@@ -2,52 +2,11 @@
 #include "segment_pool.h"
 
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* How much is written and synced at once. A sync of the log that begins meanwhile may have to wait for it. */
 #define SLICE_BYTES (1024u * 1024)
-
-/* Marks the number of a file `spare-<number>` between the listing and its renaming. */
-#define OLD_NAME (UINT64_C(1) << 63)
-
-enum { NAME_BYTES = 32, NUMBER_DIGITS = 16 };
-
-static const char draft_name[] = "spare.new";
-static const char prefix[] = "spare.";
-static const char old_prefix[] = "spare-"; /* of versions 0.1.0 and 0.1.1; as long as `prefix` */
-
-static void spare_name(uint64_t number, char name[NAME_BYTES])
-{
-    (void)snprintf(name, NAME_BYTES, "%s%016" PRIu64, (number & OLD_NAME) != 0 ? old_prefix : prefix,
-                   number & ~OLD_NAME);
-}
-
-static bool has_old_prefix(const char *name)
-{
-    return strncmp(name, old_prefix, sizeof old_prefix - 1) == 0;
-}
-
-uint64_t dgraft_pool_number(const char *name)
-{
-    uint64_t number = 0;
-    if (strcmp(name, draft_name) == 0) {
-        return UINT64_MAX;
-    }
-    if ((strncmp(name, prefix, sizeof prefix - 1) != 0 && !has_old_prefix(name)) ||
-        strlen(name) != sizeof prefix - 1 + NUMBER_DIGITS) {
-        return 0;
-    }
-    for (const char *digit = name + sizeof prefix - 1; *digit != '\0'; digit++) {
-        if (*digit < '0' || *digit > '9') {
-            return 0;
-        }
-        number = number * 10 + (uint64_t)(*digit - '0');
-    }
-    return number;
-}
 
 static bool add(struct dgraft_pool *pool, uint64_t number)
 {
@@ -78,23 +37,23 @@ static int list_name(void *context, const char *name)
     if (number >= pool->next_number) {
         pool->next_number = number + 1;
     }
-    return add(pool, has_old_prefix(name) ? number | OLD_NAME : number) ? 0 : -ENOMEM;
+    return add(pool, dgraft_spare_name_is_old(name) ? number | DGRAFT_SPARE_OLD : number) ? 0 : -ENOMEM;
 }
 
 /* Renames the spares of earlier versions, durably. Returns 0 or a negative errno. */
 static int rename_old_spares(struct dgraft_pool *pool)
 {
-    char old[NAME_BYTES];
-    char name[NAME_BYTES];
+    char old[DGRAFT_SPARE_NAME_BYTES];
+    char name[DGRAFT_SPARE_NAME_BYTES];
     bool found = false;
     for (size_t i = pool->count; i-- > 0;) {
-        if ((pool->numbers[i] & OLD_NAME) == 0) {
+        if ((pool->numbers[i] & DGRAFT_SPARE_OLD) == 0) {
             continue;
         }
         found = true;
-        spare_name(pool->numbers[i], old);
+        dgraft_spare_name(pool->numbers[i], old);
         pool->numbers[i] = pool->next_number++;
-        spare_name(pool->numbers[i], name);
+        dgraft_spare_name(pool->numbers[i], name);
         if (dgraft_disk_rename(pool->disk, old, name) != 0) { /* a full disk may have no space for the name */
             (void)dgraft_disk_unlink(pool->disk, old);
             pool->numbers[i] = pool->numbers[--pool->count];
@@ -125,7 +84,7 @@ void dgraft_pool_close(struct dgraft_pool *pool)
 {
     if (pool->draft >= 0) {
         dgraft_disk_close(pool->disk, pool->draft);
-        (void)dgraft_disk_unlink(pool->disk, draft_name);
+        (void)dgraft_disk_unlink(pool->disk, DGRAFT_SPARE_DRAFT);
         pool->draft = -1;
     }
     free(pool->numbers);
@@ -162,7 +121,7 @@ static bool give_up(struct dgraft_pool *pool)
 {
     if (pool->draft >= 0) {
         dgraft_disk_close(pool->disk, pool->draft);
-        (void)dgraft_disk_unlink(pool->disk, draft_name);
+        (void)dgraft_disk_unlink(pool->disk, DGRAFT_SPARE_DRAFT);
         pool->draft = -1;
     }
     atomic_store(&pool->given_up, true);
@@ -172,11 +131,11 @@ static bool give_up(struct dgraft_pool *pool)
 /* Gives a segment its final name, after it is completely filled and synced. */
 static bool finish(struct dgraft_pool *pool)
 {
-    char name[NAME_BYTES];
-    spare_name(pool->next_number, name);
+    char name[DGRAFT_SPARE_NAME_BYTES];
+    dgraft_spare_name(pool->next_number, name);
     dgraft_disk_close(pool->disk, pool->draft);
     pool->draft = -1;
-    if (dgraft_disk_rename(pool->disk, draft_name, name) != 0) {
+    if (dgraft_disk_rename(pool->disk, DGRAFT_SPARE_DRAFT, name) != 0) {
         pool->left_over = true;
         return give_up(pool);
     }
@@ -190,23 +149,23 @@ static bool finish(struct dgraft_pool *pool)
 /* Does one step of dgraft_pool_fill. */
 static bool fill(struct dgraft_pool *pool)
 {
-    char name[NAME_BYTES];
+    char name[DGRAFT_SPARE_NAME_BYTES];
     if (!dgraft_pool_lacks(pool)) {
         return false;
     }
     if (pool->left_over) {
         /* The file is never written again, so removing it is harmless even if a crash left it with a second name. */
-        const int removed = dgraft_disk_unlink(pool->disk, draft_name);
+        const int removed = dgraft_disk_unlink(pool->disk, DGRAFT_SPARE_DRAFT);
         pool->left_over = false;
         return removed != 0 && removed != -ENOENT ? give_up(pool) : dgraft_pool_lacks(pool);
     }
     const uint64_t surplus = pop(pool, pool->wanted);
     if (surplus != 0) {
-        spare_name(surplus, name);
+        dgraft_spare_name(surplus, name);
         return dgraft_disk_unlink(pool->disk, name) != 0 ? give_up(pool) : dgraft_pool_lacks(pool);
     }
     if (pool->draft < 0) {
-        pool->draft = dgraft_disk_open(pool->disk, draft_name, DGRAFT_FS_CREATE);
+        pool->draft = dgraft_disk_open(pool->disk, DGRAFT_SPARE_DRAFT, DGRAFT_FS_CREATE);
         pool->filled = 0;
         if (pool->draft < 0) {
             return give_up(pool);
@@ -235,7 +194,7 @@ static bool recycle_segment(struct dgraft_pool *pool, const char *name)
 {
     const int file = dgraft_disk_open(pool->disk, name, DGRAFT_FS_WRITE);
     if (file < 0 || dgraft_disk_size(pool->disk, file) != (int64_t)pool->segment_bytes ||
-        dgraft_disk_rename(pool->disk, name, draft_name) != 0) {
+        dgraft_disk_rename(pool->disk, name, DGRAFT_SPARE_DRAFT) != 0) {
         dgraft_disk_close(pool->disk, file);
         return false;
     }
@@ -270,12 +229,12 @@ int dgraft_pool_reuse(struct dgraft_pool *pool, const char *name, size_t most)
 int dgraft_pool_probe(struct dgraft_pool *pool)
 {
     struct dgraft_disk *disk = pool->disk;
-    char name[NAME_BYTES];
+    char name[DGRAFT_SPARE_NAME_BYTES];
     for (uint64_t number = pop(pool, 0); number != 0; number = pop(pool, 0)) {
-        spare_name(number, name);
+        dgraft_spare_name(number, name);
         (void)dgraft_disk_unlink(disk, name);
     }
-    const int file = dgraft_disk_open(disk, draft_name, DGRAFT_FS_CREATE);
+    const int file = dgraft_disk_open(disk, DGRAFT_SPARE_DRAFT, DGRAFT_FS_CREATE);
     int result = file;
     if (result >= 0) {
         result = dgraft_disk_zero(disk, file, 0, pool->segment_bytes);
@@ -285,16 +244,16 @@ int dgraft_pool_probe(struct dgraft_pool *pool)
     }
     dgraft_disk_close(disk, file);
     if (file >= 0 || file == -EEXIST) { /* one that was being filled is left, and takes space */
-        (void)dgraft_disk_unlink(disk, draft_name);
+        (void)dgraft_disk_unlink(disk, DGRAFT_SPARE_DRAFT);
     }
     return result < 0 ? result : 0;
 }
 
 void dgraft_pool_return(struct dgraft_pool *pool, const char *name)
 {
-    char spare[NAME_BYTES];
+    char spare[DGRAFT_SPARE_NAME_BYTES];
     (void)pthread_mutex_lock(&pool->drafting);
-    spare_name(pool->next_number, spare);
+    dgraft_spare_name(pool->next_number, spare);
     if (dgraft_disk_rename(pool->disk, name, spare) == 0) {
         pool->next_number++;
     }
@@ -313,12 +272,12 @@ static int write_placeholder(struct dgraft_disk *disk, int file, const struct dg
 
 int dgraft_pool_take(struct dgraft_pool *pool, const struct dgraft_segment_header *placeholder)
 {
-    char spare[NAME_BYTES];
+    char spare[DGRAFT_SPARE_NAME_BYTES];
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     dgraft_segment_name(placeholder->sequence, name);
     atomic_store(&pool->given_up, false);
     for (uint64_t number = pop(pool, 0); number != 0; number = pop(pool, 0)) {
-        spare_name(number, spare);
+        dgraft_spare_name(number, spare);
         const int file = dgraft_disk_open(pool->disk, spare, DGRAFT_FS_WRITE);
         if (file == -ENOENT) {
             continue; /* somebody removed the file, which does no harm */

@@ -70,7 +70,4 @@ DGRAFT_MUST_USE int dgraft_pool_take(struct dgraft_pool *pool, const struct dgra
 /* Recycles an unused segment of this name. After a failure it keeps the name. */
 void dgraft_pool_return(struct dgraft_pool *pool, const char *name);
 
-/* Returns the number in a spare's name; 0 if it is not one; UINT64_MAX for one that is being filled. */
-uint64_t dgraft_pool_number(const char *name);
-
 #endif

@@ -67,10 +67,10 @@ bool dgraft_writer_save(struct dgraft_writer *writer, const struct dgraft_state_
     const uint64_t offset = (uint64_t)dgraft_slot_of_version(slot->version) * DGRAFT_BLOCK_BYTES;
     int result = dgraft_disk_write(writer->disk, writer->state_file, pieces, 2, offset);
     if (result < 0) {
-        return fail(writer, "write", "state", result);
+        return fail(writer, "write", DGRAFT_STATE_FILE, result);
     }
     result = dgraft_disk_sync(writer->disk, writer->state_file);
-    return result < 0 ? fail_sync(writer, "sync", "state", result) : true;
+    return result < 0 ? fail_sync(writer, "sync", DGRAFT_STATE_FILE, result) : true;
 }
 
 /* Makes a segment of zeros whose name is durable. Returns the file or a negative errno; *syncing: a sync failed. */

@@ -114,8 +114,8 @@ enum dgraft_status dgraft_pass_state(struct dgraft_pass *pass)
     struct dgraft_state_slot slots[DGRAFT_STATE_SLOTS] = {{0}};
     char path[DGRAFT_DISK_PATH_BYTES];
     uint32_t best;
-    const enum dgraft_status status = dgraft_recover_slots(pass->disk, "state", slots, pass->why);
-    dgraft_disk_path(pass->disk, "state", path);
+    const enum dgraft_status status = dgraft_recover_slots(pass->disk, DGRAFT_STATE_FILE, slots, pass->why);
+    dgraft_disk_path(pass->disk, DGRAFT_STATE_FILE, path);
     if (status == DGRAFT_STATUS_NOT_FOUND) {
         return forget_state(pass, slots, dgraft_why_stateless(pass->why, pass->disk));
     }

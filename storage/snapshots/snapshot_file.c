@@ -596,10 +596,10 @@ enum dgraft_status dgraft_snapshots_open(struct dgraft_storage *storage, const s
         }
     }
     take_part(storage);
-    const int own = dgraft_disk_open(&storage->disk, "snapshot.new", DGRAFT_FS_READ);
+    const int own = dgraft_disk_open(&storage->disk, DGRAFT_SNAPSHOT_DRAFT, DGRAFT_FS_READ);
     if (own >= 0) {
         dgraft_disk_close(&storage->disk, own);
-        (void)dgraft_disk_unlink(&storage->disk, "snapshot.new");
+        (void)dgraft_disk_unlink(&storage->disk, DGRAFT_SNAPSHOT_DRAFT);
     }
     remove_older(storage);
     return DGRAFT_OK;

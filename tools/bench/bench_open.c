@@ -6,6 +6,7 @@
 #include <dgraft/fs.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <file_names.h>
 #include <inttypes.h>
 #include <malloc.h>
 #include <stdio.h>
@@ -84,7 +85,7 @@ static uint64_t cat(const char *path)
     bool good = bytes != NULL && nowhere >= 0;
     for (uint64_t sequence = 1; good; sequence++) {
         char name[BENCH_PATH_MAX];
-        (void)snprintf(name, sizeof name, "%.480s/log-%016" PRIu64, path, sequence);
+        (void)snprintf(name, sizeof name, "%.480s/" DGRAFT_SEGMENT_FORMAT, path, sequence);
         const int file = open(name, O_RDONLY | O_CLOEXEC);
         if (file < 0) {
             break; /* after the last one */

@@ -4,5 +4,6 @@ add_library(dgraft_cli STATIC cli_amount.c cli_config.c cli_escape.c cli_file.c 
 dgraft_compile_options(dgraft_cli)
 target_compile_definitions(dgraft_cli PRIVATE _GNU_SOURCE)
 target_include_directories(dgraft_cli PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
+target_include_directories(dgraft_cli PUBLIC "${PROJECT_SOURCE_DIR}/storage/names") # file_names.h, for all tools
 dgraft_uses_private(dgraft_cli PRIVATE admin)
 target_link_libraries(dgraft_cli PRIVATE dgraft::dgraft)

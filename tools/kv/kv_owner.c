@@ -10,10 +10,10 @@
 #include <dgraft/inspect.h>
 #include <dgraft/program.h>
 #include <errno.h>
+#include <file_names.h>
 #include <inttypes.h>
 #include <snapshot_state.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum { PATH_BYTES = 4096 };
@@ -75,7 +75,7 @@ static void see_file(struct evidence *evidence, const char *path)
 static int see_segment_name(void *context, const char *name)
 {
     struct evidence *evidence = context;
-    const uint64_t sequence = strncmp(name, "log-", 4) == 0 ? strtoull(name + 4, NULL, 10) : 0;
+    const uint64_t sequence = dgraft_segment_sequence(name);
     if (sequence < evidence->below && sequence > evidence->newest) {
         evidence->newest = sequence;
     }
@@ -86,7 +86,7 @@ static int see_snapshot_name(void *context, const char *name)
 {
     struct evidence *evidence = context;
     char path[PATH_BYTES];
-    if (strncmp(name, "snapshot-0", strlen("snapshot-0")) == 0) {
+    if (dgraft_name_resembles_snapshot(name)) {
         (void)snprintf(path, sizeof path, "%s/%s", evidence->directory, name);
         see_file(evidence, path);
     }
@@ -104,7 +104,7 @@ static void see_log(struct evidence *evidence, uint64_t enough)
         if (fs->ops->list(fs, evidence->directory, see_segment_name, evidence) != 0 || evidence->newest == 0) {
             return;
         }
-        (void)snprintf(path, sizeof path, "%s/log-%016" PRIu64, evidence->directory, evidence->newest);
+        (void)snprintf(path, sizeof path, "%s/" DGRAFT_SEGMENT_FORMAT, evidence->directory, evidence->newest);
         see_file(evidence, path);
         evidence->below = evidence->newest;
     }

@@ -14,7 +14,6 @@
 #include <dgraft/node.h>
 #include <dgraft/program.h>
 #include <kv_owner.h>
-#include <kv_protocol.h>
 #include <kv_service.h>
 #include <malloc.h>
 #include <signal.h>

@@ -3,6 +3,7 @@
 
 #include <cli_escape.h>
 #include <dgraft/inspect.h>
+#include <file_names.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +33,7 @@ static uint32_t node_of(const char *directory)
     struct dgraft_inspect_summary summary;
     struct dgraft_why why;
     char state[4096];
-    (void)snprintf(state, sizeof(state), "%s/state", directory);
+    (void)snprintf(state, sizeof(state), "%s/" DGRAFT_STATE_FILE, directory);
     return dgraft_inspect(dgraft_fs_posix(), state, &nothing, &summary, &why) == DGRAFT_OK && summary.has_identity
                ? summary.identity.node
                : 0;

@@ -291,15 +291,15 @@ void sim_check_synced(struct sim_check *check, dgraft_node_id node, const char *
     const char *name = strrchr(path, '/');
 
     name = name == NULL ? path : name + 1;
-    if (strcmp(name, "state") == 0 || strcmp(name, "state.new") == 0) {
+    if (strcmp(name, DGRAFT_STATE_FILE) == 0 || strcmp(name, DGRAFT_STATE_DRAFT) == 0) {
         state_synced(check, node, bytes, size);
         return;
     }
-    if (strcmp(name, "snapshot.part") == 0) {
+    if (strcmp(name, DGRAFT_SNAPSHOT_PART_FILE) == 0) {
         sim_check_part_synced(check, node, bytes, begin, end);
         return;
     }
-    if (strncmp(name, "snapshot", 8) == 0) {
+    if (strcmp(name, DGRAFT_SNAPSHOT_DRAFT) == 0 || dgraft_snapshot_named(name).index != 0) {
         return; /* it counts only when it has its name */
     }
     each_batch(check, node, bytes, size, begin, end, batch_synced);

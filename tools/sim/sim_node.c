@@ -1,6 +1,7 @@
 /* A simulated node: opening, turns, writes, crashes, and what its callbacks report. */
 #include "sim_run.h"
 
+#include <disk_format.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -110,7 +111,7 @@ static void disk_unsynced(void *context, const char *path, const uint8_t *bytes,
                           uint64_t end)
 {
     struct sim_node *node = context;
-    if (strcmp(path, DIRECTORY "/state") != 0) {
+    if (strcmp(path, DIRECTORY "/" DGRAFT_STATE_FILE) != 0) {
         sim_check_unsynced(node->check, node->id, bytes, size, begin, end);
     }
 }
@@ -672,9 +673,9 @@ void sim_node_crash(struct sim_node *node, enum sim_crash how)
     node->transport = NULL;
     if (how == SIM_CRASH_POWER) {
         sim_disk_power_on(node->disk);
-        const uint8_t *state = sim_disk_peek(node->disk, DIRECTORY "/state", &size);
+        const uint8_t *state = sim_disk_peek(node->disk, DIRECTORY "/" DGRAFT_STATE_FILE, &size);
         if (state != NULL) {
-            sim_check_synced(node->check, node->id, DIRECTORY "/state", state, size, 0, size);
+            sim_check_synced(node->check, node->id, DIRECTORY "/" DGRAFT_STATE_FILE, state, size, 0, size);
         }
         sim_disk_each_named(node->disk, disk_named, node);
     } else {

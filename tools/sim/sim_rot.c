@@ -7,6 +7,7 @@
 
 #include <dgraft/inspect.h>
 
+#include <disk_format.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,14 +28,14 @@ void sim_rot_plan(struct sim_plan *plan, struct sim_random *random)
 
 static void segment_path(uint64_t sequence, char path[SIM_DISK_PATH_BYTES])
 {
-    (void)snprintf(path, SIM_DISK_PATH_BYTES, "data/log-%016" PRIu64, sequence);
+    (void)snprintf(path, SIM_DISK_PATH_BYTES, "data/" DGRAFT_SEGMENT_FORMAT, sequence);
 }
 
 /* Returns the sequence of a segment's path; 0: it is another file. */
 static uint64_t sequence_of(const char *path)
 {
-    static const char prefix[] = "data/log-";
-    return strncmp(path, prefix, sizeof prefix - 1) == 0 ? strtoull(path + sizeof prefix - 1, NULL, 10) : 0;
+    static const char prefix[] = "data/";
+    return strncmp(path, prefix, sizeof prefix - 1) == 0 ? dgraft_segment_sequence(path + sizeof prefix - 1) : 0;
 }
 
 /* Returns the sequence of a segment that contains a batch, and not only space for one: the first batch begins with
@@ -86,7 +87,7 @@ static bool lose_end(struct sim_node *node, struct dgraft_position *last)
 static void lose_state(struct sim_node *node)
 {
     for (uint32_t slot = 0; slot < 4; slot++) {
-        sim_disk_rot(node->disk, "data/state", slot * HEADER_BYTES + 24, slot);
+        sim_disk_rot(node->disk, "data/" DGRAFT_STATE_FILE, slot * HEADER_BYTES + 24, slot);
     }
 }
 

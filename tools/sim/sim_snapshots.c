@@ -2,7 +2,9 @@
  * parts while they are being received. Random numbers come from a stream of their own. */
 #include "sim_run.h"
 
-#define PART_PATH "data/snapshot.part"
+#include <disk_format.h>
+
+#define PART_PATH "data/" DGRAFT_SNAPSHOT_PART_FILE
 
 /* Snapshots of what is committed since everything has healed that a node may have to install, besides one for each that
  * this gives reason to make: the one that its leader was just making, and the one due after it. Whole ones of what was

@@ -2,6 +2,7 @@
  *
  * A backup is a copy of this member's snapshot file. The calling thread copies it through a descriptor of its own, so
  * the node neither waits for the copy, nor has to keep the file when it makes a newer one. */
+#include "file_names.h"
 #include "replica_operate.h"
 
 #include <dgraft/inspect.h>
@@ -83,8 +84,7 @@ static int open_snapshot(const struct backup *backup)
     while (dgraft_calls_read_and_save(backup->replica, backup->deadline_ns, backup->result) == DGRAFT_REPLICA_DONE) {
         dgraft_node_status(backup->replica->node, &status);
         const struct dgraft_position at = status.core.snapshot.position;
-        (void)snprintf(path, sizeof path, "%s/snapshot-%016llu-%016llu", backup->directory,
-                       (unsigned long long)at.index, (unsigned long long)at.term);
+        (void)snprintf(path, sizeof path, "%s/" DGRAFT_SNAPSHOT_FORMAT, backup->directory, at.index, at.term);
         const int file = open(path, O_RDONLY | O_CLOEXEC);
         if (file >= 0) {
             return file;

@@ -11,6 +11,7 @@
 #include <cli_parse.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <file_names.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,18 +51,12 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 /* Returns whether the path is, or would be, a file of a node's directory. Any other file there may be a backup. */
 static bool is_nodes_file(const char *path)
 {
-    static const char *const names[] = {"state",       "lock",       "log-",        "spare",
-                                        "snapshot",    "moved",      "partial",     "program.mark",
-                                        "origin.mark", "apply.mark", "extras.mark", "cluster.mark"};
     const char *slash = strrchr(path, '/');
     const int parent = slash != NULL ? (int)(slash - path) + 1 : 0;
     char state[PATH_MAX];
     char magic[4] = "";
-    bool named = false;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        named = named || strncmp(path + parent, names[i], strlen(names[i])) == 0;
-    }
-    if (!named || snprintf(state, sizeof state, "%.*sstate", parent, path) >= (int)sizeof state) {
+    if (!dgraft_name_is_reserved(path + parent) ||
+        snprintf(state, sizeof state, "%.*s" DGRAFT_STATE_FILE, parent, path) >= (int)sizeof state) {
         return false;
     }
     const int file = open(state, O_RDONLY | O_NONBLOCK | O_CLOEXEC);

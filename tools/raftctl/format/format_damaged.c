@@ -7,6 +7,7 @@
 #include <cli_escape.h>
 #include <dgraft/stored_state.h>
 #include <errno.h>
+#include <file_names.h>
 #include <input_files.h>
 #include <inttypes.h>
 #include <kv_snapshot.h>
@@ -28,19 +29,9 @@ struct newest {
 
 static int on_name(void *context, const char *name)
 {
-    static const char begin[] = "snapshot-";
     struct newest *newest = context;
-    if (strncmp(name, begin, sizeof begin - 1) != 0) {
-        return 0;
-    }
-    char *middle = NULL;
-    char *end = NULL;
-    struct dgraft_position position = {.index = strtoull(name + sizeof begin - 1, &middle, 10)};
-    if (*middle != '-') {
-        return 0;
-    }
-    position.term = strtoull(middle + 1, &end, 10);
-    if (*end == '\0' && position.index > newest->position.index) {
+    const struct dgraft_position position = dgraft_snapshot_named_loosely(name);
+    if (position.index > newest->position.index) {
         newest->position = position;
         (void)snprintf(newest->name, sizeof newest->name, "%s", name);
     }

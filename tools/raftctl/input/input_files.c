@@ -8,6 +8,7 @@
 #include <cli_number.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <file_names.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -82,11 +83,6 @@ static bool begins_with(const char *path, const char magic[4])
     return equal;
 }
 
-static bool is_segment_name(const char *name)
-{
-    return strncmp(name, "log-", 4) == 0 && strlen(name) == 20 && strspn(name + 4, "0123456789") == 16;
-}
-
 /* Lists the directories in an archive that have a segment, and either `state` or another segment. */
 static bool list_nodes(struct input *input, const char *root)
 {
@@ -94,7 +90,7 @@ static bool list_nodes(struct input *input, const char *root)
     const struct input_file *files = input_store_files(&count);
     for (size_t i = 0; i < count; i++) {
         const char *path = files[i].path;
-        if (input_store_below(path, root) == NULL || !is_segment_name(strrchr(path, '/') + 1)) {
+        if (input_store_below(path, root) == NULL || !dgraft_name_is_segment(strrchr(path, '/') + 1)) {
             continue;
         }
         const size_t length = (size_t)(strrchr(path, '/') - path);
@@ -102,7 +98,7 @@ static bool list_nodes(struct input *input, const char *root)
         for (size_t k = 0; k < count && !node; k++) {
             const char *other = files[k].path;
             node = strncmp(other, path, length + 1) == 0 && strcmp(other, path) != 0 &&
-                   (strcmp(other + length + 1, "state") == 0 || is_segment_name(other + length + 1));
+                   (strcmp(other + length + 1, DGRAFT_STATE_FILE) == 0 || dgraft_name_is_segment(other + length + 1));
         }
         if (node && !list_path(input, path, length)) {
             return false;
@@ -128,7 +124,7 @@ static bool list_single_files(struct input *input, const char *root)
             const char *name = input_store_below(path, input->paths[k]);
             wanted = name == NULL || strchr(name, '/') != NULL;
         }
-        wanted = wanted && (is_segment_name(strrchr(path, '/') + 1) || begins_with(path, "dgsn") ||
+        wanted = wanted && (dgraft_name_is_segment(strrchr(path, '/') + 1) || begins_with(path, "dgsn") ||
                             begins_with(path, "dglg") || begins_with(path, "dgst"));
         if (wanted && !list_path(input, path, strlen(path))) {
             return false;

@@ -2,6 +2,7 @@
 #include "inspect_follow.h"
 
 #include <cli_escape.h>
+#include <file_names.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
@@ -80,12 +81,8 @@ struct sequences {
 static int note_name(void *context, const char *name)
 {
     struct sequences *sequences = context;
-    char *end = NULL;
-    if (strncmp(name, "log-", 4) != 0 || strspn(name + 4, "0123456789") != 16 || name[20] != '\0') {
-        return 0;
-    }
-    const uint64_t sequence = strtoull(name + 4, &end, 10);
-    if (sequence < sequences->from) {
+    const uint64_t sequence = dgraft_segment_sequence(name);
+    if (!dgraft_name_is_segment(name) || sequence < sequences->from) {
         return 0;
     }
     unsigned at = sequences->count < SEQUENCES_MAX ? sequences->count++ : SEQUENCES_MAX;
@@ -118,7 +115,7 @@ enum dgraft_status inspect_segments_from(struct dgraft_fs *fs, const char *direc
         for (unsigned i = 0; i < sequences.count; i++) {
             struct dgraft_inspect_summary summary;
             char path[PATH_BYTES];
-            (void)snprintf(path, sizeof(path), "%s/log-%016" PRIu64, directory, sequences.items[i]);
+            (void)snprintf(path, sizeof(path), "%s/" DGRAFT_SEGMENT_FORMAT, directory, sequences.items[i]);
             const enum dgraft_status status = dgraft_inspect(fs, path, visitor, &summary, why);
             if (status != DGRAFT_OK && status != DGRAFT_STATUS_NOT_FOUND) {
                 return status;

@@ -1,5 +1,6 @@
 #include "inspect_other.h"
 
+#include <file_names.h>
 #include <string.h>
 
 /* The first bytes of each type of file: docs/flight-format.md, wire/key_file.c, and the formats of packet captures. */
@@ -35,7 +36,7 @@ const char *inspect_other(struct dgraft_fs *fs, const char *path)
             return others[i].text;
         }
     }
-    return got == 0 && strcmp(slash == NULL ? path : slash + 1, "lock") == 0
+    return got == 0 && strcmp(slash == NULL ? path : slash + 1, DGRAFT_LOCK_FILE) == 0
                ? "the lock of a node's directory: always empty, and held while the node runs"
                : NULL;
 }

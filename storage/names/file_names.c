@@ -1,0 +1,115 @@
+/* Makes and recognizes the names of a directory's files (file_names.h). */
+#include "file_names.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define NUMBER_DIGITS 16u
+#define POSITION_MAX  UINT64_C(9999999999999999999) /* for index and term in a snapshot's name */
+
+static bool has_prefix(const char *name, const char *prefix)
+{
+    return strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_numbered(const char *name, const char *prefix)
+{
+    return has_prefix(name, prefix) && strlen(name) == strlen(prefix) + NUMBER_DIGITS &&
+           strspn(name + strlen(prefix), "0123456789") == NUMBER_DIGITS;
+}
+
+static uint64_t number_after(const char *name, const char *prefix)
+{
+    return is_numbered(name, prefix) ? strtoull(name + strlen(prefix), NULL, 10) : 0;
+}
+
+void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES])
+{
+    (void)snprintf(name, DGRAFT_SEGMENT_NAME_BYTES, DGRAFT_SEGMENT_FORMAT,
+                   sequence <= DGRAFT_SEQUENCE_MAX ? sequence : DGRAFT_SEQUENCE_MAX);
+}
+
+void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES])
+{
+    (void)snprintf(name, DGRAFT_SNAPSHOT_NAME_BYTES, DGRAFT_SNAPSHOT_FORMAT, position.index, position.term);
+}
+
+void dgraft_spare_name(uint64_t number, char name[DGRAFT_SPARE_NAME_BYTES])
+{
+    (void)snprintf(name, DGRAFT_SPARE_NAME_BYTES, "%s%016" PRIu64,
+                   (number & DGRAFT_SPARE_OLD) != 0 ? "spare-" : "spare.", number & ~DGRAFT_SPARE_OLD);
+}
+
+uint64_t dgraft_segment_sequence(const char *name)
+{
+    return number_after(name, "log-");
+}
+
+struct dgraft_position dgraft_snapshot_named_loosely(const char *name)
+{
+    char *end = NULL;
+    const dgraft_index index = has_prefix(name, "snapshot-") ? strtoull(name + strlen("snapshot-"), &end, 10) : 0;
+    if (index == 0 || *end != '-') {
+        return (struct dgraft_position){0, 0};
+    }
+    const dgraft_term term = strtoull(end + 1, &end, 10);
+    return *end == '\0' ? (struct dgraft_position){index, term} : (struct dgraft_position){0, 0};
+}
+
+struct dgraft_position dgraft_snapshot_named(const char *name)
+{
+    const struct dgraft_position position = dgraft_snapshot_named_loosely(name);
+    const bool valid = position.term != 0 && position.term <= POSITION_MAX && position.index <= POSITION_MAX;
+    char expected[DGRAFT_SNAPSHOT_NAME_BYTES];
+    dgraft_snapshot_name(position, expected);
+    return valid && strcmp(name, expected) == 0 ? position : (struct dgraft_position){0, 0};
+}
+
+uint64_t dgraft_pool_number(const char *name)
+{
+    const char *prefix = dgraft_spare_name_is_old(name) ? "spare-" : "spare.";
+    return strcmp(name, DGRAFT_SPARE_DRAFT) == 0 ? UINT64_MAX : number_after(name, prefix);
+}
+
+bool dgraft_spare_name_is_old(const char *name)
+{
+    return has_prefix(name, "spare-");
+}
+
+bool dgraft_name_is_segment(const char *name)
+{
+    return is_numbered(name, "log-");
+}
+
+bool dgraft_name_is_metadata(const char *name)
+{
+    return strcmp(name, DGRAFT_MOVED_FILE) == 0 || strcmp(name, DGRAFT_MOVED_DRAFT) == 0 ||
+           strcmp(name, DGRAFT_PROGRAM_FILE) == 0 || strcmp(name, DGRAFT_ORIGIN_FILE) == 0 ||
+           strcmp(name, DGRAFT_CLUSTER_FILE) == 0 || strcmp(name, DGRAFT_APPLY_FILE) == 0 ||
+           strcmp(name, DGRAFT_EXTRAS_FILE) == 0 || strcmp(name, DGRAFT_EXTRAS_DRAFT) == 0;
+}
+
+bool dgraft_name_resembles_segment(const char *name)
+{
+    return has_prefix(name, "log-0");
+}
+
+bool dgraft_name_resembles_snapshot(const char *name)
+{
+    return has_prefix(name, "snapshot-0");
+}
+
+bool dgraft_name_is_restored(const char *name)
+{
+    return has_prefix(name, "log-") || has_prefix(name, "snapshot-") || has_prefix(name, "spare") ||
+           has_prefix(name, DGRAFT_PROGRAM_FILE) || has_prefix(name, DGRAFT_ORIGIN_FILE);
+}
+
+bool dgraft_name_is_reserved(const char *name)
+{
+    return dgraft_name_is_restored(name) || has_prefix(name, "snapshot") || has_prefix(name, DGRAFT_STATE_FILE) ||
+           has_prefix(name, DGRAFT_LOCK_FILE) || has_prefix(name, DGRAFT_MOVED_FILE) ||
+           has_prefix(name, DGRAFT_RESTORE_FOLDER) || has_prefix(name, DGRAFT_CLUSTER_FILE) ||
+           has_prefix(name, DGRAFT_APPLY_FILE) || has_prefix(name, DGRAFT_EXTRAS_FILE);
+}

@@ -1,0 +1,58 @@
+/* The names of the files in a node's directory (docs/log-format.md). A draft is renamed when it is durable. */
+#ifndef DGRAFT_FILE_NAMES_H
+#define DGRAFT_FILE_NAMES_H
+
+#include <dgraft/types.h>
+#include <inttypes.h>
+
+#define DGRAFT_STATE_FILE         "state" /* created last: a directory without it is not valid */
+#define DGRAFT_STATE_DRAFT        "state.new"
+#define DGRAFT_LOCK_FILE          "lock"
+#define DGRAFT_SEGMENT_FORMAT     "log-%016" PRIu64                     /* sequence */
+#define DGRAFT_SNAPSHOT_FORMAT    "snapshot-%016" PRIu64 "-%016" PRIu64 /* index, term */
+#define DGRAFT_SNAPSHOT_DRAFT     "snapshot.new"
+#define DGRAFT_SNAPSHOT_PART_FILE "snapshot.part" /* a snapshot that is being received */
+#define DGRAFT_SPARE_DRAFT        "spare.new"
+#define DGRAFT_MOVED_FILE         "moved"
+#define DGRAFT_MOVED_DRAFT        "moved.new"
+#define DGRAFT_PROGRAM_FILE       "program.mark" /* also public, in program.h; the compiler compares the two */
+#define DGRAFT_ORIGIN_FILE        "origin.mark"
+#define DGRAFT_CLUSTER_FILE       "cluster.mark"
+#define DGRAFT_APPLY_FILE         "apply.mark"
+#define DGRAFT_EXTRAS_FILE        "extras.mark"
+#define DGRAFT_EXTRAS_DRAFT       "extras.mark.new"
+#define DGRAFT_RESTORE_FOLDER     "partial"
+
+/* Space for a name with its terminating zero. */
+#define DGRAFT_SEGMENT_NAME_BYTES  24u
+#define DGRAFT_SNAPSHOT_NAME_BYTES 56u
+#define DGRAFT_SPARE_NAME_BYTES    32u
+
+#define DGRAFT_SEQUENCE_MAX UINT64_C(9999999999999999)
+#define DGRAFT_SPARE_OLD    (UINT64_C(1) << 63) /* in a spare's number: it is named as by versions 0.1.0 and 0.1.1 */
+
+void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES]);
+void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
+void dgraft_spare_name(uint64_t number, char name[DGRAFT_SPARE_NAME_BYTES]);
+
+/* Returns the sequence in a segment's name; 0 if it is not one. */
+uint64_t dgraft_segment_sequence(const char *name);
+
+/* Return the position in a snapshot's name; {0,0} if it is not one. The second accepts numbers of any width. */
+struct dgraft_position dgraft_snapshot_named(const char *name);
+struct dgraft_position dgraft_snapshot_named_loosely(const char *name);
+
+/* Returns the number in a spare's name; 0 if it is not one; UINT64_MAX for one that is being filled. */
+uint64_t dgraft_pool_number(const char *name);
+
+bool dgraft_spare_name_is_old(const char *name);
+bool dgraft_name_is_segment(const char *name);  /* of any sequence, even 0 */
+bool dgraft_name_is_metadata(const char *name); /* a marker file, `moved`, or a draft of these */
+
+/* These compare only how a name begins, so they also accept a copy with a suffix. */
+bool dgraft_name_resembles_segment(const char *name);
+bool dgraft_name_resembles_snapshot(const char *name);
+bool dgraft_name_is_restored(const char *name); /* a file that a restore makes, except `state` and `lock` */
+bool dgraft_name_is_reserved(const char *name); /* any file of a node */
+
+#endif
