@@ -78,4 +78,7 @@ uint64_t bench_now_ns(void);
 
 void bench_sleep_until(uint64_t at_ns);
 
+/* Says in `why` what failed, with the text of an errno. Returns false. */
+bool bench_fail(struct dgraft_why *why, const char *doing, int error);
+
 #endif

@@ -43,12 +43,6 @@ struct spare_maker {
     atomic_bool ends;
 };
 
-static bool failed(struct dgraft_why *why, const char *doing, int error)
-{
-    (void)snprintf(why->text, sizeof why->text, "%s: %s", doing, strerror(error));
-    return false;
-}
-
 /* Counts one batch. Returns whether the measurement is over. */
 static bool count(struct append *append, uint64_t took_ns)
 {
@@ -141,7 +135,7 @@ static bool append_storage(struct append *append, const char *path, struct bench
     while (dgraft_storage_fill(maker.storage)) {
     }
     const int error = pthread_create(&maker.thread, NULL, make_spares, &maker);
-    bool done = error == 0 ? storage_window(append, maker.storage, sample, why) : failed(why, "a thread", error);
+    bool done = error == 0 ? storage_window(append, maker.storage, sample, why) : bench_fail(why, "a thread", error);
     if (error == 0) {
         atomic_store(&maker.ends, true);
         (void)pthread_join(maker.thread, NULL);
@@ -198,7 +192,7 @@ static bool append_raw(struct append *append, const char *path, struct bench_app
     }
     sample->syncs_per_command = 1.0 / (double)append->point->batch;
     sample->bytes_per_payload_byte = (double)batch_bytes / ((double)append->point->bytes * append->point->batch);
-    return good || failed(why, "the raw file", error);
+    return good || bench_fail(why, "the raw file", error);
 }
 
 bool bench_append_measure(enum bench_append_side side, const char *directory, const struct bench_append_point *point,
@@ -208,7 +202,7 @@ bool bench_append_measure(enum bench_append_side side, const char *directory, co
     struct append append = {.point = point, .measure_ns = measure_ns};
     *sample = (struct bench_append_sample){.commands_per_s = 0};
     if (!bench_records_init(&append.records, point->batch, point->bytes)) {
-        return failed(why, "records", ENOMEM);
+        return bench_fail(why, "records", ENOMEM);
     }
     const double wanted = (double)measure_ns / 1e9 * BATCHES_PER_S *
                           (double)(BATCH_HEAD_BYTES + append.records.record_bytes * point->batch);

@@ -164,3 +164,9 @@ int command_bench_node(int argc, char **argv)
            : setup.side == BENCH_REPLICA ? bench_member_run(&setup)
                                          : bench_floor_run(&setup);
 }
+
+bool bench_fail(struct dgraft_why *why, const char *doing, int error)
+{
+    (void)snprintf(why->text, sizeof why->text, "%s: %s", doing, strerror(error));
+    return false;
+}

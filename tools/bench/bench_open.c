@@ -19,12 +19,6 @@
 #define MEASURED_NODE 1u
 #define KIB           1024u
 
-static bool failed(struct dgraft_why *why, const char *doing, int error)
-{
-    (void)snprintf(why->text, sizeof why->text, "%s: %s", doing, strerror(error));
-    return false;
-}
-
 static int no_sync(struct dgraft_fs *fs, int file)
 {
     (void)fs;
@@ -36,12 +30,12 @@ static int no_sync(struct dgraft_fs *fs, int file)
 static bool fill_log(struct dgraft_storage *storage, const struct bench_open_point *point, struct dgraft_why *why)
 {
     struct bench_records records;
-    bool done = bench_records_init(&records, point->batch, point->bytes) || failed(why, "records", ENOMEM);
+    bool done = bench_records_init(&records, point->batch, point->bytes) || bench_fail(why, "records", ENOMEM);
     for (uint64_t left = point->entries; done && left > 0;) {
         const uint32_t part = left < point->batch ? (uint32_t)left : point->batch;
         struct dgraft_storage_write write;
         bench_records_next(&records, part, &write);
-        done = dgraft_storage_prepare(storage, &write) == DGRAFT_OK || failed(why, "a batch is refused", EINVAL);
+        done = dgraft_storage_prepare(storage, &write) == DGRAFT_OK || bench_fail(why, "a batch is refused", EINVAL);
         if (done) {
             dgraft_storage_perform(storage);
             done = dgraft_storage_complete(storage, why) == DGRAFT_OK;
@@ -153,7 +147,7 @@ bool bench_open_measure(const char *path, const struct bench_open_point *point, 
     sample->file_bytes = cat(path);
     sample->cat_ns = bench_now_ns() - cat_begun;
     if (sample->file_bytes == 0) {
-        return failed(why, "the log's files cannot be read", errno);
+        return bench_fail(why, "the log's files cannot be read", errno);
     }
     (void)malloc_trim(0); /* memory freed earlier must not hide new allocations */
     forget_peak();
@@ -169,5 +163,5 @@ bool bench_open_measure(const char *path, const struct bench_open_point *point, 
     dgraft_storage_found(storage, &found);
     const bool whole = found.last.index == point->entries;
     dgraft_storage_abandon(storage);
-    return whole || failed(why, "the log that was opened is not the one that was written", EIO);
+    return whole || bench_fail(why, "the log that was opened is not the one that was written", EIO);
 }

@@ -17,12 +17,6 @@
 #define STOP_PATIENCE_MS 5000
 #define STOP_LOOK_MS     5
 
-static bool failed(struct dgraft_why *why, const char *what)
-{
-    (void)snprintf(why->text, sizeof why->text, "%s: %s", what, strerror(errno));
-    return false;
-}
-
 const char *bench_side_name(enum bench_side side)
 {
     return side == BENCH_FLOOR ? "floor" : side == BENCH_REPLICA ? "replica" : "node";
@@ -67,7 +61,7 @@ bool bench_process_start(struct bench_process *process, const struct bench_child
     pid_t parent = getpid();
     *process = (struct bench_process){.control = -1};
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
-        return failed(why, "socketpair");
+        return bench_fail(why, "socketpair", errno);
     }
     pid_t pid = fork();
     if (pid == 0) {
@@ -76,7 +70,7 @@ bool bench_process_start(struct bench_process *process, const struct bench_child
     (void)close(ends[1]);
     if (pid < 0) {
         (void)close(ends[0]);
-        return failed(why, "fork");
+        return bench_fail(why, "fork", errno);
     }
     *process = (struct bench_process){.pid = pid, .control = ends[0]};
     return true;

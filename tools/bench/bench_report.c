@@ -307,3 +307,8 @@ bool bench_report_json(const struct bench_report *report)
     json_decref(root);
     return done;
 }
+
+double bench_ratio(double a, double b)
+{
+    return b > 0.0 ? a / b : 0.0;
+}

@@ -45,4 +45,7 @@ bool bench_report_json(const struct bench_report *report);
 /* Sorts the values and returns their median. Returns 0 if `count` is 0. */
 double bench_median(double *values, uint32_t count);
 
+/* Returns a / b; 0 unless b is positive. */
+double bench_ratio(double a, double b);
+
 #endif

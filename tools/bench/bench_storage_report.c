@@ -23,11 +23,6 @@ enum value {
     VALUE_PEAK
 };
 
-static double ratio(double a, double b)
-{
-    return b > 0.0 ? a / b : 0.0;
-}
-
 static double append_value(const struct bench_append_row *row, uint32_t round, enum value value)
 {
     const struct bench_append_sample *store = &row->store[round];
@@ -46,7 +41,7 @@ static double append_value(const struct bench_append_row *row, uint32_t round, e
     case VALUE_RAW_P99:
         return (double)raw->p99_ns / 1e3;
     case VALUE_RATIO: /* ratio within a round, because disturbances of the machine affect both */
-        return ratio(store->commands_per_s, raw->commands_per_s);
+        return bench_ratio(store->commands_per_s, raw->commands_per_s);
     case VALUE_SYNCS:
         return store->syncs_per_command;
     case VALUE_BYTES:
@@ -62,17 +57,17 @@ static double open_value(const struct bench_open_row *row, uint32_t round, enum 
     const double entries = (double)row->point.entries;
     switch ((int)value) {
     case VALUE_OPEN_RATE:
-        return ratio((double)sample->file_bytes * 1e9, (double)sample->open_ns);
+        return bench_ratio((double)sample->file_bytes * 1e9, (double)sample->open_ns);
     case VALUE_CAT_RATE:
-        return ratio((double)sample->file_bytes * 1e9, (double)sample->cat_ns);
+        return bench_ratio((double)sample->file_bytes * 1e9, (double)sample->cat_ns);
     case VALUE_OPEN_RATIO:
-        return ratio((double)sample->cat_ns, (double)sample->open_ns);
+        return bench_ratio((double)sample->cat_ns, (double)sample->open_ns);
     case VALUE_ENTRIES_RATE:
-        return ratio(entries * 1e9, (double)sample->open_ns);
+        return bench_ratio(entries * 1e9, (double)sample->open_ns);
     case VALUE_HEAP:
-        return ratio((double)sample->heap_bytes, entries);
+        return bench_ratio((double)sample->heap_bytes, entries);
     case VALUE_PEAK:
-        return ratio((double)sample->peak_bytes, entries);
+        return bench_ratio((double)sample->peak_bytes, entries);
     default:
         return 0.0;
     }

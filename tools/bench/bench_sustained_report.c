@@ -42,15 +42,11 @@ static double floor_p99_ns(const struct bench_sustained_row *row, uint32_t round
     return bench_median(values, rounds + 1);
 }
 
-static double ratio(double a, double b)
-{
-    return b > 0.0 ? a / b : 0.0;
-}
-
 /* Returns the throughput of a round, as a part of the floor's before and after it. */
 static double round_ratio(const struct bench_sustained_row *row, uint32_t round)
 {
-    return ratio(row->rounds[round], (row->floor[round].commits_per_s + row->floor[round + 1].commits_per_s) / 2.0);
+    return bench_ratio(row->rounds[round],
+                       (row->floor[round].commits_per_s + row->floor[round + 1].commits_per_s) / 2.0);
 }
 
 static double median_ratio(const struct bench_sustained_row *row, uint32_t rounds)
@@ -77,8 +73,8 @@ void bench_sustained_text(const struct bench_sustained *sustained)
                      row->node.commits_per_s, (double)row->node.p50_ns / 1e3, (double)row->node.p99_ns / 1e3,
                      (double)row->node.max_ns / 1e3, slowest_second(&row->seconds));
         (void)printf(" | %10.0f %9.1f | %10.2f %8.2f %13.2f\n", floor_rate(row, rounds),
-                     floor_p99_ns(row, rounds) / 1e3, ratio(row->node.commits_per_s, floor_rate(row, rounds)),
-                     ratio((double)row->node.p99_ns, floor_p99_ns(row, rounds)), median_ratio(row, rounds));
+                     floor_p99_ns(row, rounds) / 1e3, bench_ratio(row->node.commits_per_s, floor_rate(row, rounds)),
+                     bench_ratio((double)row->node.p99_ns, floor_p99_ns(row, rounds)), median_ratio(row, rounds));
     }
 }
 

@@ -23,13 +23,6 @@
 #define WINDOW_BYTES    2000000u /* a socket's buffer certainly holds this much */
 #define WINDOW_ON_A_BUS 16u      /* nng's queue */
 
-static uint64_t now_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * BENCH_NS_PER_S + (uint64_t)now.tv_nsec;
-}
-
 static unsigned ack_every(unsigned outstanding)
 {
     return outstanding / 4 > 0 ? outstanding / 4 : 1;
@@ -56,7 +49,7 @@ static uint64_t send_until(struct bench_end *end, unsigned outstanding, uint64_t
     const unsigned every = ack_every(outstanding);
     unsigned under_way = 0;
     uint64_t answered = 0;
-    while (now_ns() < until_ns) {
+    while (bench_now_ns() < until_ns) {
         for (; under_way < outstanding; under_way++) {
             end->ops->send(end, end->setup.bytes);
         }
@@ -124,10 +117,10 @@ static void measure(const struct bench_transport_row *row, enum bench_dress dres
         (void)snprintf(result->why.text, sizeof result->why.text, "the other process does not answer");
         return;
     }
-    (void)send_until(&end, row->outstanding, now_ns() + measure_ns / 4);
-    const uint64_t begin_ns = now_ns();
+    (void)send_until(&end, row->outstanding, bench_now_ns() + measure_ns / 4);
+    const uint64_t begin_ns = bench_now_ns();
     const uint64_t answered = send_until(&end, row->outstanding, begin_ns + measure_ns);
-    result->per_s = (double)answered * 1e9 / (double)(now_ns() - begin_ns);
+    result->per_s = (double)answered * 1e9 / (double)(bench_now_ns() - begin_ns);
     result->done = true;
 }
 

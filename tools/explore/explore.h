@@ -172,4 +172,10 @@ void explore_moves_print(const struct explore *explore, const struct explore_sta
 /* explore_print.c: prints a message as "APPEND 1>2 t2 ..."; id is printed as names[id]. */
 void explore_message_print(const struct explore_message *message, const uint8_t *names, FILE *out);
 
+static inline const struct explore_view *explore_view_of(const struct explore *explore,
+                                                         const struct explore_state *state, uint32_t node)
+{
+    return explore_nodes_view(&explore->nodes, state->nodes[node]);
+}
+
 #endif

@@ -7,12 +7,6 @@
 /* Pre-votes that reveal a newer term may lead to others. Each raises the term, so this ends. */
 #define CASCADE_MAX 64u
 
-static const struct explore_view *view_of(const struct explore *explore, const struct explore_state *state,
-                                          uint32_t node)
-{
-    return explore_nodes_view(&explore->nodes, state->nodes[node]);
-}
-
 static bool is_pre_vote(const struct explore_message *message)
 {
     return message->type == DGRAFT_MESSAGE_PRE_VOTE_REQUEST || message->type == DGRAFT_MESSAGE_PRE_VOTE_GRANT ||
@@ -66,7 +60,7 @@ static bool strike(struct cascade *cascade, uint32_t node, struct explore_event 
         return false;
     }
     state->nodes[node] = next;
-    const uint32_t writes = view_of(explore, state, node)->write_count;
+    const uint32_t writes = explore_view_of(explore, state, node)->write_count;
     uint32_t left = explore_nodes_view(&explore->nodes, former)->write_count;
     left = event.kind == EXPLORE_EVENT_CRASH || event.kind == EXPLORE_EVENT_FORMAT ? 0 : left;
     left -= event.kind == EXPLORE_EVENT_DURABLE ? event.argument : 0;
@@ -91,8 +85,8 @@ static bool happen(struct cascade *cascade, uint32_t node, struct explore_event 
         const uint32_t letter = cascade->letters[cascade->done++];
         explore_nodes_message(&explore->nodes, letter, &message);
         const uint32_t to = message.to - 1u;
-        const bool quiet =
-            cascade->quiet && explore_message_asks(&message) && view_of(explore, cascade->state, to)->hears_leader != 0;
+        const bool quiet = cascade->quiet && explore_message_asks(&message) &&
+                           explore_view_of(explore, cascade->state, to)->hears_leader != 0;
         if (!strike(cascade, to, (struct explore_event){EXPLORE_EVENT_ARRIVAL, letter << 1 | quiet})) {
             return false;
         }

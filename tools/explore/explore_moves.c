@@ -7,12 +7,6 @@
 
 #include <assert.h>
 
-static const struct explore_view *view_of(const struct explore *explore, const struct explore_state *state,
-                                          uint32_t node)
-{
-    return explore_nodes_view(&explore->nodes, state->nodes[node]);
-}
-
 /* Returns whether the time since a node last heard something matters for a message: since it heard a leader; or, at a
  * leader, since it heard the disk that the sender's disk is to replace. */
 static bool silence_matters(const struct explore_view *view, const struct explore_message *message)
@@ -35,7 +29,7 @@ static uint32_t list_arrivals(const struct explore *explore, const struct explor
             continue;
         }
         arguments[count++] = state->messages[i] << 1;
-        if (silence_matters(view_of(explore, state, node), &message) && count < EXPLORE_ARGUMENTS_MAX) {
+        if (silence_matters(explore_view_of(explore, state, node), &message) && count < EXPLORE_ARGUMENTS_MAX) {
             arguments[count++] = state->messages[i] << 1 | 1;
         }
     }
@@ -65,7 +59,7 @@ static uint32_t list_next(const struct explore *explore, const struct explore_st
     if (message.to != node + 1) {
         return 0;
     }
-    return silence_matters(view_of(explore, state, node), &message) ? 2 : 1;
+    return silence_matters(explore_view_of(explore, state, node), &message) ? 2 : 1;
 }
 
 static bool make_next(struct explore *explore, struct explore_state *state, uint32_t node, uint32_t argument)
@@ -144,7 +138,7 @@ static bool make_loss(struct explore *explore, struct explore_state *state, uint
 static uint32_t list_clock(const struct explore *explore, const struct explore_state *state, uint32_t node,
                            enum explore_clock clock)
 {
-    return ((uint32_t)view_of(explore, state, node)->clocks >> clock) & 1u;
+    return ((uint32_t)explore_view_of(explore, state, node)->clocks >> clock) & 1u;
 }
 
 /* Argument 1: the nodes that are asked have not heard a leader for long. */
@@ -153,7 +147,7 @@ static uint32_t list_asking(const struct explore *explore, const struct explore_
 {
     bool heard = false;
     for (uint32_t i = 0; i < explore->options.nodes; i++) {
-        heard |= i != node && view_of(explore, state, i)->hears_leader != 0;
+        heard |= i != node && explore_view_of(explore, state, i)->hears_leader != 0;
     }
     arguments[0] = 0;
     arguments[1] = 1;
@@ -264,7 +258,7 @@ static bool make_clock(struct explore *explore, struct explore_state *state, uin
 static uint32_t list_durables(const struct explore *explore, const struct explore_state *state, uint32_t node,
                               uint32_t *arguments)
 {
-    const uint32_t writes = view_of(explore, state, node)->write_count;
+    const uint32_t writes = explore_view_of(explore, state, node)->write_count;
     arguments[0] = 1;
     arguments[1] = writes;
     if (explore->options.in_order) {
@@ -285,7 +279,7 @@ static uint32_t list_leaders(const struct explore *explore, const struct explore
                              uint32_t *arguments)
 {
     arguments[0] = 0;
-    return view_of(explore, state, node)->role == DGRAFT_ROLE_LEADER;
+    return explore_view_of(explore, state, node)->role == DGRAFT_ROLE_LEADER;
 }
 
 static bool make_proposal(struct explore *explore, struct explore_state *state, uint32_t node, uint32_t argument)
@@ -300,7 +294,7 @@ static uint32_t list_readers(const struct explore *explore, const struct explore
                              uint32_t *arguments)
 {
     arguments[0] = 0;
-    return view_of(explore, state, node)->leader != 0;
+    return explore_view_of(explore, state, node)->leader != 0;
 }
 
 static bool make_read(struct explore *explore, struct explore_state *state, uint32_t node, uint32_t argument)
@@ -349,7 +343,7 @@ static uint32_t list_asked(const struct explore *explore, uint32_t node, uint16_
 static uint32_t list_crashes(const struct explore *explore, const struct explore_state *state, uint32_t node,
                              uint32_t *arguments)
 {
-    const struct explore_view *view = view_of(explore, state, node);
+    const struct explore_view *view = explore_view_of(explore, state, node);
     uint32_t asked[EXPLORE_NODES_MAX];
     const uint32_t asked_count = list_asked(explore, node, view->disk.damaged, asked);
     uint32_t count = 0;
@@ -388,7 +382,7 @@ static uint32_t list_rotten(const struct explore_disk *disk, uint32_t *arguments
 static uint32_t list_damages(const struct explore *explore, const struct explore_state *state, uint32_t node,
                              uint32_t *arguments)
 {
-    const struct explore_view *view = view_of(explore, state, node);
+    const struct explore_view *view = explore_view_of(explore, state, node);
     uint32_t rotten[EXPLORE_LOG_MAX];
     uint32_t asked[EXPLORE_NODES_MAX];
     const uint32_t rotten_count = list_rotten(&view->disk, rotten);
@@ -408,7 +402,7 @@ static uint32_t list_damages(const struct explore *explore, const struct explore
 static uint32_t list_unreadable(const struct explore *explore, const struct explore_state *state, uint32_t node,
                                 uint32_t *arguments)
 {
-    return list_rotten(&view_of(explore, state, node)->disk, arguments);
+    return list_rotten(&explore_view_of(explore, state, node)->disk, arguments);
 }
 
 static bool make_unreadable(struct explore *explore, struct explore_state *state, uint32_t node, uint32_t argument)
@@ -419,7 +413,7 @@ static bool make_unreadable(struct explore *explore, struct explore_state *state
 static uint32_t list_reopens(const struct explore *explore, const struct explore_state *state, uint32_t node,
                              uint32_t *arguments)
 {
-    const struct explore_view *view = view_of(explore, state, node);
+    const struct explore_view *view = explore_view_of(explore, state, node);
     const uint32_t count = list_asked(explore, node, view->disk.damaged, arguments);
     return view->reopen != 0 && view->write_count == 0 ? count : 0;
 }
@@ -477,7 +471,7 @@ static void print_repeat(const struct explore *explore, const struct explore_sta
 static void print_durable(const struct explore *explore, const struct explore_state *state,
                           const struct explore_move *move, const struct explore_print *print)
 {
-    (void)fprintf(print->out, ": %u of %u", move->argument, view_of(explore, state, move->node)->write_count);
+    (void)fprintf(print->out, ": %u of %u", move->argument, explore_view_of(explore, state, move->node)->write_count);
 }
 
 static void print_asking(const struct explore *explore, const struct explore_state *state,
@@ -519,7 +513,7 @@ static void print_crash(const struct explore *explore, const struct explore_stat
                         const struct explore_move *move, const struct explore_print *print)
 {
     (void)fprintf(print->out, ", %u of %u writes done", explore_crash_written(move->argument) >> 1,
-                  view_of(explore, state, move->node)->write_count);
+                  explore_view_of(explore, state, move->node)->write_count);
     (void)fputs((move->argument & 1) != 0 ? ", and of the next term and vote" : "", print->out);
     if (explore_crash_damaged(move->argument) != 0) {
         (void)fprintf(print->out, ", entry %u is damaged", explore_crash_damaged(move->argument));

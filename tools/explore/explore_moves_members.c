@@ -7,17 +7,11 @@
 
 #include <string.h>
 
-static const struct explore_view *view_of(const struct explore *explore, const struct explore_state *state,
-                                          uint32_t node)
-{
-    return explore_nodes_view(&explore->nodes, state->nodes[node]);
-}
-
 /* Lists every valid change, if the membership in force is committed: otherwise the leader would refuse it. */
 uint32_t explore_change_list(const struct explore *explore, const struct explore_state *state, uint32_t node,
                              uint32_t *arguments)
 {
-    const struct explore_view *view = view_of(explore, state, node);
+    const struct explore_view *view = explore_view_of(explore, state, node);
     const uint32_t newest = explore_members_newest(&view->log, view->log.last);
     uint32_t count = 0;
     if (view->role != DGRAFT_ROLE_LEADER || view->commit < newest) {
@@ -26,7 +20,7 @@ uint32_t explore_change_list(const struct explore *explore, const struct explore
     const struct explore_members now = explore_members_get(&explore->nodes, view->log.entries[newest - 1]);
     for (uint32_t id = 1; now.outgoing == 0 && id <= explore->options.nodes; id++) {
         for (enum explore_ask ask = EXPLORE_ASK_LEARNER; ask <= EXPLORE_ASK_REMOVE; ask++) {
-            const uint32_t change = explore_change(ask, id, view_of(explore, state, id - 1)->disk.store);
+            const uint32_t change = explore_change(ask, id, explore_view_of(explore, state, id - 1)->disk.store);
             struct explore_members target;
             if (explore_members_ask(&now, change, &target)) {
                 arguments[count++] = change;
@@ -65,7 +59,7 @@ uint32_t explore_format_list(const struct explore *explore, const struct explore
                              uint32_t *arguments)
 {
     uint32_t count = 0;
-    if (view_of(explore, state, node)->disk.log.last == 0) {
+    if (explore_view_of(explore, state, node)->disk.log.last == 0) {
         return 0; /* it is like a new one */
     }
     arguments[count++] = EXPLORE_ORIGIN_JOINS;

@@ -2,6 +2,7 @@
  * (I-EQUAL). At the end of a run with that act, one member of the healthy cluster gets a flaw. Every member must report
  * it in time, and none after that member was rebuilt (L-DIFFER). */
 #include "sim_run.h"
+#include "sim_stage.h"
 
 #include <xxhash.h>
 
@@ -88,15 +89,6 @@ struct trial {
     uint64_t installs;         /* of snapshots, before the flaw */
 };
 
-static struct dgraft_driver_status status_of(const struct sim_node *node)
-{
-    struct dgraft_driver_status status = {.generation = 0};
-    if (node->driver != NULL) {
-        dgraft_driver_status(node->driver, &status);
-    }
-    return status;
-}
-
 static void write_once(struct sim_run *run)
 {
     struct sim_node *leader = sim_only_leader(run);
@@ -119,14 +111,14 @@ static bool plant_in_load(const struct trial *trial)
     struct sim_run *run = trial->run;
     struct sim_node *node = trial->flawed;
     const uint64_t until_ns = run->now_ns + PREPARE_NS;
-    const uint64_t made = status_of(node).snapshots.made;
+    const uint64_t made = sim_stage_status(node).snapshots.made;
     write_once(run);
     if (!sim_go_on(run, run->now_ns + STEP_NS) || node->driver == NULL ||
         dgraft_driver_snapshot(node->driver) != DGRAFT_OK) {
         return false;
     }
     sim_node_plan_turn(node, run->now_ns);
-    while (status_of(node).snapshots.made == made) {
+    while (sim_stage_status(node).snapshots.made == made) {
         if (run->now_ns >= until_ns || !sim_go_on(run, run->now_ns + STEP_NS)) {
             return false;
         }
@@ -134,7 +126,7 @@ static bool plant_in_load(const struct trial *trial)
     sim_node_crash(node, SIM_CRASH_PROCESS);
     node->flaw = SIM_FLAW_LOAD;
     sim_node_open(node);
-    run->flawed_at = status_of(node).core.snapshot.position.index;
+    run->flawed_at = sim_stage_status(node).core.snapshot.position.index;
     return node->spoiled;
 }
 
@@ -163,7 +155,7 @@ static bool plant_in_command(const struct trial *trial)
 /* Returns whether a member reports the flaw, with its entry and the right members, and nothing else. */
 static bool reports_flaw(const struct trial *trial, const struct sim_node *node)
 {
-    const struct dgraft_comparison comparison = status_of(node).comparison;
+    const struct dgraft_comparison comparison = sim_stage_status(node).comparison;
     const bool in_results = trial->flaw == SIM_FLAW_RESULT;
     const struct dgraft_difference *difference = in_results ? &comparison.results : &comparison.states;
     const struct dgraft_difference *other = in_results ? &comparison.states : &comparison.results;
@@ -179,7 +171,7 @@ static bool reports_flaw(const struct trial *trial, const struct sim_node *node)
 
 static bool reports_nothing(const struct trial *trial, const struct sim_node *node)
 {
-    const struct dgraft_comparison comparison = status_of(node).comparison;
+    const struct dgraft_comparison comparison = sim_stage_status(node).comparison;
     return !reports_any(&comparison) && comparison.compared >= trial->run->flawed_at;
 }
 
@@ -217,7 +209,7 @@ static bool fail(const struct trial *trial, const struct sim_node *node, const c
     return sim_check_fail(&trial->run->check,
                           "L-DIFFER: the %s of node %u differs at entry %llu; %s node %u says \"%.200s\"",
                           flaws[trial->flaw], trial->flawed->id, (unsigned long long)trial->run->flawed_at, when,
-                          node->id, status_of(node).comparison.why);
+                          node->id, sim_stage_status(node).comparison.why);
 }
 
 /* Gives the flawed member an empty disk, as the manual says, if the others can do without it. */
@@ -236,7 +228,8 @@ static bool rebuild(const struct trial *trial)
     node->stored = node->stored_before = (struct sim_stored){.bookmark.cluster = 0};
     node->installs_healed = 0;
     const struct sim_node *wrong = await(trial, REBUILD_NS, reports_nothing);
-    if (wrong == node && !trial->loaded && trial->flaw == SIM_FLAW_RESULT && status_of(node).comparison.compared == 0) {
+    if (wrong == node && !trial->loaded && trial->flaw == SIM_FLAW_RESULT &&
+        sim_stage_status(node).comparison.compared == 0) {
         write_once(run); /* results are not compared for the period in which it has loaded a snapshot */
         wrong = await(trial, REPORT_NS, reports_nothing);
     }

@@ -2,6 +2,7 @@
  * large commands to all followers, a backlog of small ones to a follower that was away, and a snapshot. L-LINK: no
  * transfer costs an election, or sends more than 1.1 times its bytes, and the link does not stand idle for long. */
 #include "sim_run.h"
+#include "sim_stage.h"
 
 #include <dgraft/session_entry.h>
 
@@ -26,15 +27,6 @@ struct transfer {
     uint64_t until_ns;
 };
 
-static struct dgraft_core_status status_of(const struct sim_node *node)
-{
-    struct dgraft_driver_status status = {0};
-    if (node->driver != NULL) {
-        dgraft_driver_status(node->driver, &status);
-    }
-    return status.core;
-}
-
 /* The shortest queue holds one datagram for each node. */
 static struct sim_link draw_link(struct sim_random *random, uint32_t nodes)
 {
@@ -49,9 +41,9 @@ static struct sim_link draw_link(struct sim_random *random, uint32_t nodes)
 /* Returns whether these members have applied the leader's whole log. */
 static bool all_applied(const struct transfer *transfer, dgraft_node_set members)
 {
-    const dgraft_index last = status_of(transfer->leader).last.index;
+    const dgraft_index last = sim_stage_status(transfer->leader).core.last.index;
     for (dgraft_node_set left = members; left != 0; left &= left - 1) {
-        if (status_of(&transfer->run->nodes[dgraft_node_set_first(left)]).applied < last) {
+        if (sim_stage_status(&transfer->run->nodes[dgraft_node_set_first(left)]).core.applied < last) {
             return false;
         }
     }
@@ -65,7 +57,7 @@ static bool go_on(struct transfer *transfer)
     if (!sim_go_on(run, run->now_ns + STEP_NS) || sim_damage_found(run) != run->damage_found_healed) {
         return false;
     }
-    const struct dgraft_core_status status = status_of(transfer->leader);
+    const struct dgraft_core_status status = sim_stage_status(transfer->leader).core;
     if (status.role != DGRAFT_ROLE_LEADER || status.term != transfer->term) {
         return sim_check_fail(&run->check, "L-LINK: node %u loses the leadership during %s", transfer->leader->id,
                               transfer->name);
@@ -186,7 +178,7 @@ static bool send_snapshot(struct transfer *transfer)
     if (asked != DGRAFT_OK || !wait_a_while(transfer)) {
         return false;
     }
-    const struct dgraft_core_status status = status_of(transfer->leader);
+    const struct dgraft_core_status status = sim_stage_status(transfer->leader).core;
     if (status.compacted.index != status.last.index) {
         return true; /* the leader would send entries, too */
     }
@@ -215,9 +207,9 @@ static bool restart(struct transfer *transfer)
     if (!sim_go_on(run, run->now_ns + SETTLE_NS) || (transfer->leader = sim_only_leader(run)) == NULL) {
         return false;
     }
-    const struct dgraft_membership membership = status_of(transfer->leader).membership;
+    const struct dgraft_membership membership = sim_stage_status(transfer->leader).core.membership;
     const dgraft_node_set others = membership.voters & ~dgraft_node_set_of(transfer->leader->id);
-    transfer->term = status_of(transfer->leader).term;
+    transfer->term = sim_stage_status(transfer->leader).core.term;
     transfer->members = dgraft_membership_all(&membership);
     transfer->follower = others != 0 ? &run->nodes[dgraft_node_set_first(others)] : NULL;
     return dgraft_node_set_count(others) >= 2 && all_applied(transfer, transfer->members);

@@ -192,22 +192,13 @@ static void conclude(struct status_judgement *out)
     out->passing = out->led ? passing && !fault : status_cause_severity(out->causes[0].kind) == STATUS_PASSING;
 }
 
-static bool has_cause(const struct status_judgement *judged, const struct status_cause *cause)
-{
-    for (unsigned i = 0; i < judged->count; i++) {
-        if (judged->causes[i].kind == cause->kind && judged->causes[i].node == cause->node) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool status_is_stable(const struct status_judgement *before, const struct status_judgement *now)
 {
     for (unsigned i = 0; i < now->count; i++) {
         const enum status_severity severity = status_cause_severity(now->causes[i].kind);
-        if (before == NULL ? severity == STATUS_PASSING || severity == STATUS_CONFLICT
-                           : severity == STATUS_CONFLICT && !has_cause(before, &now->causes[i])) {
+        if (before == NULL
+                ? severity == STATUS_PASSING || severity == STATUS_CONFLICT
+                : severity == STATUS_CONFLICT && !status_has_cause(before, now->causes[i].kind, now->causes[i].node)) {
             return false;
         }
     }
@@ -265,4 +256,14 @@ void status_judge(const struct status_view *first, const struct status_view *now
     judge_others(&look);
     judge_lost_files(&look);
     conclude(out);
+}
+
+bool status_has_cause(const struct status_judgement *judged, enum status_cause_kind kind, uint64_t node)
+{
+    for (unsigned i = 0; i < judged->count; i++) {
+        if (judged->causes[i].kind == kind && judged->causes[i].node == node) {
+            return true;
+        }
+    }
+    return false;
 }

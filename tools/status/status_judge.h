@@ -144,4 +144,7 @@ bool status_is_stable(const struct status_judgement *before, const struct status
 const char *status_cause_name(enum status_cause_kind kind);
 enum status_severity status_cause_severity(enum status_cause_kind kind);
 
+/* Returns whether a judgement has a cause of this kind for the node. */
+bool status_has_cause(const struct status_judgement *judged, enum status_cause_kind kind, uint64_t node);
+
 #endif

@@ -3,16 +3,6 @@
 
 #include <string.h>
 
-static const struct status_row *row_of_node(const struct status_view *view, uint64_t node)
-{
-    for (unsigned i = 0; i < view->count; i++) {
-        if (view->rows[i].json != NULL && view->rows[i].node == node) {
-            return &view->rows[i];
-        }
-    }
-    return NULL;
-}
-
 /* Returns why a node of version 0.1 is not healthy; NULL: it is. It does not report the leader's commit index, so the
  * other servers' first answers stand in for that. */
 static const char *fault_of_old(const struct status_view *first, const struct status_row *row)
@@ -57,7 +47,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
     memset(out, 0, sizeof(*out));
     out->node = node;
     status_look_note_refusals(&look);
-    out->best = row_of_node(now, node);
+    out->best = status_view_find(now, node);
     if (out->best == NULL) {
         const struct status_row *other = status_view_best(now);
         cause.kind = other == NULL ? STATUS_CAUSE_NOBODY : cause.kind;

@@ -28,19 +28,6 @@ uint64_t status_since(const json_t *object, const char *name)
     return json_is_integer(json_object_get(object, name)) ? status_number(object, name) : STATUS_UNKNOWN_MS;
 }
 
-uint64_t status_member_at(const struct status_row *row, const struct status_row *server)
-{
-    size_t place;
-    const json_t *member;
-    json_array_foreach(json_object_get(row->json, "members"), place, member)
-    {
-        if (status_row_is_at(server, status_string(member, "address", NULL))) {
-            return status_number(member, "id");
-        }
-    }
-    return 0;
-}
-
 bool status_has_own_disk(const struct status_row *row, const json_t *member)
 {
     const char *store = status_string(member, "store", NULL);

@@ -36,9 +36,6 @@ uint64_t status_since(const json_t *object, const char *name);
 /* Returns for how long a node has had its leader, or none. */
 uint64_t status_since_leader(const struct status_row *row);
 
-/* Returns the member, as `row` lists them, at whose address a server answers; 0: none. */
-uint64_t status_member_at(const struct status_row *row, const struct status_row *server);
-
 /* Returns whether a server has the disk that is recorded for a member; false if that is unknown. */
 bool status_has_own_disk(const struct status_row *row, const json_t *member);
 

@@ -48,16 +48,6 @@ static void print_said(const json_t *stretch, const char *name, const char *what
     }
 }
 
-static bool answers(const struct status_view *view, uint64_t node)
-{
-    for (unsigned i = 0; i < view->count; i++) {
-        if (view->rows[i].json != NULL && view->rows[i].node == node) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Prints the members that have not reported on these entries and do not answer raftctl either: their disks should be
  * brought back. Returns how many there are. */
 static unsigned print_silent(const struct status_view *view, const struct status_row *row, const json_t *stretch,
@@ -72,7 +62,7 @@ static unsigned print_silent(const struct status_view *view, const struct status
         char escaped[DGRAFT_ADDRESS_TEXT_BYTES];
         const char *address = status_string(member, "address", NULL);
         const uint64_t node = status_number(member, "id");
-        if (status_set_has(waiting, node) && !answers(view, node)) {
+        if (status_set_has(waiting, node) && status_view_find(view, node) == NULL) {
             (void)fprintf(stream, "%s %" PRIu64 " (%s)", silent == 0 ? "; start node" : ",", node,
                           cli_escape_text(address != NULL ? address : "?", escaped, sizeof(escaped)));
             silent++;

@@ -108,23 +108,14 @@ static void add_empty(struct line *line, const struct status_cause *cause)
     }
 }
 
-static bool holds_last_copy(const struct status_judgement *judged, uint64_t node)
-{
-    for (unsigned i = 0; i < judged->count; i++) {
-        if (judged->causes[i].kind == STATUS_CAUSE_LAST_COPY && judged->causes[i].node == node) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Adds that an initial member was formatted again, although another node remembers its old disk. */
 static void add_new_disk(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     line_add(line,
              "; the disk of node %" PRIu64 " is new, and does not vote, because node %" PRIu64 " remembers another one",
              cause->node, cause->other);
-    if (!holds_last_copy(judged, cause->other)) { /* otherwise it has no directory that could be kept */
+    if (!status_has_cause(judged, STATUS_CAUSE_LAST_COPY,
+                          cause->other)) { /* otherwise it has no directory that could be kept */
         line_add(line,
                  ". To keep the cluster's data, move the new directory aside, and make it again: `raftctl format DIR "
                  "--node %" PRIu64 " --replace SERVERS`; to start over without the data, stop node %" PRIu64

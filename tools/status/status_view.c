@@ -77,22 +77,6 @@ const struct status_row *status_view_best(const struct status_view *view)
     return best;
 }
 
-/* Returns the id of a silent server, as the others report it; 0: unknown. */
-static uint64_t silent_node(const struct status_view *view, const struct status_row *row)
-{
-    const struct status_row *best = status_view_best(view);
-    const json_t *members = best == NULL ? NULL : json_object_get(best->json, "members");
-    size_t place;
-    json_t *member;
-    json_array_foreach(members, place, member)
-    {
-        if (status_row_is_at(row, status_string(member, "address", "?"))) {
-            return status_number(member, "id");
-        }
-    }
-    return 0;
-}
-
 static int by_node(const void *a, const void *b)
 {
     const struct status_row *left = a;
@@ -102,10 +86,11 @@ static int by_node(const void *a, const void *b)
 
 void status_view_order(struct status_view *view)
 {
+    const struct status_row *best = status_view_best(view);
     for (unsigned i = 0; i < view->count; i++) {
         struct status_row *row = &view->rows[i];
         if (row->json == NULL) {
-            row->node = silent_node(view, row);
+            row->node = best != NULL ? status_member_at(best, row) : 0;
         }
     }
     qsort(view->rows, view->count, sizeof(view->rows[0]), by_node);
@@ -282,4 +267,27 @@ void status_view_print(const struct status_view *view, FILE *stream)
     }
     print_versions(view, stream);
     print_unsealed(view, stream);
+}
+
+const struct status_row *status_view_find(const struct status_view *view, uint64_t node)
+{
+    for (unsigned i = 0; i < view->count; i++) {
+        if (view->rows[i].json != NULL && view->rows[i].node == node) {
+            return &view->rows[i];
+        }
+    }
+    return NULL;
+}
+
+uint64_t status_member_at(const struct status_row *row, const struct status_row *server)
+{
+    size_t place;
+    const json_t *member;
+    json_array_foreach(json_object_get(row->json, "members"), place, member)
+    {
+        if (status_row_is_at(server, status_string(member, "address", NULL))) {
+            return status_number(member, "id");
+        }
+    }
+    return 0;
 }

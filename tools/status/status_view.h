@@ -70,4 +70,10 @@ uint64_t status_repair_entries(const struct status_row *row);
  * would help. */
 void status_repair_print(const struct status_view *view, const struct status_row *row, FILE *stream);
 
+/* Returns the first answer with this id; NULL: none. */
+const struct status_row *status_view_find(const struct status_view *view, uint64_t node);
+
+/* Returns the member, as `row` lists them, at whose address a server answers; 0: none. */
+uint64_t status_member_at(const struct status_row *row, const struct status_row *server);
+
 #endif

@@ -65,3 +65,8 @@ void output_print(FILE *stream, json_t *object, size_t flags)
     (void)fputc('\n', stream);
     json_decref(object);
 }
+
+json_t *output_object(const char *type, const char *path)
+{
+    return json_pack("{ss so*}", "type", type, "path", path != NULL ? output_text(path) : NULL);
+}

@@ -15,14 +15,6 @@ struct json_view {
     struct inspect_judge judge;
 };
 
-static json_t *object_begin(const char *type, const char *path)
-{
-    json_t *object = json_object();
-    json_object_set_new(object, "type", json_string(type));
-    json_object_set_new(object, "path", output_text(path));
-    return object;
-}
-
 static void set_verdict(json_t *object, enum dgraft_refusal refusal)
 {
     json_object_set_new(object, "verdict", json_string(refusal == DGRAFT_ACCEPT ? "ok" : dgraft_refusal_name(refusal)));
@@ -40,7 +32,7 @@ static void set_identity(json_t *object, const struct dgraft_identity *identity)
 static void on_slot(void *context, const char *path, const struct dgraft_state_slot *slot)
 {
     struct json_view *view = context;
-    json_t *object = object_begin("state_slot", path);
+    json_t *object = output_object("state_slot", path);
     output_set_number(object, "offset", slot->offset);
     output_set_number(object, "slot", slot->slot);
     set_verdict(object, slot->refusal);
@@ -60,7 +52,7 @@ static void on_slot(void *context, const char *path, const struct dgraft_state_s
 static void on_segment(void *context, const char *path, const struct dgraft_segment_header *header)
 {
     struct json_view *view = context;
-    json_t *object = object_begin("segment", path);
+    json_t *object = output_object("segment", path);
     inspect_judge_segment(&view->judge, header);
     set_verdict(object, header->refusal);
     output_set_number(object, "file_bytes", header->file_bytes);
@@ -79,7 +71,7 @@ static void on_snapshot(void *context, const char *path, const struct dgraft_sna
 {
     struct json_view *view = context;
     struct dgraft_members members;
-    json_t *object = object_begin("snapshot", path);
+    json_t *object = output_object("snapshot", path);
     inspect_judge_snapshot(&view->judge, view->fs, path, header);
     set_verdict(object, header->refusal);
     output_set_number(object, "file_bytes", header->file_bytes);
@@ -98,7 +90,7 @@ static void on_snapshot(void *context, const char *path, const struct dgraft_sna
 
 void inspect_json_batch(FILE *stream, const char *path, const struct dgraft_batch *batch)
 {
-    json_t *object = object_begin("batch", path);
+    json_t *object = output_object("batch", path);
     output_set_number(object, "offset", batch->offset);
     set_verdict(object, batch->refusal);
     if (batch->refusal == DGRAFT_ACCEPT) {
@@ -139,7 +131,7 @@ static void set_command(json_t *object, enum inspect_payload form, const struct 
 void inspect_json_record(FILE *stream, const struct inspect_options *options, const char *path, uint64_t offset,
                          const struct dgraft_record *record, enum dgraft_refusal refusal, enum inspect_status status)
 {
-    json_t *object = object_begin("record", path);
+    json_t *object = output_object("record", path);
     output_set_number(object, "offset", offset);
     set_verdict(object, refusal);
     output_set_number(object, "index", record->entry.index);
@@ -187,7 +179,7 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
     if (view->options->quiet) {
         return;
     }
-    json_t *object = object_begin("finding", path);
+    json_t *object = output_object("finding", path);
     output_set_number(object, "offset", offset);
     json_object_set_new(object, "severity",
                         json_string(severity == DGRAFT_SEVERITY_DAMAGE  ? "damage"
@@ -228,7 +220,7 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
 {
     const struct dgraft_inspect_summary *summary = &result->summary;
     char line[2048];
-    json_t *object = object_begin("summary", path);
+    json_t *object = output_object("summary", path);
     json_object_set_new(object, "verdict", json_string(inspect_verdict_word(result)));
     json_object_set_new(object, "status", json_string(dgraft_status_name(result->status)));
     json_object_set_new(object, "text", json_string(inspect_verdict(result, line, sizeof(line))));

@@ -14,16 +14,9 @@ static json_t *set_of(dgraft_node_set nodes)
     return array;
 }
 
-static json_t *object_begin(const char *type)
-{
-    json_t *object = json_object();
-    json_object_set_new(object, "type", json_string(type));
-    return object;
-}
-
 void replay_json_stretch(struct replay_view *view, const struct dgraft_flight_stretch *stretch)
 {
-    json_t *object = object_begin("stretch");
+    json_t *object = output_object("stretch", NULL);
     output_set_number(object, "start", stretch->start);
     output_set_number(object, "node", stretch->config.self);
     output_set_number(object, "first", stretch->first);
@@ -69,7 +62,7 @@ static void on_field(void *context, const char *name, uint64_t value)
 void replay_json_step(struct replay_view *view, uint64_t number_, const struct dgraft_event *event,
                       const struct dgraft_actions *actions)
 {
-    json_t *object = object_begin("event");
+    json_t *object = output_object("event", NULL);
     json_t *list = json_array();
     struct field_object numbers = {.object = json_object()};
     const struct dgraft_flight_field_visitor fields = {&numbers, on_field};
@@ -95,7 +88,7 @@ void replay_json_step(struct replay_view *view, uint64_t number_, const struct d
 
 void replay_json_finding(struct replay_view *view, uint64_t number_, enum dgraft_severity severity, const char *text)
 {
-    json_t *object = object_begin("finding");
+    json_t *object = output_object("finding", NULL);
     output_set_number(object, "event", number_);
     json_object_set_new(object, "severity", json_string(severity == DGRAFT_SEVERITY_DAMAGE ? "damage" : "note"));
     json_object_set_new(object, "text", output_text(text));
@@ -130,7 +123,7 @@ static json_t *peers_of(const struct dgraft_core_status *state)
 void replay_json_state(struct replay_view *view, const struct dgraft_flight_summary *summary)
 {
     const struct dgraft_core_status *state = &summary->state;
-    json_t *object = object_begin("state");
+    json_t *object = output_object("state", NULL);
     output_set_number(object, "event", summary->last);
     json_object_set_new(object, "hash", output_id(summary->state_hash));
     output_set_number(object, "node", state->self);
@@ -168,7 +161,7 @@ void replay_json_state(struct replay_view *view, const struct dgraft_flight_summ
 void replay_json_summary(struct replay_view *view, const char *verdict, const char *text,
                          const struct dgraft_flight_summary *summary)
 {
-    json_t *object = object_begin("summary");
+    json_t *object = output_object("summary", NULL);
     json_object_set_new(object, "verdict", json_string(verdict));
     json_object_set_new(object, "text", output_text(text));
     if (summary != NULL) {

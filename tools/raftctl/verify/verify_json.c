@@ -56,20 +56,13 @@ static void set_paths(json_t *object, const char *name, const struct verify_repo
     json_object_set_new(object, name, list);
 }
 
-static json_t *object_begin(const char *type)
-{
-    json_t *object = json_object();
-    json_object_set_new(object, "type", json_string(type));
-    return object;
-}
-
 static void on_finding(void *context, const struct verify_finding *finding)
 {
     struct json_view *view = context;
     if (view->quiet) {
         return;
     }
-    json_t *object = object_begin("finding");
+    json_t *object = output_object("finding", NULL);
     json_object_set_new(object, "kind", json_string(kind_name(finding->kind)));
     json_object_set_new(object, "severity",
                         json_string(finding->severity == DGRAFT_SEVERITY_DAMAGE ? "damage" : "note"));
@@ -89,7 +82,7 @@ static void on_finding(void *context, const struct verify_finding *finding)
 static void print_replica(FILE *stream, const struct verify_replica *replica)
 {
     const struct dgraft_inspect_summary *summary = &replica->summary;
-    json_t *object = object_begin("replica");
+    json_t *object = output_object("replica", NULL);
     json_object_set_new(object, "path", output_text(replica->path));
     if (summary->has_identity) {
         json_object_set_new(object, "cluster", output_text(summary->identity.cluster_name));
@@ -125,7 +118,7 @@ enum verify_result verify_show_json(FILE *stream, struct dgraft_fs *fs, const ch
         verify_judge(&report);
         result = verify_logs(&report, &why);
     }
-    json_t *object = object_begin("summary");
+    json_t *object = output_object("summary", NULL);
     json_object_set_new(object, "verdict", json_string(verify_verdict_word(result)));
     json_object_set_new(object, "text", output_text(verify_verdict(&report, result, &why, line, sizeof(line))));
     if (result != VERIFY_IMPOSSIBLE) {
