@@ -1,7 +1,7 @@
 #include "http_state.h"
 
 #include <math.h>
-#include <status_look.h>
+#include <status_check.h>
 #include <status_verdict.h>
 
 void http_history_add(struct http_history *history, struct http_point point)
@@ -62,13 +62,13 @@ static json_t *member_json(const struct status_row *best, const json_t *member, 
 
 json_t *http_members_json(const struct status_view *view, struct status_judgement *judged, dgraft_node_id alone)
 {
-    const struct look look = {.first = view, .now = view, .out = judged};
+    const struct status_check check = {.first = view, .now = view, .out = judged};
     json_t *members = json_array();
     size_t place;
     const json_t *member;
     json_array_foreach(json_object_get(judged->best->json, "members"), place, member)
     {
-        const struct status_row *row = status_row_of(&look, view, status_number(member, "id"));
+        const struct status_row *row = status_row_of(&check, view, status_number(member, "id"));
         const bool down = alone != 0 ? status_flag(member, "silent") : row == NULL;
         (void)json_array_append_new(members, member_json(judged->best, member, row, down));
     }

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <status_ask.h>
-#include <status_look.h>
+#include <status_check.h>
 #include <status_verdict.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +32,7 @@ struct http_watch {
     json_t *members;  /* as in state.json */
     json_t *families; /* the metrics of the last round */
     struct http_history history;
-    struct status_looks looks;
+    struct status_polls polls;
     struct status_judgement judged;
     struct kv_ask asks[STATUS_ROWS_MAX];
 
@@ -221,12 +221,12 @@ static void run_round(struct http_watch *watch)
 {
     char verdict[HTTP_VERDICT_BYTES];
     char why[KV_WHY_BYTES] = "";
-    const struct status_view *view = &watch->looks.first; /* empty */
+    const struct status_view *view = &watch->polls.first; /* empty */
     if (watch->client == NULL) {
         renew_client(watch, why, sizeof(why));
     }
     if (watch->client != NULL) {
-        view = status_ask(watch->client, watch->node, &watch->looks, &watch->judged);
+        view = status_ask(watch->client, watch->node, &watch->polls, &watch->judged);
         status_verdict(&watch->judged, dgraft_client_silence(watch->client), verdict, sizeof(verdict));
     } else {
         (void)cli_escape_text(why, verdict, sizeof(verdict));
@@ -234,7 +234,7 @@ static void run_round(struct http_watch *watch)
     const bool outdated = note_members(watch, view);
     measure(watch, view);
     publish(watch, verdict);
-    status_looks_clear(&watch->looks);
+    status_polls_clear(&watch->polls);
     if (outdated) {
         renew_client(watch, why, sizeof(why));
     }

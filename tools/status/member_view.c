@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define MOMENT_NS UINT64_C(2000000000) /* for a node that may not exist */
-#define ROUND_NS  UINT64_C(2000000000) /* for the leader to answer */
+#define PROBE_NS UINT64_C(2000000000) /* for a node that may not exist */
+#define ROUND_NS UINT64_C(2000000000) /* for the leader to answer */
 
 void member_view_parse(const json_t *json, struct member_view *view)
 {
@@ -56,7 +56,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
 }
 
 /* Parses a status and releases it. Returns false if no status arrived. */
-static bool take_view(json_t *json, struct member_view *view)
+static bool consume_status(json_t *json, struct member_view *view)
 {
     if (json == NULL) {
         return false;
@@ -68,7 +68,7 @@ static bool take_view(json_t *json, struct member_view *view)
 
 bool member_view_read(const struct kv_ask *ask, struct member_view *view)
 {
-    return take_view(status_parse(ask, JSON_REJECT_DUPLICATES), view);
+    return consume_status(status_parse(ask, JSON_REJECT_DUPLICATES), view);
 }
 
 bool member_view_ask(struct kv_client *client, int place, struct member_view *view)
@@ -85,7 +85,7 @@ bool member_view_ask_at(const char *address, const char *key_file, struct member
 {
     struct kv_client *probe = NULL; /* a client of its own, with a shorter timeout */
     why[0] = '\0';
-    if (dgraft_client_open(address, key_file, MOMENT_NS, &probe, why, why_bytes) != DGRAFT_OK) {
+    if (dgraft_client_open(address, key_file, PROBE_NS, &probe, why, why_bytes) != DGRAFT_OK) {
         return false;
     }
     const bool answers = member_view_ask(probe, 0, view);
@@ -95,7 +95,7 @@ bool member_view_ask_at(const char *address, const char *key_file, struct member
 
 /* Returns the status in an answer if its server is the node; 0: if it leads. Otherwise notes the leader that the answer
  * names. */
-static json_t *take_if(struct kv_client *client, const struct kv_ask *ask, uint64_t node)
+static json_t *status_if_from(struct kv_client *client, const struct kv_ask *ask, uint64_t node)
 {
     json_t *json = status_parse(ask, JSON_REJECT_DUPLICATES);
     const uint64_t leader = status_number(json, "leader");
@@ -116,7 +116,7 @@ static json_t *take_if(struct kv_client *client, const struct kv_ask *ask, uint6
 
 /* Returns the status of a node, or (0) of the leader; NULL if no server is that one. All servers are asked at once, so
  * that silent ones cause no delay. */
-static json_t *node_json(struct kv_client *client, uint64_t node)
+static json_t *fetch_node_status(struct kv_client *client, uint64_t node)
 {
     static struct kv_ask asks[KV_SERVERS_MAX];
     const dgraft_time_ns end_ns = dgraft_client_clock() + ROUND_NS;
@@ -129,7 +129,7 @@ static json_t *node_json(struct kv_client *client, uint64_t node)
         }
         dgraft_client_turn(client, end_ns - dgraft_client_clock());
         for (const struct kv_ask *ask; found == NULL && (ask = status_round_take(&round)) != NULL;) {
-            found = take_if(client, ask, node);
+            found = status_if_from(client, ask, node);
         }
     }
     status_round_end(&round);
@@ -154,23 +154,23 @@ bool member_view_of_any(struct kv_client *client, struct member_view *view)
 
 json_t *member_view_leader_json(struct kv_client *client, dgraft_time_ns deadline_ns)
 {
-    const struct timespec pause = {.tv_nsec = (long)LOOK_EVERY_NS};
-    json_t *json = node_json(client, 0);
+    const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
+    json_t *json = fetch_node_status(client, 0);
     while (json == NULL && dgraft_client_clock() < deadline_ns) {
         (void)nanosleep(&pause, NULL);
-        json = node_json(client, 0);
+        json = fetch_node_status(client, 0);
     }
     return json;
 }
 
 bool member_view_of_leader(struct kv_client *client, dgraft_time_ns deadline_ns, struct member_view *view)
 {
-    return take_view(member_view_leader_json(client, deadline_ns), view);
+    return consume_status(member_view_leader_json(client, deadline_ns), view);
 }
 
 bool member_view_of_node(struct kv_client *client, uint64_t node, struct member_view *view)
 {
-    return take_view(node_json(client, node), view);
+    return consume_status(fetch_node_status(client, node), view);
 }
 
 bool member_view_ask_again(const struct kv_ask *ask, bool *unnamed)
@@ -185,7 +185,7 @@ bool member_view_ask_again(const struct kv_ask *ask, bool *unnamed)
  * election timeout. */
 static bool still_heard(struct kv_client *client, uint64_t node)
 {
-    const struct timespec pause = {.tv_nsec = (long)LOOK_EVERY_NS};
+    const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
     const dgraft_time_ns deadline_ns = dgraft_client_clock() + ELECTION_NS;
     bool heard = true;
     while (heard && dgraft_client_clock() < deadline_ns) {

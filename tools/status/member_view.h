@@ -6,7 +6,7 @@
 #include "status_round.h"
 
 #define ELECTION_NS   UINT64_C(3000000000) /* for an election */
-#define LOOK_EVERY_NS UINT64_C(200000000)
+#define POLL_EVERY_NS UINT64_C(200000000)
 
 /* The status of one server. */
 struct member_view {

@@ -4,16 +4,16 @@
 #include <time.h>
 
 #define NS_PER_MS     UINT64_C(1000000)
-#define PATIENCE_NS   (3000 * NS_PER_MS) /* for problems that may end within a moment */
-#define LOOK_AGAIN_NS (100 * NS_PER_MS)
+#define SETTLE_NS     (3000 * NS_PER_MS) /* for problems that may end within a moment */
+#define POLL_AGAIN_NS (100 * NS_PER_MS)
 
-/* While waiting, a server gets a tenth of the time to answer, within these limits. The last look may end a little late:
+/* While waiting, a server gets a tenth of the time to answer, within these limits. The last poll may end a little late:
  * without time for an answer it would report that nobody answers. */
 #define ANSWER_MIN_NS  (1000 * NS_PER_MS)
 #define ANSWER_MAX_NS  (5000 * NS_PER_MS)
 #define ANSWER_LAST_NS (300 * NS_PER_MS)
 
-static dgraft_time_ns clamp(dgraft_time_ns value, dgraft_time_ns least, dgraft_time_ns most)
+static dgraft_time_ns clamp_time(dgraft_time_ns value, dgraft_time_ns least, dgraft_time_ns most)
 {
     return value < least ? least : value > most ? most : value;
 }
@@ -28,7 +28,7 @@ static json_t *answer_object(const struct kv_ask *ask)
     return json;
 }
 
-static void forget(struct status_view *view)
+static void clear_view(struct status_view *view)
 {
     for (unsigned i = 0; i < view->count; i++) {
         json_decref(view->rows[i].json);
@@ -37,20 +37,20 @@ static void forget(struct status_view *view)
 }
 
 /* Returns until when the servers may answer; 0: the client's timeout decides. */
-static dgraft_time_ns answer_until_ns(const struct status_looks *looks)
+static dgraft_time_ns answer_until_ns(const struct status_polls *polls)
 {
     const dgraft_time_ns now_ns = dgraft_client_clock();
-    return looks->answer_ns != 0 ? clamp(looks->end_ns, now_ns + ANSWER_LAST_NS, now_ns + looks->answer_ns) : 0;
+    return polls->answer_ns != 0 ? clamp_time(polls->end_ns, now_ns + ANSWER_LAST_NS, now_ns + polls->answer_ns) : 0;
 }
 
 /* Asks the servers from view->count to end - 1 at the same time, and adds a row for each. Returns true if `node` has
  * answered with its own judgement: its row is then the only one, and the others are not waited for. */
-static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id node, struct status_looks *looks,
+static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id node, struct status_polls *polls,
                         struct status_view *view)
 {
-    struct status_round round = {.client = client, .asks = looks->asks, .next = view->count};
+    struct status_round round = {.client = client, .asks = polls->asks, .next = view->count};
     const struct status_row *found = NULL;
-    status_round_ask(&round, end, answer_until_ns(looks));
+    status_round_ask(&round, end, answer_until_ns(polls));
     for (; view->count < end; view->count++) {
         view->rows[view->count] = (struct status_row){.server = dgraft_client_server(client, view->count)};
         status_row_read(&view->rows[view->count]);
@@ -70,7 +70,7 @@ static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id n
     if (found != NULL) {
         const struct status_row only = *found;
         (void)json_incref(only.json);
-        forget(view);
+        clear_view(view);
         view->rows[view->count++] = only;
     }
     return found != NULL;
@@ -99,13 +99,13 @@ static void add_members(struct kv_client *client, struct status_view *view)
 
 /* Asks all given servers, the members that they name, and those that these name: the first ones may know old addresses
  * only. */
-static void look(struct kv_client *client, unsigned given, dgraft_node_id node, struct status_looks *looks,
-                 struct status_view *view)
+static void poll_cluster(struct kv_client *client, unsigned given, dgraft_node_id node, struct status_polls *polls,
+                         struct status_view *view)
 {
     unsigned end = given;
     view->count = 0;
     do {
-        if (ask_servers(client, end, node, looks, view)) {
+        if (ask_servers(client, end, node, polls, view)) {
             return;
         }
         add_members(client, view);
@@ -116,11 +116,11 @@ static void look(struct kv_client *client, unsigned given, dgraft_node_id node, 
 
 static void pause_briefly(void)
 {
-    (void)nanosleep(&(struct timespec){.tv_nsec = (long)LOOK_AGAIN_NS}, NULL);
+    (void)nanosleep(&(struct timespec){.tv_nsec = (long)POLL_AGAIN_NS}, NULL);
 }
 
-static void judge(dgraft_node_id node, const struct status_view *first, const struct status_view *now,
-                  struct status_judgement *judged)
+static void judge_answers(dgraft_node_id node, const struct status_view *first, const struct status_view *now,
+                          struct status_judgement *judged)
 {
     if (node != 0) {
         status_judge_node(first, now, node, judged);
@@ -129,47 +129,47 @@ static void judge(dgraft_node_id node, const struct status_view *first, const st
     }
 }
 
-const struct status_view *status_ask(struct kv_client *client, dgraft_node_id node, struct status_looks *looks,
+const struct status_view *status_ask(struct kv_client *client, dgraft_node_id node, struct status_polls *polls,
                                      struct status_judgement *judged)
 {
     struct status_judgement before;
     const unsigned given = dgraft_client_server_count(client);
     const dgraft_time_ns end_ns =
-        clamp(dgraft_client_clock() + PATIENCE_NS, 0, looks->answer_ns != 0 ? looks->end_ns : UINT64_MAX);
-    look(client, given, node, looks, &looks->first);
-    judge(node, &looks->first, &looks->first, judged);
+        clamp_time(dgraft_client_clock() + SETTLE_NS, 0, polls->answer_ns != 0 ? polls->end_ns : UINT64_MAX);
+    poll_cluster(client, given, node, polls, &polls->first);
+    judge_answers(node, &polls->first, &polls->first, judged);
     /* A probe is not kept waiting for a node that has judged itself. */
     if (node != 0 ? !judged->passing : status_is_stable(NULL, judged)) {
-        return &looks->first;
+        return &polls->first;
     }
     do {
         before = *judged;
-        forget(&looks->last);
+        clear_view(&polls->last);
         pause_briefly();
-        look(client, given, node, looks, &looks->last);
-        judge(node, &looks->first, &looks->last, judged);
+        poll_cluster(client, given, node, polls, &polls->last);
+        judge_answers(node, &polls->first, &polls->last, judged);
     } while (!status_is_stable(&before, judged) && dgraft_client_clock() < end_ns);
-    return &looks->last;
+    return &polls->last;
 }
 
 const struct status_view *status_await(struct kv_client *client, dgraft_node_id node, dgraft_time_ns end_ns,
-                                       struct status_looks *looks, struct status_judgement *judged)
+                                       struct status_polls *polls, struct status_judgement *judged)
 {
     const dgraft_time_ns now_ns = dgraft_client_clock();
-    looks->answer_ns = clamp(end_ns > now_ns ? (end_ns - now_ns) / 10 : 0, ANSWER_MIN_NS, ANSWER_MAX_NS);
-    looks->end_ns = end_ns;
-    const struct status_view *view = status_ask(client, node, looks, judged);
+    polls->answer_ns = clamp_time(end_ns > now_ns ? (end_ns - now_ns) / 10 : 0, ANSWER_MIN_NS, ANSWER_MAX_NS);
+    polls->end_ns = end_ns;
+    const struct status_view *view = status_ask(client, node, polls, judged);
     while (!judged->healthy && dgraft_client_clock() < end_ns) {
-        status_looks_clear(looks);
+        status_polls_clear(polls);
         pause_briefly();
-        view = status_ask(client, node, looks, judged);
+        view = status_ask(client, node, polls, judged);
     }
-    looks->answer_ns = 0;
+    polls->answer_ns = 0;
     return view;
 }
 
-void status_looks_clear(struct status_looks *looks)
+void status_polls_clear(struct status_polls *polls)
 {
-    forget(&looks->first);
-    forget(&looks->last);
+    clear_view(&polls->first);
+    clear_view(&polls->last);
 }

@@ -6,7 +6,7 @@
 #include "status_round.h"
 
 /* The first and the last answers of the servers. All zero at the beginning. */
-struct status_looks {
+struct status_polls {
     struct status_view first;
     struct status_view last; /* empty if the servers were asked only once */
     struct kv_ask asks[KV_SERVERS_MAX];
@@ -14,17 +14,17 @@ struct status_looks {
     dgraft_time_ns end_ns;    /* with answer_ns: when to stop asking, on dgraft_client_clock */
 };
 
-/* Judges one node, or the cluster if `node` is 0. Looks again for up to three seconds while the judgement is not
- * stable. Returns the last answers. They and `judged` are views of `looks` and of the client's addresses, valid until
- * status_looks_clear. */
-const struct status_view *status_ask(struct kv_client *client, dgraft_node_id node, struct status_looks *looks,
+/* Judges one node, or the cluster if `node` is 0. Polls again for up to three seconds while the judgement is not
+ * stable. Returns the last answers. They and `judged` are views of `polls` and of the client's addresses, valid until
+ * status_polls_clear. */
+const struct status_view *status_ask(struct kv_client *client, dgraft_node_id node, struct status_polls *polls,
                                      struct status_judgement *judged);
 
 /* Asks as status_ask does until the judgement is healthy, or `end_ns` on dgraft_client_clock has come. */
 const struct status_view *status_await(struct kv_client *client, dgraft_node_id node, dgraft_time_ns end_ns,
-                                       struct status_looks *looks, struct status_judgement *judged);
+                                       struct status_polls *polls, struct status_judgement *judged);
 
-/* Frees the answers. `looks` can then be used again. */
-void status_looks_clear(struct status_looks *looks);
+/* Frees the answers. `polls` can then be used again. */
+void status_polls_clear(struct status_polls *polls);
 
 #endif

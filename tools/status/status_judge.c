@@ -1,5 +1,5 @@
 /* Finds out what is wrong with a cluster (status_judge.h). */
-#include "status_look.h"
+#include "status_check.h"
 
 #include <string.h>
 
@@ -46,7 +46,7 @@ static double memory_share(const struct status_row *row)
 }
 
 /* Checks whether a node's store has room. Returns NONE if it has. */
-static struct status_cause fullness(const struct status_row *row)
+static struct status_cause memory_cause(const struct status_row *row)
 {
     const uint64_t most = memory_bound(row);
     const uint64_t used = memory_used(row);
@@ -59,35 +59,35 @@ static struct status_cause fullness(const struct status_row *row)
 
 /* Checks the stores of the leader, which refuses writes at its bound, and of the fullest member, which cannot. Members
  * with the leader's bound fill up together with it, and are not named as well. */
-static void judge_memory(struct look *look)
+static void judge_memory(struct status_check *check)
 {
-    const struct status_row *best = look->out->best;
+    const struct status_row *best = check->out->best;
     const struct status_row *fullest = best;
     size_t place;
     const json_t *member;
     json_array_foreach(json_object_get(best->json, "members"), place, member)
     {
-        const struct status_row *row = status_row_of(look, look->now, status_number(member, "id"));
+        const struct status_row *row = status_row_of(check, check->now, status_number(member, "id"));
         fullest = row != NULL && memory_share(row) > memory_share(fullest) ? row : fullest;
     }
-    const struct status_cause of_best = fullness(best);
-    const struct status_cause of_fullest = fullness(fullest);
+    const struct status_cause of_best = memory_cause(best);
+    const struct status_cause of_fullest = memory_cause(fullest);
     if (of_best.kind != STATUS_CAUSE_NONE) {
-        status_look_add(look, of_best);
+        status_check_add(check, of_best);
     }
     if (of_fullest.kind != STATUS_CAUSE_NONE &&
         (of_fullest.kind != of_best.kind || of_fullest.amount != of_best.amount)) {
-        status_look_add(look, of_fullest);
+        status_check_add(check, of_fullest);
     }
 }
 
 /* Returns whether the leader is known to have all that a node without files has committed. */
-static bool leader_has_data_of(const struct look *look, const struct status_row *row)
+static bool leader_has_data_of(const struct status_check *check, const struct status_row *row)
 {
-    const struct status_row *leader = look->out->best;
+    const struct status_row *leader = check->out->best;
     const json_t *member = status_member_of(leader->json, row->node);
     const uint64_t lost_ms = status_since(json_object_get(row->json, "since"), "poisoned_ms");
-    if (!look->out->led || leader->poisoned != NULL || status_repairs(leader) || lost_ms == STATUS_UNKNOWN_MS ||
+    if (!check->out->led || leader->poisoned != NULL || status_repairs(leader) || lost_ms == STATUS_UNKNOWN_MS ||
         lost_ms < NOTICE_LOSS_MS) {
         return false;
     }
@@ -99,59 +99,59 @@ static bool leader_has_data_of(const struct look *look, const struct status_row 
 }
 
 /* Checks, for each server that has lost its files, whether its process may be ended. */
-static void judge_lost_files(struct look *look)
+static void judge_lost_files(struct status_check *check)
 {
-    for (unsigned i = 0; i < look->now->count; i++) {
-        const struct status_row *row = &look->now->rows[i];
+    for (unsigned i = 0; i < check->now->count; i++) {
+        const struct status_row *row = &check->now->rows[i];
         if (!status_flag(json_object_get(row->json, "disk"), "files_lost")) {
             continue;
         }
-        const bool safe = leader_has_data_of(look, row);
-        status_look_add(look, (struct status_cause){.kind = safe ? STATUS_CAUSE_REPLACEABLE : STATUS_CAUSE_LAST_COPY,
-                                                    .node = row->node,
-                                                    .other = safe ? look->out->best->node : 0,
-                                                    .since_ms = STATUS_UNKNOWN_MS});
+        const bool safe = leader_has_data_of(check, row);
+        status_check_add(check, (struct status_cause){.kind = safe ? STATUS_CAUSE_REPLACEABLE : STATUS_CAUSE_LAST_COPY,
+                                                      .node = row->node,
+                                                      .other = safe ? check->out->best->node : 0,
+                                                      .since_ms = STATUS_UNKNOWN_MS});
     }
 }
 
 /* Checks whether clients find the leader: the other members send them to its own address. If no member answers at its
  * own, this client has other addresses of them all, among which it finds the leader. */
-static void judge_path_to_leader(const struct look *look)
+static void judge_path_to_leader(const struct status_check *check)
 {
-    for (unsigned i = 0; i < look->out->count; i++) {
-        struct status_cause *cause = &look->out->causes[i];
-        if (cause->kind == STATUS_CAUSE_AWAY && cause->node == look->out->best->node && look->at_home > 0) {
+    for (unsigned i = 0; i < check->out->count; i++) {
+        struct status_cause *cause = &check->out->causes[i];
+        if (cause->kind == STATUS_CAUSE_AWAY && cause->node == check->out->best->node && check->at_home > 0) {
             cause->kind = STATUS_CAUSE_LEADER_AWAY;
         }
     }
 }
 
 /* Checks whether the leader commits, and whether the cluster could lose another voter. */
-static void judge_leader(struct look *look)
+static void judge_leader(struct status_check *check)
 {
-    const struct status_row *leader = look->out->best;
-    const struct status_row *first = status_row_of(look, look->first, leader->node);
+    const struct status_row *leader = check->out->best;
+    const struct status_row *first = status_row_of(check, check->first, leader->node);
     const uint64_t commit = first != NULL ? first->commit : leader->commit;
     const uint64_t last = first != NULL ? first->last : leader->last;
     if (last > commit && leader->commit <= commit) {
-        status_look_add(
-            look, (struct status_cause){.kind = STATUS_CAUSE_NOT_COMMITTING,
-                                        .since_ms = status_since(json_object_get(leader->json, "since"), "commit_ms")});
+        status_check_add(check, (struct status_cause){
+                                    .kind = STATUS_CAUSE_NOT_COMMITTING,
+                                    .since_ms = status_since(json_object_get(leader->json, "since"), "commit_ms")});
     }
     bool fragile = false;
     for (unsigned group = 0; group < VOTERS_GROUPS; group++) {
-        const struct voters *voters = &look->voters[group];
+        const struct voters *voters = &check->voters[group];
         fragile = fragile || (voters->all >= 3 && voters->good <= status_majority_of(voters));
     }
     if (fragile) {
-        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_FRAGILE});
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_FRAGILE});
     }
     const uint64_t sessions = status_number(json_object_get(leader->json, "sessions"), "open");
     if (sessions >= SESSIONS_MAX) {
-        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_CROWDED, .amount = sessions});
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_CROWDED, .amount = sessions});
     }
     if (status_flag(leader->json, "joint")) {
-        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_JOINT});
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_JOINT});
     }
 }
 
@@ -167,18 +167,18 @@ static const struct status_row *of_another_cluster(const struct status_view *vie
 }
 
 /* Notes servers that are not members: they were removed, or not added yet. */
-static void judge_others(struct look *look)
+static void judge_others(struct status_check *check)
 {
-    for (unsigned i = 0; i < look->now->count; i++) {
-        const struct status_row *row = &look->now->rows[i];
-        if (row->json != NULL && row->node != 0 && look->out->led &&
-            status_member_of(look->out->best->json, row->node) == NULL) {
-            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_NO_MEMBER, .node = row->node});
+    for (unsigned i = 0; i < check->now->count; i++) {
+        const struct status_row *row = &check->now->rows[i];
+        if (row->json != NULL && row->node != 0 && check->out->led &&
+            status_member_of(check->out->best->json, row->node) == NULL) {
+            status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_NO_MEMBER, .node = row->node});
         }
     }
 }
 
-static void conclude(struct status_judgement *out)
+static void decide_health(struct status_judgement *out)
 {
     bool fault = false;
     bool passing = false;
@@ -217,45 +217,45 @@ static const struct status_row *first_foreign(const struct status_view *view)
 
 void status_judge(const struct status_view *first, const struct status_view *now, struct status_judgement *out)
 {
-    struct look look = {.first = first, .now = now, .out = out};
+    struct status_check check = {.first = first, .now = now, .out = out};
     size_t place;
     const json_t *member;
     memset(out, 0, sizeof(*out));
-    status_look_note_refusals(&look);
+    status_check_note_refusals(&check);
     out->best = status_view_best(now);
     const struct status_row *foreign = first_foreign(now);
     if (out->best == NULL) {
-        status_look_add(&look, (struct status_cause){.kind = STATUS_CAUSE_NOBODY,
-                                                     .amount = now->count,
-                                                     .detail = foreign != NULL ? foreign->server : NULL});
+        status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_NOBODY,
+                                                       .amount = now->count,
+                                                       .detail = foreign != NULL ? foreign->server : NULL});
         return;
     }
     const struct status_row *other = foreign != NULL ? foreign : of_another_cluster(now, out->best);
     if (other != NULL) {
-        status_look_add(&look, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
-                                                     .other = status_member_at(out->best, other),
-                                                     .detail = other->server,
-                                                     .other_detail = out->best->server});
-        judge_lost_files(&look);
+        status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
+                                                       .other = status_member_at(out->best, other),
+                                                       .detail = other->server,
+                                                       .other_detail = out->best->server});
+        judge_lost_files(&check);
         return;
     }
     out->led = out->best->node != 0 && out->best->leader == out->best->node;
     out->count = out->led ? 0 : 1;
     json_array_foreach(json_object_get(out->best->json, "members"), place, member)
     {
-        status_judge_member(&look, member);
+        status_judge_member(&check, member);
     }
     if (out->led) {
-        judge_path_to_leader(&look);
-        judge_leader(&look);
+        judge_path_to_leader(&check);
+        judge_leader(&check);
     } else {
-        status_judge_leaderless(&look);
+        status_judge_leaderless(&check);
     }
-    status_judge_program(&look);
-    judge_memory(&look);
-    judge_others(&look);
-    judge_lost_files(&look);
-    conclude(out);
+    status_judge_program(&check);
+    judge_memory(&check);
+    judge_others(&check);
+    judge_lost_files(&check);
+    decide_health(out);
 }
 
 bool status_has_cause(const struct status_judgement *judged, enum status_cause_kind kind, uint64_t node)

@@ -1,16 +1,16 @@
 /* Finds out what is wrong with a cluster, from two statuses of each server, taken one after the other. These are pure
  * functions, which ask no server and make no text (status_verdict.h does).
  *
- * A cluster is healthy if all members follow one leader, have applied everything that was committed at the first look,
+ * A cluster is healthy if all members follow one leader, have applied everything that was committed at the first poll,
  * and report no fault. Then each of them will have the next write within moments. It must also be able to lose its
- * leader: the members' names can be looked up, and the other voters hear each other. The second look distinguishes a
+ * leader: the members' names can be looked up, and the other voters hear each other. The second poll distinguishes a
  * fault from normal changes, such as an entry that is not committed yet, or a member that is a few entries behind.
  *
- * The servers answer one after the other, in any order, and the cluster changes meanwhile. Within one look, a healthy
+ * The servers answer one after the other, in any order, and the cluster changes meanwhile. Within one poll, a healthy
  * follower may therefore have committed more than the leader's log has. Two rules prevent a false alarm:
- * - Logs are compared across two looks: what one server said in the first with what the other says now.
- * - Other contradictions between servers (STATUS_CONFLICT) must appear in two consecutive looks.
- * The judgement of a single look is thus preliminary, unless status_is_stable. */
+ * - Logs are compared across two polls: what one server said in the first with what the other says now.
+ * - Other contradictions between servers (STATUS_CONFLICT) must appear in two consecutive polls.
+ * The judgement of a single poll is thus preliminary, unless status_is_stable. */
 #ifndef STATUS_JUDGE_H
 #define STATUS_JUDGE_H
 
@@ -21,7 +21,7 @@
 
 enum status_severity {
     STATUS_FAULT = 1,   /* lasts until somebody acts, or something slow has ended */
-    STATUS_PASSING = 2, /* may end in a moment: look again */
+    STATUS_PASSING = 2, /* may end in a moment: poll again */
     STATUS_NOTE = 3,    /* no fault */
     STATUS_CONFLICT = 4 /* a fault, unless the servers' answers differ only because of the time between them */
 };
@@ -118,7 +118,7 @@ struct status_cause {
 struct status_judgement {
     uint64_t node; /* the only node that was judged, whose answer is `best`; 0: the cluster was */
     bool healthy;
-    bool passing; /* not healthy, but another look may show that it is */
+    bool passing; /* not healthy, but another poll may show that it is */
     bool led;
     bool refused;                  /* some server runs, but its program does not answer raftctl */
     uint64_t refusing;             /* those among them that are known as members: bit N - 1 for node N */
@@ -136,8 +136,8 @@ void status_judge(const struct status_view *first, const struct status_view *now
 void status_judge_node(const struct status_view *first, const struct status_view *now, uint64_t node,
                        struct status_judgement *out);
 
-/* Returns whether a judgement may be reported; otherwise another look is needed. `before` is the judgement of the
- * previous look; NULL: there was none. */
+/* Returns whether a judgement may be reported; otherwise another poll is needed. `before` is the judgement of the
+ * previous poll; NULL: there was none. */
 bool status_is_stable(const struct status_judgement *before, const struct status_judgement *now);
 
 /* Return the name and the severity of a kind. */

@@ -1,5 +1,5 @@
 /* Finds out what is wrong with one member: its identity, address, disk, keys, log and data. */
-#include "status_look.h"
+#include "status_check.h"
 
 #include <string.h>
 
@@ -18,25 +18,25 @@ static unsigned votes_in(const struct status_row *best, const json_t *member)
 
 /* Checks whether other nodes report that a member belongs to another cluster. If there is a leader, only its followers
  * are believed. Without one, if two nodes report it of each other, the one with the lower id is believed. */
-static bool judge_cluster(struct look *look, uint64_t node)
+static bool judge_cluster(struct status_check *check, uint64_t node)
 {
-    const struct status_row *row = status_row_of(look, look->now, node);
-    for (unsigned i = 0; i < look->now->count; i++) {
-        const struct status_row *other = &look->now->rows[i];
+    const struct status_row *row = status_row_of(check, check->now, node);
+    for (unsigned i = 0; i < check->now->count; i++) {
+        const struct status_row *other = &check->now->rows[i];
         const bool mutual = row != NULL && status_set_has(json_object_get(row->json, "strangers"), other->node);
-        const bool believed = look->out->led ? other->leader == look->out->best->node : !mutual || other->node < node;
+        const bool believed = check->out->led ? other->leader == check->out->best->node : !mutual || other->node < node;
         if (other->json != NULL && believed && status_set_has(json_object_get(other->json, "strangers"), node)) {
-            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_OTHER_CLUSTER,
-                                                        .node = node,
-                                                        .other = other->node,
-                                                        .since_ms = STATUS_UNKNOWN_MS});
+            status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_OTHER_CLUSTER,
+                                                          .node = node,
+                                                          .other = other->node,
+                                                          .since_ms = STATUS_UNKNOWN_MS});
             return false;
         }
     }
     return true;
 }
 
-bool status_judge_disk(struct look *look, const struct status_row *row)
+bool status_judge_disk(struct status_check *check, const struct status_row *row)
 {
     const json_t *disk = json_object_get(row->json, "disk");
     const json_t *since_ms = json_object_get(row->json, "since");
@@ -45,51 +45,51 @@ bool status_judge_disk(struct look *look, const struct status_row *row)
     if (row->poisoned != NULL) {
         cause.kind = status_flag(disk, "waits_for_room") ? STATUS_CAUSE_DISK_FULL : STATUS_CAUSE_POISONED;
         cause.since_ms = status_since(since_ms, "poisoned_ms");
-        status_look_add(look, cause);
+        status_check_add(check, cause);
         return false;
     }
     if (status_flag(disk, "lacks_room")) {
         cause.kind = STATUS_CAUSE_DISK_SHORT;
-        status_look_add(look, cause);
+        status_check_add(check, cause);
     } else if (status_flag(disk, "slow")) {
         cause.kind = STATUS_CAUSE_DISK_SLOW;
-        status_look_add(look, cause);
+        status_check_add(check, cause);
     }
     if (status_flag(json_object_get(row->json, "snapshots"), "last_failed")) {
-        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_SNAPSHOT_FAILED,
-                                                    .node = row->node,
-                                                    .since_ms = STATUS_UNKNOWN_MS,
-                                                    .detail = row->server});
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_SNAPSHOT_FAILED,
+                                                      .node = row->node,
+                                                      .since_ms = STATUS_UNKNOWN_MS,
+                                                      .detail = row->server});
     }
     if (row->recovering) {
         cause.kind = STATUS_CAUSE_RECOVERING;
         cause.since_ms = STATUS_UNKNOWN_MS;
-        status_look_add(look, cause);
+        status_check_add(check, cause);
         return false;
     }
     cause.other = status_number(row->json, "remembered_by");
     if (cause.other != 0) {
         cause.kind = STATUS_CAUSE_REMEMBERED;
         cause.since_ms = STATUS_UNKNOWN_MS;
-        status_look_add(look, cause);
+        status_check_add(check, cause);
         return false;
     }
     if (status_repairs(row)) {
-        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_DAMAGED,
-                                                    .node = row->node,
-                                                    .amount = status_repair_entries(row),
-                                                    .since_ms = STATUS_UNKNOWN_MS});
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_DAMAGED,
+                                                      .node = row->node,
+                                                      .amount = status_repair_entries(row),
+                                                      .since_ms = STATUS_UNKNOWN_MS});
         return false;
     }
     return true;
 }
 
 /* Checks whether a node can open what the others seal, while their key is being changed. */
-static void judge_keys(struct look *look, const struct status_row *row)
+static void judge_keys(struct status_check *check, const struct status_row *row)
 {
     const json_t *keys = json_object_get(row->json, "keys");
-    for (unsigned i = 0; i < look->now->count && json_array_size(keys) > 0; i++) {
-        const struct status_row *other = &look->now->rows[i];
+    for (unsigned i = 0; i < check->now->count && json_array_size(keys) > 0; i++) {
+        const struct status_row *other = &check->now->rows[i];
         const char *sealed = json_string_value(json_array_get(json_object_get(other->json, "keys"), 0));
         bool opens = sealed == NULL;
         for (size_t place = 0; place < json_array_size(keys) && !opens; place++) {
@@ -97,40 +97,40 @@ static void judge_keys(struct look *look, const struct status_row *row)
             opens = key == NULL || strcmp(key, sealed) == 0;
         }
         if (!opens) {
-            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_OTHER_KEY,
-                                                        .node = row->node,
-                                                        .other = other->node,
-                                                        .since_ms = STATUS_UNKNOWN_MS,
-                                                        .detail = sealed});
+            status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_OTHER_KEY,
+                                                          .node = row->node,
+                                                          .other = other->node,
+                                                          .since_ms = STATUS_UNKNOWN_MS,
+                                                          .detail = sealed});
             return;
         }
     }
 }
 
 /* Checks whether a node follows the present leader. */
-static bool judge_following(struct look *look, const struct status_row *row)
+static bool judge_following(struct status_check *check, const struct status_row *row)
 {
     struct status_cause cause = {.node = row->node, .other = row->leader, .amount = row->term};
-    if (row->leader == look->out->best->node) {
+    if (row->leader == check->out->best->node) {
         return true;
     }
     cause.since_ms = status_since_leader(row);
     cause.kind = row->leader == 0           ? STATUS_CAUSE_FOLLOWS_NOBODY
                  : row->leader == row->node ? STATUS_CAUSE_STILL_LEADS
                                             : STATUS_CAUSE_FOLLOWS_OTHER;
-    status_look_add(look, cause);
+    status_check_add(check, cause);
     return false;
 }
 
 /* Compares a member's log with the leader's. An older answer of one is compared with a newer one of the other, so that
  * events between the two answers cannot cause a false alarm. Returns whether the member has everything that was
- * committed at the first look. */
-static bool judge_log(struct look *look, const struct status_row *row, const json_t *member)
+ * committed at the first poll. */
+static bool judge_log(struct status_check *check, const struct status_row *row, const json_t *member)
 {
-    const struct status_row *leader = look->out->best;
-    const struct status_row *best_first = status_view_best(look->first);
-    const struct status_row *leader_first = status_row_of(look, look->first, leader->node);
-    const struct status_row *row_first = status_row_of(look, look->first, row->node);
+    const struct status_row *leader = check->out->best;
+    const struct status_row *best_first = status_view_best(check->first);
+    const struct status_row *leader_first = status_row_of(check, check->first, leader->node);
+    const struct status_row *row_first = status_row_of(check, check->first, row->node);
     const json_t *member_first = leader_first != NULL ? status_member_of(leader_first->json, row->node) : NULL;
     /* A node of a newer term may have truncated what it had acknowledged. */
     const uint64_t acknowledged =
@@ -156,33 +156,34 @@ static bool judge_log(struct look *look, const struct status_row *row, const jso
     } else {
         return true;
     }
-    status_look_add(look, cause);
+    status_check_add(check, cause);
     return false;
 }
 
 /* Checks that a node has the same data as the leader. */
-static bool judge_data(struct look *look, const struct status_row *row)
+static bool judge_data(struct status_check *check, const struct status_row *row)
 {
     const uint64_t index =
-        status_differs_at(json_object_get(row->json, "kv"), json_object_get(look->out->best->json, "kv"));
+        status_differs_at(json_object_get(row->json, "kv"), json_object_get(check->out->best->json, "kv"));
     if (index != 0) {
-        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_DIFFERS,
-                                                    .node = row->node,
-                                                    .other = look->out->best->node,
-                                                    .amount = index,
-                                                    .since_ms = STATUS_UNKNOWN_MS});
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_DIFFERS,
+                                                      .node = row->node,
+                                                      .other = check->out->best->node,
+                                                      .amount = index,
+                                                      .since_ms = STATUS_UNKNOWN_MS});
     }
     return index == 0;
 }
 
 /* Reports other nodes that answer with a member's id, and counts them in *claims. `row` is the member's answer; NULL:
  * none. Returns false if `row` has another disk than the member, which one of the others has. */
-static bool judge_claims(struct look *look, const json_t *member, const struct status_row *row, unsigned *claims)
+static bool judge_claims(struct status_check *check, const json_t *member, const struct status_row *row,
+                         unsigned *claims)
 {
     const char *address = status_string(member, "address", NULL);
     bool own = true;
-    for (unsigned i = 0; i < look->now->count; i++) {
-        const struct status_row *other = &look->now->rows[i];
+    for (unsigned i = 0; i < check->now->count; i++) {
+        const struct status_row *other = &check->now->rows[i];
         if (other->json == NULL || other->node != status_number(member, "id") || other == row ||
             (row != NULL && status_row_same_process(other, row))) {
             continue;
@@ -191,13 +192,13 @@ static bool judge_claims(struct look *look, const json_t *member, const struct s
         const bool waits = row == NULL && other->generation != 0 && other->last == 0;
         const bool mistaken = row != NULL && row->generation == 0 && status_has_own_disk(other, member) &&
                               status_has_other_disk(row, member);
-        status_look_add(look,
-                        (struct status_cause){.kind = waits || mistaken ? STATUS_CAUSE_ELSEWHERE : STATUS_CAUSE_CLAIMED,
-                                              .node = other->node,
-                                              .other = mistaken,
-                                              .since_ms = STATUS_UNKNOWN_MS,
-                                              .detail = other->server,
-                                              .other_detail = address});
+        status_check_add(
+            check, (struct status_cause){.kind = waits || mistaken ? STATUS_CAUSE_ELSEWHERE : STATUS_CAUSE_CLAIMED,
+                                         .node = other->node,
+                                         .other = mistaken,
+                                         .since_ms = STATUS_UNKNOWN_MS,
+                                         .detail = other->server,
+                                         .other_detail = address});
         own = own && !mistaken;
         ++*claims;
     }
@@ -218,19 +219,19 @@ enum place { PLACE_OWN, PLACE_AWAY, PLACE_EXCHANGED };
 
 /* Checks that a node does not answer at the address of another member. If nothing answers at its own, that is noted only:
  * this client may have to use other addresses than the members. */
-static enum place judge_address(struct look *look, const json_t *member, const struct status_row *row)
+static enum place judge_address(struct status_check *check, const json_t *member, const struct status_row *row)
 {
     const char *address = status_string(member, "address", NULL);
-    const uint64_t there = status_member_at(look->out->best, row);
+    const uint64_t there = status_member_at(check->out->best, row);
     const bool exchanged = there != 0 && there != row->node;
-    look->at_home += status_row_is_at(row, address) ? 1 : 0;
-    if (!status_row_is_at(row, address) && (exchanged || is_silent(look->now, address))) {
-        status_look_add(look, (struct status_cause){.kind = exchanged ? STATUS_CAUSE_EXCHANGED : STATUS_CAUSE_AWAY,
-                                                    .node = row->node,
-                                                    .other = there,
-                                                    .since_ms = STATUS_UNKNOWN_MS,
-                                                    .detail = row->server,
-                                                    .other_detail = address});
+    check->at_home += status_row_is_at(row, address) ? 1 : 0;
+    if (!status_row_is_at(row, address) && (exchanged || is_silent(check->now, address))) {
+        status_check_add(check, (struct status_cause){.kind = exchanged ? STATUS_CAUSE_EXCHANGED : STATUS_CAUSE_AWAY,
+                                                      .node = row->node,
+                                                      .other = there,
+                                                      .since_ms = STATUS_UNKNOWN_MS,
+                                                      .detail = row->server,
+                                                      .other_detail = address});
         return exchanged ? PLACE_EXCHANGED : PLACE_AWAY;
     }
     return PLACE_OWN;
@@ -238,7 +239,8 @@ static enum place judge_address(struct look *look, const json_t *member, const s
 
 /* Checks what the leader reports about a member's disk; without a leader, the best-informed node. `claims` tells how many
  * other nodes answer with its id. Returns whether the leader hears the recorded disk. */
-static bool judge_disk_id(struct look *look, const json_t *member, const struct status_row *row, unsigned claims)
+static bool judge_disk_id(struct status_check *check, const json_t *member, const struct status_row *row,
+                          unsigned claims)
 {
     struct status_cause cause = {.node = status_number(member, "id"), .since_ms = STATUS_UNKNOWN_MS};
     if (row != NULL && row->recovering) {
@@ -249,12 +251,12 @@ static bool judge_disk_id(struct look *look, const json_t *member, const struct 
         cause.kind = STATUS_CAUSE_CLAIMED_UNSEEN;
         cause.detail = status_string(member, "address", NULL);
         if (claims == 0) {
-            status_look_add(look, cause);
+            status_check_add(check, cause);
         }
         return true;
     }
     const bool exchanged =
-        look->out->led && claims == 0 && row != NULL && row->generation == 0 && status_has_other_disk(row, member);
+        check->out->led && claims == 0 && row != NULL && row->generation == 0 && status_has_other_disk(row, member);
     if (status_flag(member, "recovering")) {
         cause.kind = STATUS_CAUSE_RECOVERING;
     } else if (exchanged && !foreign && status_flag(member, "reachable")) {
@@ -267,13 +269,13 @@ static bool judge_disk_id(struct look *look, const json_t *member, const struct 
         return true;
     }
     if (claims == 0) {
-        status_look_add(look, cause);
+        status_check_add(check, cause);
     }
     return false;
 }
 
 /* Describes a member that does not answer, with what the others report about it. */
-static struct status_cause silent(const struct status_view *view, const json_t *member, unsigned votes)
+static struct status_cause silence_cause(const struct status_view *view, const json_t *member, unsigned votes)
 {
     const char *address = status_string(member, "address", NULL);
     struct status_cause cause = {.kind = STATUS_CAUSE_SILENT,
@@ -301,32 +303,32 @@ static struct status_cause silent(const struct status_view *view, const json_t *
 
 /* Checks that all members can look up a member's name. While it runs they may reach it at the address from which it
  * sends, but not after their next start. The nodes are asked, because this client may have another name service. */
-static void judge_name(struct look *look, uint64_t node)
+static void judge_name(struct status_check *check, uint64_t node)
 {
-    for (unsigned i = 0; i < look->now->count; i++) {
-        const struct status_row *other = &look->now->rows[i];
+    for (unsigned i = 0; i < check->now->count; i++) {
+        const struct status_row *other = &check->now->rows[i];
         const json_t *listed = status_member_of(other->json, node);
-        if (status_flag(listed, "unresolved") && status_row_of(look, look->now, other->node) == other &&
-            status_member_of(look->out->best->json, other->node) != NULL) {
-            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_UNRESOLVED,
-                                                        .node = node,
-                                                        .other = other->node,
-                                                        .since_ms = STATUS_UNKNOWN_MS,
-                                                        .detail = status_string(listed, "address", NULL)});
+        if (status_flag(listed, "unresolved") && status_row_of(check, check->now, other->node) == other &&
+            status_member_of(check->out->best->json, other->node) != NULL) {
+            status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNRESOLVED,
+                                                          .node = node,
+                                                          .other = other->node,
+                                                          .since_ms = STATUS_UNKNOWN_MS,
+                                                          .detail = status_string(listed, "address", NULL)});
             return;
         }
     }
 }
 
-static bool misses(const struct status_row *row, const struct status_row *other)
+static bool reports_silent(const struct status_row *row, const struct status_row *other)
 {
     return status_flag(status_member_of(row->json, other->node), "silent");
 }
 
 /* Returns whether a server is a voter that follows the leader. Version 0.1 does not count: it may send no probes. */
-static bool is_probing_voter(const struct look *look, const struct status_row *row)
+static bool is_probing_voter(const struct status_check *check, const struct status_row *row)
 {
-    const struct status_row *leader = look->out->best;
+    const struct status_row *leader = check->out->best;
     const json_t *member = row != NULL ? status_member_of(leader->json, row->node) : NULL;
     return member != NULL && votes_in(leader, member) != 0 && row->node != leader->node &&
            row->leader == leader->node && status_row_judges_itself(row);
@@ -334,75 +336,75 @@ static bool is_probing_voter(const struct look *look, const struct status_row *r
 
 /* Checks that the other voters that do not lead hear this one: they must elect the next leader together. Two that do not
  * hear each other are named once. */
-static void judge_paths(struct look *look, const struct status_row *row)
+static void judge_paths(struct status_check *check, const struct status_row *row)
 {
-    for (unsigned i = 0; i < look->now->count && is_probing_voter(look, row); i++) {
-        const struct status_row *other = &look->now->rows[i];
-        if (other != row && is_probing_voter(look, other) && status_row_of(look, look->now, other->node) == other &&
-            misses(other, row) && (other->node < row->node || !misses(row, other))) {
-            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_CUT_APART,
-                                                        .node = row->node,
-                                                        .other = other->node,
-                                                        .amount = misses(row, other),
-                                                        .since_ms = STATUS_UNKNOWN_MS});
+    for (unsigned i = 0; i < check->now->count && is_probing_voter(check, row); i++) {
+        const struct status_row *other = &check->now->rows[i];
+        if (other != row && is_probing_voter(check, other) && status_row_of(check, check->now, other->node) == other &&
+            reports_silent(other, row) && (other->node < row->node || !reports_silent(row, other))) {
+            status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_CUT_APART,
+                                                          .node = row->node,
+                                                          .other = other->node,
+                                                          .amount = reports_silent(row, other),
+                                                          .since_ms = STATUS_UNKNOWN_MS});
         }
     }
 }
 
 /* Counts a voter that answers. */
-static void count_answering(struct look *look, unsigned votes, const struct voters *voter)
+static void count_answering(struct status_check *check, unsigned votes, const struct voters *voter)
 {
     for (unsigned group = 0; group < VOTERS_GROUPS; group++) {
         if ((votes >> group & 1) != 0) {
-            look->voters[group].answering++;
-            look->voters[group].good += voter->good;
-            look->voters[group].forgetful += voter->forgetful;
-            look->voters[group].mute += voter->mute;
-            look->voters[group].away += voter->away;
+            check->voters[group].answering++;
+            check->voters[group].good += voter->good;
+            check->voters[group].forgetful += voter->forgetful;
+            check->voters[group].mute += voter->mute;
+            check->voters[group].away += voter->away;
         }
     }
 }
 
-void status_judge_member(struct look *look, const json_t *member)
+void status_judge_member(struct status_check *check, const json_t *member)
 {
-    const bool led = look->out->led;
+    const bool led = check->out->led;
     const uint64_t node = status_number(member, "id");
-    const struct status_row *row = status_row_of(look, look->now, node);
-    const unsigned votes = votes_in(look->out->best, member);
-    look->out->members++;
-    look->voters[VOTERS_PRESENT].all += votes >> VOTERS_PRESENT & 1;
-    look->voters[VOTERS_OUTGOING].all += votes >> VOTERS_OUTGOING & 1;
+    const struct status_row *row = status_row_of(check, check->now, node);
+    const unsigned votes = votes_in(check->out->best, member);
+    check->out->members++;
+    check->voters[VOTERS_PRESENT].all += votes >> VOTERS_PRESENT & 1;
+    check->voters[VOTERS_OUTGOING].all += votes >> VOTERS_OUTGOING & 1;
     unsigned claims = 0;
-    const bool own = judge_claims(look, member, row, &claims);
-    bool good = judge_disk_id(look, member, row, claims);
-    judge_name(look, node);
+    const bool own = judge_claims(check, member, row, &claims);
+    bool good = judge_disk_id(check, member, row, claims);
+    judge_name(check, node);
     if (row == NULL) {
-        status_look_add(look, silent(look->now, member, votes));
+        status_check_add(check, silence_cause(check->now, member, votes));
         return;
     }
-    look->out->reachable++;
+    check->out->reachable++;
     if (!own) {
-        count_answering(look, votes, &(struct voters){.mute = 1});
+        count_answering(check, votes, &(struct voters){.mute = 1});
         return;
     }
-    const bool known = judge_cluster(look, node);
-    const enum place place = judge_address(look, member, row);
+    const bool known = judge_cluster(check, node);
+    const enum place place = judge_address(check, member, row);
     const bool placed = place != PLACE_EXCHANGED;
     const bool mute =
         !known || !placed || row->poisoned != NULL || row->recovering || status_number(row->json, "remembered_by") != 0;
-    judge_keys(look, row);
-    const bool understands = status_judge_version(look, row);
-    good = understands && status_judge_disk(look, row) && known && placed && good;
+    judge_keys(check, row);
+    const bool understands = status_judge_version(check, row);
+    good = understands && status_judge_disk(check, row) && known && placed && good;
     if (led) {
-        good = good && judge_following(look, row) && judge_log(look, row, member) && judge_data(look, row) &&
-               (status_doubts_own_state(row) || status_judge_own_health(look, row));
-        judge_paths(look, row);
+        good = good && judge_following(check, row) && judge_log(check, row, member) && judge_data(check, row) &&
+               (status_doubts_own_state(row) || status_judge_own_health(check, row));
+        judge_paths(check, row);
     }
     if (understands && status_flag(member, "promote")) {
-        status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_PROMOTING, .node = node});
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_PROMOTING, .node = node});
     }
     count_answering(
-        look, votes,
+        check, votes,
         &(struct voters){
             .good = good, .forgetful = row->recovering, .mute = mute, .away = !mute && place == PLACE_AWAY});
 }

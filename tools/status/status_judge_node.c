@@ -1,5 +1,5 @@
 /* Judges one node alone (status_judge.h). The node has judged itself; only those of version 0.1 are judged here. */
-#include "status_look.h"
+#include "status_check.h"
 
 #include <string.h>
 
@@ -25,62 +25,62 @@ static const char *fault_of_old(const struct status_view *first, const struct st
     return NULL;
 }
 
-bool status_judge_own_health(struct look *look, const struct status_row *row)
+bool status_judge_own_health(struct status_check *check, const struct status_row *row)
 {
     if (!json_is_false(json_object_get(row->json, "healthy"))) {
         return true;
     }
-    status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_UNHEALTHY,
-                                                .node = row->node,
-                                                .since_ms = STATUS_UNKNOWN_MS,
-                                                .detail = status_string(row->json, "unhealthy_why", NULL)});
+    status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNHEALTHY,
+                                                  .node = row->node,
+                                                  .since_ms = STATUS_UNKNOWN_MS,
+                                                  .detail = status_string(row->json, "unhealthy_why", NULL)});
     return false;
 }
 
 void status_judge_node(const struct status_view *first, const struct status_view *now, uint64_t node,
                        struct status_judgement *out)
 {
-    struct look look = {.first = first, .now = now, .out = out};
+    struct status_check check = {.first = first, .now = now, .out = out};
     struct status_cause cause = {.kind = STATUS_CAUSE_NODE_ABSENT, .node = node, .since_ms = STATUS_UNKNOWN_MS};
     size_t place;
     const json_t *member;
     memset(out, 0, sizeof(*out));
     out->node = node;
-    status_look_note_refusals(&look);
+    status_check_note_refusals(&check);
     out->best = status_view_find(now, node);
     if (out->best == NULL) {
         const struct status_row *other = status_view_best(now);
         cause.kind = other == NULL ? STATUS_CAUSE_NOBODY : cause.kind;
         cause.amount = now->count;
         cause.detail = other == NULL ? NULL : status_string(status_member_of(other->json, node), "address", NULL);
-        status_look_add(&look, cause);
+        status_check_add(&check, cause);
         return;
     }
     out->led = out->best->leader != 0;
-    if (!status_judge_version(&look, out->best) || status_doubts_own_state(out->best)) {
+    if (!status_judge_version(&check, out->best) || status_doubts_own_state(out->best)) {
         out->healthy = false;
     } else if (status_row_judges_itself(out->best)) {
-        out->healthy = status_judge_own_health(&look, out->best);
+        out->healthy = status_judge_own_health(&check, out->best);
     } else {
         cause.kind = STATUS_CAUSE_UNHEALTHY;
         cause.detail = fault_of_old(first, out->best);
         out->healthy = cause.detail == NULL;
         out->passing = !out->healthy;
         if (!out->healthy) {
-            status_look_add(&look, cause);
+            status_check_add(&check, cause);
         }
     }
     if (out->best->poisoned == NULL) { /* faults that leave the node healthy are named, too */
-        (void)status_judge_disk(&look, out->best);
+        (void)status_judge_disk(&check, out->best);
     }
-    status_judge_program(&look);
+    status_judge_program(&check);
     json_array_foreach(json_object_get(out->best->json, "members"), place, member)
     {
         if (status_flag(member, "silent")) {
-            status_look_add(&look, (struct status_cause){.kind = STATUS_CAUSE_PEER_SILENT,
-                                                         .node = status_number(member, "id"),
-                                                         .other = node,
-                                                         .since_ms = STATUS_UNKNOWN_MS});
+            status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_PEER_SILENT,
+                                                           .node = status_number(member, "id"),
+                                                           .other = node,
+                                                           .since_ms = STATUS_UNKNOWN_MS});
         }
     }
 }

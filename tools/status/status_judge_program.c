@@ -1,23 +1,23 @@
 /* Finds out what is wrong with the members' programs: their states or results differ, they are too old for the cluster,
  * or the log's time is ahead of their clocks. The members have compared themselves; this sums up their reports. */
-#include "status_look.h"
+#include "status_check.h"
 
 /* Clocks that are set by hand, or not at all, differ by less. */
 #define CLOCK_SKEW_MS 60000u
 
-bool status_judge_version(struct look *look, const struct status_row *row)
+bool status_judge_version(struct status_check *check, const struct status_row *row)
 {
-    const struct status_row *best = status_view_best(look->now);
+    const struct status_row *best = status_view_best(check->now);
     const uint64_t understands = row->understands != 0 ? row->understands : 1;
     const bool older = best->version > understands;
     if (!older && !status_flag(json_object_get(row->json, "versions"), "too_old")) {
         return true;
     }
-    status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_TOO_OLD,
-                                                .node = row->node,
-                                                .amount = understands,
-                                                .other = older ? best->version : 0,
-                                                .since_ms = STATUS_UNKNOWN_MS});
+    status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_TOO_OLD,
+                                                  .node = row->node,
+                                                  .amount = understands,
+                                                  .other = older ? best->version : 0,
+                                                  .since_ms = STATUS_UNKNOWN_MS});
     return false;
 }
 
@@ -33,16 +33,16 @@ bool status_doubts_own_state(const struct status_row *row)
 }
 
 /* Returns whether a server is the node that is judged, or a member of the cluster that is. */
-static bool is_judged(const struct look *look, const struct status_row *row)
+static bool is_judged(const struct status_check *check, const struct status_row *row)
 {
-    if (look->out->node != 0) {
-        return row == look->out->best;
+    if (check->out->node != 0) {
+        return row == check->out->best;
     }
-    return status_member_of(look->out->best->json, row->node) != NULL &&
-           status_row_of(look, look->now, row->node) == row;
+    return status_member_of(check->out->best->json, row->node) != NULL &&
+           status_row_of(check, check->now, row->node) == row;
 }
 
-static dgraft_node_set set_of(uint64_t node)
+static dgraft_node_set set_of_node(uint64_t node)
 {
     return node >= 1 && node <= DGRAFT_NODE_ID_MAX ? dgraft_node_set_of((dgraft_node_id)node) : 0;
 }
@@ -51,23 +51,23 @@ static dgraft_node_set nodes_in(const json_t *array)
 {
     dgraft_node_set nodes = 0;
     for (size_t i = 0; i < json_array_size(array); i++) {
-        nodes |= set_of((uint64_t)json_integer_value(json_array_get(array, i)));
+        nodes |= set_of_node((uint64_t)json_integer_value(json_array_get(array, i)));
     }
     return nodes;
 }
 
 /* Adds one cause for all reports of a difference. It has the earliest range: a member that was restarted has seen only
  * later entries. */
-static void judge_difference(struct look *look, enum status_cause_kind kind, const char *name)
+static void judge_difference(struct status_check *check, enum status_cause_kind kind, const char *name)
 {
     struct status_cause cause = {.kind = kind, .other = UINT64_MAX, .since_ms = STATUS_UNKNOWN_MS};
     dgraft_node_set minority = 0;
-    for (const struct status_row *row = look->now->rows; row < look->now->rows + look->now->count; row++) {
+    for (const struct status_row *row = check->now->rows; row < check->now->rows + check->now->count; row++) {
         const json_t *difference = comparison_field(row, name);
-        if (!json_is_object(difference) || !is_judged(look, row)) {
+        if (!json_is_object(difference) || !is_judged(check, row)) {
             continue;
         }
-        cause.nodes |= set_of(row->node) | nodes_in(json_object_get(difference, "members"));
+        cause.nodes |= set_of_node(row->node) | nodes_in(json_object_get(difference, "members"));
         minority |= nodes_in(json_object_get(difference, "minority"));
         if (status_number(difference, "last") < cause.other) {
             cause.amount = status_number(difference, "first");
@@ -79,25 +79,25 @@ static void judge_difference(struct look *look, enum status_cause_kind kind, con
         cause.node = dgraft_node_set_first(minority);
     }
     if (cause.nodes != 0) {
-        status_look_add(look, cause);
+        status_check_add(check, cause);
     }
 }
 
-void status_judge_program(struct look *look)
+void status_judge_program(struct status_check *check)
 {
     struct status_cause ahead = {.kind = STATUS_CAUSE_TIME_AHEAD, .since_ms = STATUS_UNKNOWN_MS};
-    judge_difference(look, STATUS_CAUSE_STATE_DIFFERS, "states");
-    judge_difference(look, STATUS_CAUSE_RESULTS_DIFFER, "results");
-    for (const struct status_row *row = look->now->rows; row < look->now->rows + look->now->count; row++) {
-        if (!is_judged(look, row)) {
+    judge_difference(check, STATUS_CAUSE_STATE_DIFFERS, "states");
+    judge_difference(check, STATUS_CAUSE_RESULTS_DIFFER, "results");
+    for (const struct status_row *row = check->now->rows; row < check->now->rows + check->now->count; row++) {
+        if (!is_judged(check, row)) {
             continue;
         }
         const uint64_t loaded = status_number(json_object_get(row->json, "comparison"), "load_differs");
         if (loaded != 0) {
-            status_look_add(look, (struct status_cause){.kind = STATUS_CAUSE_LOAD_DIFFERS,
-                                                        .node = row->node,
-                                                        .amount = loaded,
-                                                        .since_ms = STATUS_UNKNOWN_MS});
+            status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_LOAD_DIFFERS,
+                                                          .node = row->node,
+                                                          .amount = loaded,
+                                                          .since_ms = STATUS_UNKNOWN_MS});
         }
         if (status_number(row->json, "log_time_ahead_ms") > ahead.amount) {
             ahead.node = row->node;
@@ -105,6 +105,6 @@ void status_judge_program(struct look *look)
         }
     }
     if (ahead.amount > CLOCK_SKEW_MS) {
-        status_look_add(look, ahead);
+        status_check_add(check, ahead);
     }
 }

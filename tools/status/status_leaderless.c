@@ -1,16 +1,16 @@
-/* Finds out why a cluster has no leader (status_look.h). */
-#include "status_look.h"
+/* Finds out why a cluster has no leader (status_check.h). */
+#include "status_check.h"
 
 #include <dgraft/membership.h>
 #include <string.h>
 
-/* Returns whether there is a candidate, or the term has changed since the first look. */
-static bool election_seen(const struct look *look)
+/* Returns whether there is a candidate, or the term has changed since the first poll. */
+static bool election_seen(const struct status_check *check)
 {
-    for (unsigned i = 0; i < look->now->count; i++) {
-        const struct status_row *row = &look->now->rows[i];
-        const struct status_row *before = row->json != NULL ? status_row_of(look, look->first, row->node) : NULL;
-        if (row->json == NULL || status_member_of(look->out->best->json, row->node) == NULL) {
+    for (unsigned i = 0; i < check->now->count; i++) {
+        const struct status_row *row = &check->now->rows[i];
+        const struct status_row *before = row->json != NULL ? status_row_of(check, check->first, row->node) : NULL;
+        if (row->json == NULL || status_member_of(check->out->best->json, row->node) == NULL) {
             continue;
         }
         if (strcasestr(row->role, "candidate") != NULL || (before != NULL && before->term != row->term)) {
@@ -21,7 +21,7 @@ static bool election_seen(const struct look *look)
 }
 
 /* Returns what prevents a group of voters from electing a leader; NONE: nothing does. */
-static enum status_cause_kind obstacle(const struct voters *voters)
+static enum status_cause_kind no_quorum_reason(const struct voters *voters)
 {
     const unsigned counting = voters->answering - voters->mute;
     const unsigned silent = voters->all - voters->answering;
@@ -40,21 +40,21 @@ static enum status_cause_kind obstacle(const struct voters *voters)
 }
 
 /* Finds out which voters must be started, and marks them: the `amount` of the other silent ones becomes 0. */
-static void judge_missing(struct look *look, struct status_cause *cause)
+static void judge_missing(struct status_check *check, struct status_cause *cause)
 {
     unsigned all = 0; /* groups that need each of their silent voters */
     unsigned some = 0;
     for (unsigned group = 0; group < VOTERS_GROUPS; group++) {
-        const struct voters *voters = &look->voters[group];
-        if (voters->all > 0 && obstacle(voters) == STATUS_CAUSE_FEW_ANSWER) {
+        const struct voters *voters = &check->voters[group];
+        if (voters->all > 0 && no_quorum_reason(voters) == STATUS_CAUSE_FEW_ANSWER) {
             const unsigned lacking = status_majority_of(voters) - (voters->answering - voters->mute);
             all |= lacking == voters->all - voters->answering ? 1u << group : 0u;
             some |= 1u << group;
             cause->amount = lacking > cause->amount ? lacking : cause->amount;
         }
     }
-    for (unsigned i = 0; i < look->out->count; i++) {
-        struct status_cause *silent = &look->out->causes[i];
+    for (unsigned i = 0; i < check->out->count; i++) {
+        struct status_cause *silent = &check->out->causes[i];
         if (silent->kind == STATUS_CAUSE_SILENT) {
             silent->amount = (silent->amount & (all != 0 ? all : some)) != 0;
             cause->other += silent->amount;
@@ -63,28 +63,28 @@ static void judge_missing(struct look *look, struct status_cause *cause)
     cause->amount = all != 0 ? cause->other : cause->amount;
 }
 
-/* Returns whether a node has heard its leader since the first look. */
-static bool hears_leader(const struct look *look, const struct status_row *row)
+/* Returns whether a node has heard its leader since the first poll. */
+static bool hears_leader(const struct status_check *check, const struct status_row *row)
 {
-    const struct status_row *first = status_row_of(look, look->first, row->node);
+    const struct status_row *first = status_row_of(check, check->first, row->node);
     const uint64_t since_ms = status_since(json_object_get(row->json, "since"), "leader_ms");
     const uint64_t first_ms =
         first != NULL ? status_since(json_object_get(first->json, "since"), "leader_ms") : since_ms;
-    /* The last half of the time between the looks counts, because the leader may have ended after the first one. */
+    /* The last half of the time between the polls counts, because the leader may have ended after the first one. */
     return since_ms != STATUS_UNKNOWN_MS && first_ms < since_ms && first->leader == row->leader &&
            status_since(status_member_of(row->json, row->leader), "heard_ms") < (since_ms - first_ms) / 2;
 }
 
-/* Checks whether members follow a leader that does not answer here. Only a second look shows whether they hear it. */
-static bool judge_hidden(const struct look *look, struct status_cause *cause)
+/* Checks whether members follow a leader that does not answer here. Only a second poll shows whether they hear it. */
+static bool judge_hidden(const struct status_check *check, struct status_cause *cause)
 {
     bool follow = false;
-    for (unsigned i = 0; i < look->now->count; i++) {
-        const struct status_row *row = &look->now->rows[i];
-        const json_t *leader = row->json != NULL ? status_member_of(look->out->best->json, row->leader) : NULL;
-        const struct status_row *there = leader != NULL ? status_row_of(look, look->now, row->leader) : NULL;
+    for (unsigned i = 0; i < check->now->count; i++) {
+        const struct status_row *row = &check->now->rows[i];
+        const json_t *leader = row->json != NULL ? status_member_of(check->out->best->json, row->leader) : NULL;
+        const struct status_row *there = leader != NULL ? status_row_of(check, check->now, row->leader) : NULL;
         const bool other = there != NULL && status_has_other_disk(there, leader);
-        if (leader == NULL || row->leader != look->out->best->leader || row->node > DGRAFT_NODE_ID_MAX ||
+        if (leader == NULL || row->leader != check->out->best->leader || row->node > DGRAFT_NODE_ID_MAX ||
             row->node == 0 || (there != NULL && !other)) {
             continue;
         }
@@ -92,31 +92,31 @@ static bool judge_hidden(const struct look *look, struct status_cause *cause)
         cause->node = row->leader;
         cause->other = other;
         cause->detail = status_string(leader, "address", NULL);
-        cause->amount |= hears_leader(look, row) ? UINT64_C(1) << (row->node - 1) : 0;
+        cause->amount |= hears_leader(check, row) ? UINT64_C(1) << (row->node - 1) : 0;
     }
     cause->kind = cause->amount != 0 ? STATUS_CAUSE_LEADER_HIDDEN : STATUS_CAUSE_LEADER_GONE;
-    return cause->amount != 0 || (follow && look->first == look->now);
+    return cause->amount != 0 || (follow && check->first == check->now);
 }
 
-void status_judge_leaderless(struct look *look)
+void status_judge_leaderless(struct status_check *check)
 {
-    const struct status_row *best = look->out->best;
+    const struct status_row *best = check->out->best;
     const bool apart = status_flag(best->json, "clients_apart");
     /* A directory that was made with --replace is recovering from the start. */
-    if (look->out->members == 0 && best->last == 0 && (!best->recovering || best->generation != 0)) {
-        look->out->causes[0] = (struct status_cause){.kind = STATUS_CAUSE_EMPTY,
-                                                     .node = best->node,
-                                                     .amount = best->generation,
-                                                     .since_ms = STATUS_UNKNOWN_MS,
-                                                     .detail = apart ? NULL : best->server};
+    if (check->out->members == 0 && best->last == 0 && (!best->recovering || best->generation != 0)) {
+        check->out->causes[0] = (struct status_cause){.kind = STATUS_CAUSE_EMPTY,
+                                                      .node = best->node,
+                                                      .amount = best->generation,
+                                                      .since_ms = STATUS_UNKNOWN_MS,
+                                                      .detail = apart ? NULL : best->server};
         return;
     }
-    const enum status_cause_kind present = obstacle(&look->voters[VOTERS_PRESENT]);
+    const enum status_cause_kind present = no_quorum_reason(&check->voters[VOTERS_PRESENT]);
     const enum status_cause_kind outgoing =
-        look->voters[VOTERS_OUTGOING].all > 0 ? obstacle(&look->voters[VOTERS_OUTGOING]) : STATUS_CAUSE_NONE;
+        check->voters[VOTERS_OUTGOING].all > 0 ? no_quorum_reason(&check->voters[VOTERS_OUTGOING]) : STATUS_CAUSE_NONE;
     struct status_cause cause = {.since_ms = status_since_leader(best)};
-    if (judge_hidden(look, &cause)) {
-        look->out->causes[0] = cause;
+    if (judge_hidden(check, &cause)) {
+        check->out->causes[0] = cause;
         return;
     }
     cause = (struct status_cause){.since_ms = cause.since_ms};
@@ -125,15 +125,15 @@ void status_judge_leaderless(struct look *look)
         cause.kind =
             present == STATUS_CAUSE_NONE || (outgoing != STATUS_CAUSE_NONE && outgoing < present) ? outgoing : present;
         if (cause.kind == STATUS_CAUSE_FEW_ANSWER) {
-            judge_missing(look, &cause);
+            judge_missing(check, &cause);
         }
-    } else if (election_seen(look)) {
+    } else if (election_seen(check)) {
         cause.kind = STATUS_CAUSE_ELECTION;
-    } else if (best->leader != 0 && status_row_of(look, look->now, best->leader) == NULL) {
+    } else if (best->leader != 0 && status_row_of(check, check->now, best->leader) == NULL) {
         cause.kind = STATUS_CAUSE_LEADER_GONE;
         cause.node = best->leader;
     } else {
         cause.kind = STATUS_CAUSE_NO_CANDIDATE;
     }
-    look->out->causes[0] = cause;
+    check->out->causes[0] = cause;
 }

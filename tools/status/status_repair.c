@@ -38,7 +38,7 @@ static void print_nodes(const json_t *set, FILE *stream)
     }
 }
 
-static void print_said(const json_t *stretch, const char *name, const char *what, FILE *stream)
+static void print_responders(const json_t *stretch, const char *name, const char *what, FILE *stream)
 {
     const json_t *set = json_object_get(stretch, name);
     if (json_array_size(set) > 0) {
@@ -73,7 +73,7 @@ static unsigned print_silent(const struct status_view *view, const struct status
 
 /* Returns whether more than half of the voters have a shorter or another log. They can elect one of themselves, and its
  * entries would contradict these. */
-static bool majority_has_not(const struct status_row *row, const json_t *stretch)
+static bool majority_lacks_entries(const struct status_row *row, const json_t *stretch)
 {
     static const char *const roles[] = {"voter", "outgoing"};
     const json_t *have_not = json_object_get(stretch, "have_not");
@@ -114,7 +114,7 @@ static void print_help(const struct status_view *view, const struct status_row *
         }
     } else if (json_array_size(compacted) > 0) {
         (void)fputs(", and it comes from whoever leads, or from there when nobody does", stream);
-    } else if (majority_has_not(row, stretch)) {
+    } else if (majority_lacks_entries(row, stretch)) {
         (void)fputs("; most members' logs are shorter or others there: the leader's entries take their place", stream);
     } else {
         (void)fputs(
@@ -147,8 +147,8 @@ void status_repair_print(const struct status_view *view, const struct status_row
         } else {
             (void)fprintf(stream, "entries %" PRIu64 " to %" PRIu64, first, last);
         }
-        print_said(stretch, "have_not", "a shorter or another log", stream);
-        print_said(stretch, "damaged", "damaged there, too", stream);
+        print_responders(stretch, "have_not", "a shorter or another log", stream);
+        print_responders(stretch, "damaged", "damaged there, too", stream);
         print_help(view, row, stretch, stream);
     }
 }

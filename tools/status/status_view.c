@@ -41,7 +41,7 @@ bool status_row_judges_itself(const struct status_row *row)
     return json_is_boolean(json_object_get(row->json, "healthy"));
 }
 
-static bool equal(const char *text, const char *other)
+static bool texts_equal(const char *text, const char *other)
 {
     return text == NULL || other == NULL ? text == other : strcmp(text, other) == 0;
 }
@@ -54,7 +54,7 @@ bool status_row_is_at(const struct status_row *row, const char *address)
 
 bool status_row_same_process(const struct status_row *row, const struct status_row *other)
 {
-    return equal(row->process, other->process) && equal(row->store, other->store) &&
+    return texts_equal(row->process, other->process) && texts_equal(row->store, other->store) &&
            row->generation == other->generation;
 }
 
@@ -77,7 +77,7 @@ const struct status_row *status_view_best(const struct status_view *view)
     return best;
 }
 
-static int by_node(const void *a, const void *b)
+static int compare_node_ids(const void *a, const void *b)
 {
     const struct status_row *left = a;
     const struct status_row *right = b;
@@ -93,7 +93,7 @@ void status_view_order(struct status_view *view)
             row->node = best != NULL ? status_member_at(best, row) : 0;
         }
     }
-    qsort(view->rows, view->count, sizeof(view->rows[0]), by_node);
+    qsort(view->rows, view->count, sizeof(view->rows[0]), compare_node_ids);
 }
 
 static void print_row(const struct status_row *row, int width, FILE *stream)
@@ -205,7 +205,7 @@ static void print_unsealed(const struct status_view *view, FILE *stream)
 }
 
 /* Returns the servers that answer, and whose programs understand exactly this version; 0: dgraft 0.1. */
-static dgraft_node_set nodes_with(const struct status_view *view, uint64_t understands)
+static dgraft_node_set nodes_with_version(const struct status_view *view, uint64_t understands)
 {
     dgraft_node_set nodes = 0;
     for (const struct status_row *row = view->rows; row < view->rows + view->count; row++) {
@@ -225,7 +225,7 @@ static void print_versions(const struct status_view *view, FILE *stream)
     uint64_t version = 1;
     bool several = false;
     for (const struct status_row *row = view->rows; row < view->rows + view->count; row++) {
-        const dgraft_node_set nodes = row->json != NULL ? nodes_with(view, row->understands) & ~named : 0;
+        const dgraft_node_set nodes = row->json != NULL ? nodes_with_version(view, row->understands) & ~named : 0;
         if (nodes == 0) {
             continue;
         }

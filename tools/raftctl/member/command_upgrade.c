@@ -58,7 +58,7 @@ static struct kv_ask request(struct kv_client *client, const struct member_view 
 /* Returns the exit code. */
 static int upgrade(const char *program, struct kv_client *client, const struct arguments *arguments)
 {
-    const struct timespec pause = {.tv_nsec = (long)LOOK_EVERY_NS};
+    const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
     const dgraft_time_ns deadline_ns =
         dgraft_client_clock() + (dgraft_time_ns)(arguments->client.timeout_seconds * 1e9);
     for (dgraft_time_ns final_ns = 0;; (void)nanosleep(&pause, NULL)) {

@@ -113,7 +113,7 @@ static dgraft_time_ns print_progress(struct wait *wait, uint64_t node, const str
 int member_report_wait(const char *program, struct kv_client *client, uint64_t node, dgraft_time_ns patience_ns)
 {
     struct wait wait = {.match = 0};
-    const struct timespec pause = {.tv_nsec = (long)LOOK_EVERY_NS};
+    const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
     for (;;) {
         json_t *json = member_view_leader_json(client, dgraft_client_clock() + patience_ns);
         const json_t *member = status_member_of(json, node);

@@ -109,7 +109,7 @@ const struct argp command_status_argp = {
 int command_status(int argc, char **argv)
 {
     struct arguments arguments = {.json = false};
-    static struct status_looks looks;
+    static struct status_polls polls;
     static struct status_judgement judged;
     char verdict[VERDICT_BYTES];
     int exit_code = EXIT_SUCCESS;
@@ -122,8 +122,8 @@ int command_status(int argc, char **argv)
     if (client == NULL) {
         return exit_code;
     }
-    const struct status_view *view = arguments.waits ? status_await(client, arguments.node, end_ns, &looks, &judged)
-                                                     : status_ask(client, arguments.node, &looks, &judged);
+    const struct status_view *view = arguments.waits ? status_await(client, arguments.node, end_ns, &polls, &judged)
+                                                     : status_ask(client, arguments.node, &polls, &judged);
     status_verdict(&judged, dgraft_client_silence(client), verdict, sizeof(verdict));
     if (arguments.json) {
         print_json(view, verdict, &judged);
@@ -131,7 +131,7 @@ int command_status(int argc, char **argv)
         status_view_print(view, stdout);
         (void)printf("%s\n", verdict);
     }
-    status_looks_clear(&looks);
+    status_polls_clear(&polls);
     dgraft_client_close(client);
     return judged.healthy ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,6 @@
 /* What the parts of the judgement of a cluster share: the input, the result, and how to find a member's answer. */
-#ifndef STATUS_LOOK_H
-#define STATUS_LOOK_H
+#ifndef STATUS_CHECK_H
+#define STATUS_CHECK_H
 
 #include "status_judge.h"
 
@@ -17,7 +17,7 @@ struct voters {
 };
 
 /* The input and the result of the judgement, with counts of voters. */
-struct look {
+struct status_check {
     const struct status_view *first;
     const struct status_view *now;
     struct status_judgement *out;
@@ -25,10 +25,10 @@ struct look {
     unsigned at_home; /* members that answer at their own address */
 };
 
-void status_look_add(struct look *look, struct status_cause cause);
+void status_check_add(struct status_check *check, struct status_cause cause);
 
 /* Notes the servers that run, but refuse to give their status. */
-void status_look_note_refusals(struct look *look);
+void status_check_note_refusals(struct status_check *check);
 
 /* Returns how long ago something happened, as reported by a server. */
 uint64_t status_since(const json_t *object, const char *name);
@@ -44,7 +44,7 @@ bool status_has_other_disk(const struct status_row *row, const json_t *member);
 
 /* Returns the answer of a node; NULL: none. If several have the id of a member, that is the one at the member's address,
  * otherwise the one with the member's disk. */
-const struct status_row *status_row_of(const struct look *look, const struct status_view *view, uint64_t node);
+const struct status_row *status_row_of(const struct status_check *check, const struct status_view *view, uint64_t node);
 
 /* Returns an index up to which two nodes have applied different commands, as far as their hashes tell; 0: none. While
  * they apply more, they are compared at round indexes that both have passed. */
@@ -53,24 +53,24 @@ uint64_t status_differs_at(json_t *mine, const json_t *other);
 unsigned status_majority_of(const struct voters *voters);
 
 /* Checks what a node reports about its disk. Returns whether the node takes part fully. */
-bool status_judge_disk(struct look *look, const struct status_row *row);
+bool status_judge_disk(struct status_check *check, const struct status_row *row);
 
 /* Adds the causes that concern one member, and counts it among the voters. */
-void status_judge_member(struct look *look, const json_t *member);
+void status_judge_member(struct status_check *check, const json_t *member);
 
 /* Adds a cause if a node calls itself unhealthy. Returns false then. */
-bool status_judge_own_health(struct look *look, const struct status_row *row);
+bool status_judge_own_health(struct status_check *check, const struct status_row *row);
 
 /* Adds a cause if a node's program is too old for its cluster. Returns false then. */
-bool status_judge_version(struct look *look, const struct status_row *row);
+bool status_judge_version(struct status_check *check, const struct status_row *row);
 
 /* Returns whether a node calls itself unhealthy because its state differs. status_judge_program names that cause. */
 bool status_doubts_own_state(const struct status_row *row);
 
 /* Adds what the members, or the one node that is judged, report about their states, their results and the log's time. */
-void status_judge_program(struct look *look);
+void status_judge_program(struct status_check *check);
 
 /* Finds out why there is no leader. This becomes the first cause. */
-void status_judge_leaderless(struct look *look);
+void status_judge_leaderless(struct status_check *check);
 
 #endif

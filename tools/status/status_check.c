@@ -1,24 +1,24 @@
-/* What the judgement of a cluster has in common (status_look.h). */
-#include "status_look.h"
+/* What the judgement of a cluster has in common (status_check.h). */
+#include "status_check.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-void status_look_add(struct look *look, struct status_cause cause)
+void status_check_add(struct status_check *check, struct status_cause cause)
 {
-    struct status_judgement *out = look->out;
+    struct status_judgement *out = check->out;
     if (out->count < STATUS_CAUSES_MAX) {
         out->causes[out->count++] = cause;
     }
 }
 
-void status_look_note_refusals(struct look *look)
+void status_check_note_refusals(struct status_check *check)
 {
-    for (unsigned i = 0; i < look->now->count; i++) {
-        const struct status_row *row = &look->now->rows[i];
-        look->out->refused = look->out->refused || row->refused;
+    for (unsigned i = 0; i < check->now->count; i++) {
+        const struct status_row *row = &check->now->rows[i];
+        check->out->refused = check->out->refused || row->refused;
         if (row->refused && row->node >= 1 && row->node <= DGRAFT_NODE_ID_MAX) {
-            look->out->refusing |= UINT64_C(1) << (row->node - 1);
+            check->out->refusing |= UINT64_C(1) << (row->node - 1);
         }
     }
 }
@@ -41,15 +41,15 @@ bool status_has_other_disk(const struct status_row *row, const json_t *member)
 
 /* Returns whether a node that answers with a member's id cannot be the member: the leader knows another disk, and another
  * address. */
-static bool is_other(const struct look *look, const struct status_row *row, const json_t *member)
+static bool is_not_member(const struct status_check *check, const struct status_row *row, const json_t *member)
 {
-    return look->out->led && status_has_other_disk(row, member) && !row->recovering &&
-           status_member_at(look->out->best, row) != status_number(member, "id");
+    return check->out->led && status_has_other_disk(row, member) && !row->recovering &&
+           status_member_at(check->out->best, row) != status_number(member, "id");
 }
 
-const struct status_row *status_row_of(const struct look *look, const struct status_view *view, uint64_t node)
+const struct status_row *status_row_of(const struct status_check *check, const struct status_view *view, uint64_t node)
 {
-    const json_t *member = status_member_of(look->out->best->json, node);
+    const json_t *member = status_member_of(check->out->best->json, node);
     const char *address = status_string(member, "address", NULL);
     const struct status_row *found = NULL;
     unsigned found_rank = 0;
@@ -58,7 +58,7 @@ const struct status_row *status_row_of(const struct look *look, const struct sta
         const unsigned rank =
             1 + (status_row_is_at(row, address) ? 2u : 0u) + (status_has_own_disk(row, member) ? 1u : 0u);
         if (row->json != NULL && node != 0 && row->node == node && rank > found_rank &&
-            (member == NULL || !is_other(look, row, member))) {
+            (member == NULL || !is_not_member(check, row, member))) {
             found = row;
             found_rank = rank;
         }
@@ -78,7 +78,7 @@ unsigned status_majority_of(const struct voters *voters)
     return voters->all / 2 + 1;
 }
 
-static bool differ(const json_t *hash, const json_t *other)
+static bool hashes_differ(const json_t *hash, const json_t *other)
 {
     return json_is_string(hash) && json_is_string(other) &&
            strcmp(json_string_value(hash), json_string_value(other)) != 0;
@@ -89,12 +89,12 @@ uint64_t status_differs_at(json_t *mine, const json_t *other)
     const char *index;
     json_t *hash;
     if (status_number(mine, "applied") == status_number(other, "applied") &&
-        differ(json_object_get(mine, "hash"), json_object_get(other, "hash"))) {
+        hashes_differ(json_object_get(mine, "hash"), json_object_get(other, "hash"))) {
         return status_number(mine, "applied");
     }
     json_object_foreach(json_object_get(mine, "hashes"), index, hash)
     {
-        if (differ(hash, json_object_get(json_object_get(other, "hashes"), index))) {
+        if (hashes_differ(hash, json_object_get(json_object_get(other, "hashes"), index))) {
             return strtoull(index, NULL, 10);
         }
     }
