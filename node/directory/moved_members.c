@@ -21,8 +21,8 @@
 
 static const uint8_t magic[4] = {'d', 'g', 'm', 'v'};
 
-static size_t encode(dgraft_index index, const struct dgraft_members *in_log, const struct dgraft_members *moved,
-                     uint8_t out[FILE_BYTES])
+static size_t encode_moved(dgraft_index index, const struct dgraft_members *in_log, const struct dgraft_members *moved,
+                           uint8_t out[FILE_BYTES])
 {
     const size_t size = HEAD_BYTES + dgraft_membership_encode(moved, out + HEAD_BYTES);
     memcpy(out, magic, sizeof magic);
@@ -33,7 +33,7 @@ static size_t encode(dgraft_index index, const struct dgraft_members *in_log, co
     return size;
 }
 
-static enum dgraft_status unread(const char *path, int error, struct dgraft_why *why)
+static enum dgraft_status report_unreadable(const char *path, int error, struct dgraft_why *why)
 {
     const bool denied = error == EACCES || error == EPERM;
     const enum dgraft_status status = denied            ? DGRAFT_STATUS_READ_ONLY
@@ -58,7 +58,7 @@ enum dgraft_status dgraft_moved_members(struct dgraft_fs *fs, const char *direct
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_MOVED_FILE, directory);
     const int64_t got = members->count > 0 ? dgraft_file_read(fs, path, bytes, sizeof bytes, 0) : 0;
     if (got < 0 && got != -ENOENT) {
-        return unread(path, (int)-got, why);
+        return report_unreadable(path, (int)-got, why);
     }
     const size_t size = got < 0 ? 0 : (size_t)got;
     if (size <= HEAD_BYTES || memcmp(bytes, magic, sizeof magic) != 0 ||
@@ -98,7 +98,7 @@ enum dgraft_status dgraft_newest_members(struct dgraft_storage *storage, struct 
 
 /* Gives a new file the owner and the mode of `state`: the node often runs as another user than this program, and must
  * be able to read it. */
-static int give_to_node(const char *directory, int file)
+static int copy_owner_and_mode(const char *directory, int file)
 {
     char path[PATH_BYTES];
     struct stat state;
@@ -123,7 +123,7 @@ static int write_file(struct dgraft_fs *fs, const char *directory, uint8_t *byte
     if (file < 0) {
         return file;
     }
-    int result = give_to_node(directory, file);
+    int result = copy_owner_and_mode(directory, file);
     for (size_t done = 0; done < size && result >= 0; done += (size_t)result) {
         const struct iovec piece = {.iov_base = bytes + done, .iov_len = size - done};
         result = (int)fs->ops->pwritev(fs, file, &piece, 1, done);
@@ -167,8 +167,9 @@ static enum dgraft_status put_addresses(const char *directory, const struct dgra
 
 /* Reads the members without opening the storage, which could write to the log: the node must still be able to write
  * there if another user runs it. */
-static enum dgraft_status read_stopped(struct dgraft_fs *fs, const char *directory, struct dgraft_members *members,
-                                       dgraft_index *index, struct dgraft_why *why)
+static enum dgraft_status read_stored_members(struct dgraft_fs *fs, const char *directory,
+                                              struct dgraft_members *members, dgraft_index *index,
+                                              struct dgraft_why *why)
 {
     struct dgraft_inspect_summary summary;
     const enum dgraft_status status = dgraft_directory_members(fs, directory, &summary, members, index, why);
@@ -183,14 +184,14 @@ static enum dgraft_status read_stopped(struct dgraft_fs *fs, const char *directo
     return status;
 }
 
-static enum dgraft_status move_in(struct dgraft_fs *fs, const char *directory, const struct dgraft_members *asked,
-                                  struct dgraft_members *members, struct dgraft_why *why)
+static enum dgraft_status move_members(struct dgraft_fs *fs, const char *directory, const struct dgraft_members *asked,
+                                       struct dgraft_members *members, struct dgraft_why *why)
 {
     uint8_t bytes[FILE_BYTES];
     dgraft_index index = 0;
     bool moved;
     struct dgraft_members in_log;
-    enum dgraft_status status = read_stopped(fs, directory, &in_log, &index, why);
+    enum dgraft_status status = read_stored_members(fs, directory, &in_log, &index, why);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -206,7 +207,7 @@ static enum dgraft_status move_in(struct dgraft_fs *fs, const char *directory, c
     if (status != DGRAFT_OK) {
         return status;
     }
-    const int result = write_file(fs, directory, bytes, encode(index, &in_log, members, bytes));
+    const int result = write_file(fs, directory, bytes, encode_moved(index, &in_log, members, bytes));
     return result < 0 ? dgraft_why_set(why, result == -ENOSPC ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_IO,
                                        "%s/moved cannot be written: %s", directory, strerror(-result))
                       : DGRAFT_OK;
@@ -219,5 +220,5 @@ enum dgraft_status dgraft_node_move(const char *directory, const char *addresses
     struct dgraft_members asked;
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
     const enum dgraft_status status = dgraft_members_parse(addresses, &asked, why->text, sizeof why->text);
-    return status == DGRAFT_OK ? move_in(fs, directory, &asked, members, why) : status;
+    return status == DGRAFT_OK ? move_members(fs, directory, &asked, members, why) : status;
 }

@@ -13,8 +13,8 @@
 enum { PATH_BYTES = 1100 };
 
 /* Reads the newest membership in the log, if it is newer than *index and intact. */
-static enum dgraft_status of_log(struct dgraft_walk *walk, struct dgraft_members *members, dgraft_index *index,
-                                 struct dgraft_why *why)
+static enum dgraft_status read_log_members(struct dgraft_walk *walk, struct dgraft_members *members,
+                                           dgraft_index *index, struct dgraft_why *why)
 {
     struct dgraft_walk_step step;
     struct dgraft_members newer;
@@ -33,8 +33,9 @@ static enum dgraft_status of_log(struct dgraft_walk *walk, struct dgraft_members
 }
 
 /* Reads the membership in the snapshot, whose bytes were found intact. */
-static enum dgraft_status of_snapshot(struct dgraft_fs *fs, const char *directory, struct dgraft_position position,
-                                      struct dgraft_members *members, dgraft_index *index, struct dgraft_why *why)
+static enum dgraft_status read_snapshot_members(struct dgraft_fs *fs, const char *directory,
+                                                struct dgraft_position position, struct dgraft_members *members,
+                                                dgraft_index *index, struct dgraft_why *why)
 {
     char path[PATH_BYTES];
     (void)snprintf(path, sizeof path, "%.1000s/" DGRAFT_SNAPSHOT_FORMAT, directory, position.index, position.term);
@@ -60,9 +61,9 @@ enum dgraft_status dgraft_directory_members(struct dgraft_fs *fs, const char *di
     if (status != DGRAFT_OK) {
         return status;
     }
-    status = of_snapshot(fs, directory, summary->snapshot, members, index, why);
+    status = read_snapshot_members(fs, directory, summary->snapshot, members, index, why);
     if (status == DGRAFT_OK) {
-        status = of_log(walk, members, index, why);
+        status = read_log_members(walk, members, index, why);
     }
     dgraft_walk_close(walk);
     return status;

@@ -1,6 +1,6 @@
 /* Makes a member's directory from a backup or an old directory, with the program's own functions. They are called
  * through a replica that has no node. */
-#include "marks.h"
+#include "marker_files.h"
 #include "replica_save.h"
 #include "replica_top.h"
 #include "restore_finish.h"

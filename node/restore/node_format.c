@@ -71,7 +71,7 @@ enum dgraft_status dgraft_node_format_replacement(const char *directory, const c
 }
 
 /* Directories that begin with different states belong to different clusters. */
-static uint64_t number_of(const char *cluster, const struct dgraft_members *members, uint64_t origin)
+static uint64_t cluster_number(const char *cluster, const struct dgraft_members *members, uint64_t origin)
 {
     uint8_t numbers[16];
     const uint64_t number = dgraft_cluster_id(cluster, members);
@@ -110,7 +110,7 @@ enum dgraft_status dgraft_format_initial_member(const char *directory, const cha
     if (status != DGRAFT_OK) {
         return status;
     }
-    identity.cluster = number_of(cluster, members, origin);
+    identity.cluster = cluster_number(cluster, members, origin);
     memcpy(identity.cluster_name, cluster, strlen(cluster));
     if (members->count == 1) {
         members->items[0].store = identity.store; /* there is no other node that could record it */

@@ -4,7 +4,7 @@
 #include "file_names.h"
 #include "last_load.h"
 #include "machine_stream.h"
-#include "marks.h"
+#include "marker_files.h"
 #include "node_format.h"
 #include "restore_finish.h"
 
@@ -72,7 +72,7 @@ static enum dgraft_status write_state(struct dgraft_storage *storage, const stru
 
 /* Makes the log begin after the snapshot, as if a leader had sent it: no node may receive the earlier entries without
  * the state. */
-static enum dgraft_status begin_behind(struct dgraft_storage *storage, struct dgraft_why *why)
+static enum dgraft_status begin_log_after_snapshot(struct dgraft_storage *storage, struct dgraft_why *why)
 {
     const struct dgraft_storage_write write = {.log = true,
                                                .keep = beginning.index,
@@ -88,8 +88,8 @@ static enum dgraft_status begin_behind(struct dgraft_storage *storage, struct dg
     return dgraft_storage_complete(storage, why);
 }
 
-static enum dgraft_status fill(const char *directory, const struct dgraft_members *members,
-                               const struct dgraft_restore *what, struct dgraft_why *why)
+static enum dgraft_status write_initial_snapshot(const char *directory, const struct dgraft_members *members,
+                                                 const struct dgraft_restore *what, struct dgraft_why *why)
 {
     const struct dgraft_storage_options options = {.segment_bytes = 0};
     struct dgraft_snapshot snapshot = {.position = beginning};
@@ -117,7 +117,7 @@ static enum dgraft_status fill(const char *directory, const struct dgraft_member
         if (what->version > 1) {
             (void)dgraft_storage_note_upgrade(storage); /* the directory is not valid before the next write */
         }
-        status = begin_behind(storage, why);
+        status = begin_log_after_snapshot(storage, why);
     }
     if (status != DGRAFT_OK) {
         dgraft_storage_abandon(storage);
@@ -144,7 +144,7 @@ static int pick_file(void *context, const char *name)
 }
 
 /* The same, only for names that the storage gives to its files. */
-static int pick_stored(void *context, const char *name)
+static int pick_restored_file(void *context, const char *name)
 {
     return dgraft_name_is_restored(name) ? pick_file(context, name) : 0;
 }
@@ -159,7 +159,7 @@ static int move_file(struct dgraft_fs *fs, const char *from, const char *name, c
 }
 
 /* Removes `lock` last, because remove_leftovers recognizes the files by it. */
-static void remove_made(const char *directory)
+static void remove_partial(const char *directory)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     char name[NAME_BYTES];
@@ -179,7 +179,7 @@ static void remove_made(const char *directory)
 
 /* Moves the files to their final place. `lock` is moved first, and `state` last: without it a directory is not
  * valid. */
-static enum dgraft_status appear(const char *partial, const char *directory, struct dgraft_why *why)
+static enum dgraft_status publish_files(const char *partial, const char *directory, struct dgraft_why *why)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     char name[NAME_BYTES];
@@ -227,7 +227,7 @@ static bool has_file(const char *directory, const char *name)
 static enum dgraft_status remove_leftovers(const char *partial, struct dgraft_why *why)
 {
     if (has_file(partial, DGRAFT_LOCK_FILE)) {
-        remove_made(partial);
+        remove_partial(partial);
     }
     if (rmdir(partial) == 0 || errno == ENOENT) {
         return DGRAFT_OK;
@@ -238,7 +238,7 @@ static enum dgraft_status remove_leftovers(const char *partial, struct dgraft_wh
 
 /* A restore that was killed while it moved its files has left `state` in `partial`, and moved `lock`. Moves the files
  * back, and `lock` last, so that this can be repeated if it is interrupted, too. */
-static void move_back(const char *partial, const char *directory)
+static void move_files_back(const char *partial, const char *directory)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     char name[NAME_BYTES];
@@ -246,7 +246,7 @@ static void move_back(const char *partial, const char *directory)
         has_file(directory, DGRAFT_STATE_FILE)) {
         return;
     }
-    while (fs->ops->list(fs, directory, pick_stored, name) > 0) {
+    while (fs->ops->list(fs, directory, pick_restored_file, name) > 0) {
         if (move_file(fs, directory, name, partial) != 0) {
             return;
         }
@@ -269,7 +269,7 @@ static enum dgraft_status prepare_directory(const char *directory, const char *p
     if (*lock < 0) {
         return DGRAFT_STATUS_CONFIG;
     }
-    move_back(partial, directory);
+    move_files_back(partial, directory);
     if (!*made && fs->ops->list(fs, directory, refuse_name, NULL) != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s is not an empty directory; name another one",
                               directory);
@@ -277,7 +277,8 @@ static enum dgraft_status prepare_directory(const char *directory, const char *p
     return remove_leftovers(partial, why);
 }
 
-static enum dgraft_status write_marks(const struct dgraft_restore *what, const char *partial, struct dgraft_why *why)
+static enum dgraft_status write_marker_files(const struct dgraft_restore *what, const char *partial,
+                                             struct dgraft_why *why)
 {
     enum dgraft_status status = DGRAFT_OK;
     if (what->fingerprint != 0) {
@@ -297,18 +298,18 @@ static enum dgraft_status make_initial_member(const struct dgraft_restore *what,
     enum dgraft_status status =
         dgraft_format_initial_member(partial, what->cluster, what->node, what->members, what->origin, &members, why);
     if (status == DGRAFT_OK && dgraft_machine_saves(what->machine)) {
-        status = fill(partial, &members, what, why);
+        status = write_initial_snapshot(partial, &members, what, why);
     }
     if (status == DGRAFT_OK) {
-        status = write_marks(what, partial, why);
+        status = write_marker_files(what, partial, why);
     }
     if (status == DGRAFT_OK && finish != NULL) {
         status = finish(what->machine->context, partial, why);
     }
     if (status == DGRAFT_OK) {
-        return appear(partial, what->directory, why);
+        return publish_files(partial, what->directory, why);
     }
-    remove_made(partial);
+    remove_partial(partial);
     if (made) {
         (void)rmdir(what->directory);
     }

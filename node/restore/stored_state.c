@@ -7,7 +7,7 @@
 #include <dgraft/stored_state.h>
 
 #include "last_load.h"
-#include "marks.h"
+#include "marker_files.h"
 #include "restore_finish.h"
 #include "sessions.h"
 #include "snapshot_loader.h"
@@ -20,7 +20,7 @@
 
 enum { TRIES_MAX = 5 }; /* to read the directory of a running node */
 
-enum { MOMENT_BYTES = 80 };
+enum { ENTRY_TEXT_BYTES = 80 };
 
 static const char outrun_text[] =
     "%.300s: the node removes files faster than they can be read; try again, or stop the node first";
@@ -48,15 +48,15 @@ struct stored {
 };
 
 /* Writes an entry's index and time for a message. Returns text. */
-static const char *moment(dgraft_index index, uint64_t time_ns, char text[MOMENT_BYTES])
+static const char *describe_entry(dgraft_index index, uint64_t time_ns, char text[ENTRY_TEXT_BYTES])
 {
     const time_t seconds = (time_t)(time_ns / 1000000000);
     struct tm parts;
     char date[32];
     if (time_ns == 0 || gmtime_r(&seconds, &parts) == NULL || strftime(date, sizeof date, "%FT%T", &parts) == 0) {
-        (void)snprintf(text, MOMENT_BYTES, "entry %llu", (unsigned long long)index);
+        (void)snprintf(text, ENTRY_TEXT_BYTES, "entry %llu", (unsigned long long)index);
     } else {
-        (void)snprintf(text, MOMENT_BYTES, "entry %llu (%s.%06uZ)", (unsigned long long)index, date,
+        (void)snprintf(text, ENTRY_TEXT_BYTES, "entry %llu (%s.%06uZ)", (unsigned long long)index, date,
                        (unsigned)(time_ns % 1000000000 / 1000));
     }
     return text;
@@ -226,10 +226,10 @@ static bool read_entry(struct dgraft_walk *walk, dgraft_index index, struct dgra
 static enum dgraft_status refuse_too_early(const char *path, dgraft_index index, uint64_t time_ns,
                                            struct dgraft_why *why)
 {
-    char text[MOMENT_BYTES];
+    char text[ENTRY_TEXT_BYTES];
     return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
                           "%.200s reaches back only to %s; an earlier state needs an older backup", path,
-                          moment(index, time_ns, text));
+                          describe_entry(index, time_ns, text));
 }
 
 /* Applies the entries after the snapshot, as far as they can be read and are within the limits. *decisive is the newest
@@ -347,12 +347,12 @@ static enum dgraft_status load_base(struct stored *stored, struct dgraft_walk *w
         return DGRAFT_OK;
     }
     if (is_usable(stored, backup)) {
-        char texts[2][MOMENT_BYTES];
+        char texts[2][ENTRY_TEXT_BYTES];
         return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
                               "%.120s ends at %s, and %.120s reaches back only to %s: its log lacks the entry after "
                               "the backup; use a later backup",
-                              source->backup, moment(backup_index, backup->log_time_ns, texts[0]), source->path,
-                              moment(own_index, own->log_time_ns, texts[1]));
+                              source->backup, describe_entry(backup_index, backup->log_time_ns, texts[0]), source->path,
+                              describe_entry(own_index, own->log_time_ns, texts[1]));
     }
     base = continued && backup_index < own_index ? backup : own;
     return refuse_too_early(base == own ? source->path : source->backup, base->snapshot.position.index,
@@ -365,11 +365,11 @@ static enum dgraft_status check_end(const struct stored *stored, struct dgraft_w
 {
     const struct dgraft_stored_source *source = stored->source;
     const struct dgraft_stored_state *state = stored->state;
-    char text[MOMENT_BYTES];
+    char text[ENTRY_TEXT_BYTES];
     if (!has_limit(source) || (state->at_limit && (state->committed || !state->summary.refused))) {
         return DGRAFT_OK;
     }
-    (void)moment(state->applied.index, state->log_time_ns, text);
+    (void)describe_entry(state->applied.index, state->log_time_ns, text);
     if (state->summary.refused) {
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "%.200s is damaged: it was read up to %s, and is known to be committed up to entry %llu; "
@@ -411,7 +411,7 @@ static enum dgraft_status open_files(struct stored *stored, struct dgraft_inspec
     }
 }
 
-static enum dgraft_status load(struct stored *stored, struct dgraft_why *why)
+static enum dgraft_status load_state(struct stored *stored, struct dgraft_why *why)
 {
     struct dgraft_stored_state *state = stored->state;
     const struct dgraft_inspect_summary *summary = &state->summary;
@@ -487,11 +487,11 @@ enum dgraft_status dgraft_stored_state_load_to(struct dgraft_fs *fs, const struc
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                               "the machine has no `apply`: one that is durable by itself has its state already");
     }
-    enum dgraft_status status = load(&stored, why);
+    enum dgraft_status status = load_state(&stored, why);
     /* A log of many files is not kept open completely. The snapshot that replaced the missing part replaces the
      * state. */
     for (int tries = 1; stored.gone != 0 && tries < TRIES_MAX; tries++) {
-        status = load(&stored, why);
+        status = load_state(&stored, why);
     }
     close_snapshot(&stored, &stored.own);
     close_snapshot(&stored, &stored.backup);

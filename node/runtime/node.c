@@ -2,7 +2,7 @@
 #include "driver_private.h"
 #include "forks.h"
 #include "listen_default.h"
-#include "marks.h"
+#include "marker_files.h"
 #include "moved_members.h"
 #include "node_keys.h"
 #include "node_loop.h"

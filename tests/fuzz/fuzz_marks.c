@@ -1,6 +1,6 @@
 /* The marks of a directory: what is accepted is printable, and is written again as the same bytes. */
 #include "apply_mark.h"
-#include "marks.h"
+#include "marker_files.h"
 
 #include <dgraft/record.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@ static void require(bool holds)
 
 static void decode_marks(const uint8_t *bytes, size_t size)
 {
-    uint8_t again[DGRAFT_MARK_BYTES_MAX];
+    uint8_t again[DGRAFT_MARKER_BYTES_MAX];
     const struct dgraft_program program = dgraft_program_decode(bytes, size);
     const uint64_t fingerprint = dgraft_origin_decode(bytes, size);
     require(dgraft_program_check_name(program.name, NULL) == DGRAFT_OK);

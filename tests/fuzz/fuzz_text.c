@@ -15,7 +15,7 @@
 #include <errno.h>
 #include <http_address.h>
 #include <kv_host.h>
-#include <marks.h>
+#include <marker_files.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
-/* Judges whose data files hold (kv_owner.h), by the directory's mark and by the contents.
+/* Judges whose data files hold (kv_owner.h), by the directory's marker file and by the contents.
  *
- * The contents count even if the mark says "raftd", because programs without a name may open any directory. Each file
- * is read by itself, so that damage in one does not hide the others. */
+ * The contents count even if the marker file says "raftd", because programs without a name may open any directory.
+ * Each file is read by itself, so that damage in one does not hide the others. */
 #include "kv_owner.h"
 
 #include "kv_command.h"
@@ -115,20 +115,20 @@ enum reading { READING_LOG = 1, READING_NO_LOG = 2 };
 static bool judge(struct dgraft_fs *fs, const char *path, enum reading reading, struct dgraft_why *why)
 {
     struct evidence evidence = {.fs = fs, .directory = path};
-    struct dgraft_program mark;
+    struct dgraft_program marker;
     struct dgraft_why unread;
     char reason[128] = "";
-    if (dgraft_program_read(fs, path, &mark, &unread) != DGRAFT_OK) {
-        mark.marked = false;
+    if (dgraft_program_read(fs, path, &marker, &unread) != DGRAFT_OK) {
+        marker.marked = false;
     }
-    if (mark.marked && mark.name[0] == '\0') {
+    if (marker.marked && marker.name[0] == '\0') {
         (void)snprintf(reason, sizeof reason, "a program without a name has marked it as its own");
-    } else if (mark.marked && strcmp(mark.name, KV_PROGRAM) != 0) {
-        (void)snprintf(reason, sizeof reason, "it is marked as that of \"%s\"", mark.name);
+    } else if (marker.marked && strcmp(marker.name, KV_PROGRAM) != 0) {
+        (void)snprintf(reason, sizeof reason, "it is marked as that of \"%s\"", marker.name);
     } else if (fs->ops->list(fs, path, see_snapshot_name, &evidence) == -ENOTDIR) {
         see_file(&evidence, path);
     } else if (reading == READING_LOG) {
-        see_log(&evidence, mark.marked ? 1 : UINT64_MAX);
+        see_log(&evidence, marker.marked ? 1 : UINT64_MAX);
     }
     if (evidence.foreign_snapshot) {
         (void)snprintf(reason, sizeof reason, "the state in its snapshot is not a store of keys");

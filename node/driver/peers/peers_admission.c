@@ -25,7 +25,7 @@
  * Restored initial members begin with a state that no entry describes, so Log Matching cannot tell whether it is the
  * same. They compare that state's fingerprint (`origin`) before they accept any message from a disk that no list
  * names. */
-#include "marks.h"
+#include "marker_files.h"
 #include "peers_parts.h"
 
 #include <dgraft/advice.h>

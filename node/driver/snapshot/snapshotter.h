@@ -16,7 +16,7 @@
 
 #include "applier.h"
 #include "driver_backup.h"
-#include "marks.h"
+#include "marker_files.h"
 
 /* How many parts of a leader's snapshot may wait to be stored: the core requests four. */
 #define SNAPSHOT_QUEUE_MAX 8u

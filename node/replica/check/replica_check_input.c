@@ -1,7 +1,7 @@
 /* Collects the commands of a check, from the caller's array or from a member's files (replica_check.h). */
 #include "replica_check.h"
 
-#include "marks.h"
+#include "marker_files.h"
 
 #include <dgraft/stored_state.h>
 

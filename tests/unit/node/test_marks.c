@@ -1,5 +1,5 @@
 /* A directory says which program it belongs to. */
-#include "marks.h"
+#include "marker_files.h"
 #include "temp_directory.h"
 
 #include <criterion/criterion.h>
@@ -146,7 +146,7 @@ static const uint8_t stored_extras[] = {0x64, 0x67, 0x65, 0x78, 0x35, 0x57, 0xdb
 Test(extras_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
 {
     const uint64_t disk_id = UINT64_C(0x1122334455667788);
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     const struct snapshot_extras extras = dgraft_extras_decode(disk_id, stored_extras, sizeof stored_extras);
     cr_assert(extras.removed == 6 && extras.saved.index == 4200 && extras.saved.value == UINT64_C(0x0123456789abcdef));
     cr_assert_eq(dgraft_extras_encode(disk_id, &extras, bytes), sizeof stored_extras);
@@ -167,7 +167,7 @@ static const uint8_t stored_cluster[] = {0x64, 0x67, 0x63, 0x6c, 0xad, 0x05, 0x6
 Test(cluster_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
 {
     const uint64_t disk_id = UINT64_C(0x1122334455667788);
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     const uint64_t fingerprint = dgraft_fingerprint_decode(disk_id, stored_cluster, sizeof stored_cluster);
     cr_assert_eq(fingerprint, UINT64_C(0x0123456789abcdef));
     cr_assert_eq(dgraft_fingerprint_encode(disk_id, fingerprint, bytes), sizeof stored_cluster);

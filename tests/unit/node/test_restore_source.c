@@ -1,5 +1,5 @@
 /* What a restore knows of the files that its state was loaded from: whether they are complete, and their fingerprint. */
-#include "marks.h"
+#include "marker_files.h"
 #include "temp_directory.h"
 
 #include <criterion/criterion.h>

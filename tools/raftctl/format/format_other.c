@@ -14,7 +14,7 @@
 #include <inttypes.h>
 #include <kv_owner.h>
 #include <limits.h>
-#include <marks.h>
+#include <marker_files.h>
 #include <restore_finish.h>
 #include <stdio.h>
 #include <stdlib.h>

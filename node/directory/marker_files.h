@@ -1,15 +1,15 @@
 /* Small files that describe a directory's data, and that older versions ignore: the program that it belongs to, its
  * cluster's fingerprint, that of the state that a restored initial member began with, and what its snapshot had no
  * place for (docs/log-format.md, "Marks"). */
-#ifndef DGRAFT_NODE_MARKS_H
-#define DGRAFT_NODE_MARKS_H
+#ifndef DGRAFT_NODE_MARKER_FILES_H
+#define DGRAFT_NODE_MARKER_FILES_H
 
 #include "file_names.h"
 #include "sessions.h"
 
 #include <dgraft/program.h>
 
-#define DGRAFT_MARK_BYTES_MAX (8u + DGRAFT_PROGRAM_NAME_BYTES)
+#define DGRAFT_MARKER_BYTES_MAX (8u + DGRAFT_PROGRAM_NAME_BYTES)
 
 /* What a snapshot's session table carries besides the sessions. */
 struct snapshot_extras {
@@ -17,13 +17,14 @@ struct snapshot_extras {
     struct saved_digest saved;
 };
 
-/* Encode a mark, and return its size. */
-size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
-size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
-size_t dgraft_fingerprint_encode(uint64_t disk_id, uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
-size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras, uint8_t out[DGRAFT_MARK_BYTES_MAX]);
+/* Encode a marker file, and return its size. */
+size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
+size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
+size_t dgraft_fingerprint_encode(uint64_t disk_id, uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
+size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras,
+                            uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 
-/* Decode a mark. Invalid bytes count as no mark: not `marked`, or all zero. So does a mark of another disk. */
+/* Decode a marker file. Invalid bytes count as none: not `marked`, or all zero. So does that of another disk. */
 uint64_t dgraft_fingerprint_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct snapshot_extras dgraft_extras_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size);
@@ -37,8 +38,8 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_program_check_name(const char *name, s
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, const char *directory, const char *name,
                                                         struct dgraft_why *why);
 
-/* Marks a directory durably as this program's (NULL: one without a name), unless it has a name, or this mark, already.
- * Returns OK, FULL, IO, or as dgraft_program_read. */
+/* Marks a directory durably as this program's (NULL: one without a name), unless it has a name, or this marker file,
+ * already. Returns OK, FULL, IO, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, const char *directory, const char *name,
                                                         struct dgraft_why *why);
 

@@ -1,6 +1,7 @@
-/* Reads and writes the marks of a directory (marks.h). A mark is a magic, a CRC32C of the payload, and the payload. All
- * but the extras are written in place: one that a crash has torn counts as missing, and is written again. */
-#include "marks.h"
+/* Reads and writes the marker files of a directory (marker_files.h). A marker file is a magic, a CRC32C of the
+ * payload, and the payload. All but the extras are written in place: one that a crash has torn counts as missing, and
+ * is written again. */
+#include "marker_files.h"
 
 #include "file_read.h"
 
@@ -39,20 +40,20 @@ static bool is_name(const char *name, size_t length)
     return i == length && length < DGRAFT_PROGRAM_NAME_BYTES;
 }
 
-size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARK_BYTES_MAX])
+size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARKER_BYTES_MAX])
 {
     const size_t length = strnlen(name, DGRAFT_PROGRAM_NAME_BYTES - 1);
     memcpy(out + HEAD_BYTES, name, length);
     return put_head(PROGRAM_MAGIC, length, out);
 }
 
-size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX])
+size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX])
 {
     dgraft_put_u64(out + HEAD_BYTES, fingerprint);
     return put_head(ORIGIN_MAGIC, ORIGIN_BYTES, out);
 }
 
-size_t dgraft_fingerprint_encode(uint64_t disk_id, uint64_t fingerprint, uint8_t out[DGRAFT_MARK_BYTES_MAX])
+size_t dgraft_fingerprint_encode(uint64_t disk_id, uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX])
 {
     dgraft_put_u64(out + HEAD_BYTES, disk_id);
     dgraft_put_u64(out + HEAD_BYTES + 8, fingerprint);
@@ -66,7 +67,8 @@ uint64_t dgraft_fingerprint_decode(uint64_t disk_id, const uint8_t *bytes, size_
     return valid ? dgraft_get_u64(bytes + HEAD_BYTES + 8) : 0;
 }
 
-size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras, uint8_t out[DGRAFT_MARK_BYTES_MAX])
+size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras,
+                            uint8_t out[DGRAFT_MARKER_BYTES_MAX])
 {
     dgraft_put_u64(out + HEAD_BYTES, disk_id);
     dgraft_put_u64(out + HEAD_BYTES + 8, extras->removed);
@@ -123,12 +125,12 @@ static enum dgraft_status fail_io(const char *verb, const char *path, int error,
 }
 
 /* *size is 0 if there is no such file. */
-static enum dgraft_status read_mark(struct dgraft_fs *fs, const char *directory, const char *file,
-                                    uint8_t bytes[DGRAFT_MARK_BYTES_MAX], size_t *size, struct dgraft_why *why)
+static enum dgraft_status read_marker_file(struct dgraft_fs *fs, const char *directory, const char *file,
+                                           uint8_t bytes[DGRAFT_MARKER_BYTES_MAX], size_t *size, struct dgraft_why *why)
 {
     char path[PATH_BYTES];
     (void)snprintf(path, sizeof path, "%s/%s", directory, file);
-    const int64_t got = dgraft_file_read(fs, path, bytes, DGRAFT_MARK_BYTES_MAX, 0);
+    const int64_t got = dgraft_file_read(fs, path, bytes, DGRAFT_MARKER_BYTES_MAX, 0);
     *size = got > 0 ? (size_t)got : 0;
     const bool missing = got == -ENOENT || got == -ENOTDIR || got == -ENAMETOOLONG;
     return got >= 0 || missing ? DGRAFT_OK : fail_io("read", path, (int)-got, why);
@@ -151,8 +153,8 @@ static int fill_file(struct dgraft_fs *fs, int file, struct iovec rest)
     return fs->ops->sync(fs, file);
 }
 
-static enum dgraft_status write_mark(struct dgraft_fs *fs, const char *directory, const char *name, struct iovec mark,
-                                     struct dgraft_why *why)
+static enum dgraft_status write_marker_file(struct dgraft_fs *fs, const char *directory, const char *name,
+                                            struct iovec marker, struct dgraft_why *why)
 {
     char path[PATH_BYTES];
     (void)snprintf(path, sizeof path, "%s/%s", directory, name);
@@ -160,7 +162,7 @@ static enum dgraft_status write_mark(struct dgraft_fs *fs, const char *directory
     const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
     int result = file;
     if (file >= 0) {
-        result = fill_file(fs, file, mark);
+        result = fill_file(fs, file, marker);
         (void)fs->ops->close(fs, file);
     }
     result = result < 0 ? result : fs->ops->sync_directory(fs, directory);
@@ -170,9 +172,9 @@ static enum dgraft_status write_mark(struct dgraft_fs *fs, const char *directory
 enum dgraft_status dgraft_program_read(struct dgraft_fs *fs, const char *directory, struct dgraft_program *program,
                                        struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     size_t size;
-    const enum dgraft_status status = read_mark(fs, directory, DGRAFT_PROGRAM_FILE, bytes, &size, why);
+    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_PROGRAM_FILE, bytes, &size, why);
     *program = dgraft_program_decode(bytes, size);
     return status;
 }
@@ -209,23 +211,23 @@ enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, const char *direct
 enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, const char *directory, const char *name,
                                         struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     struct dgraft_program owner;
     name = name != NULL ? name : "";
     const enum dgraft_status status = dgraft_program_read(fs, directory, &owner, why);
     if (status != DGRAFT_OK || owner.name[0] != '\0' || (owner.marked && name[0] == '\0')) {
         return status;
     }
-    const struct iovec mark = {bytes, dgraft_program_encode(name, bytes)};
-    return write_mark(fs, directory, DGRAFT_PROGRAM_FILE, mark, why);
+    const struct iovec marker = {bytes, dgraft_program_encode(name, bytes)};
+    return write_marker_file(fs, directory, DGRAFT_PROGRAM_FILE, marker, why);
 }
 
 enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *directory, uint64_t *fingerprint,
                                       struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     size_t size;
-    const enum dgraft_status status = read_mark(fs, directory, DGRAFT_ORIGIN_FILE, bytes, &size, why);
+    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_ORIGIN_FILE, bytes, &size, why);
     *fingerprint = dgraft_origin_decode(bytes, size);
     return status;
 }
@@ -233,17 +235,17 @@ enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *director
 enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory, uint64_t fingerprint,
                                        struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
-    const struct iovec mark = {bytes, dgraft_origin_encode(fingerprint, bytes)};
-    return write_mark(fs, directory, DGRAFT_ORIGIN_FILE, mark, why);
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
+    const struct iovec marker = {bytes, dgraft_origin_encode(fingerprint, bytes)};
+    return write_marker_file(fs, directory, DGRAFT_ORIGIN_FILE, marker, why);
 }
 
 enum dgraft_status dgraft_fingerprint_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                            uint64_t *fingerprint, struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     size_t size;
-    const enum dgraft_status status = read_mark(fs, directory, DGRAFT_CLUSTER_FILE, bytes, &size, why);
+    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_CLUSTER_FILE, bytes, &size, why);
     *fingerprint = dgraft_fingerprint_decode(disk_id, bytes, size);
     return status;
 }
@@ -251,22 +253,22 @@ enum dgraft_status dgraft_fingerprint_read(struct dgraft_fs *fs, const char *dir
 enum dgraft_status dgraft_fingerprint_save(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                            uint64_t fingerprint, struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     uint64_t saved;
     if (fingerprint == 0 ||
         (dgraft_fingerprint_read(fs, directory, disk_id, &saved, NULL) == DGRAFT_OK && saved == fingerprint)) {
         return DGRAFT_OK;
     }
-    const struct iovec mark = {bytes, dgraft_fingerprint_encode(disk_id, fingerprint, bytes)};
-    return write_mark(fs, directory, DGRAFT_CLUSTER_FILE, mark, why);
+    const struct iovec marker = {bytes, dgraft_fingerprint_encode(disk_id, fingerprint, bytes)};
+    return write_marker_file(fs, directory, DGRAFT_CLUSTER_FILE, marker, why);
 }
 
 enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                       struct snapshot_extras *extras, struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     size_t size;
-    const enum dgraft_status status = read_mark(fs, directory, DGRAFT_EXTRAS_FILE, bytes, &size, why);
+    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_EXTRAS_FILE, bytes, &size, why);
     *extras = dgraft_extras_decode(disk_id, bytes, size);
     return status;
 }
@@ -274,11 +276,11 @@ enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *director
 enum dgraft_status dgraft_extras_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                        const struct snapshot_extras *extras, struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARK_BYTES_MAX];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     char draft[PATH_BYTES];
     char path[PATH_BYTES];
-    const struct iovec mark = {bytes, dgraft_extras_encode(disk_id, extras, bytes)};
-    const enum dgraft_status status = write_mark(fs, directory, DGRAFT_EXTRAS_DRAFT, mark, why);
+    const struct iovec marker = {bytes, dgraft_extras_encode(disk_id, extras, bytes)};
+    const enum dgraft_status status = write_marker_file(fs, directory, DGRAFT_EXTRAS_DRAFT, marker, why);
     if (status != DGRAFT_OK) {
         return status;
     }
