@@ -3,11 +3,12 @@
 #ifndef DGRAFT_NODE_APPLY_MARK_H
 #define DGRAFT_NODE_APPLY_MARK_H
 
+#include "file_names.h"
+
 #include <dgraft/fs.h>
 
 #include <endian.h>
 
-#define DGRAFT_APPLY_FILE     "apply.mark"
 #define APPLY_MARK_HEAD_BYTES 40u
 #define APPLY_MARK_TEXT_BYTES 448u
 
