@@ -14,7 +14,7 @@ node_folder(state file_read.c machine_stream.c sessions.c sessions_encode.c snap
     snapshot_state.c)
 node_folder(flight flight_codec.c flight_describe.c flight_fields.c flight_fingerprint.c flight_format.c flight_image.c
     flight_open.c flight_reader.c flight_recorder.c flight_replay.c flight_values.c flight_write.c)
-node_folder(directory apply_mark.c marker_files.c moved_members.c only_voter.c)
+node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c)
 node_folder(driver/private)
 node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c)
 node_folder(driver/log log.c log_append.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c

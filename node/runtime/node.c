@@ -422,7 +422,7 @@ static void claim_directory(const struct dgraft_node_options *options, struct dg
  * when it repeats, or for a replica, whose log has no levels and shows only warnings. */
 static void watch_apply(const struct dgraft_node_options *options, struct dgraft_node *node)
 {
-    char text[APPLY_MARK_TEXT_BYTES];
+    char text[APPLY_MARKER_TEXT_BYTES];
     const struct apply_interruption *found = &node->machine.interruption;
     if (fs_of(options) == dgraft_fs_posix()) { /* other files cannot be mapped */
         dgraft_node_machine_watch(&node->machine, options->directory);
@@ -431,7 +431,7 @@ static void watch_apply(const struct dgraft_node_options *options, struct dgraft
     if (found->times != 0) {
         const bool warns = found->times > 1 || node->loop.snapshot_calls == SNAPSHOT_CALLS_LIKE_APPLY;
         dgraft_driver_log(node->loop.driver, warns ? DGRAFT_LOG_WARNING : DGRAFT_LOG_INFO, "%s",
-                          dgraft_apply_mark_describe(found, text));
+                          dgraft_apply_marker_describe(found, text));
     }
 }
 
@@ -577,9 +577,9 @@ enum dgraft_status dgraft_node_open_replica(const struct dgraft_node_options *op
     return open_node(options, SNAPSHOT_CALLS_LIKE_APPLY, out, why); /* dgraft_replica_open has disabled cancellation */
 }
 
-struct apply_mark *dgraft_node_apply_mark(struct dgraft_node *node)
+struct apply_marker *dgraft_node_apply_marker(struct dgraft_node *node)
 {
-    return dgraft_node_machine_mark(&node->machine);
+    return dgraft_node_machine_marker(&node->machine);
 }
 
 void dgraft_node_flight_save(const struct dgraft_node *node)

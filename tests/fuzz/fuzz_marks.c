@@ -1,5 +1,5 @@
 /* The marks of a directory: what is accepted is printable, and is written again as the same bytes. */
-#include "apply_mark.h"
+#include "apply_marker.h"
 #include "marker_files.h"
 
 #include <dgraft/record.h>
@@ -38,27 +38,27 @@ static void decode_marks(const uint8_t *bytes, size_t size)
 }
 
 /* Entries that are named are in the log, are not yet applied, and are named again by the mark that records them. */
-static void decode_interruption(const struct apply_mark *mark)
+static void decode_interruption(const struct apply_marker *mark)
 {
-    const struct apply_mark_scope scope = {.store = dgraft_get_u64(mark->head + 8), .applied = 10, .last = 200};
-    const struct apply_interruption found = dgraft_apply_mark_decode(mark, &scope);
-    struct apply_mark again = {.first = 0};
-    char text[APPLY_MARK_TEXT_BYTES];
+    const struct apply_marker_scope scope = {.store = dgraft_get_u64(mark->head + 8), .applied = 10, .last = 200};
+    const struct apply_interruption found = dgraft_apply_marker_decode(mark, &scope);
+    struct apply_marker again = {.first = 0};
+    char text[APPLY_MARKER_TEXT_BYTES];
     if (found.times == 0) {
         require(found.first == 0 && found.last == 0);
         return;
     }
     require(found.first > scope.applied && found.first <= found.last && found.last <= scope.last);
-    require(strlen(dgraft_apply_mark_describe(&found, text)) < sizeof text - 1);
-    dgraft_apply_mark_encode(scope.store, &found, &again);
-    const struct apply_interruption kept = dgraft_apply_mark_decode(&again, &scope);
+    require(strlen(dgraft_apply_marker_describe(&found, text)) < sizeof text - 1);
+    dgraft_apply_marker_encode(scope.store, &found, &again);
+    const struct apply_interruption kept = dgraft_apply_marker_decode(&again, &scope);
     require(kept.first == found.first && kept.last == found.last && kept.times == found.times);
 }
 
 /* Decodes the bytes as they are, and as the numbers of a mark whose checks are right. */
-static void decode_apply_mark(const uint8_t *data, size_t size)
+static void decode_apply_marker(const uint8_t *data, size_t size)
 {
-    struct apply_mark mark = {.first = 0};
+    struct apply_marker mark = {.first = 0};
     if (size > 0) {
         memcpy(&mark, data, size < sizeof mark ? size : sizeof mark);
     }
@@ -66,8 +66,8 @@ static void decode_apply_mark(const uint8_t *data, size_t size)
     const struct apply_interruption recorded = {mark.head[0], mark.head[1], dgraft_get_u32(mark.head + 4)};
     const dgraft_index first = mark.head[2];
     const dgraft_index last = mark.head[3];
-    dgraft_apply_mark_encode(1, &recorded, &mark);
-    dgraft_apply_mark_begin(&mark, first, last);
+    dgraft_apply_marker_encode(1, &recorded, &mark);
+    dgraft_apply_marker_begin(&mark, first, last);
     decode_interruption(&mark);
 }
 
@@ -76,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     decode_marks(data, size);
-    decode_apply_mark(data, size);
+    decode_apply_marker(data, size);
     if (size >= 8) { /* again with the right checksum, which a fuzzer does not find */
         uint8_t *mended = malloc(size);
         require(mended != NULL);

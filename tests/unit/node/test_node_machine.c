@@ -155,13 +155,13 @@ Test(node_machine, ignores_the_mark_of_another_disk_or_a_longer_log)
 Test(node_machine, names_no_entry_from_a_damaged_or_short_file)
 {
     end_at(6, 5, 7);
-    for (size_t bit = 0; bit < 8 * sizeof(struct apply_mark); bit++) {
+    for (size_t bit = 0; bit < 8 * sizeof(struct apply_marker); bit++) {
         left[bit / 8] ^= (uint8_t)(1u << bit % 8);
         write_file(sizeof left);
         cr_assert(start_finds(0, 0, 0), "bit %zu", bit);
         left[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
-    for (size_t size = 0; size < sizeof(struct apply_mark); size++) {
+    for (size_t size = 0; size < sizeof(struct apply_marker); size++) {
         write_file(size);
         cr_assert(start_finds(0, 0, 0));
     }

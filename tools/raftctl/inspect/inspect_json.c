@@ -204,7 +204,7 @@ static json_t *stretches(const struct dgraft_inspect_stretch *items, uint32_t co
 
 static void set_interruption(json_t *summary, const struct apply_interruption *interruption)
 {
-    char sentence[APPLY_MARK_TEXT_BYTES];
+    char sentence[APPLY_MARKER_TEXT_BYTES];
     if (interruption->times == 0) {
         return;
     }
@@ -212,7 +212,7 @@ static void set_interruption(json_t *summary, const struct apply_interruption *i
     output_set_number(object, "first", interruption->first);
     output_set_number(object, "last", interruption->last);
     output_set_number(object, "times", interruption->times);
-    json_object_set_new(object, "text", json_string(dgraft_apply_mark_describe(interruption, sentence)));
+    json_object_set_new(object, "text", json_string(dgraft_apply_marker_describe(interruption, sentence)));
     json_object_set_new(summary, "interrupted_apply", object);
 }
 

@@ -305,10 +305,10 @@ static void print_tables(struct view *view, const char *path)
 
 static void print_interruption(FILE *stream, const struct inspect_result *result)
 {
-    char text[APPLY_MARK_TEXT_BYTES];
+    char text[APPLY_MARKER_TEXT_BYTES];
     if (result->interruption.times != 0 && !inspect_verdict_has_crash(result)) {
         (void)fputs("note: ", stream);
-        cli_wrap(stream, dgraft_apply_mark_describe(&result->interruption, text), 6, 6);
+        cli_wrap(stream, dgraft_apply_marker_describe(&result->interruption, text), 6, 6);
         (void)fputs("\n", stream);
     }
 }

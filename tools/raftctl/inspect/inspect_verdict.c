@@ -17,26 +17,27 @@ static int stop(void *context, const char *name)
 
 /* A node may have started or stopped since its lock was checked: then the mark has changed meanwhile. */
 static struct apply_interruption find_interruption(struct dgraft_fs *fs, const char *path,
-                                                   const struct inspect_result *result, const struct apply_mark *before)
+                                                   const struct inspect_result *result,
+                                                   const struct apply_marker *before)
 {
     const struct dgraft_inspect_summary *summary = &result->summary;
-    struct apply_mark mark;
+    struct apply_marker mark;
     if (!inspect_readable(result) || !summary->has_identity) {
         return (struct apply_interruption){.times = 0};
     }
-    dgraft_apply_mark_read(fs, path, &mark);
-    const struct apply_mark_scope scope = {.store = summary->identity.store,
-                                           .applied = summary->snapshot.index,
-                                           .last = summary->last.index,
-                                           .running = summary->running || mark.first != before->first};
-    return dgraft_apply_mark_decode(&mark, &scope);
+    dgraft_apply_marker_read(fs, path, &mark);
+    const struct apply_marker_scope scope = {.store = summary->identity.store,
+                                             .applied = summary->snapshot.index,
+                                             .last = summary->last.index,
+                                             .running = summary->running || mark.first != before->first};
+    return dgraft_apply_marker_decode(&mark, &scope);
 }
 
 void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_visitor *visitor,
                  struct inspect_result *result)
 {
-    struct apply_mark before;
-    dgraft_apply_mark_read(fs, path, &before);
+    struct apply_marker before;
+    dgraft_apply_marker_read(fs, path, &before);
     result->status = dgraft_inspect(fs, path, visitor, &result->summary, &result->why);
     result->interruption = find_interruption(fs, path, result, &before);
     result->other = result->status == DGRAFT_STATUS_DAMAGED ? inspect_other(fs, path) : NULL;
@@ -86,7 +87,7 @@ static const char *name_file(const struct dgraft_inspect_summary *summary)
 static void verdict_healthy(const struct inspect_result *result, char *text, size_t text_bytes)
 {
     const struct dgraft_inspect_summary *summary = &result->summary;
-    char crash[APPLY_MARK_TEXT_BYTES];
+    char crash[APPLY_MARKER_TEXT_BYTES];
     char entries[192];
     (void)snprintf(entries, sizeof(entries), "%s", summary->segments == 0 ? name_file(summary) : "no entries");
     char torn[128] = "";
@@ -113,7 +114,7 @@ static void verdict_healthy(const struct inspect_result *result, char *text, siz
     }
     (void)snprintf(text, text_bytes, "healthy: %s%s%s%s; %s", entries,
                    summary->running ? " (a node is running here)" : "", torn, repaired,
-                   inspect_verdict_has_crash(result) ? dgraft_apply_mark_describe(&result->interruption, crash)
+                   inspect_verdict_has_crash(result) ? dgraft_apply_marker_describe(&result->interruption, crash)
                                                      : "nothing to do");
 }
 

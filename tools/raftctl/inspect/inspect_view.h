@@ -5,7 +5,7 @@
 #include "inspect_history.h"
 #include "inspect_payload.h"
 
-#include <apply_mark.h>
+#include <apply_marker.h>
 #include <dgraft/inspect.h>
 #include <dgraft/membership.h>
 #include <stdio.h>

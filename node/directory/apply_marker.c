@@ -1,6 +1,6 @@
-/* Reads, maps and explains the mark of the entries that are being applied (apply_mark.h). The file is never synced: it
+/* Reads, maps and explains the marker of the entries that are being applied (apply_marker.h). The file is never synced: it
  * has to outlive the process, not the machine. */
-#include "apply_mark.h"
+#include "apply_marker.h"
 
 #include "file_read.h"
 
@@ -16,25 +16,26 @@
 /* The file is a whole block: a file system may keep a smaller one in its inode, and need space once it is mapped. */
 enum { FILE_BYTES = 4096, PATH_BYTES = 4096 };
 
-static uint32_t head_checksum(const struct apply_mark *mark)
+static uint32_t head_checksum(const struct apply_marker *marker)
 {
-    return dgraft_crc32c(0, mark->head + 8, APPLY_MARK_HEAD_BYTES - 8);
+    return dgraft_crc32c(0, marker->head + 8, APPLY_MARKER_HEAD_BYTES - 8);
 }
 
-void dgraft_apply_mark_encode(uint64_t store, const struct apply_interruption *interruption, struct apply_mark *mark)
+void dgraft_apply_marker_encode(uint64_t store, const struct apply_interruption *interruption,
+                                struct apply_marker *marker)
 {
-    dgraft_apply_mark_end(mark);
-    dgraft_put_u32(mark->head, MAGIC);
-    dgraft_put_u64(mark->head + 8, store);
-    dgraft_put_u64(mark->head + 16, interruption->first);
-    dgraft_put_u64(mark->head + 24, interruption->last);
-    dgraft_put_u32(mark->head + 32, interruption->times);
-    dgraft_put_u32(mark->head + 36, 0);
-    dgraft_put_u32(mark->head + 4, head_checksum(mark));
+    dgraft_apply_marker_end(marker);
+    dgraft_put_u32(marker->head, MAGIC);
+    dgraft_put_u64(marker->head + 8, store);
+    dgraft_put_u64(marker->head + 16, interruption->first);
+    dgraft_put_u64(marker->head + 24, interruption->last);
+    dgraft_put_u32(marker->head + 32, interruption->times);
+    dgraft_put_u32(marker->head + 36, 0);
+    dgraft_put_u32(marker->head + 4, head_checksum(marker));
 }
 
 /* Returns the part of an interruption that is still to be applied. */
-static struct apply_interruption still_ahead(struct apply_interruption found, const struct apply_mark_scope *scope)
+static struct apply_interruption still_ahead(struct apply_interruption found, const struct apply_marker_scope *scope)
 {
     if (found.first == 0 || found.first > found.last || found.times == 0 || found.last <= scope->applied ||
         found.last > scope->last) {
@@ -44,19 +45,20 @@ static struct apply_interruption still_ahead(struct apply_interruption found, co
     return found;
 }
 
-struct apply_interruption dgraft_apply_mark_decode(const struct apply_mark *mark, const struct apply_mark_scope *scope)
+struct apply_interruption dgraft_apply_marker_decode(const struct apply_marker *marker,
+                                                     const struct apply_marker_scope *scope)
 {
-    if (dgraft_get_u32(mark->head) != MAGIC || dgraft_get_u32(mark->head + 4) != head_checksum(mark) ||
-        dgraft_get_u64(mark->head + 8) != scope->store || dgraft_get_u32(mark->head + 36) != 0) {
+    if (dgraft_get_u32(marker->head) != MAGIC || dgraft_get_u32(marker->head + 4) != head_checksum(marker) ||
+        dgraft_get_u64(marker->head + 8) != scope->store || dgraft_get_u32(marker->head + 36) != 0) {
         return (struct apply_interruption){.times = 0};
     }
-    const struct apply_interruption recorded = {dgraft_get_u64(mark->head + 16), dgraft_get_u64(mark->head + 24),
-                                                dgraft_get_u32(mark->head + 32)};
-    const struct apply_interruption under_way = {le64toh(mark->first), le64toh(mark->last), 1};
+    const struct apply_interruption recorded = {dgraft_get_u64(marker->head + 16), dgraft_get_u64(marker->head + 24),
+                                                dgraft_get_u32(marker->head + 32)};
+    const struct apply_interruption under_way = {le64toh(marker->first), le64toh(marker->last), 1};
     const struct apply_interruption earlier = still_ahead(recorded, scope);
     struct apply_interruption latest = still_ahead(under_way, scope);
     if (scope->running || latest.times == 0 ||
-        le64toh(mark->check) != dgraft_apply_mark_check(under_way.first, under_way.last)) {
+        le64toh(marker->check) != dgraft_apply_marker_check(under_way.first, under_way.last)) {
         return earlier;
     }
     if (latest.first >= earlier.first && latest.last <= earlier.last) {
@@ -70,12 +72,12 @@ static bool name_file(const char *directory, char path[PATH_BYTES])
     return snprintf(path, PATH_BYTES, "%s/" DGRAFT_APPLY_FILE, directory) < PATH_BYTES;
 }
 
-void dgraft_apply_mark_read(struct dgraft_fs *fs, const char *directory, struct apply_mark *mark)
+void dgraft_apply_marker_read(struct dgraft_fs *fs, const char *directory, struct apply_marker *marker)
 {
     char path[PATH_BYTES];
     if (!name_file(directory, path) ||
-        dgraft_file_read(fs, path, (uint8_t *)mark, sizeof *mark, 0) != (int64_t)sizeof *mark) {
-        memset(mark, 0, sizeof *mark);
+        dgraft_file_read(fs, path, (uint8_t *)marker, sizeof *marker, 0) != (int64_t)sizeof *marker) {
+        memset(marker, 0, sizeof *marker);
     }
 }
 
@@ -95,7 +97,7 @@ static bool copies_on_write(int file)
 
 /* The file is a new one, because a copy of the directory may share the old one's inode or blocks. It is written in
  * full, because a store to a hole needs space, too. */
-struct apply_mark *dgraft_apply_mark_map(const char *directory, const struct apply_mark *mark)
+struct apply_marker *dgraft_apply_marker_map(const char *directory, const struct apply_marker *marker)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     char path[PATH_BYTES];
@@ -105,7 +107,7 @@ struct apply_mark *dgraft_apply_mark_map(const char *directory, const struct app
     if (!name_file(directory, path)) {
         return NULL;
     }
-    memcpy(block, mark->head, sizeof mark->head);
+    memcpy(block, marker->head, sizeof marker->head);
     (void)fs->ops->unlink(fs, path);
     const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
     if (file < 0) {
@@ -122,19 +124,19 @@ struct apply_mark *dgraft_apply_mark_map(const char *directory, const struct app
     return mapped;
 }
 
-void dgraft_apply_mark_unmap(struct apply_mark *mapped)
+void dgraft_apply_marker_unmap(struct apply_marker *mapped)
 {
     if (mapped != NULL) {
         (void)munmap(mapped, FILE_BYTES);
     }
 }
 
-char *dgraft_apply_mark_describe(const struct apply_interruption *interruption, char text[APPLY_MARK_TEXT_BYTES])
+char *dgraft_apply_marker_describe(const struct apply_interruption *interruption, char text[APPLY_MARKER_TEXT_BYTES])
 {
     const unsigned long long first = interruption->first;
     char restore[96];
     if (interruption->first != interruption->last) {
-        (void)snprintf(text, APPLY_MARK_TEXT_BYTES,
+        (void)snprintf(text, APPLY_MARKER_TEXT_BYTES,
                        "the process last ended while it was applying entries %llu to %llu. That is harmless if it was "
                        "killed, the power failed, or this is a copy of a running node. They are applied one by one "
                        "next, so that another crash names the command",
@@ -144,13 +146,13 @@ char *dgraft_apply_mark_describe(const struct apply_interruption *interruption, 
     (void)snprintf(restore, sizeof restore, "%s%llu`",
                    dgraft_advice("with `last_index = ", "with `raftctl format NEWDIR --from DIR --to "), first - 1);
     if (interruption->times == 1) {
-        (void)snprintf(text, APPLY_MARK_TEXT_BYTES,
+        (void)snprintf(text, APPLY_MARKER_TEXT_BYTES,
                        "the process last ended while it was applying entry %llu. That is harmless if it was killed, "
                        "the power failed, or this is a copy of a running node. If `apply` crashed, start a corrected "
                        "program, or restore up to the entry before, %s",
                        first, restore);
     } else {
-        (void)snprintf(text, APPLY_MARK_TEXT_BYTES,
+        (void)snprintf(text, APPLY_MARKER_TEXT_BYTES,
                        "the process ended %u times in a row while it was applying entry %llu. Unless it was killed "
                        "each time, this command crashes `apply`: start a corrected program, or restore up to the "
                        "entry before, %s, which drops all later commands",
