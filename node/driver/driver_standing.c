@@ -18,10 +18,15 @@ dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft
     return removed && members->index <= driver->base.commit ? members->index : 0;
 }
 
+/* An index says nothing about another log. So a note counts only for the list that this node has now:
+ *   1. All directories but one are made again. The old one tells a new one that it was removed by entry 80.
+ *   2. That directory is made again, too, and the new cluster begins. Its lists have lower indexes for long. */
 void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index)
 {
-    if (index > driver->removed_at) {
-        driver->removed_at = index;
+    const struct dgraft_membership *members = dgraft_core_membership(driver->core);
+    const bool listed = dgraft_node_set_has(dgraft_membership_all(members), driver->base.identity.node);
+    if (index > (listed ? members->index : 0) && !dgraft_driver_hears_leader(driver)) {
+        driver->removed_after = members->index + 1;
         dgraft_base_request_turn(&driver->base);
     }
 }
@@ -33,7 +38,7 @@ static bool is_removed(const struct dgraft_driver *driver)
     const dgraft_node_id self = driver->base.identity.node;
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
     const bool listed = dgraft_node_set_has(dgraft_membership_all(members), self);
-    const bool told = driver->removed_at > members->index || (driver->removed_at != 0 && !listed);
+    const bool told = driver->removed_after == members->index + 1;
     const bool logged =
         !listed && members->index <= driver->applier.applied && dgraft_driver_removal_of(driver, self, 0) != 0;
     return (told || logged) && (driver->progress.caught_up || !dgraft_driver_hears_leader(driver));

@@ -111,7 +111,7 @@ struct dgraft_driver {
     struct driver_counts counts;
     struct driver_progress progress;
     struct driver_leaving leaving;
-    dgraft_index removed_at; /* another member says that the membership of this entry has removed this node; 0: none */
+    dgraft_index removed_after; /* 1 + the index of its members when another said that it was removed; 0: none has */
 
     /* The modules, from the bottom up. */
     struct base base;

@@ -49,7 +49,7 @@ enum request_key { REQUEST_KEY_MONITOR, REQUEST_KEY_CLIENT, REQUEST_KEY_CLUSTER 
         "the initial list as text, until a member has led") \
     OWN(REPLICA_, OPERATE, 0x64670006, CLUSTER, "0.2.0", \
         "MAC u64, cluster's number u64, kind u64, a CHANGE, TRANSFER or UPGRADE", "as for that kind") \
-    OWN(REPLICA_, REMOVED, 0x64670007, CLIENT, "0.2.0", "the sender's disk id u64, if its log names it", \
+    OWN(REPLICA_, REMOVED, 0x64670007, CLIENT, "0.2.0", "from 0.3.0: disk id u64 (0: not accepted), fingerprint u64", \
         "`index`: of the members that lack it, or 0") \
     OWN(REPLICA_, NEWCOMER, 0x64670008, CLIENT, "0.2.0", "as WHO, for the list without the sender", \
         "as WHO; only for a non-member")

@@ -4,20 +4,22 @@
 #include "replica_operate.h"
 
 #define QUERY_EVERY_NS (1000 * REPLICA_MS)
+#define QUERY_BYTES    16u /* version 0.2.0 sends none */
 
 /* A disk that the members have not accepted yet must not take the one that it replaces for its successor. */
 static void query_members(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
-    uint8_t disk_id[8];
+    uint8_t payload[QUERY_BYTES];
     struct dgraft_driver_status status;
     dgraft_driver_status(driver, &status);
-    dgraft_put_u64(disk_id, status.identity.store);
     const bool is_named = dgraft_membership_store(&status.core.membership, replica->id) == status.identity.store;
+    dgraft_put_u64(payload, is_named ? status.identity.store : 0);
+    dgraft_put_u64(payload + 8, dgraft_driver_fingerprint(driver));
     const struct dgraft_client_request request = {.kind = REPLICA_REMOVED,
                                                   .client = replica->id,
                                                   .sequence = 1,
-                                                  .payload = disk_id,
-                                                  .payload_bytes = is_named ? sizeof disk_id : 0};
+                                                  .payload = payload,
+                                                  .payload_bytes = sizeof payload};
     /* A new member has no list until its first snapshot has arrived, but it can reach the leader that sent it. */
     const struct dgraft_members *members = status.members.count > 0 ? &status.members : replica->list;
     for (uint32_t i = 0; i < members->count; i++) {
@@ -48,12 +50,18 @@ void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *
     }
 }
 
+/* A disk that is left from an earlier cluster with the same members names other disks for all of them. So disks are
+ * compared only if the fingerprints show that both nodes are of one cluster. */
 void dgraft_removed_serve(struct dgraft_driver *driver, const struct dgraft_request *request)
 {
-    const uint64_t id = request->request.client;
-    const uint64_t disk_id =
-        request->request.payload_bytes == sizeof disk_id ? dgraft_get_u64(request->request.payload) : 0;
+    const struct dgraft_client_request *query = &request->request;
+    const uint64_t own = dgraft_driver_fingerprint(driver);
+    const uint64_t other = query->payload_bytes == QUERY_BYTES ? dgraft_get_u64(query->payload + 8) : 0;
+    const bool both_known = own != 0 && other != 0;
     struct reply reply = reply_to(driver, request);
-    reply.answer.index = id <= DGRAFT_NODE_ID_MAX ? dgraft_driver_removal_of(driver, (dgraft_node_id)id, disk_id) : 0;
+    if (query->client <= DGRAFT_NODE_ID_MAX && (!both_known || own == other)) {
+        const uint64_t disk_id = both_known ? dgraft_get_u64(query->payload) : 0;
+        reply.answer.index = dgraft_driver_removal_of(driver, (dgraft_node_id)query->client, disk_id);
+    }
     reply_text(reply, DGRAFT_CLIENT_OK, "");
 }

@@ -483,6 +483,35 @@ Test(replica_calls, a_member_learns_of_its_removal_although_another_machine_has_
     assert_refuses_at_once(caller, "was removed");
 }
 
+Test(replica_calls, a_node_of_another_cluster_cannot_tell_a_member_that_it_was_removed)
+{
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(operate(third, OPERATION_REMOVE, caller), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 3000);
+    cluster.cut = dgraft_node_set_of(leader);
+    cluster.nodes[third].driver->peers.admission.fingerprint ^= 2;
+    rig_run(&cluster, 1100);
+    cr_assert_eq(dgraft_driver_standing(cluster.nodes[caller].driver), STANDING_TAKES_PART);
+    cluster.nodes[third].driver->peers.admission.fingerprint ^= 2;
+    rig_run(&cluster, 1100);
+    assert_refuses_at_once(caller, "was removed");
+}
+
+Test(replica_calls, a_removal_from_another_log_ends_with_the_next_list)
+{
+    struct outcome outcome;
+    cluster.cut = dgraft_node_set_of(caller);
+    rig_run(&cluster, 3000);
+    dgraft_driver_note_removal(cluster.nodes[caller].driver, 1000);
+    assert_refuses_at_once(caller, "was removed");
+    cluster.cut = 0;
+    cr_assert_eq(operate(third, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 500);
+    dgraft_driver_note_removal(cluster.nodes[caller].driver, 1000); /* a late copy */
+    submit(&outcome, caller, NULL);
+    cr_assert_eq(end_within(&outcome, 500), DGRAFT_REPLICA_DONE);
+}
+
 Test(replica_calls, a_new_member_learns_of_its_removal_before_its_first_snapshot)
 {
     struct rig_node *node = &cluster.nodes[caller];
