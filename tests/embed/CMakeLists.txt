@@ -55,6 +55,6 @@ elseif(TARGET dgraft::shared)
     message(FATAL_ERROR "a parent project gets the shared library without asking for it")
 endif()
 
-if(TARGET raftd OR TARGET raftctl OR TARGET test_memory)
+if(TARGET raftd OR TARGET raftctl OR TARGET test_core)
     message(FATAL_ERROR "a parent project gets more than the library")
 endif()

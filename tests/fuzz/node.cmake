@@ -31,6 +31,6 @@ dgraft_fuzzer(first_start INPUT_BYTES_MAX 5120 COVERS "messages that a member re
               INCLUDES ${DGRAFT_NODE_FOLDERS})
 
 dgraft_fuzzer(admin INPUT_BYTES_MAX 512 COVERS "raftctl's requests, as a node receives them"
-              SOURCES fuzz_admin.c RIG ../unit/tools/fake_driver.c
+              SOURCES fuzz_admin.c RIG ../unit/node/admin/fake_driver.c
               LINKS dgraft::node PkgConfig::JANSSON
-              INCLUDES ${DGRAFT_NODE_FOLDERS} "${PROJECT_SOURCE_DIR}/tests/unit/tools")
+              INCLUDES ${DGRAFT_NODE_FOLDERS} "${PROJECT_SOURCE_DIR}/tests/unit/node/admin")

@@ -1,4 +1,5 @@
-/* Runs what the stand-in for Criterion has collected, and counts in Criterion's words. Arguments are not looked at. */
+/* Runs what the stand-in for Criterion has collected, and counts in Criterion's words. With `--file test_NAME.c`
+ * first, it runs only the tests of that file. Other arguments are ignored. */
 #include <criterion/criterion.h>
 
 #include <stdarg.h>
@@ -42,13 +43,20 @@ static void run(const struct plain_test *test)
     }
 }
 
-int main(void)
+static bool is_in_file(const struct plain_test *test, const char *file)
 {
+    const char *slash = strrchr(test->path, '/');
+    return strcmp(slash != NULL ? slash + 1 : test->path, file) == 0;
+}
+
+int main(int argc, char **argv)
+{
+    const char *file = argc > 2 && strcmp(argv[1], "--file") == 0 ? argv[2] : NULL;
     unsigned passed = 0;
     unsigned failed = 0;
     for (const struct plain_test *test = tests; test != NULL; test = test->next) {
         int code = -1;
-        if (test->run == NULL) {
+        if (test->run == NULL || (file != NULL && !is_in_file(test, file))) {
             continue;
         }
         (void)fflush(stdout);

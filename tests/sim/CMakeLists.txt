@@ -1,23 +1,5 @@
 # The simulator's own parts, and a slice of what it is for.
-function(dgraft_sim_test name)
-    add_executable(test_${name} test_${name}.c)
-    dgraft_compile_options(test_${name})
-    target_compile_definitions(test_${name} PRIVATE _GNU_SOURCE)
-    target_link_libraries(test_${name} PRIVATE dgraft::sim PkgConfig::CRITERION)
-    add_test(NAME sim/${name} COMMAND test_${name} --verbose --timeout 100)
-    set_tests_properties(sim/${name} PROPERTIES LABELS sim TIMEOUT 120
-                         FAIL_REGULAR_EXPRESSION "${DGRAFT_CRITERION_WORDS}")
-endfunction()
-
-dgraft_sim_test(sim_disk)
-dgraft_sim_test(sim_network)
-dgraft_sim_test(sim_linear)
-dgraft_sim_test(sim_check)
-dgraft_sim_test(sim_check_snapshot)
-target_include_directories(test_sim_check_snapshot PRIVATE ${DGRAFT_STORAGE_FOLDERS} ${DGRAFT_NODE_FOLDERS})
-dgraft_sim_test(sim_determinism)
-dgraft_sim_test(sim_flight)
-target_link_libraries(test_sim_flight PRIVATE temp_directory)
+dgraft_test_program(sim LINKS dgraft::sim INCLUDES ${DGRAFT_STORAGE_FOLDERS} ${DGRAFT_NODE_FOLDERS})
 
 add_test(NAME sim/slice COMMAND dgraft_sim --seeds 40 --slice)
 add_test(NAME sim/icmp COMMAND dgraft_sim --seeds 20 --slice --acts icmp)

@@ -13,7 +13,7 @@
 #define SEEDS 40u
 
 /* What such runs must have had among them. What the simulator's drivers do not do is tested on a core alone, in
- * tests/unit/node/test_flight_core.c: a disk short of room, terms that a core has forgotten. */
+ * tests/unit/node/flight/test_flight_core.c: a disk short of room, terms that a core has forgotten. */
 #define BIT(kind) (UINT64_C(1) << (kind))
 #define EVENTS                                                                                                         \
     (BIT(DGRAFT_EVENT_START) | BIT(DGRAFT_EVENT_WAKE) | BIT(DGRAFT_EVENT_RECEIVE) | BIT(DGRAFT_EVENT_PROPOSE) |        \

@@ -11,6 +11,7 @@
 #include <string.h>
 
 struct plain_test {
+    const char *path;
     const char *suite;
     const char *name;
     void (*run)(void); /* NULL: a suite, whose init and fini its tests share */
@@ -28,7 +29,7 @@ _Noreturn void plain_fail(const char *file, int line, const char *expected, cons
 #define PLAIN_ADD(id, ...)                                                                                             \
     __attribute__((constructor)) static void plain_add_##id(void)                                                      \
     {                                                                                                                  \
-        static struct plain_test test = {__VA_ARGS__};                                                                 \
+        static struct plain_test test = {.path = __FILE__, __VA_ARGS__};                                               \
         plain_add(&test);                                                                                              \
     }
 #define TestSuite(suite_, ...) PLAIN_ADD(suite_, .suite = #suite_, __VA_ARGS__)

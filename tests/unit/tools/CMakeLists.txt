@@ -1,46 +1,21 @@
-dgraft_unit_test(kv SOURCES test_kv.c LINKS dgraft_kv)
-dgraft_unit_test(kv_replace SOURCES test_kv_replace.c LINKS dgraft_kv)
-dgraft_unit_test(kv_items SOURCES test_kv_items.c LINKS dgraft_kv)
-dgraft_unit_test(kv_digest SOURCES test_kv_digest.c LINKS dgraft_kv)
-dgraft_unit_test(kv_memory SOURCES test_kv_memory.c LINKS dgraft_kv)
+# These replace the driver, dgraft_snapshot_write, fsync and load_walk.c, in that order.
+dgraft_test_program(kv_fake_driver FILES kv_copies kv_partial kv_service SOURCES ../node/admin/fake_driver.c
+                    LINKS dgraft_kv PkgConfig::JANSSON INCLUDES ../node/admin ${DGRAFT_NODE_FOLDERS})
+dgraft_test_program(kv_snapshot FILES kv_snapshot LINKS dgraft_kv)
+dgraft_test_program(cli_file FILES cli_file LINKS dgraft_cli)
+dgraft_test_program(load_end FILES load_end LINKS raftctl_store)
+
 set(raftd "${PROJECT_SOURCE_DIR}/tools/raftd")
-dgraft_unit_test(raftd_memory SOURCES test_raftd_memory.c "${raftd}/raftd_cgroups.c" "${raftd}/raftd_figures.c"
-    "${raftd}/raftd_memory.c" INCLUDES "${raftd}" LINKS Threads::Threads)
-dgraft_unit_test(kv_list SOURCES test_kv_list.c LINKS dgraft_kv)
-dgraft_unit_test(kv_snapshot SOURCES test_kv_snapshot.c LINKS dgraft_kv)
-dgraft_unit_test(cli SOURCES test_cli.c LINKS dgraft_cli)
-dgraft_unit_test(cli_amount SOURCES test_cli_amount.c LINKS dgraft_cli)
-dgraft_unit_test(raftd_arguments SOURCES test_raftd_arguments.c "${raftd}/raftd_arguments.c" INCLUDES "${raftd}" LINKS dgraft_http)
-dgraft_unit_test(cli_file SOURCES test_cli_file.c LINKS dgraft_cli)
-dgraft_unit_test(cli_when SOURCES test_cli_when.c LINKS dgraft_cli)
-dgraft_unit_test(kv_service SOURCES test_kv_service.c fake_driver.c INCLUDES ${DGRAFT_NODE_FOLDERS} LINKS dgraft_kv PkgConfig::JANSSON)
-dgraft_unit_test(kv_partial SOURCES test_kv_partial.c fake_driver.c INCLUDES ${DGRAFT_NODE_FOLDERS} LINKS dgraft_kv PkgConfig::JANSSON)
-dgraft_unit_test(kv_copies SOURCES test_kv_copies.c fake_driver.c INCLUDES ${DGRAFT_NODE_FOLDERS} LINKS dgraft_kv PkgConfig::JANSSON)
-dgraft_unit_test(admin SOURCES test_admin.c fake_driver.c INCLUDES ${DGRAFT_NODE_FOLDERS} LINKS dgraft::dgraft PkgConfig::JANSSON)
-dgraft_unit_test(admin_access SOURCES test_admin_access.c LINKS kv_client dgraft::dgraft)
-dgraft_unit_test(admin_status SOURCES test_admin_status.c INCLUDES ${DGRAFT_NODE_FOLDERS} LINKS dgraft::dgraft PkgConfig::JANSSON)
-dgraft_unit_test(inspect_hint SOURCES test_inspect_hint.c LINKS raftctl_inspect)
-dgraft_unit_test(verify SOURCES test_verify.c replica_rig.c LINKS raftctl_verify storage_rig)
-dgraft_unit_test(format_rest SOURCES test_format_rest.c replica_rig.c INCLUDES ${DGRAFT_NODE_FOLDERS} LINKS raftctl_format storage_rig)
-dgraft_unit_test(format_snapshot SOURCES test_format_snapshot.c LINKS raftctl_format storage_rig)
-dgraft_unit_test(inspect_schema SOURCES test_inspect_schema.c replica_rig.c LINKS raftctl_inspect raftctl_verify storage_rig)
-dgraft_unit_test(inspect_follow SOURCES test_inspect_follow.c replica_rig.c LINKS raftctl_inspect storage_rig)
-dgraft_unit_test(log_show SOURCES test_log_show.c replica_rig.c INCLUDES ${DGRAFT_NODE_FOLDERS} LINKS raftctl_log storage_rig)
-target_compile_definitions(test_inspect_schema PRIVATE REFERENCE_MD="${PROJECT_SOURCE_DIR}/docs/reference.md")
-dgraft_unit_test(kv_client SOURCES test_kv_client.c fake_servers.c LINKS kv_client dgraft::dgraft)
-dgraft_unit_test(kv_client_names SOURCES test_kv_client_names.c fake_servers.c LINKS kv_client dgraft::dgraft)
-dgraft_unit_test(kv_client_lasting SOURCES test_kv_client_lasting.c client_world.c LINKS kv_client dgraft::dgraft)
-dgraft_unit_test(kv_client_search SOURCES test_kv_client_search.c client_world.c LINKS kv_client dgraft::dgraft)
-foreach(test status_view status_moved status_order status_empty status_refused status_advice status_health)
-    dgraft_unit_test(${test} SOURCES test_${test}.c LINKS raftctl_status)
-endforeach()
-dgraft_unit_test(bench_histogram SOURCES test_bench_histogram.c LINKS dgraft_bench m)
+dgraft_test_program(tools CASES explore_search
+    SOURCES replica_rig.c "${raftd}/raftd_arguments.c" "${raftd}/raftd_cgroups.c" "${raftd}/raftd_figures.c"
+            "${raftd}/raftd_memory.c"
+    LINKS raftctl_common raftctl_format raftctl_inspect raftctl_log raftctl_status raftctl_store raftctl_verify
+          dgraft_bench dgraft_cli dgraft_explore dgraft_http dgraft_kv storage_rig m
+    INCLUDES "${raftd}" ${DGRAFT_CORE_FOLDERS} ${DGRAFT_NODE_FOLDERS}
+    DEFINES REFERENCE_MD="${PROJECT_SOURCE_DIR}/docs/reference.md")
 
 # Whether `raftctl bench` measures at all: moments, not figures.
-add_executable(bench_smoke bench_smoke.c)
-dgraft_compile_options(bench_smoke)
-target_compile_definitions(bench_smoke PRIVATE _GNU_SOURCE)
-target_link_libraries(bench_smoke PRIVATE PkgConfig::JANSSON)
+dgraft_test_helper(bench_smoke LINKS PkgConfig::JANSSON)
 add_dependencies(bench_smoke raftctl)
 add_test(NAME bench/cluster COMMAND bench_smoke $<TARGET_FILE:raftctl> --quick --seconds 0.3 --rounds 1 --outstanding 16
     --bytes 128 --floor --dir ${CMAKE_CURRENT_BINARY_DIR})
@@ -63,33 +38,13 @@ endif()
 set_tests_properties(bench/cluster bench/core bench/storage bench/sustained bench/replica bench/failover
                      PROPERTIES LABELS bench TIMEOUT 120 RUN_SERIAL ON
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
-add_executable(recorded_put recorded_put.c)
-dgraft_compile_options(recorded_put)
-target_link_libraries(recorded_put PRIVATE kv_client)
-add_executable(other_program other_program.c)
-dgraft_compile_options(other_program)
-target_compile_definitions(other_program PRIVATE _GNU_SOURCE)
-target_link_libraries(other_program PRIVATE dgraft_kv)
-add_executable(list_member list_member.c)
-dgraft_compile_options(list_member)
-target_compile_definitions(list_member PRIVATE _GNU_SOURCE)
-target_link_libraries(list_member PRIVATE dgraft::dgraft)
-add_executable(odd_raftd odd_raftd.c)
-dgraft_compile_options(odd_raftd)
-target_compile_definitions(odd_raftd PRIVATE _GNU_SOURCE)
-target_link_libraries(odd_raftd PRIVATE dgraft_kv)
-add_executable(crashing_program crashing_program.c)
-dgraft_compile_options(crashing_program)
-target_compile_definitions(crashing_program PRIVATE _GNU_SOURCE)
-target_link_libraries(crashing_program PRIVATE dgraft::dgraft)
-add_executable(kv_lines kv_lines.c)
-dgraft_compile_options(kv_lines)
-target_compile_definitions(kv_lines PRIVATE _GNU_SOURCE)
-target_link_libraries(kv_lines PRIVATE dgraft::dgraft)
-add_executable(kv_user kv_user.c)
-dgraft_compile_options(kv_user)
-target_compile_definitions(kv_user PRIVATE _GNU_SOURCE)
-target_link_libraries(kv_user PRIVATE kv_client)
+dgraft_test_helper(recorded_put LINKS kv_client)
+dgraft_test_helper(other_program LINKS dgraft_kv)
+dgraft_test_helper(list_member LINKS dgraft::dgraft)
+dgraft_test_helper(odd_raftd LINKS dgraft_kv)
+dgraft_test_helper(crashing_program LINKS dgraft::dgraft)
+dgraft_test_helper(kv_lines LINKS dgraft::dgraft)
+dgraft_test_helper(kv_user LINKS kv_client)
 foreach(script raftctl_misuse raftd_session memory_session member_session snapshot_session flight_session repair_session loss_session sealed_session status_session restore_session
         admin_session log_session owner_session origin_session undo_session failover_session backup_session manual_session help_session packed_session
         differ_session upgrade_session versions_session crash_session kv_session lasting_session handover_session)
@@ -127,39 +82,18 @@ if(DGRAFT_BUS)
                              FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
     endforeach()
 endif()
-dgraft_unit_test(value_file SOURCES test_value_file.c LINKS raftctl_store)
-dgraft_unit_test(load_json SOURCES test_load_json.c LINKS raftctl_store)
-dgraft_unit_test(input_files SOURCES test_input_files.c LINKS raftctl_common)
-dgraft_unit_test(load_end SOURCES test_load_end.c LINKS raftctl_store)
-dgraft_unit_test(explore_pool SOURCES test_explore_pool.c LINKS dgraft_explore)
-dgraft_unit_test(explore_members SOURCES test_explore_members.c LINKS dgraft_explore)
-dgraft_unit_test(explore_search CASES SOURCES test_explore_search.c LINKS dgraft_explore)
-# The twins of a canonical core differ in its state's inner parts.
-dgraft_unit_test(explore_canon SOURCES test_explore_canon.c INCLUDES ${DGRAFT_CORE_FOLDERS} LINKS dgraft_explore)
-# Walks the same states twice, with and without a canonical form: a minute and more under the sanitizers.
-set_tests_properties(unit/explore_search PROPERTIES TIMEOUT 600)
 # Strange datagrams, far more than there are others.
-add_executable(flood flood.c)
-dgraft_compile_options(flood)
-target_compile_definitions(flood PRIVATE _GNU_SOURCE)
-target_link_libraries(flood PRIVATE dgraft::dgraft)
+dgraft_test_helper(flood LINKS dgraft::dgraft)
 add_test(NAME unit/flood_session COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/flood_session.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>
     $<TARGET_FILE:flood>)
 set_tests_properties(unit/flood_session PROPERTIES LABELS unit TIMEOUT 120 RUN_SERIAL ON
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # For docs/performance.md: the store's longest steps.
-add_executable(kv_pauses EXCLUDE_FROM_ALL kv_pauses.c)
-dgraft_compile_options(kv_pauses)
-target_compile_definitions(kv_pauses PRIVATE _GNU_SOURCE)
-target_link_libraries(kv_pauses PRIVATE dgraft_kv)
+dgraft_test_helper(kv_pauses EXCLUDE_FROM_ALL LINKS dgraft_kv)
 # The same: the puts of kv.h, for kv_speed.sh.
-add_executable(kv_speed EXCLUDE_FROM_ALL kv_speed.c)
-dgraft_compile_options(kv_speed)
-target_compile_definitions(kv_speed PRIVATE _GNU_SOURCE)
-target_link_libraries(kv_speed PRIVATE kv_client)
+dgraft_test_helper(kv_speed EXCLUDE_FROM_ALL LINKS kv_client)
 
-dgraft_unit_test(http SOURCES test_http.c LINKS dgraft_http)
 add_test(NAME unit/http_session COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tests/web/http_session.py" $<TARGET_FILE:raftctl>
     $<TARGET_FILE:raftd>)
 set_tests_properties(unit/http_session PROPERTIES LABELS unit TIMEOUT 120
