@@ -47,6 +47,16 @@ endif()
 
 include(support/programs.cmake)
 
+# dgraft_long_tests(SECONDS TEST...): ctest starts these first. In a fresh build folder it knows no durations, and a long
+# test that started last would run alone.
+function(dgraft_long_tests seconds)
+    foreach(name IN LISTS ARGN)
+        if(TEST ${name})
+            set_tests_properties(${name} PROPERTIES COST ${seconds})
+        endif()
+    endforeach()
+endfunction()
+
 # dgraft_test_helper(NAME [EXCLUDE_FROM_ALL] LINKS ...): a program of NAME.c, without Criterion.
 function(dgraft_test_helper name)
     cmake_parse_arguments(HELPER "" "" "LINKS" ${ARGN})

@@ -103,3 +103,5 @@ foreach(part upgrade check bugs)
     set_tests_properties(cluster/locks_${part} PROPERTIES LABELS cluster TIMEOUT 300
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endforeach()
+
+dgraft_long_tests(8 cluster/drill cluster/locks_upgrade)

@@ -74,6 +74,12 @@ idly() {
     "$@"
 }
 
+# gently COMMAND...: as idly, but at a priority that still gets its work done on a busy machine.
+gently() {
+    renice -n 5 "$BASHPID" >/dev/null
+    "$@"
+}
+
 await_steps() {
     local name passed failed skipped
     for name in "${!running[@]}"; do
@@ -99,16 +105,16 @@ run_check() {
     "$@" && tell 1 0 "$text"
 }
 
-# run_ctest PRESET OPTION...: runs ctest, and counts its tests.
+# run_ctest PRESET OPTION...: runs ctest, and counts its tests. An option -j overrides the one below.
 run_ctest() {
     local build=build/$1 code=0 passed failed programs
     local verdicts=$log/$step_name.ctest details=build/$1/Testing/Temporary/LastTest.log
     shift
     # Many tests wait for a clock or for a process: twice as many as there are processors run at a time.
-    ctest --test-dir "$build" "$@" -j $((2 * jobs)) --no-tests=error --output-on-failure | tee "$verdicts" || code=1
+    ctest --test-dir "$build" -j $((2 * jobs)) "$@" --no-tests=error --output-on-failure | tee "$verdicts" || code=1
     read -r passed failed programs < <(awk -v skips="$log/$step_name.skipped" -f "${BASH_SOURCE[0]%/*}/count_tests.awk" \
         "$details" "$verdicts")
     ! grep -E '(Leak|Address)Sanitizer:|: runtime error:' "$details" || code=1
-    tell "$passed" "$failed" "$passed tests in $programs programs"
+    tell "$passed" "$failed" "$passed tests in $programs entries of ctest"
     [ "$failed" -eq 0 ] && return $code
 }

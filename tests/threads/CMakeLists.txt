@@ -72,3 +72,6 @@ foreach(name replica_forwarding replica_operations replica_sessions)
 endforeach()
 target_sources(replica_async PRIVATE memory_phase.c)
 target_link_options(replica_async PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free)
+
+dgraft_long_tests(20 threads/replicas threads/replica_rules)
+dgraft_long_tests(10 threads/snapshot_stream threads/steady_state threads/store_under_load)

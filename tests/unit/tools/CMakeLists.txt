@@ -98,3 +98,6 @@ add_test(NAME unit/http_session COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tests/
     $<TARGET_FILE:raftd>)
 set_tests_properties(unit/http_session PROPERTIES LABELS unit TIMEOUT 120
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+
+dgraft_long_tests(20 unit/lasting_session unit/member_session unit/transport_session_bus unit/transport_session_survey)
+dgraft_long_tests(12 unit/http_session unit/restore_session unit/sealed_session unit/status_session unit/upgrade_session)

@@ -23,3 +23,5 @@ endif()
 
 dgraft_test_helper(seal_cost EXCLUDE_FROM_ALL LINKS dgraft::wire)
 target_include_directories(seal_cost PRIVATE "${wire}")
+
+dgraft_long_tests(25 unit/transports)
