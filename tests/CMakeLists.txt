@@ -23,6 +23,7 @@ elseif(DGRAFT_TESTS)
     dgraft_compile_options(test_main)
     target_compile_definitions(test_main PRIVATE _GNU_SOURCE)
     target_include_directories(test_main PRIVATE ${DGRAFT_CRITERION_INCLUDE_DIRS})
+    target_link_options(test_main INTERFACE LINKER:--export-dynamic-symbol=mbedtls_x509_crt_parse_file)
 endif()
 
 add_library(temp_directory STATIC EXCLUDE_FROM_ALL support/temp_directory.c)
