@@ -1,6 +1,7 @@
-/* Carries out requests for a change of the members, a transfer or an upgrade: one of each kind at a time, and others are
- * answered BUSY. A request that is repeated to another leader names a state that is outdated (dgraft/admin.h), so it does
- * nothing. A copy of a request gets its final answer again, so a refused one is not carried out when a copy arrives late. */
+/* Carries out requests for a change of the members, a transfer or an upgrade: one of each kind at a time, and others
+ * are answered BUSY. A request that is repeated to another leader names a state that is outdated (dgraft/admin.h), so
+ * it does nothing. A copy of a request gets its final answer again, so a refused one is not carried out when a copy
+ * arrives late. */
 #ifndef DGRAFT_ADMIN_OPERATIONS_H
 #define DGRAFT_ADMIN_OPERATIONS_H
 

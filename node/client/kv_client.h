@@ -179,8 +179,8 @@ dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigne
  * asked when its address is known. */
 int dgraft_client_server_add(struct kv_client *client, const char *text);
 
-/* Adds the server of a member as dgraft_client_server_add does. If the member's name is not found at once, but the member
- * still answers from some server, returns that server instead. `node` 0: unknown. */
+/* Adds the server of a member as dgraft_client_server_add does. If the member's name is not found at once, but the
+ * member still answers from some server, returns that server instead. `node` 0: unknown. */
 int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char *text);
 
 /* Writes the part of a payload before the value: head and key. Returns its size: 8 + key_bytes. */

@@ -20,7 +20,8 @@ struct kv_host {
                                    size_t why_bytes);
     /* Returns a path by which a key file can be read again, transferred; NULL if it cannot, as with a pipe. */
     char *(*lasting_path)(void *context, const char *path);
-    /* Begins to look up the name in "HOST:PORT", which dgraft_client_address_read has accepted. Returns NULL if it cannot. */
+    /* Begins to look up the name in "HOST:PORT", which dgraft_client_address_read has accepted. Returns NULL if it
+     * cannot. */
     void *(*lookup_begin)(void *context, const char *text);
     /* Returns false while the lookup is under way. */
     bool (*lookup_result)(void *context, const void *lookup, struct name_result *out);

@@ -1,5 +1,5 @@
-/* Looks up the addresses of "HOST:PORT", for clients and for a member's first start. A name server may be slow or silent,
- * and a lookup cannot be interrupted, so each runs on a thread of its own. */
+/* Looks up the addresses of "HOST:PORT", for clients and for a member's first start. A name server may be slow or
+ * silent, and a lookup cannot be interrupted, so each runs on a thread of its own. */
 #ifndef DGRAFT_NODE_NAME_LOOKUP_H
 #define DGRAFT_NODE_NAME_LOOKUP_H
 

@@ -1,5 +1,5 @@
-/* Reads, maps and explains the marker of the entries that are being applied (apply_marker.h). The file is never synced: it
- * has to outlive the process, not the machine. */
+/* Reads, maps and explains the marker of the entries that are being applied (apply_marker.h). The file is never synced:
+ * it has to outlive the process, not the machine. */
 #include "apply_marker.h"
 
 #include "file_read.h"

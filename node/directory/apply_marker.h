@@ -20,7 +20,8 @@ struct apply_marker {
     volatile uint64_t check;
 };
 
-/* Entries that were being applied when the process ended, and have not been applied since. All zero: no such entries. */
+/* Entries that were being applied when the process ended, and have not been applied since. All zero: no such
+ * entries. */
 struct apply_interruption {
     dgraft_index first;
     dgraft_index last;

@@ -19,8 +19,8 @@ struct node_machine {
 void dgraft_node_machine_open(struct node_machine *machine, const struct dgraft_state_machine *program,
                               const struct dgraft_found *found);
 
-/* Sets machine->interruption from the directory's marker, and keeps the marker from now on. Call it when the directory has
- * been accepted, and before a command is applied. */
+/* Sets machine->interruption from the directory's marker, and keeps the marker from now on. Call it when the directory
+ * has been accepted, and before a command is applied. */
 void dgraft_node_machine_watch(struct node_machine *machine, const char *directory);
 
 void dgraft_node_machine_close(struct node_machine *machine);

@@ -131,7 +131,8 @@ static struct sim_kv_node *settled_leader(struct sim_kv *world, struct dgraft_me
     return leader;
 }
 
-/* While a member is replaced, it shares one forwarded port with its successor. The operator points that at the leader. */
+/* While a member is replaced, it shares one forwarded port with its successor. The operator points that at the
+ * leader. */
 static void forward_port_to(struct sim_kv *world, const struct sim_kv_node *leader)
 {
     for (uint32_t seat = 0; seat < world->seats; seat++) {

@@ -39,8 +39,8 @@ bool status_has_other_disk(const struct status_row *row, const json_t *member)
     return row->store != NULL && json_is_string(json_object_get(member, "store")) && !status_has_own_disk(row, member);
 }
 
-/* Returns whether a node that answers with a member's id cannot be the member: the leader knows another disk, and another
- * address. */
+/* Returns whether a node that answers with a member's id cannot be the member: the leader knows another disk, and
+ * another address. */
 static bool is_not_member(const struct status_check *check, const struct status_row *row, const json_t *member)
 {
     return check->out->led && status_has_other_disk(row, member) && !row->recovering &&

@@ -35,7 +35,8 @@ struct driver_threads {
 /* Sets functions for a driver whose turns run on threads of their own. */
 void dgraft_driver_let_in(struct dgraft_driver *driver, const struct driver_threads *threads);
 
-/* A hook is called instead of the state machine's `apply` (`bookmark` is NULL) or `apply_durably`, and must call that. */
+/* A hook is called instead of the state machine's `apply` (`bookmark` is NULL) or `apply_durably`, and must call
+ * that. */
 typedef void apply_hook(void *context, const struct dgraft_applied *entries, size_t count,
                         const struct dgraft_bookmark *bookmark);
 void dgraft_driver_hook_apply(struct dgraft_driver *driver, apply_hook *hook, void *context);
@@ -148,7 +149,8 @@ dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver);
 /* Returns the cluster fingerprint (`birth` in frame.h); 0 until this node knows that it is committed. */
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver);
 
-/* Returns whether a member of the status has this address there, or in the log. They differ if the program gives one. */
+/* Returns whether a member of the status has this address there, or in the log. They differ if the program gives
+ * one. */
 bool dgraft_driver_has_address(const struct dgraft_driver *driver, const struct dgraft_member *member,
                                const char *address);
 
