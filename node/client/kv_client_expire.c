@@ -143,9 +143,7 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
     const bool known =
         stuck || hidden_leader(client, ask, reason, sizeof reason) || other_cluster(client, reason, sizeof reason);
     double seconds = (double)client->timeout_ns / 1e9;
-    const bool reads = ask->kind == KV_GET || ask->kind == DGRAFT_ADMIN_STATUS || ask->kind == KV_LIST ||
-                       ask->kind == KV_LIST_VALUES || ask->kind == DGRAFT_ADMIN_BACKUP;
-    const bool may_be_done = ask->sent && !reads;
+    const bool may_be_done = ask->sent && request_traits_of(ask->kind).effect == REQUEST_WRITES;
     const char *changes = may_be_done ? " (the change may have been made all the same)" : "";
     const char *look = dgraft_advice("check the cluster's status with raftctl", "see `raftctl status`");
     if (may_be_done) {

@@ -144,7 +144,7 @@ static bool admit_monitor(struct dgraft_driver *driver, const struct dgraft_fram
     static const char text[] = "a monitors' key allows only status and metrics: use the clients' key";
     if (frame->header.type == DGRAFT_FRAME_CLIENT_REQUEST) {
         const struct dgraft_client_request *request = &frame->request;
-        if (request_key_of(request->kind) == REQUEST_KEY_MONITOR) {
+        if (request_traits_of(request->kind).key == REQUEST_KEY_MONITOR) {
             return true;
         }
         const struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_REFUSED, text, sizeof text - 1);

@@ -10,69 +10,81 @@
 
 #include <dgraft/admin.h>
 
-/* The weakest key that a request needs, if the cluster has keys. */
+/* The weakest key that a request needs, if the cluster has keys. The driver only keeps monitors out: the handler of a
+ * CLUSTER request must check a MAC itself. */
 enum request_key { REQUEST_KEY_MONITOR, REQUEST_KEY_CLIENT, REQUEST_KEY_CLUSTER };
 
-/* A row has the prefix and name, the number, the key, the first version, and the payloads of the request and of its
- * answer OK. The enumerators of PUBLIC rows are in a public header. */
+/* A request that writes is in doubt if it gets no answer. */
+enum request_effect { REQUEST_READS, REQUEST_WRITES };
+
+struct request_traits {
+    uint32_t kind;
+    enum request_key key;
+    enum request_effect effect;
+};
+
+/* A row has the prefix and name, the number, the key, the effect, the first version, and the payloads of the request
+ * and of its answer OK. The enumerators of PUBLIC rows are in a public header. */
 /* clang-format off */
 #define REQUEST_KINDS(OWN, PUBLIC) \
-    OWN(KV_, PUT, 1, CLIENT, "0.1.0", "key length u32, 0 u32, key, value", "-") \
-    OWN(KV_, GET, 2, CLIENT, "0.1.0", "key length u32, 0 u32, key", "found u64 (0 or 1), value") \
-    OWN(KV_, DELETE, 3, CLIENT, "0.1.0", "key length u32, 0 u32, key", "-") \
-    PUBLIC(DGRAFT_ADMIN_, STATUS, 4, MONITOR, "0.1.0", "-, or 1 u32 for a brief one", "JSON text") \
-    PUBLIC(DGRAFT_ADMIN_, TRANSFER, 5, CLIENT, "0.1.0", "node id u32, transfers u32, term u64", \
+    OWN(KV_, PUT, 1, CLIENT, WRITES, "0.1.0", "key length u32, 0 u32, key, value", "-") \
+    OWN(KV_, GET, 2, CLIENT, READS, "0.1.0", "key length u32, 0 u32, key", "found u64 (0 or 1), value") \
+    OWN(KV_, DELETE, 3, CLIENT, WRITES, "0.1.0", "key length u32, 0 u32, key", "-") \
+    PUBLIC(DGRAFT_ADMIN_, STATUS, 4, MONITOR, READS, "0.1.0", "-, or 1 u32 for a brief one", "JSON text") \
+    PUBLIC(DGRAFT_ADMIN_, TRANSFER, 5, CLIENT, WRITES, "0.1.0", "node id u32, transfers u32, term u64", \
         "`leader`: the new one") \
-    PUBLIC(DGRAFT_ADMIN_, CHANGE, 6, CLIENT, "0.1.0", \
+    PUBLIC(DGRAFT_ADMIN_, CHANGE, 6, CLIENT, WRITES, "0.1.0", \
         "kind u32, node id u32, disk id u64, address, 0 u8, flags u8, 0 u16, checksum u32, index u64", "-") \
-    PUBLIC(DGRAFT_ADMIN_, SNAPSHOT, 7, CLIENT, "0.1.0", "disk id u64, index u64", "-") \
-    OWN(KV_, OPEN, 8, CLIENT, "0.1.0", "-", "`index`: the session") \
-    OWN(KV_, CLOSE, 9, CLIENT, "0.1.0", "-", "-") \
-    OWN(KV_, LIST, 10, CLIENT, "0.1.1", "prefix length u32, 0 u32, prefix, first key", \
+    PUBLIC(DGRAFT_ADMIN_, SNAPSHOT, 7, CLIENT, WRITES, "0.1.0", "disk id u64, index u64", "-") \
+    OWN(KV_, OPEN, 8, CLIENT, WRITES, "0.1.0", "-", "`index`: the session") \
+    OWN(KV_, CLOSE, 9, CLIENT, WRITES, "0.1.0", "-", "-") \
+    OWN(KV_, LIST, 10, CLIENT, READS, "0.1.1", "prefix length u32, 0 u32, prefix, first key", \
         "more u64 (0 or 1); for each: key length u32, value length u32, key") \
-    OWN(KV_, LIST_VALUES, 11, CLIENT, "0.1.1", "as LIST", "as LIST, with the value after each key") \
-    PUBLIC(DGRAFT_ADMIN_, BACKUP, 12, CLIENT, "0.1.1", "offset u64; from 0.2.0 also ticket u64, size u32, step u32", \
+    OWN(KV_, LIST_VALUES, 11, CLIENT, READS, "0.1.1", "as LIST", "as LIST, with the value after each key") \
+    PUBLIC(DGRAFT_ADMIN_, BACKUP, 12, CLIENT, READS, "0.1.1", \
+        "offset u64; from 0.2.0 also ticket u64, size u32, step u32", \
         "index u64; with a ticket also file size, progress and ticket, u64 each; bytes") \
-    PUBLIC(DGRAFT_ADMIN_, METRICS, 13, MONITOR, "0.2.0", "-", "Prometheus text") \
-    PUBLIC(DGRAFT_ADMIN_, UPGRADE, 14, CLIENT, "0.2.0", "version u32, 0 u32, cluster's number u64", "-") \
-    OWN(KV_, PUT_IF_ABSENT, 20, CLIENT, "0.2.0", "as PUT", "outcome u8 (1: held, 2: failed)") \
-    OWN(KV_, PUT_IF_VALUE, 21, CLIENT, "0.2.0", "key length u32, expected length u32, key, expected, value", \
+    PUBLIC(DGRAFT_ADMIN_, METRICS, 13, MONITOR, READS, "0.2.0", "-", "Prometheus text") \
+    PUBLIC(DGRAFT_ADMIN_, UPGRADE, 14, CLIENT, WRITES, "0.2.0", "version u32, 0 u32, cluster's number u64", "-") \
+    OWN(KV_, PUT_IF_ABSENT, 20, CLIENT, WRITES, "0.2.0", "as PUT", "outcome u8 (1: held, 2: failed)") \
+    OWN(KV_, PUT_IF_VALUE, 21, CLIENT, WRITES, "0.2.0", "key length u32, expected length u32, key, expected, value", \
         "outcome u8") \
-    OWN(KV_, DELETE_IF_VALUE, 22, CLIENT, "0.2.0", "key length u32, expected length u32, key, expected", \
+    OWN(KV_, DELETE_IF_VALUE, 22, CLIENT, WRITES, "0.2.0", "key length u32, expected length u32, key, expected", \
         "outcome u8") \
-    OWN(REPLICA_, WHO, 0x64670001, CLIENT, "0.1.1", "checksum of the sender's list u64", \
+    OWN(REPLICA_, WHO, 0x64670001, CLIENT, READS, "0.1.1", "checksum of the sender's list u64", \
         "cluster's number u64, how it knows the sender u64") \
-    OWN(REPLICA_, JOIN, 0x64670002, CLIENT, "0.1.1", "version u64, unless that is 1", "-") \
-    OWN(LEGACY_, SESSION, 0x64670003, CLIENT, "0.1.1", "-", "`index`: the session") \
-    OWN(LEGACY_, COMMAND, 0x64670004, CLIENT, "0.1.1", "a command of the session `client`", "its result") \
-    OWN(REPLICA_, INITIAL_MEMBERS, 0x64670005, CLIENT, "0.1.1", "-", \
+    OWN(REPLICA_, JOIN, 0x64670002, CLIENT, WRITES, "0.1.1", "version u64, unless that is 1", "-") \
+    OWN(LEGACY_, SESSION, 0x64670003, CLIENT, WRITES, "0.1.1", "-", "`index`: the session") \
+    OWN(LEGACY_, COMMAND, 0x64670004, CLIENT, WRITES, "0.1.1", "a command of the session `client`", "its result") \
+    OWN(REPLICA_, INITIAL_MEMBERS, 0x64670005, CLIENT, READS, "0.1.1", "-", \
         "the initial list as text, until a member has led") \
-    OWN(REPLICA_, OPERATE, 0x64670006, CLUSTER, "0.2.0", \
+    OWN(REPLICA_, OPERATE, 0x64670006, CLUSTER, WRITES, "0.2.0", \
         "MAC u64, cluster's number u64, kind u64, a CHANGE, TRANSFER or UPGRADE", "as for that kind") \
-    OWN(REPLICA_, REMOVED, 0x64670007, CLIENT, "0.2.0", "from 0.3.0: disk id u64 (0: not accepted), fingerprint u64", \
+    OWN(REPLICA_, REMOVED, 0x64670007, CLIENT, READS, "0.2.0", \
+        "from 0.3.0: disk id u64 (0: not accepted), fingerprint u64", \
         "`index`: of the members that lack it, or 0") \
-    OWN(REPLICA_, NEWCOMER, 0x64670008, CLIENT, "0.2.0", "as WHO, for the list without the sender", \
+    OWN(REPLICA_, NEWCOMER, 0x64670008, CLIENT, READS, "0.2.0", "as WHO, for the list without the sender", \
         "as WHO; only for a non-member")
 /* clang-format on */
 
 #define REQUEST_SKIP(...)
-#define REQUEST_ENUMERATE(prefix, name, number, ...)    prefix##name = (number),
-#define REQUEST_ASSERT(prefix, name, number, ...)       _Static_assert(prefix##name == (number), #name);
-#define REQUEST_KEY_ROW(prefix, name, number, key, ...) {(number), REQUEST_KEY_##key},
+#define REQUEST_ENUMERATE(prefix, name, number, ...)           prefix##name = (number),
+#define REQUEST_ASSERT(prefix, name, number, ...)              _Static_assert(prefix##name == (number), #name);
+#define REQUEST_TRAITS(prefix, name, number, key, effect, ...) {(number), REQUEST_KEY_##key, REQUEST_##effect},
 
 enum request_kind { REQUEST_KINDS(REQUEST_ENUMERATE, REQUEST_SKIP) };
 REQUEST_KINDS(REQUEST_SKIP, REQUEST_ASSERT)
 
-/* A kind of the program's own needs the clients' key. */
-static inline enum request_key request_key_of(uint32_t kind)
+/* A kind of the program's own needs the clients' key, and may write. */
+static inline struct request_traits request_traits_of(uint32_t kind)
 {
-    static const uint32_t keys[][2] = {REQUEST_KINDS(REQUEST_KEY_ROW, REQUEST_KEY_ROW)};
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        if (keys[i][0] == kind) {
-            return (enum request_key)keys[i][1];
+    static const struct request_traits rows[] = {REQUEST_KINDS(REQUEST_TRAITS, REQUEST_TRAITS)};
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        if (rows[i].kind == kind) {
+            return rows[i];
         }
     }
-    return REQUEST_KEY_CLIENT;
+    return (struct request_traits){kind, REQUEST_KEY_CLIENT, REQUEST_WRITES};
 }
 
 #endif

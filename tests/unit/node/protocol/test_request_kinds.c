@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ROW(prefix, name, number, key, since, payload, answer)                                                         \
+#define ROW(prefix, name, number, key, effect, since, payload, answer)                                                 \
     "| " #name " | " #number " | " #key " | " since " | " payload " | " answer " |\n"
 
 Test(request_kinds, stand_in_the_manual_as_they_are)
@@ -21,7 +21,7 @@ Test(request_kinds, let_monitors_read_only_status_and_metrics)
 {
     for (uint32_t kind = 0; kind < 100; kind++) {
         const bool reports = kind == DGRAFT_ADMIN_STATUS || kind == DGRAFT_ADMIN_METRICS;
-        cr_assert_eq(request_key_of(kind) == REQUEST_KEY_MONITOR, reports, "kind %u", kind);
-        cr_assert_neq(request_key_of(REPLICA_WHO + kind), REQUEST_KEY_MONITOR);
+        cr_assert_eq(request_traits_of(kind).key == REQUEST_KEY_MONITOR, reports, "kind %u", kind);
+        cr_assert_neq(request_traits_of(REPLICA_WHO + kind).key, REQUEST_KEY_MONITOR);
     }
 }
