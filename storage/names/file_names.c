@@ -8,6 +8,10 @@
 #define NUMBER_DIGITS 16u
 #define POSITION_MAX  UINT64_C(9999999999999999999) /* for index and term in a snapshot's name */
 
+static const char *const METADATA_FILES[] = {DGRAFT_MOVED_FILE,  DGRAFT_MOVED_DRAFT,  DGRAFT_PROGRAM_FILE,
+                                             DGRAFT_ORIGIN_FILE, DGRAFT_CLUSTER_FILE, DGRAFT_APPLY_FILE,
+                                             DGRAFT_EXTRAS_FILE, DGRAFT_EXTRAS_DRAFT};
+
 static bool has_prefix(const char *name, const char *prefix)
 {
     return strncmp(name, prefix, strlen(prefix)) == 0;
@@ -82,12 +86,19 @@ bool dgraft_name_is_segment(const char *name)
     return is_numbered(name, "log-");
 }
 
+static bool matches_metadata(const char *name, bool any_suffix)
+{
+    for (size_t i = 0; i < sizeof METADATA_FILES / sizeof METADATA_FILES[0]; i++) {
+        if (any_suffix ? has_prefix(name, METADATA_FILES[i]) : strcmp(name, METADATA_FILES[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool dgraft_name_is_metadata(const char *name)
 {
-    return strcmp(name, DGRAFT_MOVED_FILE) == 0 || strcmp(name, DGRAFT_MOVED_DRAFT) == 0 ||
-           strcmp(name, DGRAFT_PROGRAM_FILE) == 0 || strcmp(name, DGRAFT_ORIGIN_FILE) == 0 ||
-           strcmp(name, DGRAFT_CLUSTER_FILE) == 0 || strcmp(name, DGRAFT_APPLY_FILE) == 0 ||
-           strcmp(name, DGRAFT_EXTRAS_FILE) == 0 || strcmp(name, DGRAFT_EXTRAS_DRAFT) == 0;
+    return matches_metadata(name, false);
 }
 
 bool dgraft_name_resembles_segment(const char *name)
@@ -109,7 +120,6 @@ bool dgraft_name_is_restored(const char *name)
 bool dgraft_name_is_reserved(const char *name)
 {
     return dgraft_name_is_restored(name) || has_prefix(name, "snapshot") || has_prefix(name, DGRAFT_STATE_FILE) ||
-           has_prefix(name, DGRAFT_LOCK_FILE) || has_prefix(name, DGRAFT_MOVED_FILE) ||
-           has_prefix(name, DGRAFT_RESTORE_FOLDER) || has_prefix(name, DGRAFT_CLUSTER_FILE) ||
-           has_prefix(name, DGRAFT_APPLY_FILE) || has_prefix(name, DGRAFT_EXTRAS_FILE);
+           has_prefix(name, DGRAFT_LOCK_FILE) || has_prefix(name, DGRAFT_RESTORE_FOLDER) ||
+           matches_metadata(name, true);
 }
