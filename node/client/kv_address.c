@@ -9,7 +9,7 @@
 
 /* Copies the host without the brackets of an IPv6 address. Returns the port; NULL if the text has another form, which
  * dgraft_udp_resolve then describes without a lookup. */
-static const char *split(const char *text, char host[DGRAFT_ADDRESS_TEXT_BYTES])
+static const char *split_host_port(const char *text, char host[DGRAFT_ADDRESS_TEXT_BYTES])
 {
     const char *colon = strrchr(text, ':');
     if (colon == NULL || colon == text || strchr(text, ' ') != NULL || strstr(text, "://") != NULL ||
@@ -42,7 +42,7 @@ enum dgraft_status dgraft_client_address_read(const char *text, struct dgraft_ad
 {
     char host[DGRAFT_ADDRESS_TEXT_BYTES];
     char numbers[DGRAFT_ADDRESS_TEXT_BYTES + 16];
-    const char *port = split(text, host);
+    const char *port = split_host_port(text, host);
     if (port == NULL || is_numeric(host)) {
         dgraft_address_normalize(text, numbers, sizeof numbers); /* a server may send an address from its log */
         return dgraft_udp_resolve(numbers, out, why, why_bytes);

@@ -20,7 +20,8 @@ static const char *restore_fault(const struct dgraft_replica_options *options,
     return fault;
 }
 
-static bool restore(struct dgraft_replica *replica, const struct dgraft_replica_source *source, struct dgraft_why *why)
+static bool restore_directory(struct dgraft_replica *replica, const struct dgraft_replica_source *source,
+                              struct dgraft_why *why)
 {
     const struct dgraft_replica_options *options = &replica->program;
     const struct dgraft_state_machine machine = {.context = replica,
@@ -62,7 +63,7 @@ bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
     const char *fault = restore_fault(options, source);
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
-    const bool restored = fault == NULL && dgraft_calls_open(&replica) && restore(&replica, source, &cause);
+    const bool restored = fault == NULL && dgraft_calls_open(&replica) && restore_directory(&replica, source, &cause);
     dgraft_calls_close(&replica);
     (void)pthread_setcancelstate(cancel_state, NULL);
     if (why != NULL) {

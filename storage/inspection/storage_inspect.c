@@ -132,8 +132,8 @@ static int note_name(void *context, const char *name)
         names->lock = true;
     } else if (dgraft_segment_sequence(name) != 0) {
         names->segments = true;
-    } else if (dgraft_pool_number(name) != 0) {
-        names->pass->summary->spares += dgraft_pool_number(name) == UINT64_MAX ? 0 : 1;
+    } else if (dgraft_spare_number(name) != 0) {
+        names->pass->summary->spares += dgraft_spare_number(name) == UINT64_MAX ? 0 : 1;
     } else if (dgraft_snapshot_named(name).index != 0 || strcmp(name, DGRAFT_SNAPSHOT_DRAFT) == 0 ||
                strcmp(name, DGRAFT_SNAPSHOT_PART_FILE) == 0) {
         names->snapshots = true;
@@ -543,7 +543,7 @@ static enum dgraft_file_type type_of(struct dgraft_inspect_pass *pass, const cha
     if (memcmp(magic, "dgsn", 4) == 0 || dgraft_snapshot_named(last_part(path)).index != 0 || is_draft(path)) {
         return DGRAFT_FILE_SNAPSHOT;
     }
-    if (dgraft_pool_number(last_part(path)) != 0) { /* it may begin with the header of the segment that it was */
+    if (dgraft_spare_number(last_part(path)) != 0) { /* it may begin with the header of the segment that it was */
         return DGRAFT_FILE_SPARE;
     }
     return memcmp(magic, "dglg", 4) == 0 || dgraft_segment_sequence(last_part(path)) != 0 ? DGRAFT_FILE_SEGMENT

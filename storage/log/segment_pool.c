@@ -26,7 +26,7 @@ static bool add(struct dgraft_pool *pool, uint64_t number)
 static int list_name(void *context, const char *name)
 {
     struct dgraft_pool *pool = context;
-    const uint64_t number = dgraft_pool_number(name);
+    const uint64_t number = dgraft_spare_number(name);
     if (number == UINT64_MAX) {
         pool->left_over = true;
         return 0;

@@ -70,7 +70,7 @@ struct dgraft_position dgraft_snapshot_named(const char *name)
     return valid && strcmp(name, expected) == 0 ? position : (struct dgraft_position){0, 0};
 }
 
-uint64_t dgraft_pool_number(const char *name)
+uint64_t dgraft_spare_number(const char *name)
 {
     const char *prefix = dgraft_spare_name_is_old(name) ? "spare-" : "spare.";
     return strcmp(name, DGRAFT_SPARE_DRAFT) == 0 ? UINT64_MAX : number_after(name, prefix);

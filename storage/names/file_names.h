@@ -43,7 +43,7 @@ struct dgraft_position dgraft_snapshot_named(const char *name);
 struct dgraft_position dgraft_snapshot_named_loosely(const char *name);
 
 /* Returns the number in a spare's name; 0 if it is not one; UINT64_MAX for one that is being filled. */
-uint64_t dgraft_pool_number(const char *name);
+uint64_t dgraft_spare_number(const char *name);
 
 bool dgraft_spare_name_is_old(const char *name);
 bool dgraft_name_is_segment(const char *name);  /* of any sequence, even 0 */

@@ -346,7 +346,7 @@ Test(pool, knows_its_names)
                  {"log-0000000000000001", 0},
                  {"", 0}};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        cr_assert_eq(dgraft_pool_number(names[i].name), names[i].number, "%s", names[i].name);
+        cr_assert_eq(dgraft_spare_number(names[i].name), names[i].number, "%s", names[i].name);
     }
 }
 
