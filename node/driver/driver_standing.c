@@ -18,9 +18,10 @@ dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft
     return removed && members->index <= driver->base.commit ? members->index : 0;
 }
 
-/* An index says nothing about another log. So a note counts only for the list that this node has now:
- *   1. All directories but one are made again. The old one tells a new one that it was removed by entry 80.
- *   2. That directory is made again, too, and the new cluster begins. Its lists have lower indexes for long. */
+/* A report of a removal holds only until this node's member list changes. Comparing indexes would go wrong:
+ *   1. All directories but one are formatted again. The old one tells a new one that entry 80 removed it.
+ *   2. That directory is formatted too, and a new cluster begins. Its member list has an index below 80.
+ *   3. The node would take itself for removed from the new cluster, and refuse all calls. */
 void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index)
 {
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
