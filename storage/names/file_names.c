@@ -86,10 +86,15 @@ bool dgraft_name_is_segment(const char *name)
     return is_numbered(name, "log-");
 }
 
-static bool matches_metadata(const char *name, bool any_suffix)
+static bool equals(const char *name, const char *other)
+{
+    return strcmp(name, other) == 0;
+}
+
+static bool matches_metadata(const char *name, bool (*matches)(const char *, const char *))
 {
     for (size_t i = 0; i < sizeof METADATA_FILES / sizeof METADATA_FILES[0]; i++) {
-        if (any_suffix ? has_prefix(name, METADATA_FILES[i]) : strcmp(name, METADATA_FILES[i]) == 0) {
+        if (matches(name, METADATA_FILES[i])) {
             return true;
         }
     }
@@ -98,7 +103,7 @@ static bool matches_metadata(const char *name, bool any_suffix)
 
 bool dgraft_name_is_metadata(const char *name)
 {
-    return matches_metadata(name, false);
+    return matches_metadata(name, equals);
 }
 
 bool dgraft_name_resembles_segment(const char *name)
@@ -121,5 +126,5 @@ bool dgraft_name_is_reserved(const char *name)
 {
     return dgraft_name_is_restored(name) || has_prefix(name, "snapshot") || has_prefix(name, DGRAFT_STATE_FILE) ||
            has_prefix(name, DGRAFT_LOCK_FILE) || has_prefix(name, DGRAFT_RESTORE_FOLDER) ||
-           matches_metadata(name, true);
+           matches_metadata(name, has_prefix);
 }
