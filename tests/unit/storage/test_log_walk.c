@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 #include <dgraft/log_walk.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -373,5 +374,36 @@ Test(log_walk, continues_after_the_newest_intact_snapshot)
     dgraft_walk_seek(walk, 12);
     cr_expect(dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY);
     dgraft_walk_close(walk);
+    done(memory);
+}
+
+static const struct dgraft_fs_ops *memory_ops;
+
+static int open_too_late(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
+{
+    return strstr(path, "/log-") != NULL ? -ENOENT : memory_ops->open(fs, path, mode);
+}
+
+Test(log_walk, finds_no_damage_if_a_running_node_drops_every_segment_before_it_is_read)
+{
+    struct memory_fs *memory = filled();
+    struct dgraft_fs *fs = memory_fs_seam(memory);
+    struct dgraft_storage *storage;
+    struct dgraft_inspect_summary summary;
+    struct dgraft_walk_step step;
+    cr_assert_eq(dgraft_storage_open(fs, "node", &small, &storage, &why), DGRAFT_OK);
+    memory_ops = fs->ops;
+    struct dgraft_fs_ops late = *memory_ops;
+    late.open = open_too_late;
+    fs->ops = &late;
+
+    struct dgraft_walk *walk = opened(memory, &summary);
+    cr_assert_eq(summary.damages, 0);
+    cr_assert_eq(dgraft_walk_next(walk, &step, &why), DGRAFT_OK);
+    cr_assert_eq(step.what, DGRAFT_WALKED_UNKNOWN);
+
+    dgraft_walk_close(walk);
+    fs->ops = memory_ops;
+    cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
     done(memory);
 }
