@@ -18,16 +18,14 @@ dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft
     return removed && members->index <= driver->base.commit ? members->index : 0;
 }
 
-/* A report of a removal holds only until this node's member list changes. Comparing indexes would go wrong:
- *   1. All directories but one are formatted again. The old one tells a new one that entry 80 removed it.
- *   2. That directory is formatted too, and a new cluster begins. Its member list has an index below 80.
- *   3. The node would take itself for removed from the new cluster, and refuse all calls. */
+/* The report holds only until a leader is heard. It may come from a directory of an earlier cluster with the same
+ * members, whose indexes say nothing about this log. A node that really was removed asks again. */
 void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index)
 {
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
     const bool listed = dgraft_node_set_has(dgraft_membership_all(members), driver->base.identity.node);
     if (index > (listed ? members->index : 0) && !dgraft_driver_hears_leader(driver)) {
-        driver->removed_after = members->index + 1;
+        driver->progress.reported_removed = true;
         dgraft_base_request_turn(&driver->base);
     }
 }
@@ -39,7 +37,7 @@ static bool is_removed(const struct dgraft_driver *driver)
     const dgraft_node_id self = driver->base.identity.node;
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
     const bool listed = dgraft_node_set_has(dgraft_membership_all(members), self);
-    const bool told = driver->removed_after == members->index + 1;
+    const bool told = driver->progress.reported_removed;
     const bool logged =
         !listed && members->index <= driver->applier.applied && dgraft_driver_removal_of(driver, self, 0) != 0;
     return (told || logged) && (driver->progress.caught_up || !dgraft_driver_hears_leader(driver));

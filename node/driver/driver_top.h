@@ -87,6 +87,7 @@ struct driver_progress {
     dgraft_time_ns goal_at_ns;
     bool idle; /* the goal was applied already when it was set */
     bool caught_up;
+    bool reported_removed; /* by another node, since a leader was last heard */
 };
 
 enum leaving_stage { LEAVING_NOT = 0, LEAVING_SESSIONS, LEAVING_LEADERSHIP, LEAVING_DONE };
@@ -111,7 +112,6 @@ struct dgraft_driver {
     struct driver_counts counts;
     struct driver_progress progress;
     struct driver_leaving leaving;
-    dgraft_index removed_after; /* 1 + the index of its members when another said that it was removed; 0: none has */
 
     /* The modules, from the bottom up. */
     struct base base;
