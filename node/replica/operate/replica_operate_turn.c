@@ -226,11 +226,26 @@ static bool needs_new_request(const struct call *call, const struct operation_pr
             now_ns + 2 * (now_ns - progress->tries.first_ns + REPEAT_NS) < call->deadline_ns);
 }
 
-static void end_refused(struct dgraft_replica *replica)
+/* A member with another address may be the one that an earlier try added, and have moved since. No call can tell. */
+static void end_refused(struct dgraft_replica *replica, const struct dgraft_driver *driver,
+                        const struct dgraft_driver_status *status)
 {
     const struct operation_progress progress = replica->operating->progress;
-    settle_oldest(replica, progress.tries.in_doubt ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE, progress.refusal,
-                  progress.tries.in_doubt ? "; an earlier leader may have done it: call this again to find out" : "");
+    const struct operation *operation = dgraft_calls_operation(replica->operating->queue.first);
+    const struct dgraft_member *member = dgraft_members_find(&status->members, operation->id);
+    const char *advice = "; an earlier leader may have done it: call this again to find out";
+    const bool may_have_moved = operation->kind == OPERATION_ADD && member != NULL &&
+                                !dgraft_driver_has_address(driver, member, operation->address);
+    if (!progress.tries.in_doubt) {
+        settle_oldest(replica, DGRAFT_REPLICA_NOT_DONE, progress.refusal, "");
+    } else if (!may_have_moved) {
+        settle_oldest(replica, DGRAFT_REPLICA_UNKNOWN, progress.refusal, advice);
+    } else if (!progress.continues) { /* only a retry is given up, so the doubt is kept for one */
+        dgraft_operate_end(pop_oldest(replica->operating), DGRAFT_REPLICA_UNKNOWN, "%s%s", progress.refusal, advice);
+    } else {
+        settle_oldest(replica, DGRAFT_REPLICA_GIVEN_UP, progress.refusal,
+                      "; an earlier try may have added it, but it has another address: check that in the status");
+    }
 }
 
 /* Returns whether a refusal of the request that this call continues may have lost its reason. Time counts only once, or
@@ -275,7 +290,7 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
         progress->due_ns = progress->continues ? 0 : now_ns + REPEAT_NS;
         progress->continues = progress->is_stale = false;
     } else if (progress->stage == STAGE_REFUSED) {
-        end_refused(replica);
+        end_refused(replica, driver, &status);
     } else if (standing != STANDING_TAKES_PART) {
         give_up_oldest(replica, standing, &status);
     } else if (progress->stage == STAGE_REQUESTING) {

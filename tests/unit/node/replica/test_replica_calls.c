@@ -262,6 +262,38 @@ Test(replica_calls, a_repeated_addition_is_done_although_the_member_has_moved)
     cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
 }
 
+Test(replica_calls, a_repeated_addition_is_given_up_if_the_member_has_moved_and_the_leader_has_changed)
+{
+    struct dgraft_change move = {
+        .kind = DGRAFT_CHANGE_MOVE, .member = 4, .address = "name:4", .answered = expect_committed};
+    add_unheard();
+    cr_assert_eq(dgraft_driver_change(cluster.nodes[leader].driver, &move), DGRAFT_OK);
+    rig_run(&cluster, 1000);
+    start(leader); /* it forgets its answer */
+    rig_run(&cluster, 2000);
+    cluster.cut = 0;
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_GIVEN_UP);
+}
+
+Test(replica_calls, a_first_addition_stays_unknown_if_the_member_has_moved_and_the_leader_has_changed)
+{
+    struct outcome outcome;
+    struct dgraft_change move = {
+        .kind = DGRAFT_CHANGE_MOVE, .member = 4, .address = "name:4", .answered = expect_committed};
+    operation_ms = 20000;
+    start_operation(&outcome, caller, OPERATION_ADD, 4);
+    run_until_request();
+    cluster.cut = dgraft_node_set_of(caller);
+    rig_run(&cluster, 1000);
+    cr_assert_eq(dgraft_driver_change(cluster.nodes[leader].driver, &move), DGRAFT_OK);
+    rig_run(&cluster, 1000);
+    start(leader);
+    rig_run(&cluster, 2000);
+    cluster.cut = 0;
+    cr_assert_eq(end_within(&outcome, 3000), DGRAFT_REPLICA_UNKNOWN);
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_GIVEN_UP);
+}
+
 Test(replica_calls, a_repeated_addition_is_done_although_the_callers_list_has_another_address)
 {
     static const struct dgraft_members given = {.count = 1, .items = {{.id = 4, .address = "name:4"}}};
@@ -497,7 +529,7 @@ Test(replica_calls, a_node_of_another_cluster_cannot_tell_a_member_that_it_was_r
     assert_refuses_at_once(caller, "was removed");
 }
 
-Test(replica_calls, a_removal_from_another_log_ends_with_the_next_list)
+Test(replica_calls, a_removal_from_another_log_ends_when_a_leader_is_heard)
 {
     struct outcome outcome;
     cluster.cut = dgraft_node_set_of(caller);
@@ -505,7 +537,6 @@ Test(replica_calls, a_removal_from_another_log_ends_with_the_next_list)
     dgraft_driver_note_removal(cluster.nodes[caller].driver, 1000);
     assert_refuses_at_once(caller, "was removed");
     cluster.cut = 0;
-    cr_assert_eq(operate(third, OPERATION_ADD, 4), DGRAFT_REPLICA_DONE);
     rig_run(&cluster, 500);
     dgraft_driver_note_removal(cluster.nodes[caller].driver, 1000); /* a late copy */
     submit(&outcome, caller, NULL);
