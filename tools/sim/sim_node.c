@@ -340,6 +340,23 @@ static void open_failed(struct sim_node *node, enum dgraft_status status, const 
               NULL);
 }
 
+static void reset_process_state(struct sim_node *node)
+{
+    node->performing = false;
+    node->reopened_seen = 0;
+    node->came_back_seen = 0;
+    node->scrub_found_seen = 0;
+    node->space_at_ns = 0;
+    node->paused_until_ns = 0;
+    node->awake_ns = node->run->now_ns;
+    node->slept_at_ns = 0;
+    node->lease_until_ns = 0;
+    node->changing = false;
+    node->refused_seen = 0;
+    node->sessions_expired_seen = 0;
+    node->turn_at_ns = UINT64_MAX;
+}
+
 void sim_node_open(struct sim_node *node)
 {
     struct sim_run *run = node->run;
@@ -398,19 +415,7 @@ void sim_node_open(struct sim_node *node)
     }
     check_heard(node);
     sim_snapshots_opened(node, &status);
-    node->performing = false;
-    node->reopened_seen = 0;
-    node->came_back_seen = 0;
-    node->scrub_found_seen = 0;
-    node->space_at_ns = 0;
-    node->paused_until_ns = 0;
-    node->awake_ns = run->now_ns;
-    node->slept_at_ns = 0;
-    node->lease_until_ns = 0;
-    node->changing = false;
-    node->refused_seen = 0;
-    node->sessions_expired_seen = 0;
-    node->turn_at_ns = UINT64_MAX;
+    reset_process_state(node);
     sim_node_plan_turn(node, run->now_ns);
 }
 
@@ -552,6 +557,22 @@ static void check_rest(struct sim_node *node, uint64_t wait_ns)
     }
 }
 
+static void note_recoveries(struct sim_node *node, const struct dgraft_driver_status *status)
+{
+    struct sim_run *run = node->run;
+    if (status->reopened != node->reopened_seen) {
+        node->reopened_seen = status->reopened;
+        run->counts.of[SIM_COUNT_REOPENED]++;
+        sim_check_reopened(node->check, node->id);
+    }
+    if (status->came_back != node->came_back_seen) {
+        node->came_back_seen = status->came_back;
+        run->counts.of[SIM_COUNT_RESUMED]++;
+        sim_trace_line(&run->trace, node->id, "resumes: there is free space");
+        sim_check_came_back(node->check, node->id, status->core.commit);
+    }
+}
+
 void sim_node_turn(struct sim_node *node)
 {
     struct sim_run *run = node->run;
@@ -580,17 +601,7 @@ void sim_node_turn(struct sim_node *node)
     count_refused(node, &status);
     check_damage(node, &status);
     sim_snapshots_installed(node, &status);
-    if (status.reopened != node->reopened_seen) {
-        node->reopened_seen = status.reopened;
-        run->counts.of[SIM_COUNT_REOPENED]++;
-        sim_check_reopened(node->check, node->id);
-    }
-    if (status.came_back != node->came_back_seen) {
-        node->came_back_seen = status.came_back;
-        run->counts.of[SIM_COUNT_RESUMED]++;
-        sim_trace_line(&run->trace, node->id, "resumes: there is free space");
-        sim_check_came_back(node->check, node->id, status.core.commit);
-    }
+    note_recoveries(node, &status);
     sim_check_turned(node->check, node->id, &status.core);
     sim_remember(node, &status.core);
     if (status.core.role == DGRAFT_ROLE_LEADER) {

@@ -90,6 +90,12 @@ static void arrive(struct sim_run *run, struct sim_packet *packet, uint32_t port
     free(packet);
 }
 
+static void heal_network(struct sim_run *run)
+{
+    sim_network_heal(&run->network);
+    run->parted_ns = run->now_ns;
+}
+
 static void happen(struct sim_run *run, const struct sim_planned *planned)
 {
     struct sim_node *node = &run->nodes[planned->node];
@@ -146,8 +152,7 @@ static void happen(struct sim_run *run, const struct sim_planned *planned)
         sim_storm(run);
         break;
     case SIM_PLAN_HEAL:
-        sim_network_heal(&run->network);
-        run->parted_ns = run->now_ns;
+        heal_network(run);
         break;
     case SIM_PLAN_PORT_CLOSED:
         sim_ports_arrive(node, planned->number, DGRAFT_PORT_CLOSED);
