@@ -209,6 +209,8 @@ dgraft_time_ns dgraft_core_lease_until(const struct dgraft_core *core);
 bool dgraft_core_lease_remembered(const struct dgraft_core *core);
 
 /* disk_alarm.c */
+bool dgraft_core_avoids_leading(const struct dgraft_core *core);
+void dgraft_core_reluctance(struct step *step);
 void dgraft_core_disk(struct step *step);
 void dgraft_core_disk_watch(struct step *step);
 dgraft_time_ns dgraft_core_disk_wake_at(const struct dgraft_core *core);

@@ -61,7 +61,7 @@ struct transfer {
     dgraft_time_ns next_ns;   /* when another one may become the target; 0: none was told yet */
 };
 
-/* The search of a leader with a slow or nearly full disk for another leader (disk_alarm.c). */
+/* The search of a leader that avoids leading for a successor (disk_alarm.c). */
 struct step_down {
     dgraft_term term;        /* of the leadership that the other fields belong to */
     dgraft_time_ns again_ns; /* no voter is asked before this time */
@@ -299,6 +299,7 @@ struct dgraft_core {
     dgraft_time_ns leader_asked_ns;
     struct dgraft_damage_status damage[DGRAFT_DAMAGE_MAX];
 
+    bool reluctant;
     bool disk_full;
     bool disk_alarm; /* as last reported by a notice */
     struct step_down step_down;

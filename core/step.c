@@ -62,6 +62,9 @@ static enum dgraft_status dispatch(struct step *step)
     case DGRAFT_EVENT_DISK:
         dgraft_core_disk(step);
         return DGRAFT_OK;
+    case DGRAFT_EVENT_RELUCTANCE:
+        dgraft_core_reluctance(step);
+        return DGRAFT_OK;
     case DGRAFT_EVENT_LEADER_PORT:
         dgraft_core_leader_port(step);
         return DGRAFT_OK;

@@ -16,11 +16,11 @@ node_folder(flight flight_codec.c flight_describe.c flight_fields.c flight_finge
     flight_open.c flight_reader.c flight_recorder.c flight_replay.c flight_values.c flight_write.c)
 node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c)
 node_folder(driver/private)
-node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c)
+node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c base_lines.c)
 node_folder(driver/log log.c log_append.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c
     record_arena.c)
-node_folder(driver/peers peers_admission.c peers_configured.c peers_leader.c peers_members.c peers_reports.c
-    peers_routes.c peers_silence.c peers_table.c)
+node_folder(driver/peers peers_admission.c peers_configured.c peers_leader.c peers_members.c peers_notices.c
+    peers_reports.c peers_routes.c peers_silence.c peers_table.c)
 node_folder(driver/send frame_send.c sender.c sender_answers.c sender_appends.c sender_fetched.c sender_flow.c
     sender_frames.c)
 node_folder(driver/requests change_check.c requests.c requests_changes.c requests_encode.c requests_inbox.c
@@ -30,11 +30,11 @@ node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c for
 node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_checkpoints.c applier_entries.c
     applier_watchdog.c comparison.c)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
-    snapshotter_jobs.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_receive.c
-    snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c)
+    snapshotter_jobs.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_quarantine.c
+    snapshotter_receive.c snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_flight.c driver_forward.c driver_health.c
-    driver_leave.c driver_receive.c driver_reopen.c driver_standing.c driver_start.c driver_status.c driver_step.c
-    driver_stop.c driver_turn.c options_check.c)
+    driver_leave.c driver_receive.c driver_reopen.c driver_stalls.c driver_standing.c driver_start.c driver_status.c
+    driver_step.c driver_stop.c driver_turn.c driver_watch.c options_check.c)
 node_folder(restore node_format.c restore.c restore_source.c stored_state.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c
     admin_upgrade.c admin_verdicts.c)
@@ -68,7 +68,7 @@ endforeach()
 
 # Appends and fragments share the arithmetic of flow control, which is not a public interface.
 target_include_directories(dgraft_node_objects PRIVATE ../wire/flow)
-target_include_directories(dgraft_node_objects PRIVATE ../storage/backup ../storage/names) # nor are these
+target_include_directories(dgraft_node_objects PRIVATE ../storage/backup ../storage/names ../wire/threads) # nor are these
 set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_DIR}/storage/names") # for its headers
 dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_save.c replica/replica_status.c

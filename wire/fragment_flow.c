@@ -117,6 +117,7 @@ void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow
     }
     const size_t per_unit =
         larger(flow->window_bytes, flow->overflow_bytes != 0 ? GROWTH_UNITS * bounds->unit_bytes : 0);
+    assert(per_unit > 0);
     const size_t more = flow->window_bytes < flow->threshold_bytes
                             ? smaller(2 * bytes, flow->threshold_bytes - flow->window_bytes)
                             : larger(bounds->unit_bytes * bytes / per_unit, 1);

@@ -70,6 +70,7 @@ struct dgraft_lane {
     dgraft_time_ns timer_ns; /* when something must have been acknowledged */
     dgraft_time_ns pace_ns;  /* when all that was sent would have left at the rate of dgraft_flow_pace */
     dgraft_time_ns used_ns;
+    dgraft_time_ns advanced_ns; /* when a piece was last acknowledged */
 };
 
 static inline uint32_t datagram_bytes(const struct outgoing *message, uint32_t number)

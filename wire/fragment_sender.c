@@ -577,6 +577,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     }
     dgraft_flow_acknowledged(&lane->flow, &lane->bounds, newly_acked.bytes);
     dgraft_delivery_add(&lane->path.delivery, now_ns, newly_acked.bytes);
+    lane->advanced_ns = now_ns;
     if (newly_acked.measured != 0) {
         dgraft_path_measured(&lane->path, now_ns, newly_acked.trip_ns);
         fragments->queued_until_ns = lane->path.queued_ns == now_ns ? now_ns + CROWDED_NS : fragments->queued_until_ns;

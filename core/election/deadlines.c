@@ -1,7 +1,7 @@
 /* How long a node waits before it campaigns, or repeats its requests. */
 #include "parts.h"
 
-/* How many election timeouts longer a node with a slow or nearly full disk waits: enough for all others to be elected
+/* How many election timeouts longer a node waits that avoids leading: enough for all others to be elected
  * first. */
 #define LAST_CHOICE_TIMEOUTS 4u
 
@@ -32,7 +32,7 @@ void dgraft_core_election_reset(struct dgraft_core *core)
 /* Restarts the election timeout that was drawn last, for example because a leader was heard. */
 void dgraft_core_election_extend(struct dgraft_core *core)
 {
-    const bool last_choice = core->role == DGRAFT_ROLE_FOLLOWER && dgraft_core_disk_alarmed(core);
+    const bool last_choice = core->role == DGRAFT_ROLE_FOLLOWER && dgraft_core_avoids_leading(core);
     const dgraft_time_ns longer_ns = last_choice ? LAST_CHOICE_TIMEOUTS * core->config.election_timeout_ns : 0;
     core->election_deadline_ns =
         dgraft_core_promotable(core) ? dgraft_core_after(core, core->election_drawn_ns + longer_ns) : DGRAFT_CORE_NEVER;

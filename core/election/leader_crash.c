@@ -55,7 +55,7 @@ static void forget_leader(struct step *step)
             .type = DGRAFT_MESSAGE_PRE_VOTE_REQUEST, .from = core->deferred, .term = core->term};
         request.u.vote_request = (struct dgraft_vote_request){.term = core->term + 1, .last = core->deferred_last};
         dgraft_core_recv_pre_vote_request(step, &request);
-    } else if (!dgraft_core_disk_alarmed(core)) {
+    } else if (!dgraft_core_avoids_leading(core)) {
         dgraft_core_pre_vote_begin(step);
     }
     core->deferred = 0;

@@ -2,12 +2,29 @@
  * be able to, because the disks of a cluster fill up together: they hold the same data. As a follower it campaigns
  * later than others (deadlines.c). As a leader it asks one voter after the other to take over. Nodes whose own disks
  * have such a problem refuse; if all do, this node keeps leading and asks again later. Each attempt delays proposals
- * for up to an election timeout, so the intervals between attempts grow. */
+ * for up to an election timeout, so the intervals between attempts grow. A node whose host has made it reluctant does
+ * the same. */
 #include "parts.h"
 
 /* Intervals between two attempts, in election timeouts. */
 #define WAIT_TIMEOUTS_LEAST 10u
 #define WAIT_TIMEOUTS_MOST  160u
+
+bool dgraft_core_avoids_leading(const struct dgraft_core *core)
+{
+    return core->reluctant || dgraft_core_disk_alarmed(core);
+}
+
+/* RELUCTANCE. The only voter has nobody to wait for. */
+void dgraft_core_reluctance(struct step *step)
+{
+    struct dgraft_core *core = step->core;
+    core->reluctant = step->event->u.reluctance.reluctant;
+    if (core->role == DGRAFT_ROLE_FOLLOWER && dgraft_core_voters(core) != dgraft_node_set_of(core->config.self)) {
+        dgraft_core_election_extend(core);
+    }
+    dgraft_core_disk_watch(step);
+}
 
 /* DISK */
 void dgraft_core_disk(struct step *step)
@@ -42,7 +59,7 @@ void dgraft_core_disk_watch(struct step *step)
 {
     struct dgraft_core *core = step->core;
     core->disk_alarm = dgraft_core_disk_alarmed(core);
-    if (core->disk_alarm && core->role == DGRAFT_ROLE_LEADER && core->transfer.target == 0) {
+    if ((core->disk_alarm || core->reluctant) && core->role == DGRAFT_ROLE_LEADER && core->transfer.target == 0) {
         seek_successor(step);
     }
 }

@@ -105,6 +105,9 @@ static const char *begin_snapshot(struct dgraft_driver *driver, const struct dgr
         return "this program cannot save its state, which snapshots and backups need: give it `save` and `load` "
                "(replica.h), or `snapshot` and `restore` (node.h)";
     }
+    if (begun == DGRAFT_STATUS_DAMAGED) {
+        return KEEPS_SNAPSHOT_TEXT;
+    }
     return begun == DGRAFT_STATUS_CLOSED ? "this node takes no part any more, and makes no snapshots" : NULL;
 }
 

@@ -2,6 +2,7 @@
 #include "admin_status.h"
 
 #include "admin_json.h"
+#include "health_cause.h"
 
 #include <dgraft/advice.h>
 
@@ -354,6 +355,23 @@ static void add_comparison(struct dgraft_json *json, const struct dgraft_compari
     dgraft_json_end_object(json);
 }
 
+static void add_health(struct dgraft_json *json, const struct dgraft_driver_status *driver)
+{
+    const struct dgraft_why *why = &driver->poisoned_why;
+    char fault[DGRAFT_WHY_BYTES];
+    (void)snprintf(fault, sizeof fault, "%.*s", (int)(why->remedy != NULL ? why->cause_bytes : sizeof fault),
+                   why->text);
+    dgraft_json_begin_object(json, "health");
+    dgraft_json_text(json, "cause", dgraft_health_cause_name(dgraft_health_cause(driver)));
+    dgraft_json_text(json, "fault", driver->poisoned ? fault : NULL);
+    dgraft_json_boolean(json, "restart_helps", driver->restart_helps);
+    dgraft_json_nodes(json, "unfit", driver->unfit);
+    NUMBERS(json, {"disk_wait_ms", driver->disk_wait_ns / 1000000},
+            {"commit_wait_ms", driver->commit_wait_ns / 1000000});
+    add_known(json, "wrong_from", driver->wrong_from != 0 ? &driver->wrong_from : NULL);
+    dgraft_json_end_object(json);
+}
+
 /* Adds the program's fields, and the counters of requests. */
 static void add_program(struct dgraft_json *json, const struct admin_status *status)
 {
@@ -426,5 +444,6 @@ char *dgraft_admin_status_json(const struct admin_status *status)
     add_comparison(&json, &status->driver->comparison);
     dgraft_json_number(&json, "log_time_ahead_ms", status->driver->log_time_ahead_ns / 1000000);
     add_identifier(&json, "fingerprint", status->fingerprint);
+    add_health(&json, status->driver);
     return end_status(&json);
 }

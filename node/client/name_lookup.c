@@ -1,8 +1,9 @@
 /* Looks up names on threads (name_lookup.h). */
 #include "name_lookup.h"
 
+#include "library_thread.h"
+
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,19 +35,13 @@ void *dgraft_lookup_begin(void *context, const char *text)
 {
     struct name_lookup *lookup = calloc(1, sizeof *lookup + strlen(text) + 1);
     pthread_t thread;
-    sigset_t all;
-    sigset_t before;
     (void)context;
     if (lookup == NULL) {
         return NULL;
     }
     atomic_init(&lookup->users, 2);
     memcpy(lookup->text, text, strlen(text) + 1);
-    (void)sigfillset(&all); /* the program's signals are for its own threads */
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    const int error = pthread_create(&thread, NULL, lookup_main, lookup);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (error != 0) {
+    if (dgraft_thread_create(&thread, NULL, lookup_main, lookup) != 0) {
         free(lookup);
         return NULL;
     }

@@ -1,4 +1,4 @@
-/* Reads, maps and explains the marker of the entries that are being applied (apply_marker.h). The file is never synced:
+/* Reads, writes and explains the marker of the entries that are being applied (apply_marker.h). The file is never synced:
  * it has to outlive the process, not the machine. */
 #include "apply_marker.h"
 
@@ -8,13 +8,10 @@
 #include <dgraft/record.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/vfs.h>
 
 #define MAGIC 0x70616764u /* "dgap" */
 
-/* The file is a whole block: a file system may keep a smaller one in its inode, and need space once it is mapped. */
-enum { FILE_BYTES = 4096, PATH_BYTES = 4096 };
+enum { PATH_BYTES = 4096 };
 
 static uint32_t head_checksum(const struct apply_marker *marker)
 {
@@ -45,11 +42,16 @@ static struct apply_interruption still_ahead(struct apply_interruption found, co
     return found;
 }
 
+bool dgraft_apply_marker_is_valid(const struct apply_marker *marker, uint64_t store)
+{
+    return dgraft_get_u32(marker->head) == MAGIC && dgraft_get_u32(marker->head + 4) == head_checksum(marker) &&
+           dgraft_get_u64(marker->head + 8) == store && dgraft_get_u32(marker->head + 36) == 0;
+}
+
 struct apply_interruption dgraft_apply_marker_decode(const struct apply_marker *marker,
                                                      const struct apply_marker_scope *scope)
 {
-    if (dgraft_get_u32(marker->head) != MAGIC || dgraft_get_u32(marker->head + 4) != head_checksum(marker) ||
-        dgraft_get_u64(marker->head + 8) != scope->store || dgraft_get_u32(marker->head + 36) != 0) {
+    if (!dgraft_apply_marker_is_valid(marker, scope->store)) {
         return (struct apply_interruption){.times = 0};
     }
     const struct apply_interruption recorded = {dgraft_get_u64(marker->head + 16), dgraft_get_u64(marker->head + 24),
@@ -81,54 +83,27 @@ void dgraft_apply_marker_read(struct dgraft_fs *fs, const char *directory, struc
     }
 }
 
-/* Returns whether a file system needs a new block whenever a page changes. If its disk is full, a store to a mapped
- * page ends the process with SIGBUS, whereas a node must survive a full disk. */
-static bool copies_on_write(int file)
-{
-    static const uint32_t types[] = {0x9123683e /* btrfs */, 0x2fc12fc1 /* ZFS */, 0xca451a4e /* bcachefs */,
-                                     0x3434 /* NILFS */};
-    struct statfs facts;
-    bool found = fstatfs(file, &facts) != 0;
-    for (size_t i = 0; !found && i < sizeof types / sizeof types[0]; i++) {
-        found = (uint32_t)facts.f_type == types[i];
-    }
-    return found;
-}
-
-/* The file is a new one, because a copy of the directory may share the old one's inode or blocks. It is written in
- * full, because a store to a hole needs space, too. */
-struct apply_marker *dgraft_apply_marker_map(const char *directory, const struct apply_marker *marker)
+/* The file is a new one, because a copy of the directory may share the old one's inode. */
+int dgraft_apply_marker_create(const char *directory, const struct apply_marker *marker)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     char path[PATH_BYTES];
-    uint8_t block[FILE_BYTES] = {0};
-    const struct iovec whole = {block, sizeof block};
-    void *mapped = MAP_FAILED;
     if (!name_file(directory, path)) {
-        return NULL;
+        return -1;
     }
-    memcpy(block, marker->head, sizeof marker->head);
     (void)fs->ops->unlink(fs, path);
     const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
-    if (file < 0) {
-        return NULL;
+    if (file >= 0) {
+        dgraft_apply_marker_write(file, marker);
     }
-    if (!copies_on_write(file) && fs->ops->pwritev(fs, file, &whole, 1, 0) == FILE_BYTES) {
-        mapped = mmap(NULL, FILE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-    }
-    (void)fs->ops->close(fs, file);
-    if (mapped == MAP_FAILED) {
-        (void)fs->ops->unlink(fs, path);
-        return NULL;
-    }
-    return mapped;
+    return file;
 }
 
-void dgraft_apply_marker_unmap(struct apply_marker *mapped)
+void dgraft_apply_marker_write(int file, const struct apply_marker *marker)
 {
-    if (mapped != NULL) {
-        (void)munmap(mapped, FILE_BYTES);
-    }
+    struct dgraft_fs *fs = dgraft_fs_posix();
+    struct apply_marker copy = *marker; /* struct iovec has no const */
+    (void)fs->ops->pwritev(fs, file, &(struct iovec){&copy, sizeof copy}, 1, 0);
 }
 
 char *dgraft_apply_marker_describe(const struct apply_interruption *interruption, char text[APPLY_MARKER_TEXT_BYTES])

@@ -1,5 +1,5 @@
 /* The file that names the entries that `apply` was working on when a node's process ended (docs/log-format.md,
- * "Marks"). A running node has it mapped, so that noting an entry takes three stores and no system call. */
+ * "Marks"). A node that is closed overwrites it with zeros. */
 #ifndef DGRAFT_NODE_APPLY_MARKER_H
 #define DGRAFT_NODE_APPLY_MARKER_H
 
@@ -15,9 +15,9 @@
 /* The file's first bytes. The numbers are little-endian. */
 struct apply_marker {
     uint8_t head[APPLY_MARKER_HEAD_BYTES]; /* the disk id, and the interruption that the last start found */
-    volatile uint64_t first;               /* of the entries under way; 0: `apply` is not running */
-    volatile uint64_t last;
-    volatile uint64_t check;
+    uint64_t first;                        /* of the entries under way; 0: `apply` is not running */
+    uint64_t last;
+    uint64_t check;
 };
 
 /* Entries that were being applied when the process ended, and have not been applied since. All zero: no such
@@ -57,6 +57,9 @@ static inline void dgraft_apply_marker_end(struct apply_marker *marker)
 void dgraft_apply_marker_encode(uint64_t store, const struct apply_interruption *interruption,
                                 struct apply_marker *marker);
 
+/* Returns whether a marker is intact, and of the disk with this id. */
+bool dgraft_apply_marker_is_valid(const struct apply_marker *marker, uint64_t store);
+
 /* Returns the interruption that a marker shows. Invalid bytes, and the marker of another directory, show none. */
 struct apply_interruption dgraft_apply_marker_decode(const struct apply_marker *marker,
                                                      const struct apply_marker_scope *scope);
@@ -64,10 +67,10 @@ struct apply_interruption dgraft_apply_marker_decode(const struct apply_marker *
 /* Reads a directory's marker. It is all zero if the file is missing, too short or unreadable. */
 void dgraft_apply_marker_read(struct dgraft_fs *fs, const char *directory, struct apply_marker *marker);
 
-/* Replaces a directory's marker by a copy of `marker`, and maps it. Returns NULL, and leaves no file, if that fails or
- * would not be safe. No file stays open. */
-struct apply_marker *dgraft_apply_marker_map(const char *directory, const struct apply_marker *marker);
-void dgraft_apply_marker_unmap(struct apply_marker *mapped);
+/* Replaces a directory's marker. Returns the open file, or a negative number. */
+int dgraft_apply_marker_create(const char *directory, const struct apply_marker *marker);
+/* A failure is ignored: the marker only helps to explain a crash. */
+void dgraft_apply_marker_write(int file, const struct apply_marker *marker);
 
 /* Says what happened, and what to do about it. Returns text. */
 char *dgraft_apply_marker_describe(const struct apply_interruption *interruption, char text[APPLY_MARKER_TEXT_BYTES]);

@@ -15,8 +15,9 @@
 #define ORIGIN_MAGIC  0x726f6764u /* "dgor" */
 #define CLUSTER_MAGIC 0x6c636764u /* "dgcl" */
 #define EXTRAS_MAGIC  0x78656764u /* "dgex" */
+#define SUSPECT_MAGIC 0x75736764u /* "dgsu" */
 
-enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, CLUSTER_BYTES = 16, EXTRAS_BYTES = 32, PATH_BYTES = 4096 };
+enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, CLUSTER_BYTES = 16, EXTRAS_BYTES = 32, SUSPECT_BYTES = 24, PATH_BYTES = 4096 };
 
 static size_t put_head(uint32_t magic, size_t payload_bytes, uint8_t *out)
 {
@@ -86,6 +87,24 @@ struct snapshot_extras dgraft_extras_decode(uint64_t disk_id, const uint8_t *byt
     return (struct snapshot_extras){
         .removed = dgraft_get_u64(bytes + HEAD_BYTES + 8),
         .saved = {.index = dgraft_get_u64(bytes + HEAD_BYTES + 16), .value = dgraft_get_u64(bytes + HEAD_BYTES + 24)}};
+}
+
+size_t dgraft_suspects_encode(uint64_t disk_id, const struct suspect_snapshots *suspects,
+                              uint8_t out[DGRAFT_MARKER_BYTES_MAX])
+{
+    dgraft_put_u64(out + HEAD_BYTES, disk_id);
+    dgraft_put_u64(out + HEAD_BYTES + 8, suspects->first);
+    dgraft_put_u64(out + HEAD_BYTES + 16, suspects->last);
+    return put_head(SUSPECT_MAGIC, SUSPECT_BYTES, out);
+}
+
+struct suspect_snapshots dgraft_suspects_decode(uint64_t disk_id, const uint8_t *bytes, size_t size)
+{
+    if (size != HEAD_BYTES + SUSPECT_BYTES || !is_intact(SUSPECT_MAGIC, bytes, size) ||
+        dgraft_get_u64(bytes + HEAD_BYTES) != disk_id) {
+        return (struct suspect_snapshots){0, 0};
+    }
+    return (struct suspect_snapshots){dgraft_get_u64(bytes + HEAD_BYTES + 8), dgraft_get_u64(bytes + HEAD_BYTES + 16)};
 }
 
 struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size)
@@ -273,20 +292,45 @@ enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *director
     return status;
 }
 
+/* Writes a draft, and renames it. */
+static enum dgraft_status replace_marker_file(struct dgraft_fs *fs, const char *directory, const char *draft_name,
+                                              const char *name, struct iovec marker, struct dgraft_why *why)
+{
+    char draft[PATH_BYTES];
+    char path[PATH_BYTES];
+    const enum dgraft_status status = write_marker_file(fs, directory, draft_name, marker, why);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    (void)snprintf(draft, sizeof draft, "%s/%s", directory, draft_name);
+    (void)snprintf(path, sizeof path, "%s/%s", directory, name);
+    int result = fs->ops->rename(fs, draft, path);
+    result = result < 0 ? result : fs->ops->sync_directory(fs, directory);
+    return result < 0 ? fail_io("write", path, -result, why) : DGRAFT_OK;
+}
+
 enum dgraft_status dgraft_extras_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                        const struct snapshot_extras *extras, struct dgraft_why *why)
 {
     uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    char draft[PATH_BYTES];
-    char path[PATH_BYTES];
     const struct iovec marker = {bytes, dgraft_extras_encode(disk_id, extras, bytes)};
-    const enum dgraft_status status = write_marker_file(fs, directory, DGRAFT_EXTRAS_DRAFT, marker, why);
-    if (status != DGRAFT_OK) {
-        return status;
-    }
-    (void)snprintf(draft, sizeof draft, "%s/%s", directory, DGRAFT_EXTRAS_DRAFT);
-    (void)snprintf(path, sizeof path, "%s/%s", directory, DGRAFT_EXTRAS_FILE);
-    int result = fs->ops->rename(fs, draft, path);
-    result = result < 0 ? result : fs->ops->sync_directory(fs, directory);
-    return result < 0 ? fail_io("write", path, -result, why) : DGRAFT_OK;
+    return replace_marker_file(fs, directory, DGRAFT_EXTRAS_DRAFT, DGRAFT_EXTRAS_FILE, marker, why);
+}
+
+enum dgraft_status dgraft_suspects_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                        struct suspect_snapshots *suspects, struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
+    size_t size;
+    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_SUSPECT_FILE, bytes, &size, why);
+    *suspects = dgraft_suspects_decode(disk_id, bytes, size);
+    return status;
+}
+
+enum dgraft_status dgraft_suspects_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                         const struct suspect_snapshots *suspects, struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
+    const struct iovec marker = {bytes, dgraft_suspects_encode(disk_id, suspects, bytes)};
+    return replace_marker_file(fs, directory, DGRAFT_SUSPECT_DRAFT, DGRAFT_SUSPECT_FILE, marker, why);
 }

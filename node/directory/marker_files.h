@@ -17,7 +17,20 @@ struct snapshot_extras {
     struct saved_digest saved;
 };
 
+/* The snapshots that may hold a wrong state, by their last entries. All zero: none. */
+struct suspect_snapshots {
+    dgraft_index first;
+    dgraft_index last;
+};
+
+static inline bool dgraft_suspects_have(const struct suspect_snapshots *suspects, dgraft_index index)
+{
+    return suspects->first != 0 && suspects->first <= index && index <= suspects->last;
+}
+
 /* Encode a marker file, and return its size. */
+size_t dgraft_suspects_encode(uint64_t disk_id, const struct suspect_snapshots *suspects,
+                              uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 size_t dgraft_fingerprint_encode(uint64_t disk_id, uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
@@ -27,6 +40,7 @@ size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extr
 /* Decode a marker file. Invalid bytes count as none: not `marked`, or all zero. So does that of another disk. */
 uint64_t dgraft_fingerprint_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct snapshot_extras dgraft_extras_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
+struct suspect_snapshots dgraft_suspects_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size);
 uint64_t dgraft_origin_decode(const uint8_t *bytes, size_t size);
 
@@ -64,5 +78,12 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, cons
 /* Replaces the extras durably. A crash leaves the old ones or the new ones. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_extras_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                                        const struct snapshot_extras *extras, struct dgraft_why *why);
+
+/* The same two for the suspect snapshots. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_suspects_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                                        struct suspect_snapshots *suspects, struct dgraft_why *why);
+DGRAFT_MUST_USE enum dgraft_status dgraft_suspects_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                                         const struct suspect_snapshots *suspects,
+                                                         struct dgraft_why *why);
 
 #endif

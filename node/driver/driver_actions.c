@@ -124,8 +124,7 @@ static void take_notice(struct dgraft_driver *driver, const struct dgraft_action
         dgraft_peers_report_lag(&driver->peers, notice);
         break;
     case DGRAFT_NOTICE_DISK:
-        dgraft_base_log(&driver->base, notice->after != 0 ? DGRAFT_LOG_WARNING : DGRAFT_LOG_INFO, "node %u: %s",
-                        driver->base.identity.node,
+        dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "node %u: %s", driver->base.identity.node,
                         notice->after != 0 ? "its disk is short of room or takes too long: others are to lead"
                                            : "its disk has room and answers in time again");
         break;

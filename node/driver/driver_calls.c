@@ -121,6 +121,10 @@ enum dgraft_status dgraft_driver_copy_snapshot(struct dgraft_driver *driver, uin
                                                size_t *got, dgraft_index *index, struct dgraft_why *why)
 {
     *index = dgraft_storage_snapshot(driver->log.storage).position.index;
+    if (dgraft_quarantine_withholds(&driver->snapshotter)) {
+        *got = 0;
+        return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "its snapshot may hold a wrong state: ask another member");
+    }
     return dgraft_storage_snapshot_copy(driver->log.storage, offset, bytes, size, got, why);
 }
 
@@ -179,7 +183,7 @@ bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id
 
 bool dgraft_driver_snapshot_is_interim(const struct dgraft_driver *driver)
 {
-    return dgraft_extras_will_follow(&driver->snapshotter);
+    return dgraft_extras_will_follow(&driver->snapshotter) || dgraft_quarantine_withholds(&driver->snapshotter);
 }
 
 void dgraft_driver_before_answer(struct dgraft_driver *driver)

@@ -1,5 +1,5 @@
-/* Judges whether this node is healthy: it has caught up, and has heard a leader lately. replica.h, raftctl and health
- * checks only report this judgement.
+/* Judges whether this node is healthy: it can do its part, has caught up, and has heard a leader lately. replica.h,
+ * raftctl, the log, the metrics and health checks only report this judgement. Causes come before their effects.
  *
  * Under load a node is always a few entries behind, so lag is measured in time. The node takes the commit index as its
  * goal, and a new goal whenever it has applied the old one. It has caught up if that took less than LAG_NS. After a
@@ -29,9 +29,12 @@ bool dgraft_driver_hears_leader(const struct dgraft_driver *driver)
 static void note_leader(struct dgraft_driver *driver, dgraft_index commit)
 {
     struct driver_progress *progress = &driver->progress;
-    if (commit == COMMIT_UNKNOWN || !dgraft_driver_hears_leader(driver)) {
-        *progress = (struct driver_progress){
-            .opened_at_ns = progress->opened_at_ns, .goal = commit, .goal_at_ns = driver->base.now_ns};
+    const bool heard = dgraft_driver_hears_leader(driver);
+    if (commit == COMMIT_UNKNOWN || !heard) {
+        *progress = (struct driver_progress){.opened_at_ns = progress->opened_at_ns,
+                                             .led_since_ns = heard ? progress->led_since_ns : driver->base.now_ns,
+                                             .goal = commit,
+                                             .goal_at_ns = driver->base.now_ns};
     }
     progress->led_at_ns = driver->base.now_ns;
     progress->leader_commit = commit;
@@ -83,13 +86,12 @@ static bool awaits_snapshot(const struct dgraft_driver *driver, const struct dgr
            core->snapshot.position.index > driver->applier.applied || driver->applier.state_lost;
 }
 
-void dgraft_driver_watch_health(struct dgraft_driver *driver)
+void dgraft_driver_note_progress(struct dgraft_driver *driver)
 {
     if (driver->base.leads) {
         note_leader(driver, driver->base.commit);
     }
     driver->progress = progress_at(driver, driver->base.now_ns);
-    dgraft_peers_watch_silence(&driver->peers);
 }
 
 static bool has_majority(dgraft_node_set voters, dgraft_node_set heard)
@@ -124,7 +126,7 @@ static bool state_is_in_doubt(const struct dgraft_driver_status *status)
 {
     const struct dgraft_difference *states = &status->comparison.states;
     const bool in_majority = states->minority != 0 && !dgraft_node_set_has(states->minority, status->core.self);
-    return status->comparison.load_differs != 0 || (states->members != 0 && !in_majority);
+    return status->wrong_from != 0 || (states->members != 0 && !in_majority);
 }
 
 __attribute__((format(printf, 3, 4))) static void conclude(struct dgraft_driver_status *status,
@@ -149,9 +151,14 @@ static void conclude_stuck(struct dgraft_driver_status *status, dgraft_time_ns f
 static void explain_no_leader(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
 {
     const bool alone = status->members.count == 1 && status->members.items[0].id == status->core.self;
-    if (status->members.count > 1 && dgraft_members_find(&status->members, status->core.self) == NULL) {
+    if (status->members.count > 0 && dgraft_members_find(&status->members, status->core.self) == NULL) {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
                  "this node is not a member: it was removed, or has not been added yet; stop it, or add it");
+    } else if ((status->unfit & status->core.membership.voters) != 0 && !alone) {
+        char nodes[NODES_TEXT_BYTES];
+        conclude(status, DGRAFT_HEALTH_NO_LEADER,
+                 "no member leads, and %s cannot vote: most of the %u members must be well, and reach each other",
+                 dgraft_nodes_text(status->unfit & status->core.membership.voters, nodes), status->members.count);
     } else if (status->members.count > 1) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "no member leads: most of the %u members must run and reach each other; start them, and look at their "
@@ -169,26 +176,49 @@ static void explain_no_leader(const struct dgraft_driver *driver, struct dgraft_
     }
 }
 
-void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+/* Returns whether the leader says that it does not hear this node. That is old news if this node has only just begun to
+ * answer. */
+static bool is_unheard(const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
 {
-    const struct dgraft_core_status *core = &status->core;
-    const dgraft_time_ns clock_ns = dgraft_base_clock_ns(&driver->base);
+    return dgraft_peers_says_unheard(&driver->peers, status->core.leader) &&
+           status->at_ns - driver->progress.led_since_ns >= dgraft_peers_silence_ns(&driver->peers) / 2;
+}
+
+static dgraft_node_set find_unfit(const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+{
+    const bool unfit = status->poisoned || status->core.repairing || status->core.recovering ||
+                       status->disk_wait_ns >= dgraft_driver_hang_ns(driver) || is_unheard(driver, status);
+    return (unfit ? dgraft_node_set_of(status->core.self) : 0) | dgraft_peers_unfit(&driver->peers) |
+           (driver->base.leads ? driver->stalls.stalled | driver->stalls.unheard : 0);
+}
+
+static void conclude_disk(struct dgraft_driver_status *status)
+{
+    conclude(status, DGRAFT_HEALTH_DISK_HANGS,
+             "this member's disk hangs, and has not completed a write for %llu s: check the disk and the path to it",
+             (unsigned long long)(status->disk_wait_ns / NS_PER_S));
+}
+
+static void conclude_no_commits(struct dgraft_driver_status *status)
+{
+    char nodes[NODES_TEXT_BYTES];
+    const dgraft_node_set unfit = status->unfit & (status->core.membership.voters | status->core.membership.outgoing);
+    conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
+             "this member leads, and has committed nothing for %llu s, because %s %s",
+             (unsigned long long)(status->commit_wait_ns / NS_PER_S), dgraft_nodes_text(unfit, nodes),
+             dgraft_node_set_count(unfit) > 1 ? "store nothing: check their health and their disks"
+                                              : "stores nothing: check its health and its disk");
+}
+
+/* Judges a node that has no fault of its own, and is in contact with a leader. */
+static void judge_progress(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+{
     const dgraft_time_ns called_at_ns = driver->applier.watchdog.since_ns;
-    status->at_ns = clock_ns > driver->base.now_ns ? clock_ns : driver->base.now_ns;
-    if (status->poisoned || core->poisoned) {
-        conclude(status, DGRAFT_HEALTH_POISONED, "this member takes no part: %.400s", status->poisoned_why.text);
-    } else if (state_is_in_doubt(status)) {
-        conclude(status, DGRAFT_HEALTH_DIFFERS, "%s", status->comparison.why);
-    } else if (core->repairing) {
-        conclude(status, DGRAFT_HEALTH_CATCHING_UP,
-                 "this member's log is damaged, and it fetches the entries from other members: keep them running");
-    } else if (core->leader == 0) {
-        explain_no_leader(driver, status);
-    } else if (!is_in_contact(driver, status)) {
-        conclude(status, DGRAFT_HEALTH_NO_LEADER,
-                 "this member has not heard %s lately: check that the other members run, and the network to them",
-                 core->leader == core->self ? "a majority" : "the leader");
-    } else if (awaits_snapshot(driver, core)) {
+    if (is_unheard(driver, status) && is_accepted(status)) {
+        conclude(status, DGRAFT_HEALTH_UNHEARD,
+                 "the leader, member %u, does not hear this member: check the network and firewalls in that direction",
+                 status->core.leader);
+    } else if (awaits_snapshot(driver, &status->core)) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP, "this member is receiving or loading a snapshot: wait for it");
     } else if (called_at_ns != 0 && status->at_ns - called_at_ns > LAG_NS) {
         conclude_stuck(status, status->at_ns - called_at_ns);
@@ -203,6 +233,43 @@ void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraf
     } else {
         status->health = DGRAFT_HEALTH_OK;
         status->healthy = true;
+    }
+    if (!status->healthy && status->disk_wait_ns >= LAG_NS) { /* each of these may follow from it */
+        conclude_disk(status);
+    }
+}
+
+void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+{
+    const struct dgraft_core_status *core = &status->core;
+    const dgraft_time_ns clock_ns = dgraft_base_clock_ns(&driver->base);
+    status->at_ns = clock_ns > driver->base.now_ns ? clock_ns : driver->base.now_ns;
+    /* By the turn's time, because a write that it has planned begins only after it, however long it lasts. */
+    status->disk_wait_ns = dgraft_driver_disk_wait_ns(driver, driver->base.now_ns);
+    status->commit_wait_ns = driver->base.leads ? driver->stalls.uncommitted_ns : 0;
+    status->unfit = find_unfit(driver, status);
+    if (status->removed) {
+        conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
+                 "member %u was removed from the cluster, and takes no part: stop it, or add it again", core->self);
+    } else if (status->poisoned || core->poisoned) {
+        conclude(status, DGRAFT_HEALTH_POISONED, "this member takes no part: %.400s", status->poisoned_why.text);
+    } else if (status->disk_wait_ns >= dgraft_driver_hang_ns(driver)) {
+        conclude_disk(status);
+    } else if (state_is_in_doubt(status)) {
+        conclude(status, DGRAFT_HEALTH_DIFFERS, "%s", status->comparison.why);
+    } else if (core->repairing) {
+        conclude(status, DGRAFT_HEALTH_CATCHING_UP,
+                 "this member's log is damaged, and it fetches the entries from other members: keep them running");
+    } else if (core->leader == 0) {
+        explain_no_leader(driver, status);
+    } else if (!is_in_contact(driver, status)) {
+        conclude(status, DGRAFT_HEALTH_NO_LEADER,
+                 "this member has not heard %s lately: check that the other members run, and the network to them",
+                 core->leader == core->self ? "a majority" : "the leader");
+    } else if (dgraft_driver_commits_stall(driver, status->unfit)) {
+        conclude_no_commits(status);
+    } else {
+        judge_progress(driver, status);
     }
 }
 

@@ -218,7 +218,7 @@ static void take_frame(struct dgraft_driver *driver, const struct endpoint *endp
         dgraft_driver_take_forward(driver, frame, &datagram->source);
     } else if (frame->header.type == DGRAFT_FRAME_ABOUT) {
         driver->counts.frames_received++;
-        dgraft_peers_take_about(&driver->peers, frame, &datagram->source);
+        dgraft_driver_take_about(driver, frame, &datagram->source);
     } else if (frame->header.type == DGRAFT_FRAME_REPORT) {
         driver->counts.frames_received++;
         dgraft_applier_take_report(&driver->applier, frame);

@@ -30,9 +30,20 @@ void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index
     }
 }
 
+/* A leader has all committed entries, so its list counts whatever the index of this node's is. */
+void dgraft_driver_take_about(struct dgraft_driver *driver, const struct dgraft_frame *frame,
+                              const struct dgraft_address *source)
+{
+    dgraft_peers_take_about(&driver->peers, frame, source);
+    if (dgraft_peers_says_removed(&driver->peers, frame->header.from) &&
+        dgraft_members_find(&driver->peers.members.now, driver->base.identity.node) != NULL) {
+        dgraft_driver_note_removal(driver, UINT64_MAX);
+    }
+}
+
 /* The node's own log counts when the removal is applied, so that the commands before it end with their results. A
  * removal does not count while a leader brings the node up to date: it may have been added again. */
-static bool is_removed(const struct dgraft_driver *driver)
+bool dgraft_driver_is_removed(const struct dgraft_driver *driver)
 {
     const dgraft_node_id self = driver->base.identity.node;
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
@@ -48,5 +59,5 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver)
     if (driver->base.health.poisoned && driver->stop.resume_at_ns == 0) {
         return STANDING_STOPPED;
     }
-    return is_removed(driver) ? STANDING_REMOVED : STANDING_TAKES_PART;
+    return dgraft_driver_is_removed(driver) ? STANDING_REMOVED : STANDING_TAKES_PART;
 }

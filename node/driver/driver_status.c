@@ -6,6 +6,9 @@
 
 #include <string.h>
 
+/* The directory is not measured while a write has been waiting this long, because that might hang, too. */
+#define USAGE_WAIT_NS UINT64_C(1000000000)
+
 void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
 {
     const dgraft_index applied = atomic_load_explicit(&driver->applier.machine_at, memory_order_acquire);
@@ -15,6 +18,21 @@ void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dg
     if (applied > status->core.commit) {
         status->core.commit = applied;
     }
+}
+
+static void report_standing(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+{
+    status->poisoned = driver->base.health.poisoned;
+    status->files_lost = driver->stop.files_lost;
+    status->poisoned_why = driver->stop.why;
+    status->waits_for_room = driver->stop.resume_at_ns != 0;
+    status->came_back = driver->stop.came_back;
+    status->poisoned_at_ns = driver->base.health.poisoned ? driver->stop.poisoned_at_ns : 0;
+    status->too_old = status->poisoned && driver->stop.why.code == DGRAFT_STATUS_TOO_NEW;
+    status->removed = dgraft_driver_is_removed(driver);
+    status->restart_helps = status->poisoned && driver->stop.restart_helps && !status->removed;
+    status->wrong_from = driver->applier.checkpoints.wrong_from;
+    status->keeps_snapshot = dgraft_quarantine_holds(&driver->snapshotter);
 }
 
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
@@ -51,6 +69,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->frames_overheard = driver->counts.frames_overheard;
     status->proposals = driver->requests.proposals.total;
     status->proposals_waiting = driver->requests.proposals.unanswered + dgraft_inbox_proposals(&driver->requests);
+    status->reads_waiting = dgraft_reads_waiting(&driver->requests);
     status->cache_bytes = driver->log.cache.bytes;
     status->damage_found = driver->reopening.damage_found;
     status->reopened = driver->reopening.count;
@@ -61,12 +80,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
         dgraft_flight_stats(driver->recorder.flight, &status->flight);
     }
     status->scrub_found = driver->snapshotter.scrub.found;
-    status->poisoned = driver->base.health.poisoned;
-    status->files_lost = driver->stop.files_lost;
-    status->poisoned_why = driver->stop.why;
-    status->waits_for_room = driver->stop.resume_at_ns != 0;
-    status->came_back = driver->stop.came_back;
-    status->poisoned_at_ns = driver->base.health.poisoned ? driver->stop.poisoned_at_ns : 0;
+    report_standing(driver, status);
     status->strangers = dgraft_peers_foreign(&driver->peers);
     status->remembered_by = driver->peers.admission.remembered_by;
     status->understood = dgraft_peers_understood(&driver->peers);
@@ -76,7 +90,6 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     for (uint32_t i = 0; i < status->members.count; i++) {
         status->versions[i] = dgraft_peers_version_of(&driver->peers, status->members.items[i].id);
     }
-    status->too_old = status->poisoned && driver->stop.why.code == DGRAFT_STATUS_TOO_NEW;
     status->log_time_ahead_ns = dgraft_log_time_ahead_ns(&driver->log);
     dgraft_applier_report_comparison(&driver->applier, &status->comparison);
     dgraft_peers_report_silence(&driver->peers, status);
@@ -104,8 +117,16 @@ size_t dgraft_driver_write_metrics(const struct dgraft_driver *driver, struct me
                                    size_t text_bytes)
 {
     source->recorded = &driver->base.metrics;
-    dgraft_log_usage(&driver->log, &source->usage);
-    return dgraft_metrics_write(source, text, text_bytes);
+    if (source->status->disk_wait_ns < USAGE_WAIT_NS) {
+        dgraft_log_usage(&driver->log, &source->usage);
+    }
+    const struct dgraft_own_metrics *own = &driver->base.options.metrics;
+    const size_t length = dgraft_metrics_write(source, text, text_bytes);
+    const size_t left = length < text_bytes ? text_bytes - length : 0;
+    if (own->write == NULL) {
+        return length;
+    }
+    return length + own->write(own->context, source->status->identity.node, left > 0 ? text + length : NULL, left);
 }
 
 size_t dgraft_driver_metrics(const struct dgraft_driver *driver, char *text, size_t text_bytes)

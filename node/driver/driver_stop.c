@@ -29,12 +29,16 @@ static void watch_files(struct dgraft_driver *driver)
     }
 }
 
-void dgraft_driver_watch_space(struct dgraft_driver *driver)
+void dgraft_driver_watch_fitness(struct dgraft_driver *driver)
 {
     watch_files(driver);
     const bool lacks = dgraft_log_lacks_space(&driver->log);
     if (lacks != driver->base.health.reported_full) {
         struct dgraft_event event = dgraft_health_disk_event(&driver->base);
+        dgraft_driver_step(driver, &event);
+    }
+    if ((driver->applier.checkpoints.wrong_from != 0) != driver->base.health.reluctant) {
+        struct dgraft_event event = dgraft_health_reluctance_event(&driver->base);
         dgraft_driver_step(driver, &event);
     }
 }
@@ -49,6 +53,8 @@ static void stop_taking_part(struct dgraft_driver *driver, const struct dgraft_w
     driver->stop.poisoned_at_ns = again ? driver->stop.poisoned_at_ns : driver->base.now_ns;
     dgraft_health_stop(&driver->base);
     driver->stop.why = *why;
+    driver->stop.restart_helps = !full && !driver->stop.files_lost && (again || !core.poisoned) &&
+                                 why->code != DGRAFT_STATUS_TOO_NEW && why->code != DGRAFT_STATUS_FULL;
     driver->stop.resume_at_ns = full ? driver->base.now_ns + DRIVER_RESUME_NS : 0;
     const char *remedy = full                  ? "; it tries again when there is room"
                          : why->remedy != NULL ? ""

@@ -15,11 +15,14 @@
  *   driver_leave.c    closes sessions and hands over, before the node closes
  *   driver_status.c   the status for people and programs
  *   driver_health.c   judges whether the node is healthy
+ *   driver_stalls.c   measures for how long its disk, its followers and its commits have been hanging
+ *   driver_watch.c    tells the members and the log about its health
  *   driver_standing.c decides whether it was removed, or has stopped for good
  *   driver_flight.c   the flight recorder */
 #ifndef DGRAFT_NODE_DRIVER_TOP_H
 #define DGRAFT_NODE_DRIVER_TOP_H
 
+#include "health_cause.h"
 #include "snapshotter.h"
 
 /* How many answers the core may wait for. They are stepped after the actions that requested them. */
@@ -64,6 +67,7 @@ struct driver_reopening {
 
 struct driver_stop {
     bool files_lost; /* poisoned, and the directory no longer holds what the state machine has applied */
+    bool restart_helps;
     struct dgraft_why why;
     dgraft_time_ns poisoned_at_ns;
     dgraft_time_ns resume_at_ns; /* poisoned because the disk is full: when to check again; 0: it is not */
@@ -81,13 +85,41 @@ struct driver_counts {
 /* How closely the node follows the leader (driver_health.c). */
 struct driver_progress {
     dgraft_time_ns opened_at_ns;
-    dgraft_time_ns led_at_ns;   /* when a leader was last heard, or this node led; 0: never */
-    dgraft_index leader_commit; /* as it was then */
-    dgraft_index goal;          /* the commit index at goal_at_ns */
+    dgraft_time_ns led_at_ns;    /* when a leader was last heard, or this node led; 0: never */
+    dgraft_index leader_commit;  /* as it was then */
+    dgraft_time_ns led_since_ns; /* since when without a long pause */
+    dgraft_index goal;           /* the commit index at goal_at_ns */
     dgraft_time_ns goal_at_ns;
     bool idle; /* the goal was applied already when it was set */
     bool caught_up;
     bool reported_removed; /* by another node, since a leader was last heard */
+};
+
+/* A follower, as its leader last saw it (driver_stalls.c). */
+struct follower_stall {
+    dgraft_index match;
+    uint64_t snapshot_offset;
+    uint64_t round;
+    dgraft_time_ns stalled_ns; /* for how long it has stored nothing, although it lacks entries */
+    dgraft_time_ns unheard_ns; /* for how long it has answered no new round */
+};
+
+struct driver_stalls {
+    dgraft_term term; /* this and the next three are as of the last look */
+    dgraft_index commit;
+    dgraft_index last;
+    dgraft_node_set watched; /* the members, if this node led */
+    dgraft_node_set stalled;
+    dgraft_node_set unheard;
+    dgraft_time_ns uncommitted_ns;
+    struct follower_stall of[DGRAFT_NODE_ID_MAX + 1];
+};
+
+struct driver_watch {
+    dgraft_time_ns looked_at_ns;
+    enum health_cause cause; /* at that time */
+    dgraft_time_ns lasted_ns;
+    enum health_cause logged;
 };
 
 enum leaving_stage { LEAVING_NOT = 0, LEAVING_SESSIONS, LEAVING_LEADERSHIP, LEAVING_DONE };
@@ -111,6 +143,8 @@ struct dgraft_driver {
     struct driver_stop stop;
     struct driver_counts counts;
     struct driver_progress progress;
+    struct driver_stalls stalls;
+    struct driver_watch watch;
     struct driver_leaving leaving;
 
     /* The modules, from the bottom up. */
@@ -168,8 +202,8 @@ void dgraft_driver_resume(struct dgraft_driver *driver);
 
 /* driver_stop.c */
 
-/* Tells the core when the disk becomes short of space, and when it has enough again. */
-void dgraft_driver_watch_space(struct dgraft_driver *driver);
+/* Tells the core when the disk becomes short of space or the state wrong, and when that ends. */
+void dgraft_driver_watch_fitness(struct dgraft_driver *driver);
 /* Stops taking part, because the disk failed, or because of another error after which this node's messages cannot be
  * trusted. It lasts until the node is started again; or, if only space is lacking, until there is some. */
 void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why);
@@ -194,9 +228,34 @@ void dgraft_driver_carry_out(struct dgraft_driver *driver, const struct driver_f
 /* Notes what a peer's message says about the leader. */
 void dgraft_driver_note_message(struct dgraft_driver *driver, const struct dgraft_message *message);
 /* Once a turn, after receiving and applying. */
-void dgraft_driver_watch_health(struct dgraft_driver *driver);
+void dgraft_driver_note_progress(struct dgraft_driver *driver);
 /* Adds the judgement to a status that is otherwise complete. */
 void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
+
+/* driver_stalls.c */
+
+/* Returns after how long a write counts as hanging. */
+dgraft_time_ns dgraft_driver_hang_ns(const struct dgraft_driver *driver);
+dgraft_time_ns dgraft_driver_disk_wait_ns(const struct dgraft_driver *driver, dgraft_time_ns now_ns);
+/* Compares the followers and the commit index with those of the last call. */
+void dgraft_driver_watch_stalls(struct dgraft_driver *driver, const struct dgraft_core_status *core,
+                                dgraft_time_ns passed_ns);
+/* Returns whether this node leads, has committed nothing for too long, and has no majority without these members. */
+bool dgraft_driver_commits_stall(const struct dgraft_driver *driver, dgraft_node_set unfit);
+
+/* driver_watch.c */
+
+/* Once a turn, before what was sent is flushed. */
+void dgraft_driver_watch_health(struct dgraft_driver *driver);
+/* Returns when a turn is needed for that; UINT64_MAX: never. */
+dgraft_time_ns dgraft_driver_watch_at(const struct dgraft_driver *driver);
+
+/* driver_standing.c */
+
+bool dgraft_driver_is_removed(const struct dgraft_driver *driver);
+/* Handles an ABOUT, in which a leader may say that this node is no member. */
+void dgraft_driver_take_about(struct dgraft_driver *driver, const struct dgraft_frame *frame,
+                              const struct dgraft_address *source);
 
 /* driver_flight.c */
 

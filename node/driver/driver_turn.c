@@ -156,6 +156,17 @@ void dgraft_driver_apply(struct dgraft_driver *driver)
     evict(driver);
 }
 
+static void write_lines(struct dgraft_driver *driver)
+{
+    if (dgraft_base_has_lines(&driver->base)) {
+        dgraft_sender_flush_all(&driver->sender);
+        if (dgraft_base_write_lines(&driver->base)) {
+            dgraft_applier_resume(&driver->applier);
+            dgraft_base_request_turn(&driver->base);
+        }
+    }
+}
+
 /* Runs a turn while the state machine is called on another thread. The node remains a member: it receives and
  * stores messages, and leads. Everything that belongs to the program or its state waits. */
 static void brief_turn(struct dgraft_driver *driver)
@@ -192,7 +203,7 @@ static void whole_turn(struct dgraft_driver *driver)
         dgraft_base_request_turn(&driver->base);
         return;
     }
-    dgraft_driver_watch_space(driver);
+    dgraft_driver_watch_fitness(driver);
     complete_file_work(driver);
     dgraft_peers_handshake(&driver->peers);
     dgraft_peers_probe_routes(&driver->peers);
@@ -206,6 +217,7 @@ static void whole_turn(struct dgraft_driver *driver)
     if (!driver->base.leads) {
         dgraft_driver_begin_write(driver); /* a follower that has one may apply later */
     }
+    write_lines(driver); /* before answers that follow from them, and before `apply` may end the process */
     const uint32_t unanswered = driver->requests.proposals.unanswered;
     dgraft_driver_apply(driver);
     dgraft_applier_compare(&driver->applier);
@@ -220,6 +232,7 @@ static void whole_turn(struct dgraft_driver *driver)
     dgraft_driver_begin_write(driver);
     dgraft_reads_answer(&driver->requests, driver->applier.applied);
     begin_file_work(driver);
+    dgraft_driver_watch_health(driver);
     dgraft_sender_flush_all(&driver->sender);
 }
 
@@ -232,7 +245,7 @@ void dgraft_driver_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uin
     }
     dgraft_base_begin_turn(&driver->base);
     whole_turn(driver);
-    dgraft_driver_watch_health(driver);
+    write_lines(driver);
     dgraft_base_end_turn(&driver->base);
 }
 
@@ -245,10 +258,11 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
 {
     dgraft_time_ns at = earlier(driver->actions->wake_at_ns, driver->sender.fragments_at_ns);
     at = earlier(at, dgraft_peers_probe_at(&driver->peers));
+    at = earlier(at, dgraft_driver_watch_at(driver));
     if (driver->base.calls.machine_runs) {
         return at;
     }
-    if (driver->base.more_waits) {
+    if (driver->base.more_waits || dgraft_base_has_lines(&driver->base)) {
         return 0;
     }
     at = earlier(at, dgraft_log_wake_at(&driver->log));

@@ -203,6 +203,7 @@ static uint8_t *put_rest(uint8_t *at, const uint8_t *end, const struct dgraft_ev
     case DGRAFT_EVENT_SNAPSHOT_STORED:
     case DGRAFT_EVENT_DISK:
     case DGRAFT_EVENT_LEADER_PORT:
+    case DGRAFT_EVENT_RELUCTANCE:
         return at;
     }
     return NULL;
@@ -412,6 +413,7 @@ static void take_rest(struct source *source, struct flight_decoded *out)
     case DGRAFT_EVENT_SNAPSHOT_STORED:
     case DGRAFT_EVENT_DISK:
     case DGRAFT_EVENT_LEADER_PORT:
+    case DGRAFT_EVENT_RELUCTANCE:
         break;
     }
 }

@@ -32,6 +32,7 @@ struct metrics {
     struct histogram commit;
     struct histogram apply;
     _Atomic uint64_t proposals[DGRAFT_PROPOSAL_FORGOTTEN + 1]; /* by fate */
+    _Atomic uint64_t calls;                                    /* of a replica, under way; written with its lock */
     _Atomic uint64_t leader_changes;
     _Atomic uint64_t damaged_openings;
     _Atomic uint64_t start_wall_ns; /* 0: there was no turn yet */

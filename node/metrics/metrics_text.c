@@ -2,6 +2,8 @@
  * Numbers are written as integers and their digits, because the program's locale may have a decimal comma. */
 #include "metrics_text.h"
 
+#include "health_cause.h"
+
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -172,10 +174,7 @@ static int spare_voters(dgraft_node_set voters, dgraft_node_set unavailable)
 static int survivable_failures(const struct dgraft_driver_status *status)
 {
     const struct dgraft_core_status *core = &status->core;
-    dgraft_node_set unavailable = status->silent | status->strangers;
-    if (status->poisoned || core->recovering || core->repairing) {
-        unavailable |= dgraft_node_set_of(status->identity.node);
-    }
+    dgraft_node_set unavailable = status->silent | status->strangers | status->unfit;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         if (core->peers[i].recovering || core->peers[i].foreign_store != 0) {
             unavailable |= dgraft_node_set_of(core->peers[i].id);
@@ -190,7 +189,13 @@ static void write_consensus(struct writer *out, const struct metrics_source *sou
 {
     const struct dgraft_driver_status *status = source->status;
     const struct dgraft_core_status *core = &status->core;
-    single(out, "healthy", status->healthy, "1 if this node has caught up and has heard a leader lately.");
+    single(out, "healthy", status->healthy, "1 if this node has caught up, stores, and is in contact with a leader.");
+    begin(out, "unhealthy", "1 for the cause that comes first, if this node is not healthy.");
+    for (enum health_cause cause = HEALTH_CAUSE_NONE + 1; cause < HEALTH_CAUSE_TOTAL; cause++) {
+        sample_with(out, "cause", dgraft_health_cause_name(cause), cause == dgraft_health_cause(status));
+    }
+    begin(out, "commit_wait_seconds", "For how long this leader has committed none of the entries that wait.");
+    sample_seconds(out, 0, status->commit_wait_ns);
     single(out, "leader", core->leader, "The id of the leader that this node knows; 0: none.");
     single(out, "is_leader", core->role == DGRAFT_ROLE_LEADER, "1 if this node leads.");
     single(out, "leader_changes_total", atomic_load(&source->recorded->leader_changes),
@@ -254,6 +259,10 @@ static void write_traffic(struct writer *out, const struct metrics_source *sourc
     for (unsigned fate = DGRAFT_PROPOSAL_COMMITTED; fate <= DGRAFT_PROPOSAL_FORGOTTEN; fate++) {
         sample_with(out, "outcome", outcomes[fate], atomic_load(&source->recorded->proposals[fate]));
     }
+    const uint64_t calls = atomic_load(&source->recorded->calls);
+    single(out, "calls_under_way",
+           calls != 0 ? calls : source->status->proposals_waiting + source->status->reads_waiting,
+           "Calls of replica.h, or else proposals and reads, that have begun on this node and have not ended.");
     begin(out, "refused_frames_total", "Frames and datagrams that this node dropped.");
     for (unsigned reason = DGRAFT_ACCEPT + 1; reason < DGRAFT_REFUSAL_TOTAL; reason++) {
         sample_with(out, "reason", dgraft_refusal_name((enum dgraft_refusal)reason), source->status->refused[reason]);
@@ -271,6 +280,8 @@ static void write_storage(struct writer *out, const struct metrics_source *sourc
         begin(out, "snapshot_age_seconds", "Time since the newest snapshot was stored, if there is one.");
         sample_seconds(out, source->usage.snapshot_wall_ns, source->wall_ns);
     }
+    begin(out, "disk_wait_seconds", "For how long the write under way has been waiting for the disk.");
+    sample_seconds(out, 0, status->disk_wait_ns);
     single(out, "snapshots_total", status->snapshots.made, "Snapshots that this node made.");
     single(out, "snapshot_failures_total", status->snapshots.failed, "Failed attempts to make or receive a snapshot.");
     begin(out, "damage_found_total", "How often damage was found: by opening the directory, or by scrubbing it.");
@@ -290,7 +301,9 @@ static void write_faults(struct writer *out, const struct dgraft_driver_status *
     sample_with(out, "fault", "snapshot_failed", status->snapshot_failed);
     sample_with(out, "fault", "foreign_member", status->strangers != 0);
     sample_with(out, "fault", "disk_replaced", status->remembered_by != 0);
-    sample_with(out, "fault", "state_differs", status->comparison.states.members != 0);
+    sample_with(out, "fault", "state_differs",
+                status->comparison.states.members != 0 ||
+                    (status->wrong_from != 0 && status->comparison.load_differs == 0));
     sample_with(out, "fault", "load_differs", status->comparison.load_differs != 0);
     sample_with(out, "fault", "too_old", status->too_old);
 }

@@ -17,9 +17,6 @@
 static void hear_notice(void *context, const struct dgraft_action_notice *notice)
 {
     struct dgraft_replica *replica = context;
-    if (notice->kind == DGRAFT_NOTICE_DISK && notice->after == 0) { /* the end of what hear_line has warned of */
-        dgraft_replica_log(replica, "the disk of member %u has room and answers in time again", replica->id);
-    }
     if (notice->kind == DGRAFT_NOTICE_LEADER) {
         atomic_store(&replica->leader, (unsigned)notice->after);
     }
@@ -27,8 +24,11 @@ static void hear_notice(void *context, const struct dgraft_action_notice *notice
 
 static void hear_log(void *context, enum dgraft_log_level level, const char *text)
 {
+    struct dgraft_replica *replica = context;
     if (level == DGRAFT_LOG_ERROR || level == DGRAFT_LOG_WARNING) {
-        dgraft_replica_log(context, "%s", text);
+        const char *outer = atomic_exchange(&replica->function, "log");
+        dgraft_replica_log(replica, "%s", text);
+        atomic_store(&replica->function, outer);
     }
 }
 

@@ -3,8 +3,8 @@
 #include "marker_files.h"
 #include "replica_save.h"
 #include "replica_top.h"
-#include "restore_finish.h"
 
+#include <dgraft/restore.h>
 #include <stdio.h>
 
 static const char *restore_fault(const struct dgraft_replica_options *options,
@@ -28,6 +28,7 @@ static bool restore_directory(struct dgraft_replica *replica, const struct dgraf
                                                  .apply = dgraft_calls_apply,
                                                  .snapshot = dgraft_replica_call_save,
                                                  .restore = dgraft_replica_call_load,
+                                                 .digest = options->digest != NULL ? dgraft_replica_call_digest : NULL,
                                                  .version = options->version};
     struct dgraft_fs *fs = dgraft_fs_posix();
     const struct dgraft_stored_source files = {.path = source->path,
@@ -49,10 +50,9 @@ static bool restore_directory(struct dgraft_replica *replica, const struct dgraf
                                         .node = options->id != 0 ? options->id : 1,
                                         .machine = &machine,
                                         .origin = dgraft_restore_origin(&state.summary, &state.applied),
-                                        .fingerprint = dgraft_restore_fingerprint(fs, source->path, &state),
                                         .program = options->program,
                                         .version = state.version};
-    return dgraft_restore_and_finish(&what, NULL, why) == DGRAFT_OK;
+    return dgraft_restore(&what, why) == DGRAFT_OK;
 }
 
 bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,

@@ -26,6 +26,8 @@ bool dgraft_replica_call_load(void *context, const uint8_t *bytes, size_t size)
     return loaded;
 }
 
+_Static_assert(DGRAFT_REPLICA_NO_DIGEST == DGRAFT_NO_DIGEST, "the driver understands a failed digest");
+
 uint64_t dgraft_replica_call_digest(void *context, uint32_t version)
 {
     struct dgraft_replica *replica = context;

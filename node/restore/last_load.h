@@ -12,6 +12,8 @@ struct last_load {
     const void *context; /* of the machine that was filled; only compared */
     uint64_t origin;
     uint64_t fingerprint; /* 0: unknown, or the load failed */
+    uint64_t digest;      /* as it was saved; 0: none was, or the state has changed since */
+    uint32_t version;     /* of that digest */
 };
 
 /* Returns what this thread's last call of dgraft_stored_state_load has loaded. */

@@ -37,12 +37,20 @@ static bool save_piece(const struct dgraft_state_machine *machine, void *saving,
     return step != DGRAFT_SAVE_FAILED && !writer->failed;
 }
 
+static struct saved_digest digest_to_save(const struct dgraft_restore *what)
+{
+    const struct dgraft_state_machine *machine = what->machine;
+    const uint32_t version = what->version > 1 ? what->version : 1;
+    const uint64_t own = machine->digest != NULL ? machine->digest(machine->context, version) : DGRAFT_NO_DIGEST;
+    return dgraft_saved_digest(beginning.index, own == DGRAFT_NO_DIGEST && what->digest != 0 ? what->digest : own);
+}
+
 /* Writes all of the snapshot's bytes: the members, no sessions, and the machine's state. */
 static enum dgraft_status write_state(struct dgraft_storage *storage, const struct dgraft_members *members,
                                       const struct dgraft_restore *what, struct dgraft_why *why)
 {
     const struct dgraft_state_machine *machine = what->machine;
-    const struct sessions none = {.upgraded_to = what->version > 1 ? what->version : 0};
+    const struct sessions none = {.upgraded_to = what->version > 1 ? what->version : 0, .saved = digest_to_save(what)};
     struct dgraft_snapshot_writer writer = {.bytes = NULL};
     uint64_t written = 0;
     bool more = true;
@@ -323,8 +331,10 @@ enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgra
     }
     const struct last_load loaded = dgraft_last_load();
     struct dgraft_restore completed = *what;
-    if (what->fingerprint == 0 && loaded.context == what->machine->context && loaded.origin == what->origin) {
-        completed.fingerprint = loaded.fingerprint;
+    if (loaded.context == what->machine->context && loaded.origin == what->origin) {
+        const bool same_version = loaded.version == (what->version > 1 ? what->version : 1);
+        completed.fingerprint = what->fingerprint != 0 ? what->fingerprint : loaded.fingerprint;
+        completed.digest = what->digest == 0 && same_version ? loaded.digest : what->digest;
     }
     return dgraft_restore_and_finish(&completed, NULL, why);
 }

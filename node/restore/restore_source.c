@@ -5,6 +5,7 @@
 #include <dgraft/restore.h>
 
 #include "file_names.h"
+#include "marker_files.h"
 #include "only_voter.h"
 
 #include <errno.h>
@@ -85,6 +86,21 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
         now->identity.node, known, known < applied ? ", and its later entries may never have been confirmed" : "");
 }
 
+/* Returns whether a state rests on a snapshot that its node has marked as suspect, and says so. */
+static bool is_suspect(struct dgraft_fs *fs, const char *directory, const struct dgraft_inspect_summary *summary,
+                       dgraft_index applied, struct dgraft_why *why)
+{
+    struct suspect_snapshots suspects;
+    if (applied < summary->snapshot.index ||
+        dgraft_suspects_read(fs, directory, summary->identity.store, &suspects, NULL) != DGRAFT_OK ||
+        !dgraft_suspects_have(&suspects, summary->snapshot.index)) {
+        return false;
+    }
+    (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.160s: node %u had a wrong state, which its snapshot may hold",
+                         directory, summary->identity.node);
+    return true;
+}
+
 static int is_log_file(void *context, const char *name)
 {
     (void)context;
@@ -112,6 +128,9 @@ bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path, const st
     struct dgraft_inspect_summary now = {.running = false};
     char directory[PATH_MAX];
     if (fs->ops->list(fs, path, is_log_file, NULL) != -ENOTDIR) {
+        if (is_suspect(fs, path, summary, applied->index, why)) {
+            return false;
+        }
         check_log(summary, applied->index, &warnings);
         check_voters(fs, path, applied->index, &now, &warnings);
     } else if (is_nodes_snapshot(fs, path, directory)) {
@@ -134,6 +153,9 @@ bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_sto
 {
     struct warnings warnings = {.text = ""};
     struct dgraft_inspect_summary now;
+    if (state->at_limit && is_suspect(fs, source->path, &state->summary, state->applied.index, why)) {
+        return false;
+    }
     if (state->at_limit && state->committed) {
         return true;
     }

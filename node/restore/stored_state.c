@@ -44,6 +44,7 @@ struct stored {
     struct base own; /* the newest intact snapshot in source->path */
     struct base backup;
     bool newer;
+    bool changed;      /* a command was applied after the snapshot */
     dgraft_index gone; /* the node removed this entry before it was read: only a snapshot holds it; 0: none */
 };
 
@@ -185,6 +186,7 @@ static void apply_command(struct stored *stored, const struct dgraft_record *rec
         applied.sequence = head.sequence;
         applied.remembered = &remembered;
     }
+    stored->changed = true;
     if (stored->machine != NULL) {
         stored->machine->apply(stored->machine->context, &applied, 1);
     }
@@ -309,6 +311,36 @@ static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk 
     return status;
 }
 
+/* Compares the state that was just loaded with its saved digest. */
+static enum dgraft_status check_digest(struct stored *stored, const struct base *base, struct dgraft_why *why)
+{
+    const struct dgraft_state_machine *machine = stored->machine;
+    struct dgraft_stored_state *state = stored->state;
+    struct saved_digest saved = stored->sessions.saved;
+    struct snapshot_extras extras;
+    if (saved.index == 0 && base == &stored->own &&
+        dgraft_extras_read(stored->fs, stored->source->path, state->summary.identity.store, &extras, NULL) ==
+            DGRAFT_OK) {
+        saved = extras.saved;
+    }
+    stored->changed = false;
+    if (!dgraft_saved_digest_covers(&saved, base->snapshot.position.index)) {
+        return DGRAFT_OK;
+    }
+    state->saved_digest = saved.value;
+    state->saved_version = dgraft_sessions_version(&stored->sessions);
+    if (machine == NULL || machine->digest == NULL ||
+        !dgraft_saved_digest_differs(&saved, machine->digest(machine->context, state->saved_version))) {
+        return DGRAFT_OK;
+    }
+    return dgraft_why_set(
+        why, DGRAFT_STATUS_UNSUPPORTED,
+        "the state that was loaded from %.250s differs from the one that was saved. The program has a "
+        "bug in saving or loading, or its `digest` has changed: see \"When members differ\" in "
+        "docs/operations.md",
+        base->path);
+}
+
 static bool is_usable(const struct stored *stored, const struct base *base)
 {
     const dgraft_index index = base->snapshot.position.index;
@@ -341,7 +373,8 @@ static enum dgraft_status load_base(struct stored *stored, struct dgraft_walk *w
     }
     if (base != NULL) {
         stored->state->applied = base->snapshot.position;
-        return load_snapshot(stored, base, stored->machine, why);
+        status = load_snapshot(stored, base, stored->machine, why);
+        return status == DGRAFT_OK ? check_digest(stored, base, why) : status;
     }
     if (own_index == 0 || (stored->gone == 0 && read_entry(walk, 1, &step))) {
         return DGRAFT_OK;
@@ -498,7 +531,8 @@ enum dgraft_status dgraft_stored_state_load_to(struct dgraft_fs *fs, const struc
     last_load = (struct last_load){.fingerprint = 0};
     if (status == DGRAFT_OK && machine != NULL) {
         last_load = (struct last_load){machine->context, dgraft_restore_origin(&state->summary, &state->applied),
-                                       dgraft_restore_fingerprint(fs, source->path, state)};
+                                       dgraft_restore_fingerprint(fs, source->path, state),
+                                       stored.changed ? 0 : state->saved_digest, state->saved_version};
     }
     return status;
 }

@@ -1,6 +1,8 @@
 /* The thread that prepares segments and works on snapshot files (background_thread.h). */
 #include "background_thread.h"
 
+#include "library_thread.h"
+
 #include <errno.h>
 #include <time.h>
 
@@ -97,7 +99,7 @@ bool dgraft_background_start(struct background_thread *background, struct dgraft
 {
     background->driver = driver;
     background->writes = writes;
-    return pthread_create(&background->thread, NULL, background_main, background) == 0;
+    return dgraft_thread_create(&background->thread, NULL, background_main, background) == 0;
 }
 
 static void set_and_signal(struct background_thread *background, atomic_bool *what)

@@ -1,6 +1,8 @@
 /* Chooses the address at which a node listens if its options name none (listen_default.h). */
 #include "listen_default.h"
 
+#include "library_thread.h"
+
 #include <dgraft/transport.h>
 
 #include <netinet/in.h>
@@ -110,7 +112,7 @@ static struct search *begin_search(const struct dgraft_members *members, dgraft_
     (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
     (void)pthread_cond_init(&search->ended, &monotonic);
     (void)pthread_condattr_destroy(&monotonic);
-    if (pthread_create(&thread, NULL, search_main, search) != 0) {
+    if (dgraft_thread_create(&thread, NULL, search_main, search) != 0) {
         free(search);
         return NULL;
     }

@@ -22,6 +22,7 @@
 #define SOCKET_BUFFER_BYTES (4u * 1024 * 1024)
 #define ELECTION_TIMEOUT_NS UINT64_C(300000000)
 #define WRITE_STALL_NS      UINT64_C(10000000000)
+#define SINGLES_NS          UINT64_C(1000000000) /* see dgraft_node_machine_watch */
 #define LAG_NOTICE_ENTRIES  10000u
 #define TAIL_BYTES          (32u * 1024 * 1024)
 #define SNAPSHOT_CHUNK_MIN  (64u * 1024)
@@ -174,7 +175,8 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
                    .bytes = options->flight_bytes,
                    .wall_clock_ns = dgraft_loop_wall_clock_ns()},
         .check_invariants = options->check_invariants,
-        .forward = options->forward};
+        .forward = options->forward,
+        .metrics = options->metrics};
     dgraft_config_defaults(&out->core, id);
     out->core.members_max = DGRAFT_MEMBERS_MAX;
     /* An append is one datagram. If these are small, many are needed to keep the followers' disks busy. */
@@ -418,20 +420,19 @@ static void claim_directory(const struct dgraft_node_options *options, struct dg
     }
 }
 
-/* Logs the entries that were being applied when the process ended. Every kill can cause that, so it is a warning only
- * when it repeats, or for a replica, whose log has no levels and shows only warnings. */
+/* Logs the entries that were being applied when the process ended. */
 static void watch_apply(const struct dgraft_node_options *options, struct dgraft_node *node)
 {
     char text[APPLY_MARKER_TEXT_BYTES];
     const struct apply_interruption *found = &node->machine.interruption;
-    if (fs_of(options) == dgraft_fs_posix()) { /* other files cannot be mapped */
-        dgraft_node_machine_watch(&node->machine, options->directory);
+    if (fs_of(options) == dgraft_fs_posix()) { /* another file system may not expect calls from `apply` */
+        const bool is_replica =
+            node->loop.snapshot_calls == SNAPSHOT_CALLS_LIKE_APPLY; /* it applies one by one anyway */
+        dgraft_node_machine_watch(&node->machine, options->directory, is_replica ? UINT64_MAX : SINGLES_NS);
     }
     dgraft_driver_hook_apply(node->loop.driver, dgraft_node_machine_apply, &node->machine);
     if (found->times != 0) {
-        const bool warns = found->times > 1 || node->loop.snapshot_calls == SNAPSHOT_CALLS_LIKE_APPLY;
-        dgraft_driver_log(node->loop.driver, warns ? DGRAFT_LOG_WARNING : DGRAFT_LOG_INFO, "%s",
-                          dgraft_apply_marker_describe(found, text));
+        dgraft_driver_log(node->loop.driver, DGRAFT_LOG_WARNING, "%s", dgraft_apply_marker_describe(found, text));
     }
 }
 
@@ -575,11 +576,6 @@ enum dgraft_status dgraft_node_open_replica(const struct dgraft_node_options *op
                                             struct dgraft_why *why)
 {
     return open_node(options, SNAPSHOT_CALLS_LIKE_APPLY, out, why); /* dgraft_replica_open has disabled cancellation */
-}
-
-struct apply_marker *dgraft_node_apply_marker(struct dgraft_node *node)
-{
-    return dgraft_node_machine_marker(&node->machine);
 }
 
 void dgraft_node_flight_save(const struct dgraft_node *node)

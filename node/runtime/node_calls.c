@@ -99,6 +99,7 @@ void dgraft_node_warn(struct dgraft_node *node, const char *text)
     (void)pthread_mutex_lock(&node->loop.turn);
     dgraft_driver_log(node->loop.driver, DGRAFT_LOG_WARNING, "%s", text);
     (void)pthread_mutex_unlock(&node->loop.turn);
+    dgraft_loop_wake(&node->loop);
 }
 
 bool dgraft_node_has_member(struct dgraft_node *node, dgraft_node_id id)

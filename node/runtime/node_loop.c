@@ -3,6 +3,7 @@
 
 #include "admin_private.h"
 #include "driver_private.h"
+#include "library_thread.h"
 #include "node_keys.h"
 
 #include <errno.h>
@@ -517,14 +518,14 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
     if (!dgraft_background_start(&loop->background, loop->driver, &loop->writes)) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
-    if (loop->records && pthread_create(&loop->recorder, NULL, recorder_main, loop) != 0) {
+    if (loop->records && dgraft_thread_create(&loop->recorder, NULL, recorder_main, loop) != 0) {
         dgraft_background_stop(&loop->background);
         return DGRAFT_STATUS_NO_MEMORY;
     }
     for (uint32_t count = 0; count < LOOP_THREADS; count++) { /* the loop thread last */
         struct loop_thread *thread = &loop->threads[LOOP_THREADS - 1 - count];
         *thread = (struct loop_thread){.loop = loop, .number = LOOP_THREADS - 1 - count};
-        if (pthread_create(&thread->id, NULL, loop_main, thread) != 0) {
+        if (dgraft_thread_create(&thread->id, NULL, loop_main, thread) != 0) {
             end_threads(loop, count);
             return DGRAFT_STATUS_NO_MEMORY;
         }

@@ -1,47 +1,64 @@
 /* Notes the entries that are being applied (node_machine.h). */
 #include "node_machine.h"
 
-struct apply_marker *dgraft_node_machine_marker(struct node_machine *machine)
-{
-    return machine->mapped != NULL ? machine->mapped : &machine->unmapped;
-}
+#include "node_loop.h"
+
+/* So many entries at the end of the log are applied one by one. Each costs a system call. */
+#define SINGLE_ENTRIES 65536u
 
 /* `bookmark` is NULL unless the machine is durable by itself. */
-static void apply_marked(struct node_machine *machine, const struct dgraft_applied *entries, size_t count,
+static void call_program(const struct node_machine *machine, const struct dgraft_applied *entries, size_t count,
                          const struct dgraft_bookmark *bookmark)
 {
-    struct apply_marker *marker = dgraft_node_machine_marker(machine);
-    const dgraft_index last = entries[count - 1].position.index;
-    dgraft_apply_marker_begin(marker, entries[0].position.index, last);
     if (bookmark != NULL) {
         machine->program.apply_durably(machine->program.context, entries, count, bookmark);
     } else {
         machine->program.apply(machine->program.context, entries, count);
     }
-    dgraft_apply_marker_end(marker);
+}
+
+static void apply_marked(struct node_machine *machine, const struct dgraft_applied *entries, size_t count,
+                         const struct dgraft_bookmark *bookmark)
+{
+    const dgraft_index last = entries[count - 1].position.index;
+    dgraft_apply_marker_begin(&machine->marker, entries[0].position.index, last);
+    dgraft_apply_marker_write(machine->file, &machine->marker);
+    call_program(machine, entries, count, bookmark);
     if (machine->interruption.times != 0 && last >= machine->interruption.last) {
         machine->interruption = (struct apply_interruption){.times = 0};
-        dgraft_apply_marker_encode(machine->scope.store, &machine->interruption, marker);
+        dgraft_apply_marker_encode(machine->scope.store, &machine->interruption, &machine->marker);
     }
+}
+
+/* Returns whether the first of a batch's remaining entries is applied alone. */
+static bool goes_alone(const struct node_machine *machine, dgraft_index first, dgraft_index last)
+{
+    const struct apply_interruption *known = &machine->interruption;
+    return (first <= known->last && last >= known->first) ||
+           (first <= machine->noted_to && last + SINGLE_ENTRIES > machine->noted_to && machine->singles_ns > 0);
 }
 
 void dgraft_node_machine_apply(void *context, const struct dgraft_applied *entries, size_t count,
                                const struct dgraft_bookmark *bookmark)
 {
     struct node_machine *machine = context;
-    if (count == 0) {
-        machine->program.apply_durably(machine->program.context, entries, 0, bookmark);
+    size_t done = 0;
+    if (count == 0 || entries[0].position.index > machine->noted_to) {
+        call_program(machine, entries, count, bookmark);
         return;
     }
-    size_t done = 0;
-    while (count - done > 1 && entries[done].position.index <= machine->interruption.last &&
-           entries[count - 1].position.index >= machine->interruption.first) {
+    while (count - done > 1 && goes_alone(machine, entries[done].position.index, entries[count - 1].position.index)) {
+        const dgraft_time_ns began_ns = dgraft_loop_now_ns();
         struct dgraft_bookmark own = bookmark != NULL ? *bookmark : (struct dgraft_bookmark){.cluster = 0};
         own.position = entries[done].position;
         own.log_time_ns = entries[done].log_time_ns;
         apply_marked(machine, &entries[done++], 1, bookmark != NULL ? &own : NULL);
+        const dgraft_time_ns took_ns = dgraft_loop_now_ns() - began_ns;
+        machine->singles_ns -= took_ns < machine->singles_ns ? took_ns : machine->singles_ns;
     }
     apply_marked(machine, &entries[done], count - done, bookmark);
+    dgraft_apply_marker_end(&machine->marker);
+    dgraft_apply_marker_write(machine->file, &machine->marker);
 }
 
 void dgraft_node_machine_open(struct node_machine *machine, const struct dgraft_state_machine *program,
@@ -54,16 +71,27 @@ void dgraft_node_machine_open(struct node_machine *machine, const struct dgraft_
         .store = found->made_store, .applied = saved > stored ? saved : stored, .last = found->last.index};
 }
 
-void dgraft_node_machine_watch(struct node_machine *machine, const char *directory)
+void dgraft_node_machine_watch(struct node_machine *machine, const char *directory, dgraft_time_ns singles_ns)
 {
-    dgraft_apply_marker_read(dgraft_fs_posix(), directory, &machine->unmapped);
-    machine->interruption = dgraft_apply_marker_decode(&machine->unmapped, &machine->scope);
-    dgraft_apply_marker_encode(machine->scope.store, &machine->interruption, &machine->unmapped);
-    machine->mapped = dgraft_apply_marker_map(directory, &machine->unmapped);
+    dgraft_apply_marker_read(dgraft_fs_posix(), directory, &machine->marker);
+    const bool crashed = dgraft_apply_marker_is_valid(&machine->marker, machine->scope.store);
+    machine->interruption = dgraft_apply_marker_decode(&machine->marker, &machine->scope);
+    dgraft_apply_marker_encode(machine->scope.store, &machine->interruption, &machine->marker);
+    machine->file = dgraft_apply_marker_create(directory, &machine->marker);
+    machine->has_file = machine->file >= 0;
+    machine->noted_to = crashed && machine->has_file ? machine->scope.last : 0;
+    machine->singles_ns = singles_ns;
 }
 
 void dgraft_node_machine_close(struct node_machine *machine)
 {
-    dgraft_apply_marker_unmap(machine->mapped);
-    machine->mapped = NULL;
+    struct dgraft_fs *fs = dgraft_fs_posix();
+    if (!machine->has_file) {
+        return;
+    }
+    if (machine->interruption.times == 0) {
+        dgraft_apply_marker_write(machine->file, &(struct apply_marker){.first = 0});
+    }
+    (void)fs->ops->close(fs, machine->file);
+    machine->has_file = false;
 }

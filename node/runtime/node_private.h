@@ -12,9 +12,6 @@ struct driver_caller;
 enum dgraft_status dgraft_node_open_replica(const struct dgraft_node_options *options, struct dgraft_node **out,
                                             struct dgraft_why *why);
 
-/* As dgraft_node_machine_marker. Only for `apply`. */
-struct apply_marker *dgraft_node_apply_marker(struct dgraft_node *node);
-
 /* As dgraft_driver_recorded. */
 struct metrics *dgraft_node_recorded(struct dgraft_node *node);
 

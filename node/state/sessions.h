@@ -42,6 +42,23 @@ struct saved_digest {
     uint64_t value;
 };
 
+/* Returns what to save of a `digest` of the state after this entry. */
+static inline struct saved_digest dgraft_saved_digest(dgraft_index index, uint64_t digest)
+{
+    return digest != DGRAFT_NO_DIGEST ? (struct saved_digest){index, digest} : (struct saved_digest){0, 0};
+}
+
+/* Returns whether the state after this entry can be checked. */
+static inline bool dgraft_saved_digest_covers(const struct saved_digest *saved, dgraft_index index)
+{
+    return saved->index != 0 && saved->index == index;
+}
+
+static inline bool dgraft_saved_digest_differs(const struct saved_digest *saved, uint64_t digest)
+{
+    return digest != DGRAFT_NO_DIGEST && digest != saved->value;
+}
+
 struct sessions {
     struct session **items; /* ascending by id */
     uint32_t count;

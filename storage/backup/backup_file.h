@@ -8,6 +8,10 @@
  * even after a newer snapshot has replaced it. Returns the file or a negative errno. Only for the owner. */
 int dgraft_backup_file_open(struct dgraft_storage *storage);
 
+/* Renames the snapshot in use, so that it is not deleted. Call it after a later one was published, and before that is
+ * adopted. A directory keeps the first and the last of such files. Returns the new name; NULL on failure. */
+const char *dgraft_backup_file_set_aside(struct dgraft_storage *storage);
+
 /* Writes the 4,096 bytes with which the file of this snapshot begins. */
 void dgraft_backup_file_header(const struct dgraft_identity *identity, const struct dgraft_snapshot *snapshot,
                                uint8_t *out);

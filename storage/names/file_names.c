@@ -8,9 +8,10 @@
 #define NUMBER_DIGITS 16u
 #define POSITION_MAX  UINT64_C(9999999999999999999) /* for index and term in a snapshot's name */
 
-static const char *const METADATA_FILES[] = {DGRAFT_MOVED_FILE,  DGRAFT_MOVED_DRAFT,  DGRAFT_PROGRAM_FILE,
-                                             DGRAFT_ORIGIN_FILE, DGRAFT_CLUSTER_FILE, DGRAFT_APPLY_FILE,
-                                             DGRAFT_EXTRAS_FILE, DGRAFT_EXTRAS_DRAFT};
+static const char *const METADATA_FILES[] = {DGRAFT_MOVED_FILE,    DGRAFT_MOVED_DRAFT,      DGRAFT_PROGRAM_FILE,
+                                             DGRAFT_ORIGIN_FILE,   DGRAFT_CLUSTER_FILE,     DGRAFT_APPLY_FILE,
+                                             DGRAFT_EXTRAS_FILE,   DGRAFT_EXTRAS_DRAFT,     DGRAFT_SUSPECT_FILE,
+                                             DGRAFT_SUSPECT_DRAFT, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_ASIDE_LAST_FILE};
 
 static bool has_prefix(const char *name, const char *prefix)
 {

@@ -28,6 +28,10 @@ static void decode_marks(const uint8_t *bytes, size_t size)
     if (extras.removed != 0 || extras.saved.index != 0) {
         require(dgraft_extras_encode(disk_id, &extras, again) == size && memcmp(again, bytes, size) == 0);
     }
+    const struct suspect_snapshots suspects = dgraft_suspects_decode(disk_id, bytes, size);
+    if (suspects.first != 0 || suspects.last != 0) {
+        require(dgraft_suspects_encode(disk_id, &suspects, again) == size && memcmp(again, bytes, size) == 0);
+    }
     const uint64_t cluster = dgraft_fingerprint_decode(disk_id, bytes, size);
     if (cluster != 0) {
         require(dgraft_fingerprint_encode(disk_id, cluster, again) == size && memcmp(again, bytes, size) == 0);

@@ -72,7 +72,7 @@ with Cluster() as cluster:
     page = open_page(cluster)
     assert "<img" not in page and page.count(html.escape(MARKUP)) >= 6, page
     assert re.findall(r"<h2>Node (\d)", page) == ["1", "2", "3"], page
-    assert all(text in page for text in (">Not healthy<", ">Leader<", ">No answer<", "Start it")), page
+    assert all(text in page for text in (">Not healthy<", ">Leader<", ">No answer<", "Start it", "Writes work")), page
     assert len(re.findall(r'<path [^>]*d="M', page)) == 3, page
 
     until("both targets to be scraped", lambda: len(query("up == 1")) == 2)

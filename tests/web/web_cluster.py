@@ -39,9 +39,12 @@ def state(address):
 
 
 class Cluster(contextlib.ExitStack):
-    def start(self, name):
+    def make_directory(self):
         self.directory = Path(self.enter_context(tempfile.TemporaryDirectory()))
         self.nodes, self.http = {}, {}
+
+    def start(self, name):
+        self.make_directory()
         self.raftctl("key", "new", "key")
         self.raftctl("key", "monitor", "key", "monitor")
         members = ",".join(f"{n}={HOST}:{7000 + n}" for n in (1, 2, 3))

@@ -22,6 +22,8 @@ target_include_directories(dgraft_shared INTERFACE
     $<BUILD_INTERFACE:$<TARGET_PROPERTY:dgraft,INTERFACE_INCLUDE_DIRECTORIES>>)
 target_link_libraries(dgraft_shared PRIVATE dgraft)
 target_link_options(dgraft_shared PRIVATE "LINKER:--version-script=${script}" LINKER:--as-needed)
+# It stays in memory after dlclose: a thread may still be waiting for a name server, and cannot be ended.
+target_link_options(dgraft_shared PRIVATE LINKER:-z,nodelete)
 if(DGRAFT_SANITIZE)
     target_link_options(dgraft_shared PUBLIC $<BUILD_INTERFACE:-fsanitize=${DGRAFT_SANITIZE}>)
 endif()

@@ -51,6 +51,7 @@ static const struct route {
     {"/page.js", "text/javascript; charset=utf-8", http_page_js, HTTP_RESOURCES},
     {"/metrics", DGRAFT_METRICS_CONTENT_TYPE, NULL, HTTP_METRICS},
     {"/health", PLAIN_TEXT, NULL, HTTP_HEALTH},
+    {"/live", PLAIN_TEXT, NULL, HTTP_LIVE},
     {"/state.json", "application/json", NULL, HTTP_STATE},
 };
 
@@ -113,7 +114,8 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
         const struct http_answer answer = server->source.answer(server->source.context, route->resource);
         return respond(connection, answer.ok ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, route->type, answer.text);
     }
-    return respond(connection, MHD_HTTP_NOT_FOUND, PLAIN_TEXT, strdup("not found: try /, /metrics or /health\n"));
+    return respond(connection, MHD_HTTP_NOT_FOUND, PLAIN_TEXT,
+                   strdup("not found: try /, /metrics, /health or /live\n"));
 }
 
 /* Frees a slot. libmicrohttpd sees the end of the stream, and closes the socket. */

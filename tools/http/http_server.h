@@ -11,7 +11,7 @@
 
 struct http_server; /* opaque */
 
-enum http_resource { HTTP_METRICS, HTTP_HEALTH, HTTP_STATE, HTTP_RESOURCES };
+enum http_resource { HTTP_METRICS, HTTP_HEALTH, HTTP_STATE, HTTP_LIVE, HTTP_RESOURCES };
 
 struct http_answer {
     char *text; /* from malloc, transferred; NULL: out of memory */

@@ -42,6 +42,24 @@ static json_t *lag_json(const struct status_row *best, const json_t *member)
     return json_integer(best->commit > match ? (json_int_t)(best->commit - match) : 0);
 }
 
+/* Returns why a member is not healthy, by its own word or else by that of `best`; NULL: nothing is known against it. */
+static const char *fault_of(const struct status_row *best, uint64_t id, const struct status_row *row)
+{
+    const bool unfit = status_set_has(json_object_get(json_object_get(best->json, "health"), "unfit"), id);
+    const char *fault = unfit ? "takes_no_part" : NULL;
+    if (row == NULL) {
+        return fault;
+    }
+    if (row->poisoned != NULL || row->recovering) {
+        return "takes_no_part";
+    }
+    if (status_disk_hangs(row)) {
+        return "disk_hangs";
+    }
+    const bool unhealthy = json_is_false(json_object_get(row->json, "healthy"));
+    return status_string(json_object_get(row->json, "health"), "cause", unhealthy && !unfit ? "not_healthy" : fault);
+}
+
 static json_t *member_json(const struct status_row *best, const json_t *member, const struct status_row *row, bool down)
 {
     const json_t *status = row != NULL ? row->json : NULL;
@@ -54,10 +72,10 @@ static json_t *member_json(const struct status_row *best, const json_t *member, 
     } else if (row == NULL && id == best->leader) {
         role = "leader";
     }
-    return json_pack("{sI sO? ss? sb so sO? sO? sO?}", "id", (json_int_t)id, "address",
+    return json_pack("{sI sO? ss? sb so sO? sO? sO? ss?}", "id", (json_int_t)id, "address",
                      json_object_get(member, "address"), "role", role, "down", down, "lag", lag_json(best, member),
                      "applied", json_object_get(status, "applied"), "heard_ms", heard, "version",
-                     json_object_get(status, "version"));
+                     json_object_get(status, "version"), "fault", fault_of(best, id, row));
 }
 
 json_t *http_members_json(const struct status_view *view, struct status_judgement *judged, dgraft_node_id alone)
@@ -94,8 +112,7 @@ json_t *http_causes_json(const struct status_judgement *judged, const char *verd
     char text[HTTP_VERDICT_BYTES];
     json_t *causes = json_array();
     for (unsigned i = 0; i < judged->count; i++) {
-        status_cause_text(judged, &judged->causes[i], text, sizeof(text));
-        if (text[0] != '\0') {
+        if (status_paragraph(judged, i, text, sizeof(text))) {
             (void)json_array_append_new(causes, json_pack("{ss ss}", "text", text, "severity",
                                                           severities[status_cause_severity(judged->causes[i].kind)]));
         }

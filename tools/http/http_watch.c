@@ -11,6 +11,7 @@
 #include <status_ask.h>
 #include <status_check.h>
 #include <status_verdict.h>
+#include <status_writes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -31,6 +32,9 @@ struct http_watch {
     json_t *cluster;  /* its name; this and `members` are as last reported */
     json_t *members;  /* as in state.json */
     json_t *families; /* the metrics of the last round */
+    enum status_writes writes;
+    dgraft_time_ns writes_seen_ns; /* when that was first seen, */
+    uint64_t writes_before_ms;     /* and for how long it had been so */
     struct http_history history;
     struct status_polls polls;
     struct status_judgement judged;
@@ -119,24 +123,47 @@ static void add_node_metrics(struct http_watch *watch, const struct status_view 
     }
 }
 
+static void add_gauge(json_t *families, const char *name, const char *labels, unsigned value, const char *help)
+{
+    char text[2 * HTTP_METRICS_LINE_BYTES];
+    (void)snprintf(text, sizeof(text), "# HELP %s %s\n# TYPE %s gauge\n%s%s %u\n", name, help, name, name, labels,
+                   value);
+    (void)http_metrics_add(families, text, strlen(text));
+}
+
+/* Until a member has answered, the servers' addresses stand for the cluster's name. JSON escapes a printable text as
+ * Prometheus does. */
+static void add_cluster_name(const struct http_watch *watch, json_t *families)
+{
+    char text[HTTP_METRICS_LINE_BYTES / 4];
+    char labels[HTTP_METRICS_LINE_BYTES];
+    const char *known = json_string_value(watch->cluster);
+    json_t *name = json_string(cli_escape_text(known != NULL ? known : watch->servers, text, sizeof(text)));
+    char *quoted = json_dumps(name, JSON_ENCODE_ANY);
+    (void)snprintf(labels, sizeof(labels), "{cluster=%s}", quoted != NULL ? quoted : "\"?\"");
+    add_gauge(families, "dgraft_cluster_info", labels, 1, "Always 1. The label names the cluster that is watched.");
+    free(quoted);
+    json_decref(name);
+}
+
 /* Adds the metrics that only an observer can know. */
 static void add_own_metrics(const struct http_watch *watch, json_t *families)
 {
-    char text[512];
+    char labels[64];
     size_t place;
     const json_t *member;
-    (void)snprintf(text, sizeof(text),
-                   "# HELP dgraft_cluster_healthy 1 if raftctl status finds the cluster healthy.\n"
-                   "# TYPE dgraft_cluster_healthy gauge\ndgraft_cluster_healthy %d\n",
-                   watch->judged.healthy);
-    (void)http_metrics_add(families, text, strlen(text));
+    add_gauge(families, "dgraft_cluster_healthy", "", watch->judged.healthy,
+              "1 if raftctl status finds the cluster healthy.");
+    add_gauge(families, "dgraft_cluster_reachable", "", watch->judged.best != NULL,
+              "1 if any server of the cluster answers.");
+    add_gauge(families, "dgraft_cluster_writes_stopped", "", watch->writes == STATUS_WRITES_STOPPED,
+              "1 if the cluster has no leader, or that commits nothing.");
+    add_cluster_name(watch, families);
     json_array_foreach(watch->members, place, member)
     {
-        (void)snprintf(text, sizeof(text),
-                       "# HELP dgraft_up 1 if the member answers raftctl serve.\n"
-                       "# TYPE dgraft_up gauge\ndgraft_up{node=\"%" PRIu64 "\"} %d\n",
-                       status_number(member, "id"), !status_flag(member, "down"));
-        (void)http_metrics_add(families, text, strlen(text));
+        (void)snprintf(labels, sizeof(labels), "{node=\"%" PRIu64 "\"}", status_number(member, "id"));
+        add_gauge(families, "dgraft_up", labels, !status_flag(member, "down"),
+                  "1 if the member answers raftctl serve.");
     }
 }
 
@@ -173,11 +200,13 @@ static char *state_text(const struct http_watch *watch, const char *verdict)
     const struct status_judgement *judged = &watch->judged;
     const struct status_row *best = judged->best;
     const uint64_t leader = best != NULL && (judged->led || watch->node != 0) ? best->leader : 0;
+    const uint64_t writes_ms = watch->writes_before_ms + (dgraft_client_clock() - watch->writes_seen_ns) / 1000000;
     json_t *state = json_pack(
-        "{sO? si sb sI sI sb sO so so}", "cluster", watch->cluster, "node", (int)watch->node, "healthy",
+        "{sO? si sb sI sI sb sO so so ss sI}", "cluster", watch->cluster, "node", (int)watch->node, "healthy",
         judged->healthy, "leader", (json_int_t)leader, "term", (json_int_t)(best != NULL ? best->term : 0), "measured",
         json_object_get(watch->families, LATENCY) != NULL, "members", watch->members, "causes",
-        http_causes_json(judged, verdict), "history", http_history_json(&watch->history, dgraft_client_clock()));
+        http_causes_json(judged, verdict), "history", http_history_json(&watch->history, dgraft_client_clock()),
+        "writes", status_writes_name(watch->writes), "writes_ms", (json_int_t)writes_ms);
     char *text = json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(5));
     json_decref(state);
     return text;
@@ -217,6 +246,18 @@ static bool note_members(struct http_watch *watch, const struct status_view *vie
     return changed && watch->node == 0; /* the watch of one node does not ask the members */
 }
 
+/* Notes whether writes work. An outage keeps its beginning when its cause changes. */
+static void note_writes(struct http_watch *watch)
+{
+    uint64_t since_ms;
+    const enum status_writes writes = status_writes_of(&watch->judged, &since_ms);
+    if (writes != watch->writes || watch->writes_seen_ns == 0) {
+        watch->writes = writes;
+        watch->writes_seen_ns = dgraft_client_clock();
+        watch->writes_before_ms = since_ms;
+    }
+}
+
 static void run_round(struct http_watch *watch)
 {
     char verdict[HTTP_VERDICT_BYTES];
@@ -232,6 +273,7 @@ static void run_round(struct http_watch *watch)
         (void)cli_escape_text(why, verdict, sizeof(verdict));
     }
     const bool outdated = note_members(watch, view);
+    note_writes(watch);
     measure(watch, view);
     publish(watch, verdict);
     status_polls_clear(&watch->polls);
@@ -309,6 +351,9 @@ void http_watch_await(struct http_watch *watch)
 struct http_answer http_watch_answer(void *context, enum http_resource resource)
 {
     struct http_watch *watch = context;
+    if (resource == HTTP_LIVE) {
+        return (struct http_answer){.text = strdup("live\n"), .ok = true};
+    }
     (void)pthread_mutex_lock(&watch->mutex);
     /* A round takes a few timeouts at most, unless the thread hangs, for example in reading the key file. */
     const bool fresh = watch->texts[resource] != NULL &&

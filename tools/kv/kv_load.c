@@ -198,7 +198,9 @@ bool kv_load_take(void *context, void *begun)
     if (complete) {
         struct kv *kv = context;
         const struct kv old = *kv;
+        loading->kv->size = kv->size;
         *kv = *loading->kv;
+        kv_report_size(kv);
         kv->memory_max = old.memory_max;
         *loading->kv = old;
     }

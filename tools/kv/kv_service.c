@@ -52,7 +52,8 @@ struct kv_service {
     struct context *contexts; /* an array of requests_max */
     struct context *free;
     struct context *waiting;
-    struct kv_service_stats stats;
+    struct kv_service_stats stats; /* without the refusals */
+    struct kv_service_counts counts;
     uint64_t put_bytes;               /* of all requests under way */
     uint32_t version;                 /* of the cluster's commands, when it was last looked up; it never falls */
     uint32_t lists;                   /* under way */
@@ -193,6 +194,7 @@ static void answer_refused_proposal(const struct context *context, const struct 
     case DGRAFT_OUTCOME_EXPIRED:
         break;
     }
+    context->service->counts.refusals[KV_CLASS_BUSY] += fate->reason == DGRAFT_OUTCOME_BUSY ? 1 : 0;
     reply_text(context->reply, DGRAFT_CLIENT_BUSY, "");
 }
 
@@ -279,7 +281,7 @@ static void not_taken(struct context *context, enum dgraft_status status)
     if (status == DGRAFT_STATUS_TOO_LARGE) {
         refuse_request(context->reply, "larger than this node takes into its log");
     } else if (status == DGRAFT_STATUS_BUSY) {
-        context->service->stats.busy++;
+        context->service->counts.refusals[KV_CLASS_BUSY]++;
         reply_text(context->reply, DGRAFT_CLIENT_BUSY, "");
     } else {
         reply_not_leader(context->reply, 0);
@@ -394,6 +396,14 @@ static bool store_is_full(const struct kv_service *service, struct dgraft_driver
     return status.core.role == DGRAFT_ROLE_LEADER;
 }
 
+static enum kv_request_class class_of(uint32_t kind)
+{
+    if (kv_kind_changes(kind)) {
+        return kv_kind_puts(kind) ? KV_CLASS_PUT : KV_CLASS_DELETE;
+    }
+    return kind == KV_GET ? KV_CLASS_GET : kv_kind_lists(kind) ? KV_CLASS_LIST : KV_CLASS_SESSION;
+}
+
 static void request_arrived(void *argument, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     struct kv_service *service = argument;
@@ -401,7 +411,7 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
     struct kv_command command = {.key = NULL};
     const char *wrong = wrong_with(asked, &command);
     if (wrong != NULL) {
-        service->stats.malformed++;
+        service->counts.refusals[KV_CLASS_MALFORMED]++;
         refuse_request(reply_to(driver, request), wrong);
         return;
     }
@@ -413,8 +423,9 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
         context->reply.to = request->source; /* the client may have another address than at its first try */
         return;
     }
+    service->counts.requests[class_of(asked->kind)]++;
     if (kv_kind_puts(asked->kind) && store_is_full(service, driver, &command)) { /* not for a copy of one under way */
-        service->stats.full++;
+        service->counts.refusals[KV_CLASS_FULL]++;
         refuse_request(
             reply_to(driver, request),
             "the store is full: give all nodes more memory (raftd --store-mib), or delete keys you no longer need");
@@ -422,7 +433,7 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
     }
     context = context_take(service, driver, request);
     if (context == NULL) {
-        service->stats.busy++;
+        service->counts.refusals[KV_CLASS_BUSY]++;
         reply_text(reply_to(driver, request), DGRAFT_CLIENT_BUSY, "");
         return;
     }
@@ -481,9 +492,9 @@ static void add_requests(void *argument, struct dgraft_json *json)
     dgraft_json_number(json, "bytes", service->stats.bytes);
     dgraft_json_number(json, "duplicate", service->stats.duplicate);
     dgraft_json_number(json, "repeated", service->stats.repeated);
-    dgraft_json_number(json, "busy", service->stats.busy);
-    dgraft_json_number(json, "malformed", service->stats.malformed);
-    dgraft_json_number(json, "full", service->stats.full);
+    dgraft_json_number(json, "busy", service->counts.refusals[KV_CLASS_BUSY]);
+    dgraft_json_number(json, "malformed", service->counts.refusals[KV_CLASS_MALFORMED]);
+    dgraft_json_number(json, "full", service->counts.refusals[KV_CLASS_FULL]);
 }
 
 struct dgraft_status_fields kv_service_fields(struct kv_service *service)
@@ -494,4 +505,12 @@ struct dgraft_status_fields kv_service_fields(struct kv_service *service)
 void kv_service_stats(const struct kv_service *service, struct kv_service_stats *stats)
 {
     *stats = service->stats;
+    stats->busy = service->counts.refusals[KV_CLASS_BUSY];
+    stats->malformed = service->counts.refusals[KV_CLASS_MALFORMED];
+    stats->full = service->counts.refusals[KV_CLASS_FULL];
+}
+
+const struct kv_service_counts *kv_service_counts(const struct kv_service *service)
+{
+    return &service->counts;
 }

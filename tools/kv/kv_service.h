@@ -32,6 +32,23 @@ struct dgraft_request_handler kv_service_handler(struct kv_service *service);
 /* For dgraft_node_options.status_fields. */
 struct dgraft_status_fields kv_service_fields(struct kv_service *service);
 
+enum kv_request_class {
+    KV_CLASS_PUT,
+    KV_CLASS_GET,
+    KV_CLASS_DELETE,
+    KV_CLASS_LIST,
+    KV_CLASS_SESSION,
+    KV_REQUEST_CLASSES
+};
+enum kv_refusal_class { KV_CLASS_FULL, KV_CLASS_BUSY, KV_CLASS_MALFORMED, KV_REFUSAL_CLASSES };
+
+/* Counters that any thread may read. */
+struct kv_service_counts {
+    _Atomic uint64_t requests[KV_REQUEST_CLASSES];
+    _Atomic uint64_t refusals[KV_REFUSAL_CLASSES];
+};
+const struct kv_service_counts *kv_service_counts(const struct kv_service *service);
+
 struct kv_service_stats {
     uint64_t under_way; /* waiting for an answer, or with bytes still in use */
     uint64_t bytes;     /* size of their payloads */

@@ -43,6 +43,7 @@
 
 /* The store, as kv_save.c and kv_load.c use it. */
 struct kv {
+    struct kv_size *size; /* NULL: it is not reported */
     struct kv_items *items;
     uint64_t hash;
     struct kv_mark marks[KV_MARKS]; /* two for each level, the newer one first; not part of a snapshot */
@@ -69,5 +70,7 @@ void *kv_load_begin(void *context, uint64_t size);
 bool kv_load_piece(void *context, void *begun, const uint8_t *bytes, size_t size);
 bool kv_load_take(void *context, void *begun);
 void kv_load_drop(void *context, void *begun);
+
+void kv_report_size(const struct kv *kv);
 
 #endif

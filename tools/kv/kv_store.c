@@ -4,6 +4,7 @@
 #include "kv_snapshot.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -70,7 +71,7 @@ static void state_clear(void *context)
     struct kv *kv = context;
     kv_await_freed(kv); /* the store is about to grow again */
     kv_items_clear(kv->items);
-    *kv = (struct kv){.items = kv->items, .memory_max = kv->memory_max};
+    *kv = (struct kv){.items = kv->items, .memory_max = kv->memory_max, .size = kv->size};
 }
 
 static uint64_t digest(void *context, uint32_t version)
@@ -187,6 +188,7 @@ void kv_apply(void *context, const struct dgraft_applied *entries, size_t count)
     for (size_t i = 0; i < count; i++) {
         apply_one(context, &entries[i]);
     }
+    kv_report_size(context);
 }
 
 bool kv_find(const struct kv *kv, const uint8_t *key, uint32_t key_bytes, const uint8_t **value, uint32_t *value_bytes)
@@ -216,4 +218,19 @@ void kv_stats(const struct kv *kv, struct kv_stats *stats)
     stats->keys = kv_items_count(kv->items);
     stats->bytes = kv_items_bytes(kv->items);
     stats->memory = kv_items_memory(stats->keys, stats->bytes);
+}
+
+void kv_report_size_to(struct kv *kv, struct kv_size *size)
+{
+    kv->size = size;
+}
+
+void kv_report_size(const struct kv *kv)
+{
+    struct kv_stats stats;
+    if (kv->size != NULL) {
+        kv_stats(kv, &stats);
+        atomic_store_explicit(&kv->size->keys, stats.keys, memory_order_relaxed);
+        atomic_store_explicit(&kv->size->memory, stats.memory, memory_order_relaxed);
+    }
 }

@@ -35,6 +35,15 @@ void kv_apply(void *context, const struct dgraft_applied *entries, size_t count)
 /* Looks up a key. Returns false if it does not exist; otherwise *value is a view that is valid until the next apply. */
 bool kv_find(const struct kv *kv, const uint8_t *key, uint32_t key_bytes, const uint8_t **value, uint32_t *value_bytes);
 
+/* A store's size, for any thread. */
+struct kv_size {
+    _Atomic uint64_t keys;
+    _Atomic uint64_t memory;
+};
+
+/* Makes the store update *size, which is retained, after each batch and each snapshot that it loads. */
+void kv_report_size_to(struct kv *kv, struct kv_size *size);
+
 /* Returns a hash of all applied commands: their indexes, tags and payloads, chained in order. Two stores with the same
  * `applied` and the same hash have applied the same commands. */
 uint64_t kv_hash(const struct kv *kv);

@@ -1,5 +1,5 @@
 add_executable(raftd raftd.c raftd_arguments.c raftd_cgroups.c raftd_figures.c raftd_http.c raftd_log.c
-    raftd_memory.c raftd_notify.c raftd_signals.c)
+    raftd_memory.c raftd_metrics.c raftd_notify.c raftd_output.c raftd_signals.c)
 dgraft_compile_options(raftd)
 target_compile_definitions(raftd PRIVATE _GNU_SOURCE)
 dgraft_uses_private(raftd PRIVATE runtime) # for dgraft_node_leave

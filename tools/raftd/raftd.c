@@ -43,17 +43,23 @@ static uint32_t node_number(struct dgraft_node *node)
     return status.identity.node;
 }
 
-/* Prints one line to standard output that says that clients can connect. */
+/* Prints one line to standard output that says that clients can connect. Returns false if that has failed. */
 static bool print_ready(struct dgraft_node *node)
 {
     struct dgraft_driver_status status;
+    static struct raftd_output output;
+    char line[RAFTD_OUTPUT_LINE_BYTES];
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
     char cluster[4 * sizeof(status.identity.cluster_name)];
     dgraft_node_status(node, &status);
     dgraft_node_address(node, address, sizeof(address));
-    return printf("raftd: node %u of cluster %s ready on %s\n", status.identity.node,
-                  cli_escape_text(status.identity.cluster_name, cluster, sizeof(cluster)), address) > 0 &&
-           fflush(stdout) == 0;
+    (void)snprintf(line, sizeof(line), "raftd: node %u of cluster %s ready on %s\n", status.identity.node,
+                   cli_escape_text(status.identity.cluster_name, cluster, sizeof(cluster)), address);
+    output.file = STDOUT_FILENO;
+    raftd_output_open(&output);
+    raftd_output_add(&output, line);
+    raftd_output_flush(&output);
+    return output.dropped == 0;
 }
 
 /* The node whose flight record is saved when the process dies of a signal. */
@@ -158,6 +164,7 @@ static void run_until_signal(const struct raftd_arguments *arguments, struct dgr
                        "one (`raftctl "
                        "key new FILE`, `raftd --key FILE`), or keep them on a network that you trust");
     }
+    raftd_output_flush(&log->output);
     if (!print_ready(node)) {
         raftd_log_line(log, DGRAFT_LOG_WARNING, "standard output is closed: nobody learns that this is ready");
     }
@@ -170,6 +177,10 @@ static void run_until_signal(const struct raftd_arguments *arguments, struct dgr
 static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct kv_service *service,
                  struct raftd_log *log)
 {
+    struct raftd_metrics metrics = {.service = service,
+                                    .log = log,
+                                    .store_bytes_max = arguments->store_mib * MIB,
+                                    .started_s = (uint64_t)time(NULL)};
     struct dgraft_node_options node_options = {
         .directory = arguments->directory,
         .listen = arguments->listen,
@@ -199,20 +210,25 @@ static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct 
         .fragmented_bytes_max = buffer_bytes(arguments, 64),
         .uncommitted_bytes_max = buffer_bytes(arguments, 64),
         .program = KV_PROGRAM,
+        .metrics = {.context = &metrics, .write = raftd_metrics_write},
     };
     struct dgraft_node *node = NULL;
     struct dgraft_why why = {.text = ""};
     own_log = log;
+    kv_report_size_to(kv, &metrics.size);
     node_options.machine.apply = apply_own;
+    struct raftd_http http = {.metrics = &metrics};
+    if (arguments->http.host[0] != '\0' && !raftd_http_open(&http, &arguments->http, log)) {
+        return EXIT_FAILURE;
+    }
     enum dgraft_status status = open_node(arguments->key_file, &node_options, &node, &why);
     if (status != DGRAFT_OK) {
         raftd_log_line(log, DGRAFT_LOG_ERROR, why.text[0] != '\0' ? why.text : dgraft_status_text(status));
+        raftd_http_close(&http);
         return EXIT_FAILURE;
     }
     atomic_store(&log->node, node_number(node));
-    struct raftd_http http = {.node = node};
-    const bool started =
-        arguments->http.host[0] == '\0' || raftd_http_open(&http, &arguments->http, arguments->key_file, log);
+    const bool started = http.server == NULL || raftd_http_attach(&http, node, arguments->key_file, log);
     if (started) {
         run_until_signal(arguments, node, log);
     }
@@ -226,7 +242,7 @@ int main(int argc, char **argv)
     struct raftd_arguments arguments;
     struct kv *kv = NULL;
     struct kv_service *service = NULL;
-    struct raftd_log log;
+    static struct raftd_log log;
     int code = EXIT_FAILURE;
     cli_standard_files();
     cli_standard_escape();
@@ -258,6 +274,7 @@ int main(int argc, char **argv)
     } else {
         raftd_log_line(&log, DGRAFT_LOG_ERROR, "out of memory");
     }
+    raftd_output_flush(&log.output);
     kv_service_free(service);
     kv_free(kv);
     return code;

@@ -39,13 +39,6 @@ static uint32_t node_of(const char *directory)
                : 0;
 }
 
-void raftd_log_begin(struct raftd_log *log, const char *directory, bool verbose)
-{
-    log->verbose = verbose;
-    log->journal = leads_to_journal();
-    atomic_store(&log->node, node_of(directory));
-}
-
 /* Writes the time, such as 2026-01-31T23:59:59.123Z, and a space. */
 static void write_time(char *out)
 {
@@ -57,18 +50,15 @@ static void write_time(char *out)
     (void)snprintf(out + used, STAMP_BYTES - used, ".%03ldZ ", now.tv_nsec / 1000000);
 }
 
-void raftd_log_line(void *context, enum dgraft_log_level level, const char *text)
+static void format_line(const struct raftd_log *log, enum dgraft_log_level level, const char *text,
+                        char line[RAFTD_OUTPUT_LINE_BYTES])
 {
     static const char *const names[] = {"?", "error", "warning", "info", "debug"};
     static const int priorities[] = {3, 3, 4, 6, 7}; /* syslog's priorities */
-    const struct raftd_log *log = context;
     const uint32_t node = atomic_load(&log->node);
     char escaped[2 * DGRAFT_WHY_BYTES];
     char stamp[STAMP_BYTES];
     char from[32] = "";
-    if (level == DGRAFT_LOG_DEBUG && !log->verbose) {
-        return;
-    }
     if (log->journal) {
         (void)snprintf(stamp, sizeof(stamp), "<%d>", priorities[level]);
     } else {
@@ -77,6 +67,38 @@ void raftd_log_line(void *context, enum dgraft_log_level level, const char *text
     if (node != 0) {
         (void)snprintf(from, sizeof(from), "node %u ", node);
     }
-    (void)fprintf(stderr, "%s%sraftd: %s: %s\n", stamp, from, names[level],
-                  cli_escape_text(text, escaped, sizeof(escaped)));
+    (void)snprintf(line, RAFTD_OUTPUT_LINE_BYTES, "%s%sraftd: %s: %s\n", stamp, from, names[level],
+                   cli_escape_text(text, escaped, sizeof(escaped)));
+}
+
+static void describe_gap(void *context, uint64_t lines, char line[RAFTD_OUTPUT_LINE_BYTES])
+{
+    char text[128];
+    (void)snprintf(text, sizeof(text), "%ju lines were dropped, because standard error was not read", (uintmax_t)lines);
+    format_line(context, DGRAFT_LOG_WARNING, text, line);
+}
+
+void raftd_log_begin(struct raftd_log *log, const char *directory, bool verbose)
+{
+    log->verbose = verbose;
+    log->journal = leads_to_journal();
+    log->output.file = STDERR_FILENO;
+    log->output.describe_gap = describe_gap;
+    log->output.context = log;
+    raftd_output_open(&log->output);
+    atomic_store(&log->node, node_of(directory));
+}
+
+void raftd_log_line(void *context, enum dgraft_log_level level, const char *text)
+{
+    struct raftd_log *log = context;
+    char line[RAFTD_OUTPUT_LINE_BYTES];
+    if (level == DGRAFT_LOG_DEBUG && !log->verbose) {
+        return;
+    }
+    format_line(log, level, text, line);
+    raftd_output_add(&log->output, line);
+    if (level == DGRAFT_LOG_ERROR) {
+        raftd_output_flush(&log->output);
+    }
 }

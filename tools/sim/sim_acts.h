@@ -37,6 +37,7 @@
     X(LEAVE, "leave", ACT_LEAVE, 200000)                                                                               \
     X(CROWD, "crowd", ACT_CROWD, 150000)                                                                               \
     X(CALLS, "calls", ACT_CALLS, 150000)                                                                               \
+    X(HEALTH, "health", ACT_HEALTH, 200000)                                                                            \
     X(FORWARD, "forward", ACT_FORWARD, 300000)
 
 enum sim_act {
@@ -57,7 +58,7 @@ struct sim_manner {
     uint32_t rate; /* how many times more faults and changes of members than usual; 0: 1 */
 };
 
-#define SIM_MANNER_BYTES 160u
+#define SIM_MANNER_BYTES 200u
 
 /* Parses names separated by commas, "all" or "none". Returns false if one is unknown. */
 bool sim_acts_parse(const char *names, struct sim_manner *manner);

@@ -1,6 +1,7 @@
 /* Members compare their results and, in the act "digest", their states. Equal members must never be reported
  * (I-EQUAL). At the end of a run with that act, one member of the healthy cluster gets a flaw. Every member must report
- * it in time, and none after that member was rebuilt (L-DIFFER). */
+ * it in time, and none after that member was rebuilt (L-DIFFER). If that member can know that its state is wrong, it must
+ * hand over and pass on no snapshot of it; no other may take its own for wrong (L-WRONG). */
 #include "sim_run.h"
 #include "sim_stage.h"
 
@@ -8,6 +9,7 @@
 
 #define REPORT_NS  (5000 * SIM_MS)
 #define REBUILD_NS (10000 * SIM_MS)
+#define YIELD_NS   (2500 * SIM_MS) /* for two attempts to hand over */
 #define PREPARE_NS (2000 * SIM_MS)
 #define PERIOD_NS  (1200 * SIM_MS) /* longer than that of checkpoints */
 #define STEP_NS    (50 * SIM_MS)
@@ -75,6 +77,9 @@ void sim_compare_turned(struct sim_node *node, const struct dgraft_driver_status
     if (!node->run->check.flawed && reports_any(&status->comparison)) {
         sim_check_fail(node->check, "I-EQUAL: all members are equal, and node %u says: %.200s", node->id,
                        status->comparison.why);
+    } else if (status->wrong_from != 0 && !node->spoiled && status->comparison.load_differs == 0) {
+        /* A flaw is only in the digest, so a member that installs a flawed snapshot finds that its load differs. */
+        sim_check_fail(node->check, "L-WRONG: node %u takes its right state for wrong", node->id);
     }
 }
 
@@ -212,6 +217,37 @@ static bool fail(const struct trial *trial, const struct sim_node *node, const c
                           node->id, sim_stage_status(node).comparison.why);
 }
 
+/* Checks a member whose flaw all have reported. The clients go on writing, so it may have had to save meanwhile. */
+static bool does_no_harm(const struct trial *trial)
+{
+    struct sim_run *run = trial->run;
+    const struct sim_node *node = trial->flawed;
+    const bool knows = trial->flaw == SIM_FLAW_LOAD || sim_stage_status(node).comparison.states.minority != 0;
+    for (const uint64_t until_ns = run->now_ns + YIELD_NS; knows && run->now_ns < until_ns && go_on(trial);) {
+    }
+    if (node->driver == NULL || state_was_copied(trial) || run->plan.rot != 0) {
+        return !sim_check_broken(&run->check);
+    }
+    const struct dgraft_driver_status status = sim_stage_status(node);
+    const dgraft_index last_right = run->flawed_at - (trial->flaw == SIM_FLAW_LOAD ? 0 : 1);
+    struct dgraft_why why;
+    uint8_t byte;
+    size_t got;
+    dgraft_index index;
+    const bool leaks =
+        dgraft_driver_copy_snapshot(node->driver, 0, &byte, 1, &got, &index, &why) == DGRAFT_OK && index > last_right;
+    const bool clings =
+        status.core.role == DGRAFT_ROLE_LEADER && dgraft_node_set_count(status.core.membership.voters) > 1;
+    if (knows != (status.wrong_from != 0) || (knows && (leaks || clings))) {
+        return sim_check_fail(&run->check, "L-WRONG: node %u %s", node->id,
+                              !knows   ? "takes its state for wrong, and no majority differs"
+                              : leaks  ? "gives out a snapshot of its wrong state"
+                              : clings ? "still leads with its wrong state"
+                                       : "does not know that its state is wrong");
+    }
+    return !sim_check_broken(&run->check);
+}
+
 /* Gives the flawed member an empty disk, as the manual says, if the others can do without it. */
 static bool rebuild(const struct trial *trial)
 {
@@ -280,5 +316,5 @@ bool sim_compare_flaw(struct sim_run *run)
         return !sim_check_broken(&run->check);
     }
     run->counts.of[counts[trial.flaw]]++;
-    return wrong != NULL ? fail(&trial, wrong, "five seconds later") : rebuild(&trial);
+    return wrong != NULL ? fail(&trial, wrong, "five seconds later") : does_no_harm(&trial) && rebuild(&trial);
 }

@@ -176,6 +176,7 @@
     X(ACT_KV, "calls of kv.h that were done")                                                                          \
     X(ACT_LEAVE, "leaders that handed over before closing")                                                            \
     X(ACT_CROWD, "snapshots of a full session table that were loaded")                                                 \
+    X(ACT_HEALTH, "clusters that reported their hanging disks and unheard members")                                    \
     X(ACT_FORWARD, "frames with forwarded commands")                                                                   \
     X(HEALED, "clusters healed in time")
 

@@ -482,6 +482,7 @@ static void plan_perform(struct sim_node *node)
         run->counts.of[SIM_COUNT_DISK_STALL] += latency > run->election_timeout_ns;
     }
     node->performing = true;
+    node->performing_since_ns = run->now_ns;
     sim_later(run, latency, SIM_PLAN_PERFORM, node->id, node->incarnation, NULL);
 }
 
@@ -612,6 +613,7 @@ void sim_node_turn(struct sim_node *node)
     sim_check_version(node->check, node->id, status.core.applied, status.version, node->version);
     sim_check_voters_versions(node->check);
     sim_compare_turned(node, &status);
+    sim_health_turned(node, &status);
     const bool too_old = status.too_old && sim_versions_too_old(node); /* it runs until an operator stops it */
     if (status.poisoned && !too_old && !waits_for_space(node, &status) && !sim_check_broken(node->check)) {
         run->counts.of[SIM_COUNT_POISONED]++;

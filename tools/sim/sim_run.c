@@ -189,7 +189,11 @@ bool sim_go_on(struct sim_run *run, uint64_t until_ns)
             return false;
         }
     }
-    return !sim_check_broken(&run->check);
+    if (sim_check_broken(&run->check)) {
+        return false;
+    }
+    run->now_ns = until_ns; /* nothing is planned: an idle node that is alone never wakes */
+    return true;
 }
 
 /* Returns the membership that a node uses now, in the middle of a turn. */
@@ -479,7 +483,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
         if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_calls_healed(run) &&
             sim_calls_check(run) && sim_causes_check(run) && sim_transfers(run) && sim_low_on_space(run) &&
             sim_compare_flaw(run) && sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) &&
-            sim_crowd(run) && sim_history_check(run)) {
+            sim_health(run) && sim_crowd(run) && sim_history_check(run)) {
             sim_kv(run);
         }
     }

@@ -15,6 +15,7 @@
  *   sim_short.c     disks that all run out of space together
  *   sim_transfers.c bulk data on slow links
  *   sim_leave.c     members that prepare to close
+ *   sim_health.c    what members say about their health, and disks that hang
  *   sim_crowd.c     a session table that is full
  *   sim_copies.c    a directory that is replaced by an older copy
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
@@ -242,6 +243,9 @@ struct sim_node {
     uint64_t turn_number;    /* a turn with another number is outdated */
     uint32_t restless_turns; /* in a row, after which the next was due at once */
     bool performing;         /* a perform is planned */
+    uint64_t performing_since_ns;
+    dgraft_index commit_seen;
+    uint64_t committed_at_ns; /* when that last changed, or nothing waited */
     uint64_t paused_until_ns;
     bool deaf;                    /* datagrams that arrive during the pause are lost */
     uint64_t space_checked_at_ns; /* when a spare segment was made, or was not for lack of space */
@@ -315,6 +319,7 @@ struct sim_run {
     uint32_t address_next;                /* the next one that no node has used */
     struct sim_check check;
     bool storming;
+    bool stages_health;
     uint64_t deadly;          /* operation that no program can apply; 0: none */
     uint64_t deadly_until_ns; /* then there is a better one */
     struct sim_copy *copy;    /* of a node's directory; NULL: none */
@@ -572,6 +577,12 @@ bool sim_transfers(struct sim_run *run);
 /* sim_leave.c */
 /* L-CLOSE and L-HAND: a member that closes ends its sessions, and a leader hands over at once. */
 bool sim_leave(struct sim_run *run);
+
+/* sim_health.c */
+/* I-ALARM, after a turn. */
+void sim_health_turned(struct sim_node *node, const struct dgraft_driver_status *status);
+/* L-HEALTH: members that cannot do their part say so, and no others do. */
+bool sim_health(struct sim_run *run);
 
 /* sim_crowd.c */
 /* I-KEEP: a snapshot of a full session table has the removed members and the digest. */

@@ -1,4 +1,4 @@
-/* Stages a trial in the healthy cluster at the end of a run. The acts "leave" and "crowd" use it. */
+/* Stages a trial in the healthy cluster at the end of a run. Several acts use it. */
 #ifndef SIM_STAGE_H
 #define SIM_STAGE_H
 

@@ -26,6 +26,8 @@ void member_view_parse(const json_t *json, struct member_view *view)
                                  .snapshot_bytes = status_number(snapshots, "bytes"),
                                  .snapshots_failed = status_number(snapshots, "failed"),
                                  .state_bytes = status_number(json_object_get(json, "kv"), "bytes"),
+                                 .is_wrong = status_knows_wrong_state(json),
+                                 .guards_backups = json_object_get(json, "health") != NULL,
                                  .stopped = json_is_string(json_object_get(json, "poisoned")),
                                  .files_lost = status_flag(json_object_get(json, "disk"), "files_lost"),
                                  .generation = status_number(json, "generation"),

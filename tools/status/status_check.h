@@ -73,4 +73,7 @@ void status_judge_program(struct status_check *check);
 /* Finds out why there is no leader. This becomes the first cause. */
 void status_judge_leaderless(struct status_check *check);
 
+bool status_disk_hangs(const struct status_row *row);
+bool status_store_is_full(const struct status_row *row);
+
 #endif

@@ -42,3 +42,11 @@ bool status_set_has(const json_t *set, uint64_t node)
     }
     return false;
 }
+
+bool status_knows_wrong_state(const json_t *status)
+{
+    const json_t *comparison = json_object_get(status, "comparison");
+    const json_t *minority = json_object_get(json_object_get(comparison, "states"), "minority");
+    return status_number(json_object_get(status, "health"), "wrong_from") != 0 ||
+           status_number(comparison, "load_differs") != 0 || status_set_has(minority, status_number(status, "node"));
+}

@@ -21,4 +21,7 @@ const json_t *status_member_of(const json_t *status, uint64_t node);
 /* Returns whether an array of ids contains the node. */
 bool status_set_has(const json_t *set, uint64_t node);
 
+/* Returns whether a server knows that its state is in the minority, or is not the one that was saved. */
+bool status_knows_wrong_state(const json_t *status);
+
 #endif

@@ -1,5 +1,6 @@
 /* Finds out what is wrong with a cluster (status_judge.h). */
 #include "status_check.h"
+#include "status_writes.h"
 
 #include <string.h>
 
@@ -55,6 +56,11 @@ static struct status_cause memory_cause(const struct status_row *row)
         cause.kind = used + PAIR_BYTES_MAX > most ? STATUS_CAUSE_STORE_FULL : STATUS_CAUSE_STORE_FILLS;
     }
     return cause;
+}
+
+bool status_store_is_full(const struct status_row *row)
+{
+    return memory_cause(row).kind == STATUS_CAUSE_STORE_FULL;
 }
 
 /* Checks the stores of the leader, which refuses writes at its bound, and of the fullest member, which cannot. Members
@@ -133,17 +139,19 @@ static void judge_leader(struct status_check *check)
     const struct status_row *first = status_row_of(check, check->first, leader->node);
     const uint64_t commit = first != NULL ? first->commit : leader->commit;
     const uint64_t last = first != NULL ? first->last : leader->last;
-    if (last > commit && leader->commit <= commit) {
-        status_check_add(check, (struct status_cause){
-                                    .kind = STATUS_CAUSE_NOT_COMMITTING,
-                                    .since_ms = status_since(json_object_get(leader->json, "since"), "commit_ms")});
+    if ((last > commit && leader->commit <= commit) || status_row_blames(leader, "nothing_committed")) {
+        const json_t *health = json_object_get(leader->json, "health");
+        const uint64_t since_ms = health != NULL ? status_number(health, "commit_wait_ms")
+                                                 : status_since(json_object_get(leader->json, "since"), "commit_ms");
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_NOT_COMMITTING, .since_ms = since_ms});
     }
     bool fragile = false;
     for (unsigned group = 0; group < VOTERS_GROUPS; group++) {
         const struct voters *voters = &check->voters[group];
         fragile = fragile || (voters->all >= 3 && voters->good <= status_majority_of(voters));
     }
-    if (fragile) {
+    uint64_t stopped_ms;
+    if (fragile && status_writes_of(check->out, &stopped_ms) != STATUS_WRITES_STOPPED) {
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_FRAGILE});
     }
     const uint64_t sessions = status_number(json_object_get(leader->json, "sessions"), "open");

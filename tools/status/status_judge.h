@@ -39,7 +39,7 @@ enum status_severity {
     X(ELSEWHERE, "runs_elsewhere", STATUS_PASSING)                                                                      \
     /* detail: where it runs, which is the address of member `other`; other_detail: its own address */                  \
     X(EXCHANGED, "exchanged_address", STATUS_CONFLICT)                                                                  \
-    X(POISONED, "takes_no_part", STATUS_FAULT)  /* detail: why */                                                       \
+    X(POISONED, "takes_no_part", STATUS_FAULT)  /* detail: why; other_detail: that without the remedy */                \
     X(LAST_COPY, "last_copy", STATUS_FAULT)     /* its files are lost, and no other node is known to have its data */   \
     X(REPLACEABLE, "replaceable", STATUS_FAULT) /* its files are lost, but leader `other` has its data */               \
     X(DISK_FULL, "disk_full", STATUS_FAULT)     /* it waits for space */                                                \

@@ -36,23 +36,33 @@ static bool judge_cluster(struct status_check *check, uint64_t node)
     return true;
 }
 
+bool status_disk_hangs(const struct status_row *row)
+{
+    return status_row_blames(row, "disk_hangs") || status_flag(json_object_get(row->json, "disk"), "slow");
+}
+
 bool status_judge_disk(struct status_check *check, const struct status_row *row)
 {
     const json_t *disk = json_object_get(row->json, "disk");
+    const json_t *health = json_object_get(row->json, "health");
     const json_t *since_ms = json_object_get(row->json, "since");
     struct status_cause cause = {
         .node = row->node, .since_ms = status_since(since_ms, "disk_ms"), .detail = row->poisoned};
     if (row->poisoned != NULL) {
         cause.kind = status_flag(disk, "waits_for_room") ? STATUS_CAUSE_DISK_FULL : STATUS_CAUSE_POISONED;
         cause.since_ms = status_since(since_ms, "poisoned_ms");
+        cause.other_detail = status_string(health, "fault", NULL);
+        status_check_add(check, cause);
+        return false;
+    }
+    if (status_disk_hangs(row)) {
+        cause.kind = STATUS_CAUSE_DISK_SLOW;
+        cause.since_ms = health != NULL ? status_number(health, "disk_wait_ms") : cause.since_ms;
         status_check_add(check, cause);
         return false;
     }
     if (status_flag(disk, "lacks_room")) {
         cause.kind = STATUS_CAUSE_DISK_SHORT;
-        status_check_add(check, cause);
-    } else if (status_flag(disk, "slow")) {
-        cause.kind = STATUS_CAUSE_DISK_SLOW;
         status_check_add(check, cause);
     }
     if (status_flag(json_object_get(row->json, "snapshots"), "last_failed")) {
@@ -390,14 +400,15 @@ void status_judge_member(struct status_check *check, const json_t *member)
     const bool known = judge_cluster(check, node);
     const enum place place = judge_address(check, member, row);
     const bool placed = place != PLACE_EXCHANGED;
-    const bool mute =
-        !known || !placed || row->poisoned != NULL || row->recovering || status_number(row->json, "remembered_by") != 0;
+    const bool mute = !known || !placed || row->poisoned != NULL || status_disk_hangs(row) || row->recovering ||
+                      status_number(row->json, "remembered_by") != 0;
     judge_keys(check, row);
     const bool understands = status_judge_version(check, row);
     good = understands && status_judge_disk(check, row) && known && placed && good;
     if (led) {
         good = good && judge_following(check, row) && judge_log(check, row, member) && judge_data(check, row) &&
-               (status_doubts_own_state(row) || status_judge_own_health(check, row));
+               (status_doubts_own_state(row) || status_row_blames(row, "nothing_committed") ||
+                status_judge_own_health(check, row));
         judge_paths(check, row);
     }
     if (understands && status_flag(member, "promote")) {

@@ -57,7 +57,12 @@ void status_judge_node(const struct status_view *first, const struct status_view
         return;
     }
     out->led = out->best->leader != 0;
-    if (!status_judge_version(&check, out->best) || status_doubts_own_state(out->best)) {
+    if (status_row_blames(out->best, "removed")) { /* nothing else about it matters */
+        out->healthy = status_judge_own_health(&check, out->best);
+        return;
+    }
+    if (!status_judge_version(&check, out->best) || status_doubts_own_state(out->best) ||
+        status_row_blames(out->best, "disk_hangs")) {
         out->healthy = false;
     } else if (status_row_judges_itself(out->best)) {
         out->healthy = status_judge_own_health(&check, out->best);

@@ -29,7 +29,9 @@ static const json_t *comparison_field(const struct status_row *row, const char *
 bool status_doubts_own_state(const struct status_row *row)
 {
     const json_t *why = json_object_get(row->json, "unhealthy_why");
-    return json_is_string(why) && json_equal(why, comparison_field(row, "why")) != 0;
+    const bool is_listed =
+        json_is_object(comparison_field(row, "states")) || json_is_integer(comparison_field(row, "load_differs"));
+    return is_listed && json_is_string(why) && json_equal(why, comparison_field(row, "why")) != 0;
 }
 
 /* Returns whether a server is the node that is judged, or a member of the cluster that is. */

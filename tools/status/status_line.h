@@ -9,10 +9,18 @@
 struct line {
     char *text;
     size_t capacity;
+    char *advice; /* where line_begin_advice was called; NULL: it was not */
 };
 
 /* Appends as much of the text as fits. */
 __attribute__((format(printf, 2, 3))) void line_add(struct line *line, const char *format, ...);
+
+/* Ends the description of a fault. What follows says what to do, and begins with a separator of two characters. */
+static inline struct line *line_begin_advice(struct line *line)
+{
+    line->advice = line->text;
+    return line;
+}
 
 /* Adds " (for 12 s)"; nothing if the time is unknown, or less than a second. */
 void line_add_since(struct line *line, uint64_t since_ms);

@@ -5,6 +5,9 @@
 #include "status_judge.h"
 #include "status_line.h"
 
+/* status_text_cause.c: adds any cause, after "; ". */
+void status_text_cause(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
+
 /* status_text_address.c */
 
 /* Adds which other node answers with a member's id, or which member runs at the wrong address. */

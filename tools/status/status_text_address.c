@@ -48,10 +48,8 @@ void status_text_scattered(struct line *line, const struct status_judgement *jud
 {
     char there[DGRAFT_ADDRESS_TEXT_BYTES];
     const char *separator = "";
-    line_add(
-        line,
-        "; the nodes do not find each other at their addresses. If they have moved, stop all of them, run `raftctl "
-        "member move DIR ");
+    line_add(line, "; the nodes do not find each other at their addresses");
+    line_add(line_begin_advice(line), ". If they have moved, stop all of them, run `raftctl member move DIR ");
     for (unsigned i = 0; i < judged->count; i++) {
         const struct status_cause *cause = &judged->causes[i];
         if (cause->kind == STATUS_CAUSE_AWAY) {
@@ -71,7 +69,8 @@ void status_text_claim(struct line *line, const struct status_judgement *judged,
     (void)cli_escape_text(cause->detail != NULL ? cause->detail : "?", there, sizeof(there));
     (void)cli_escape_text(cause->other_detail != NULL ? cause->other_detail : "?", own, sizeof(own));
     if (cause->kind == STATUS_CAUSE_CLAIMED) {
-        line_add(line, "; another node %" PRIu64 " runs at %s: stop it", node, there);
+        line_add(line, "; another node %" PRIu64 " runs at %s", node, there);
+        line_add(line_begin_advice(line), ": stop it");
     } else if (cause->kind == STATUS_CAUSE_CLAIMED_UNSEEN) {
         line_add(line,
                  "; another node %" PRIu64 " runs with an older or other disk, and not at %s: look where node %" PRIu64
@@ -90,10 +89,9 @@ void status_text_claim(struct line *line, const struct status_judgement *judged,
     } else if (cause->kind == STATUS_CAUSE_AWAY || cause->kind == STATUS_CAUSE_LEADER_AWAY) {
         add_away(line, judged, cause, there, own);
     } else {
-        line_add(line,
-                 "; node %" PRIu64 " runs at %s, which is the address of node %" PRIu64
-                 ": stop both, then start node %" PRIu64 " at its own, %s",
-                 node, there, cause->other, node, own);
+        line_add(line, "; node %" PRIu64 " runs at %s, which is the address of node %" PRIu64, node, there,
+                 cause->other);
+        line_add(line_begin_advice(line), ": stop both, then start node %" PRIu64 " at its own, %s", node, own);
     }
 }
 
@@ -109,11 +107,10 @@ void status_text_hidden(struct line *line, const struct status_cause *cause)
     (void)cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address));
     line_add(line, " follow%s node %" PRIu64, one ? "s" : "", cause->node);
     if (cause->other == 0) {
-        line_add(
-            line,
-            ", which does not answer you: check the network from here to %s. If it runs at another address, tell the "
-            "others: `raftctl member move %" PRIu64 "=HOST:PORT`",
-            address, cause->node);
+        line_add(line,
+                 ", which does not answer you: check the network from here to %s. If it runs at another address, tell "
+                 "the others: `raftctl member move %" PRIu64 "=HOST:PORT`",
+                 address, cause->node);
     } else {
         line_add(line, ", which does not run at its address %s, where another disk is: ", address);
         add_search(line, cause->node);

@@ -15,7 +15,7 @@ static void add_difference(struct line *line, const struct status_cause *cause)
     if (cause->node != 0) {
         line_add(line, " %s in the minority", dgraft_node_set_count(cause->nodes) > 1 ? "are" : "is");
     }
-    line_add(line, "%s",
+    line_add(line_begin_advice(line), "%s",
              states ? ": " SEE_MANUAL
                     : ": that is harmless if `apply` returns unset bytes, such as the padding of a struct. "
                       "Otherwise " SEE_MANUAL);
@@ -30,7 +30,7 @@ static void add_too_old(struct line *line, const struct status_cause *cause)
     } else {
         line_add(line, "the cluster uses a later one");
     }
-    line_add(line, ". Start a newer program with the same directory");
+    line_add(line_begin_advice(line), ". Start a newer program with the same directory");
 }
 
 void status_text_program(struct line *line, const struct status_cause *cause)
@@ -38,10 +38,9 @@ void status_text_program(struct line *line, const struct status_cause *cause)
     if (cause->kind == STATUS_CAUSE_TOO_OLD) {
         add_too_old(line, cause);
     } else if (cause->kind == STATUS_CAUSE_LOAD_DIFFERS) {
-        line_add(line,
-                 "; the state that node %" PRIu64 " loaded differs from the one that was saved at entry %" PRIu64
-                 ": " SEE_MANUAL,
+        line_add(line, "; the state that node %" PRIu64 " loaded differs from the one that was saved at entry %" PRIu64,
                  cause->node, cause->amount);
+        line_add(line_begin_advice(line), ": " SEE_MANUAL);
     } else if (cause->kind == STATUS_CAUSE_TIME_AHEAD) {
         line_add(line, "; the log's time is ");
         line_add_duration(line, cause->amount);

@@ -1,320 +1,24 @@
-/* Writes the last line of `raftctl status`: whether the cluster is healthy and, if not, what is wrong, since when, and
- * what to do. */
+/* Writes the verdict of `raftctl status`: a headline, then the faults with their advice. Faults that need the same advice
+ * share it, and advice is left out if it could contradict more urgent advice. */
 #include "status_verdict.h"
 
 #include "status_text.h"
 
 #include <cli_escape.h>
+#include <cli_wrap.h>
 #include <dgraft/membership.h>
-#include <dgraft/why.h>
 #include <inttypes.h>
 #include <string.h>
 
-#define LONG_ELECTION_MS 10000u
+#define SEPARATOR_BYTES 2u /* "; " before a fault, and ": " or the like before its advice */
+#define CAUSE_BYTES     4096u
 
-/* Adds the voters that do not answer: "node 2 (127.0.0.1:7002), 3 (...)". */
-static void add_silent(struct line *line, const struct status_judgement *judged)
-{
-    const char *separator = "";
-    for (unsigned i = 0; i < judged->count; i++) {
-        const struct status_cause *cause = &judged->causes[i];
-        char address[DGRAFT_ADDRESS_TEXT_BYTES];
-        if (cause->kind == STATUS_CAUSE_SILENT && cause->amount != 0) {
-            line_add(line, "%s%" PRIu64 " (%s)", separator, cause->node,
-                     cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address)));
-            separator = ", ";
-        }
-    }
-}
-
-/* Returns whether a server that does not answer is running with another key. */
-static bool is_sealed_otherwise(const struct status_judgement *judged)
-{
-    for (unsigned i = 0; i < judged->count; i++) {
-        if (judged->causes[i].kind == STATUS_CAUSE_SILENT && judged->causes[i].other_detail != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
-#define CHECK " the network between it and the leader, its --carrier, and what it logs"
-
-/* Adds that the leader does not hear a node or commits nothing, which other leader a node follows, or how far it is
- * behind. */
-static void add_following(struct line *line, const struct status_cause *cause)
-{
-    const uint64_t node = cause->node;
-    if (cause->kind == STATUS_CAUSE_UNHEARD) {
-        line_add(line, "; the leader does not hear node %" PRIu64, node);
-        line_add_since(line, cause->since_ms);
-        line_add(line, ", which answers here: look at the network between them, and at what node %" PRIu64 " logs",
-                 node);
-    } else if (cause->kind == STATUS_CAUSE_NOT_COMMITTING) {
-        line_add(line, "; nothing is committed");
-        line_add_since(line, cause->since_ms);
-        line_add(line, ", although something waits: too few voters store it");
-    } else if (cause->kind == STATUS_CAUSE_STILL_LEADS) {
-        line_add(line, "; node %" PRIu64 " still leads term %" PRIu64 ": look again", node, cause->amount);
-    } else if (cause->kind == STATUS_CAUSE_FOLLOWS_OTHER) {
-        line_add(line, "; node %" PRIu64 " follows node %" PRIu64 ": look again", node, cause->other);
-    } else if (cause->kind == STATUS_CAUSE_FOLLOWS_NOBODY) {
-        line_add(line, "; node %" PRIu64 " follows nobody", node);
-        line_add_since(line, cause->since_ms);
-        line_add(line, "%s",
-                 cause->since_ms == STATUS_UNKNOWN_MS ? ": look again. If it lasts, check" CHECK
-                 : cause->since_ms < LONG_ELECTION_MS ? ": look again"
-                                                      : ": check" CHECK);
-    } else {
-        line_add(line, "; node %" PRIu64 " is %" PRIu64 " entries behind%s", node, cause->amount,
-                 cause->other != 0 ? " and catching up" : "");
-    }
-}
-
-/* Adds why there is no leader. */
-static void add_leaderless(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
-{
-    if (cause->kind == STATUS_CAUSE_FEW_REMEMBER && judged->members == 0) {
-        line_add(line,
-                 "; the list of members is lost here: start the other nodes. If this was the only one, restore a "
-                 "backup, or save what its directory still holds: `raftctl format NEWDIR --from DIR --accept-loss`");
-    } else if (cause->kind == STATUS_CAUSE_FEW_REMEMBER) {
-        line_add(
-            line,
-            "; too few voters remember what they promised, and nobody can be elected: keep all directories as they "
-            "are, and bring back the disk, or the file `state`, that one of them lost. If each is lost for good, see "
-            "`raftctl format --from`");
-    } else if (cause->kind == STATUS_CAUSE_FEW_VOTE) {
-        line_add(line, "; too few voters take part to elect one");
-    } else if (cause->kind == STATUS_CAUSE_FEW_ANSWER) {
-        const bool all = cause->amount == cause->other;
-        line_add(line, all                  ? "; start node "
-                       : cause->amount == 1 ? "; start one more of node "
-                                            : "; start more of node ");
-        add_silent(line, judged);
-        if (is_sealed_otherwise(judged)) {
-            line_add(line, " with the same --key as the others, or without one if they have none");
-        } else {
-            line_add(line, ". If %s lost for good, see `raftctl format --from`",
-                     cause->other == 1 ? "its disk is" : "their disks are");
-        }
-    } else if (cause->kind == STATUS_CAUSE_SCATTERED) {
-        status_text_scattered(line, judged);
-    } else if (cause->kind == STATUS_CAUSE_LEADER_HIDDEN) {
-        status_text_hidden(line, cause);
-    } else if (cause->kind == STATUS_CAUSE_LEADER_GONE) {
-        line_add(line, "; node %" PRIu64 " led and does not answer: the others will elect one of them, look again",
-                 cause->node);
-    } else if (cause->kind == STATUS_CAUSE_NO_CANDIDATE) {
-        line_add(line, "; nobody stands for election%s", judged->count == 1 ? ": look at what the nodes log" : "");
-    } else if (cause->since_ms == STATUS_UNKNOWN_MS || cause->since_ms < LONG_ELECTION_MS) {
-        line_add(line, "; an election is under way: look again");
-    } else {
-        line_add(line, "; no election succeeds");
-        line_add_since(line, cause->since_ms);
-        line_add(line,
-                 ": check the network between the nodes, and that all have the same --carrier. Where the network is "
-                 "slow, start all nodes with a longer --election-timeout");
-    }
-}
-
-static void add_silent_member(struct line *line, const struct status_judgement *judged,
-                              const struct status_cause *cause)
-{
-    char address[DGRAFT_ADDRESS_TEXT_BYTES];
-    if (!judged->led) {
-        return; /* add_leaderless names the voters that are needed */
-    }
-    line_add(line, "; node %" PRIu64 " (%s) does not answer", cause->node,
-             cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address)));
-    line_add_since(line, cause->since_ms);
-    if (cause->other != 0) {
-        line_add(line,
-                 ": another node %" PRIu64 " runs at its address. If that one was made with the wrong number, move its "
-                 "directory aside, and make a new one with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`",
-                 cause->other, cause->node);
-    } else if (cause->other_detail != NULL) {
-        line_add(
-            line,
-            ": start it; if it runs, check its --key, which was not that of the others, its address and its network");
-    } else {
-        line_add(line, ": start it; if it runs, check its address and its network");
-    }
-}
-
-static void add_memory_use(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
-{
-    if (cause->kind == STATUS_CAUSE_CROWDED) {
-        line_add(line,
-                 "; %" PRIu64
-                 " clients have changed something lately, and no more can have a session: a new one ends that of "
-                 "the client that was idle for longest, whose next change may be in doubt",
-                 cause->amount);
-        return;
-    }
-    if (!judged->led || cause->node != judged->best->node) {
-        line_add(line,
-                 "; keys and values take %" PRIu64 " MiB of %" PRIu64 " on node %" PRIu64
-                 ", which may run out of memory, because only the leader's bound refuses writes",
-                 cause->other, cause->amount, cause->node);
-    } else if (cause->kind == STATUS_CAUSE_STORE_FULL) {
-        line_add(line, "; the store is full (%" PRIu64 " MiB): it refuses large values, or all", cause->amount);
-    } else {
-        line_add(line, "; keys and values take %" PRIu64 " MiB of %" PRIu64, cause->other, cause->amount);
-    }
-    line_add(line, "; give all nodes more memory or a larger --store-mib, or delete keys that you no longer need");
-}
-
-/* Adds what a node reports about its own health, or about its contact with another one. */
-static void add_report(struct line *line, const struct status_cause *cause)
-{
-    char detail[2 * DGRAFT_WHY_BYTES];
-    (void)cli_escape_text(cause->detail != NULL ? cause->detail : "?", detail, sizeof(detail));
-    if (cause->kind == STATUS_CAUSE_UNHEALTHY) {
-        line_add(line, "; node %" PRIu64 " reports: %s", cause->node, detail);
-    } else if (cause->kind == STATUS_CAUSE_UNRESOLVED) {
-        line_add(line,
-                 "; node %" PRIu64 " cannot look up %s, the address of node %" PRIu64
-                 ": repair the name service, or give it another address with `raftctl member move`",
-                 cause->other, detail, cause->node);
-    } else if (cause->kind == STATUS_CAUSE_CUT_APART) {
-        line_add(line,
-                 cause->amount != 0 ? "; nodes %" PRIu64 " and %" PRIu64 " do not hear each other"
-                                    : "; node %" PRIu64 " does not hear node %" PRIu64,
-                 cause->other, cause->node);
-        line_add(line, ", so the next election may fail: check the network and firewalls between them before you stop "
-                       "the leader");
-    } else if (cause->kind == STATUS_CAUSE_PEER_SILENT) {
-        line_add(line,
-                 "; node %" PRIu64 " is silent: start it; if it runs, check the network between it and node %" PRIu64,
-                 cause->node, cause->other);
-    } else if (cause->detail != NULL) {
-        line_add(line,
-                 "; node %" PRIu64 " (%s) does not answer: start it; if it runs, check its address and its network",
-                 cause->node, detail);
-    } else {
-        line_add(line, "; node %" PRIu64 " does not answer, and is not a member: check --node and --servers",
-                 cause->node);
-    }
-}
-
-static void add_note(struct line *line, const struct status_cause *cause)
-{
-    if (cause->kind == STATUS_CAUSE_FRAGILE) {
-        line_add(line, "; stop no other voter meanwhile: that would stop all writes");
-    } else if (cause->kind == STATUS_CAUSE_PROMOTING) {
-        line_add(line, "; node %" PRIu64 " becomes a voter when it has caught up", cause->node);
-    } else if (cause->kind == STATUS_CAUSE_JOINT) {
-        line_add(line, "; the voters are changing");
-    } else {
-        line_add(line,
-                 "; node %" PRIu64 " is not a member: its process can be stopped, or added with `raftctl member add`",
-                 cause->node);
-    }
-}
-
-/* Returns whether a cause takes a node for absent that only refuses to give its status. */
-static bool only_refuses(const struct status_judgement *judged, const struct status_cause *cause)
-{
-    return (cause->kind == STATUS_CAUSE_SILENT || cause->kind == STATUS_CAUSE_NODE_ABSENT ||
-            cause->kind == STATUS_CAUSE_LEADER_HIDDEN || cause->kind == STATUS_CAUSE_LEADER_GONE) &&
-           cause->node >= 1 && cause->node <= DGRAFT_NODE_ID_MAX && (judged->refusing >> (cause->node - 1) & 1) != 0;
-}
-
-/* NOLINTNEXTLINE(readability-function-size): one switch, so that the compiler finds a cause without a text */
-static void add_cause(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
-{
-    if (only_refuses(judged, cause)) {
-        line_add(line,
-                 "; node %" PRIu64
-                 "%s runs, but gives no status: upgrade it to dgraft 0.2, or turn on its option `admin`",
-                 cause->node, cause->kind == STATUS_CAUSE_LEADER_HIDDEN ? ", the leader," : "");
-        return;
-    }
-    switch (cause->kind) {
-    case STATUS_CAUSE_NONE:
-    case STATUS_CAUSE_NOBODY:
-    case STATUS_CAUSE_TWO_CLUSTERS:
-        break; /* add_only writes these */
-    case STATUS_CAUSE_SILENT:
-        add_silent_member(line, judged, cause);
-        break;
-    case STATUS_CAUSE_CLAIMED:
-    case STATUS_CAUSE_CLAIMED_UNSEEN:
-    case STATUS_CAUSE_ELSEWHERE:
-    case STATUS_CAUSE_EXCHANGED:
-    case STATUS_CAUSE_AWAY:
-    case STATUS_CAUSE_LEADER_AWAY:
-        status_text_claim(line, judged, cause);
-        break;
-    case STATUS_CAUSE_POISONED:
-    case STATUS_CAUSE_DISK_FULL:
-    case STATUS_CAUSE_DISK_SHORT:
-    case STATUS_CAUSE_DISK_SLOW:
-    case STATUS_CAUSE_SNAPSHOT_FAILED:
-        status_text_disk(line, cause);
-        break;
-    case STATUS_CAUSE_LAST_COPY:
-    case STATUS_CAUSE_REPLACEABLE:
-    case STATUS_CAUSE_RECOVERING:
-    case STATUS_CAUSE_DAMAGED:
-    case STATUS_CAUSE_FOREIGN_DISK:
-    case STATUS_CAUSE_REMEMBERED:
-    case STATUS_CAUSE_EMPTY:
-        status_text_data(line, judged, cause);
-        break;
-    case STATUS_CAUSE_OTHER_KEY:
-    case STATUS_CAUSE_OTHER_CLUSTER:
-    case STATUS_CAUSE_SET_BACK:
-    case STATUS_CAUSE_AHEAD:
-    case STATUS_CAUSE_DIFFERS:
-        status_text_log(line, cause);
-        break;
-    case STATUS_CAUSE_UNHEARD:
-    case STATUS_CAUSE_STILL_LEADS:
-    case STATUS_CAUSE_FOLLOWS_NOBODY:
-    case STATUS_CAUSE_FOLLOWS_OTHER:
-    case STATUS_CAUSE_BEHIND:
-    case STATUS_CAUSE_NOT_COMMITTING:
-        add_following(line, cause);
-        break;
-    case STATUS_CAUSE_UNHEALTHY:
-    case STATUS_CAUSE_UNRESOLVED:
-    case STATUS_CAUSE_CUT_APART:
-    case STATUS_CAUSE_NODE_ABSENT:
-    case STATUS_CAUSE_PEER_SILENT:
-        add_report(line, cause);
-        break;
-    case STATUS_CAUSE_FEW_REMEMBER:
-    case STATUS_CAUSE_FEW_VOTE:
-    case STATUS_CAUSE_FEW_ANSWER:
-    case STATUS_CAUSE_SCATTERED:
-    case STATUS_CAUSE_LEADER_HIDDEN:
-    case STATUS_CAUSE_LEADER_GONE:
-    case STATUS_CAUSE_ELECTION:
-    case STATUS_CAUSE_NO_CANDIDATE:
-        add_leaderless(line, judged, cause);
-        break;
-    case STATUS_CAUSE_STORE_FULL:
-    case STATUS_CAUSE_STORE_FILLS:
-    case STATUS_CAUSE_CROWDED:
-        add_memory_use(line, judged, cause);
-        break;
-    case STATUS_CAUSE_FRAGILE:
-    case STATUS_CAUSE_PROMOTING:
-    case STATUS_CAUSE_JOINT:
-    case STATUS_CAUSE_NO_MEMBER:
-        add_note(line, cause);
-        break;
-    case STATUS_CAUSE_STATE_DIFFERS:
-    case STATUS_CAUSE_RESULTS_DIFFER:
-    case STATUS_CAUSE_LOAD_DIFFERS:
-    case STATUS_CAUSE_TOO_OLD:
-    case STATUS_CAUSE_TIME_AHEAD:
-        status_text_program(line, cause);
-        break;
-    }
-}
+struct described {
+    char text[CAUSE_BYTES];
+    const char *fault; /* views of `text` */
+    int fault_bytes;
+    const char *advice; /* with its separator; empty: none */
+};
 
 /* Writes a cause that leaves no cluster to describe. Returns false if there is none. */
 static bool add_only(struct line *line, const struct status_judgement *judged, const char *silence)
@@ -346,41 +50,114 @@ static bool add_only(struct line *line, const struct status_judgement *judged, c
     return cause->kind == STATUS_CAUSE_NOBODY || cause->kind == STATUS_CAUSE_TWO_CLUSTERS;
 }
 
-void status_verdict(const struct status_judgement *judged, const char *silence, char *text, size_t text_bytes)
+static void add_headline(struct line *line, const struct status_judgement *judged, const char *silence)
 {
-    struct line line = {.text = text, .capacity = text_bytes};
-    text[0] = '\0';
-    if (add_only(&line, judged, silence)) {
+    if (add_only(line, judged, silence)) {
         /* only warnings about a last copy follow */
     } else if (judged->node != 0) {
-        line_add(&line, "%s: node %" PRIu64, judged->healthy ? "healthy" : "not healthy", judged->node);
+        line_add(line, "%s: node %" PRIu64, judged->healthy ? "healthy" : "not healthy", judged->node);
         if (judged->healthy) {
-            line_add(&line, " has caught up, and node %" PRIu64 " leads term %" PRIu64, judged->best->leader,
+            line_add(line, " has caught up, and node %" PRIu64 " leads term %" PRIu64, judged->best->leader,
                      judged->best->term);
         }
     } else if (judged->led) {
-        line_add(&line, "%s: node %" PRIu64 " leads term %" PRIu64 ", %u of %u reachable",
+        line_add(line, "%s: node %" PRIu64 " leads term %" PRIu64 ", %u of %u reachable",
                  judged->healthy ? "healthy" : "not healthy", judged->best->node, judged->best->term, judged->reachable,
                  judged->members);
     } else if (judged->causes[0].kind == STATUS_CAUSE_EMPTY) {
-        line_add(&line, "no leader");
+        line_add(line, "no leader");
     } else {
-        line_add(&line, "%s: %u of %u reachable",
+        line_add(line, "%s: %u of %u reachable",
                  judged->causes[0].kind == STATUS_CAUSE_LEADER_HIDDEN ? "not healthy" : "no leader", judged->reachable,
                  judged->members);
     }
-    for (unsigned i = 0; i < judged->count; i++) {
-        add_cause(&line, judged, &judged->causes[i]);
+}
+
+/* Returns whether a cause's advice gives way. Only one cause says what to do with a node that has lost its files,
+ * because stopping it may destroy the last copy of the data. */
+static bool is_overruled(const struct status_judgement *judged, const struct status_cause *cause)
+{
+    for (const struct status_cause *other = judged->causes; other < judged->causes + judged->count; other++) {
+        const bool same_node = other->node == cause->node && other->kind != cause->kind;
+        const bool stops_it = cause->kind == STATUS_CAUSE_SCATTERED ||
+                              (cause->kind == STATUS_CAUSE_EXCHANGED && cause->other == other->node);
+        if ((other->kind == STATUS_CAUSE_LAST_COPY && (same_node || stops_it)) ||
+            (other->kind == STATUS_CAUSE_REPLACEABLE && same_node && cause->kind == STATUS_CAUSE_POISONED)) {
+            return true;
+        }
     }
+    return false;
+}
+
+static void describe_cause(const struct status_judgement *judged, const struct status_cause *cause,
+                           struct described *out)
+{
+    struct line line = {.text = out->text, .capacity = sizeof(out->text)};
+    out->text[0] = '\0';
+    status_text_cause(&line, judged, cause);
+    const char *end = line.advice != NULL ? line.advice : line.text;
+    out->fault = end > out->text ? out->text + SEPARATOR_BYTES : end;
+    out->fault_bytes = (int)(end - out->fault);
+    out->advice = strlen(end) > SEPARATOR_BYTES && !is_overruled(judged, cause) ? end : "";
 }
 
 void status_cause_text(const struct status_judgement *judged, const struct status_cause *cause, char *text,
                        size_t text_bytes)
 {
+    struct described own;
+    describe_cause(judged, cause, &own);
+    (void)snprintf(text, text_bytes, "%.*s%s", own.fault_bytes, own.fault, own.advice);
+}
+
+bool status_paragraph(const struct status_judgement *judged, unsigned place, char *text, size_t text_bytes)
+{
+    struct line line = {.text = text, .capacity = text_bytes};
+    struct described own;
+    struct described other;
+    bool shared = false;
+    describe_cause(judged, &judged->causes[place], &own);
+    line_add(&line, "%.*s", own.fault_bytes, own.fault);
+    for (unsigned i = 0; i < judged->count && own.advice[0] != '\0'; i++) {
+        describe_cause(judged, &judged->causes[i], &other);
+        if (i == place || strcmp(own.advice, other.advice) != 0) {
+            continue;
+        }
+        if (i < place) {
+            return false;
+        }
+        line_add(&line, ", and %.*s", other.fault_bytes, other.fault);
+        shared = true;
+    }
+    if (shared && own.advice[0] != '.' && judged->causes[place].kind != STATUS_CAUSE_UNHEALTHY) {
+        line_add(&line, "%.2sin each case, %s", own.advice, own.advice + SEPARATOR_BYTES);
+    } else {
+        line_add(&line, "%s", own.advice);
+    }
+    return text[0] != '\0';
+}
+
+void status_verdict(const struct status_judgement *judged, const char *silence, char *text, size_t text_bytes)
+{
+    char paragraph[2 * CAUSE_BYTES];
     struct line line = {.text = text, .capacity = text_bytes};
     text[0] = '\0';
-    add_cause(&line, judged, cause);
-    if (text[0] == ';') {
-        memmove(text, text + 2, strlen(text + 2) + 1);
+    add_headline(&line, judged, silence);
+    for (unsigned i = 0; i < judged->count; i++) {
+        if (status_paragraph(judged, i, paragraph, sizeof(paragraph))) {
+            line_add(&line, "; %s", paragraph);
+        }
+    }
+}
+
+void status_verdict_print(const struct status_judgement *judged, const char *silence, FILE *stream)
+{
+    char paragraph[2 * CAUSE_BYTES] = "";
+    add_headline(&(struct line){.text = paragraph, .capacity = sizeof(paragraph)}, judged, silence);
+    cli_wrap(stream, paragraph, 0, 2);
+    for (unsigned i = 0; i < judged->count; i++) {
+        if (status_paragraph(judged, i, paragraph, sizeof(paragraph))) {
+            (void)fputs("- ", stream);
+            cli_wrap(stream, paragraph, 2, 2);
+        }
     }
 }

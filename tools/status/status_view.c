@@ -41,6 +41,11 @@ bool status_row_judges_itself(const struct status_row *row)
     return json_is_boolean(json_object_get(row->json, "healthy"));
 }
 
+bool status_row_blames(const struct status_row *row, const char *cause)
+{
+    return strcmp(status_string(json_object_get(row->json, "health"), "cause", ""), cause) == 0;
+}
+
 static bool texts_equal(const char *text, const char *other)
 {
     return text == NULL || other == NULL ? text == other : strcmp(text, other) == 0;

@@ -46,6 +46,9 @@ void status_row_read(struct status_row *row);
 /* Returns whether a server reports its own health and its silent members. Version 0.1 does not. */
 bool status_row_judges_itself(const struct status_row *row);
 
+/* Returns whether a server names this cause for not being healthy. */
+bool status_row_blames(const struct status_row *row, const char *cause);
+
 /* Returns whether a server was asked at this address. */
 bool status_row_is_at(const struct status_row *row, const char *address);
 

@@ -15,6 +15,7 @@
  * is full, nng drops the message silently, and bus_drops.c counts it. nng's threads use only atomic numbers of this
  * transport. */
 #include "bus_parts.h"
+#include "library_thread.h"
 #include "nng_endpoints.h"
 #include "pieces.h"
 
@@ -546,8 +547,11 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
                                                .overhears = true,
                                                .on_way_max = BUS_QUEUE_MESSAGES};
     snprintf(bus->local, sizeof bus->local, "nowhere");
+    sigset_t signals;
+    dgraft_signals_block(&signals); /* nng starts its threads here */
     int error = dgraft_nng_start();
     error = error != 0 ? error : nng_bus0_open(&bus->socket);
+    dgraft_signals_restore(&signals);
     if (error != 0) {
         snprintf(why, why_bytes, "cannot make a bus: %s", dgraft_nng_error_text(error));
         free(drops);

@@ -10,6 +10,8 @@
  * avoided here: a peer that dies during heavy traffic in both directions. docs/operations.md says what to do. */
 #include "nng_endpoints.h"
 
+#include "library_thread.h"
+
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -256,7 +258,7 @@ void dgraft_nng_close_in_time(void *(*close)(void *context), void *context)
 {
     struct timespec limit;
     pthread_t thread;
-    if (pthread_create(&thread, NULL, close, context) != 0) {
+    if (dgraft_thread_create(&thread, NULL, close, context) != 0) {
         (void)close(context);
         return;
     }

@@ -1,6 +1,7 @@
 /* A thread that looks up the names of peers (udp_names.h). */
 #include "udp_names.h"
 
+#include "library_thread.h"
 #include "udp_parts.h"
 
 #include <pthread.h>
@@ -139,7 +140,7 @@ static struct dgraft_udp_names *names_open(void)
     (void)pthread_condattr_destroy(&monotonic);
     (void)pthread_attr_init(&detached);
     (void)pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED);
-    const int error = pthread_create(&thread, &detached, look_up_all, names);
+    const int error = dgraft_thread_create(&thread, &detached, look_up_all, names);
     (void)pthread_attr_destroy(&detached);
     if (error != 0) {
         free(names);

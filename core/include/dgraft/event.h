@@ -27,7 +27,8 @@ enum dgraft_event_kind {
     DGRAFT_EVENT_SNAPSHOT_RECEIVED = 15, /* a leader's snapshot has arrived: complete, checked and durable */
     DGRAFT_EVENT_SNAPSHOT_STORED = 16,   /* how much of a leader's snapshot is stored */
     DGRAFT_EVENT_DISK = 17,              /* the disk has become short of space, or has enough again */
-    DGRAFT_EVENT_LEADER_PORT = 18        /* the leader's port is reported closed, or answers after all */
+    DGRAFT_EVENT_LEADER_PORT = 18,       /* the leader's port is reported closed, or answers after all */
+    DGRAFT_EVENT_RELUCTANCE = 19         /* this node should lead only if no other can, or no longer so */
 };
 
 /* All pointers are borrowed for the call. If the runs do not reach back to the first entry after `commit`, or if there
@@ -112,6 +113,11 @@ struct dgraft_event_disk {
     bool full;
 };
 
+/* A reluctant node avoids leading in the same way, for a reason that only its host knows, such as a wrong state. */
+struct dgraft_event_reluctance {
+    bool reluctant;
+};
+
 /* Optional: it replaces a crashed leader before the election timeout. Report `closed` only on evidence that the
  * leader's process has ended, never because it is silent. Look for such evidence when a heartbeat is overdue, and when
  * a PRE_VOTE_REQUEST arrives. The follower forgets its leader, and begins a pre-vote or grants one. A majority needs
@@ -161,6 +167,7 @@ struct dgraft_event {
         struct dgraft_event_snapshot_received snapshot_received;
         struct dgraft_event_snapshot_stored snapshot_stored;
         struct dgraft_event_leader_port leader_port;
+        struct dgraft_event_reluctance reluctance;
     } u;
 };
 

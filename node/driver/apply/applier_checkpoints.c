@@ -49,8 +49,10 @@ static uint64_t compute_digest(struct applier *applier)
     }
     const dgraft_time_ns took_ns = dgraft_base_clock_ns(applier->base) - began_ns;
     applier->checkpoints.digest_every_ns = DIGEST_SHARE * took_ns;
-    /* This limit only matters while the log's time passes faster than real time, as in a replay. */
-    applier->checkpoints.digest_from_ns = applier->base->now_ns + DIGEST_SHARE / 2 * took_ns;
+    /* This limit only matters while the log's time passes faster than real time, as in a replay, or while an idle
+     * node has no digest. */
+    applier->checkpoints.digest_from_ns =
+        applier->base->now_ns + DIGEST_SHARE / 2 * took_ns + (digest == DGRAFT_NO_DIGEST ? IDLE_NS : 0);
     return digest;
 }
 
@@ -69,6 +71,7 @@ static void take_checkpoint(struct applier *applier, enum digest_wish wish)
         return;
     }
     checkpoint.digest = checkpoint.has_digest ? compute_digest(applier) : 0;
+    checkpoint.has_digest = checkpoint.has_digest && checkpoint.digest != DGRAFT_NO_DIGEST;
     dgraft_comparison_add_own(&checkpoints->comparison, &checkpoint);
     checkpoints->unreported = true;
 }
@@ -93,6 +96,7 @@ void dgraft_applier_restart_checkpoints(struct applier *applier)
 {
     applier->checkpoints.loaded = applier->sessions.saved;
     applier->checkpoints.load_differs = 0;
+    applier->checkpoints.wrong_from = 0;
     applier->sessions.saved = (struct saved_digest){.index = 0};
     dgraft_comparison_drop_own(&applier->checkpoints.comparison);
     begin_period(applier, applier->sessions.log_time_ns);
@@ -108,7 +112,7 @@ struct saved_digest dgraft_applier_digest_to_save(struct applier *applier)
     if (!dgraft_applier_saves_digest(applier)) {
         return (struct saved_digest){.index = 0};
     }
-    return (struct saved_digest){.index = applier->applied, .value = compute_digest(applier)};
+    return dgraft_saved_digest(applier->applied, compute_digest(applier));
 }
 
 static void describe_load(const struct applier *applier, char text[DGRAFT_WHY_BYTES])
@@ -125,9 +129,10 @@ void dgraft_applier_check_loaded(struct applier *applier)
     const struct saved_digest saved = checkpoints->loaded;
     char text[DGRAFT_WHY_BYTES];
     checkpoints->loaded.index = 0;
-    if (saved.index != 0 && saved.index == applier->applied && can_digest(applier) &&
-        compute_digest(applier) != saved.value) {
+    if (dgraft_saved_digest_covers(&saved, applier->applied) && can_digest(applier) &&
+        dgraft_saved_digest_differs(&saved, compute_digest(applier))) {
         checkpoints->load_differs = saved.index;
+        checkpoints->wrong_from = checkpoints->wrong_from != 0 ? checkpoints->wrong_from : saved.index + 1;
         describe_load(applier, text);
         dgraft_base_log(applier->base, DGRAFT_LOG_ERROR, "%s", text);
     }
@@ -148,16 +153,41 @@ static void log_difference(struct applier *applier, enum comparison_aspect aspec
     logged->minority = difference->members != 0 ? logged->minority : 0;
 }
 
+void dgraft_applier_distrust(struct applier *applier, dgraft_index from)
+{
+    applier->checkpoints.wrong_from = from;
+}
+
+/* A state that was outvoted stays wrong although the other members restart or leave, until a majority has it, or it is
+ * the only one. No majority clears a state that was loaded wrongly: all members may have the same bug. */
+static void judge_own_state(struct applier *applier)
+{
+    struct apply_checkpoints *checkpoints = &applier->checkpoints;
+    const struct comparison *comparison = &checkpoints->comparison;
+    if (checkpoints->load_differs != 0) {
+        return;
+    }
+    if (comparison->confirmed > comparison->outvoted || applier->peers->members.now.count == 1) {
+        checkpoints->wrong_from = 0;
+    } else if (comparison->outvoted != 0 && checkpoints->wrong_from == 0) {
+        checkpoints->wrong_from = comparison->confirmed + 1;
+    }
+}
+
 static void judge(struct applier *applier)
 {
     struct comparison *comparison = &applier->checkpoints.comparison;
     const dgraft_node_id self = applier->base->identity.node;
     dgraft_node_set members = dgraft_node_set_of(self);
+    comparison->discredited = applier->checkpoints.load_differs != 0 ? members : 0;
     for (uint32_t i = 0; i < applier->peers->members.now.count; i++) {
-        members |= dgraft_node_set_of(applier->peers->members.now.items[i].id);
+        const dgraft_node_id id = applier->peers->members.now.items[i].id;
+        members |= dgraft_node_set_of(id);
+        comparison->discredited |= dgraft_peers_is_misloaded(applier->peers, id) ? dgraft_node_set_of(id) : 0;
     }
     dgraft_comparison_keep_members(comparison, members);
     dgraft_comparison_judge(comparison, self, members, applier->base->now_ns);
+    judge_own_state(applier);
     log_difference(applier, ASPECT_RESULTS);
     log_difference(applier, ASPECT_STATES);
 }
@@ -216,6 +246,11 @@ void dgraft_applier_report_comparison(const struct applier *applier, struct dgra
     out->load_differs = applier->checkpoints.load_differs;
     if (out->load_differs != 0) {
         describe_load(applier, out->why);
+    } else if (applier->checkpoints.wrong_from != 0 && out->states.minority == 0) {
+        (void)snprintf(out->why, sizeof out->why,
+                       "the state of node %u was in the minority, and no majority has confirmed it since: see \"When "
+                       "members differ\" in docs/operations.md",
+                       applier->base->identity.node);
     } else if (out->states.members != 0 || out->results.members != 0) {
         dgraft_comparison_describe(comparison, out->states.members != 0 ? ASPECT_STATES : ASPECT_RESULTS,
                                    applier->base->identity.node, out->why);

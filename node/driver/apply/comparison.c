@@ -1,6 +1,8 @@
 /* Keeps the newest checkpoints of all members, and finds those that differ (comparison.h). */
 #include "comparison.h"
 
+#include "base.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -31,6 +33,7 @@ void dgraft_comparison_add_own(struct comparison *comparison, const struct dgraf
 void dgraft_comparison_drop_own(struct comparison *comparison)
 {
     memset(comparison->own.checkpoints, 0, sizeof comparison->own.checkpoints);
+    comparison->confirmed = comparison->outvoted = 0;
 }
 
 static void end_difference(struct dgraft_difference *difference, dgraft_node_id id)
@@ -128,6 +131,11 @@ static struct answers answers_with(const struct comparison *comparison, const st
     return answers;
 }
 
+static bool is_majority(const struct comparison *comparison, const struct question *question, dgraft_node_set nodes)
+{
+    return dgraft_node_set_majority(nodes & ~comparison->discredited, question->members);
+}
+
 /* Returns the members that differ from a majority; 0 if no majority has the same value. */
 static dgraft_node_set find_minority(const struct comparison *comparison, const struct question *question)
 {
@@ -135,7 +143,7 @@ static dgraft_node_set find_minority(const struct comparison *comparison, const 
         uint64_t value = 0;
         if (value_at(&comparison->others[i], question->own, question->aspect, &value)) {
             const struct answers answers = answers_with(comparison, question, value);
-            if (dgraft_node_set_majority(answers.same, question->members)) {
+            if (is_majority(comparison, question, answers.same)) {
                 return answers.all & ~answers.same;
             }
         }
@@ -170,6 +178,17 @@ static void update_minority(struct comparison *comparison, const struct question
     }
 }
 
+/* Notes whether a majority has this node's digest, or another one. */
+static void note_majority(struct comparison *comparison, const struct question *question)
+{
+    const dgraft_index last = question->own->last;
+    if (is_majority(comparison, question, answers_with(comparison, question, question->own_value).same)) {
+        comparison->confirmed = last > comparison->confirmed ? last : comparison->confirmed;
+    } else if (find_minority(comparison, question) != 0) {
+        comparison->outvoted = last > comparison->outvoted ? last : comparison->outvoted;
+    }
+}
+
 static void judge_member(struct comparison *comparison, const struct question *question, struct compared_member *member)
 {
     const dgraft_index last = question->own->last;
@@ -186,6 +205,9 @@ static void judge_member(struct comparison *comparison, const struct question *q
         end_difference(&comparison->differences[ASPECT_STATES], member->id);
     }
     update_minority(comparison, question);
+    if (question->aspect == ASPECT_STATES) {
+        note_majority(comparison, question);
+    }
 }
 
 /* Returns whether a new difference should wait for the members that have no value yet. */
@@ -226,20 +248,6 @@ void dgraft_comparison_judge(struct comparison *comparison, dgraft_node_id self,
     judge_aspect(comparison, (struct question){.aspect = ASPECT_STATES, .self = self, .members = members}, now_ns);
 }
 
-enum { NODES_TEXT_BYTES = 80 };
-
-/* Writes "node 1", or "nodes 1, 2 and 3". Returns `text`. */
-static const char *nodes_text(dgraft_node_set nodes, char text[NODES_TEXT_BYTES])
-{
-    size_t used = (size_t)snprintf(text, NODES_TEXT_BYTES, "node%s ", dgraft_node_set_count(nodes) > 1 ? "s" : "");
-    for (; nodes != 0 && used < NODES_TEXT_BYTES; nodes &= nodes - 1) {
-        const uint32_t left = dgraft_node_set_count(nodes) - 1;
-        const char *separator = left > 1 ? ", " : left == 1 ? " and " : "";
-        used += (size_t)snprintf(text + used, NODES_TEXT_BYTES - used, "%u%s", dgraft_node_set_first(nodes), separator);
-    }
-    return text;
-}
-
 void dgraft_comparison_describe(const struct comparison *comparison, enum comparison_aspect aspect, dgraft_node_id self,
                                 char text[DGRAFT_WHY_BYTES])
 {
@@ -247,13 +255,14 @@ void dgraft_comparison_describe(const struct comparison *comparison, enum compar
     char nodes[NODES_TEXT_BYTES];
     char minority[NODES_TEXT_BYTES + 32] = "no majority is known to agree";
     if (difference->minority != 0) {
-        (void)snprintf(minority, sizeof minority, "%s %s in the minority", nodes_text(difference->minority, nodes),
+        (void)snprintf(minority, sizeof minority, "%s %s in the minority",
+                       dgraft_nodes_text(difference->minority, nodes),
                        dgraft_node_set_count(difference->minority) > 1 ? "are" : "is");
     }
     (void)snprintf(text, DGRAFT_WHY_BYTES, "the %s of node %u %s of %s, first in entries %llu to %llu; %s. %s",
                    aspect == ASPECT_RESULTS ? "results" : "state", self,
                    aspect == ASPECT_RESULTS ? "differ from those" : "differs from that",
-                   nodes_text(difference->members, nodes), (unsigned long long)difference->first,
+                   dgraft_nodes_text(difference->members, nodes), (unsigned long long)difference->first,
                    (unsigned long long)difference->last, minority,
                    aspect == ASPECT_RESULTS
                        ? "That is harmless if `apply` returns unset bytes, such as the padding of a struct. Otherwise "

@@ -137,6 +137,17 @@ void dgraft_base_log(struct base *base, enum dgraft_log_level level, const char 
     va_end(arguments);
 }
 
+const char *dgraft_nodes_text(dgraft_node_set nodes, char text[NODES_TEXT_BYTES])
+{
+    size_t used = (size_t)snprintf(text, NODES_TEXT_BYTES, "node%s ", dgraft_node_set_count(nodes) > 1 ? "s" : "");
+    for (; nodes != 0 && used < NODES_TEXT_BYTES; nodes &= nodes - 1) {
+        const uint32_t left = dgraft_node_set_count(nodes) - 1;
+        const char *separator = left > 1 ? ", " : left == 1 ? " and " : "";
+        used += (size_t)snprintf(text + used, NODES_TEXT_BYTES - used, "%u%s", dgraft_node_set_first(nodes), separator);
+    }
+    return text;
+}
+
 dgraft_time_ns dgraft_base_clock_ns(const struct base *base)
 {
     return base->options.clock != NULL ? base->options.clock(base->options.clock_context) : 0;

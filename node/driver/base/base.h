@@ -11,6 +11,15 @@
 #include <stdatomic.h>
 
 struct deferred_call;
+struct queued_line;
+
+/* Lines that wait for the program's `log`. */
+struct base_lines {
+    struct queued_line *first;
+    struct queued_line *last;
+    size_t bytes;
+    uint64_t dropped;
+};
 
 struct base_callbacks {
     atomic_uintptr_t thread;     /* the thread in whose turn callbacks are made; 0: none */
@@ -42,6 +51,7 @@ struct health_damage {
 struct health {
     bool poisoned;      /* this node acknowledges nothing more */
     bool reported_full; /* what the core was last told about the disk's space */
+    bool reluctant;     /* what it was last told about leading */
     bool reopen_wanted; /* the core has asked for the storage to be opened again */
     struct health_damage damage;
 };
@@ -61,6 +71,7 @@ struct base {
     bool more_waits; /* the next turn is due at once */
     bool closing;
     struct base_callbacks calls;
+    struct base_lines lines;
     struct health health;
     struct metrics metrics; /* every module records here */
 };
@@ -89,6 +100,9 @@ void dgraft_base_log(struct base *base, enum dgraft_log_level level, const char 
     __attribute__((format(printf, 3, 4)));
 void dgraft_base_vlog(struct base *base, enum dgraft_log_level level, const char *format, va_list arguments)
     __attribute__((format(printf, 3, 0)));
+/* Writes "node 1", or "nodes 1, 2 and 3". Returns `text`. */
+enum { NODES_TEXT_BYTES = 80 };
+const char *dgraft_nodes_text(dgraft_node_set nodes, char text[NODES_TEXT_BYTES]);
 /* Returns the current time, to measure how long something takes; 0: there is no clock. */
 dgraft_time_ns dgraft_base_clock_ns(const struct base *base);
 /* Returns the size of the memory chunks that hold records: smaller for a node with a small cache. */
@@ -120,7 +134,6 @@ void dgraft_base_call_changed(struct base *base, const struct dgraft_change *cha
                               const struct dgraft_change_answer *reply);
 void dgraft_base_call_notice(struct base *base, const struct dgraft_action_notice *notice);
 void dgraft_base_call_request(struct base *base, const struct dgraft_request *request);
-void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const char *text);
 void dgraft_base_set_threads(struct base *base, const struct driver_threads *threads);
 void dgraft_base_set_caller(struct base *base, const struct driver_caller *caller);
 /* Lets another thread run brief turns while the state machine applies commands. Returns false if there is no such
@@ -155,6 +168,18 @@ static inline bool dgraft_base_in_callback(const struct base *base)
            !base->calls.machine_runs;
 }
 
+/* base_lines.c */
+
+/* Queues a line, or logs it at once if the driver has no threads. There must be a sink. */
+void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const char *text);
+/* Logs the queued lines. Returns whether another thread could run brief turns meanwhile. */
+bool dgraft_base_write_lines(struct base *base);
+
+static inline bool dgraft_base_has_lines(const struct base *base)
+{
+    return base->lines.first != NULL || base->lines.dropped != 0;
+}
+
 /* base_health.c. A module that finds a fault reports it here. The top files act on it in the next turn. */
 
 /* Reports stored data that is damaged. */
@@ -174,6 +199,8 @@ void dgraft_health_snapshot_made(struct base *base);
 struct dgraft_event dgraft_health_damage_event(struct base *base, const struct dgraft_why *why);
 /* Returns the event that tells the core that the disk has become short of space, or no longer is. */
 struct dgraft_event dgraft_health_disk_event(struct base *base);
+/* Returns the event that makes the core reluctant to lead, or ends that. */
+struct dgraft_event dgraft_health_reluctance_event(struct base *base);
 void dgraft_health_want_reopen(struct base *base);
 void dgraft_health_begin_reopen(struct base *base);
 void dgraft_health_stop(struct base *base);

@@ -1,4 +1,4 @@
-/* Calls all of the program's functions except those of its state machine.
+/* Calls all of the program's functions except `log` and those of its state machine.
  *
  * The program's functions are never called concurrently. While the state machine applies commands, another thread may
  * run brief turns, so that the node remains a member of its cluster (driver_turn.c). Calls that result from them wait
@@ -8,7 +8,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 /* How many clients' requests may wait for the state machine, and how many bytes they may take together. */
 #define REQUESTS_MAX       4096u
@@ -41,10 +40,6 @@ struct deferred_call {
         } change;
         struct dgraft_action_notice notice;
         struct dgraft_request request;
-        struct {
-            enum dgraft_log_level level;
-            struct dgraft_buffer *text;
-        } log;
     } u;
 };
 
@@ -220,29 +215,12 @@ void dgraft_base_call_request(struct base *base, const struct dgraft_request *re
     base->calls.request_bytes += bytes;
 }
 
-static void call_log(struct base *base, const struct deferred_call *deferred)
-{
-    struct dgraft_buffer *text = deferred->u.log.text;
-    base->options.sink.log(base->options.sink.context, deferred->u.log.level, (const char *)text->bytes);
-    dgraft_buffer_release(text);
-}
-
-void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const char *text)
-{
-    if (base->options.sink.log == NULL) {
-        return;
-    }
-    struct deferred_call deferred = {.call = call_log, .u.log.level = level};
-    deferred.u.log.text = base->calls.machine_runs ? dgraft_bytes_copy((const uint8_t *)text, strlen(text) + 1) : NULL;
-    if (deferred.u.log.text == NULL || !defer(base, &deferred)) {
-        dgraft_buffer_release(deferred.u.log.text);
-        base->options.sink.log(base->options.sink.context, level, text);
-    }
-}
-
 void dgraft_base_set_threads(struct base *base, const struct driver_threads *threads)
 {
     base->calls.threads = *threads;
+    if (threads->leave == NULL) {
+        (void)dgraft_base_write_lines(base);
+    }
 }
 
 void dgraft_base_set_caller(struct base *base, const struct driver_caller *caller)
@@ -270,4 +248,6 @@ void dgraft_base_end_apply(struct base *base)
 void dgraft_base_stop_deferring(struct base *base)
 {
     base->calls.machine_runs = false;
+    base->calls.threads.leave = NULL;
+    (void)dgraft_base_write_lines(base);
 }

@@ -72,6 +72,12 @@ struct dgraft_event dgraft_health_disk_event(struct base *base)
     return (struct dgraft_event){.kind = DGRAFT_EVENT_DISK, .u.disk.full = base->health.reported_full};
 }
 
+struct dgraft_event dgraft_health_reluctance_event(struct base *base)
+{
+    base->health.reluctant = !base->health.reluctant;
+    return (struct dgraft_event){.kind = DGRAFT_EVENT_RELUCTANCE, .u.reluctance.reluctant = base->health.reluctant};
+}
+
 void dgraft_health_want_reopen(struct base *base)
 {
     base->health.reopen_wanted = true;
@@ -97,6 +103,7 @@ void dgraft_health_reset(struct base *base)
 {
     struct health *health = &base->health;
     health->reported_full = false;
+    health->reluctant = false;
     health->reopen_wanted = false;
     health->damage = (struct health_damage){.why = health->damage.why, .unread = health->damage.unread};
 }

@@ -34,7 +34,8 @@ struct log_running_write {
     uint64_t seq;
     dgraft_index last;
     bool log;
-    uint32_t count;         /* of its entries */
+    uint32_t count; /* of its entries */
+    dgraft_time_ns planned_ns;
     dgraft_time_ns took_ns; /* duration of the last one, on any thread */
     bool quick;             /* as determined by that duration */
     _Atomic int state;      /* enum write_state */
@@ -194,6 +195,8 @@ bool dgraft_log_complete_write(struct log *log, struct dgraft_why *why);
 /* Returns the event that tells the core about the write that was just completed, if it needs one. */
 bool dgraft_log_durable_event(struct log *log, struct dgraft_event *event);
 dgraft_time_ns dgraft_log_wake_at(const struct log *log);
+/* Returns since when a write has been waiting for the disk; UINT64_MAX: none is. */
+dgraft_time_ns dgraft_log_waits_since(const struct log *log);
 
 static inline enum write_state dgraft_log_write_state(const struct log *log)
 {

@@ -178,6 +178,8 @@ bool dgraft_log_plan_write(struct log *log, dgraft_index membership, struct dgra
     writing->seq = log->repair.writing && log->repair.seq > pending->seq ? log->repair.seq : pending->seq;
     writing->log = entries;
     writing->count = count;
+    writing->planned_ns =
+        base->options.clock != NULL ? dgraft_base_clock_ns(base) : base->now_ns; /* a turn may be long */
     writing->last = entries ? last.index : log->durable;
     /* An empty batch marks the floor. After any other batch, the floor must be marked once there are no more writes. */
     writing->mark_floor_at_ns = 0;
@@ -237,6 +239,12 @@ bool dgraft_log_durable_event(struct log *log, struct dgraft_event *event)
     }
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_DURABLE, .u.durable.seq = writing->seq};
     return true;
+}
+
+dgraft_time_ns dgraft_log_waits_since(const struct log *log)
+{
+    const enum write_state state = dgraft_log_write_state(log);
+    return state == WRITE_READY || state == WRITE_PERFORMING ? log->writing.planned_ns : UINT64_MAX;
 }
 
 dgraft_time_ns dgraft_log_wake_at(const struct log *log)

@@ -74,17 +74,27 @@ struct peer_contact {
     bool logged;                    /* the log has called it silent, and not yet back */
 };
 
-struct silence_watch {
-    dgraft_time_ns looked_at_ns;
-    dgraft_node_set watched; /* the other members at that time */
-};
-
 /* A member's newest REPORT (peers_reports.c). */
 struct peer_report {
     dgraft_time_ns at_ns; /* 0: it has sent none */
     uint32_t version;     /* 0: unknown, because the process that has reported may be gone */
     uint32_t instance;    /* of that process */
     uint32_t questions;   /* rounds in which it was not known to take reports, in a row */
+};
+
+/* The notices that were last exchanged with a node, as an ABOUT has them (peers_notices.c). */
+struct peer_notices {
+    uint32_t sent;
+    uint32_t received;
+    dgraft_time_ns sent_at_ns;
+    dgraft_time_ns received_at_ns;
+};
+
+/* What this node has to tell the members. */
+struct own_notices {
+    dgraft_node_set unheard; /* followers that do not answer it */
+    bool unfit;              /* it cannot store or vote */
+    bool misloaded;          /* it has loaded another state than was saved */
 };
 
 /* All that is known of another node. */
@@ -94,6 +104,7 @@ struct peer_record {
     struct peer_route route;
     struct peer_contact contact;
     struct peer_report report;
+    struct peer_notices notices;
     struct configured_address configured;
     uint64_t lag_bytes; /* as last reported */
 };
@@ -154,7 +165,8 @@ struct peers {
     struct admission_state admission;
     struct route_state routes;
     struct leader_watch watch;
-    struct silence_watch silence;
+    dgraft_node_set watched; /* the other members, when their silence was last checked */
+    struct own_notices notices;
     uint64_t frames_sent;
     struct peer_record of[DGRAFT_NODE_ID_MAX + 1]; /* by id */
 };
@@ -264,10 +276,23 @@ dgraft_time_ns dgraft_peers_probe_at(const struct peers *peers);
 
 /* peers_silence.c */
 
-/* Once a turn, after receiving: notes which members were heard, and logs those that fall silent or are back. */
-void dgraft_peers_watch_silence(struct peers *peers);
+/* Returns the silence limit: five seconds, or four election timeouts if that is longer. */
+dgraft_time_ns dgraft_peers_silence_ns(const struct peers *peers);
+/* Notes which members were heard since the last call, and logs those that fall silent or are back. */
+void dgraft_peers_watch_silence(struct peers *peers, dgraft_time_ns passed_ns);
 /* Fills in `silent`, `unresolved` and `heard_at_ns` of a status that has its core, members and transport. */
 void dgraft_peers_report_silence(const struct peers *peers, struct dgraft_driver_status *status);
+
+/* peers_notices.c */
+
+/* Sends the notices that have changed, and repeats the others if that is due. */
+void dgraft_peers_send_notices(struct peers *peers, const struct own_notices *own);
+/* Return whether a node has said lately, as the leader, that it does not hear this one, or that it is no member. */
+bool dgraft_peers_says_unheard(const struct peers *peers, dgraft_node_id id);
+bool dgraft_peers_says_removed(const struct peers *peers, dgraft_node_id id);
+/* Returns the other members that have said lately that they cannot store or vote. */
+dgraft_node_set dgraft_peers_unfit(const struct peers *peers);
+bool dgraft_peers_is_misloaded(const struct peers *peers, dgraft_node_id id);
 
 /* peers_reports.c */
 

@@ -216,13 +216,13 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
                                         : waits_to_be_named(peers)    ? DGRAFT_SETTLED_UNNAMED
                                                                       : DGRAFT_SETTLED;
     const struct peer_handshake *peer = &peers->of[id].handshake;
-    const struct dgraft_about about = {.birth = known_fingerprint(peers),
-                                       .knows_store =
-                                           named_disk_id == 0 && peer->admitted ? peer->disk_id : named_disk_id,
-                                       .understands = UNDERSTANDS | own_origin(peers) << ORIGIN_SHIFT,
-                                       .settled = settled,
-                                       .asks = kind == ABOUT_QUESTION,
-                                       .instance = dgraft_peers_own_instance(peers)};
+    const struct dgraft_about about = {
+        .birth = known_fingerprint(peers),
+        .knows_store = named_disk_id == 0 && peer->admitted ? peer->disk_id : named_disk_id,
+        .understands = UNDERSTANDS | dgraft_peers_notices_for(peers, id) | own_origin(peers) << ORIGIN_SHIFT,
+        .settled = settled,
+        .asks = kind == ABOUT_QUESTION,
+        .instance = dgraft_peers_own_instance(peers)};
     const struct iovec piece = {.iov_base = head, .iov_len = dgraft_frame_encode_about(&header, &about, head)};
     struct dgraft_outgoing outgoing = {
         .to = header.to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
@@ -580,6 +580,9 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
     peer->about_at_ns = peers->base->now_ns;
     if (!dgraft_peers_is_other_disk(peers, id, frame->header.generation)) {
         dgraft_peers_note_instance(peers, id, frame->about.instance);
+        if (dgraft_peers_belongs(peers, id)) {
+            dgraft_peers_take_notices(peers, id, &frame->about);
+        }
     }
     if (!frame->about.asks && peer->asked_once) {
         peer->trip_ns = peers->base->now_ns - peer->asked_at_ns;

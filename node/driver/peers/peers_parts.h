@@ -30,6 +30,12 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
  * which should be a second later. */
 dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers);
 
+/* peers_notices.c */
+
+/* Returns the bits that an ABOUT for this node adds to `understands`. */
+uint32_t dgraft_peers_notices_for(const struct peers *peers, dgraft_node_id id);
+void dgraft_peers_take_notices(struct peers *peers, dgraft_node_id id, const struct dgraft_about *about);
+
 /* peers_reports.c */
 
 /* Forgets the version in a node's REPORT if its ABOUT comes from another process. */

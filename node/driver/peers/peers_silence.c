@@ -7,15 +7,14 @@
 
 #include <dgraft/advice.h>
 
-#define NS_PER_S      UINT64_C(1000000000)
-#define LOOK_EVERY_NS (NS_PER_S / 10)
+#define NS_PER_S UINT64_C(1000000000)
 
 /* A member is silent after ten rounds of probes, which loss alone hardly explains. With a long election timeout an idle
  * node seldom wakes to send them, so it gets longer. */
 #define SILENT_NS       (5 * NS_PER_S)
 #define SILENT_TIMEOUTS 4u
 
-static dgraft_time_ns limit_ns(const struct peers *peers)
+dgraft_time_ns dgraft_peers_silence_ns(const struct peers *peers)
 {
     const dgraft_time_ns timeouts_ns = SILENT_TIMEOUTS * peers->base->options.core.election_timeout_ns;
     return timeouts_ns > SILENT_NS ? timeouts_ns : SILENT_NS;
@@ -35,12 +34,12 @@ static dgraft_time_ns last_message_ns(const struct dgraft_core_status *core, dgr
 static void note_heard(struct peers *peers, const struct dgraft_member *member, dgraft_time_ns at_ns)
 {
     struct peer_contact *contact = &peers->of[member->id].contact;
-    if (contact->quiet_ns >= limit_ns(peers) / 2 || contact->steady_since_ns == 0) {
+    if (contact->quiet_ns >= dgraft_peers_silence_ns(peers) / 2 || contact->steady_since_ns == 0) {
         contact->steady_since_ns = at_ns;
     }
     contact->heard_at_ns = at_ns;
     contact->quiet_ns = 0;
-    if (contact->logged && at_ns - contact->steady_since_ns >= limit_ns(peers) / 2) {
+    if (contact->logged && at_ns - contact->steady_since_ns >= dgraft_peers_silence_ns(peers) / 2) {
         contact->logged = false;
         /* A warning, so that every log with the first line has this one, too. */
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING, "node %u at %s is back", member->id, member->address);
@@ -51,8 +50,8 @@ static void note_quiet(struct peers *peers, const struct dgraft_member *member, 
 {
     struct peer_contact *contact = &peers->of[member->id].contact;
     contact->quiet_ns += passed_ns;
-    contact->steady_since_ns = contact->quiet_ns < limit_ns(peers) / 2 ? contact->steady_since_ns : 0;
-    if (contact->quiet_ns >= limit_ns(peers) && !contact->logged) {
+    contact->steady_since_ns = contact->quiet_ns < dgraft_peers_silence_ns(peers) / 2 ? contact->steady_since_ns : 0;
+    if (contact->quiet_ns >= dgraft_peers_silence_ns(peers) && !contact->logged) {
         contact->logged = true;
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
                         "node %u at %s has been silent for %llu s: start it; if it runs, check the network between it "
@@ -69,29 +68,22 @@ static bool takes_probes(const struct peers *peers, dgraft_node_id id)
     return peer->contact.probed || !peer->handshake.heard || !dgraft_peers_lacks(peers, id, DGRAFT_UNDERSTANDS_FORWARD);
 }
 
-void dgraft_peers_watch_silence(struct peers *peers)
+void dgraft_peers_watch_silence(struct peers *peers, dgraft_time_ns passed_ns)
 {
     const struct base *base = peers->base;
     const struct dgraft_members *members = &peers->members.now;
     struct dgraft_transport_stats stats = {0};
     struct dgraft_core_status core;
-    dgraft_time_ns passed_ns = base->now_ns - peers->silence.looked_at_ns;
-    if (passed_ns < LOOK_EVERY_NS) {
-        return;
-    }
-    if (passed_ns > limit_ns(peers) / 2) {
-        passed_ns = limit_ns(peers) / 2; /* this node was paused itself, and has not listened */
-    }
     base->options.transport->ops->stats(base->options.transport, &stats);
     dgraft_core_status(base->core, &core);
     /* Nobody talks to a node that was removed, or has not been added yet. */
     const dgraft_node_set all = dgraft_membership_all(&core.membership);
     const dgraft_node_set others = dgraft_node_set_has(all, core.self) ? all & ~dgraft_node_set_of(core.self) : 0;
-    for (dgraft_node_set left = peers->silence.watched & ~others; left != 0; left &= left - 1) {
+    for (dgraft_node_set left = peers->watched & ~others; left != 0; left &= left - 1) {
         peers->of[dgraft_node_set_first(left)].contact = (struct peer_contact){.heard_at_ns = 0};
     }
-    const dgraft_node_set watched_before = peers->silence.watched;
-    peers->silence = (struct silence_watch){.looked_at_ns = base->now_ns, .watched = others};
+    const dgraft_node_set watched_before = peers->watched;
+    peers->watched = others;
     for (uint32_t i = 0; i < members->count; i++) {
         const dgraft_node_id id = members->items[i].id;
         struct peer_contact *contact = &peers->of[id].contact;
@@ -120,7 +112,8 @@ void dgraft_peers_report_silence(const struct peers *peers, struct dgraft_driver
         const dgraft_time_ns message_ns = last_message_ns(&status->core, id);
         const bool just_heard = message_ns > contact->heard_at_ns;
         status->heard_at_ns[i] = just_heard ? message_ns : contact->heard_at_ns;
-        status->silent |= !just_heard && contact->quiet_ns >= limit_ns(peers) ? dgraft_node_set_of(id) : 0;
+        status->silent |=
+            !just_heard && contact->quiet_ns >= dgraft_peers_silence_ns(peers) ? dgraft_node_set_of(id) : 0;
         status->unresolved |= status->transport.unresolved & dgraft_node_set_of(id);
     }
 }

@@ -174,6 +174,11 @@ enum driver_standing {
  * reason NOT_LEADER if the node was removed, and DISK if it has stopped. */
 enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 
+/* Why a request for a snapshot is refused while `keeps_snapshot` is set. */
+#define KEEPS_SNAPSHOT_TEXT                                                                                            \
+    "this member's state is wrong, so it keeps its older snapshot and its log: see \"When members differ\" in "        \
+    "docs/operations.md"
+
 /* Returns whether the newest snapshot is unfit for a backup, and a better one follows if a majority runs. */
 bool dgraft_driver_snapshot_is_interim(const struct dgraft_driver *driver);
 

@@ -248,6 +248,7 @@ bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *eve
 void dgraft_reads_take_index(struct requests *requests, const struct dgraft_action_read_ready *ready);
 /* Notes that this node comes closer to the index of the reads that wait. */
 void dgraft_reads_note_progress(struct requests *requests);
+uint32_t dgraft_reads_waiting(const struct requests *requests);
 /* Answers the reads whose index is applied. */
 void dgraft_reads_answer(struct requests *requests, dgraft_index applied);
 

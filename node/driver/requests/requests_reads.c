@@ -221,3 +221,13 @@ void dgraft_reads_close(struct requests *requests)
     end_reads(requests, &requests->reads.queue, DGRAFT_STATUS_CLOSED, 0);
     end_asked(requests, DGRAFT_STATUS_CLOSED);
 }
+
+uint32_t dgraft_reads_waiting(const struct requests *requests)
+{
+    const struct pending_reads *reads = &requests->reads;
+    uint32_t count = reads->queue.count + reads->indexed.count;
+    for (uint32_t i = 0; i < reads->groups_count; i++) {
+        count += reads->groups[i].reads.count;
+    }
+    return count;
+}

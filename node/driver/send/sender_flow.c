@@ -10,6 +10,9 @@
  * flight must have been delivered before, and as many are sent in fragments after a loss. */
 #define CAUTION_FACTOR 16u
 
+/* A message advances if one of its fragments has arrived within this time. */
+#define ADVANCES_NS UINT64_C(2000000000)
+
 static struct dgraft_fragments_stats fragments_stats(const struct sender *sender)
 {
     struct dgraft_fragments_stats stats;
@@ -23,6 +26,16 @@ static bool fragments_under_way(const struct sender *sender, dgraft_node_id id)
     struct dgraft_address address;
     return transport->ops->peer_address(transport, id, &address) &&
            dgraft_fragments_under_way(sender->fragments, &address);
+}
+
+bool dgraft_sender_flow_advances(const struct sender *sender, dgraft_node_id id)
+{
+    const struct dgraft_transport *transport = sender->base->options.transport;
+    struct dgraft_address address;
+    const dgraft_time_ns at_ns = transport->ops->peer_address(transport, id, &address)
+                                     ? dgraft_fragments_advanced_at(sender->fragments, &address)
+                                     : 0;
+    return at_ns != 0 && sender->base->now_ns < at_ns + ADVANCES_NS;
 }
 
 static void forget_flights(struct sender_flow *flow, dgraft_node_id id)

@@ -69,6 +69,9 @@ void dgraft_sender_flow_sent(struct sender *sender, dgraft_node_set receivers, c
 /* Forgets the entries in flight to a peer, and stops sending their fragments: it needs others first, or a snapshot. */
 void dgraft_sender_flow_cancel(struct sender *sender, dgraft_node_id id);
 
+/* Returns whether a large message is under way to a peer, and its fragments arrive. */
+bool dgraft_sender_flow_advances(const struct sender *sender, dgraft_node_id id);
+
 /* Handles a peer's APPEND_ACK, before the core does. */
 void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_message *message);
 

@@ -46,7 +46,7 @@ static void verified(struct snapshotter *snapshotter)
     if (job->status == DGRAFT_STATUS_DAMAGED || job->status == DGRAFT_STATUS_IO) {
         dgraft_snapshotter_replace(snapshotter, &job->why);
     } else if (job->status != DGRAFT_OK || job->done) {
-        snapshotter->suspect = false;
+        snapshotter->unverified = false;
     }
 }
 
@@ -56,6 +56,7 @@ bool dgraft_snapshotter_take_result(struct snapshotter *snapshotter, struct dgra
     switch (snapshotter->job.kind) {
     case FILE_NONE:
     case FILE_AWAIT:
+    case FILE_SUSPECT:
     case FILE_MARK: /* if it has failed, the next snapshot tries again */
         break;
     case FILE_BEGIN:
@@ -103,9 +104,15 @@ void dgraft_snapshotter_compact(struct snapshotter *snapshotter)
 static enum file_job next_job(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
+    struct snapshot_quarantine *quarantine = &snapshotter->quarantine;
     const enum file_job received = dgraft_snapshotter_next_received(snapshotter);
     if (received != FILE_NONE) {
         return received;
+    }
+    if (quarantine->marked.first != quarantine->suspects.first ||
+        quarantine->marked.last != quarantine->suspects.last) {
+        quarantine->marked = quarantine->suspects;
+        return FILE_SUSPECT;
     }
     if (snapshotter->drop) {
         return FILE_DROP;
@@ -113,7 +120,7 @@ static enum file_job next_job(struct snapshotter *snapshotter)
     if (making->next != FILE_NONE && making->next != FILE_AWAIT) {
         return making->next;
     }
-    if (snapshotter->suspect) {
+    if (snapshotter->unverified) {
         return FILE_VERIFY;
     }
     if (snapshotter->marked != dgraft_peers_fingerprint(snapshotter->peers) && snapshotter->stats.installed > 0) {
@@ -127,6 +134,7 @@ bool dgraft_snapshotter_plan(struct snapshotter *snapshotter, struct dgraft_why 
 {
     struct snapshot_job *job = &snapshotter->job;
     const bool poisoned = snapshotter->base->health.poisoned;
+    dgraft_quarantine_tend(snapshotter);
     dgraft_backups_tend(snapshotter);
     dgraft_snapshotter_make(snapshotter);
     if (snapshotter->base->closing || dgraft_snapshotter_job_state(snapshotter) != FILE_IDLE) {
@@ -141,6 +149,10 @@ bool dgraft_snapshotter_plan(struct snapshotter *snapshotter, struct dgraft_why 
     if (job->kind != FILE_NONE) {
         job->aside = dgraft_extras_for_job(snapshotter, job->kind);
         job->fingerprint = dgraft_peers_fingerprint(snapshotter->peers);
+        job->suspects = snapshotter->quarantine.suspects;
+        job->sets_aside = snapshotter->quarantine.stage == QUARANTINE_YIELDS &&
+                          snapshotter->making.snapshot.position.index >
+                              dgraft_storage_snapshot(snapshotter->log->storage).position.index;
         atomic_store_explicit(&job->state, FILE_READY, memory_order_release);
     }
     return true;

@@ -49,7 +49,8 @@ enum file_job {
     FILE_DROP,
     FILE_VERIFY,
     FILE_SCRUB,
-    FILE_MARK /* stores a fingerprint that was learned after a leader's snapshot */
+    FILE_SUSPECT, /* stores which snapshots are suspect */
+    FILE_MARK     /* stores a fingerprint that was learned after a leader's snapshot */
 };
 
 /* A part of a leader's snapshot, in the datagram that brought it. */
@@ -70,6 +71,24 @@ struct snapshot_job {
     struct dgraft_why why;
     struct snapshot_extras aside; /* FILE_PUBLISH and FILE_TAKE: to store beside the snapshot; all zero: it has them */
     uint64_t fingerprint;         /* the cluster's, to store as well: the log loses its entry; 0: unknown */
+    struct suspect_snapshots suspects; /* FILE_SUSPECT */
+    bool sets_aside;                   /* FILE_PUBLISH: the older snapshot is to be kept, */
+    const char *set_aside_as;          /* and has got this name; NULL: it has not */
+    _Atomic dgraft_time_ns since_ns; /* when it, or a write from within `snapshot`, began; 0: the disk is not awaited */
+};
+
+enum quarantine_stage {
+    QUARANTINE_NONE = 0,
+    QUARANTINE_KEEPS,  /* the state is wrong, and no snapshot is made */
+    QUARANTINE_YIELDS, /* one may be made, and the kept one is then set aside */
+    QUARANTINE_SAVES   /* that is done */
+};
+
+struct snapshot_quarantine {
+    enum quarantine_stage stage;
+    struct suspect_snapshots suspects;
+    struct suspect_snapshots marked; /* as last given to the marker file */
+    dgraft_time_ns look_at_ns;
 };
 
 /* This node's next snapshot. */
@@ -180,13 +199,14 @@ struct snapshotter {
     struct snapshot_making making;
     struct snapshot_receiving receiving;
     struct snapshot_postponing postponing;
+    struct snapshot_quarantine quarantine;
     struct snapshot_scrub scrub;
     struct backups backups;
     struct snapshot_extras aside; /* those that the newest snapshot lacks; the mark beside it has them */
     struct bytes chunk;           /* for a part of the newest snapshot that is being sent */
     dgraft_node_set sent;         /* peers to which all of the newest snapshot was sent */
     uint64_t marked;              /* the fingerprint of the last FILE_MARK */
-    bool suspect;                 /* the newest snapshot must be checked */
+    bool unverified;              /* the newest snapshot must be checked */
     bool drop;                    /* there are files to remove */
     bool failed;                  /* the newest attempt to make a snapshot */
     struct dgraft_snapshots_stats stats;
@@ -216,6 +236,20 @@ static inline enum file_state dgraft_snapshotter_job_state(const struct snapshot
 {
     return (enum file_state)atomic_load_explicit(&snapshotter->job.state, memory_order_acquire);
 }
+
+/* Returns since when work on snapshot files has been waiting for the disk; UINT64_MAX: none is. */
+static inline dgraft_time_ns dgraft_snapshotter_waits_since(const struct snapshotter *snapshotter)
+{
+    const dgraft_time_ns since_ns = atomic_load(&snapshotter->job.since_ns);
+    return since_ns != 0 ? since_ns : UINT64_MAX;
+}
+
+/* snapshotter_quarantine.c */
+
+/* Returns whether no snapshot is made, because the state is wrong. */
+bool dgraft_quarantine_holds(const struct snapshotter *snapshotter);
+/* Returns whether the newest snapshot may hold a wrong state. */
+bool dgraft_quarantine_withholds(const struct snapshotter *snapshotter);
 
 /* snapshotter_backup.c */
 

@@ -122,7 +122,7 @@ enum dgraft_status dgraft_backups_begin(struct snapshotter *snapshotter, uint64_
                               .method = method,
                               .asked_at_ns = base->now_ns,
                               .read = {.context = backup, .ready = confirmed}};
-    if (method == BACKUP_LAST_COPY) {
+    if (method >= BACKUP_LAST_COPY && base->health.poisoned) {
         confirmed(backup, DGRAFT_OK, 0);
     } else if (dgraft_reads_submit(snapshotter->requests, &backup->read) != DGRAFT_OK) {
         confirmed(backup, DGRAFT_STATUS_BUSY, 0);
@@ -136,7 +136,7 @@ static void prepare_on_disk(struct snapshotter *snapshotter, struct backup *back
     if (snapshotter->base->health.poisoned) {
         fail_backup(snapshotter, backup, DGRAFT_STATUS_IO, "it has stopped taking part in the cluster");
     } else if (newest.position.index >= backup->index && newest.size > 0 && !snapshotter->making.replace) {
-        if (dgraft_extras_will_follow(snapshotter)) {
+        if (dgraft_extras_will_follow(snapshotter) || dgraft_quarantine_withholds(snapshotter)) {
             return;
         }
         backup->file = dgraft_backup_file_open(snapshotter->log->storage);
@@ -185,10 +185,21 @@ void dgraft_backups_stop_stream(struct snapshotter *snapshotter, const char *cau
     }
 }
 
+/* Returns whether a backup would have a state that is known to be wrong, and was not requested as such. */
+static bool is_wrong(const struct snapshotter *snapshotter, const struct backup *backup)
+{
+    const dgraft_index wrong_from = snapshotter->applier->checkpoints.wrong_from;
+    return wrong_from != 0 && backup->method != BACKUP_EVEN_WRONG &&
+           (backup->stage == BACKUP_PREPARING || (backup->stage == BACKUP_READY && backup->index >= wrong_from));
+}
+
 static void tend_backup(struct snapshotter *snapshotter, struct backup *backup)
 {
     const bool on_disk = backup->method == BACKUP_FROM_DISK;
-    if (backup->stage == BACKUP_PREPARING) { /* its reader may be silent because this node was, during a long save */
+    if (is_wrong(snapshotter, backup)) {
+        fail_backup(snapshotter, backup, DGRAFT_STATUS_DAMAGED, "its state is known to be wrong");
+    } else if (backup->stage ==
+               BACKUP_PREPARING) { /* its reader may be silent because this node was, during a long save */
         backup->asked_at_ns = snapshotter->base->now_ns;
         (on_disk ? prepare_on_disk : prepare_in_memory)(snapshotter, backup);
     } else if (is_silent(snapshotter, backup, BACKUP_SILENCE_NS)) {

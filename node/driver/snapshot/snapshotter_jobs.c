@@ -1,4 +1,5 @@
 /* Does the work on snapshot files, one bounded job at a time, on the thread that calls it. */
+#include "backup_file.h"
 #include "snapshotter_parts.h"
 
 static enum dgraft_status write_chunk(struct snapshotter *snapshotter)
@@ -55,6 +56,21 @@ static enum dgraft_status publish(struct snapshotter *snapshotter, enum dgraft_s
     return status == DGRAFT_OK ? dgraft_storage_snapshot_publish(snapshotter->log->storage, which, &job->why) : status;
 }
 
+static enum dgraft_status publish_own(struct snapshotter *snapshotter)
+{
+    const enum dgraft_status status = publish(snapshotter, DGRAFT_SNAPSHOT_OWN);
+    const bool sets_aside = status == DGRAFT_OK && snapshotter->job.sets_aside;
+    snapshotter->job.set_aside_as = sets_aside ? dgraft_backup_file_set_aside(snapshotter->log->storage) : NULL;
+    return status;
+}
+
+static enum dgraft_status save_suspects(struct snapshotter *snapshotter)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    return dgraft_suspects_write(options->fs, options->directory, snapshotter->applier->disk_id,
+                                 &snapshotter->job.suspects, &snapshotter->job.why);
+}
+
 static enum dgraft_status do_job(struct snapshotter *snapshotter)
 {
     struct snapshot_job *job = &snapshotter->job;
@@ -74,7 +90,9 @@ static enum dgraft_status do_job(struct snapshotter *snapshotter)
     case FILE_CHECK:
         return dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &job->done, &job->why);
     case FILE_PUBLISH:
-        return publish(snapshotter, DGRAFT_SNAPSHOT_OWN);
+        return publish_own(snapshotter);
+    case FILE_SUSPECT:
+        return save_suspects(snapshotter);
     case FILE_WRITE_CHUNK:
         return write_chunk(snapshotter);
     case FILE_RECHECK:
@@ -104,7 +122,9 @@ bool dgraft_snapshotter_do_job(struct snapshotter *snapshotter)
     if (!atomic_compare_exchange_strong(&job->state, &ready, FILE_WORKING)) {
         return false;
     }
+    atomic_store(&job->since_ns, dgraft_base_clock_ns(snapshotter->base));
     job->status = do_job(snapshotter);
+    atomic_store(&job->since_ns, 0);
     /* Sequentially consistent, like the end of a write. */
     atomic_store(&job->state, FILE_DONE);
     return true;

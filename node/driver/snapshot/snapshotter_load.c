@@ -105,5 +105,5 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
         status = not_loaded(snapshotter, &loader, step, why);
     }
     dgraft_loader_end(&loader);
-    return status;
+    return status == DGRAFT_OK ? dgraft_quarantine_load(snapshotter, why) : status;
 }

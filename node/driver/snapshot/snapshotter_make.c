@@ -42,6 +42,9 @@ static enum dgraft_status may_begin(const struct snapshotter *snapshotter)
     if (snapshotter->base->closing || snapshotter->base->health.poisoned) {
         return DGRAFT_STATUS_CLOSED;
     }
+    if (dgraft_quarantine_holds(snapshotter)) {
+        return DGRAFT_STATUS_DAMAGED;
+    }
     if (snapshotter->making.wanted || snapshotter->making.next != FILE_NONE || too_early(snapshotter)) {
         return DGRAFT_STATUS_BUSY;
     }
@@ -63,7 +66,7 @@ static void end_saving(struct snapshotter *snapshotter)
 void dgraft_snapshotter_trust(struct snapshotter *snapshotter)
 {
     snapshotter->making.replace = false;
-    snapshotter->suspect = false;
+    snapshotter->unverified = false;
     snapshotter->sent = 0;
 }
 
@@ -176,7 +179,7 @@ static bool begins_now(struct snapshotter *snapshotter)
     struct snapshot_making *making = &snapshotter->making;
     /* The state machine saves one state at a time. */
     if (snapshotter->backups.streamed != NULL || too_early(snapshotter) || making->next != FILE_NONE ||
-        files_unavailable(snapshotter)) {
+        files_unavailable(snapshotter) || dgraft_quarantine_holds(snapshotter)) {
         return false;
     }
     const bool due = is_due(snapshotter);
@@ -244,6 +247,7 @@ static void make(struct snapshotter *snapshotter)
     dgraft_applier_save_bookmark(snapshotter->applier, position); /* or the next start would find the snapshot newer */
     const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
+    dgraft_quarantine_begin_save(snapshotter);
     making->begun_ns = base->now_ns;
     making->written = 0;
     making->made_written = 0;
@@ -325,7 +329,7 @@ static void make_further(struct snapshotter *snapshotter)
 void dgraft_snapshotter_replace(struct snapshotter *snapshotter, const struct dgraft_why *why)
 {
     struct snapshot_making *making = &snapshotter->making;
-    snapshotter->suspect = false;
+    snapshotter->unverified = false;
     if (!dgraft_machine_saves(&snapshotter->base->options.machine)) {
         dgraft_health_notice_damage(snapshotter->base, why); /* other members must supply what it holds */
         dgraft_base_request_turn(snapshotter->base);
@@ -364,6 +368,7 @@ static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
     event->u.snapshot.snapshot = making->snapshot;
     event->u.snapshot.tail_begins = tail_begins(snapshotter, making->snapshot.position.index);
     dgraft_snapshotter_drop_made(snapshotter);
+    dgraft_quarantine_end_save(snapshotter, dgraft_storage_snapshot(snapshotter->log->storage).position.index);
     dgraft_storage_snapshot_adopt(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN);
     dgraft_snapshotter_trust(snapshotter);
     dgraft_health_snapshot_made(snapshotter->base);

@@ -53,6 +53,16 @@ size_t dgraft_extras_encode_frame(const struct snapshotter *snapshotter, dgraft_
 enum dgraft_status dgraft_extras_load(struct snapshotter *snapshotter, struct snapshot_loader *loader,
                                       struct dgraft_why *why);
 
+/* snapshotter_quarantine.c */
+
+/* Reads the marker file, after the stored snapshot was loaded. Returns OK, or why it cannot be read. */
+enum dgraft_status dgraft_quarantine_load(struct snapshotter *snapshotter, struct dgraft_why *why);
+/* Once a turn, before a snapshot may begin. */
+void dgraft_quarantine_tend(struct snapshotter *snapshotter);
+/* Called when a snapshot of this node is begun, and when it has replaced the one at an index. */
+void dgraft_quarantine_begin_save(struct snapshotter *snapshotter);
+void dgraft_quarantine_end_save(struct snapshotter *snapshotter, dgraft_index replaced);
+
 /* snapshotter_stream.c */
 
 /* Begins to save the applied state. Returns NULL, or why it cannot. dgraft_backup_stream_end must follow. */
@@ -78,7 +88,7 @@ void dgraft_snapshotter_want(struct snapshotter *snapshotter);
 /* Takes the result of a job for this node's snapshot. Returns an event if it is complete. */
 bool dgraft_snapshotter_made_further(struct snapshotter *snapshotter, struct dgraft_event *event);
 void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter);
-/* Stops treating the newest snapshot as suspect, because it is a new one, or the storage is opened again. */
+/* Stops checking the newest snapshot for damage, because it is a new one, or the storage is opened again. */
 void dgraft_snapshotter_trust(struct snapshotter *snapshotter);
 
 /* snapshotter_receive.c */

@@ -55,7 +55,9 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
             return false;
         }
         if (buffer->size >= SNAPSHOT_SLICE_BYTES) {
+            atomic_store(&snapshotter->job.since_ns, dgraft_base_clock_ns(snapshotter->base));
             snapshotter->job.status = store_slices(call);
+            atomic_store(&snapshotter->job.since_ns, 0);
             continue;
         }
         const size_t room = SNAPSHOT_SLICE_BYTES - buffer->size;

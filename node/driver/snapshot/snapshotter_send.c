@@ -15,7 +15,7 @@ static uint64_t chunk_key(const struct dgraft_message *message)
 static void watch_receivers(struct snapshotter *snapshotter, dgraft_node_set receivers, uint64_t offset, uint32_t bytes)
 {
     if (offset == 0) {
-        snapshotter->suspect = snapshotter->suspect || (snapshotter->sent & receivers) != 0;
+        snapshotter->unverified = snapshotter->unverified || (snapshotter->sent & receivers) != 0;
         snapshotter->sent &= ~receivers;
     }
     if (offset + bytes == dgraft_storage_snapshot(snapshotter->log->storage).size) {
@@ -30,7 +30,8 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     const struct dgraft_snapshot stored = dgraft_storage_snapshot(storage);
     struct dgraft_why why;
     size_t got = 0;
-    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) || !dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {
+    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) || dgraft_quarantine_withholds(snapshotter) ||
+        !dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {
         return;
     }
     dgraft_sender_flow_cancel(snapshotter->sender, dgraft_node_set_first(send->receivers));
@@ -38,7 +39,7 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     const enum dgraft_status status =
         dgraft_storage_snapshot_read(storage, chunk->offset, snapshotter->chunk.bytes, chunk->bytes, &got, &why);
     if (status != DGRAFT_OK || got != chunk->bytes) {
-        snapshotter->suspect = true;
+        snapshotter->unverified = true;
         return;
     }
     snapshotter->stats.chunks_sent++;

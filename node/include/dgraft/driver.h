@@ -114,6 +114,8 @@ struct dgraft_bookmark {
                              name */
 };
 
+#define DGRAFT_NO_DIGEST UINT64_C(0x7473656769646f6e) /* "nodigest" */
+
 /* The user's state machine. None of these functions may call dgraft_driver_turn. In a dgraft_node, another thread may
  * use the driver while `apply` or `apply_durably` runs. These two may therefore only make requests and call
  * dgraft_driver_answer. No exception and no longjmp may leave a function of the state machine, or any other callback:
@@ -148,7 +150,8 @@ struct dgraft_state_machine {
     /* Returns a hash of the state after the last command applied: equal for equal states, in every build of the program
      * that understands this `version` of the cluster. Members compare it about once a second, and less often if it
      * would take more than a twentieth of their time. It is also saved with each snapshot, and checked after loading.
-     * It is called like `apply`. NULL: members compare only the answers in `remembered`. */
+     * It is called like `apply`, and returns DGRAFT_NO_DIGEST if it fails. NULL: members compare only the answers in
+     * `remembered`. */
     uint64_t (*digest)(void *context, uint32_t version);
     /* The newest version of its commands that the machine understands: see dgraft_driver_upgrade. 0: 1. */
     uint32_t version;
@@ -299,10 +302,18 @@ enum dgraft_log_level {
     DGRAFT_LOG_DEBUG = 4
 };
 
-/* Receives the log's lines. NULL: no log. `text` is one line without a line break. */
+/* Receives the log's lines. NULL: no log. `text` is one line without a line break. A dgraft_node calls it
+ * like `apply`: commands wait for it, heartbeats do not. Beyond 2 MiB of waiting lines, further ones are only counted. */
 struct dgraft_log_sink {
     void *context;
     void (*log)(void *context, enum dgraft_log_level level, const char *text);
+};
+
+/* Adds the program's own samples to the node's metrics (metrics.h), also to those that raftctl fetches. `write` returns
+ * as snprintf does, and should give each sample the label `node`. Any thread calls it, beside other callbacks. */
+struct dgraft_own_metrics {
+    void *context;
+    size_t (*write)(void *context, dgraft_node_id node, char *text, size_t text_bytes);
 };
 
 struct dgraft_driver_options {
@@ -357,6 +368,7 @@ struct dgraft_driver_options {
     size_t fragmented_bytes_max;
     /* Accepts commands on any member, and forwards them to the leader: see `forward` in struct dgraft_node_options. */
     bool forward;
+    struct dgraft_own_metrics metrics; /* optional */
 };
 
 /* Opens directory and core. Returns CONFIG if the options cannot work, or what dgraft_storage_open, dgraft_config_check
@@ -444,14 +456,14 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_driver_change(struct dgraft_driver *dr
 
 /* Requests a snapshot of the applied state, which the next turn begins; a leader first completes one that it is
  * sending, for up to ten minutes. Returns OK; BUSY: one is being made or awaited, or the cluster has only just started;
- * UNSUPPORTED: the state machine makes none; CLOSED. */
+ * UNSUPPORTED: the state machine makes none; DAMAGED: see `keeps_snapshot` in the status; CLOSED. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_snapshot(struct dgraft_driver *driver);
 
 /* Copies bytes of the newest snapshot's file, to make a backup that dgraft_stored_state_load and `raftctl format
  * --from` can read. *index is the last entry that the snapshot holds. If it changes between two calls, there is a newer
- * snapshot: begin again. *got is less than `size` only at the end of the file. Returns OK, GONE (no snapshot), IO. The
- * loop waits while the disk is read, so ask for little. Call it from callbacks, or wherever dgraft_driver_turn may be
- * called. */
+ * snapshot: begin again. *got is less than `size` only at the end of the file. Returns OK, GONE (no snapshot), IO, or
+ * DAMAGED (it may hold a wrong state). The loop waits while the disk is read, so ask for little. Call it from callbacks,
+ * or wherever dgraft_driver_turn may be called. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_copy_snapshot(struct dgraft_driver *driver, uint64_t offset,
                                                                void *bytes, size_t size, size_t *got,
                                                                dgraft_index *index, struct dgraft_why *why);
@@ -491,7 +503,10 @@ enum dgraft_health {
     DGRAFT_HEALTH_NOT_ACCEPTED = 4, /* it is not a member, or the members do not count its disk */
     DGRAFT_HEALTH_CATCHING_UP = 5,  /* it replays or repairs its log, awaits a snapshot, or lags by seconds */
     DGRAFT_HEALTH_STUCK = 6,        /* a function of the program has been running for seconds */
-    DGRAFT_HEALTH_DIFFERS = 7 /* its state differs from the saved one, or from a member's and no majority has it */
+    DGRAFT_HEALTH_DIFFERS = 7,    /* its state differs from the saved one, or from a member's and no majority has it */
+    DGRAFT_HEALTH_DISK_HANGS = 8, /* a write has lasted for core.write_stall_ns, or holds the node up for seconds */
+    DGRAFT_HEALTH_NOT_COMMITTING = 9, /* it leads, and too few voters have stored anything for longer than that */
+    DGRAFT_HEALTH_UNHEARD = 10        /* it hears its leader, which does not hear it */
 };
 
 /* A difference between members that have applied the same entries. */
@@ -579,6 +594,19 @@ struct dgraft_driver_status {
     bool too_old;               /* this node is poisoned because its cluster has a later version than that */
     uint64_t log_time_ahead_ns; /* how far the log's time is ahead of this node's time of day */
     struct dgraft_comparison comparison;
+    bool removed;       /* this node was a member; `health` is NOT_ACCEPTED */
+    bool restart_helps; /* it is poisoned, and a new process may take part again; for liveness probes */
+    /* Members that run, but are known not to store or vote, this node included. A leader also lists followers that do
+     * not answer or store nothing. */
+    dgraft_node_set unfit;
+    dgraft_time_ns disk_wait_ns;   /* for how long a write has been waiting for the disk; 0: none is */
+    dgraft_time_ns commit_wait_ns; /* of a leader: for how long entries have been waiting while none was committed */
+    /* This node knows that its state is wrong, from this entry on at the earliest: it is in the minority, or has loaded
+     * another state than was saved. It then avoids leading, makes no backup, and sends no snapshot that may be wrong.
+     * 0: it does not. */
+    dgraft_index wrong_from;
+    bool keeps_snapshot;    /* for that reason it makes no snapshot, until its log grows too long */
+    uint64_t reads_waiting; /* that a turn has taken */
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -3,8 +3,11 @@
  * Any thread may call these functions, also from callbacks, except that only one thread opens and closes a node. No
  * call waits for a callback. Callbacks come one at a time, and each sees what the one before it wrote. They come from
  * several threads, and during open and close from the calling one, so they must not rely on thread-local state. They
- * must not call dgraft_node_close, and no exception or longjmp may leave them. `apply` may take long; the others should
- * return soon, because the node sends no heartbeats while they run. */
+ * must not call dgraft_node_close, and no exception or longjmp may leave them. `apply` and `log` may take long; the
+ * others should return soon, because the node sends no heartbeats while they run.
+ *
+ * The node's threads block all signals but those of faults and SIGPROF. Threads and child processes that callbacks
+ * start inherit this, so reset their signal masks. */
 #ifndef DGRAFT_NODE_H
 #define DGRAFT_NODE_H
 
@@ -106,6 +109,7 @@ struct dgraft_node_options {
      * then change the members and download the state: with a key, those that have the clients' key. */
     bool admin;
     struct dgraft_status_fields status_fields; /* optional, with `admin`: adds the program's fields to the status */
+    struct dgraft_own_metrics metrics;         /* optional */
 };
 
 /* Makes a directory for node `id` of a new cluster: parses `members` ("1=HOST:PORT,2=HOST:PORT,..."), draws a random

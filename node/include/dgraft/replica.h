@@ -41,7 +41,8 @@
  *
  * Signals: handlers must not call these functions. Let the handler set a flag, and close the replica elsewhere; or end
  * the process without closing it: nothing is lost. If a handler interrupted a call on its own thread, calls from it are
- * refused, and dgraft_replica_close does nothing.
+ * refused, and dgraft_replica_close does nothing. The replica's threads block all signals but those of faults and
+ * SIGPROF. Threads and child processes that your functions start inherit this, so reset their signal masks.
  *
  * Processes: a replica belongs to the process that opened it. In a child made by fork, calls end as NOT_DONE, or
  * GIVEN_UP for dgraft_replica_retry, the status says why, and dgraft_replica_close does nothing. So a program that
@@ -65,6 +66,8 @@ extern "C" {
 #define DGRAFT_REPLICA_COMMAND_BYTES_MAX 1048576u /* largest size of a command */
 #define DGRAFT_REPLICA_RESULT_BYTES_MAX  64u      /* most bytes that `apply` may return */
 #define DGRAFT_REPLICA_WHY_BYTES         512u     /* space for the longest sentence */
+
+#define DGRAFT_REPLICA_NO_DIGEST UINT64_C(0x7473656769646f6e) /* what `digest` returns if it fails */
 
 struct dgraft_replica;        /* one member, as its own program sees it */
 struct dgraft_replica_writer; /* receives the bytes that `save` writes */
@@ -125,7 +128,7 @@ struct dgraft_replica_options {
     bool (*load)(void *state, const void *bytes, size_t size);
 
     /* Receives one line for everything that a person should know, such as a member that has fallen silent or is
-     * back, or a full disk. NULL: these lines are lost. */
+     * back, or a full disk. Like `apply`, it may delay commands, but not heartbeats. NULL: these lines are lost. */
     void (*log)(void *state, const char *line);
 
     /* File with the secret key that all members share, made by `raftctl key new FILE`. Without a key, anybody who can
@@ -171,8 +174,10 @@ struct dgraft_replica_options {
     const char *flight_path;
 
     /* Returns a hash of the state, so that members can check that they have the same. They compare it about once a
-     * second, and less often if it would take more than a twentieth of their time. A loaded state is checked, too. A
-     * difference is logged, and shown in the status; nothing stops.
+     * second, and less often if it would take more than a twentieth of their time. A loaded or restored state is
+     * checked, too. A difference is logged, and shown in the status. A member that is in the minority, or has loaded
+     * another state than was saved, still votes and applies. But it avoids leading, makes no backup, and saves only when
+     * its log has grown four times as long as usual.
      *
      * Equal states must give equal hashes: leave out addresses, padding, and the order of a hash table. So must all
      * builds of your program: to change the hash, do so from a new `version` of the cluster on, which is passed here.
@@ -265,7 +270,7 @@ struct dgraft_replica_status {
     unsigned id;      /* this member */
     unsigned leader;  /* the member that orders all commands at the moment; 0: there is none, and commands wait */
     unsigned members; /* the number of members */
-    bool healthy;     /* this member has caught up, and has heard a leader lately; otherwise `why` says what is wrong */
+    bool healthy;     /* it has caught up, stores, and is in contact with a leader; otherwise `why` has the cause */
     char why[DGRAFT_REPLICA_WHY_BYTES];
     struct dgraft_replica_member member[DGRAFT_REPLICA_MEMBERS_MAX]; /* the first `members`, in the order of ids */
     unsigned version;    /* of the cluster's commands, as far as this member has applied them */
@@ -412,7 +417,7 @@ enum dgraft_replica_end dgraft_replica_upgrade(struct dgraft_replica *replica, u
                                                struct dgraft_replica_result *result, unsigned timeout_ms);
 
 /* Saves this member's state with `save` now, so that the next start need not apply the commands before it. Returns when
- * the state is on the disk. Needs no other member. */
+ * the state is on the disk. Needs no other member. It is refused if the state is wrong: see `digest`. */
 enum dgraft_replica_end dgraft_replica_save(struct dgraft_replica *replica, struct dgraft_replica_result *result,
                                             unsigned timeout_ms);
 
@@ -438,8 +443,8 @@ struct dgraft_replica_source {
 /* Makes `options->directory`, which must be missing or empty, for a member of a new cluster that begins with an old
  * one's state. Do this for every member in `options->members`, from the same source, then open them as usual.
  *
- * It calls `load`, `apply` and `save` on this thread. `options->state` must be as before the first command, and holds
- * the restored state afterwards. The new cluster counts indexes and terms from the beginning. Returns false on failure,
+ * It calls `load`, `digest`, `apply` and `save` on this thread, and refuses a state that lacks its saved digest.
+ * `options->state` must be as before the first command, and holds the restored state afterwards. The new cluster counts indexes and terms from the beginning. Returns false on failure,
  * and writes a sentence to `why`, as dgraft_replica_open does. */
 bool dgraft_replica_restore(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
                             char *why, size_t why_bytes);

@@ -49,6 +49,9 @@ struct dgraft_restore {
     uint64_t fingerprint;
     const char *program; /* your program's name, as in struct dgraft_node_options; NULL: none */
     uint32_t version;    /* of the new cluster's commands: that in struct dgraft_stored_state; 0: 1 */
+    /* The state's digest, if the machine cannot compute it. 0: as for `fingerprint`, the one that was loaded is carried
+     * over, unless commands were applied after it. */
+    uint64_t digest;
 };
 
 /* Returns whether a state that dgraft_stored_state_load loaded from `path` certainly has every write that its cluster

@@ -21,8 +21,8 @@ extern "C" {
  * *applied is the newest entry in its state. Entries after summary->commit were not known to be committed: another
  * leader may have replaced them in the cluster. If *applied is before summary->last, the entry after it cannot be read.
  *
- * Returns OK; UNSUPPORTED: the machine has no `apply`, or does not load the snapshot; DAMAGED or TOO_NEW: a start would
- * refuse the directory; IO: also if a running node removes files faster than they can be read; otherwise as
+ * Returns OK; UNSUPPORTED: the machine has no `apply`, does not load the snapshot, or then has another `digest` than
+ * was saved; DAMAGED or TOO_NEW: a start would refuse the directory; IO: also if a running node removes files faster than they can be read; otherwise as
  * dgraft_inspect. After an error the machine's state is of no use. Takes as long as a start. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_stored_state_load(struct dgraft_fs *fs, const char *path,
                                                             const struct dgraft_state_machine *machine,
@@ -44,6 +44,8 @@ struct dgraft_stored_state {
     bool at_limit;                         /* a limit ended the loading, and not the end of the readable log */
     bool committed;                        /* the files show that every entry that decided the state is committed */
     uint32_t version;                      /* of the cluster's commands after `applied`, from 1 on */
+    uint64_t saved_digest;                 /* of the snapshot with which the loading began */
+    uint32_t saved_version;                /* that this digest was computed for; 0: there is no digest */
 };
 
 /* Loads an earlier state, for example the one before a mistake. It begins with the newest snapshot or backup within the

@@ -14,8 +14,7 @@ void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_repli
     *status = (struct dgraft_replica_status){
         .id = replica->id, .leader = node.core.leader, .members = node.members.count, .healthy = node.healthy};
     const char *function = atomic_load(&replica->function);
-    if (atomic_load(&replica->removed)) {
-        status->healthy = false;
+    if (node.removed) {
         (void)snprintf(status->why, sizeof status->why, REPLICA_REMOVED_TEXT, replica->id);
     } else if (node.health == DGRAFT_HEALTH_STUCK && function != NULL) {
         (void)snprintf(status->why, sizeof status->why, "`%s` has not returned: %.400s", function, node.unhealthy_why);
@@ -23,7 +22,7 @@ void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_repli
         (void)snprintf(status->why, sizeof status->why, "%s", node.unhealthy_why);
     }
     status->version = node.version;
-    status->states_differ = node.comparison.states.members != 0 || node.comparison.load_differs != 0;
+    status->states_differ = node.comparison.states.members != 0 || node.wrong_from != 0;
     status->results_differ = node.comparison.results.members != 0;
     (void)snprintf(status->difference, sizeof status->difference, "%s", node.comparison.why);
     status->time_ahead_ns = node.log_time_ahead_ns;

@@ -41,7 +41,7 @@ struct dgraft_replica {
     bool sealed;
     struct dgraft_key key; /* the clients' key */
     atomic_uint leader;    /* 0: unknown */
-    atomic_bool removed;   /* this member is known to be removed */
+    bool removed;          /* `log` was told that this member was removed; for the node's threads */
 
     pthread_mutex_t lock;
     pthread_cond_t changed; /* a call or the hand-over has ended while the replica closes, or it has closed */

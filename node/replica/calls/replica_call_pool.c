@@ -54,6 +54,7 @@ static struct call *take_free(struct call_pool *pool, enum call_place place, siz
     }
     pool->free = call->next;
     pool->taken[place]++;
+    dgraft_counter_add(&pool->metrics->calls, 1);
     pool->bytes += counted_bytes(place, size);
     pool->kept_bytes -= call->capacity;
     return call;
@@ -119,6 +120,7 @@ void dgraft_calls_release(struct call *call, unsigned holders)
     }
     pool->kept_bytes += call->capacity;
     pool->taken[call->place]--;
+    dgraft_counter_add(&pool->metrics->calls, UINT64_MAX); /* one less */
     pool->bytes -= counted_bytes(call->place, call->copy.iov_len);
     call->next = pool->free;
     pool->free = call;

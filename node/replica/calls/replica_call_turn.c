@@ -1,6 +1,5 @@
 /* Serves the calls on the node's threads: passes them to the driver, applies commands, and calls `look`, `done` and
  * `leader_changed` (replica_call.h). These functions run one at a time. */
-#include "apply_marker.h"
 #include "node_private.h"
 #include "replica_call.h"
 
@@ -68,7 +67,6 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
     struct dgraft_replica *replica = context;
     struct dgraft_remembered unheard = {.size = 0};
     struct applying now = {.pool = replica->pool};
-    struct apply_marker *marker = replica->node != NULL ? dgraft_node_apply_marker(replica->node) : NULL;
     dgraft_replica_enter(replica, "apply");
     applying = &now;
     for (size_t i = 0; i < count; i++) {
@@ -78,9 +76,6 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
         now.holds = false;
         if (now.call != NULL && (now.pool->uses_context || now.call->argument != NULL)) {
             (void)hold_caller(&now);
-        }
-        if (marker != NULL) {
-            dgraft_apply_marker_begin(marker, entries[i].position.index, entries[i].position.index);
         }
         const size_t size =
             replica->program.apply(replica->program.state, entries[i].payload, entries[i].payload_bytes, result->bytes);

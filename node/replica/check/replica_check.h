@@ -31,6 +31,8 @@ struct check_input {
     size_t base_bytes;
     dgraft_index base_index;
     uint32_t base_version; /* at point 0 */
+    uint64_t saved_digest; /* of the saved state, if saved_version is not 0 */
+    uint32_t saved_version;
     bool no_memory;
 };
 
@@ -82,6 +84,7 @@ enum check_end {
     CHECK_HUNG,
     CHECK_LONG_RESULT,
     CHECK_LOAD_REFUSED,
+    CHECK_LOAD_DIFFERS, /* from the digest in the file */
     CHECK_NO_RESOURCES
 };
 

@@ -146,6 +146,8 @@ static bool read_files(struct check *check, struct dgraft_why *why)
     }
     check->input.base_index = state.summary.snapshot.index;
     check->input.base_version = state.version;
+    check->input.saved_digest = state.saved_digest;
+    check->input.saved_version = state.saved_version;
     return true;
 }
 

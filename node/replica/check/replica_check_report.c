@@ -44,7 +44,7 @@ enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const 
         (outcome->end != CHECK_COMPLETE && outcome->function == CHECK_IN_LIBRARY)) {
         return DGRAFT_REPLICA_NOT_CHECKED;
     }
-    if (outcome->end != CHECK_COMPLETE && outcome->end != CHECK_LOAD_REFUSED) {
+    if (outcome->end != CHECK_COMPLETE && outcome->end != CHECK_LOAD_REFUSED && outcome->end != CHECK_LOAD_DIFFERS) {
         return DGRAFT_REPLICA_FOUND_CRASH;
     }
     if (outcome->end == CHECK_COMPLETE && outcome->state_at == CHECK_NO_POINT && outcome->result_at == CHECK_NO_POINT) {
@@ -81,6 +81,9 @@ static void add_failure(struct check_verdict *verdict, const struct check *check
         break;
     case CHECK_LOAD_REFUSED:
         add_text(verdict, "%s returned false for the state that was saved", name);
+        break;
+    case CHECK_LOAD_DIFFERS:
+        add_text(verdict, "the state that `load` makes of the file differs from the one that was saved");
         break;
     case CHECK_EXITED:
     case CHECK_COMPLETE:
@@ -146,6 +149,9 @@ static const char *save_load_advice(const struct check_run *run, const struct ch
 {
     if (outcome->end == CHECK_LOAD_REFUSED) {
         return "Let `load` accept everything that `save` writes, or has written in older programs";
+    }
+    if (outcome->end == CHECK_LOAD_DIFFERS) {
+        return "The likely cause is that `save` or `load` leaves out a part of the state, or that `digest` has changed";
     }
     if (run->role == CHECK_SAVER) {
         return "The likely cause is that `save` changes the state";

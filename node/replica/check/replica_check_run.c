@@ -177,7 +177,8 @@ static void compare_digest(size_t point)
     self.digests_ns += dgraft_replica_now_ns() - began_ns;
     if (self.run->role == CHECK_FIRST) {
         record->digest = digest;
-    } else if (record->digest != digest) {
+        record->has_digest = digest != DGRAFT_NO_DIGEST;
+    } else if (digest != DGRAFT_NO_DIGEST && record->digest != digest) {
         self.outcome->state_at = point;
         end_run(CHECK_COMPLETE);
     }
@@ -258,6 +259,20 @@ static void load_saved(const struct check_saved *saved)
     free(bytes);
 }
 
+static void compare_saved_digest(void)
+{
+    const struct check_input *input = &self.check->input;
+    if (self.run->role != CHECK_FIRST || self.program->digest == NULL || input->saved_version == 0) {
+        return;
+    }
+    enter_function(CHECK_IN_DIGEST, 0);
+    const uint64_t digest = dgraft_replica_call_digest(self.check->replica, input->saved_version);
+    if (digest != DGRAFT_NO_DIGEST && digest != input->saved_digest) {
+        self.outcome->state_at = 0;
+        end_run(CHECK_LOAD_DIFFERS);
+    }
+}
+
 /* The run. */
 
 /* Brings the state to the point at which the comparison begins, and returns that point. */
@@ -268,6 +283,7 @@ static size_t prepare_state(void)
     const size_t history = run->role == CHECK_LOADER ? run->history : 0;
     if (history != CHECK_NO_POINT && input->has_base) {
         load_bytes(0, input->base, input->base_bytes);
+        compare_saved_digest();
     }
     for (size_t point = 1; history != CHECK_NO_POINT && point <= history; point++) {
         struct dgraft_remembered result = {.size = 0};

@@ -8,6 +8,9 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
     save->save_index = save->save_index != 0 ? save->save_index : status->core.applied;
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_calls_release(call, 1);
+    } else if (save->for_backup && status->wrong_from != 0) {
+        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE,
+                           "this member's state is wrong: make the backup on a healthy member");
     } else if (status->core.snapshot.position.index >= save->save_index && !status->files_lost) {
         if (save->for_backup && dgraft_driver_snapshot_is_interim(driver)) {
             return false;
@@ -16,6 +19,8 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
     } else if (status->poisoned) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, "this member cannot save its state: %.400s",
                            status->poisoned_why.text);
+    } else if (status->keeps_snapshot) {
+        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, KEEPS_SNAPSHOT_TEXT);
     } else if (save->save_requested && status->snapshots.failed > save->saves_failed) {
         dgraft_operate_end(
             call, DGRAFT_REPLICA_NOT_DONE,

@@ -33,8 +33,8 @@ void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *
 {
     struct replica_operating *operating = replica->operating;
     const bool removed = dgraft_driver_standing(driver) == STANDING_REMOVED;
-    if (removed != atomic_load_explicit(&replica->removed, memory_order_relaxed)) {
-        atomic_store(&replica->removed, removed);
+    if (removed != replica->removed) {
+        replica->removed = removed;
         if (removed) {
             dgraft_driver_log(driver, DGRAFT_LOG_WARNING, REPLICA_REMOVED_TEXT, replica->id);
         }

@@ -47,7 +47,8 @@ dgraft_test_helper(kv_lines LINKS dgraft::dgraft)
 dgraft_test_helper(kv_user LINKS kv_client)
 foreach(script raftctl_misuse raftd_session memory_session member_session snapshot_session flight_session repair_session loss_session sealed_session status_session restore_session
         admin_session log_session owner_session origin_session undo_session failover_session backup_session manual_session help_session packed_session
-        differ_session upgrade_session versions_session crash_session kv_session lasting_session handover_session)
+        differ_session upgrade_session versions_session crash_session kv_session lasting_session handover_session
+        unread_log_session)
     if(script STREQUAL snapshot_session)
         set(more $<TARGET_FILE:recorded_put>)
     elseif(script STREQUAL admin_session OR script STREQUAL log_session OR script STREQUAL versions_session)
@@ -93,6 +94,10 @@ set_tests_properties(unit/flood_session PROPERTIES LABELS unit TIMEOUT 120 RUN_S
 dgraft_test_helper(kv_pauses EXCLUDE_FROM_ALL LINKS dgraft_kv)
 # The same: the puts of kv.h, for kv_speed.sh.
 dgraft_test_helper(kv_speed EXCLUDE_FROM_ALL LINKS kv_client)
+
+add_library(faulty_host MODULE EXCLUDE_FROM_ALL "${PROJECT_SOURCE_DIR}/tests/web/faulty_host.c")
+dgraft_compile_options(faulty_host)
+target_compile_definitions(faulty_host PRIVATE _GNU_SOURCE)
 
 add_test(NAME unit/http_session COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tests/web/http_session.py" $<TARGET_FILE:raftctl>
     $<TARGET_FILE:raftd>)

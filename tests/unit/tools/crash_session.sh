@@ -20,9 +20,11 @@ names_nothing() {
     ! grep -q interrupted_apply out || die "inspect names an entry in $1"
 }
 
-# With replica.h the first crash names the command.
+# The second crash names the command.
 expect 134 "$program" abort r one two poison
 entry=$(sed -n 's/^poisoned at //p' err)
+names_nothing r
+expect 134 "$program" abort r
 names r "$entry" 1
 expect 0 "$raftctl" inspect r
 says out "^note: .* entry $entry\\."
@@ -43,6 +45,7 @@ says out '^4$'
 names_nothing r
 
 # A command that is being applied is not reported. Here it is in the middle of a batch.
+expect 134 "$program" abort r
 "$program" hang r >ready.r 2>log.r &
 until_says '^poisoned' cat log.r
 ! grep -q 'applying entr' log.r || die 'an entry is named after it was applied'
@@ -51,7 +54,7 @@ kill -9 $!
 wait $! 2>/dev/null
 names r "$entry" 1
 
-# With node.h the second crash names it at the latest.
+# The same with node.h.
 expect 0 "$raftctl" format n1 --cluster crash --node 1 --members "1=$(at 1)"
 export DGRAFT_SERVERS
 DGRAFT_SERVERS=$(at 1)
@@ -64,7 +67,9 @@ expect 0 "$raftctl" log n1 --kind put
 entry=$(awk '/ PUT / && ++puts == 30 { print $1 }' out)
 expect 134 "$program" node n1 "$entry"
 expect 134 "$program" node n1 "$entry"
-says err '^the process last ended .* applying entr'
+names n1 "$entry" 1
+expect 134 "$program" node n1 "$entry"
+says err '^warning: the process last ended .* applying entr'
 names n1 "$entry" 2
 expect 0 "$raftctl" inspect --quiet n1
 says out "--from DIR --to $((entry - 1))"

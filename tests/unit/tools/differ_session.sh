@@ -53,8 +53,16 @@ until_says '^dgraft_fault{node="1",fault="state_differs"} 1' metrics
 says out '^dgraft_in_minority{node="1",of="state"} 0'
 says out '^dgraft_difference_last_index{node="1",of="state"} [1-9]'
 
-# The member's snapshot has the wrong state, so only a new directory helps.
-expect 0 "$raftctl" snapshot
+# The member neither saves its wrong state nor backs it up, unless it is forced to.
+expect 1 "$raftctl" snapshot --servers "$(at 3),$(at 1),$(at 2)"
+says err "$(at 3).*state is wrong"
+[ "$(grep -c 'a snapshot is begun' out)" -eq 2 ] || die "the sound members make no snapshot"
+expect 0 "$raftctl" backup sound --servers "$(at 3)"
+says out '^sound: 1 keys'
+expect 0 "$raftctl" backup wrong --servers "$(at 3)" --force
+says out '^wrong: 2 keys'
+says err 'warning: .* node 3, which is known to be wrong'
+! compgen -G 'n3/snapshot-*' || die "node 3 has saved its state"
 stop 3 KILL 137
 mv n3 n3.old
 until_says 'made n3' "$raftctl" format n3 --node 3 --replace "$DGRAFT_SERVERS"

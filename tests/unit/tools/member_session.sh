@@ -143,7 +143,7 @@ expect 1 "$raftctl" format n4new --node 5 --replace "$(at 2)"
 says err 'not a member'
 delete_in_use n4
 expect 0 "$raftctl" put key value
-until_says 'deleted while.*last copy.*has the data of node 4.*--node 4 --replace SERVERS' "$raftctl" status
+until_says 'deleted while.*has the data of node 4.*--node 4 --replace SERVERS' "$raftctl" status
 stop 4 KILL 137
 until_says 'made n4' "$raftctl" format n4 --node 4 --replace "$(at 2)"
 says out "--listen $(at 4)"

@@ -193,7 +193,8 @@ Test(status_verdict, names_what_a_disk_lacks)
         {"\"snapshots\":{\"failed\":3,\"last_failed\":true}",
          "node 3 could not store its last snapshot: make room on its disk, or see what it logs, then run `raftctl "
          "snapshot --servers h:3`"},
-        {"\"disk\":{\"slow\":true}", "the disk of node 3 takes too long over a write: check it"},
+        {"\"disk\":{\"slow\":true}", "the disk of node 3 hangs in a write: check it, and the path to it; stop no other "
+                                     "voter meanwhile: that would stop all writes"},
         {"\"disk\":{\"waits_for_room\":true},\"poisoned\":\"no space\"",
          "the disk of node 3 is full: make room, and it takes part again by itself" FRAGILE},
     };
@@ -230,7 +231,7 @@ Test(status_verdict, a_member_that_only_its_leader_cannot_hear_is_not_healthy)
     row("h:2", "{\"node\":2,\"term\":5,\"leader\":1}");
     expect(false,
            "not healthy: node 1 leads term 5, 2 of 2 reachable; the leader does not hear node 2 (for 7 s), which "
-           "answers here: look at the network between them, and at what node 2 logs");
+           "answers here: look at the network between them, and at what the node logs");
 }
 
 Test(status_verdict, names_who_is_to_be_started)

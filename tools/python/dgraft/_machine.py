@@ -32,7 +32,7 @@ class State(Protocol):
         def digest(self, version: int) -> int:
                         a hash of the state, of which 64 bits are used. Members compare it, and report a difference
                         in the log and the status. Use hashlib or zlib: hash() differs between processes. An
-                        exception is logged, and counts as 0
+                        exception is logged, and counts as no digest
     """
 
     def apply(self, command: bytes, /) -> Bytes | None:
@@ -183,6 +183,9 @@ def _load(key: int, saved: int | None, size: int) -> bool:
         return False
 
 
+_NO_DIGEST = 0x7473656769646f6e  # DGRAFT_REPLICA_NO_DIGEST
+
+
 def _digest(key: int, version: int) -> int:
     machine = _machines[key]
     try:
@@ -194,7 +197,7 @@ def _digest(key: int, version: int) -> int:
         if not machine.digest_fails:  # it is called every second
             machine.digest_fails = True
             _report('digest failed, so the states of the members cannot be compared')
-        return 0
+        return _NO_DIGEST
 
 
 def _log(key: int, line: bytes) -> None:

@@ -81,9 +81,14 @@ static bool is_working(const struct fetch *fetch, const struct source *source, d
     return source->stage != SOURCE_IDLE && now_ns < since_ns + fetch->patience_ns;
 }
 
+static bool is_shunned(const struct fetch *fetch, const struct source *source)
+{
+    return source->status.is_wrong && !fetch->backup->force;
+}
+
 static bool is_usable(const struct fetch *fetch, const struct source *source)
 {
-    return source->status.node != 0 && source->failures < SOURCE_FAILURES_MAX &&
+    return source->status.node != 0 && source->failures < SOURCE_FAILURES_MAX && !is_shunned(fetch, source) &&
            (fetch->last_resort ? source->status.files_lost : !source->status.stopped);
 }
 
@@ -111,7 +116,8 @@ static void begin_next(struct fetch *fetch, dgraft_time_ns now_ns)
     }
     if (best != NULL && (best->begun_ns == 0 || now_ns >= best->begun_ns + RETRY_NS)) {
         const enum backup_method method = best->avoids_disk ? BACKUP_FROM_MEMORY : BACKUP_FROM_DISK;
-        source_begin(best, fetch->last_resort ? BACKUP_LAST_COPY : method, now_ns);
+        const bool overrides = best->status.is_wrong && best->status.guards_backups;
+        source_begin(best, overrides ? BACKUP_EVEN_WRONG : fetch->last_resort ? BACKUP_LAST_COPY : method, now_ns);
     }
 }
 
@@ -165,7 +171,8 @@ static bool is_exhausted(const struct fetch *fetch)
     for (unsigned i = 0; i < fetch->count; i++) {
         const struct source *source = &fetch->sources[i];
         const bool may_return =
-            source->status.node == 0 || (!source->status.files_lost && source->failures < SOURCE_FAILURES_MAX);
+            source->status.node == 0 ||
+            (!source->status.files_lost && source->failures < SOURCE_FAILURES_MAX && !is_shunned(fetch, source));
         if (fetch->last_resort ? is_usable(fetch, source) : may_return) {
             return false;
         }
@@ -195,7 +202,8 @@ static bool report_failure(const struct fetch *fetch, bool timed_out)
     }
     for (unsigned i = 0; i < fetch->count; i++) {
         const struct source *source = &fetch->sources[i];
-        const char *why = source->stage == SOURCE_OLD_READ ? "it has no leader, or does not answer"
+        const char *why = is_shunned(fetch, source) ? "its state is known to be wrong; --force copies it all the same"
+                          : source->stage == SOURCE_OLD_READ ? "it has no leader, or does not answer"
                           : source->advanced_ns > source->begun_ns && source->stage != SOURCE_IDLE ? "it has stalled"
                           : source->why[0] != '\0'                                                 ? source->why
                                                                                                    : "no answer";
@@ -232,6 +240,7 @@ static bool is_intact(struct fetch *fetch)
     struct backup *backup = fetch->backup;
     struct source *writer = fetch->writer;
     if (backup_check(cli_part_name(), &backup->contents) && backup->contents.index == writer->index) {
+        backup->wrong_node = writer->status.is_wrong ? writer->status.node : 0;
         backup->last_copy_of = fetch->last_resort ? writer->status.node : 0;
         return true;
     }

@@ -12,7 +12,9 @@ struct backup {
     struct kv_client *client;
     dgraft_time_ns timeout_ns; /* for how long there may be no progress */
     char target[PATH_MAX];     /* FILE, or the file that it links to */
+    bool force;                /* a member with a wrong state may supply it */
     int file;
+    uint64_t wrong_node; /* the one that did; 0: none */
     struct backup_contents contents;
     uint64_t last_copy_of; /* the node whose memory it is from, as a last resort; 0: it has every confirmed write */
     uint64_t newest_known; /* the highest commit index that any server has reported */

@@ -22,12 +22,23 @@
 struct arguments {
     struct client_options client;
     const char *file;
+    bool force;
+};
+
+enum { OPTION_FORCE = 256 };
+
+static const struct argp_option options[] = {
+    {"force", OPTION_FORCE, NULL, 0, "Accept a server that knows that its state is wrong", 0},
+    {0},
 };
 
 static error_t parse(int key, char *argument, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
     switch (key) {
+    case OPTION_FORCE:
+        arguments->force = true;
+        return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
         return 0;
@@ -119,6 +130,10 @@ static void report(const struct backup *backup, const char *file)
         (void)printf("%" PRIu64 " keys, ", contents->keys);
     }
     (void)printf("as of entry %" PRIu64 ", %" PRIu64 " bytes\n", contents->index, contents->file_bytes);
+    if (backup->wrong_node != 0) {
+        (void)fprintf(stderr, "%s: warning: this is the state of node %" PRIu64 ", which is known to be wrong\n",
+                      backup->program, backup->wrong_node);
+    }
     if (backup->last_copy_of == 0) {
         return;
     }
@@ -148,12 +163,13 @@ static bool make(struct backup *backup)
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};
 
 const struct argp command_backup_argp = {
-    NULL,
+    options,
     parse,
     "FILE",
     "Copies the state of a running cluster, as it is at one moment, to FILE, and checks it. An older FILE is "
     "replaced when the new one is complete."
-    "\vEvery write that was confirmed before the command began is in it. If a server fails or stalls, another one "
+    "\vEvery write that was confirmed before the command began is in it. If a server fails, stalls or has a wrong "
+    "state, another one "
     "is asked. --timeout limits the time without progress, not the whole copy. As a last resort the backup is "
     "made from the memory of a node whose files are lost, with a warning. `raftctl format --from FILE` makes a new "
     "cluster of it, and `raftctl list --files FILE` shows raftd's keys.\n\n"
@@ -170,6 +186,7 @@ int command_backup(int argc, char **argv)
     cli_parse(&command_backup_argp, argc, argv, &arguments);
     static struct backup backup;
     backup.program = argv[0];
+    backup.force = arguments.force;
     backup.timeout_ns = (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
     if (!find_target(&backup, arguments.file)) {
         return EXIT_FAILURE;

@@ -62,6 +62,10 @@ static int report(const char *program, const struct kv_client *client, const str
         (void)printf("%s: a snapshot is begun\n", dgraft_client_server(client, place));
         return EXIT_SUCCESS;
     }
+    if (ask->fate == KV_REFUSED) {
+        (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, place), ask->why);
+        return EXIT_FAILURE;
+    }
     const int exit_code = client_failed(program, ask);
     return dgraft_client_server_found(client, place) ? exit_code : EXIT_SUCCESS;
 }

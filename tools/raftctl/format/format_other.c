@@ -276,15 +276,17 @@ static enum dgraft_status copy(const struct format_from *what, struct spool *spo
         return format_from_refuse_loss(&doubts, why);
     }
     machine.stream = spool->has_state ? &stream : NULL;
-    const struct dgraft_restore restore = {.directory = what->directory,
-                                           .cluster = what->cluster,
-                                           .members = what->members,
-                                           .node = what->node,
-                                           .machine = &machine,
-                                           .origin =
-                                               origin_of(spool, dgraft_restore_origin(&state.summary, &state.applied)),
-                                           .fingerprint = dgraft_restore_fingerprint(fs, what->source.path, &state),
-                                           .version = spool->state_version};
+    const struct dgraft_restore restore = {
+        .directory = what->directory,
+        .cluster = what->cluster,
+        .members = what->members,
+        .node = what->node,
+        .machine = &machine,
+        .origin = origin_of(spool, dgraft_restore_origin(&state.summary, &state.applied)),
+        .fingerprint = dgraft_restore_fingerprint(fs, what->source.path, &state),
+        .version = spool->state_version,
+        .digest =
+            state.saved_version == (spool->state_version > 1 ? spool->state_version : 1) ? state.saved_digest : 0};
     status = dgraft_restore_and_finish(&restore, finish, why);
     if (status == DGRAFT_OK) {
         char escaped[2 * DGRAFT_WHY_BYTES];

@@ -55,6 +55,7 @@ static int serve(const char *program, const struct http_address *address, struct
         (void)fprintf(stderr, "%s: %s\n", program, why);
         return EXIT_FAILURE;
     }
+    http_watch_await(watch);
     (void)printf("%s: ready on %s\n", program, http_server_url(server));
     (void)fflush(stdout);
     (void)sigwait(signals, &number);
@@ -68,7 +69,7 @@ const struct argp command_serve_argp = {
     .options = options,
     .parser = parse,
     .doc = "Watches a cluster and serves, read-only: a live page at /, the metrics of all nodes at /metrics, and "
-           "at /health 200 if `raftctl status` would succeed, otherwise 503."
+           "at /health 200 if `raftctl status` would succeed, otherwise 503. /live is 200 while this command runs."
            "\vA monitor's key is enough. A server that does not answer within a second counts as unreachable; "
            "--timeout changes that. SIGTERM or SIGINT ends the command with exit code 0.\n\n"
            "Examples:\n"
@@ -95,7 +96,6 @@ int command_serve(int argc, char **argv)
         (void)fprintf(stderr, "%s: out of memory or threads\n", argv[0]);
         return EXIT_FAILURE;
     }
-    http_watch_await(watch);
     exit_code = serve(argv[0], &arguments.http, watch, &signals);
     http_watch_close(watch);
     return exit_code;

@@ -7,7 +7,9 @@
 
 #include <cli_parse.h>
 #include <cli_value.h>
+#include <status_writes.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define VERDICT_BYTES 8192u
 #define WAIT_SECONDS  60
@@ -86,6 +88,8 @@ static void print_json(const struct status_view *view, const char *verdict, cons
     json_object_set_new(root, "verdict", json_string(verdict));
     json_object_set_new(root, "servers", servers);
     json_object_set_new(root, "causes", causes_json(judged, verdict));
+    uint64_t since_ms;
+    json_object_set_new(root, "writes", json_string(status_writes_name(status_writes_of(judged, &since_ms))));
     output_print(stdout, root, JSON_INDENT(2) | JSON_ENSURE_ASCII);
 }
 
@@ -127,7 +131,10 @@ int command_status(int argc, char **argv)
     status_verdict(&judged, dgraft_client_silence(client), verdict, sizeof(verdict));
     if (arguments.json) {
         print_json(view, verdict, &judged);
-    } else {
+    } else if (isatty(STDOUT_FILENO)) {
+        status_view_print(view, stdout);
+        status_verdict_print(&judged, dgraft_client_silence(client), stdout);
+    } else { /* scripts read the last line */
         status_view_print(view, stdout);
         (void)printf("%s\n", verdict);
     }

@@ -83,6 +83,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_fragments_send(struct dgraft_fragments
  * overtake them. */
 bool dgraft_fragments_under_way(struct dgraft_fragments *fragments, const struct dgraft_address *address);
 
+/* Returns when this address last acknowledged a piece; 0 if no messages to it are under way. */
+dgraft_time_ns dgraft_fragments_advanced_at(struct dgraft_fragments *fragments, const struct dgraft_address *address);
+
 /* Drops the messages to an address, because its receiver has no use for them any more. May flush the transport. */
 void dgraft_fragments_cancel(struct dgraft_fragments *fragments, const struct dgraft_address *address);
 

@@ -180,3 +180,18 @@ Test(cluster_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
         bytes[i] ^= 1;
     }
 }
+
+Test(suspect_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
+{
+    static const uint8_t stored[] = {0x64, 0x67, 0x73, 0x75, 0x3a, 0x8a, 0x6a, 0x47, 0x07, 0x00, 0x00,
+                                     0x00, 0x00, 0x00, 0x00, 0x00, 0x2c, 0x01, 0x00, 0x00, 0x00, 0x00,
+                                     0x00, 0x00, 0xf4, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00};
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
+    const struct suspect_snapshots suspects = dgraft_suspects_decode(7, stored, sizeof stored);
+    cr_assert(suspects.first == 300 && suspects.last == 500);
+    cr_assert_eq(dgraft_suspects_encode(7, &suspects, bytes), sizeof stored);
+    cr_assert_eq(memcmp(bytes, stored, sizeof stored), 0);
+    cr_assert_eq(dgraft_suspects_decode(8, stored, sizeof stored).last, 0);
+    bytes[20] ^= 1;
+    cr_assert_eq(dgraft_suspects_decode(7, bytes, sizeof stored).last, 0);
+}

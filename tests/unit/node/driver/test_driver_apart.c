@@ -34,6 +34,7 @@ static struct rig_cluster cluster;
 static uint64_t dice;
 static uint32_t depth;
 static bool applying[RIG_NODES + 1];    /* by id: its machine has the commands, and others may run turns */
+static bool lingers[RIG_NODES + 1];     /* by id: time passes inside its `apply` */
 static uint64_t chains[PROPOSALS + 11]; /* the state after so many commands, as the first machine had it */
 static struct command commands[PROPOSALS + 10];
 static struct question questions[READS];
@@ -155,7 +156,9 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
     if (applying[id] && depth <= DEPTH_MAX && draw(12) == 0) {
         const uint64_t before = machine->chain;
         const uint64_t number = dgraft_get_u64(entries[count - 1].payload);
+        lingers[id] = true;
         pass(1 + draw(draw(8) == 0 ? 2000 : 60));
+        lingers[id] = false;
         cr_assert_eq(machine->chain, before, "one call at a time");
         cr_assert_eq(dgraft_get_u64(entries[count - 1].payload), number, "the payload is valid until it returns");
     }
@@ -185,7 +188,7 @@ static void run_with(uint64_t seed)
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
         cluster.nodes[id].options.machine.apply = apply;
         cluster.nodes[id].options.listener = (struct dgraft_listener){&applying[id], on_notice};
-        cluster.nodes[id].options.sink = (struct dgraft_log_sink){&applying[id], on_line};
+        cluster.nodes[id].options.sink = (struct dgraft_log_sink){&lingers[id], on_line};
         cluster.nodes[id].options.core.seed = seed + id;
         cluster.nodes[id].options.core.write_stall_ns = 300 * RIG_MS;
         cluster.nodes[id].options.cache_bytes_max = 65536;

@@ -320,3 +320,117 @@ Test(comparing, a_state_that_was_freed_for_a_snapshot_is_not_compared)
     cr_assert_neq(comparison_of(1).compared, 0);
     cr_assert_eq(programs[1].lines + programs[3].lines, 0);
 }
+
+/* ---- A state that is known to be wrong ---- */
+
+static dgraft_index snapshot_of(dgraft_node_id id)
+{
+    return rig_status(&cluster, id).core.snapshot.position.index;
+}
+
+/* Makes the leader's state wrong, a while after its first snapshot. Returns that node once it knows. */
+static dgraft_node_id spoil_leader(void)
+{
+    prepare(100);
+    rig_start_all(&cluster);
+    const dgraft_node_id wrong = rig_lead(&cluster);
+    work(13);
+    cr_assert_neq(snapshot_of(wrong), 0);
+    programs[wrong].state_error = 1;
+    work(1);
+    rig_run(&cluster, 4000);
+    cr_assert_gt(rig_status(&cluster, wrong).wrong_from, snapshot_of(wrong));
+    return wrong;
+}
+
+static bool has_file(dgraft_node_id id, const char *name)
+{
+    const struct dgraft_driver_options *options = &cluster.nodes[id].driver->base.options;
+    char path[256];
+    (void)snprintf(path, sizeof path, "%s/%s", options->directory, name);
+    const int file = options->fs->ops->open(options->fs, path, DGRAFT_FS_READ);
+    return file >= 0 && options->fs->ops->close(options->fs, file) == 0;
+}
+
+Test(comparing, a_wrong_leader_hands_over_and_keeps_its_snapshot_until_the_log_is_too_long)
+{
+    const dgraft_node_id wrong = spoil_leader();
+    const dgraft_index kept = snapshot_of(wrong);
+    cr_assert_neq(rig_lead(&cluster), wrong);
+    cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[wrong].driver), DGRAFT_STATUS_DAMAGED);
+    work(30);
+    cr_assert(snapshot_of(wrong) == kept && !has_file(wrong, "aside.first"));
+    work(40);
+    cr_assert_gt(snapshot_of(wrong), kept + 500, "it saves as usual after the first time");
+    cr_assert(has_file(wrong, "aside.first") && !has_file(wrong, "aside.last"));
+}
+
+Test(comparing, a_wrong_member_leads_if_it_must_and_sends_no_wrong_snapshot_even_after_a_restart)
+{
+    const dgraft_node_id wrong = spoil_leader();
+    const dgraft_node_id sound = rig_lead(&cluster);
+    const dgraft_node_id away = 6 - wrong - sound;
+    cluster.cut = dgraft_node_set_of(away);
+    work(50);
+    restart(wrong);
+    cluster.cut = dgraft_node_set_of(sound);
+    rig_run(&cluster, 5000);
+    cr_assert_eq(rig_status(&cluster, wrong).core.role, DGRAFT_ROLE_LEADER);
+    cr_assert_eq(rig_status(&cluster, wrong).snapshots.chunks_sent, 0);
+    cluster.cut = 0;
+    rig_run(&cluster, 30000);
+    cr_assert_neq(rig_lead(&cluster), wrong);
+    cr_assert(rig_status(&cluster, away).healthy && rig_status(&cluster, away).snapshots.installed == 1);
+}
+
+Test(comparing, a_wrong_state_stays_wrong_until_a_majority_has_it)
+{
+    const dgraft_node_id wrong = spoil_leader();
+    work(50);
+    cluster.cut = dgraft_node_set_of(wrong % 3 + 1);
+    restart(6 - wrong - (wrong % 3 + 1));
+    rig_run(&cluster, 5000);
+    work(3);
+    cr_assert_neq(rig_status(&cluster, wrong).wrong_from, 0);
+    const dgraft_index suspect = snapshot_of(wrong);
+    programs[wrong].state_error = 0;
+    work(1);
+    rig_run(&cluster, 8000);
+    cr_assert(rig_status(&cluster, wrong).wrong_from == 0 && snapshot_of(wrong) > suspect);
+    cr_assert_not(dgraft_quarantine_withholds(&cluster.nodes[wrong].driver->snapshotter));
+}
+
+Test(comparing, members_that_have_loaded_wrongly_do_not_outvote_the_right_one)
+{
+    prepare(100);
+    rig_start_all(&cluster);
+    work(13);
+    for (dgraft_node_id id = 1; id <= 2; id++) {
+        programs[id].state_error = 1;
+        restart(id);
+        rig_run(&cluster, 5000);
+    }
+    work(3);
+    cr_assert(rig_status(&cluster, 1).wrong_from != 0 && rig_status(&cluster, 2).wrong_from != 0);
+    cr_assert(rig_status(&cluster, 3).wrong_from == 0 && rig_lead(&cluster) == 3);
+}
+
+static uint64_t fail_digest(void *context, uint32_t version)
+{
+    (void)context, (void)version;
+    return DGRAFT_NO_DIGEST;
+}
+
+Test(comparing, a_digest_that_fails_is_neither_compared_nor_saved)
+{
+    prepare(17);
+    cluster.nodes[1].options.machine.digest = fail_digest;
+    rig_start_all(&cluster);
+    work(5);
+    cluster.nodes[1].options.machine.digest = digest;
+    cluster.nodes[2].options.machine.digest = fail_digest;
+    restart(1);
+    restart(2);
+    rig_run(&cluster, 5000);
+    cr_assert_eq(programs[1].lines + programs[2].lines + programs[3].lines, 0);
+}

@@ -11,6 +11,8 @@ static dgraft_node_id second;
 static struct lines {
     unsigned silent;
     unsigned back;
+    unsigned unhealthy;
+    unsigned healthy;
 } lines[RIG_NODES + 1];
 static struct dgraft_transport_ops probing_ops;
 
@@ -19,6 +21,8 @@ static void count_line(void *context, enum dgraft_log_level level, const char *t
     struct lines *of_node = context;
     of_node->silent += level == DGRAFT_LOG_WARNING && strstr(text, "silent") != NULL;
     of_node->back += level == DGRAFT_LOG_WARNING && strstr(text, "is back") != NULL;
+    of_node->unhealthy += level == DGRAFT_LOG_WARNING && strstr(text, "is not healthy") != NULL;
+    of_node->healthy += level == DGRAFT_LOG_WARNING && strstr(text, "is healthy again") != NULL;
 }
 
 static void begin(void)
@@ -105,16 +109,88 @@ Test(health, waits_for_the_log_after_all_have_restarted)
 
 Test(health, ends_when_a_member_falls_behind)
 {
-    cluster.nodes[first].stalls = true;
     cluster.nodes[first].driver->applier.again_at_ns = UINT64_MAX; /* it applies nothing */
     rig_commit(&cluster, 5);
     rig_run(&cluster, 1000);
     cr_assert_eq(health_of(first), DGRAFT_HEALTH_OK);
     rig_run(&cluster, 1500);
     cr_assert_eq(health_of(first), DGRAFT_HEALTH_CATCHING_UP);
-    cluster.nodes[first].stalls = false;
     cluster.nodes[first].driver->applier.again_at_ns = 0;
     await_health(first);
+}
+
+static void ignore_proposal(void *context, const struct dgraft_proposal_answer *answer)
+{
+    (void)context, (void)answer;
+}
+
+Test(health, names_hanging_disks_and_then_a_leader_that_commits_nothing)
+{
+    static uint64_t command;
+    static const struct iovec piece = {&command, sizeof command};
+    static struct dgraft_proposal proposal = {.pieces = &piece, .piece_count = 1, .answered = ignore_proposal};
+    const dgraft_node_set both = dgraft_node_set_of(first) | dgraft_node_set_of(second);
+    cluster.nodes[first].stalls = cluster.nodes[second].stalls = true;
+    rig_run(&cluster, 20000);
+    cr_assert_eq(health_of(first), DGRAFT_HEALTH_OK, "nothing is written to probe a disk");
+    cr_assert_eq(dgraft_driver_propose(cluster.nodes[leader].driver, &proposal), DGRAFT_OK);
+    rig_run(&cluster, 9000);
+    cr_assert(health_of(first) == DGRAFT_HEALTH_OK && health_of(leader) == DGRAFT_HEALTH_OK);
+    rig_run(&cluster, 6000);
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        cr_assert_eq(health_of(id), id == leader ? DGRAFT_HEALTH_NOT_COMMITTING : DGRAFT_HEALTH_DISK_HANGS);
+        cr_assert_eq(rig_status(&cluster, id).unfit, both);
+        cr_assert_not(rig_status(&cluster, id).restart_helps);
+    }
+    cluster.nodes[first].stalls = cluster.nodes[second].stalls = false;
+    rig_run(&cluster, 1000);
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        cr_assert(health_of(id) == DGRAFT_HEALTH_OK && rig_status(&cluster, id).unfit == 0);
+        cr_assert(lines[id].unhealthy == 1 && lines[id].healthy == 1);
+    }
+}
+
+static enum dgraft_status send_nothing(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
+{
+    (void)transport, (void)outgoing;
+    return DGRAFT_OK;
+}
+
+Test(health, ends_for_a_follower_that_is_not_heard_even_if_it_starts_so)
+{
+    static struct dgraft_transport_ops mute;
+    struct dgraft_why why;
+    rig_kill(&cluster, first, NULL, NULL);
+    rig_run(&cluster, 20000);
+    cr_assert_eq(rig_start(&cluster, first, &why), DGRAFT_OK);
+    const struct dgraft_transport_ops *own = cluster.nodes[first].transport->ops;
+    mute = *own;
+    mute.send = send_nothing;
+    cluster.nodes[first].transport->ops = &mute;
+    rig_run(&cluster, 5000);
+    cr_assert_eq(health_of(first), DGRAFT_HEALTH_UNHEARD);
+    cr_assert(health_of(leader) == DGRAFT_HEALTH_OK && health_of(second) == DGRAFT_HEALTH_OK);
+    cluster.nodes[first].transport->ops = own;
+    rig_run(&cluster, 500);
+    cr_assert_eq(health_of(first), DGRAFT_HEALTH_OK);
+}
+
+static void ignore_change(void *context, const struct dgraft_change_answer *answer)
+{
+    (void)context, (void)answer;
+}
+
+Test(health, says_removed_although_the_member_has_missed_its_removal)
+{
+    struct dgraft_change change = {.kind = DGRAFT_CHANGE_REMOVE, .member = first, .answered = ignore_change};
+    struct dgraft_why why;
+    rig_kill(&cluster, first, NULL, NULL);
+    cr_assert_eq(dgraft_driver_change(cluster.nodes[leader].driver, &change), DGRAFT_OK);
+    rig_run(&cluster, 5000);
+    cr_assert_eq(rig_start(&cluster, first, &why), DGRAFT_OK);
+    rig_run(&cluster, 1500);
+    const struct dgraft_driver_status status = rig_status(&cluster, first);
+    cr_assert(status.removed && strstr(status.unhealthy_why, "was removed") != NULL, "%s", status.unhealthy_why);
 }
 
 Test(health, needs_a_leader_and_is_about_one_member)
@@ -125,15 +201,9 @@ Test(health, needs_a_leader_and_is_about_one_member)
     cr_assert_eq(health_of(first), DGRAFT_HEALTH_OK);
 }
 
-static void ignore_answer(void *context, const struct dgraft_change_answer *answer)
-{
-    (void)context;
-    (void)answer;
-}
-
 Test(health, ends_with_the_membership_and_nobody_is_missed)
 {
-    static struct dgraft_change change = {.kind = DGRAFT_CHANGE_REMOVE, .answered = ignore_answer};
+    static struct dgraft_change change = {.kind = DGRAFT_CHANGE_REMOVE, .answered = ignore_change};
     change.member = first;
     cr_assert_eq(dgraft_driver_change(cluster.nodes[leader].driver, &change), DGRAFT_OK);
     for (unsigned ms = 0; rig_status(&cluster, first).members.count == 3; ms++) {

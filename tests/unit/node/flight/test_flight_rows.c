@@ -93,6 +93,7 @@ static void check_kind_of_event(enum dgraft_event_kind kind)
         CASE(SNAPSHOT_STORED, snapshot_stored)
         CASE(DISK, disk)
         CASE(LEADER_PORT, leader_port)
+        CASE(RELUCTANCE, reluctance)
 #undef CASE
     }
 }

@@ -187,7 +187,7 @@ Test(metrics, both_majorities_of_a_joint_membership_must_survive)
     status.silent = dgraft_node_set_of(2) | dgraft_node_set_of(9);
     status.core.peer_count = 0;
     EXPECT(written("survivable_failures", ""), 0);
-    status.poisoned = true;
+    status.unfit = dgraft_node_set_of(3);
     EXPECT(written("survivable_failures", ""), -1);
 }
 

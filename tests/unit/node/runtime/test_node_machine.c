@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { ENTRIES = 20, FILE_BYTES = 4096 };
+enum { ENTRIES = 20, FILE_BYTES = sizeof(struct apply_marker) };
 
 static char room[] = "/tmp/dgraft-machine-XXXXXX";
 static struct node_machine machine;
@@ -18,6 +18,7 @@ static struct dgraft_found found;
 static dgraft_index deadly;
 static uint8_t left[FILE_BYTES]; /* the file when `deadly` was applied */
 static char calls[256];
+static dgraft_time_ns singles_ns;
 
 static void write_file(size_t size)
 {
@@ -50,12 +51,13 @@ static void apply_durably(void *context, const struct dgraft_applied *entries, s
     apply(context, entries, count);
 }
 
+/* Kills the node, and starts it. */
 static void start(void)
 {
-    dgraft_node_machine_close(&machine);
+    cr_assert(!machine.has_file || close(machine.file) == 0);
     memset(&machine, 0, sizeof machine);
     dgraft_node_machine_open(&machine, &program, &found);
-    dgraft_node_machine_watch(&machine, ".");
+    dgraft_node_machine_watch(&machine, ".", singles_ns);
     calls[0] = 0;
     deadly = 0;
 }
@@ -91,6 +93,7 @@ static void enter(void)
     program = (struct dgraft_state_machine){.context = &program, .apply = apply};
     found = (struct dgraft_found){.made_store = 6, .last = {ENTRIES, 10}};
     start();
+    start();
 }
 
 static void leave(void)
@@ -116,6 +119,28 @@ Test(node_machine, narrows_a_batch_down_to_one_entry_and_counts_the_ends_there)
     cr_assert(start_finds(7, 12, 1), "an end at other entries is a first one");
     hand_over(2, 12);
     cr_assert(start_finds(0, 0, 0));
+}
+
+Test(node_machine, takes_no_notes_after_a_close_and_names_the_entry_after_its_second_crash)
+{
+    singles_ns = UINT64_MAX;
+    dgraft_node_machine_close(&machine);
+    start();
+    end_at(6, 5, 8);
+    cr_assert_str_eq(calls, " 5+4");
+    found.last.index = 8;
+    cr_assert(start_finds(0, 0, 0));
+    end_at(6, 5, 12);
+    cr_assert_str_eq(calls, " 5+1 6+1 7+1 8+1 9+4");
+    cr_assert(start_finds(6, 6, 1));
+}
+
+Test(node_machine, stops_splitting_batches_when_its_time_is_used_up)
+{
+    singles_ns = 1;
+    start();
+    hand_over(2, 12);
+    cr_assert_str_eq(calls, " 2+1 3+10");
 }
 
 Test(node_machine, gives_a_durable_machine_the_bookmark_of_each_entry)
@@ -165,6 +190,7 @@ Test(node_machine, names_no_entry_from_a_damaged_or_short_file)
         write_file(size);
         cr_assert(start_finds(0, 0, 0));
     }
+    start();
     end_at(3, 3, 3);
     cr_assert(start_finds(3, 3, 1), "the file is replaced");
 }
@@ -183,7 +209,7 @@ Test(node_machine, applies_without_the_file)
 {
     cr_assert(unlink(DGRAFT_APPLY_FILE) == 0 && mkdir(DGRAFT_APPLY_FILE, 0700) == 0);
     start();
-    cr_assert_null(machine.mapped);
+    cr_assert(!machine.has_file);
     hand_over(2, 12);
     cr_assert_str_eq(calls, " 2+11");
     cr_assert_eq(rmdir(DGRAFT_APPLY_FILE), 0);

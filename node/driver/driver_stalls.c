@@ -1,0 +1,83 @@
+/* Measures what hangs instead of failing: this node's disk and, on a leader, its followers and its commits. Nothing is
+ * written to probe them. driver_health.c judges by these times.
+ *
+ * The limits are staggered, so that a cause is known before its effect is reported. With the write-stall time W, but
+ * two seconds at least, and the silence limit S:
+ *
+ *   3/4 S       a follower that does not answer is unheard
+ *   W           a disk hangs, and a follower that stores nothing is stalled
+ *   W + 2/5 S   a leader commits nothing */
+#include "driver_top.h"
+
+#define HANG_MIN_NS     UINT64_C(2000000000)
+#define HANG_DEFAULT_NS UINT64_C(10000000000) /* without a write-stall time */
+
+dgraft_time_ns dgraft_driver_hang_ns(const struct dgraft_driver *driver)
+{
+    const dgraft_time_ns stall_ns = driver->base.options.core.write_stall_ns;
+    return stall_ns == 0 ? HANG_DEFAULT_NS : stall_ns < HANG_MIN_NS ? HANG_MIN_NS : stall_ns;
+}
+
+dgraft_time_ns dgraft_driver_disk_wait_ns(const struct dgraft_driver *driver, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns write_ns = dgraft_log_waits_since(&driver->log);
+    const dgraft_time_ns job_ns = dgraft_snapshotter_waits_since(&driver->snapshotter);
+    const dgraft_time_ns since_ns = write_ns < job_ns ? write_ns : job_ns;
+    return now_ns > since_ns ? now_ns - since_ns : 0;
+}
+
+/* The time in which a large message is arriving does not count. It does not begin again either, because a follower that
+ * drops such messages may be sent them again and again. */
+static void watch_follower(struct dgraft_driver *driver, const struct dgraft_peer_status *peer,
+                           dgraft_time_ns passed_ns)
+{
+    struct driver_stalls *stalls = &driver->stalls;
+    struct follower_stall *follower = &stalls->of[peer->id];
+    const bool stores = peer->match >= stalls->last || peer->match > follower->match ||
+                        peer->snapshot_offset > follower->snapshot_offset;
+    if (stores) {
+        follower->stalled_ns = 0;
+    } else if (!dgraft_sender_flow_advances(&driver->sender, peer->id)) {
+        follower->stalled_ns += passed_ns;
+    }
+    follower->unheard_ns = peer->answered_round != follower->round ? 0 : follower->unheard_ns + passed_ns;
+    follower->match = peer->match;
+    follower->snapshot_offset = peer->snapshot_offset;
+    follower->round = peer->answered_round;
+    if (follower->stalled_ns >= dgraft_driver_hang_ns(driver)) {
+        stalls->stalled |= dgraft_node_set_of(peer->id);
+    }
+    if (follower->unheard_ns >= dgraft_peers_silence_ns(&driver->peers) / 4 * 3) {
+        stalls->unheard |= dgraft_node_set_of(peer->id);
+    }
+}
+
+void dgraft_driver_watch_stalls(struct dgraft_driver *driver, const struct dgraft_core_status *core,
+                                dgraft_time_ns passed_ns)
+{
+    struct driver_stalls *stalls = &driver->stalls;
+    const dgraft_node_set watched = driver->base.leads && stalls->term == core->term ? stalls->watched : 0;
+    const bool commits = watched == 0 || core->commit > stalls->commit || core->commit >= stalls->last;
+    stalls->uncommitted_ns = commits ? 0 : stalls->uncommitted_ns + passed_ns;
+    stalls->watched = driver->base.leads ? dgraft_membership_all(&core->membership) : 0;
+    stalls->stalled = stalls->unheard = 0;
+    for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
+        if (dgraft_node_set_has(watched, peer->id)) {
+            watch_follower(driver, peer, passed_ns);
+        } else {
+            stalls->of[peer->id] = (struct follower_stall){.match = 0};
+        }
+    }
+    stalls->term = core->term;
+    stalls->commit = core->commit;
+    stalls->last = core->last.index;
+}
+
+bool dgraft_driver_commits_stall(const struct dgraft_driver *driver, dgraft_node_set unfit)
+{
+    const struct driver_stalls *stalls = &driver->stalls;
+    const struct dgraft_membership *members = dgraft_core_membership(driver->core);
+    return driver->base.leads && driver->base.commit == stalls->commit &&
+           stalls->uncommitted_ns >= dgraft_driver_hang_ns(driver) + dgraft_peers_silence_ns(&driver->peers) / 5 * 2 &&
+           !(dgraft_node_set_majority(~unfit, members->voters) && dgraft_node_set_majority(~unfit, members->outgoing));
+}

@@ -1,0 +1,87 @@
+/* Tells other nodes what they cannot see themselves: that this node cannot store or vote, or has loaded a wrong state;
+ * and, as the leader, that it does not hear them, or that they are no members.
+ *
+ * Notices are bits of an ABOUT that older versions ignore. So they can go to a node whose version is unknown, as that
+ * of an unheard follower may be. A notice is repeated while it holds, and a healthy cluster sends none. */
+#include "peers_parts.h"
+
+/* Values in `understands`. The first three exclude each other. */
+#define NOTICE_UNFIT     0x20u
+#define NOTICE_UNHEARD   0x40u
+#define NOTICE_REMOVED   0x60u
+#define NOTICE_STANDING  0x60u /* their mask */
+#define NOTICE_MISLOADED 0x80u
+
+/* A notice counts for half the silence limit, and is sent this often in that time. */
+#define REPEATS 5u
+
+static dgraft_time_ns valid_ns(const struct peers *peers)
+{
+    return dgraft_peers_silence_ns(peers) / 2;
+}
+
+uint32_t dgraft_peers_notices_for(const struct peers *peers, dgraft_node_id id)
+{
+    const struct own_notices *own = &peers->notices;
+    const struct base *base = peers->base;
+    if (dgraft_members_find(&peers->members.now, id) == NULL) {
+        return base->leads && peers->members.index <= base->commit ? NOTICE_REMOVED : 0;
+    }
+    const uint32_t standing = dgraft_node_set_has(own->unheard, id) ? NOTICE_UNHEARD : own->unfit ? NOTICE_UNFIT : 0;
+    return standing | (own->misloaded ? NOTICE_MISLOADED : 0);
+}
+
+/* They are sent as questions, because routes and round trips take any other ABOUT for an answer. */
+void dgraft_peers_send_notices(struct peers *peers, const struct own_notices *own)
+{
+    const struct base *base = peers->base;
+    peers->notices = *own;
+    for (uint32_t i = 0; i < peers->members.now.count; i++) {
+        const dgraft_node_id id = peers->members.now.items[i].id;
+        struct peer_notices *notices = &peers->of[id].notices;
+        const uint32_t due = id != base->identity.node ? dgraft_peers_notices_for(peers, id) : 0;
+        if (due != notices->sent || (due != 0 && base->now_ns >= notices->sent_at_ns + valid_ns(peers) / REPEATS)) {
+            notices->sent = due;
+            notices->sent_at_ns = base->now_ns;
+            dgraft_peers_send_about(peers, id, NULL, ABOUT_QUESTION);
+        }
+    }
+}
+
+void dgraft_peers_take_notices(struct peers *peers, dgraft_node_id id, const struct dgraft_about *about)
+{
+    peers->of[id].notices.received = (uint32_t)about->understands & (NOTICE_STANDING | NOTICE_MISLOADED);
+    peers->of[id].notices.received_at_ns = peers->base->now_ns;
+}
+
+static uint32_t standing_from(const struct peers *peers, dgraft_node_id id)
+{
+    const struct peer_notices *notices = &peers->of[id].notices;
+    return peers->base->now_ns < notices->received_at_ns + valid_ns(peers) ? notices->received & NOTICE_STANDING : 0;
+}
+
+bool dgraft_peers_says_unheard(const struct peers *peers, dgraft_node_id id)
+{
+    return standing_from(peers, id) == NOTICE_UNHEARD;
+}
+
+bool dgraft_peers_says_removed(const struct peers *peers, dgraft_node_id id)
+{
+    return standing_from(peers, id) == NOTICE_REMOVED;
+}
+
+dgraft_node_set dgraft_peers_unfit(const struct peers *peers)
+{
+    dgraft_node_set unfit = 0;
+    for (uint32_t i = 0; i < peers->members.now.count; i++) {
+        const dgraft_node_id id = peers->members.now.items[i].id;
+        unfit |= standing_from(peers, id) == NOTICE_UNFIT ? dgraft_node_set_of(id) : 0;
+    }
+    return unfit;
+}
+
+/* This notice does not expire, because the member's checkpoints are kept, too. Its next ABOUT replaces it. */
+bool dgraft_peers_is_misloaded(const struct peers *peers, dgraft_node_id id)
+{
+    return (peers->of[id].notices.received & NOTICE_MISLOADED) != 0;
+}

@@ -1,0 +1,79 @@
+/* Judges by the best-informed server whether writes work (status_writes.h). */
+#include "status_writes.h"
+
+#include "status_check.h"
+
+#include <string.h>
+
+/* Entries that wait for less than this are no outage. */
+#define OUTAGE_MS 2000u
+
+/* Returns whether most voters are silent, or known not to store. */
+static bool lacks_majority(const struct status_row *row)
+{
+    const json_t *unfit = json_object_get(json_object_get(row->json, "health"), "unfit");
+    int spare = 0;
+    size_t place;
+    const json_t *member;
+    json_array_foreach(json_object_get(row->json, "members"), place, member)
+    {
+        const bool is_silent = row->leader == row->node && status_flag(member, "silent");
+        if (strcmp(status_string(member, "role", "voter"), "voter") == 0) {
+            spare += is_silent || status_set_has(unfit, status_number(member, "id")) ? -1 : 1;
+        }
+    }
+    return spare <= 0;
+}
+
+/* Returns for how long a leader has committed nothing although entries wait. Older versions do not measure that. */
+static uint64_t commit_wait_ms(const struct status_judgement *judged)
+{
+    const json_t *status = judged->best->json;
+    const json_t *health = json_object_get(status, "health");
+    if (health == NULL && status_has_cause(judged, STATUS_CAUSE_NOT_COMMITTING, 0)) {
+        return OUTAGE_MS;
+    }
+    return status_number(health, "commit_wait_ms");
+}
+
+/* Returns whether a server is outside of the cluster, so that it would miss a leader. */
+static bool is_outside(const struct status_row *row)
+{
+    return row->poisoned != NULL || status_row_blames(row, "removed") || status_member_of(row->json, row->node) == NULL;
+}
+
+enum status_writes status_writes_of(const struct status_judgement *judged, uint64_t *since_ms)
+{
+    const struct status_row *best = judged->best;
+    const enum status_cause_kind first = judged->causes[0].kind;
+    *since_ms = 0;
+    if (best == NULL || first == STATUS_CAUSE_TWO_CLUSTERS || first == STATUS_CAUSE_LEADER_HIDDEN ||
+        first == STATUS_CAUSE_EMPTY) {
+        return STATUS_WRITES_UNKNOWN;
+    }
+    if (judged->node != 0 && is_outside(best)) {
+        return best->poisoned != NULL && lacks_majority(best) ? STATUS_WRITES_STOPPED : STATUS_WRITES_UNKNOWN;
+    }
+    if (!judged->led) {
+        const uint64_t leaderless_ms = best->leader == 0 ? status_since_leader(best) : 0;
+        *since_ms = leaderless_ms != STATUS_UNKNOWN_MS ? leaderless_ms : 0;
+        return STATUS_WRITES_STOPPED;
+    }
+    const bool leader_hangs =
+        best->leader == best->node && (status_row_blames(best, "disk_hangs") || status_row_blames(best, "stuck"));
+    const uint64_t commit_ms = commit_wait_ms(judged);
+    if (commit_ms >= OUTAGE_MS || leader_hangs || lacks_majority(best)) {
+        *since_ms = commit_ms != 0 ? commit_ms : status_number(json_object_get(best->json, "health"), "disk_wait_ms");
+        return STATUS_WRITES_STOPPED;
+    }
+    return status_store_is_full(best) ? STATUS_WRITES_FULL : STATUS_WRITES_WORK;
+}
+
+const char *status_writes_name(enum status_writes writes)
+{
+    static const char *const names[] = {[STATUS_WRITES_UNKNOWN] = "unknown",
+                                        [STATUS_WRITES_WORK] = "work",
+                                        [STATUS_WRITES_FULL] = "store_full",
+                                        [STATUS_WRITES_STOPPED] = "stopped"};
+    return names[writes];
+}

@@ -1,0 +1,16 @@
+/* Starts the library's threads. They block all signals but those of faults and SIGPROF, so that the program's handlers
+ * run on its own threads, and a signal that it awaits there does not end it. */
+#ifndef DGRAFT_WIRE_LIBRARY_THREAD_H
+#define DGRAFT_WIRE_LIBRARY_THREAD_H
+
+#include <pthread.h>
+#include <signal.h>
+
+/* As pthread_create. */
+int dgraft_thread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *), void *context);
+
+/* Enclose a call of another library that may start threads: these inherit the signal mask. */
+void dgraft_signals_block(sigset_t *before);
+void dgraft_signals_restore(const sigset_t *before);
+
+#endif
