@@ -46,10 +46,22 @@ function causeItem({ severity, text }) {
     ...withCode(sentence(remedy)));
 }
 
+// A member that takes no part is "bad". One that only waits for others is not.
+const FAULTS = new Map(Object.entries({
+  takes_no_part: ["Takes no part", "bad"], removed: ["Removed", "bad"], not_accepted: ["Not accepted", "bad"],
+  disk_hangs: ["Disk hangs", "bad"], unheard: ["Not heard", "bad"], state_differs: ["State differs", "bad"],
+  stuck: ["Stuck", "bad"], no_leader: ["No leader", "warn"], nothing_committed: ["Cannot commit", "warn"],
+  catching_up: ["Catching up", "warn"],
+}));
+
 function memberCard(member) {
-  const tone = member.down ? "bad" : { leader: "first", follower: "", voter: "", learner: "" }[member.role] ?? "warn";
+  const role = member.role ? sentence(member.role) : UNKNOWN;
+  const [badge, tone] = member.down ? ["No answer", "bad"]
+    : member.fault ? FAULTS.get(member.fault) ?? ["Not healthy", "warn"]
+      : [role, { leader: "first", follower: "", voter: "", learner: "" }[member.role] ?? "warn"];
   const lag = member.lag === 1 ? "1 entry" : `${whole(member.lag)} entries`;
   const facts = [
+    ["Role", member.down ? UNKNOWN : role],
     ["Lag", member.lag == null ? UNKNOWN : lag],
     ["Applied", whole(member.applied)],
     ["Last heard", member.heard_ms == null ? UNKNOWN
@@ -58,7 +70,7 @@ function memberCard(member) {
   ];
   return element("article", `card ${tone}`,
     element("div", "title", element("h2", "", `Node ${member.id}`),
-      element("span", "badge", member.down ? "No answer" : sentence(member.role ?? "unknown"))),
+      element("span", "badge", badge)),
     element("p", "address", member.address ?? ""),
     element("dl", "", ...facts.flatMap(([name, value]) => [element("dt", "", name), element("dd", "", value)])));
 }
@@ -69,24 +81,40 @@ function axisTop(value) {
   return unit * [1, 2, 4, 6, 10, 20].find((step) => step * unit >= value);
 }
 
+// An axis has its ticks, and the share of the height at which a value lies.
+function linearAxis(values) {
+  const most = axisTop(Math.max(2, ...values));
+  return { ticks: [0, most / 2, most], share: (value) => value / most };
+}
+
+// Spans whole decades, so that a stall of seconds does not flatten the usual latency.
+function logarithmicAxis(values) {
+  const powers = values.map((value) => Math.log10(Math.max(value, 1e-5)));
+  const [low, high] = [Math.floor(Math.min(-4, ...powers)), Math.ceil(Math.max(-2, ...powers))];
+  return {
+    ticks: Array.from({ length: high - low + 1 }, (_, i) => 10 ** (low + i)),
+    share: (value) => Math.max(Math.log10(value) - low, 0) / (high - low),
+  };
+}
+
 // Draws the history. Times at which the cluster was not healthy are shaded.
-function drawChart(figure, history, { series, format, least, empty }) {
+function drawChart(figure, history, { series, format, axis, empty }) {
   const svg = figure.querySelector("svg");
   const { width, height } = svg.getBoundingClientRect();
-  const [left, top, bottom] = [50, 8, height - 20];
+  const [left, top, bottom] = [56, 8, height - 20];
   const span = [60, 120].find((seconds) => seconds >= (history[0]?.age ?? 0)) ?? 300;
   const points = history.filter((point) => point.age <= span);
   const values = points.flatMap((point) => series.map(({ key }) => point[key])).filter((value) => value != null);
-  const most = axisTop(Math.max(least, ...values));
+  const { ticks, share } = axis(values);
   const x = (age) => width - 2 - (age / span) * (width - 2 - left);
-  const y = (value) => bottom - (value / most) * (bottom - top);
+  const y = (value) => bottom - share(value) * (bottom - top);
   const shapes = [];
   points.forEach((point, i) => {
     const from = Math.round(x(points[Math.max(i - 1, 0)].age));
     const to = Math.round(x(point.age));
     if (!point.healthy) shapes.push(shape("rect", { x: from, y: top, width: to - from, height: bottom - top }));
   });
-  for (const value of [0, most / 2, most]) {
+  for (const value of ticks) {
     shapes.push(shape("line", { x1: left, x2: width, y1: y(value), y2: y(value) }),
       shape("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, value ? format(value) : "0"));
   }
@@ -109,6 +137,24 @@ function showVerdict(text, tone) {
   document.title = [text, byId("cluster").textContent, "dgraft"].filter(Boolean).join(" · ");
 }
 
+let writesSince = 0;
+
+function showWrites({ writes, writes_ms: lastedMs, node }) {
+  const [text, tone] = {
+    work: ["Writes work", "good"], stopped: ["Writes do not work", "bad"],
+    store_full: ["Writes are refused: the store is full", "bad"],
+  }[writes] ?? ["It is not known whether writes work", "warn"];
+  if (Math.abs(Date.now() - lastedMs - writesSince) > 5000) writesSince = Date.now() - lastedMs; // a round's jitter
+  const since = new Date(writesSince);
+  const time = lastedMs < 43200000 ? since.toLocaleTimeString() : since.toLocaleString();
+  const details = [
+    writes !== "work" && `since ${time} (${duration(Math.max(Math.round(lastedMs / 1000), 1))})`,
+    node && `as far as node ${node} can tell`,
+  ];
+  byId("writes").className = `card ${tone}`;
+  update(byId("writes"), [element("strong", "", text), element("span", "", details.filter(Boolean).join(", "))]);
+}
+
 function draw(state) {
   const answering = state.members.filter((member) => !member.down).length;
   const leader = state.leader ? `Node ${state.leader} leads term ${state.term}` : "No leader is known";
@@ -117,14 +163,15 @@ function draw(state) {
     : state.members.length ? `${leader} · ${answering} of ${state.members.length} members answer` : leader;
   const healthy = state.node ? `Node ${state.node} is healthy` : "Healthy";
   showVerdict(state.healthy ? healthy : state.leader ? "Not healthy" : answering ? "No leader" : "No answer",
-    state.healthy ? "good" : state.leader ? "warn" : "bad");
+    state.healthy ? "good" : state.writes === "work" ? "warn" : "bad");
+  showWrites(state);
   update(byId("causes"), state.causes.map(causeItem));
   update(byId("members"), state.members.map(memberCard));
   drawChart(byId("rate"), state.history,
-    { series: [{ key: "rate", tone: "first", label: "" }], format: rounded, least: 2, empty: UNKNOWN });
+    { series: [{ key: "rate", tone: "first", label: "" }], format: rounded, axis: linearAxis, empty: UNKNOWN });
   drawChart(byId("latency"), state.history, {
     series: [{ key: "p50", tone: "first", label: "median" }, { key: "p99", tone: "second", label: "p99" }],
-    format: duration, least: 0.001,
+    format: duration, axis: logarithmicAxis,
     empty: !state.measured ? "No metrics" : state.node && state.leader !== state.node ? "Measured by the leader"
       : "No commits",
   });
@@ -139,6 +186,7 @@ async function refresh() {
   } catch (error) {
     document.body.classList.add("stale");
     showVerdict("Not connected", "");
+    update(byId("writes"), []);
     update(byId("causes"), [causeItem({ text: `this page is not up to date: ${error.message}` })]);
   }
   setTimeout(refresh, 1000);
