@@ -6,8 +6,11 @@ tests:
   - name: a healthy cluster under load raises no alert
     interval: 1m
     input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
       - {series: 'up{job="j",instance="a"}', values: 1x30}
-      - {series: 'dgraft_term{job="j",instance="a",node="1"}', values: 1x30}
+      - {series: 'dgraft_info{job="j",instance="a",node="1"}', values: 1x30}
       - {series: 'dgraft_leader{node="1"}', values: 1x30}
       - {series: 'dgraft_healthy{node="1"}', values: 1x30}
       - {series: 'dgraft_commit_index{node="1"}', values: 50000+6000000x30}
@@ -20,13 +23,17 @@ tests:
   - name: members and leaders
     interval: 1m
     input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
       - {series: 'up{job="j",instance="a"}', values: 1x9 0x20}
-      - {series: 'dgraft_term{job="j",instance="a",node="1"}', values: 1x9 stale}
+      - {series: 'dgraft_info{job="j",instance="a",node="1"}', values: 1x9 stale}
       - {series: 'up{job="j",instance="retired"}', values: 1x9 stale}
-      - {series: 'dgraft_term{job="j",instance="retired",node="2"}', values: 1x9 stale}
+      - {series: 'dgraft_info{job="j",instance="retired",node="2"}', values: 1x9 stale}
       - {series: 'up{job="other",instance="b"}', values: 0x30}
-      - {series: 'dgraft_up{node="1"}', values: 0x30}
-      - {series: 'dgraft_up{node="2"}', values: 1x19 0}
+      - {series: 'dgraft_cluster_info{cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_up{node="4"}', values: 0x30}
+      - {series: 'dgraft_up{node="5"}', values: 1x19 0}
       - {series: 'dgraft_leader{node="1"}', values: 0x30}
       - {series: 'dgraft_healthy{node="1"}', values: 0x30}
       - {series: 'dgraft_leader{node="2"}', values: 1x19 0}
@@ -49,7 +56,7 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="DgraftNoMetrics",instance="a"}', value: 1}
-          - {labels: '{alertname="DgraftMemberDown",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftMemberDown",node="4"}', value: 1}
           - {labels: '{alertname="DgraftNoLeader",node="1"}', value: 1}
           - {labels: '{alertname="DgraftUnhealthy",node="3"}', value: 1}
           - {labels: '{alertname="DgraftMemberSilent",node="1",peer="2"}', value: 1}
@@ -60,12 +67,15 @@ tests:
       - alertname: DgraftMemberSilent
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {severity: warning, node: "1", peer: "2"}
-            exp_annotations: {summary: "Node 1 does not hear member 2. Start it, or remove it."}
+          - exp_labels: {severity: warning, cluster: demo, node: "1", peer: "2"}
+            exp_annotations: {summary: "Cluster demo: node 1 does not hear member 2. Start it, or remove it."}
 
   - name: lag, latency and failed requests
     interval: 1m
     input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
       - {series: 'dgraft_commit_index{node="1"}', values: 0+100x30}
       - {series: 'dgraft_applied_index{node="1"}', values: 0+10x30}
       - {series: 'dgraft_peer_lag_entries{node="1",peer="2"}', values: 0+90x30}
@@ -106,6 +116,9 @@ tests:
   - name: disks; node 3 is nearly full, and found damage when it started
     interval: 1m
     input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
       - {series: 'dgraft_disk_free_bytes{node="1"}', values: 9000000000-100000000x30}
       - {series: 'dgraft_disk_free_bytes{node="2"}', values: 9000000000x30}
       - {series: 'dgraft_disk_free_bytes{node="3"}', values: 100000000x30}
@@ -136,3 +149,18 @@ tests:
           - {labels: '{alertname="DgraftLastingFault",node="1",fault="snapshot_failed"}', value: 1}
           - {labels: '{alertname="DgraftDamageFound",node="1"}', value: 1}
           - {labels: '{alertname="DgraftDamageFound",node="3"}', value: 1}
+
+  - name: the old samples of a dead node raise no alert of their own
+    interval: 1m
+    input_series:
+      - {series: 'up{job="j",instance="a"}', values: 1x17 0x12}
+      - {series: 'dgraft_info{job="j",instance="a",node="1"}', values: 1x17}
+      - {series: 'dgraft_disk_free_bytes{job="j",instance="a",node="1"}', values: 9000000000-100000000x17}
+      - {series: 'dgraft_leader_changes_total{job="j",instance="a",node="1"}', values: 0+1x17}
+      - {series: 'dgraft_info{node="2"}', values: 1x17 stale}
+      - {series: 'dgraft_damage_found_total{node="2",source="scrub"}', values: 0x10 1x6 stale}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DgraftNoMetrics",instance="a"}', value: 1}

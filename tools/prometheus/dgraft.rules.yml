@@ -3,151 +3,311 @@
 groups:
   - name: dgraft
     rules:
+      # The nodes that answer now. An alert that is joined with this gets the cluster's name, and ends when its node
+      # does, although the node's old samples are still within the alert's range.
+      - record: node:dgraft_info:live
+        expr: >
+          group by (job, instance, node, cluster) (dgraft_info)
+          unless on (job, instance) up == 0 unless on (job, instance, node) dgraft_up == 0
+
+      # A target that is retired must be removed from prometheus.yml.
       - alert: DgraftNoMetrics
         expr: >
-          group by (job, instance) (last_over_time(dgraft_term[1d]) and on (job, instance) up)
-          unless on (job, instance) dgraft_term
+          group by (job, instance, cluster) (last_over_time(dgraft_info[1d]) or last_over_time(dgraft_cluster_info[1d]))
+          and on (job, instance) up
+          unless on (job, instance) ((dgraft_info or dgraft_cluster_info) and on (job, instance) up == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} reports no node. Check that it and its nodes run."
+          summary: >-
+            Cluster {{ $labels.cluster }}: {{ $labels.instance }} gives no metrics. Check that it runs.
 
-      # Only `raftctl serve` reports this. The other alerts of a node need its metrics.
-      - alert: DgraftMemberDown
-        expr: dgraft_up == 0
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "Member {{ $labels.node }} does not answer `raftctl serve`. `raftctl status` names the remedy."
-
-      - alert: DgraftNoLeader
-        expr: dgraft_leader == 0
+      # The next four need `raftctl serve`.
+      - alert: DgraftClusterUnreachable
+        expr: >
+          (dgraft_cluster_reachable == 0)
+          * on (job, instance) group_left (cluster) dgraft_cluster_info
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Node {{ $labels.node }} knows no leader. Start a majority of the voters, and check the network."
+          summary: >-
+            Cluster {{ $labels.cluster }}: no member answers the monitor {{ $labels.instance }}. Check the members, and
+            its --servers and --key.
 
-      - alert: DgraftUnhealthy
-        expr: dgraft_healthy == 0 unless dgraft_leader == 0
+      - alert: DgraftWritesStopped
+        expr: >
+          (dgraft_cluster_writes_stopped == 1)
+          * on (job, instance) group_left (cluster) dgraft_cluster_info
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: writes do not work. `raftctl status` says why.
+
+      - alert: DgraftClusterUnhealthy
+        expr: >
+          (dgraft_cluster_healthy == 0 unless dgraft_cluster_reachable == 0 unless dgraft_cluster_writes_stopped == 1)
+          * on (job, instance) group_left (cluster) dgraft_cluster_info
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} is not healthy. `raftctl status` says why."
+          summary: >-
+            Cluster {{ $labels.cluster }}: the monitor finds it unhealthy. `raftctl status` says why.
 
-      - alert: DgraftMemberSilent
-        expr: dgraft_peer_silent == 1
+      - alert: DgraftMemberDown
+        expr: >
+          (dgraft_up == 0 unless on (job, instance) dgraft_cluster_reachable == 0)
+          * on (job, instance) group_left (cluster) dgraft_cluster_info
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} does not hear member {{ $labels.peer }}. Start it, or remove it."
+          summary: >-
+            Cluster {{ $labels.cluster }}: member {{ $labels.node }} does not answer the monitor. `raftctl status` names
+            the remedy.
+
+      # A node that is not a member, or has a fault of its own, may miss the leader. That is no outage.
+      - alert: DgraftNoLeader
+        expr: >
+          (dgraft_leader == 0
+          unless ignoring (cause) dgraft_unhealthy{cause=~"removed|not_accepted|takes_no_part|disk_hangs"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} knows no leader. `raftctl status` says why.
+
+      - alert: DgraftNoCommits
+        expr: >
+          (dgraft_is_leader == 1 and ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|stuck"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: the leader, node {{ $labels.node }}, gets no command done. `raftctl status`
+            says why.
+
+      - alert: DgraftDiskHangs
+        expr: >
+          (dgraft_unhealthy{cause="disk_hangs"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} hangs. Check it, and the path to it.
+
+      - alert: DgraftUnhealthy
+        expr: >
+          (dgraft_healthy == 0
+          unless (dgraft_leader == 0
+            unless ignoring (cause) dgraft_unhealthy{cause=~"removed|not_accepted|takes_no_part|disk_hangs"} == 1)
+          unless ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|disk_hangs"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} is not healthy. `raftctl status` says why.
+
+      - alert: DgraftStoreNearlyFull
+        expr: >
+          (dgraft_store_bytes > 0.85 * (dgraft_store_max_bytes > 0))
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: the store of node {{ $labels.node }} is nearly full. Raise --store-mib, or
+            delete keys.
+
+      - alert: DgraftStoreFull
+        expr: >
+          (increase(dgraft_store_refusals_total{kind="full"}[5m]) > 0)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} refuses writes, because its store is full. Raise
+            --store-mib, or delete keys.
+
+      - alert: DgraftMemberSilent
+        expr: >
+          (dgraft_peer_silent == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} does not hear member {{ $labels.peer }}. Start it, or
+            remove it.
 
       # Clusters of one or two voters can never survive a failure.
       - alert: DgraftNoFailureSurvivable
-        expr: dgraft_survivable_failures < 1 and dgraft_voters > 2 and dgraft_is_leader == 1
+        expr: >
+          (dgraft_survivable_failures < 1 and dgraft_voters > 2 and dgraft_is_leader == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "One more failure stops the cluster of node {{ $labels.node }}. Start or replace the lost voters."
+          summary: >-
+            Cluster {{ $labels.cluster }}: one more failure stops it. Start or replace the lost voters.
 
       - alert: DgraftFrequentLeaderChanges
-        expr: increase(dgraft_leader_changes_total[15m]) > 5
+        expr: >
+          (increase(dgraft_leader_changes_total[15m]) > 5)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} sees many new leaders. Check the network, disks and election timeout."
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} sees many new leaders. Check the network, disks and
+            election timeout.
 
       - alert: DgraftFrequentRestarts
-        expr: changes(dgraft_start_time_seconds[15m]) > 2
+        expr: >
+          (changes(dgraft_start_time_seconds[15m]) > 2)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} keeps restarting. Read its log."
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} keeps restarting. Read its log.
 
       # These two compare with the past, so that the thresholds do not depend on the load.
       - alert: DgraftPeerLags
         expr: >
-          dgraft_peer_lag_entries > 0 unless dgraft_peer_silent == 1 unless
-          (dgraft_peer_lag_entries <= ignoring (peer) group_left () (dgraft_commit_index - dgraft_commit_index offset 1m))
+          (dgraft_peer_lag_entries > 0 unless dgraft_peer_silent == 1 unless
+          (dgraft_peer_lag_entries <= ignoring (peer) group_left ()
+          (dgraft_commit_index - dgraft_commit_index offset 1m)))
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Member {{ $labels.peer }} is over a minute behind the leader. Check its disk and its link."
+          summary: >-
+            Cluster {{ $labels.cluster }}: member {{ $labels.peer }} is over a minute behind the leader. Check its disk
+            and its link.
 
       - alert: DgraftApplyLags
-        expr: dgraft_applied_index < dgraft_commit_index offset 1m
+        expr: >
+          (dgraft_applied_index < dgraft_commit_index offset 1m)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} applies commands over a minute late. Check the program's `apply`."
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} applies commands over a minute late. Check the
+            program's `apply`.
 
       # Followers refuse the proposals of clients that are looking for the leader, so refusals count only on a leader.
       - alert: DgraftProposalsFail
         expr: >
-          sum without (outcome) (rate(dgraft_proposals_total{outcome!~"committed|refused"}[5m]) or
-            (rate(dgraft_proposals_total{outcome="refused"}[5m]) and ignoring (outcome) dgraft_is_leader == 1))
-          > 0.05 * sum without (outcome) (rate(dgraft_proposals_total[5m]))
+          (sum without (outcome) (rate(dgraft_proposals_total{outcome!~"committed|refused"}[5m]) or
+          (rate(dgraft_proposals_total{outcome="refused"}[5m]) and ignoring (outcome) dgraft_is_leader == 1))
+          > 0.05 * sum without (outcome) (rate(dgraft_proposals_total[5m])))
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Over 5% of the proposals on node {{ $labels.node }} fail. Check the leader's load."
+          summary: >-
+            Cluster {{ $labels.cluster }}: over 5% of the proposals on node {{ $labels.node }} fail. Check the leader's
+            load.
 
       - alert: DgraftFramesRefused
-        expr: rate(dgraft_refused_frames_total{reason!="REPEATED"}[5m]) > 1
+        expr: >
+          (rate(dgraft_refused_frames_total{reason!="REPEATED"}[5m]) > 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} refuses frames: {{ $labels.reason }}. `raftctl status` names the sender."
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} refuses frames: {{ $labels.reason }}. `raftctl
+            status` names the sender.
 
       - alert: DgraftSlowSyncs
-        expr: histogram_quantile(0.99, rate(dgraft_sync_duration_seconds_bucket[5m])) > 0.25
+        expr: >
+          (histogram_quantile(0.99, rate(dgraft_sync_duration_seconds_bucket[5m])) > 0.25)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Syncs on node {{ $labels.node }} take over 250 ms. Check the disk and its other users."
+          summary: >-
+            Cluster {{ $labels.cluster }}: syncs on node {{ $labels.node }} take over 250 ms. Check the disk and its
+            other users.
 
       - alert: DgraftSlowCommits
-        expr: histogram_quantile(0.99, rate(dgraft_commit_duration_seconds_bucket[5m])) > 1
+        expr: >
+          (histogram_quantile(0.99, rate(dgraft_commit_duration_seconds_bucket[5m])) > 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Commits on node {{ $labels.node }} take over a second. Check the syncs and the round trips."
+          summary: >-
+            Cluster {{ $labels.cluster }}: commits on node {{ $labels.node }} take over a second. Check the syncs and
+            the round trips.
 
       - alert: DgraftDiskFilling
-        expr: dgraft_disk_free_bytes < 256 * 2^20 or predict_linear(dgraft_disk_free_bytes[1h], 4 * 3600) < 0
+        expr: >
+          (dgraft_disk_free_bytes < 256 * 2^20 or predict_linear(dgraft_disk_free_bytes[1h], 4 * 3600) < 0)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of node {{ $labels.node }} will soon be full. Free space, or make a snapshot."
+          summary: >-
+            Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} will soon be full. Free space, or make a
+            snapshot.
 
       - alert: DgraftFault
-        expr: dgraft_fault{fault=~"poisoned|files_lost|disk_full|state_differs|load_differs"} == 1
+        expr: >
+          (dgraft_fault{fault=~"poisoned|files_lost|disk_full|state_differs|load_differs"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         labels: {severity: critical}
-        annotations: &fault
-          summary: "Node {{ $labels.node }} has the fault {{ $labels.fault }}. `raftctl status` names the remedy."
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} has the fault {{ $labels.fault }}. `raftctl status`
+            names the remedy.
 
       - alert: DgraftLastingFault
-        expr: dgraft_fault{fault!~"poisoned|files_lost|disk_full|state_differs|load_differs"} == 1
+        expr: >
+          (dgraft_fault{fault!~"poisoned|files_lost|disk_full|state_differs|load_differs"} == 1
+          unless ignoring (fault, cause) dgraft_unhealthy{cause="disk_hangs"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 5m
         labels: {severity: warning}
-        annotations: *fault
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} has the fault {{ $labels.fault }}. `raftctl status`
+            names the remedy.
 
       # Drop this rule if your `apply` returns unset bytes, such as the padding of a struct.
       - alert: DgraftResultsDiffer
-        expr: dgraft_difference_last_index{of="results"} > 0
+        expr: >
+          (dgraft_difference_last_index{of="results"} > 0)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         labels: {severity: warning}
         annotations:
-          summary: "`apply` returns other results on node {{ $labels.node }} than on another. See `raftctl status`."
+          summary: >-
+            Cluster {{ $labels.cluster }}: `apply` returns other results on node {{ $labels.node }} than on another. See
+            `raftctl status`.
 
       - alert: DgraftLogTimeAhead
-        expr: dgraft_log_time_ahead_seconds > 60
+        expr: >
+          (dgraft_log_time_ahead_seconds > 60)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The log's time is ahead of the clock of node {{ $labels.node }}. Check the clocks of all nodes."
+          summary: >-
+            Cluster {{ $labels.cluster }}: the log's time is ahead of the clock of node {{ $labels.node }}. Check the
+            clocks of all nodes.
 
       # Damage that a start finds is counted before the first scrape, so the counter shows no increase.
       - alert: DgraftDamageFound
         expr: >
-          increase(dgraft_damage_found_total[1h]) > 0 or
-          (dgraft_damage_found_total > 0 and ignoring (source) time() - dgraft_start_time_seconds < 3600)
+          (increase(dgraft_damage_found_total[1h]) > 0 or
+          (dgraft_damage_found_total > 0 and ignoring (source) time() - dgraft_start_time_seconds < 3600))
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} found damaged data. Check its disk, even if the data was repaired."
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} found damaged data. Check its disk, even if the data
+            was repaired.

@@ -1,0 +1,208 @@
+#!/usr/bin/env python3
+"""Stages faults on real processes, and checks that /health, /live, `raftctl status`, the log, the metrics and the alerts
+agree on each. Prints them as a table. Arguments: RAFTCTL RAFTD FAULTY_HOST_LIBRARY [FAULT...]."""
+
+import concurrent.futures
+import json
+import os
+import pty
+import re
+import shutil
+import subprocess
+import sys
+import time
+
+from fired_alerts import fired, scrape
+from web_cluster import HOST, RAFTCTL, RAFTD, Cluster, get, state, until
+
+
+class Stage(Cluster):
+    """Three nodes, of which node 1 leads, and a monitor."""
+
+    def begin(self, port):
+        self.make_directory()
+        self.at = {n: f"{HOST}:{port + n}" for n in (1, 2, 3)}
+        self.http = {**self.at, "serve": f"{HOST}:{port}"}
+        for n in self.at:
+            self.raftctl("format", f"n{n}", "--cluster", "demo", "--node", str(n),
+                         "--members", ",".join(f"{n}={at}" for n, at in self.at.items()))
+            self.start_node(n)
+        assert self.run("transfer", "1", "-t", "40").returncode == 0
+        self.serve = self.spawn("serve", RAFTCTL, "serve", "--http", self.http["serve"], "-s", self.at[1])
+        until("the monitor", lambda: "ready" in self.log("serve"))
+        self.await_health()
+
+    def start_node(self, n):
+        self.nodes[n] = self.spawn(f"n{n}", "env", f"LD_PRELOAD={os.path.abspath(sys.argv[3])}", f"FAULTS=n{n}",
+                                   RAFTD, f"n{n}", "--spares", "0", "--http", self.at[n], "--write-stall", "3s",
+                                   "--election-timeout", "1200", "--store-mib", "8")
+
+    def await_health(self):
+        assert self.run("status", "--wait").returncode == 0
+        until("the monitor to agree", lambda: get(self.http["serve"], "/health").status == 200)
+
+    def run(self, *arguments, stdout=subprocess.PIPE):
+        return subprocess.run([RAFTCTL, *arguments, "-s", ",".join(self.at.values())], cwd=self.directory,
+                              stdout=stdout, stderr=subprocess.PIPE, text=True, timeout=90)
+
+    def log(self, name):
+        return (self.directory / f"{name}.log").read_text()
+
+    def spoil(self, fault, *nodes):
+        for n in nodes:
+            (self.directory / f"n{n}.{fault}").touch()
+        self.run("put", "a", "b", "-t", "1")
+
+    def alerts(self, scrapes=(), between=lambda: None, cluster="demo"):
+        first = scrape(self.http)
+        between()
+        alerts = fired([*scrapes, first, scrape(self.http)], self.directory / "rules.yml")
+        assert all(named == cluster for _, named in alerts), alerts
+        return {name for name, _ in alerts}
+
+    def expect(self, n, cause, words, *, status, alerts, writes="work", live=200):
+        """Checks that everything names node n's cause, and returns the table's row."""
+        until(f"/health to say {words}", lambda: words in get(self.at[n], "/health").text)
+        until(f"the log to say {words}", lambda: words in self.log(f"n{n}"))
+        until(f"the page to say {writes}", lambda: state(self.http["serve"]).get("writes") == writes)
+        until(f"the status to say {status}", lambda: f'"cause": "{status}"' in self.run("status", "--json").stdout)
+        until(f"the metrics to say {cause}",
+              lambda: re.findall(r'cause="(\w+)"} 1', get(self.at[n], "/metrics").text) == [cause])
+        assert (get(self.at[n], "/health").status, get(self.at[n], "/live").status) == (503, live)
+        assert self.run("status", "--node", str(n)).returncode == 1
+        found = until(f"the alerts {alerts}", lambda: (found := self.alerts()) >= alerts and found)
+        assert writes != "work" or not found & {"NoLeader", "NoCommits", "WritesStopped"}, found
+        return f"{n}: 503", live, status, words, cause, found
+
+
+def disks_of_both_followers_hang(stage):
+    stage.spoil("hang", 2, 3)
+    row = stage.expect(1, "nothing_committed", "committed nothing", status="nothing_committed", writes="stopped",
+                       alerts={"NoCommits", "DiskHangs", "WritesStopped"})
+    assert 'dgraft_survivable_failures{node="1"} -1' in get(stage.at[1], "/metrics").text
+    assert re.search(r'dgraft_calls_under_way{node="1"} [1-9]', get(stage.at[1], "/metrics").text)
+    assert [member["fault"] for member in state(stage.http["serve"])["members"]][1:] == ["disk_hangs"] * 2
+    terminal, other_end = pty.openpty()
+    stage.run("status", stdout=other_end)
+    os.write(other_end, b"$")
+    printed = ""
+    while not printed.endswith("$"):
+        printed += os.read(terminal, 4096).decode()
+    verdict = printed[printed.index("not healthy"):]
+    assert max(map(len, verdict.splitlines())) <= 80 and verdict.count("path") == 1 and "stop" not in verdict, verdict
+    return row
+
+
+def disk_of_the_leader_hangs(stage):
+    stage.spoil("hang", 1)
+    return stage.expect(1, "disk_hangs", "disk hangs", status="disk_slow", alerts={"DiskHangs", "NoFailureSurvivable"})
+
+
+def follower_is_not_heard(stage):
+    stage.spoil("mute", 3)
+    return stage.expect(3, "unheard", "does not hear this", status="leader_cannot_hear",
+                        alerts={"Unhealthy", "ClusterUnhealthy", "NoFailureSurvivable"})
+
+
+def sync_fails(stage):
+    stage.spoil("fail", 3)
+    return stage.expect(3, "takes_no_part", "Input/output", status="takes_no_part", live=503,
+                        alerts={"Fault", "NoFailureSurvivable"})
+
+
+def files_are_lost(stage):
+    shutil.rmtree(stage.directory / "n3")
+    row = stage.expect(3, "takes_no_part", "deleted", status="replaceable", alerts={"Fault"})
+    assert "keep it running" not in stage.run("status").stdout
+    return row
+
+
+def member_is_removed(stage):
+    assert stage.run("member", "remove", "3").returncode == 0
+    return stage.expect(3, "removed", "was removed", status="no_member", alerts={"Unhealthy"})
+
+
+def majority_is_down(stage):
+    stage.nodes[2].kill()
+    stage.nodes[3].kill()
+    return stage.expect(1, "no_leader", "no member leads", status="few_answer", writes="stopped",
+                        alerts={"NoLeader", "WritesStopped", "MemberDown"})
+
+
+def sound_row(stage, alerts, status="-", metric="-"):
+    assert all(get(stage.at[1], path).status == 200 for path in ("/health", "/live"))
+    return "1: 200", 200, status, "-", metric, alerts
+
+
+def store_is_full(stage):
+    (stage.directory / "value").write_bytes(bytes(500000))
+    keys = next(n for n in range(30) if stage.run("put", f"key{n}", "@value").returncode != 0)
+    until("the page to say so", lambda: state(stage.http["serve"]).get("writes") == "store_full")
+    assert f'dgraft_store_keys{{node="1"}} {keys}\n' in get(stage.at[1], "/metrics").text
+    assert "store_full" in [cause["cause"] for cause in json.loads(stage.run("status", "--json").stdout)["causes"]]
+    alerts = stage.alerts(between=lambda: stage.run("put", "more", "@value"))
+    assert alerts == {"StoreNearlyFull", "StoreFull", "ClusterUnhealthy"}, alerts
+    return sound_row(stage, alerts, "store_full", "store_bytes")
+
+
+def monitor_has_a_wrong_key(stage):
+    stage.serve.kill()
+    stage.serve.wait()
+    stage.raftctl("key", "new", "key")
+    stage.spawn("blind", RAFTCTL, "serve", "--http", stage.http["serve"], "-s", stage.at[1], "-k", "key")
+    until("the monitor", lambda: "ready" in stage.log("blind"))
+    assert get(stage.http["serve"], "/live").status == 200
+    alerts = stage.alerts(cluster=stage.at[1])
+    assert alerts == {"ClusterUnreachable"}, alerts
+    return sound_row(stage, alerts, metric="cluster_reachable")
+
+
+def rolling_restart(stage):
+    scrapes = [scrape(stage.http)]
+    for n in stage.at:
+        stage.nodes[n].terminate()
+        stage.nodes[n].wait()
+        until("the monitor to miss it", lambda: get(stage.http["serve"], "/health").status == 503)
+        scrapes.append(scrape(stage.http))
+        (stage.directory / f"n{n}.hang").touch()  # so that its start lasts
+        stage.start_node(n)
+        until("its server", lambda: "serves HTTP" in stage.log(f"n{n}"))
+        assert (get(stage.at[n], "/live").status, get(stage.at[n], "/health").status) == (200, 503)
+        (stage.directory / f"n{n}.hang").unlink()
+        stage.await_health()
+        scrapes.append(scrape(stage.http))
+    assert not (alerts := stage.alerts(scrapes)), alerts
+    return sound_row(stage, alerts)
+
+
+def backup_under_full_load(stage):
+    (stage.directory / "files").mkdir()
+    for n in range(3000):
+        (stage.directory / f"files/{n}").write_text("value")
+    stage.spawn("load", "sh", "-c", 'while [ -d files ] && "$0" load files -s "$1"; do :; done', RAFTCTL, stage.at[1])
+    until("the load", lambda: 'dgraft_store_keys{node="1"} 3000' in get(stage.at[1], "/metrics").text)
+
+    def back_up():
+        assert stage.run("backup", "backup").returncode == 0
+        time.sleep(2)
+    assert not (alerts := stage.alerts(between=back_up)), alerts
+    return sound_row(stage, alerts)
+
+
+FAULTS = [rolling_restart, disks_of_both_followers_hang, disk_of_the_leader_hangs, follower_is_not_heard, sync_fails,
+          files_are_lost, member_is_removed, majority_is_down, store_is_full, monitor_has_a_wrong_key,
+          backup_under_full_load]
+
+
+def try_fault(fault):
+    with Stage() as stage:
+        stage.begin(7000 + 10 * FAULTS.index(fault))
+        *cells, alerts = fault(stage)
+    return [fault.__name__.replace("_", " "), *map(str, cells), ", ".join(sorted(alerts)) or "none"]
+
+
+if __name__ == "__main__":
+    print("| fault | /health | /live | status | log | metric | alerts |\n" + "|---" * 7 + "|")
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        for row in pool.map(try_fault, [fault for fault in FAULTS if fault.__name__ in sys.argv or not sys.argv[4:]]):
+            print("|", " | ".join(row), "|")
