@@ -191,6 +191,10 @@ class Exceptions(Case):
             until(lambda: logs.output)
             self.assertEqual(replica.submit(b'two'), b'two')
         self.assertIn("KeyError: 'in digest'", logs.output[0])
+        with alone(Faulty()) as corrected:
+            corrected.submit(b'three')
+            self.assertFalse(corrected.status().states_differ)
+            corrected.save()
 
     def test_different_digests_are_reported(self) -> None:
         with self.assertLogs('dgraft', 'WARNING'):

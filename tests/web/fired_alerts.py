@@ -39,8 +39,8 @@ def values_of(series, scrapes):
 
 
 def fired(scrapes, file):
-    """Returns the (name, cluster) of each alert that ever fires, if the scrapes are 30 s apart, and things then go on for
-    twelve minutes as between the last two."""
+    """Returns the (name, cluster) of each alert that ever fires, if the scrapes are 30 s apart, and things then go on
+    for twelve minutes as between the last two."""
     series = sorted({name for samples in scrapes for name in samples if "_bucket" not in name})
     file.write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": "30s", "tests": [{
         "interval": "30s", "input_series": [{"series": name, "values": values_of(name, scrapes)} for name in series],

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Stages faults on real processes, and checks that /health, /live, `raftctl status`, the log, the metrics and the alerts
-agree on each. Prints them as a table. Arguments: RAFTCTL RAFTD FAULTY_HOST_LIBRARY [FAULT...]."""
+"""Stages faults on real processes, and checks that /health, /live, `raftctl status`, the log, the metrics and the
+alerts agree on each. Prints them as a table. Arguments: RAFTCTL RAFTD FAULTY_HOST_LIBRARY [FAULT...]."""
 
 import concurrent.futures
 import json

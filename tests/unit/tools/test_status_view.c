@@ -193,8 +193,7 @@ Test(status_verdict, names_what_a_disk_lacks)
         {"\"snapshots\":{\"failed\":3,\"last_failed\":true}",
          "node 3 could not store its last snapshot: make room on its disk, or see what it logs, then run `raftctl "
          "snapshot --servers h:3`"},
-        {"\"disk\":{\"slow\":true}", "the disk of node 3 hangs in a write: check it, and the path to it; stop no other "
-                                     "voter meanwhile: that would stop all writes"},
+        {"\"disk\":{\"slow\":true}", "the disk of node 3 hangs in a write: check it, and the path to it" FRAGILE},
         {"\"disk\":{\"waits_for_room\":true},\"poisoned\":\"no space\"",
          "the disk of node 3 is full: make room, and it takes part again by itself" FRAGILE},
     };
