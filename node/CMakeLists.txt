@@ -30,12 +30,13 @@ node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c for
 node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_checkpoints.c applier_entries.c
     applier_watchdog.c comparison.c)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
+    snapshotter_history.c
     snapshotter_jobs.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_quarantine.c
     snapshotter_receive.c snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_flight.c driver_forward.c driver_health.c
     driver_leave.c driver_receive.c driver_reopen.c driver_stalls.c driver_standing.c driver_start.c driver_status.c
     driver_step.c driver_stop.c driver_turn.c driver_watch.c options_check.c)
-node_folder(restore node_format.c restore.c restore_source.c stored_state.c)
+node_folder(restore node_format.c restore.c restore_source.c restore_state.c stored_base.c stored_state.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c
     admin_upgrade.c admin_verdicts.c)
 node_folder(client kv_address.c kv_calls.c kv_client.c kv_client_answer.c kv_client_check.c kv_client_expire.c
@@ -68,8 +69,9 @@ endforeach()
 
 # Appends and fragments share the arithmetic of flow control, which is not a public interface.
 target_include_directories(dgraft_node_objects PRIVATE ../wire/flow)
-target_include_directories(dgraft_node_objects PRIVATE ../storage/backup ../storage/names ../wire/threads) # nor are these
-set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_DIR}/storage/names") # for its headers
+target_include_directories(dgraft_node_objects PRIVATE ../storage/backup ../storage/history ../storage/names ../wire/threads) # nor are these
+set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_DIR}/storage/names"
+             "${PROJECT_SOURCE_DIR}/storage/history") # for its headers
 dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_save.c replica/replica_status.c
               replica/calls/replica_call_result.c replica/abi/replica_plain.c replica/abi/replica_sized.c)

@@ -427,6 +427,7 @@ static enum dgraft_status take_over(struct dgraft_storage *storage, struct dgraf
     storage->saved_fingerprint = storage->birth;
     storage->upgraded = recovery->slot.upgraded;
     storage->saved_upgraded = storage->upgraded;
+    storage->inherited = recovery->slot.inherited;
     storage->forgot = recovery->forgot;
     storage->term = recovery->choice.term;
     storage->vote = recovery->choice.vote;
@@ -540,6 +541,7 @@ static enum dgraft_status open_directory(struct dgraft_fs *fs, const char *direc
                                              .spare_wanted = true,
                                              .spare_lock = PTHREAD_MUTEX_INITIALIZER};
     storage->writer.pool = (struct dgraft_pool){.draft = -1, .wanted = options != NULL ? options->spares : 0};
+    storage->kept.keep_ns = options != NULL ? options->keep_log_ns : 0;
     if (storage->writer.segment_bytes == 0) {
         storage->writer.segment_bytes = SEGMENT_BYTES_DEFAULT;
     }
@@ -617,6 +619,7 @@ void dgraft_storage_found(const struct dgraft_storage *storage, struct dgraft_fo
         .joined = storage->joined,
         .made_store = storage->identity.store,
         .birth = storage->birth,
+        .inherited = storage->inherited,
     };
     found->identity.store = storage->successor != 0 ? storage->successor : storage->identity.store;
 }

@@ -2,6 +2,7 @@
 #ifndef DGRAFT_STORAGE_PRIVATE_H
 #define DGRAFT_STORAGE_PRIVATE_H
 
+#include "kept_segments.h"
 #include "recovery.h"
 #include "segment_writer.h"
 #include "storage_why.h"
@@ -110,7 +111,8 @@ struct dgraft_storage {
     uint64_t saved_fingerprint;
     bool upgraded; /* see dgraft_storage_note_upgrade */
     bool saved_upgraded;
-    bool forgot; /* when it was opened this time */
+    dgraft_index inherited; /* see struct dgraft_storage_write */
+    bool forgot;            /* when it was opened this time */
     dgraft_term term;
     dgraft_node_id vote;
     uint64_t saves;       /* version of the newest durable save */
@@ -136,6 +138,7 @@ struct dgraft_storage {
     int snapshot_file;
     struct dgraft_draft drafts[2];
     struct dgraft_dropping dropping;
+    struct kept_segments kept;
     struct dgraft_scrub scrub;
     struct dgraft_verification verification; /* for dgraft_storage_snapshot_prove */
 

@@ -168,7 +168,8 @@ struct dgraft_state_slot dgraft_storage_slot(const struct dgraft_storage *storag
                                       .successor = storage->successor,
                                       .joined = storage->joined,
                                       .birth = storage->birth,
-                                      .upgraded = storage->upgraded};
+                                      .upgraded = storage->upgraded,
+                                      .inherited = storage->inherited};
 }
 
 void dgraft_storage_keep_birth(struct dgraft_storage *storage, uint64_t birth)
@@ -206,6 +207,7 @@ enum dgraft_status dgraft_storage_prepare(struct dgraft_storage *storage, const 
     job->state = write->state || storage->saved_upgraded != storage->upgraded ||
                  (write->log && storage->saved_fingerprint != storage->birth) ||
                  (marks && storage->saved_batch != storage->log.newest.number);
+    storage->inherited = write->inherited != 0 ? write->inherited : storage->inherited;
     job->log = write->log;
     job->done = false;
     if (job->state) {

@@ -309,6 +309,8 @@ static void add_snapshots(struct dgraft_json *json, const struct dgraft_driver_s
             {"chunks_stored", stats->chunks_stored}, {"failed", stats->failed},
             {"segments_dropped", driver->storage.segments_dropped});
     dgraft_json_boolean(json, "last_failed", driver->snapshot_failed);
+    NUMBERS(json, {"history_first", driver->history.first}, {"history_time_ms", driver->history.wall_ns / 1000000},
+            {"kept_segments", driver->history.kept_segments});
     dgraft_json_end_object(json);
 }
 

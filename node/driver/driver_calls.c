@@ -140,6 +140,11 @@ enum dgraft_status dgraft_driver_backup_read(struct dgraft_driver *driver, uint6
     return dgraft_backups_read(&driver->snapshotter, id, piece, why);
 }
 
+int dgraft_driver_backup_take_file(struct dgraft_driver *driver, uint64_t id)
+{
+    return dgraft_backups_take_file(&driver->snapshotter, id);
+}
+
 void dgraft_driver_backup_end(struct dgraft_driver *driver, uint64_t id)
 {
     dgraft_backups_end(&driver->snapshotter, id);
@@ -179,11 +184,6 @@ bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id
     const bool certain = members->index <= 1 || members->index <= driver->base.commit; /* the first entry stays */
     return dgraft_members_find(&members->now, id) != NULL &&
            (certain || dgraft_members_find(&members->before, id) != NULL);
-}
-
-bool dgraft_driver_snapshot_is_interim(const struct dgraft_driver *driver)
-{
-    return dgraft_extras_will_follow(&driver->snapshotter) || dgraft_quarantine_withholds(&driver->snapshotter);
 }
 
 void dgraft_driver_before_answer(struct dgraft_driver *driver)

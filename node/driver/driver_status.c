@@ -42,6 +42,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     memset(status, 0, sizeof *status);
     dgraft_core_status(driver->core, &status->core);
     dgraft_driver_status_catch_up(driver, status);
+    status->history = driver->snapshotter.history.known;
     status->identity = driver->base.identity;
     status->members = driver->peers.members.now;
     dgraft_peers_report_addresses(&driver->peers, &status->members);

@@ -167,6 +167,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
         .program = replica->program.program,
         .addresses = replica->program.members,
         .admin = answers_raftctl(&replica->program),
+        .keep_log_ns = 1000 * REPLICA_MS * replica->program.keep_log_seconds,
         .forward = true};
     struct dgraft_driver_status status;
     enum dgraft_status opened = dgraft_node_open_replica(&options, &replica->node, why);

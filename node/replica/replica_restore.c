@@ -3,6 +3,7 @@
 #include "marker_files.h"
 #include "replica_save.h"
 #include "replica_top.h"
+#include "restore_finish.h"
 
 #include <dgraft/restore.h>
 #include <stdio.h>
@@ -16,6 +17,9 @@ static const char *restore_fault(const struct dgraft_replica_options *options,
     }
     if (fault == NULL && (source == NULL || source->path == NULL || source->path[0] == 0)) {
         return "there is nothing to restore from: set the source's `path` to a backup or a member's directory";
+    }
+    if (fault == NULL && source->skip != 0 && !source->continue_log) {
+        return "`skip` counts from the end of the old log: set `continue_log`, too";
     }
     return fault;
 }
@@ -47,18 +51,27 @@ static bool restore_directory(struct dgraft_replica *replica, const struct dgraf
     const struct dgraft_restore what = {.directory = options->directory,
                                         .cluster = REPLICA_CLUSTER,
                                         .members = options->members != NULL ? options->members : "1=" REPLICA_NOWHERE,
-                                        .node = options->id != 0 ? options->id : 1,
+                                        .node = replica->id,
                                         .machine = &machine,
                                         .origin = dgraft_restore_origin(&state.summary, &state.applied),
                                         .program = options->program,
-                                        .version = state.version};
-    return dgraft_restore(&what, why) == DGRAFT_OK;
+                                        .version = state.version,
+                                        .continues =
+                                            source->continue_log ? state.end : (struct dgraft_log_point){{0, 0}, 0},
+                                        .skip = source->skip};
+    if (dgraft_restore(&what, why) != DGRAFT_OK) {
+        return false;
+    }
+    if (!source->continue_log) {
+        dgraft_replica_log(replica, RESTORE_RENUMBERS_TEXT "set `continue_log`");
+    }
+    return true;
 }
 
 bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
                                 const struct dgraft_replica_source *source, char *why, size_t why_bytes)
 {
-    struct dgraft_replica replica = {.program = *options};
+    struct dgraft_replica replica = {.program = *options, .id = options->id != 0 ? options->id : 1};
     struct dgraft_why cause = {.text = "out of memory"};
     const char *fault = restore_fault(options, source);
     int cancel_state;

@@ -6,133 +6,20 @@
 #include "machine_stream.h"
 #include "marker_files.h"
 #include "node_format.h"
-#include "restore_finish.h"
+#include "restore_state.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <time.h>
 #include <unistd.h>
 
-#define PIECE_BYTES (1024u * 1024)
-#define PATH_BYTES  4096u
-#define NAME_BYTES  256u
+#define PATH_BYTES 4096u
+#define NAME_BYTES 256u
 
-/* The position after the initial membership, from which the log continues like that of any new cluster. */
-static const struct dgraft_position beginning = {1, 1};
-
-/* Makes the state machine write the next piece. Returns false if it fails. */
-static bool save_piece(const struct dgraft_state_machine *machine, void *saving, struct dgraft_snapshot_writer *writer,
-                       bool *more)
-{
-    const struct timespec moment = {.tv_nsec = 1000 * 1000};
-    enum dgraft_save_step step;
-    while ((step = dgraft_machine_save_piece(machine, saving, writer)) == DGRAFT_SAVE_WAIT) {
-        (void)nanosleep(&moment, NULL);
-    }
-    *more = step == DGRAFT_SAVE_MORE;
-    return step != DGRAFT_SAVE_FAILED && !writer->failed;
-}
-
-static struct saved_digest digest_to_save(const struct dgraft_restore *what)
-{
-    const struct dgraft_state_machine *machine = what->machine;
-    const uint32_t version = what->version > 1 ? what->version : 1;
-    const uint64_t own = machine->digest != NULL ? machine->digest(machine->context, version) : DGRAFT_NO_DIGEST;
-    return dgraft_saved_digest(beginning.index, own == DGRAFT_NO_DIGEST && what->digest != 0 ? what->digest : own);
-}
-
-/* Writes all of the snapshot's bytes: the members, no sessions, and the machine's state. */
-static enum dgraft_status write_state(struct dgraft_storage *storage, const struct dgraft_members *members,
-                                      const struct dgraft_restore *what, struct dgraft_why *why)
-{
-    const struct dgraft_state_machine *machine = what->machine;
-    const struct sessions none = {.upgraded_to = what->version > 1 ? what->version : 0, .saved = digest_to_save(what)};
-    struct dgraft_snapshot_writer writer = {.bytes = NULL};
-    uint64_t written = 0;
-    bool more = true;
-    void *saving = dgraft_machine_save_begin(machine);
-    bool saved = saving != NULL && dgraft_snapshot_state_begin(&writer, beginning.index, members, &none);
-    enum dgraft_status status = DGRAFT_OK;
-    while (saved && status == DGRAFT_OK && (more || writer.size > 0)) {
-        if (more) {
-            saved = save_piece(machine, saving, &writer, &more);
-        }
-        if (saved && (writer.size >= PIECE_BYTES || !more)) {
-            status =
-                dgraft_storage_snapshot_write(storage, DGRAFT_SNAPSHOT_OWN, written, writer.bytes, writer.size, why);
-            written += writer.size;
-            writer.size = 0;
-        }
-    }
-    if (saving != NULL) {
-        dgraft_machine_save_end(machine, saving);
-    }
-    free(writer.bytes);
-    return saved ? status
-                 : dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
-                                  "the state machine could not save its state, or there "
-                                  "is no memory for it");
-}
-
-/* Makes the log begin after the snapshot, as if a leader had sent it: no node may receive the earlier entries without
- * the state. */
-static enum dgraft_status begin_log_after_snapshot(struct dgraft_storage *storage, struct dgraft_why *why)
-{
-    const struct dgraft_storage_write write = {.log = true,
-                                               .keep = beginning.index,
-                                               .restart = beginning.term,
-                                               .first = beginning.index + 1,
-                                               .last = beginning,
-                                               .commit = beginning.index};
-    const enum dgraft_status status = dgraft_storage_prepare(storage, &write);
-    if (status != DGRAFT_OK) {
-        return dgraft_why_set(why, status, "the log cannot be begun: %s", dgraft_status_text(status));
-    }
-    dgraft_storage_perform(storage);
-    return dgraft_storage_complete(storage, why);
-}
-
-static enum dgraft_status write_initial_snapshot(const char *directory, const struct dgraft_members *members,
-                                                 const struct dgraft_restore *what, struct dgraft_why *why)
-{
-    const struct dgraft_storage_options options = {.segment_bytes = 0};
-    struct dgraft_snapshot snapshot = {.position = beginning};
-    struct dgraft_storage *storage = NULL;
-    bool done = false;
-    enum dgraft_status status = dgraft_storage_open(dgraft_fs_posix(), directory, &options, &storage, why);
-    if (status != DGRAFT_OK) {
-        return status;
-    }
-    status = dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &snapshot, PIECE_BYTES, why);
-    if (status == DGRAFT_OK) {
-        status = write_state(storage, members, what, why);
-    }
-    if (status == DGRAFT_OK) {
-        status = dgraft_storage_snapshot_seal(storage, DGRAFT_SNAPSHOT_OWN, &snapshot, why);
-    }
-    while (status == DGRAFT_OK && !done) {
-        status = dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &done, why);
-    }
-    if (status == DGRAFT_OK) {
-        status = dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_OWN, why);
-    }
-    if (status == DGRAFT_OK) {
-        dgraft_storage_snapshot_adopt(storage, DGRAFT_SNAPSHOT_OWN);
-        if (what->version > 1) {
-            (void)dgraft_storage_note_upgrade(storage); /* the directory is not valid before the next write */
-        }
-        status = begin_log_after_snapshot(storage, why);
-    }
-    if (status != DGRAFT_OK) {
-        dgraft_storage_abandon(storage);
-        return status;
-    }
-    return dgraft_storage_close(storage, why);
-}
+/* Leaves room for the cluster's own entries below 2^53, up to which readers of JSON are exact. */
+#define CONTINUED_MAX UINT64_C(1000000000000000)
 
 /* The root of a file system may have a folder for files that fsck finds. A restore that was killed leaves `partial`. */
 static int refuse_name(void *context, const char *name)
@@ -298,21 +185,34 @@ static enum dgraft_status write_marker_files(const struct dgraft_restore *what, 
     return status;
 }
 
+/* Log Matching takes the initial logs of a cluster's members for equal, so all that shapes them decides its number. */
+static uint64_t origin_of(const struct dgraft_restore *what, const struct restore_log *log)
+{
+    const struct dgraft_log_point end = dgraft_restore_beginning(what);
+    const uint64_t numbers[] = {what->origin, end.position.index, end.position.term, end.log_time_ns,
+                                dgraft_machine_saves(what->machine) ? log->after.position.index : 0};
+    uint8_t bytes[sizeof numbers];
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        dgraft_put_u64(bytes + 8 * i, numbers[i]);
+    }
+    return what->continues.position.index != 0 ? dgraft_snapshot_digest(bytes, sizeof bytes) | 1 : what->origin;
+}
+
 /* Makes the initial member's files in `partial`, and moves them when they are complete. */
 static enum dgraft_status make_initial_member(const struct dgraft_restore *what, const char *partial, bool made,
-                                              restore_finish *finish, struct dgraft_why *why)
+                                              const struct restore_log *log, struct dgraft_why *why)
 {
     struct dgraft_members members;
-    enum dgraft_status status =
-        dgraft_format_initial_member(partial, what->cluster, what->node, what->members, what->origin, &members, why);
-    if (status == DGRAFT_OK && dgraft_machine_saves(what->machine)) {
-        status = write_initial_snapshot(partial, &members, what, why);
+    enum dgraft_status status = dgraft_format_initial_member(partial, what->cluster, what->node, what->members,
+                                                             origin_of(what, log), &members, why);
+    if (status == DGRAFT_OK) {
+        status = dgraft_restore_write_state(partial, &members, what, &log->after, why);
     }
     if (status == DGRAFT_OK) {
         status = write_marker_files(what, partial, why);
     }
-    if (status == DGRAFT_OK && finish != NULL) {
-        status = finish(what->machine->context, partial, why);
+    if (status == DGRAFT_OK && log->finish != NULL) {
+        status = log->finish(what->machine->context, partial, why);
     }
     if (status == DGRAFT_OK) {
         return publish_files(partial, what->directory, why);
@@ -336,10 +236,15 @@ enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgra
         completed.fingerprint = what->fingerprint != 0 ? what->fingerprint : loaded.fingerprint;
         completed.digest = what->digest == 0 && same_version ? loaded.digest : what->digest;
     }
-    return dgraft_restore_and_finish(&completed, NULL, why);
+    const enum dgraft_status status =
+        dgraft_restore_and_finish(&completed, &(struct restore_log){.after = dgraft_restore_beginning(what)}, why);
+    if (status == DGRAFT_OK && what->continues.position.index == 0) {
+        (void)dgraft_why_set(why, DGRAFT_OK, RESTORE_RENUMBERS_TEXT "set `continues`");
+    }
+    return status;
 }
 
-enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what, restore_finish *finish,
+enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what, const struct restore_log *log,
                                              struct dgraft_why *why)
 {
     char partial[PATH_BYTES];
@@ -348,12 +253,22 @@ enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what, 
     if ((size_t)snprintf(partial, sizeof partial, "%s/" DGRAFT_RESTORE_FOLDER, what->directory) >= sizeof partial) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "the directory's name is too long");
     }
+    const struct dgraft_log_point *old = &what->continues;
+    if (what->skip != 0 &&
+        (old->position.index == 0 || what->skip > CONTINUED_MAX || old->position.index > CONTINUED_MAX - what->skip)) {
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                              "indexes can be skipped only in a log that is continued, and only up to index 10^15");
+    }
+    if ((old->position.index | old->position.term | old->log_time_ns) > DGRAFT_RECORD_NUMBER_MAX) {
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                              "`continues` is no entry of a log: set it to the loaded state's `end`");
+    }
     enum dgraft_status status = dgraft_program_check_name(what->program, why);
     if (status == DGRAFT_OK) {
         status = prepare_directory(what->directory, partial, &made, &lock, why);
     }
     if (status == DGRAFT_OK) {
-        status = make_initial_member(what, partial, made, finish, why);
+        status = make_initial_member(what, partial, made, log, why);
     }
     if (lock >= 0) {
         (void)close(lock);

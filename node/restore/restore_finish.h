@@ -1,18 +1,53 @@
-/* A restore whose caller passes the fingerprint, and may add to the new directory before it becomes valid. */
+/* Restoring for a caller that cannot apply commands, and copies them into the new log instead. */
 #ifndef DGRAFT_NODE_RESTORE_FINISH_H
 #define DGRAFT_NODE_RESTORE_FINISH_H
 
 #include <dgraft/restore.h>
 
-/* Gets the machine's context, and a closed directory whose log ends with entry 1 of term 1. */
-typedef enum dgraft_status restore_finish(void *context, const char *directory, struct dgraft_why *why);
+/* The warning of a restore that does not continue the log. The remedy follows it. */
+#define RESTORE_RENUMBERS_TEXT                                                                                         \
+    "the new cluster counts indexes and terms from the beginning, so a program that uses them gets lower numbers "     \
+    "than its state holds. To continue them, "
+
+struct load_observer {
+    void *context;
+    /* Is called after each entry, whatever its kind and effect, with the version of the commands after it. */
+    void (*passed)(void *context, const struct dgraft_record *record, uint32_t version);
+    /* Where the loading begins. They are set before the first entry. */
+    struct dgraft_log_point base;
+    uint32_t base_version;
+};
+
+/* As dgraft_stored_state_load_to. `observer` may be NULL. */
+DGRAFT_MUST_USE enum dgraft_status
+dgraft_stored_state_observe(struct dgraft_fs *fs, const struct dgraft_stored_source *source,
+                            const struct dgraft_state_machine *machine, struct load_observer *observer,
+                            struct dgraft_stored_state *state, struct dgraft_why *why);
+
+/* Raises each of the three numbers of a point. */
+static inline void dgraft_log_point_raise(struct dgraft_log_point *point, struct dgraft_position position,
+                                          uint64_t log_time_ns)
+{
+    point->position.index = position.index > point->position.index ? position.index : point->position.index;
+    point->position.term = position.term > point->position.term ? position.term : point->position.term;
+    point->log_time_ns = log_time_ns > point->log_time_ns ? log_time_ns : point->log_time_ns;
+}
+
+struct restore_log {
+    struct dgraft_log_point after; /* the snapshot, or else entry 1 of term 1 */
+    /* Gets the machine's context and a closed directory. Appends the entries, up to `continues` if that is set. */
+    enum dgraft_status (*finish)(void *context, const char *directory, struct dgraft_why *why);
+};
 
 /* Returns the fingerprint of a state that was loaded from `path`; 0: unknown. */
 uint64_t dgraft_restore_fingerprint(struct dgraft_fs *fs, const char *path, const struct dgraft_stored_state *state);
 
-/* As dgraft_restore, and calls `finish` (may be NULL) last. If the machine cannot save, there is no snapshot. A
- * fingerprint of 0 means none, whatever this thread has loaded. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what, restore_finish *finish,
-                                                             struct dgraft_why *why);
+/* Returns where the snapshot is if no entries follow it. */
+struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *what);
+
+/* As dgraft_restore. If the machine cannot save, there is no snapshot. A fingerprint of 0 means none, whatever this
+ * thread has loaded. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what,
+                                                             const struct restore_log *log, struct dgraft_why *why);
 
 #endif

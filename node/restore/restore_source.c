@@ -169,9 +169,12 @@ bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_sto
         }
         return warnings.text[0] == '\0';
     }
-    if (source->last_time_ns > state->log_time_ns && state->summary.segments == 0) {
+    const struct dgraft_inspect_summary *summary = &state->summary;
+    const bool lacks_log = summary->segments == 0 || state->end.position.index > summary->last.index;
+    if (source->last_time_ns > state->log_time_ns && lacks_log) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
-                             "%.160s has no log: the writes between its entry %" PRIu64 " and that time are missing",
+                             "%.160s has no log after entry %" PRIu64
+                             ": the writes between that entry and that time are missing",
                              source->path, state->applied.index);
         return false;
     }

@@ -65,8 +65,10 @@ static void log_repairs(const struct dgraft_node_options *options, const struct 
 static enum dgraft_status open_directory(const struct dgraft_node_options *options, struct dgraft_storage **storage,
                                          struct dgraft_why *why)
 {
-    struct dgraft_storage_options defaults = {
-        .segment_bytes = options->segment_bytes, .spares = options->spares, .complete = true};
+    struct dgraft_storage_options defaults = {.segment_bytes = options->segment_bytes,
+                                              .keep_log_ns = options->keep_log_ns,
+                                              .spares = options->spares,
+                                              .complete = true};
     struct dgraft_why unread = {.text = ""};
     bool only_voter;
     bool alone;
@@ -151,8 +153,10 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
     /* Without random numbers, election timeouts of different nodes are only less likely to differ. */
     ssize_t drawn = getrandom(seeds, sizeof seeds, 0);
     (void)drawn;
-    const struct dgraft_storage_options storage = {
-        .segment_bytes = options->segment_bytes, .spares = options->spares, .successor = seeds[1]};
+    const struct dgraft_storage_options storage = {.segment_bytes = options->segment_bytes,
+                                                   .keep_log_ns = options->keep_log_ns,
+                                                   .spares = options->spares,
+                                                   .successor = seeds[1]};
     *out = (struct dgraft_driver_options){
         .fs = fs_of(options),
         .directory = options->directory,

@@ -12,6 +12,28 @@ int dgraft_backup_file_open(struct dgraft_storage *storage)
     return dgraft_disk_open(&storage->disk, name, DGRAFT_FS_READ);
 }
 
+int dgraft_backup_file_open_draft(struct dgraft_storage *storage)
+{
+    return dgraft_disk_open(&storage->disk, DGRAFT_SNAPSHOT_DRAFT, DGRAFT_FS_WRITE);
+}
+
+void dgraft_backup_file_discard(struct dgraft_storage *storage)
+{
+    dgraft_draft_end(storage, DGRAFT_SNAPSHOT_OWN, true);
+}
+
+void dgraft_backup_file_close(struct dgraft_storage *storage, int file)
+{
+    struct dgraft_disk *disk = &storage->disk;
+    const int64_t size = file >= 0 && storage->dropping.file_bytes == 0 ? dgraft_disk_size(disk, file) : 0;
+    if (size > 0 && dgraft_disk_deleted(disk, file) && dgraft_disk_unshared(disk, file)) {
+        storage->dropping.file = file;
+        storage->dropping.file_bytes = (uint64_t)size;
+    } else {
+        dgraft_disk_close(disk, file);
+    }
+}
+
 const char *dgraft_backup_file_set_aside(struct dgraft_storage *storage)
 {
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];

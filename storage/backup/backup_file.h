@@ -8,6 +8,14 @@
  * even after a newer snapshot has replaced it. Returns the file or a negative errno. Only for the owner. */
 int dgraft_backup_file_open(struct dgraft_storage *storage);
 
+/* The same for this node's checked draft, which dgraft_backup_file_discard then removes instead of publishing it. */
+int dgraft_backup_file_open_draft(struct dgraft_storage *storage);
+void dgraft_backup_file_discard(struct dgraft_storage *storage);
+
+/* Closes such a file, on the thread that drops files. If that would free its space, dgraft_storage_drop does it in
+ * steps. */
+void dgraft_backup_file_close(struct dgraft_storage *storage, int file);
+
 /* Renames the snapshot in use, so that it is not deleted. Call it after a later one was published, and before that is
  * adopted. A directory keeps the first and the last of such files. Returns the new name; NULL on failure. */
 const char *dgraft_backup_file_set_aside(struct dgraft_storage *storage);

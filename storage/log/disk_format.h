@@ -13,7 +13,7 @@
 #define DGRAFT_STATE_BYTES        (DGRAFT_STATE_SLOTS * DGRAFT_BLOCK_BYTES)
 #define DGRAFT_BATCH_HEADER_BYTES 128u
 #define DGRAFT_FORMAT_VERSION     1u
-#define DGRAFT_STATE_VERSION      4u /* the newest version; each slot is written in the oldest one that can hold it */
+#define DGRAFT_STATE_VERSION      5u /* the newest version; each slot is written in the oldest one that can hold it */
 
 #define DGRAFT_BATCH_MAGIC UINT32_C(0x74626764) /* "dgbt" */
 

@@ -320,6 +320,7 @@ void dgraft_log_index_apply(struct dgraft_log_index *log, const struct dgraft_pl
     }
     if (batch->restart) {
         dgraft_log_index_begin(log, batch->floor);
+        log->restart_sequence = plan->sequence;
     } else if (log->open) {
         dgraft_log_index_begin(log, (struct dgraft_position){batch->keep, 0});
     } else if (batch->keep < log->last.index) {

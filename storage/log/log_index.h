@@ -41,6 +41,7 @@ struct dgraft_log_index {
     dgraft_index commit; /* the newest known commit index */
     uint64_t bytes;      /* of batches in force, counted from an arbitrary beginning */
     struct dgraft_batch newest;
+    uint64_t restart_sequence; /* the segment of the newest batch that restarted the log; 0: none */
 };
 
 struct dgraft_plan {

@@ -8,10 +8,10 @@
 #define NUMBER_DIGITS 16u
 #define POSITION_MAX  UINT64_C(9999999999999999999) /* for index and term in a snapshot's name */
 
-static const char *const METADATA_FILES[] = {DGRAFT_MOVED_FILE,    DGRAFT_MOVED_DRAFT,      DGRAFT_PROGRAM_FILE,
-                                             DGRAFT_ORIGIN_FILE,   DGRAFT_CLUSTER_FILE,     DGRAFT_APPLY_FILE,
-                                             DGRAFT_EXTRAS_FILE,   DGRAFT_EXTRAS_DRAFT,     DGRAFT_SUSPECT_FILE,
-                                             DGRAFT_SUSPECT_DRAFT, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_ASIDE_LAST_FILE};
+static const char *const METADATA_FILES[] = {
+    DGRAFT_MOVED_FILE,       DGRAFT_MOVED_DRAFT,     DGRAFT_PROGRAM_FILE, DGRAFT_ORIGIN_FILE,  DGRAFT_CLUSTER_FILE,
+    DGRAFT_APPLY_FILE,       DGRAFT_EXTRAS_FILE,     DGRAFT_EXTRAS_DRAFT, DGRAFT_SUSPECT_FILE, DGRAFT_SUSPECT_DRAFT,
+    DGRAFT_ASIDE_FIRST_FILE, DGRAFT_ASIDE_LAST_FILE, DGRAFT_KEPT_FOLDER};
 
 static bool has_prefix(const char *name, const char *prefix)
 {
@@ -33,6 +33,13 @@ void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES]
 {
     (void)snprintf(name, DGRAFT_SEGMENT_NAME_BYTES, DGRAFT_SEGMENT_FORMAT,
                    sequence <= DGRAFT_SEQUENCE_MAX ? sequence : DGRAFT_SEQUENCE_MAX);
+}
+
+void dgraft_kept_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES])
+{
+    char segment[DGRAFT_SEGMENT_NAME_BYTES];
+    dgraft_segment_name(sequence, segment);
+    (void)snprintf(name, DGRAFT_KEPT_NAME_BYTES, DGRAFT_KEPT_FOLDER "/%s", segment);
 }
 
 void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES])

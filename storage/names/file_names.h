@@ -25,17 +25,20 @@
 #define DGRAFT_SUSPECT_DRAFT      "suspect.mark.new"
 #define DGRAFT_ASIDE_FIRST_FILE   "aside.first" /* snapshots that a node with a wrong state has set aside */
 #define DGRAFT_ASIDE_LAST_FILE    "aside.last"
+#define DGRAFT_KEPT_FOLDER        "kept" /* segments that the log has dropped */
 #define DGRAFT_RESTORE_FOLDER     "partial"
 
 /* Space for a name with its terminating zero. */
 #define DGRAFT_SEGMENT_NAME_BYTES  24u
 #define DGRAFT_SNAPSHOT_NAME_BYTES 56u
+#define DGRAFT_KEPT_NAME_BYTES     (DGRAFT_SEGMENT_NAME_BYTES + sizeof DGRAFT_KEPT_FOLDER)
 #define DGRAFT_SPARE_NAME_BYTES    32u
 
 #define DGRAFT_SEQUENCE_MAX UINT64_C(9999999999999999)
 #define DGRAFT_SPARE_OLD    (UINT64_C(1) << 63) /* in a spare's number: it is named as by versions 0.1.0 and 0.1.1 */
 
 void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES]);
+void dgraft_kept_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES]); /* with its folder */
 void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 void dgraft_spare_name(uint64_t number, char name[DGRAFT_SPARE_NAME_BYTES]);
 
@@ -51,7 +54,7 @@ uint64_t dgraft_spare_number(const char *name);
 
 bool dgraft_spare_name_is_old(const char *name);
 bool dgraft_name_is_segment(const char *name);  /* of any sequence, even 0 */
-bool dgraft_name_is_metadata(const char *name); /* a marker file, `moved`, their drafts, or `aside.*` */
+bool dgraft_name_is_metadata(const char *name); /* a marker file, `moved`, their drafts, `aside.*`, `kept` */
 
 /* These compare only how a name begins, so they also accept a copy with a suffix. */
 bool dgraft_name_resembles_segment(const char *name);

@@ -20,7 +20,8 @@ target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore dgraft::sim)
 raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE
     SOURCES input_files.c input_store.c input_unpack.c)
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
-    SOURCES client_options.c field_names.c json_output.c point_options.c)
+    SOURCES client_options.c field_names.c json_output.c point_options.c point_report.c)
+target_include_directories(raftctl_common PUBLIC "${PROJECT_SOURCE_DIR}/storage/history")
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
@@ -39,8 +40,8 @@ dgraft_uses_private(raftctl_backup PRIVATE admin driver/private)
 # Commands for files and directories
 raftctl_folder(format LINKS raftctl_common dgraft_status
     SOURCES command_format.c format_damaged.c format_from.c format_join.c format_other.c format_rest.c
-            format_sessions.c format_snapshot.c)
-dgraft_uses_private(raftctl_format PRIVATE directory restore state) # the decoders of a snapshot
+            format_sessions.c format_snapshot.c format_spool.c command_restore.c format_options.c)
+dgraft_uses_private(raftctl_format PRIVATE directory driver/private restore state) # the decoders of a snapshot
 raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_format

@@ -4,6 +4,7 @@
 #include "status_line.h"
 
 #include <cli_escape.h>
+#include <cli_rfc3339.h>
 #include <ctype.h>
 #include <dgraft/membership.h>
 #include <dgraft/refusal.h>
@@ -175,6 +176,20 @@ static void print_dropped(const struct status_row *row, FILE *stream)
     }
 }
 
+void status_print_history(FILE *stream, const struct dgraft_history *history)
+{
+    char time[CLI_RFC3339_BYTES];
+    (void)fprintf(stream, "reaches back to entry %" PRIu64, history->first);
+    if (history->wall_ns != 0) {
+        (void)fprintf(stream, " (%.19sZ)", cli_rfc3339(history->wall_ns, time));
+    }
+    (void)fputs(history->first > 1 ? ", with a backup from then on" : "", stream);
+    if (history->kept_segments != 0) {
+        (void)fprintf(stream, "; kept segments: %" PRIu64, history->kept_segments);
+    }
+    (void)fputs("\n", stream);
+}
+
 static void print_snapshot(const struct status_row *row, FILE *stream)
 {
     const json_t *snapshots = json_object_get(row->json, "snapshots");
@@ -184,6 +199,12 @@ static void print_snapshot(const struct status_row *row, FILE *stream)
                       " bytes), and the log from entry %" PRIu64 " on\n",
                       row->node, status_number(snapshots, "index"), status_number(snapshots, "bytes"),
                       status_number(snapshots, "compacted") + 1);
+    }
+    if (status_number(snapshots, "history_first") != 0) {
+        (void)fprintf(stream, "the history of node %" PRIu64 " ", row->node);
+        status_print_history(stream, &(struct dgraft_history){status_number(snapshots, "history_first"),
+                                                              status_number(snapshots, "history_time_ms") * 1000000,
+                                                              status_number(snapshots, "kept_segments")});
     }
     if (status_number(snapshots, "receiving") != 0) {
         (void)fprintf(stream,

@@ -128,7 +128,8 @@ struct admission_state {
     uint64_t kept;                /* what the storage keeps as `fingerprint` */
     uint64_t origin;              /* fingerprint of the state that this node was restored with; 0: none */
     bool joined;                  /* the disk was made to join, or to replace a lost one */
-    bool commit_seen;             /* this node knows of committed entries after the initial membership */
+    dgraft_index inherited;       /* the end of the log that this initial member was restored with; 0: none */
+    bool commit_seen;             /* this node knows of committed entries that its own cluster has made */
     dgraft_node_id remembered_by; /* a member that remembers another disk under this node's id; 0: none */
     dgraft_time_ns handshake_at_ns;
     dgraft_time_ns refused_at_ns; /* the newest of any node's */

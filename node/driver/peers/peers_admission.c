@@ -13,7 +13,8 @@
  * So a node that knows of committed entries accepts messages only from disks that belong to its cluster. A disk does
  *   - if this node's members' list names it, or that disk's list names this node's disk: disk ids are drawn at random;
  *   - or if both logs began with the same entry after the initial membership (its hash is the cluster fingerprint):
- *     that covers the first moments, when no list names any disk yet;
+ *     that covers the first moments, when no list names any disk yet. A restored cluster may begin with an inherited
+ *     log, which is the same in every restore of its files. Then the entry after that log counts, here and below;
  *   - or if it knows of no committed entries, and only answers: a new node contradicts nothing.
  * A disk that no list names is asked for an ABOUT. If it does not answer, it runs version 0.1.0 as it was first
  * released, and its messages are accepted.
@@ -78,7 +79,22 @@ static bool lately(const struct peers *peers, dgraft_time_ns at_ns)
     return at_ns != 0 && peers->base->now_ns - at_ns < HOLDS_TIMEOUTS * timeout_ns(peers);
 }
 
-/* Returns the cluster fingerprint, a hash of the entry after the initial membership; 0 if the log does not have it.
+/* Returns the index of the first entry that a leader of this cluster has made, as far as this directory knows. */
+static dgraft_index first_own_entry(const struct peers *peers)
+{
+    return peers->admission.inherited != 0 ? peers->admission.inherited + 1 : 2;
+}
+
+/* Returns whether a restore has made that entry after all. This node has joined then, or has lost its `state`, and
+ * learns the fingerprint from other members. */
+static bool is_inherited(const struct peers *peers, const uint8_t *header)
+{
+    struct dgraft_record record;
+    return dgraft_record_decode_header(header, DGRAFT_RECORD_HEADER_BYTES, &record) == DGRAFT_ACCEPT &&
+           (record.entry.kind == DGRAFT_ENTRY_NOOP ? record.tag == INHERITED_NOOP_TAG : peers->admission.joined);
+}
+
+/* Returns the cluster fingerprint, a hash of the cluster's first own entry; 0 if the log does not have it.
  * That entry is the no-op of the first leader: the time in it, in nanoseconds, distinguishes the clusters. While a
  * snapshot replaces the log, the files still hold the old log, whose first entries may never have been committed. */
 static uint64_t fingerprint_in_log(const struct peers *peers)
@@ -86,9 +102,10 @@ static uint64_t fingerprint_in_log(const struct peers *peers)
     struct bytes buffer = {.bytes = NULL};
     struct log_read read;
     struct dgraft_why why;
-    const bool found = peers->log->forget == 0 && peers->log->durable >= 2 &&
-                       dgraft_log_read(peers->log, 2, 2, NOOP_BYTES_MAX, &buffer, &read, &why) == DGRAFT_OK &&
-                       read.bytes <= NOOP_BYTES_MAX;
+    const dgraft_index index = first_own_entry(peers);
+    const bool found = peers->log->forget == 0 && peers->log->durable >= index &&
+                       dgraft_log_read(peers->log, index, index, NOOP_BYTES_MAX, &buffer, &read, &why) == DGRAFT_OK &&
+                       read.bytes <= NOOP_BYTES_MAX && !is_inherited(peers, buffer.bytes);
     const uint64_t fingerprint = found ? dgraft_snapshot_digest(buffer.bytes, DGRAFT_RECORD_HEADER_BYTES) | 1 : 0;
     free(buffer.bytes);
     return fingerprint;
@@ -106,7 +123,8 @@ static void admit_at_first_commit(struct peers *peers)
     }
     for (uint32_t i = 0; i < core.peer_count; i++) {
         struct peer_handshake *peer = &peers->of[core.peers[i].id].handshake;
-        peer->admitted = peer->admitted || (core.peers[i].match >= 2 && core.peers[i].store == peer->disk_id);
+        peer->admitted =
+            peer->admitted || (core.peers[i].match >= first_own_entry(peers) && core.peers[i].store == peer->disk_id);
     }
 }
 
@@ -176,7 +194,8 @@ static void watch_beginning(struct peers *peers)
     const struct base *base = peers->base;
     struct admission_state *admission = &peers->admission;
     keep_fingerprint(peers);
-    if (admission->commit_seen || base->commit < 2 || peers->log->durable < 2) {
+    if (admission->commit_seen || base->commit < first_own_entry(peers) ||
+        peers->log->durable < first_own_entry(peers)) {
         return;
     }
     admission->fingerprint = admission->fingerprint != 0 ? admission->fingerprint : fingerprint_in_log(peers);
@@ -743,6 +762,7 @@ void dgraft_peers_load_cluster(struct peers *peers, const struct dgraft_found *f
 {
     struct admission_state *admission = &peers->admission;
     admission->joined = found->joined;
+    admission->inherited = found->inherited;
     admission->kept_for = UINT64_MAX; /* nothing was kept yet */
     admission->kept = found->birth;
     admission->fingerprint = found->birth != 0 ? found->birth : admission->fingerprint;

@@ -46,6 +46,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_driver_backup_begin(struct dgraft_driv
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_backup_read(struct dgraft_driver *driver, uint64_t id,
                                                              struct backup_piece *piece, struct dgraft_why *why);
 
+/* Ends a backup from the disk, for which a read has just returned OK. Its open file is transferred. */
+int dgraft_driver_backup_take_file(struct dgraft_driver *driver, uint64_t id);
+
 /* Releases a backup. An unknown id is ignored. */
 void dgraft_driver_backup_end(struct dgraft_driver *driver, uint64_t id);
 

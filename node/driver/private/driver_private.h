@@ -146,6 +146,9 @@ bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id
 
 /* Returns the nodes that were members, and are not in the newest list. Only for a driver with the option `forward`. */
 dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver);
+/* The tag of no-ops that a restore has made. They are no fingerprints (peers_admission.c). */
+#define INHERITED_NOOP_TAG 1u
+
 /* Returns the cluster fingerprint (`birth` in frame.h); 0 until this node knows that it is committed. */
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver);
 
@@ -178,9 +181,6 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 #define KEEPS_SNAPSHOT_TEXT                                                                                            \
     "this member's state is wrong, so it keeps its older snapshot and its log: see \"When members differ\" in "        \
     "docs/operations.md"
-
-/* Returns whether the newest snapshot is unfit for a backup, and a better one follows if a majority runs. */
-bool dgraft_driver_snapshot_is_interim(const struct dgraft_driver *driver);
 
 /* Call it before the program is given an answer that does not pass through the driver: see `publish_status`. */
 void dgraft_driver_before_answer(struct dgraft_driver *driver);

@@ -64,6 +64,7 @@ bool dgraft_snapshotter_take_result(struct snapshotter *snapshotter, struct dgra
     case FILE_SEAL:
     case FILE_CHECK:
     case FILE_PUBLISH:
+    case FILE_DISCARD:
         return dgraft_snapshotter_made_further(snapshotter, event);
     case FILE_WRITE_CHUNK:
         dgraft_snapshotter_chunk_stored(snapshotter, event);
@@ -74,6 +75,10 @@ bool dgraft_snapshotter_take_result(struct snapshotter *snapshotter, struct dgra
         return dgraft_snapshotter_received_further(snapshotter, event);
     case FILE_DROP:
         snapshotter->drop = !snapshotter->job.done;
+        snapshotter->history.is_stale = snapshotter->history.is_stale || snapshotter->job.done;
+        break;
+    case FILE_HISTORY:
+        dgraft_history_tended(snapshotter);
         break;
     case FILE_VERIFY:
         verified(snapshotter);
@@ -145,7 +150,11 @@ bool dgraft_snapshotter_plan(struct snapshotter *snapshotter, struct dgraft_why 
     }
     snapshotter->drop = snapshotter->drop || atomic_load(&snapshotter->backups.closing) >= 0;
     /* A poisoned node only finishes removing files, because it may be waiting for that space. */
-    job->kind = !poisoned ? next_job(snapshotter) : snapshotter->drop ? FILE_DROP : FILE_NONE;
+    if ((!poisoned || dgraft_storage_ran_full(snapshotter->log->storage)) && dgraft_history_is_due(snapshotter)) {
+        job->kind = FILE_HISTORY;
+    } else {
+        job->kind = !poisoned ? next_job(snapshotter) : snapshotter->drop ? FILE_DROP : FILE_NONE;
+    }
     if (job->kind != FILE_NONE) {
         job->aside = dgraft_extras_for_job(snapshotter, job->kind);
         job->fingerprint = dgraft_peers_fingerprint(snapshotter->peers);
@@ -169,7 +178,9 @@ dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter)
         return 0;
     }
     const dgraft_time_ns backups_at_ns = dgraft_backups_wake_at(snapshotter);
+    const dgraft_time_ns history_at_ns = dgraft_history_wake_at(snapshotter);
     at = backups_at_ns < at ? backups_at_ns : at;
+    at = history_at_ns < at ? history_at_ns : at;
     if (making->next == FILE_AWAIT && making->ask_at_ns < at && !base->health.poisoned) {
         at = making->ask_at_ns;
     }

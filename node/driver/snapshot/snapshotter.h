@@ -2,12 +2,13 @@
  * does it (or whichever calls dgraft_driver_file_work), and a later turn takes the result.
  *
  *   made here      begin -> write ... -> seal -> check ... -> publish -> the core hears SNAPSHOT
+ *   for a backup   begin -> write ... -> seal -> check ... -> the backup opens the file -> discard
  *   a leader's     write chunk ... -> recheck ... -> load ... -> take -> the core hears SNAPSHOT_RECEIVED
  *
  * Between two writes the state machine fills the buffer again; after each load it receives the bytes that were read.
  * With SNAPSHOT_CALLS_LIKE_APPLY, begin and all writes but the last happen inside `snapshot` (snapshotter_save.c).
  *
- *   compaction     forget (memory) -> drop ... (files)
+ *   compaction     forget (memory) -> drop ... (files) -> history ... (kept segments)
  *   verify         the newest snapshot is read again, because a peer refused it or a read failed; if it is damaged,
  *                  another one replaces it
  *   scrub          now and then, if there is nothing else to do */
@@ -16,6 +17,7 @@
 
 #include "applier.h"
 #include "driver_backup.h"
+#include "kept_segments.h"
 #include "marker_files.h"
 
 /* How many parts of a leader's snapshot may wait to be stored: the core requests four. */
@@ -42,11 +44,13 @@ enum file_job {
     FILE_SEAL,
     FILE_CHECK,
     FILE_PUBLISH,
+    FILE_DISCARD,
     FILE_WRITE_CHUNK,
     FILE_RECHECK,
     FILE_LOAD,
     FILE_TAKE,
     FILE_DROP,
+    FILE_HISTORY,
     FILE_VERIFY,
     FILE_SCRUB,
     FILE_SUSPECT, /* stores which snapshots are suspect */
@@ -97,6 +101,7 @@ struct snapshot_making {
     struct dgraft_snapshot_writer made; /* bytes to write next */
     void *saving;                       /* the state machine's, while it has more to write; otherwise NULL */
     struct dgraft_snapshot snapshot;    /* its size and digest are set when it is sealed */
+    bool for_backup;                    /* it will not be published, so it changes nothing in the directory */
     dgraft_time_ns begun_ns;
     uint64_t written;
     size_t made_written; /* of `made` */
@@ -154,6 +159,17 @@ struct snapshot_scrub {
     uint64_t found;
 };
 
+struct snapshot_history {
+    struct dgraft_history known;
+    bool is_stale;
+    dgraft_time_ns looked_at_ns;
+    dgraft_index durable;      /* the log's end at that time */
+    struct kept_limits limits; /* for the job */
+    struct kept_report report; /* from the job */
+    enum kept_loss warned_of;
+    dgraft_time_ns warned_at_ns;
+};
+
 enum backup_stage { BACKUP_FREE, BACKUP_CONFIRMING, BACKUP_PREPARING, BACKUP_READY, BACKUP_FAILED };
 
 struct backup {
@@ -183,6 +199,7 @@ struct backups {
     struct backup items[BACKUPS_MAX];
     struct backup *streamed; /* the one that uses `stream`; NULL: none */
     struct backup_stream stream;
+    bool need_file; /* one of them waits for a newer state than the snapshot has */
     uint64_t steps; /* counts the work for which a backup may wait */
     /* A file that the next FILE_DROP closes, because freeing its space may take long; -1: none. */
     atomic_int closing;
@@ -201,6 +218,7 @@ struct snapshotter {
     struct snapshot_postponing postponing;
     struct snapshot_quarantine quarantine;
     struct snapshot_scrub scrub;
+    struct snapshot_history history;
     struct backups backups;
     struct snapshot_extras aside; /* those that the newest snapshot lacks; the mark beside it has them */
     struct bytes chunk;           /* for a part of the newest snapshot that is being sent */
@@ -258,12 +276,11 @@ enum dgraft_status dgraft_backups_begin(struct snapshotter *snapshotter, uint64_
                                         struct dgraft_why *why);
 enum dgraft_status dgraft_backups_read(struct snapshotter *snapshotter, uint64_t id, struct backup_piece *piece,
                                        struct dgraft_why *why);
+int dgraft_backups_take_file(struct snapshotter *snapshotter, uint64_t id);
 void dgraft_backups_end(struct snapshotter *snapshotter, uint64_t id);
 /* Returns whether requests wait for the machine's `snapshot`, and that is writing bytes. The reader of a backup must
  * then be told, or it would take this node for stalled. */
 bool dgraft_backups_save_advances(const struct snapshotter *snapshotter);
-/* Closes `backups.closing`. Any thread. */
-void dgraft_backups_close_file(struct snapshotter *snapshotter);
 
 /* snapshotter_jobs.c */
 

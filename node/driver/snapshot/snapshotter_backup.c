@@ -4,10 +4,13 @@
  *                  \------------\----------\-> FAILED
  *
  * A backup from the disk has a descriptor of its own for the snapshot's file, so it delays neither newer snapshots nor
- * compaction. It only costs disk space, and is given up if the log needs that. */
+ * compaction. If the newest snapshot is too old, it gets one that is never published: the log and the states that it
+ * leads to stay as they are. It only costs disk space, and is given up if the log needs that. */
 #include "backup_file.h"
 #include "file_read.h"
 #include "snapshotter_parts.h"
+
+#include <assert.h>
 
 /* A backup whose reader has been silent for this long gives way to one that needs its place. */
 #define YIELD_NS UINT64_C(3000000000)
@@ -33,11 +36,6 @@ static void close_later(struct snapshotter *snapshotter, int file)
     if (earlier >= 0) {
         (void)fs->ops->close(fs, earlier);
     }
-}
-
-void dgraft_backups_close_file(struct snapshotter *snapshotter)
-{
-    close_later(snapshotter, -1);
 }
 
 static void release_backup(struct snapshotter *snapshotter, struct backup *backup)
@@ -87,7 +85,8 @@ static struct backup *free_place(struct snapshotter *snapshotter)
         if (backup->stage == BACKUP_FREE) {
             return backup;
         }
-        if (backup->stage != BACKUP_CONFIRMING && is_silent(snapshotter, backup, YIELD_NS)) {
+        const bool is_saved_now = backup == snapshotter->backups.streamed && snapshotter->applier->in_snapshot_call;
+        if (backup->stage != BACKUP_CONFIRMING && !is_saved_now && is_silent(snapshotter, backup, YIELD_NS)) {
             silent = silent == NULL || backup->asked_at_ns < silent->asked_at_ns ? backup : silent;
         }
     }
@@ -130,6 +129,19 @@ enum dgraft_status dgraft_backups_begin(struct snapshotter *snapshotter, uint64_
     return DGRAFT_OK;
 }
 
+static void offer_file(struct snapshotter *snapshotter, struct backup *backup, const struct dgraft_snapshot *snapshot,
+                       int file)
+{
+    if (file < 0) {
+        fail_backup(snapshotter, backup, DGRAFT_STATUS_IO, "it cannot open its snapshot");
+        return;
+    }
+    backup->file = file;
+    backup->index = snapshot->position.index;
+    backup->file_bytes = BACKUP_HEADER_BYTES + snapshot->size;
+    backup->stage = BACKUP_READY;
+}
+
 static void prepare_on_disk(struct snapshotter *snapshotter, struct backup *backup)
 {
     const struct dgraft_snapshot newest = dgraft_storage_snapshot(snapshotter->log->storage);
@@ -139,18 +151,23 @@ static void prepare_on_disk(struct snapshotter *snapshotter, struct backup *back
         if (dgraft_extras_will_follow(snapshotter) || dgraft_quarantine_withholds(snapshotter)) {
             return;
         }
-        backup->file = dgraft_backup_file_open(snapshotter->log->storage);
-        if (backup->file < 0) {
-            fail_backup(snapshotter, backup, DGRAFT_STATUS_IO, "it cannot open its snapshot");
-            return;
-        }
-        backup->index = newest.position.index;
-        backup->file_bytes = BACKUP_HEADER_BYTES + newest.size;
-        backup->stage = BACKUP_READY;
+        offer_file(snapshotter, backup, &newest, dgraft_backup_file_open(snapshotter->log->storage));
     } else if (snapshotter->failed && snapshotter->stats.failed > backup->failed_before) {
         fail_backup(snapshotter, backup, DGRAFT_STATUS_IO, "it cannot write a snapshot: see its log and its disk");
-    } else if (snapshotter->making.next == FILE_NONE) {
-        dgraft_snapshotter_want(snapshotter);
+    } else {
+        snapshotter->backups.need_file = true;
+    }
+}
+
+void dgraft_backups_open_draft(struct snapshotter *snapshotter)
+{
+    const struct dgraft_snapshot *draft = &snapshotter->making.snapshot;
+    for (struct backup *backup = snapshotter->backups.items; backup < snapshotter->backups.items + BACKUPS_MAX;
+         backup++) {
+        if (backup->stage == BACKUP_PREPARING && backup->method == BACKUP_FROM_DISK &&
+            backup->index <= draft->position.index) {
+            offer_file(snapshotter, backup, draft, dgraft_backup_file_open_draft(snapshotter->log->storage));
+        }
     }
 }
 
@@ -213,6 +230,7 @@ static void tend_backup(struct snapshotter *snapshotter, struct backup *backup)
 void dgraft_backups_tend(struct snapshotter *snapshotter)
 {
     struct backups *backups = &snapshotter->backups;
+    backups->need_file = false;
     for (uint32_t i = 0; i < BACKUPS_MAX && !snapshotter->base->closing; i++) {
         if (backups->items[i].stage != BACKUP_FREE) {
             tend_backup(snapshotter, &backups->items[i]);
@@ -263,6 +281,14 @@ enum dgraft_status dgraft_backups_read(struct snapshotter *snapshotter, uint64_t
     return why->code;
 }
 
+int dgraft_backups_take_file(struct snapshotter *snapshotter, uint64_t id)
+{
+    struct backup *backup = find_backup(snapshotter, id);
+    assert(backup != NULL && backup->stage == BACKUP_READY && backup->method == BACKUP_FROM_DISK);
+    backup->stage = BACKUP_FREE;
+    return backup->file;
+}
+
 void dgraft_backups_end(struct snapshotter *snapshotter, uint64_t id)
 {
     struct backup *backup = find_backup(snapshotter, id);
@@ -294,6 +320,6 @@ void dgraft_backups_close(struct snapshotter *snapshotter)
         release_backup(snapshotter, &snapshotter->backups.items[i]);
     }
     if (snapshotter->base != NULL) { /* otherwise it was never opened */
-        dgraft_backups_close_file(snapshotter);
+        close_later(snapshotter, -1);
     }
 }

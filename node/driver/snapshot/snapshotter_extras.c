@@ -31,15 +31,23 @@ bool dgraft_extras_will_follow(const struct snapshotter *snapshotter)
            dgraft_forwarder_can_close(snapshotter->applier->forwarder);
 }
 
-bool dgraft_extras_await_room(struct snapshotter *snapshotter)
+bool dgraft_extras_make_room(struct snapshotter *snapshotter)
 {
-    struct snapshot_making *making = &snapshotter->making;
     struct forwarder *forwarder = snapshotter->applier->forwarder;
     if (!dgraft_forwarder_can_close(forwarder)) {
         return false;
     }
     dgraft_forwarder_make_room(forwarder);
     dgraft_applier_keep_room(snapshotter->applier);
+    return true;
+}
+
+bool dgraft_extras_await_room(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    if (!dgraft_extras_make_room(snapshotter)) {
+        return false;
+    }
     if (making->room_until_ns == 0) {
         making->room_until_ns = snapshotter->base->now_ns + ROOM_WAIT_NS;
     }

@@ -107,8 +107,14 @@ static enum dgraft_status do_job(struct snapshotter *snapshotter)
         return dgraft_storage_scrub(storage, &job->why);
     case FILE_MARK:
         return save_fingerprint(snapshotter);
+    case FILE_DISCARD:
+        dgraft_backup_file_discard(storage);
+        break;
+    case FILE_HISTORY:
+        dgraft_kept_tend(storage, &snapshotter->history.limits, &snapshotter->history.report);
+        break;
     case FILE_DROP:
-        dgraft_backups_close_file(snapshotter);
+        dgraft_backup_file_close(storage, atomic_exchange(&snapshotter->backups.closing, -1));
         job->done = !dgraft_storage_drop(storage);
         break;
     }

@@ -72,6 +72,7 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     struct snapshot_loader loader;
     enum loader_step step = LOADER_MACHINE;
     enum dgraft_status status = DGRAFT_OK;
+    snapshotter->history.is_stale = found->snapshot.position.index != 0;
     if (snapshotter->applier->state_lost) {
         dgraft_applier_clear(snapshotter->applier);
         snapshotter->making.tried = 0;

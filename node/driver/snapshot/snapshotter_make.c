@@ -45,7 +45,8 @@ static enum dgraft_status may_begin(const struct snapshotter *snapshotter)
     if (dgraft_quarantine_holds(snapshotter)) {
         return DGRAFT_STATUS_DAMAGED;
     }
-    if (snapshotter->making.wanted || snapshotter->making.next != FILE_NONE || too_early(snapshotter)) {
+    if (snapshotter->making.wanted || (snapshotter->making.next != FILE_NONE && !snapshotter->making.for_backup) ||
+        too_early(snapshotter)) {
         return DGRAFT_STATUS_BUSY;
     }
     return DGRAFT_OK;
@@ -80,8 +81,7 @@ void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter)
     making->next = FILE_NONE;
 }
 
-/* Returns how many bytes of the log justify a snapshot. */
-static uint64_t log_bytes_wanted(const struct snapshotter *snapshotter)
+uint64_t dgraft_snapshotter_log_bytes(const struct snapshotter *snapshotter)
 {
     const uint64_t snapshot = dgraft_storage_snapshot(snapshotter->log->storage).size;
     return snapshotter->base->options.snapshot_log_bytes > snapshot ? snapshotter->base->options.snapshot_log_bytes
@@ -100,7 +100,7 @@ static bool is_sent(const struct snapshotter *snapshotter, dgraft_time_ns silent
         snapshotter->applier->applied - snapshotter->making.tried > base->options.core.compact_slow_max ||
         (base->options.snapshot_log_bytes != 0 &&
          dgraft_storage_bytes_after(snapshotter->log->storage, snapshotter->making.tried) >
-             SENT_LOGS * log_bytes_wanted(snapshotter));
+             SENT_LOGS * dgraft_snapshotter_log_bytes(snapshotter));
     *stored = 0;
     if (!base->leads || base->health.reported_full || long_log) {
         return false;
@@ -118,7 +118,7 @@ static bool is_sent(const struct snapshotter *snapshotter, dgraft_time_ns silent
 }
 
 /* Returns whether a requested snapshot waits, too. Otherwise a follower would never be complete if requests came more
- * often than a transfer takes. But it does not wait for long, because a backup may wait for it. */
+ * often than a transfer takes. But it does not wait for long, because its caller does, too. */
 static bool wanted_waits(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
@@ -140,7 +140,7 @@ static bool wanted_waits(struct snapshotter *snapshotter)
 static bool log_is_long(struct snapshotter *snapshotter)
 {
     const uint64_t wanted = snapshotter->base->options.snapshot_log_bytes;
-    const uint64_t least = log_bytes_wanted(snapshotter);
+    const uint64_t least = dgraft_snapshotter_log_bytes(snapshotter);
     const uint64_t behind =
         wanted != 0 ? dgraft_storage_bytes_after(snapshotter->log->storage, snapshotter->making.tried) : 0;
     return wanted != 0 && behind >= least &&
@@ -173,15 +173,17 @@ static bool is_due(struct snapshotter *snapshotter)
     return (many || log_is_long(snapshotter)) && !is_sent(snapshotter, 0, &stored);
 }
 
+/* The state machine saves one state at a time. */
+static bool cannot_save(const struct snapshotter *snapshotter)
+{
+    return snapshotter->backups.streamed != NULL || too_early(snapshotter) || snapshotter->making.next != FILE_NONE ||
+           files_unavailable(snapshotter) || dgraft_quarantine_holds(snapshotter);
+}
+
 /* Returns whether to begin a snapshot in this turn. */
 static bool begins_now(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
-    /* The state machine saves one state at a time. */
-    if (snapshotter->backups.streamed != NULL || too_early(snapshotter) || making->next != FILE_NONE ||
-        files_unavailable(snapshotter) || dgraft_quarantine_holds(snapshotter)) {
-        return false;
-    }
     const bool due = is_due(snapshotter);
     const bool replaces = dgraft_extras_want_snapshot(snapshotter);
     if ((!due && !replaces) || !dgraft_extras_lack_room(snapshotter)) {
@@ -237,9 +239,6 @@ static void make(struct snapshotter *snapshotter)
     const struct dgraft_state_machine *machine = &base->options.machine;
     const struct dgraft_position position = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
     const dgraft_index newest = dgraft_storage_snapshot(snapshotter->log->storage).position.index;
-    making->wanted = false;
-    making->tried = applier->applied;
-    making->replace_at_ns = base->now_ns + REPLACE_AGAIN_NS;
     if (!dgraft_machine_saves(machine) || position.term == 0 || snapshotter->peers->members.applied_index == 0 ||
         position.index < newest || (position.index == newest && !making->replace)) {
         return;
@@ -392,6 +391,12 @@ bool dgraft_snapshotter_made_further(struct snapshotter *snapshotter, struct dgr
         make_further(snapshotter);
     } else if (job->kind == FILE_SEAL) {
         snapshotter->making.next = FILE_CHECK;
+    } else if (job->kind == FILE_CHECK && job->done && snapshotter->making.for_backup) {
+        dgraft_backups_open_draft(snapshotter);
+        snapshotter->making.next = FILE_DISCARD;
+    } else if (job->kind == FILE_DISCARD) {
+        snapshotter->failed = false;
+        dgraft_snapshotter_drop_made(snapshotter);
     } else if (job->kind == FILE_CHECK) {
         snapshotter->making.next = job->done ? FILE_PUBLISH : FILE_CHECK;
     } else {
@@ -420,6 +425,22 @@ static void take_request(struct snapshotter *snapshotter)
     }
 }
 
+static void begin_if_due(struct snapshotter *snapshotter)
+{
+    struct snapshot_making *making = &snapshotter->making;
+    if (begins_now(snapshotter)) {
+        making->for_backup = making->wanted = false;
+        making->tried = snapshotter->applier->applied;
+        making->replace_at_ns = snapshotter->base->now_ns + REPLACE_AGAIN_NS;
+        make(snapshotter);
+        take_request(snapshotter);
+    } else if (snapshotter->backups.need_file &&
+               !(dgraft_extras_lack_room(snapshotter) && dgraft_extras_make_room(snapshotter))) {
+        making->for_backup = true;
+        make(snapshotter);
+    }
+}
+
 void dgraft_snapshotter_make(struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
@@ -428,9 +449,8 @@ void dgraft_snapshotter_make(struct snapshotter *snapshotter)
     if (base->closing || base->health.poisoned) {
         return;
     }
-    if (begins_now(snapshotter)) {
-        make(snapshotter);
-        take_request(snapshotter);
+    if (!cannot_save(snapshotter)) {
+        begin_if_due(snapshotter);
     }
     if (snapshotter->making.next == FILE_AWAIT && base->now_ns >= snapshotter->making.ask_at_ns) {
         make_further(snapshotter);

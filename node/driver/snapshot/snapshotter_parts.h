@@ -23,6 +23,8 @@ static inline bool dgraft_snapshotter_piece_failed(enum dgraft_save_step step,
 
 /* Prepares the backups that wait, and releases those whose readers are silent. */
 void dgraft_backups_tend(struct snapshotter *snapshotter);
+/* Gives the checked draft to the backups that wait for it. */
+void dgraft_backups_open_draft(struct snapshotter *snapshotter);
 /* Makes the backup from memory fail, if there is one. */
 void dgraft_backups_stop_stream(struct snapshotter *snapshotter, const char *cause);
 dgraft_time_ns dgraft_backups_wake_at(const struct snapshotter *snapshotter);
@@ -41,6 +43,8 @@ bool dgraft_extras_lack_room(const struct snapshotter *snapshotter);
 bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter);
 /* Requests room for a snapshot that is due. Returns whether the snapshot should wait for it. */
 bool dgraft_extras_await_room(struct snapshotter *snapshotter);
+/* The same without a time limit. */
+bool dgraft_extras_make_room(struct snapshotter *snapshotter);
 /* Returns the extras that the snapshot of a job lacks, if the job gives it its name. */
 struct snapshot_extras dgraft_extras_for_job(const struct snapshotter *snapshotter, enum file_job job);
 /* Adds those extras to a loaded snapshot that it lacks. It is, or becomes, the newest snapshot. */
@@ -63,6 +67,13 @@ void dgraft_quarantine_tend(struct snapshotter *snapshotter);
 void dgraft_quarantine_begin_save(struct snapshotter *snapshotter);
 void dgraft_quarantine_end_save(struct snapshotter *snapshotter, dgraft_index replaced);
 
+/* snapshotter_history.c */
+
+/* Returns whether to plan a FILE_HISTORY, and sets its limits. */
+bool dgraft_history_is_due(struct snapshotter *snapshotter);
+void dgraft_history_tended(struct snapshotter *snapshotter);
+dgraft_time_ns dgraft_history_wake_at(const struct snapshotter *snapshotter);
+
 /* snapshotter_stream.c */
 
 /* Begins to save the applied state. Returns NULL, or why it cannot. dgraft_backup_stream_end must follow. */
@@ -83,6 +94,8 @@ enum file_job dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter);
 
 /* Begins a snapshot if one is requested or due, or continues one that has paused. */
 void dgraft_snapshotter_make(struct snapshotter *snapshotter);
+/* Returns how many bytes of the log justify a snapshot. */
+uint64_t dgraft_snapshotter_log_bytes(const struct snapshotter *snapshotter);
 /* Requests a snapshot. */
 void dgraft_snapshotter_want(struct snapshotter *snapshotter);
 /* Takes the result of a job for this node's snapshot. Returns an event if it is complete. */

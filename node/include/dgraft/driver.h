@@ -605,8 +605,9 @@ struct dgraft_driver_status {
      * another state than was saved. It then avoids leading, makes no backup, and sends no snapshot that may be wrong.
      * 0: it does not. */
     dgraft_index wrong_from;
-    bool keeps_snapshot;    /* for that reason it makes no snapshot, until its log grows too long */
-    uint64_t reads_waiting; /* that a turn has taken */
+    bool keeps_snapshot;           /* for that reason it makes no snapshot, until its log grows too long */
+    uint64_t reads_waiting;        /* that a turn has taken */
+    struct dgraft_history history; /* all zero until there is a snapshot */
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -110,6 +110,9 @@ struct dgraft_node_options {
     bool admin;
     struct dgraft_status_fields status_fields; /* optional, with `admin`: adds the program's fields to the status */
     struct dgraft_own_metrics metrics;         /* optional */
+    /* Keeps the log that snapshots drop for this long, unless the disk gets short, so that a backup from within that
+     * time reaches every moment since (restore.h). 0: it is not kept. */
+    uint64_t keep_log_ns;
 };
 
 /* Makes a directory for node `id` of a new cluster: parses `members` ("1=HOST:PORT,2=HOST:PORT,..."), draws a random

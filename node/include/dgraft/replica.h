@@ -186,6 +186,10 @@ struct dgraft_replica_options {
 
     /* The newest version of your commands that this program understands: see dgraft_replica_upgrade. 0: 1. */
     unsigned version;
+
+    /* Keeps commands for this many seconds after a save has made them unnecessary, unless the disk gets short. With a
+     * backup from within that time, dgraft_replica_restore then reaches every moment since. 0: they are not kept. */
+    unsigned keep_log_seconds;
 };
 
 /* Opens this member, and creates its directory at the first start. Returns NULL on failure, and writes a sentence with
@@ -422,8 +426,8 @@ enum dgraft_replica_end dgraft_replica_save(struct dgraft_replica *replica, stru
                                             unsigned timeout_ms);
 
 /* Writes a backup that includes every command that was done, on any member, before this call. This member saves its
- * state, and copies that to `file` in small pieces. An older file is replaced only when the new one is complete and
- * checked. Needs `save` and `load`, and a majority. Give a large state a longer `timeout_ms`. */
+ * state to a temporary file, and copies that to `file`; its log stays as it is. An older file is replaced only when the
+ * new one is complete and checked. Needs `save` and `load`, and a majority. Give a large state a longer `timeout_ms`. */
 enum dgraft_replica_end dgraft_replica_backup(struct dgraft_replica *replica, const char *file,
                                               struct dgraft_replica_result *result, unsigned timeout_ms);
 
@@ -438,14 +442,19 @@ struct dgraft_replica_source {
     uint64_t last_index;
     uint64_t last_time_ns;
     const char *backup; /* an older backup, which the log in `path` continues; NULL: none */
+    /* Set this: the new cluster then continues the indexes, terms and log time after the last entry in the files, even
+     * if it goes back to an earlier state. Otherwise it counts from the beginning, and `log` gets a warning. */
+    bool continue_log;
+    uint64_t
+        skip; /* with it: leaves out this many more indexes, which the old cluster may have used after the files end */
 };
 
 /* Makes `options->directory`, which must be missing or empty, for a member of a new cluster that begins with an old
  * one's state. Do this for every member in `options->members`, from the same source, then open them as usual.
  *
  * It calls `load`, `digest`, `apply` and `save` on this thread, and refuses a state that lacks its saved digest.
- * `options->state` must be as before the first command, and holds the restored state afterwards. The new cluster counts indexes and terms from the beginning. Returns false on failure,
- * and writes a sentence to `why`, as dgraft_replica_open does. */
+ * `options->state` must be as before the first command, and holds the restored state afterwards. Returns false on
+ * failure, and writes a sentence to `why`, as dgraft_replica_open does. */
 bool dgraft_replica_restore(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
                             char *why, size_t why_bytes);
 

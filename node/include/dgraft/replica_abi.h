@@ -22,12 +22,12 @@ struct dgraft_replica_sizes {
 
 /* clang-format off */
 static const struct dgraft_replica_sizes dgraft_replica_header_sizes = {
-    offsetof(struct dgraft_replica_options, version) + sizeof(unsigned),
+    offsetof(struct dgraft_replica_options, keep_log_seconds) + sizeof(unsigned),
     offsetof(struct dgraft_replica_result, delivered) + sizeof(bool),
     offsetof(struct dgraft_replica_status, time_ahead_ns) + sizeof(uint64_t),
     offsetof(struct dgraft_replica_call, local) + sizeof(bool),
     offsetof(struct dgraft_replica_context, version) + sizeof(unsigned),
-    offsetof(struct dgraft_replica_source, backup) + sizeof(const char *),
+    offsetof(struct dgraft_replica_source, skip) + sizeof(uint64_t),
     offsetof(struct dgraft_replica_command, version) + sizeof(unsigned),
     offsetof(struct dgraft_replica_check_options, timeout_ms) + sizeof(unsigned),
     offsetof(struct dgraft_replica_check_report, why) + DGRAFT_REPLICA_WHY_BYTES};

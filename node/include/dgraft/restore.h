@@ -1,17 +1,18 @@
 /* Backup and restore: a new cluster begins with the state in an old cluster's files.
  *
- *     struct dgraft_inspect_summary summary;
- *     struct dgraft_position applied;
+ *     const struct dgraft_stored_source source = {.path = "n1"};
+ *     struct dgraft_stored_state state;
  *     struct dgraft_why why;
- *     if (dgraft_stored_state_load(dgraft_fs_posix(), "n1", &machine, &summary, &applied, &why) != DGRAFT_OK) {
+ *     if (dgraft_stored_state_load_to(dgraft_fs_posix(), &source, &machine, &state, &why) != DGRAFT_OK) {
  *         return failed(why.text);
  *     }
- *     if (!dgraft_restore_is_complete(dgraft_fs_posix(), "n1", &summary, &applied, &why) && !loss_accepted) {
+ *     if (!dgraft_restore_is_complete_to(dgraft_fs_posix(), &source, &state, &why) && !loss_accepted) {
  *         return failed(why.text);
  *     }
  *     const struct dgraft_restore what = {.directory = "new1", .cluster = "again", .node = 1,
  *                                         .members = "1=a:7001,2=b:7001,3=c:7001", .machine = &machine,
- *                                         .origin = dgraft_restore_origin(&summary, &applied)};
+ *                                         .origin = dgraft_restore_origin(&state.summary, &state.applied),
+ *                                         .version = state.version, .continues = state.end};
  *     if (dgraft_restore(&what, &why) != DGRAFT_OK) {
  *         return failed(why.text);
  *     }
@@ -19,8 +20,8 @@
  * The files may be the directory of a running or stopped node, a copy of one, or a snapshot file. The result is a
  * directory, which you can keep as a backup or open with dgraft_node_open.
  *
- * To go back to an earlier entry or time, use dgraft_stored_state_load_to and dgraft_restore_is_complete_to. Members
- * that were restored to different entries have different origins. */
+ * To go back to an earlier entry or time, set a limit in the source. Restore all members from the same files to the
+ * same entry, or they refuse each other. */
 #ifndef DGRAFT_RESTORE_H
 #define DGRAFT_RESTORE_H
 
@@ -52,6 +53,10 @@ struct dgraft_restore {
     /* The state's digest, if the machine cannot compute it. 0: as for `fingerprint`, the one that was loaded is carried
      * over, unless commands were applied after it. */
     uint64_t digest;
+    /* The `end` of the loaded state: the new cluster continues indexes, terms and log time after it. Versions before
+     * 0.3.0 refuse such a directory. All zero: it counts from the beginning, and `why` has a warning after OK. */
+    struct dgraft_log_point continues;
+    uint64_t skip; /* leaves out this many more indexes, which the old cluster may have used after its files end */
 };
 
 /* Returns whether a state that dgraft_stored_state_load loaded from `path` certainly has every write that its cluster
@@ -74,10 +79,9 @@ uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, con
 /* Makes the directory of an initial member whose log begins after a snapshot of the machine's state. The directory is
  * valid only when it is complete and synced. Until then its files are in DIRECTORY/partial, and finally some of them
  * beside it: they are removed after a failure, or by the next call if the process was killed. The new cluster has
- * identities of its own, and no client sessions. Its log counts entries from the beginning again: if the state holds
- * indexes, it must tell those of the old cluster from new ones, for example by the cluster's number. Returns OK;
- * CONFIG, also if a call that was killed had just finished the directory; UNSUPPORTED: the machine cannot save its
- * state, or failed to; or as dgraft_node_format. Takes the time to write the state and read it back. */
+ * identities of its own, and no client sessions. Returns OK; CONFIG, also if a call that was killed had just finished
+ * the directory; UNSUPPORTED: the machine cannot save its state, or failed to; or as dgraft_node_format. Takes the time
+ * to write the state and read it back. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgraft_why *why);
 
 #ifdef __cplusplus

@@ -22,8 +22,9 @@ extern "C" {
  * leader may have replaced them in the cluster. If *applied is before summary->last, the entry after it cannot be read.
  *
  * Returns OK; UNSUPPORTED: the machine has no `apply`, does not load the snapshot, or then has another `digest` than
- * was saved; DAMAGED or TOO_NEW: a start would refuse the directory; IO: also if a running node removes files faster than they can be read; otherwise as
- * dgraft_inspect. After an error the machine's state is of no use. Takes as long as a start. */
+ * was saved; DAMAGED or TOO_NEW: a start would refuse the directory; IO: also if a running node removes files faster
+ * than they can be read; otherwise as dgraft_inspect. After an error the machine's state is of no use. Takes as long as
+ * a start. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_stored_state_load(struct dgraft_fs *fs, const char *path,
                                                             const struct dgraft_state_machine *machine,
                                                             struct dgraft_inspect_summary *summary,
@@ -37,6 +38,12 @@ struct dgraft_stored_source {
     uint64_t last_time_ns;   /* since 1970: stops before the first entry whose log time is later; 0: no limit */
 };
 
+/* An entry, with its log time. */
+struct dgraft_log_point {
+    struct dgraft_position position; /* index 0: no entry */
+    uint64_t log_time_ns;            /* 0: unknown */
+};
+
 struct dgraft_stored_state {
     struct dgraft_inspect_summary summary; /* of `path` */
     struct dgraft_position applied;        /* the newest entry in the state */
@@ -46,11 +53,13 @@ struct dgraft_stored_state {
     uint32_t version;                      /* of the cluster's commands after `applied`, from 1 on */
     uint64_t saved_digest;                 /* of the snapshot with which the loading began */
     uint32_t saved_version;                /* that this digest was computed for; 0: there is no digest */
+    struct dgraft_log_point dropped;       /* the first entry beyond the limits, if the log has it */
+    struct dgraft_log_point end;           /* the highest index, term and time in the files, whatever the limits */
 };
 
 /* Loads an earlier state, for example the one before a mistake. It begins with the newest snapshot or backup within the
- * limits, or with entry 1 if the log still has it. Entries that a later leader replaced in this log are never applied.
- * If `machine` is NULL, only *state is filled in.
+ * limits, or with entry 1 if the log still has it. The log includes what `keep_log_ns` has kept. Entries that a later
+ * leader replaced in it are never applied. If `machine` is NULL, only *state is filled in.
  *
  * Returns as dgraft_stored_state_load, and: NOT_FOUND if the files do not reach back to a limit, or end before
  * `last_index`; `why` then names the entry that they reach, and its time. FOREIGN if the log does not continue the

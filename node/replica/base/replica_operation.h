@@ -14,15 +14,17 @@ struct operation {
     uint32_t version;
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
 
-    bool for_backup; /* a SAVE whose snapshot must be complete without the directory */
+    bool for_backup; /* a SAVE into a file for the caller */
 
     /* The state of a SAVE, for the node's threads. */
     dgraft_index save_index; /* the snapshot must reach this far; 0: the operation has not begun */
     bool save_requested;
     uint64_t saves_failed; /* before the request */
+    uint64_t backup_id;    /* 0: the backup has not begun */
 
     /* The result, once the call has ENDED. */
     enum dgraft_replica_end end;
+    int file; /* of a backup that is DONE; transferred to the caller */
     char why[DGRAFT_REPLICA_WHY_BYTES];
 };
 

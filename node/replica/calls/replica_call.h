@@ -180,9 +180,9 @@ enum dgraft_replica_end dgraft_calls_operate(struct dgraft_replica *replica, con
 /* The same without waiting, as dgraft_replica_submit_async. */
 enum dgraft_replica_start dgraft_calls_operate_async(struct dgraft_replica *replica, const struct operation *operation,
                                                      const struct dgraft_replica_call *call);
-/* Reads without `look`, and then saves the state, within a call. */
+/* Reads without `look`, and then saves the state, within a call. After DONE, the caller must close *file. */
 enum dgraft_replica_end dgraft_calls_read_and_save(struct dgraft_replica *replica, dgraft_time_ns deadline_ns,
-                                                   struct dgraft_replica_result *result);
+                                                   int *file, struct dgraft_replica_result *result);
 
 /* replica_call_result.c */
 

@@ -13,6 +13,7 @@ struct call_arguments {
     size_t size;
     void (*look)(void *state, void *argument);
     const struct dgraft_replica_call *options;
+    int *file; /* out, for a backup */
 };
 
 static dgraft_time_ns timeout_of(const struct dgraft_replica_call *options)
@@ -160,6 +161,9 @@ static enum dgraft_replica_end run_call(struct dgraft_replica *replica, const st
         dgraft_calls_queue(call);
         const enum command_state state = dgraft_calls_wait(call);
         const enum dgraft_replica_end end = dgraft_calls_report(call, state, result);
+        if (arguments->file != NULL && end == DGRAFT_REPLICA_DONE) {
+            *arguments->file = dgraft_calls_operation(call)->file;
+        }
         const bool lost_session = state == COMMAND_ENDED && end == DGRAFT_REPLICA_NOT_DONE &&
                                   arguments->kind == CALL_COMMAND && call->standing == STANDING_TAKES_PART;
         dgraft_calls_release(call, 1);
@@ -170,12 +174,13 @@ static enum dgraft_replica_end run_call(struct dgraft_replica *replica, const st
 }
 
 enum dgraft_replica_end dgraft_calls_read_and_save(struct dgraft_replica *replica, dgraft_time_ns deadline_ns,
-                                                   struct dgraft_replica_result *result)
+                                                   int *file, struct dgraft_replica_result *result)
 {
     static const struct dgraft_replica_call defaults;
     static const struct operation saving = {.kind = OPERATION_SAVE, .for_backup = true};
     const struct call_arguments read = read_arguments(NULL, &defaults);
-    const struct call_arguments save = operation_arguments(&saving, &defaults);
+    struct call_arguments save = operation_arguments(&saving, &defaults);
+    save.file = file;
     const enum dgraft_replica_end end = run_call(replica, &read, deadline_ns, result);
     return end == DGRAFT_REPLICA_DONE ? run_call(replica, &save, deadline_ns, result) : end;
 }

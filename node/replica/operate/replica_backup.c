@@ -1,8 +1,7 @@
 /* Writes backups (replica_operate.h).
  *
- * A backup is a copy of this member's snapshot file. The calling thread copies it through a descriptor of its own, so
+ * A backup is a copy of a file that the driver has made. The calling thread copies it through a descriptor of its own, so
  * the node neither waits for the copy, nor has to keep the file when it makes a newer one. */
-#include "file_names.h"
 #include "replica_operate.h"
 
 #include <dgraft/inspect.h>
@@ -18,7 +17,7 @@
 
 #define PART_SUFFIX ".part"
 
-enum { PIECE_BYTES = 256 * 1024, SYNC_BYTES = 32 * 1024 * 1024 };
+enum { PIECE_BYTES = 256 * 1024, FREED_BYTES = 1024 * 1024, SYNC_BYTES = 32 * 1024 * 1024 };
 
 struct backup {
     struct dgraft_replica *replica;
@@ -75,27 +74,16 @@ static bool open_part(struct backup *backup, const char *file)
     return backup->file >= 0 || fail_file(backup, "make a file beside", file);
 }
 
-/* Opens a snapshot that has everything that was done before. Returns -1 and a sentence on failure. */
-static int open_snapshot(const struct backup *backup)
+/* Frees the space of a file without a name in steps, because the log's syncs wait meanwhile. */
+static void close_snapshot(int snapshot)
 {
-    struct dgraft_driver_status status;
-    char path[PATH_MAX];
-    bool tried = false;
-    while (dgraft_calls_read_and_save(backup->replica, backup->deadline_ns, backup->result) == DGRAFT_REPLICA_DONE) {
-        dgraft_node_status(backup->replica->node, &status);
-        const struct dgraft_position at = status.core.snapshot.position;
-        (void)snprintf(path, sizeof path, "%s/" DGRAFT_SNAPSHOT_FORMAT, backup->directory, at.index, at.term);
-        const int file = open(path, O_RDONLY | O_CLOEXEC);
-        if (file >= 0) {
-            return file;
-        }
-        if (errno != ENOENT || tried) { /* otherwise a newer one may just have replaced it */
-            (void)fail_file(backup, "read", path);
-            return -1;
-        }
-        tried = true;
+    struct dgraft_fs *fs = dgraft_fs_posix();
+    int64_t size =
+        fs->ops->deleted(fs, snapshot) > 0 && fs->ops->unshared(fs, snapshot) > 0 ? fs->ops->size(fs, snapshot) : 0;
+    while (size > FREED_BYTES && ftruncate(snapshot, size - FREED_BYTES) == 0) {
+        size -= FREED_BYTES;
     }
-    return -1;
+    (void)close(snapshot);
 }
 
 /* Syncs as it goes, so that the last sync delays neither the end of the call nor the member's own writes for long. */
@@ -146,10 +134,11 @@ static bool check_copy(const struct backup *backup)
 static enum dgraft_replica_end fill_and_publish(struct backup *backup)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
-    const int snapshot = open_snapshot(backup);
+    int snapshot = -1;
+    (void)dgraft_calls_read_and_save(backup->replica, backup->deadline_ns, &snapshot, backup->result);
     const bool copied = snapshot >= 0 && copy_snapshot(backup, snapshot);
     if (snapshot >= 0) {
-        (void)close(snapshot);
+        close_snapshot(snapshot);
     }
     if (!copied || !check_copy(backup) ||
         (rename(backup->part, backup->target) != 0 && !fail_file(backup, "replace", backup->target))) {

@@ -54,6 +54,7 @@ struct replica_operating {
     struct dgraft_read read;
     bool reading; /* the driver has `read`, perhaps for an earlier stage */
     struct call_list saves;
+    uint64_t backups;           /* that were begun */
     dgraft_time_ns save_at_ns;  /* when to request a snapshot again */
     dgraft_time_ns query_at_ns; /* when to send REMOVED next; 0: a leader is heard */
 

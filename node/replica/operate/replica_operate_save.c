@@ -1,5 +1,11 @@
 /* Takes the operations that save the state to their end (replica_operate.h). */
+#include "driver_backup.h"
 #include "replica_operate.h"
+
+#include <unistd.h>
+
+#define CANNOT_SAVE_TEXT "this member cannot save its state: %.400s"
+#define NOT_SAVED_TEXT   "the state was not saved, because `save` or a write to the directory failed: `log` has the cause"
 
 /* Returns whether the call has ended. */
 static bool step_save(struct call *call, struct dgraft_driver *driver, const struct dgraft_driver_status *status)
@@ -8,28 +14,65 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
     save->save_index = save->save_index != 0 ? save->save_index : status->core.applied;
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_calls_release(call, 1);
-    } else if (save->for_backup && status->wrong_from != 0) {
-        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE,
-                           "this member's state is wrong: make the backup on a healthy member");
     } else if (status->core.snapshot.position.index >= save->save_index && !status->files_lost) {
-        if (save->for_backup && dgraft_driver_snapshot_is_interim(driver)) {
-            return false;
-        }
         dgraft_operate_end(call, DGRAFT_REPLICA_DONE, "%s", "");
     } else if (status->poisoned) {
-        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, "this member cannot save its state: %.400s",
-                           status->poisoned_why.text);
+        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, CANNOT_SAVE_TEXT, status->poisoned_why.text);
     } else if (status->keeps_snapshot) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, KEEPS_SNAPSHOT_TEXT);
     } else if (save->save_requested && status->snapshots.failed > save->saves_failed) {
-        dgraft_operate_end(
-            call, DGRAFT_REPLICA_NOT_DONE,
-            "the state was not saved, because `save` or a write to the directory failed: `log` has the cause");
+        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, NOT_SAVED_TEXT);
     } else {
         if (!save->save_requested) {
             save->saves_failed = status->snapshots.failed;
             save->save_requested = dgraft_driver_snapshot(driver) == DGRAFT_OK;
         }
+        return false;
+    }
+    return true;
+}
+
+static void hand_over_file(struct call *call, int file)
+{
+    struct operation *backup = dgraft_calls_operation(call);
+    backup->file = file;
+    backup->end = DGRAFT_REPLICA_DONE;
+    if (!dgraft_calls_finish(call, DGRAFT_PROPOSAL_COMMITTED, NULL)) {
+        (void)close(file);
+    }
+}
+
+/* Returns whether the call has ended. */
+static bool step_backup(struct call *call, struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+{
+    struct operation *backup = dgraft_calls_operation(call);
+    struct dgraft_why why;
+    backup->backup_id = backup->backup_id != 0 ? backup->backup_id : ++call->replica->operating->backups;
+    const uint64_t id = backup->backup_id;
+    if (!dgraft_calls_mark_sent(call)) {
+        dgraft_driver_backup_end(driver, id);
+        dgraft_calls_release(call, 1);
+        return true;
+    }
+    enum dgraft_status stage = dgraft_driver_backup_begin(driver, id, BACKUP_FROM_DISK, &why);
+    if (stage == DGRAFT_OK) {
+        stage = dgraft_driver_backup_read(driver, id, &(struct backup_piece){.size = 0}, &why);
+    }
+    if (stage == DGRAFT_OK) {
+        hand_over_file(call, dgraft_driver_backup_take_file(driver, id));
+    }
+    if (stage == DGRAFT_OK || stage == DGRAFT_STATUS_BUSY) {
+        return stage == DGRAFT_OK;
+    }
+    dgraft_driver_backup_end(driver, id);
+    if (stage == DGRAFT_STATUS_DAMAGED) {
+        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE,
+                           "this member's state is wrong: make the backup on a healthy member");
+    } else if (status->poisoned) {
+        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, CANNOT_SAVE_TEXT, status->poisoned_why.text);
+    } else if (stage != DGRAFT_STATUS_NOT_LEADER) {
+        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, NOT_SAVED_TEXT);
+    } else {
         return false;
     }
     return true;
@@ -46,7 +89,7 @@ void dgraft_operate_step_saves(struct dgraft_replica *replica, struct dgraft_dri
     operating->save_at_ns = dgraft_replica_clock_ns(replica) + OPERATE_PAUSE_NS;
     for (struct call *call = dgraft_calls_take_all(&operating->saves), *next; call != NULL; call = next) {
         next = call->next;
-        if (!step_save(call, driver, &status)) {
+        if (!(dgraft_calls_operation(call)->for_backup ? step_backup : step_save)(call, driver, &status)) {
             dgraft_calls_push(&operating->saves, call);
         }
     }

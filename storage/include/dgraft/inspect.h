@@ -45,6 +45,7 @@ struct dgraft_state_slot {
     uint64_t birth; /* the cluster fingerprint, which is kept while the members' list does not name every disk id; 0:
                            none */
     bool upgraded;  /* see dgraft_storage_note_upgrade */
+    dgraft_index inherited; /* see struct dgraft_storage_write */
 };
 
 struct dgraft_segment_header {

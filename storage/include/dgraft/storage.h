@@ -64,6 +64,16 @@ struct dgraft_storage_options {
     /* Refuse a log in which entries are missing (DAMAGED) before anything is written. For a cluster's only member,
      * because no other node can supply them. */
     bool complete;
+    /* For a driver: dropped segments are kept for this long, unless the disk gets short, so that a backup from within
+     * that time reaches every moment since (stored_state.h). 0: they are not kept. */
+    uint64_t keep_log_ns;
+};
+
+/* How far back a log reaches, with its kept segments. It continues every backup that ends at entry first - 1 or later. */
+struct dgraft_history {
+    dgraft_index first; /* 0: unknown */
+    uint64_t wall_ns;   /* when that entry was stored; 0: unknown */
+    uint64_t kept_segments;
 };
 
 /* Makes a directory for a node. It contains only its identity and `first`: the records (framed, contiguous from index
@@ -130,6 +140,7 @@ struct dgraft_found {
     bool joined;         /* the directory was made with an empty log */
     uint64_t made_store; /* the disk id when the directory was made; `identity` has the valid one */
     uint64_t birth;      /* see dgraft_storage_keep_birth */
+    dgraft_index inherited; /* see struct dgraft_storage_write */
 };
 void dgraft_storage_found(const struct dgraft_storage *storage, struct dgraft_found *found);
 
@@ -156,6 +167,9 @@ struct dgraft_storage_write {
     uint64_t wall_clock_ns;      /* time of day, for people */
     /* Descriptors of the records, `count` of them, borrowed for the call of dgraft_storage_prepare. */
     const struct dgraft_entry *entries;
+    /* With `state`, when a directory is restored: the last entry of the log that the cluster begins with. Versions
+     * before 0.3.0 then refuse the directory. 0: no change. */
+    dgraft_index inherited;
 };
 
 /* Writes the cluster fingerprint, by which a cluster recognizes its initial members; 0 removes it. It becomes durable

@@ -57,14 +57,15 @@ class Replica(Generic[S]):
                  key_file: Path | None = None, listen: str | None = None, program: str | None = None,
                  directory_lost: bool = False, admin: bool | None = None,
                  leader_changed: Callable[[int], object] | None = None, first_start_ms: int = 60000,
-                 election_timeout_ms: int = 300, flight_path: Path | None = None) -> None:
+                 election_timeout_ms: int = 300, flight_path: Path | None = None, keep_log_seconds: int = 0) -> None:
         self._machine = Machine(state, leader_changed)
         self._options = c.Options(
             directory=string('directory', directory), members=string('members', members), id=unsigned('id', id),
             key_file=string('key_file', key_file), listen=string('listen', listen), program=string('program', program),
             directory_lost=directory_lost, admin={None: c.ADMIN_DEFAULT, True: c.ADMIN_ON, False: c.ADMIN_OFF}[admin],
             first_start_ms=unsigned('first_start_ms', first_start_ms), flight_path=string('flight_path', flight_path),
-            election_timeout_ms=unsigned('election_timeout_ms', election_timeout_ms))
+            election_timeout_ms=unsigned('election_timeout_ms', election_timeout_ms),
+            keep_log_seconds=unsigned('keep_log_seconds', keep_log_seconds))
         self._unused = threading.Lock()
         self._handle: int | None = None  # stays valid after closing: the library then refuses calls
         self._process = os.getpid()
@@ -255,13 +256,15 @@ class Replica(Generic[S]):
         self._operate(c.backup, timeout, string('file', file))
 
     def restore(self, path: Path, *, accept_loss: bool = False, last_index: int = 0, last_time_ns: int = 0,
-                backup: Path | None = None) -> None:
+                backup: Path | None = None, continue_log: bool = False, skip: int = 0) -> None:
         """Instead of opening, makes the directory for a member of a new cluster, from a backup or an old directory.
 
         Do this for every member, from the same source. Then open each with a new Replica and a new object. The options
-        are those of dgraft_replica_source; `last_index` goes back to before a mistake. Raises OpenError."""
+        are those of dgraft_replica_source. Set `continue_log`, so that no index is used twice; `last_index` goes back
+        to before a mistake. Raises OpenError."""
         source = c.Source(string('path', path), accept_loss, unsigned('last_index', last_index, 2**64 - 1),
-                          unsigned('last_time_ns', last_time_ns, 2**64 - 1), string('backup', backup))
+                          unsigned('last_time_ns', last_time_ns, 2**64 - 1), string('backup', backup), continue_log,
+                          unsigned('skip', skip, 2**64 - 1))
         why = ctypes.create_string_buffer(c.WHY_BYTES)
 
         def run() -> None:

@@ -1,7 +1,9 @@
 """dgraft/replica.h for ctypes. Structs and constants have the header's names, and a test compares them with it."""
 
 from ctypes import CFUNCTYPE, POINTER, Structure, c_bool, c_char, c_char_p, c_int, c_size_t, c_ubyte, c_uint, c_uint64
-from ctypes import c_void_p
+from ctypes import c_void_p, sizeof
+from functools import partial
+from typing import Any
 
 from ._library import function
 
@@ -31,7 +33,7 @@ class Options(Structure):
                 ('save', Save), ('load', Load), ('log', Log), ('key_file', c_char_p), ('listen', c_char_p),
                 ('first_start_ms', c_uint), ('directory_lost', c_bool), ('program', c_char_p),
                 ('election_timeout_ms', c_uint), ('leader_changed', LeaderChanged), ('admin', c_int),
-                ('flight_path', c_char_p), ('digest', Digest), ('version', c_uint)]
+                ('flight_path', c_char_p), ('digest', Digest), ('version', c_uint), ('keep_log_seconds', c_uint)]
 
 
 class Result(Structure):
@@ -63,10 +65,16 @@ class Context(Structure):
 
 class Source(Structure):
     _fields_ = [('path', c_char_p), ('accept_loss', c_bool), ('last_index', c_uint64), ('last_time_ns', c_uint64),
-                ('backup', c_char_p)]
+                ('backup', c_char_p), ('continue_log', c_bool), ('skip', c_uint64)]
 
 
-open = function(PREFIX + 'open', c_void_p, POINTER(Options), c_char_p, c_size_t)
+def _sized(name: str, result: Any, *arguments: Any) -> Any:
+    """Returns a function that takes the Options and the Source above. Under its plain name it takes those of 0.2.0."""
+    sizes = (c_size_t * 9)(sizeof(Options), 0, 0, 0, 0, sizeof(Source))
+    return partial(function(f'{PREFIX}{name}_sized', result, POINTER(c_size_t), *arguments), sizes)
+
+
+open = _sized('open', c_void_p, POINTER(Options), c_char_p, c_size_t)
 close = function(PREFIX + 'close', None, c_void_p)
 write = function(PREFIX + 'write', None, c_void_p, c_char_p, c_size_t)
 get_status = function(PREFIX + 'get_status', None, c_void_p, POINTER(Status))
@@ -81,4 +89,4 @@ transfer = function(PREFIX + 'transfer', c_int, c_void_p, c_uint, POINTER(Result
 upgrade = function(PREFIX + 'upgrade', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
 save = function(PREFIX + 'save', c_int, c_void_p, POINTER(Result), c_uint)
 backup = function(PREFIX + 'backup', c_int, c_void_p, c_char_p, POINTER(Result), c_uint)
-restore = function(PREFIX + 'restore', c_bool, POINTER(Options), POINTER(Source), c_char_p, c_size_t)
+restore = _sized('restore', c_bool, POINTER(Options), POINTER(Source), c_char_p, c_size_t)

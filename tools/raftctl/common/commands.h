@@ -6,6 +6,7 @@
 #include <argp.h>
 
 int command_format(int argc, char **argv);
+int command_restore(int argc, char **argv);
 int command_inspect(int argc, char **argv);
 int command_log(int argc, char **argv);
 int command_verify(int argc, char **argv);
@@ -27,6 +28,7 @@ int command_decode(int argc, char **argv);
 
 /* Their options, by which raftctl tells the name of a command from the value of an option before it. */
 extern const struct argp command_format_argp;
+extern const struct argp command_restore_argp;
 extern const struct argp command_inspect_argp;
 extern const struct argp command_log_argp;
 extern const struct argp command_verify_argp;

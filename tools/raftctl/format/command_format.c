@@ -3,13 +3,13 @@
 #include "commands.h"
 #include "format_from.h"
 #include "format_join.h"
+#include "format_options.h"
 #include "format_other.h"
 #include "point_options.h"
 
 #include <argp.h>
 #include <cli_escape.h>
 #include <cli_parse.h>
-#include <cli_value.h>
 #include <dgraft/inspect.h>
 #include <dgraft/node.h>
 #include <input_files.h>
@@ -17,34 +17,11 @@
 #include <kv_owner.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-
-struct arguments {
-    const char *directory;
-    const char *cluster;
-    const char *members_text;
-    const char *key_file;
-    struct dgraft_stored_source from; /* files from which to copy the first keys */
-    bool accept_loss;
-    bool other_program; /* the directory is not for raftd */
-    const char *join;   /* servers of the cluster to join; NULL: a new cluster */
-    bool replace;       /* the node is a member whose disk is lost */
-    uint64_t node;
-    struct dgraft_members members;
-};
-
-enum { OPTION_ACCEPT_LOSS = 256 };
 
 static const struct argp_option options[] = {
-    {"cluster", 'c', "NAME", 0, "The cluster's name: the same for all its nodes", 0},
-    {"node", 'n', "N", 0, "This node's number in the members' list", 0},
-    {"members", 'm', "LIST", 0,
-     "All initial members as ID=HOST:PORT,... (IPv6 as ID=[ADDRESS]:PORT; ID=HOST:PORT/learner for one that only "
-     "receives), separated by commas, spaces or lines: the same list for all nodes",
-     0},
     {"from", 'f', "PATH", 0,
-     "Begin with the state of a backup, or of another node's directory, running or not. Every initial member gets the "
-     "same",
+     "As `raftctl restore`, but the new cluster counts indexes from the beginning, which can change the state of a "
+     "program that uses them",
      0},
     {"accept-loss", OPTION_ACCEPT_LOSS, NULL, 0,
      "With --from: go on although PATH may lack confirmed writes: it is damaged, or neither a backup nor the only "
@@ -55,123 +32,12 @@ static const struct argp_option options[] = {
     {"replace", 'r', "SERVERS", 0,
      "Instead of --join: make a new directory for a member of the cluster of these servers whose disk is lost for good",
      0},
-    {"key", 'k', "FILE", 0,
-     "With --join or --replace: the key to ask the servers with; without it the environment's DGRAFT_KEY", 0},
+    {"key", 'k', "FILE", 0, "With --join or --replace: the key file for these servers (default: $DGRAFT_KEY)", 0},
     {0},
 };
 
-/* Returns what is wrong with a cluster's name, or NULL. The name appears in files, in JSON and on terminals. */
-static const char *name_wrong(const char *name)
-{
-    size_t length = strlen(name);
-    struct dgraft_identity identity;
-    if (length == 0 || length >= sizeof(identity.cluster_name)) {
-        return "--cluster wants a name of 1 to 63 characters";
-    }
-    for (size_t i = 0; i < length; i++) {
-        bool letter = (name[i] >= 'a' && name[i] <= 'z') || (name[i] >= 'A' && name[i] <= 'Z');
-        bool other = (name[i] >= '0' && name[i] <= '9') || name[i] == '.' || name[i] == '_' || name[i] == '-';
-        if (!letter && !other) {
-            return "--cluster wants a name of letters, digits, '.', '_' and '-' only";
-        }
-    }
-    return NULL;
-}
-
-/* Ends the process with exit code 2 and a sentence if arguments are missing, or do not fit together. */
-static void check(struct arguments *arguments, const struct argp_state *state)
-{
-    char why[256] = "";
-    char escaped[512];
-    if (arguments->directory == NULL) {
-        argp_error(state, "which directory is to be made?");
-    }
-    if (arguments->node == 0) {
-        argp_error(state, "--node N is missing: which of the members is this?");
-    }
-    if (arguments->accept_loss && arguments->from.path == NULL) {
-        argp_error(state, "--accept-loss is about the files that --from names");
-    }
-    if (point_given(&arguments->from) && arguments->from.path == NULL) {
-        argp_error(state, "--to and --backup are about the files that --from names");
-    }
-    if (arguments->join != NULL) {
-        if (arguments->from.path != NULL) {
-            argp_error(state, "a node that joins gets its state from the leader: leave --from out");
-        }
-        if (arguments->cluster != NULL || arguments->members_text != NULL) {
-            argp_error(state, "--%s asks the cluster for its name and members: leave --cluster and --members out",
-                       arguments->replace ? "replace" : "join");
-        }
-        return;
-    }
-    if (arguments->cluster == NULL) {
-        argp_error(state, "--cluster NAME is missing: give all nodes the same name");
-    } else if (name_wrong(arguments->cluster) != NULL) {
-        argp_error(state, "%s", name_wrong(arguments->cluster));
-    }
-    if (arguments->members_text == NULL) {
-        argp_error(state, "--members 1=HOST:PORT,... is missing: list all initial members, this node included");
-    }
-    if (dgraft_members_parse(arguments->members_text, &arguments->members, why, sizeof(why)) != DGRAFT_OK) {
-        argp_error(state, "%s", cli_escape_text(why, escaped, sizeof(escaped)));
-    }
-    if (dgraft_members_find(&arguments->members, (dgraft_node_id)arguments->node) == NULL) {
-        argp_error(state, "node %" PRIu64 " is not among the members: add it to --members, or correct --node",
-                   arguments->node);
-    }
-}
-
-static error_t parse(int key, char *argument, struct argp_state *state)
-{
-    struct arguments *arguments = state->input;
-    switch (key) {
-    case 'c':
-        arguments->cluster = argument;
-        return 0;
-    case 'n':
-        arguments->node = cli_value_number(state, "--node", argument, 1, DGRAFT_NODE_ID_MAX);
-        return 0;
-    case 'm':
-        arguments->members_text = argument;
-        return 0;
-    case 'f':
-        arguments->from.path = argument;
-        return 0;
-    case OPTION_ACCEPT_LOSS:
-        arguments->accept_loss = true;
-        return 0;
-    case 'k':
-        arguments->key_file = argument;
-        return 0;
-    case 'j':
-    case 'r':
-        if (arguments->join != NULL) {
-            argp_error(state,
-                       "--join is for a new member, --replace for one that lost its disk: give one of them, once");
-        }
-        arguments->join = argument;
-        arguments->replace = key == 'r';
-        return 0;
-    case ARGP_KEY_INIT:
-        state->child_inputs[0] = &arguments->from;
-        return 0;
-    case ARGP_KEY_ARG:
-        if (arguments->directory != NULL) {
-            argp_error(state, "one directory at a time: each node has its own");
-        }
-        arguments->directory = argument;
-        return 0;
-    case ARGP_KEY_END:
-        check(arguments, state);
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
-
 /* Prints how to start a node of another program than raftd. */
-static void print_next_for_other(const struct arguments *arguments, const struct format_join *join)
+static void print_next_for_other(const struct format_arguments *arguments, const struct format_join *join)
 {
     char address[DGRAFT_ADDRESS_TEXT_BYTES + 8];
     if (arguments->replace) {
@@ -185,13 +51,13 @@ static void print_next_for_other(const struct arguments *arguments, const struct
     } else {
         (void)printf("next: %sstart your program on it (replica.h: with the same list in `members`)\n",
                      arguments->members.count > 1
-                         ? "format the other members with the same --cluster, --members and --from, then "
+                         ? "make the other members from the same files, changing only DIR and --node, then "
                          : "");
     }
 }
 
 /* Reads the new directory, and prints what was made. */
-static int print_made(const struct arguments *arguments, const struct format_join *join)
+static int print_made(const struct format_arguments *arguments, const struct format_join *join)
 {
     static const struct dgraft_inspect_visitor nothing = {.context = NULL};
     struct dgraft_inspect_summary summary;
@@ -201,7 +67,7 @@ static int print_made(const struct arguments *arguments, const struct format_joi
     char key[1024 + 8];
     if (dgraft_inspect(dgraft_fs_posix(), arguments->directory, &nothing, &summary, &why) != DGRAFT_OK ||
         !summary.has_identity || summary.damages != 0) {
-        (void)fprintf(stderr, "raftctl format: what was just written cannot be read back: check the disk. %s\n",
+        (void)fprintf(stderr, "raftctl: what was just written cannot be read back: check the disk. %s\n",
                       cli_escape_text(why.text, escaped, sizeof(escaped)));
         return EXIT_FAILURE;
     }
@@ -238,10 +104,9 @@ static int print_made(const struct arguments *arguments, const struct format_joi
         return EXIT_SUCCESS;
     }
     if (arguments->from.path != NULL && arguments->members.count > 1) {
-        (void)printf(
-            "next: format the other members with the same --cluster, --members and --from, on each a copy of the "
-            "same files%s, then start each: raftd %s\n",
-            point_given(&arguments->from) ? " and --to with the index above" : "", escaped);
+        (void)printf("next: make the other members from copies of the same files, with the same options but --node%s, "
+                     "then start each: raftd %s\n",
+                     arguments->from.last_time_ns != 0 ? " (give --to the index above)" : "", escaped);
         return EXIT_SUCCESS;
     }
     if (arguments->members.count == 1) {
@@ -256,7 +121,7 @@ static int print_made(const struct arguments *arguments, const struct format_joi
 }
 
 /* Makes the directory for a new cluster, with the state from other files if requested. */
-static enum dgraft_status format_initial_member(struct arguments *arguments, struct dgraft_why *why)
+static enum dgraft_status format_initial_member(struct format_arguments *arguments, struct dgraft_why *why)
 {
     const dgraft_node_id node = (dgraft_node_id)arguments->node;
     if (arguments->from.path == NULL) {
@@ -267,16 +132,16 @@ static enum dgraft_status format_initial_member(struct arguments *arguments, str
                                      .cluster = arguments->cluster,
                                      .members = arguments->members_text,
                                      .node = node,
-                                     .accept_loss = arguments->accept_loss};
+                                     .accept_loss = arguments->accept_loss,
+                                     .continues = arguments->continues,
+                                     .skip = arguments->skip};
     arguments->other_program = kv_foreign(input_fs(), arguments->from.path, NULL);
     return arguments->other_program ? format_other(&what, why) : format_from(&what, why);
 }
 
-static const struct argp_child children[] = {{&point_argp, 0, NULL, 0}, {0}};
-
 const struct argp command_format_argp = {
     options,
-    parse,
+    format_parse,
     "DIR",
     "Makes DIR, which must not exist or be empty, for one node of a new cluster: its "
     "identity, and a log that begins "
@@ -289,36 +154,38 @@ const struct argp command_format_argp = {
     "  # A fourth, later:\n"
     "  raftctl format node4 --node 4 --join 127.0.0.1:7001\n"
     "  # A new disk for the third, whose old one died:\n"
-    "  raftctl format node3 --node 3 --replace 127.0.0.1:7001\n"
-    "  # A new cluster with the keys of n1, when the majority is lost for good:\n"
-    "  raftctl format new1 --cluster demo2 --node 1 --members 1=127.0.0.1:7001 \\\n"
-    "    --from n1 --accept-loss",
-    children,
+    "  raftctl format node3 --node 3 --replace 127.0.0.1:7001",
+    format_children,
     NULL,
     NULL};
 
-int command_format(int argc, char **argv)
+int format_run(const char *program, struct format_arguments *arguments)
 {
-    struct arguments arguments = {0};
     struct dgraft_why why = {.text = ""};
     char escaped[2 * DGRAFT_WHY_BYTES];
-    cli_parse(&command_format_argp, argc, argv, &arguments);
-    if (arguments.from.path != NULL && !point_open(argv[0], &arguments.from)) {
+    if (arguments->from.path != NULL && !point_open(program, &arguments->from)) {
         return EXIT_FAILURE;
     }
-    struct format_join join = {.directory = arguments.directory,
-                               .servers = arguments.join,
-                               .key_file = arguments.key_file,
-                               .node = arguments.node,
-                               .replace = arguments.replace};
+    struct format_join join = {.directory = arguments->directory,
+                               .servers = arguments->join,
+                               .key_file = arguments->key_file,
+                               .node = arguments->node,
+                               .replace = arguments->replace};
     enum dgraft_status status =
-        arguments.join != NULL ? format_join(&join, &why) : format_initial_member(&arguments, &why);
+        arguments->join != NULL ? format_join(&join, &why) : format_initial_member(arguments, &why);
     if (status != DGRAFT_OK) {
         (void)fprintf(
-            stderr, "raftctl format: %s\n",
+            stderr, "%s: %s\n", program,
             cli_escape_text(why.text[0] != '\0' ? why.text : dgraft_status_text(status), escaped, sizeof(escaped)));
         return status == DGRAFT_STATUS_CONFIG ? EXIT_MISUSE : EXIT_FAILURE;
     }
-    arguments.other_program = arguments.other_program || (arguments.join != NULL && !join.raftd);
-    return print_made(&arguments, &join);
+    arguments->other_program = arguments->other_program || (arguments->join != NULL && !join.raftd);
+    return print_made(arguments, &join);
+}
+
+int command_format(int argc, char **argv)
+{
+    struct format_arguments arguments = {0};
+    cli_parse(&command_format_argp, argc, argv, &arguments);
+    return format_run(argv[0], &arguments);
 }

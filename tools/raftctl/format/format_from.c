@@ -3,6 +3,7 @@
 
 #include "format_damaged.h"
 #include "point_options.h"
+#include "point_report.h"
 
 #include <cli_escape.h>
 #include <dgraft/restore.h>
@@ -12,6 +13,7 @@
 #include <kv_owner.h>
 #include <kv_snapshot.h>
 #include <kv_store.h>
+#include <restore_finish.h>
 #include <stdio.h>
 
 #define READS_MAX 5 /* for the directory of a running node, which removes files meanwhile */
@@ -19,9 +21,7 @@
 struct format_from_result {
     uint64_t keys;
     uint64_t bytes;
-    dgraft_index applied;     /* the last entry of the old log that is included */
-    uint64_t log_time_ns;     /* of that entry; 0: it is not shown */
-    uint32_t version;         /* of the commands after that entry */
+    struct dgraft_stored_state state;
     bool complete;            /* no confirmed write can follow it */
     struct dgraft_why doubts; /* otherwise: why one may */
     struct format_damaged damaged;
@@ -86,11 +86,9 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
     const struct dgraft_state_machine machine = kv_machine(*kv);
     enum dgraft_status status = dgraft_inspect(input_fs(), what->source.path, &visitor, &summary, why);
     if (status == DGRAFT_OK) {
-        struct dgraft_stored_state state;
-        status = dgraft_stored_state_load_to(input_fs(), &what->source, &machine, &state, why);
-        summary = state.summary;
-        applied = state.applied;
-        result->version = state.version;
+        status = dgraft_stored_state_load_to(input_fs(), &what->source, &machine, &result->state, why);
+        summary = result->state.summary;
+        applied = result->state.applied;
     }
     if (status == DGRAFT_OK && applied.index < summary.last.index) {
         status = dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
@@ -109,13 +107,15 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
                                      summary.identity.cluster, *kv, &applied, &result->damaged);
         summary.end_lost = summary.end_lost || result->damaged.missing.end_lost;
         summary.last = applied; /* `missing` names what was passed over */
-        result->version = result->damaged.missing.version;
+        result->state.version = result->damaged.missing.version;
+        result->state.log_time_ns = 0;
+        dgraft_log_point_raise(&result->state.end, applied, 0);
         *why = result->damaged.why;
     } else if (status == DGRAFT_STATUS_DAMAGED) {
         print_remedy(what, damaged && !what->accept_loss, summary.damages != 0, why);
     }
     *origin = mix_missing(dgraft_restore_origin(&summary, &applied), &result->damaged);
-    result->applied = applied.index;
+    result->state.applied = applied;
     if (status == DGRAFT_OK) {
         result->complete =
             dgraft_restore_is_complete(input_fs(), what->source.path, &summary, &applied, &result->doubts);
@@ -135,12 +135,10 @@ static enum dgraft_status read_earlier(const struct format_from *what, struct kv
     const enum dgraft_status status = dgraft_stored_state_load_to(input_fs(), &what->source, &machine, &state, why);
     if (status == DGRAFT_OK) {
         *origin = dgraft_restore_origin(&state.summary, &state.applied);
-        result->applied = state.applied.index;
-        result->log_time_ns = state.log_time_ns;
-        result->version = state.version;
+        result->state = state;
         result->complete = dgraft_restore_is_complete_to(input_fs(), &what->source, &state, &result->doubts);
     }
-    return status;
+    return status == DGRAFT_OK ? point_check(&what->source, &state, why) : status;
 }
 
 static enum dgraft_status read_source(const struct format_from *what, struct kv **kv, uint64_t *origin,
@@ -181,7 +179,10 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
                                            .origin = origin,
                                            .fingerprint = fingerprint_of(kv),
                                            .program = KV_PROGRAM,
-                                           .version = result->version};
+                                           .version = result->state.version,
+                                           .continues = what->continues ? result->state.end
+                                                                        : (struct dgraft_log_point){{0, 0}, 0},
+                                           .skip = what->skip};
     struct kv_stats stats;
     kv->hash = 0; /* it belongs to the old log, like the numbers */
     kv->stats = (struct kv_stats){.applied = 0};
@@ -191,12 +192,30 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
     return dgraft_restore(&restore, why);
 }
 
-static void print_saved(const struct format_from_result *result)
+void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state)
+{
+    if (what->continues || point_given(&what->source)) {
+        point_print(stdout, &what->source, state);
+    }
+    if (what->continues) {
+        (void)printf("  new entries    from index %" PRIu64 " on\n", state->end.position.index + what->skip + 1);
+    }
+    if (what->continues && state->summary.running) {
+        (void)fflush(stdout);
+        (void)fputs("warning: the old node is still running. If its log grows, both clusters use the same indexes, and "
+                    "members that are restored later refuse this one; stop it first\n",
+                    stderr);
+    }
+}
+
+static void print_saved(const struct format_from *what, const struct format_from_result *result)
 {
     char escaped[2 * DGRAFT_WHY_BYTES];
     char text[POINT_TEXT_BYTES];
-    (void)printf("%" PRIu64 " keys, %" PRIu64 " bytes, as of %s of the old cluster\n", result->keys, result->bytes,
-                 point_text(result->applied, result->log_time_ns, text));
+    (void)printf(
+        "%" PRIu64 " keys, %" PRIu64 " bytes, as of %s of the old cluster\n", result->keys, result->bytes,
+        point_text(result->state.applied.index, point_given(&what->source) ? result->state.log_time_ns : 0, text));
+    format_from_print_point(what, &result->state);
     format_damaged_print(&result->damaged);
     if (!result->complete) {
         (void)printf("  %s\n", cli_escape_text(result->doubts.text, escaped, sizeof escaped));
@@ -225,7 +244,7 @@ enum dgraft_status format_from(const struct format_from *what, struct dgraft_why
         status = make(what, kv, origin, &result, why);
     }
     if (status == DGRAFT_OK) {
-        print_saved(&result);
+        print_saved(what, &result);
     }
     kv_free(kv);
     return status;

@@ -1,4 +1,4 @@
-/* raftctl format --from: makes a new cluster that begins with the keys in an old cluster's files. */
+/* raftctl restore and format --from: make a new cluster that begins with the keys in an old cluster's files. */
 #ifndef RAFTCTL_FORMAT_FROM_H
 #define RAFTCTL_FORMAT_FROM_H
 
@@ -15,11 +15,16 @@ struct format_from {
     const char *members;
     dgraft_node_id node;
     bool accept_loss; /* accept a directory that lacks entries, or whose other voters may know later ones */
+    bool continues;   /* the indexes, terms and log time */
+    uint64_t skip;
 };
 
 /* Reads the keys, makes the directory with them, and reads everything back. Prints what was saved, and what may be
  * missing or outdated. Returns OK, or an error and a sentence. */
 enum dgraft_status format_from(const struct format_from *what, struct dgraft_why *why);
+
+/* Prints the last entry that was kept, and how the new log goes on. */
+void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state);
 
 /* Refuses a source that may lack confirmed writes, and says how to go on. Returns CONFIG. */
 enum dgraft_status format_from_refuse_loss(const struct dgraft_why *doubts, struct dgraft_why *why);

@@ -253,6 +253,9 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
         json_object_set_new(object, "recovering", json_boolean(summary->recovering));
         json_object_set_new(object, "end_lost", json_boolean(summary->end_lost));
         set_interruption(object, &result->interruption);
+        output_set_number(object, "history_first", result->history.first);
+        output_set_number(object, "history_time_ms", result->history.wall_ns / 1000000);
+        output_set_number(object, "kept_segments", result->history.kept_segments);
     }
     inspect_object_print(stream, object);
 }

@@ -8,6 +8,7 @@
 #include <cli_escape.h>
 #include <cli_wrap.h>
 #include <inttypes.h>
+#include <status_view.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -235,6 +236,10 @@ static void print_identity(const struct view *view, const char *path, const stru
     (void)fprintf(view->stream, summary->vote == 0 ? "none" : "for node %u", summary->vote);
     (void)fprintf(view->stream, "; floor %" PRIu64 " of term %" PRIu64 ", commit at least %" PRIu64 "\n",
                   summary->floor.index, summary->floor.term, summary->commit);
+    if (summary->snapshot.index != 0 && view->result.history.first != 0) {
+        (void)fputs("  its history ", view->stream);
+        status_print_history(view->stream, &view->result.history);
+    }
     if (summary->spares > 0) {
         (void)fprintf(view->stream, "  %" PRIu64 " segment%s prepared for later\n", summary->spares,
                       summary->spares == 1 ? "" : "s");

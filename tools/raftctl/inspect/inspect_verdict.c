@@ -6,6 +6,7 @@
 #include <dgraft/advice.h>
 #include <dgraft/snapshot_members.h>
 #include <errno.h>
+#include <history_view.h>
 #include <inttypes.h>
 
 static int stop(void *context, const char *name)
@@ -42,6 +43,8 @@ void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_ins
     result->interruption = find_interruption(fs, path, result, &before);
     result->other = result->status == DGRAFT_STATUS_DAMAGED ? inspect_other(fs, path) : NULL;
     result->single = fs->ops->list(fs, path, stop, NULL) == -ENOTDIR;
+    result->history = result->status == DGRAFT_OK ? dgraft_history_of(fs, path, &result->summary)
+                                                  : (struct dgraft_history){.first = 0};
 }
 
 bool inspect_healthy(const struct inspect_result *result)

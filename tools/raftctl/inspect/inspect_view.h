@@ -41,6 +41,7 @@ struct inspect_result {
     uint32_t newer;    /* findings that a newer version wrote something */
     const char *other; /* describes the file if another command reads it; otherwise NULL */
     bool single;       /* the path is a file */
+    struct dgraft_history history;
     struct apply_interruption interruption;
 };
 

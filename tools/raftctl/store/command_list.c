@@ -3,10 +3,11 @@
 #include "commands.h"
 #include "list_print.h"
 #include "point_options.h"
+#include "point_report.h"
 
 #include <cli_escape.h>
 #include <cli_parse.h>
-#include <dgraft/stored_state.h>
+#include <dgraft/restore.h>
 #include <errno.h>
 #include <input_files.h>
 #include <inttypes.h>
@@ -165,12 +166,14 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
     const bool end_lost = summary->end_lost && !state->at_limit;
     const bool unreadable = applied < summary->last.index && !state->at_limit;
     char text[POINT_TEXT_BYTES];
+    struct dgraft_why doubts;
     struct kv_stats stats;
     kv_stats(kv, &stats);
     const dgraft_index known = summary->commit > summary->snapshot.index ? summary->commit : summary->snapshot.index;
-    if (files->last_time_ns != 0) {
+    if (files->last_time_ns != 0 || files->last_index != 0) {
         (void)fprintf(stderr, "%s: this is the state after %s%s\n", program,
                       point_text(applied, state->log_time_ns, text), state->at_limit ? "" : ", where the files end");
+        point_print(stderr, files, state);
     }
     if (unreadable) {
         (void)fprintf(stderr,
@@ -192,6 +195,9 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
                       "%s: changes after entry %" PRIu64
                       " are in it that this node did not know to be committed: a cluster of several may have others\n",
                       program, known);
+    } else if (point_given(files) && !dgraft_restore_is_complete_to(input_fs(), files, state, &doubts)) {
+        char escaped[2 * DGRAFT_WHY_BYTES];
+        (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(doubts.text, escaped, sizeof escaped));
     }
     return true;
 }
@@ -205,7 +211,8 @@ static int list_files(const char *program, const struct arguments *arguments, st
     bool done = false;
     if (kv != NULL && page != NULL && !kv_foreign(input_fs(), arguments->files.path, &why)) {
         const struct dgraft_state_machine machine = kv_machine(kv);
-        done = dgraft_stored_state_load_to(input_fs(), &arguments->files, &machine, &state, &why) == DGRAFT_OK;
+        done = dgraft_stored_state_load_to(input_fs(), &arguments->files, &machine, &state, &why) == DGRAFT_OK &&
+               point_check(&arguments->files, &state, &why) == DGRAFT_OK;
     }
     if (!done) {
         char escaped[2 * DGRAFT_WHY_BYTES];

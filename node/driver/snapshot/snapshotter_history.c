@@ -1,0 +1,59 @@
+/* Looks after the segments that are kept when the log drops them (kept_segments.h), and says when some go early. */
+#include "file_names.h"
+#include "snapshotter_parts.h"
+
+/* How often the free space is checked while the log grows, and otherwise. */
+#define LOOK_BUSY_NS UINT64_C(100000000)
+#define LOOK_IDLE_NS UINT64_C(1000000000)
+
+/* A disk that is too small for the wanted history is short after every snapshot. */
+#define WARN_EVERY_NS UINT64_C(600000000000)
+
+/* The next snapshot and the log before it must fit this many times. */
+#define RESERVE_TIMES 2u
+
+bool dgraft_history_is_due(struct snapshotter *snapshotter)
+{
+    const struct base *base = snapshotter->base;
+    struct snapshot_history *history = &snapshotter->history;
+    struct dgraft_storage *storage = snapshotter->log->storage;
+    const dgraft_time_ns pause_ns = history->durable != snapshotter->log->durable ? LOOK_BUSY_NS : LOOK_IDLE_NS;
+    if (!history->is_stale && (history->known.kept_segments == 0 || base->now_ns < history->looked_at_ns + pause_ns)) {
+        return false;
+    }
+    const uint64_t snapshot_bytes = dgraft_storage_snapshot(storage).size;
+    history->limits = (struct kept_limits){
+        .wall_ns = base->wall_ns,
+        .reserve_bytes = RESERVE_TIMES * (snapshot_bytes + dgraft_snapshotter_log_bytes(snapshotter)),
+        .restart = dgraft_kept_restart(storage)};
+    history->looked_at_ns = base->now_ns;
+    history->durable = snapshotter->log->durable;
+    return true;
+}
+
+void dgraft_history_tended(struct snapshotter *snapshotter)
+{
+    static const char *const causes[] = {
+        [KEPT_NO_SPACE] = "were removed early, because the disk is getting short",
+        [KEPT_CUT_OFF] = "were removed, because this node has received a snapshot instead of the entries after them",
+        [KEPT_UNWANTED] = "were removed, because this node is no longer set to keep them",
+        [KEPT_NOT_MOVED] = "lack one, because it could not be moved into that folder"};
+    struct base *base = snapshotter->base;
+    struct snapshot_history *history = &snapshotter->history;
+    const enum kept_loss loss = history->report.loss;
+    history->known = history->report.history;
+    history->is_stale = history->report.has_more;
+    if (loss != KEPT_ALL && (loss != history->warned_of || base->now_ns >= history->warned_at_ns + WARN_EVERY_NS)) {
+        history->warned_of = loss;
+        history->warned_at_ns = base->now_ns;
+        dgraft_base_log(base, DGRAFT_LOG_WARNING,
+                        "the old log segments in %s/" DGRAFT_KEPT_FOLDER " %s: its history begins with entry %llu",
+                        base->options.directory, causes[loss], (unsigned long long)history->known.first);
+    }
+}
+
+dgraft_time_ns dgraft_history_wake_at(const struct snapshotter *snapshotter)
+{
+    const dgraft_time_ns at_ns = snapshotter->history.looked_at_ns + LOOK_IDLE_NS;
+    return snapshotter->history.known.kept_segments != 0 && at_ns > snapshotter->base->now_ns ? at_ns : UINT64_MAX;
+}

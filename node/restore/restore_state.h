@@ -1,0 +1,14 @@
+/* The contents of a restored directory. restore.c makes them appear at once. */
+#ifndef DGRAFT_NODE_RESTORE_STATE_H
+#define DGRAFT_NODE_RESTORE_STATE_H
+
+#include "restore_finish.h"
+
+/* Gives a directory that was just formatted its term and, if the machine can save, a snapshot at this point. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_restore_write_state(const char *directory,
+                                                              const struct dgraft_members *members,
+                                                              const struct dgraft_restore *what,
+                                                              const struct dgraft_log_point *at,
+                                                              struct dgraft_why *why);
+
+#endif

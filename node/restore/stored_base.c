@@ -1,0 +1,234 @@
+/* Chooses and loads the snapshot that a stored state begins with: the directory's own, or a backup. */
+#include "marker_files.h"
+#include "snapshot_loader.h"
+#include "stored_parts.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+const char *dgraft_stored_entry_text(dgraft_index index, uint64_t time_ns, char text[ENTRY_TEXT_BYTES])
+{
+    const time_t seconds = (time_t)(time_ns / 1000000000);
+    struct tm parts;
+    char date[32];
+    if (time_ns == 0 || gmtime_r(&seconds, &parts) == NULL || strftime(date, sizeof date, "%FT%T", &parts) == 0) {
+        (void)snprintf(text, ENTRY_TEXT_BYTES, "entry %llu", (unsigned long long)index);
+    } else {
+        (void)snprintf(text, ENTRY_TEXT_BYTES, "entry %llu (%s.%06uZ)", (unsigned long long)index, date,
+                       (unsigned)(time_ns % 1000000000 / 1000));
+    }
+    return text;
+}
+
+void dgraft_stored_close_base(struct stored *stored, struct base *base)
+{
+    if (base->file >= 0) {
+        (void)stored->fs->ops->close(stored->fs, base->file);
+        base->file = -1;
+    }
+}
+
+/* Loads a snapshot's sessions and its time, and its state unless `machine` is NULL. */
+static enum dgraft_status load_snapshot(struct stored *stored, struct base *base,
+                                        const struct dgraft_state_machine *machine, struct dgraft_why *why)
+{
+    struct snapshot_loader loader = {.bytes = NULL};
+    enum loader_step step = LOADER_NO_MEMORY;
+    bool read = base->file >= 0;
+    if (read && machine != NULL && !dgraft_machine_loads(machine)) {
+        step = LOADER_MACHINE;
+    } else if (read && dgraft_loader_begin(&loader, machine, &base->snapshot)) {
+        for (step = LOADER_MORE; read && step == LOADER_MORE;) {
+            read = dgraft_snapshot_contents_read(stored->fs, base->file, loader.at, loader.bytes, loader.size);
+            step = read ? dgraft_loader_take(&loader) : step;
+        }
+    }
+    if (read && step == LOADER_DONE) {
+        step = machine != NULL ? dgraft_loader_hand_over(&loader) : step;
+        dgraft_sessions_free(&stored->sessions);
+        stored->sessions = loader.state.sessions;
+        base->log_time_ns = stored->sessions.log_time_ns;
+        memset(&loader.state.sessions, 0, sizeof loader.state.sessions);
+    }
+    if (step == LOADER_TOO_OLD) {
+        *why = loader.too_old;
+    }
+    dgraft_loader_end(&loader);
+    if (!read) {
+        return dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s cannot be read any more; if its node runs, try again",
+                              base->path);
+    }
+    switch (step) {
+    case LOADER_DONE:
+        return DGRAFT_OK;
+    case LOADER_REFUSED:
+        return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.300s: %s", base->path,
+                              dgraft_refusal_text(loader.refusal));
+    case LOADER_MORE:
+    case LOADER_NO_MEMORY:
+    case LOADER_MACHINE_MEMORY:
+        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "there is no memory for %.300s", base->path);
+    case LOADER_NOT_NOW:
+        return dgraft_why_set(why, DGRAFT_STATUS_BUSY, "the state machine cannot begin to load %.300s now; try again",
+                              base->path);
+    case LOADER_TOO_OLD:
+        return why->code;
+    case LOADER_MACHINE:
+        break;
+    }
+    return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
+                          "%.300s holds the state of another program, or of a newer one", base->path);
+}
+
+enum dgraft_status dgraft_stored_refuse_early(const char *path, dgraft_index index, uint64_t time_ns,
+                                              struct dgraft_why *why)
+{
+    char text[ENTRY_TEXT_BYTES];
+    return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
+                          "%.200s reaches back only to %s; an earlier state needs an older backup", path,
+                          dgraft_stored_entry_text(index, time_ns, text));
+}
+
+/* Returns false if the log contradicts the backup. Clusters that one script has set up have the same number, but their
+ * entries have different times. Only a log that has the backup's last entry is known to lead to it: a shorter one may be
+ * that of a deposed leader. */
+static bool match_backup(struct stored *stored, struct dgraft_walk *walk)
+{
+    const struct dgraft_position last = stored->backup.snapshot.position;
+    const uint64_t time_ns = stored->backup.log_time_ns;
+    struct dgraft_walk_step step;
+    if (read_entry(walk, last.index, &step)) {
+        stored->proven = last.index;
+        return step.record.entry.term == last.term && step.record.log_time_ns == time_ns;
+    }
+    return !read_entry(walk, last.index + 1, &step) ||
+           (step.record.entry.term >= last.term && step.record.log_time_ns >= time_ns);
+}
+
+/* Opens the backup, and checks that it belongs to the history of the log. */
+static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
+{
+    const struct dgraft_stored_source *source = stored->source;
+    struct base *backup = &stored->backup;
+    struct dgraft_inspect_summary summary;
+    enum dgraft_status status =
+        dgraft_inspect(stored->fs, source->backup, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, why);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    if (summary.snapshot.index == 0 || summary.segments != 0) {
+        return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
+                              "%.300s is not an intact backup file; `raftctl inspect` says what it is", source->backup);
+    }
+    dgraft_stored_close_base(stored, backup);
+    *backup = (struct base){.snapshot = {.position = summary.snapshot, .size = summary.snapshot_bytes},
+                            .file = stored->fs->ops->open(stored->fs, source->backup, DGRAFT_FS_READ)};
+    (void)snprintf(backup->path, sizeof backup->path, "%s", source->backup);
+    status = load_snapshot(stored, backup, NULL, why);
+    if (status == DGRAFT_OK &&
+        (summary.identity.cluster != stored->state->summary.identity.cluster || !match_backup(stored, walk))) {
+        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                              "the log of %.160s does not continue %.160s: it is of another cluster, or a later leader "
+                              "replaced its entries; use another member's directory",
+                              source->path, source->backup);
+    }
+    return status;
+}
+
+/* Compares the state that was just loaded with its saved digest. */
+static enum dgraft_status check_digest(struct stored *stored, const struct base *base, struct dgraft_why *why)
+{
+    const struct dgraft_state_machine *machine = stored->machine;
+    struct dgraft_stored_state *state = stored->state;
+    struct saved_digest saved = stored->sessions.saved;
+    struct snapshot_extras extras;
+    if (saved.index == 0 && base == &stored->own &&
+        dgraft_extras_read(stored->fs, stored->source->path, state->summary.identity.store, &extras, NULL) ==
+            DGRAFT_OK) {
+        saved = extras.saved;
+    }
+    stored->changed = false;
+    if (!dgraft_saved_digest_covers(&saved, base->snapshot.position.index)) {
+        return DGRAFT_OK;
+    }
+    state->saved_digest = saved.value;
+    state->saved_version = dgraft_sessions_version(&stored->sessions);
+    if (machine == NULL || machine->digest == NULL ||
+        !dgraft_saved_digest_differs(&saved, machine->digest(machine->context, state->saved_version))) {
+        return DGRAFT_OK;
+    }
+    return dgraft_why_set(
+        why, DGRAFT_STATUS_UNSUPPORTED,
+        "the state that was loaded from %.250s differs from the one that was saved. The program has a "
+        "bug in saving or loading, or its `digest` has changed: see \"When members differ\" in "
+        "docs/operations.md",
+        base->path);
+}
+
+static bool is_usable(const struct stored *stored, const struct base *base)
+{
+    const dgraft_index index = base->snapshot.position.index;
+    return index != 0 && within_limits(stored->source, index, base->log_time_ns);
+}
+
+/* Returns the entry from which kept segments would lead to the limit; 0: they are not needed, or do not help. */
+static dgraft_index find_needed(const struct stored *stored, struct dgraft_walk *walk)
+{
+    const dgraft_index before = is_usable(stored, &stored->backup) ? stored->backup.snapshot.position.index : 0;
+    const dgraft_index needed = before != 0 ? before : 1;
+    struct dgraft_walk_step step;
+    if (is_usable(stored, &stored->own) || read_entry(walk, needed, &step)) {
+        return 0;
+    }
+    const struct dgraft_history history = dgraft_history_of(stored->fs, stored->source->path, &stored->state->summary);
+    return history.kept_segments != 0 && history.first <= before + 1 ? needed : 0;
+}
+
+enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
+{
+    const struct dgraft_stored_source *source = stored->source;
+    struct base *own = &stored->own;
+    struct base *backup = &stored->backup;
+    const dgraft_index own_index = own->snapshot.position.index;
+    struct dgraft_walk_step step;
+    enum dgraft_status status = source->backup != NULL ? open_backup(stored, walk, why) : DGRAFT_OK;
+    if (status == DGRAFT_OK && own_index != 0 && has_limit(source)) {
+        status = load_snapshot(stored, own, NULL, why); /* for its time */
+    }
+    dgraft_sessions_free(&stored->sessions);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    if (stored->needed == 0 && (stored->needed = find_needed(stored, walk)) != 0) {
+        return dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s has changed while it was read; try again", source->path);
+    }
+    const dgraft_index backup_index = backup->snapshot.position.index;
+    const bool continued =
+        backup_index != 0 && (backup_index >= own_index || read_entry(walk, backup_index + 1, &step));
+    struct base *base = is_usable(stored, own) ? own : NULL;
+    if (is_usable(stored, backup) && (base == NULL || backup_index > own_index) &&
+        (continued || backup_index == source->last_index)) {
+        base = backup;
+    }
+    if (base != NULL) {
+        stored->proven = base == backup ? backup_index : stored->proven;
+        stored->state->applied = base->snapshot.position;
+        status = load_snapshot(stored, base, stored->machine, why);
+        return status == DGRAFT_OK ? check_digest(stored, base, why) : status;
+    }
+    if (own_index == 0 || (stored->gone == 0 && read_entry(walk, 1, &step))) {
+        return DGRAFT_OK;
+    }
+    if (is_usable(stored, backup)) {
+        char texts[2][ENTRY_TEXT_BYTES];
+        return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
+                              "%.120s ends at %s, and %.120s reaches back only to %s: its log lacks the entry after "
+                              "the backup; use a later backup",
+                              source->backup, dgraft_stored_entry_text(backup_index, backup->log_time_ns, texts[0]),
+                              source->path, dgraft_stored_entry_text(own_index, own->log_time_ns, texts[1]));
+    }
+    base = continued && backup_index < own_index ? backup : own;
+    return dgraft_stored_refuse_early(base == own ? source->path : source->backup, base->snapshot.position.index,
+                                      base->log_time_ns, why);
+}

@@ -1,0 +1,69 @@
+/* What stored_state.c and stored_base.c share. */
+#ifndef DGRAFT_NODE_STORED_PARTS_H
+#define DGRAFT_NODE_STORED_PARTS_H
+
+#include "history_view.h"
+#include "restore_finish.h"
+#include "sessions.h"
+
+#include <dgraft/log_walk.h>
+
+enum { ENTRY_TEXT_BYTES = 80 };
+
+/* A snapshot with which the loading may begin. */
+struct base {
+    struct dgraft_snapshot snapshot; /* index 0: no snapshot */
+    char path[1024];
+    int file; /* -1: not open */
+    uint64_t log_time_ns;
+};
+
+struct stored {
+    struct dgraft_fs *fs;
+    const struct dgraft_stored_source *source;
+    const struct dgraft_state_machine *machine;
+    struct dgraft_stored_state *state;
+    struct sessions sessions;
+    struct base own; /* the newest intact snapshot in source->path */
+    struct base backup;
+    struct load_observer *observer; /* may be NULL */
+    struct history_view view;
+    dgraft_index needed; /* the kept segments are read from this entry on; 0: they are not */
+    dgraft_index proven; /* the backup shows that the entries up to this one are committed */
+    bool again;          /* `needed` has just been set */
+    bool newer;
+    bool changed;      /* a command was applied after the snapshot */
+    dgraft_index gone; /* the node removed this entry before it was read: only a snapshot holds it; 0: none */
+};
+
+static inline bool has_limit(const struct dgraft_stored_source *source)
+{
+    return source->last_index != 0 || source->last_time_ns != 0;
+}
+
+static inline bool within_limits(const struct dgraft_stored_source *source, dgraft_index index, uint64_t time_ns)
+{
+    return (source->last_index == 0 || index <= source->last_index) &&
+           (source->last_time_ns == 0 || time_ns <= source->last_time_ns);
+}
+
+/* Reads one entry. Returns false if the log lacks it, or it cannot be read. */
+static inline bool read_entry(struct dgraft_walk *walk, dgraft_index index, struct dgraft_walk_step *step)
+{
+    struct dgraft_why unread;
+    dgraft_walk_seek(walk, index);
+    return dgraft_walk_next(walk, step, &unread) == DGRAFT_OK && step->what == DGRAFT_WALKED_ENTRY &&
+           step->first == index;
+}
+
+/* Writes an entry's index and time for a message. Returns text. */
+const char *dgraft_stored_entry_text(dgraft_index index, uint64_t time_ns, char text[ENTRY_TEXT_BYTES]);
+enum dgraft_status dgraft_stored_refuse_early(const char *path, dgraft_index index, uint64_t time_ns,
+                                              struct dgraft_why *why);
+void dgraft_stored_close_base(struct stored *stored, struct base *base);
+
+/* Loads the newest snapshot within the limits, or nothing if the log can be applied from entry 1. If that takes kept
+ * segments, it only sets `needed`, and fails: the files must be opened again. */
+enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why);
+
+#endif

@@ -1,0 +1,49 @@
+/* Keeps the segments that the log drops in a folder of their own, for `keep_log_ns`. No start reads them, and no failure
+ * here affects the log. This is not a public interface. */
+#ifndef DGRAFT_STORAGE_KEPT_SEGMENTS_H
+#define DGRAFT_STORAGE_KEPT_SEGMENTS_H
+
+#include <dgraft/storage.h>
+
+struct kept_limits {
+    uint64_t wall_ns;
+    uint64_t reserve_bytes; /* must stay free for the log and its snapshots */
+    uint64_t restart;       /* from dgraft_kept_restart */
+};
+
+/* Why history was given up before its time. */
+enum kept_loss { KEPT_ALL = 0, KEPT_NO_SPACE, KEPT_CUT_OFF, KEPT_UNWANTED, KEPT_NOT_MOVED };
+
+struct kept_report {
+    struct dgraft_history history;
+    enum kept_loss loss;
+    bool has_more; /* another call should follow at once */
+};
+
+/* Part of the storage. It belongs to the thread that drops files. */
+struct kept_segments {
+    uint64_t keep_ns;
+    bool listed; /* the next four fields are valid */
+    uint64_t count;
+    uint64_t oldest;
+    uint64_t unbroken; /* from this sequence on there is no gap */
+    uint64_t end;
+    uint64_t stamped;      /* the next one that gets its time */
+    uint64_t oldest_at_ns; /* when the oldest was dropped; 0: not read yet */
+    uint64_t described;    /* the segment with which `history` begins */
+    uint64_t described_after;
+    struct dgraft_history history;
+    enum kept_loss loss;
+};
+
+/* Returns the segment in which the log began again after a snapshot that it did not lead to; 0: none. Only for the
+ * owner. */
+uint64_t dgraft_kept_restart(const struct dgraft_storage *storage);
+
+/* Moves a segment into the folder. Returns false if it is not kept. The caller syncs the node's directory. */
+bool dgraft_kept_add(struct dgraft_storage *storage, uint64_t sequence);
+
+/* Does a bounded part of the work that is due: notes when segments were dropped, and removes those beyond the limits. */
+void dgraft_kept_tend(struct dgraft_storage *storage, const struct kept_limits *limits, struct kept_report *report);
+
+#endif

@@ -1,0 +1,118 @@
+/* Describes a point in a log's history (point_report.h). */
+#include "point_report.h"
+
+#include <cli_rfc3339.h>
+#include <cli_when.h>
+#include <history_view.h>
+#include <input_files.h>
+#include <inttypes.h>
+#include <time.h>
+
+#define SECOND_NS UINT64_C(1000000000)
+
+/* Less is the usual difference between the clocks of two members. */
+#define AHEAD_MIN_NS SECOND_NS
+
+enum { TIMES_BYTES = 128 };
+
+/* Writes a time in UTC and in local time. Returns text. */
+static const char *both_times(uint64_t time_ns, char text[TIMES_BYTES])
+{
+    const time_t seconds = (time_t)(time_ns / SECOND_NS);
+    struct tm parts;
+    char utc[CLI_RFC3339_BYTES];
+    char local[64];
+    tzset();
+    if (time_ns == 0 || localtime_r(&seconds, &parts) == NULL ||
+        strftime(local, sizeof local, "%F %T %z", &parts) == 0) {
+        return "no time";
+    }
+    (void)snprintf(text, TIMES_BYTES, "%s (local time %s)", cli_rfc3339(time_ns, utc), local);
+    return text;
+}
+
+enum dgraft_status point_check(const struct dgraft_stored_source *source, const struct dgraft_stored_state *state,
+                               struct dgraft_why *why)
+{
+    char texts[2][TIMES_BYTES];
+    /* A time with a fraction stands for the end of its last digit. */
+    const uint64_t begin_ns = source->last_time_ns > SECOND_NS / 10 ? source->last_time_ns - SECOND_NS / 10 : 0;
+    if (begin_ns <= cli_when_now_ns() || begin_ns <= state->end.log_time_ns) {
+        return DGRAFT_OK;
+    }
+    return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
+                          "%s is in the future, and the last entry has %s. A time is local unless it ends with Z or an "
+                          "offset, and is today's unless it has a date",
+                          both_times(source->last_time_ns, texts[0]), both_times(state->end.log_time_ns, texts[1]));
+}
+
+void point_print(FILE *stream, const struct dgraft_stored_source *source, const struct dgraft_stored_state *state)
+{
+    struct history_view view;
+    char text[TIMES_BYTES];
+    (void)fprintf(stream, "  last kept      entry %" PRIu64 ", %s\n", state->applied.index,
+                  both_times(state->log_time_ns, text));
+    if (state->dropped.position.index != 0) {
+        (void)fprintf(stream, "  first dropped  entry %" PRIu64 ", %s\n", state->dropped.position.index,
+                      both_times(state->dropped.log_time_ns, text));
+    } else if (state->applied.index < state->end.position.index) {
+        (void)fprintf(stream, "  first dropped  entry %" PRIu64 ", which the log lacks\n", state->applied.index + 1);
+    } else {
+        (void)fputs("  first dropped  none: the files end there\n", stream);
+    }
+    (void)fflush(stream);
+    if (source->last_time_ns != 0) {
+        point_warn_ahead(dgraft_history_view(&view, input_fs(), state->applied.index), source->path,
+                         state->end.log_time_ns);
+    }
+}
+
+struct ahead {
+    uint64_t now_ns;
+    uint64_t clock_ns; /* for the batch that is being read */
+    uint64_t most_ns;
+    dgraft_index first;
+    dgraft_index last;
+};
+
+static void note_batch(void *context, const char *path, const struct dgraft_batch *batch)
+{
+    struct ahead *ahead = context;
+    (void)path;
+    const bool has_clock = batch->refusal == DGRAFT_ACCEPT && batch->wall_clock_ns != 0;
+    ahead->clock_ns =
+        has_clock && batch->wall_clock_ns < ahead->now_ns ? batch->wall_clock_ns : (ahead->now_ns = cli_when_now_ns());
+}
+
+static void note_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
+                        enum dgraft_refusal refusal)
+{
+    struct ahead *ahead = context;
+    (void)path, (void)offset;
+    if (refusal == DGRAFT_ACCEPT && record->log_time_ns >= ahead->clock_ns + AHEAD_MIN_NS) {
+        const uint64_t by_ns = record->log_time_ns - ahead->clock_ns;
+        ahead->most_ns = by_ns > ahead->most_ns ? by_ns : ahead->most_ns;
+        ahead->first = ahead->first == 0 || record->entry.index < ahead->first ? record->entry.index : ahead->first;
+        ahead->last = record->entry.index > ahead->last ? record->entry.index : ahead->last;
+    }
+}
+
+void point_warn_ahead(struct dgraft_fs *fs, const char *path, uint64_t last_time_ns)
+{
+    struct ahead ahead = {.now_ns = cli_when_now_ns()};
+    const struct dgraft_inspect_visitor visitor = {
+        .context = &ahead, .batch = note_batch, .record = note_record, .trust_batches = true};
+    struct dgraft_inspect_summary summary;
+    char where[80] = "at its end";
+    if (dgraft_inspect(fs, path, &visitor, &summary, NULL) == DGRAFT_OK && ahead.first != 0) {
+        (void)snprintf(where, sizeof where, "between entries %" PRIu64 " and %" PRIu64, ahead.first, ahead.last);
+    } else if (last_time_ns >= ahead.now_ns + AHEAD_MIN_NS) {
+        ahead.most_ns = last_time_ns - ahead.now_ns;
+    } else {
+        return;
+    }
+    (void)fprintf(stderr,
+                  "warning: the log's time was ahead of the clock by up to %" PRIu64
+                  " s %s, so a time may select other entries than you mean; use an index instead\n",
+                  (ahead.most_ns + SECOND_NS / 2) / SECOND_NS, where);
+}
