@@ -69,6 +69,7 @@ endforeach()
 # Appends and fragments share the arithmetic of flow control, which is not a public interface.
 target_include_directories(dgraft_node_objects PRIVATE ../wire/flow)
 target_include_directories(dgraft_node_objects PRIVATE ../storage/backup ../storage/names ../wire/threads) # nor are these
+target_include_directories(dgraft_node_objects PRIVATE ${DGRAFT_RECORD_FOLDERS}) # remedies.h
 set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_DIR}/storage/names") # for its headers
 dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_save.c replica/replica_status.c

@@ -4,16 +4,14 @@
 
 #include "full_io.h"
 
-#include <dgraft/advice.h>
 #include <dgraft/storage.h>
+#include <remedies.h>
 
 /* What to do about damage. It is defined once, so that all messages and findings agree. */
 #define DGRAFT_REMEDY_DAMAGE                                                                                           \
-    dgraft_advice(DGRAFT_REMEDY_NEW_DIRECTORY("`directory_lost` or dgraft_node_format_replacement"),                   \
-                  DGRAFT_REMEDY_NEW_DIRECTORY("`raftctl format --replace`"))
-#define DGRAFT_REMEDY_NEW_DIRECTORY(command)                                                                           \
-    "keep this directory as it is. If the other voters have a leader, make the node a new one with " command           \
-    ". An older copy of it would lose what was acknowledged since"
+    DGRAFT_REMEDY_REPLACE(                                                                                             \
+        "keep this directory as it is. If the other voters have a leader, make the node a new one with ",              \
+        ". An older copy of it would lose what was acknowledged since")
 
 /* The same for damaged entries that do not prevent a start. If no other node has them, what can be read can be
  * saved. */
@@ -22,11 +20,8 @@
 #define DGRAFT_REMEDY_FETCH                                                                                            \
     DGRAFT_REMEDY_START("it fetches what it lacks from the other members. If it is the cluster's only member")
 #define DGRAFT_REMEDY_START(then)                                                                                      \
-    dgraft_advice(DGRAFT_REMEDY_SAVE(then, "dgraft_stored_state_load"),                                                \
-                  DGRAFT_REMEDY_SAVE(then, "`raftctl format NEWDIR --from DIR --accept-loss`"))
-#define DGRAFT_REMEDY_SAVE(then, command)                                                                              \
-    "check the disk and start the node: " then                                                                         \
-    ", keep the directory, and use a backup or save what can be read: " command
+    DGRAFT_REMEDY_RESCUE("check the disk and start the node: " then                                                    \
+                         ", keep the directory, and use a backup or save what can be read: ")
 #define DGRAFT_REMEDY_FETCHING                                                                                         \
     dgraft_advice("check the disk; the running node fetches what it lacks from the other members",                     \
                   "check the disk; the running node fetches what it lacks from the other members: `raftctl status` "   \

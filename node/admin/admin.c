@@ -6,8 +6,11 @@
 #include "driver_private.h"
 
 #include <dgraft/metrics.h>
+#include <remedies.h>
 
 #include <stdlib.h>
+
+#define CANNOT_SAVE "this program cannot save its state, which snapshots and backups need"
 
 struct dgraft_admin {
     struct dgraft_admin_options options;
@@ -102,8 +105,8 @@ static const char *begin_snapshot(struct dgraft_driver *driver, const struct dgr
     }
     const enum dgraft_status begun = dgraft_driver_snapshot(driver); /* BUSY: one is being made already */
     if (begun == DGRAFT_STATUS_UNSUPPORTED) {
-        return "this program cannot save its state, which snapshots and backups need: give it `save` and `load` "
-               "(replica.h), or `snapshot` and `restore` (node.h)";
+        return dgraft_remedy(CANNOT_SAVE ": give it `snapshot` and `restore`",
+                             CANNOT_SAVE ": give it `save` and `load`", CANNOT_SAVE);
     }
     if (begun == DGRAFT_STATUS_DAMAGED) {
         return KEEPS_SNAPSHOT_TEXT;

@@ -35,13 +35,13 @@ const char *dgraft_client_silence(const struct kv_client *client)
     if (client->transport->encrypted) {
         return dgraft_advice(
             "is raftd running there, is the address right, and does the cluster use this key, or none?",
-            "is a node running there (with node.h: with the option `admin`), is the "
-            "address right, and do the nodes use this key (--key, DGRAFT_KEY), or none?");
+            "is a node running there that answers raftctl, is the address right, and do the nodes use this key (--key, "
+            "DGRAFT_KEY), or none?");
     }
     return dgraft_advice(
         "is raftd running there, and is the address right? If the cluster has a key, give the client its file",
-        "is a node running there (with node.h: with the option `admin`), and is the "
-        "address right? If the cluster has a key, name it with --key FILE or DGRAFT_KEY");
+        "is a node running there that answers raftctl, and is the address right? If the cluster has a key, name it "
+        "with --key FILE or DGRAFT_KEY");
 }
 
 bool dgraft_client_status_refused(const struct kv_client *client)

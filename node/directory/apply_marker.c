@@ -4,8 +4,8 @@
 
 #include "file_read.h"
 
-#include <dgraft/advice.h>
 #include <dgraft/record.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -118,8 +118,10 @@ char *dgraft_apply_marker_describe(const struct apply_interruption *interruption
                        first, (unsigned long long)interruption->last);
         return text;
     }
-    (void)snprintf(restore, sizeof restore, "%s%llu`",
-                   dgraft_advice("with `last_index = ", "with `raftctl format NEWDIR --from DIR --to "), first - 1);
+    (void)snprintf(
+        restore, sizeof restore, "%s%llu`",
+        dgraft_remedy("with `last_index = ", "with `last_index = ", "with `raftctl restore NEWDIR --from DIR --to "),
+        first - 1);
     if (interruption->times == 1) {
         (void)snprintf(text, APPLY_MARKER_TEXT_BYTES,
                        "the process last ended while it was applying entry %llu. That is harmless if it was killed, "

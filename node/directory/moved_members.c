@@ -6,10 +6,10 @@
 #include "only_voter.h"
 #include "snapshot_state.h"
 
-#include <dgraft/advice.h>
 #include <dgraft/node.h>
 #include <dgraft/record.h>
 #include <errno.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -178,8 +178,9 @@ static enum dgraft_status read_stored_members(struct dgraft_fs *fs, const char *
                               "%.300s is open already, here or in another process; stop that process first", directory);
     }
     if (status == DGRAFT_OK && summary.refused) {
-        return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.300s is damaged, and its node does not start; %s",
-                              directory, dgraft_advice("dgraft_inspect says more", "`raftctl inspect` says more"));
+        return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
+                              "%.300s is damaged, and its node does not start; %s says more", directory,
+                              dgraft_remedy("dgraft_inspect", "`raftctl inspect`", "`raftctl inspect`"));
     }
     return status;
 }

@@ -225,7 +225,7 @@ static void judge_progress(const struct dgraft_driver *driver, struct dgraft_dri
     } else if (!progress_at(driver, status->at_ns).caught_up) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member has not applied all committed commands: wait if it has only just started or was away; "
-                 "otherwise `apply`, its disk or its network is too slow for so many");
+                 "otherwise its program, its disk or its network is too slow for so many");
     } else if (!is_accepted(status)) {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
                  "the other members have not accepted this one yet, or have removed it: if this lasts, see `raftctl "

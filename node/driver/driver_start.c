@@ -2,7 +2,7 @@
 #include "driver_top.h"
 #include "only_voter.h"
 
-#include <dgraft/advice.h>
+#include <remedies.h>
 
 /* Returns whether a leader's snapshot, stored just before, replaced a log that contradicts it. */
 static bool log_was_replaced(const struct dgraft_driver *driver, const struct dgraft_found *found)
@@ -54,8 +54,9 @@ static void log_damage(struct dgraft_driver *driver, const struct dgraft_found *
         dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING,
                         "the list of members is damaged, too: this node waits for a leader, which sends it again. If "
                         "this node was the only voter, nobody can lead: keep %.200s, and make a new cluster from a "
-                        "backup or from another member's directory%s",
-                        driver->base.options.directory, dgraft_advice("", " with `raftctl format DIR --from`"));
+                        "backup or from another member's directory with %s",
+                        driver->base.options.directory,
+                        dgraft_remedy("dgraft_restore", "dgraft_replica_restore", "`raftctl restore`"));
     }
 }
 
@@ -77,9 +78,7 @@ static enum dgraft_status report_forgotten(struct dgraft_driver *driver, const s
             why, DGRAFT_STATUS_DAMAGED,
             "%.200s: term and vote, or the log's end, are lost, and this node is the only voter: nobody can "
             "tell what is missing. Keep the directory, and make a new cluster from a backup or from what is left: %s",
-            driver->base.options.directory,
-            dgraft_advice("dgraft_stored_state_load, then dgraft_restore",
-                          "`raftctl format NEWDIR --from DIR --accept-loss`"));
+            driver->base.options.directory, DGRAFT_REMEDY_RESCUE(""));
     }
     if (found->last.index == 0 && !found->forgot) {
         dgraft_base_log(&driver->base, DGRAFT_LOG_INFO,

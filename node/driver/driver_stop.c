@@ -10,7 +10,7 @@
  * with what is on the disk, as after a crash. Other nodes may have the entries. */
 #include "driver_top.h"
 
-#include <dgraft/advice.h>
+#include <remedies.h>
 #include <string.h>
 
 #define CAUSE_BYTES_MAX 350u /* leaves space for DGRAFT_ADVICE_LAST_COPY */
@@ -59,11 +59,8 @@ static void stop_taking_part(struct dgraft_driver *driver, const struct dgraft_w
     const char *remedy = full                  ? "; it tries again when there is room"
                          : why->remedy != NULL ? ""
                          : core.poisoned
-                             ? dgraft_advice("; to follow that leader, give this node a new directory with "
-                                             "`directory_lost` or dgraft_node_format_replacement; keep the old one "
-                                             "until nothing in it is missed",
-                                             "; to follow that leader, give this node a new directory with `raftctl "
-                                             "format --replace`; keep the old one until nothing in it is missed")
+                             ? DGRAFT_REMEDY_REPLACE("; to follow that leader, give this node a new directory with ",
+                                                     "; keep the old one until nothing in it is missed")
                              : "; repair the disk and start it again";
     dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR, "this node stops taking part, and acknowledges nothing more: %s%s",
                     why->text, remedy);

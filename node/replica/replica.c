@@ -4,6 +4,7 @@
 #include "replica_save.h"
 #include "replica_top.h"
 
+#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -275,6 +276,7 @@ struct dgraft_replica *dgraft_replica_open_own(const struct dgraft_replica_optio
 {
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+    dgraft_remedy_use_replica();
     struct dgraft_replica *replica = open_replica(options, why, why_bytes);
     (void)pthread_setcancelstate(cancel_state, NULL);
     return replica;

@@ -5,6 +5,7 @@
 #include "replica_top.h"
 
 #include <dgraft/restore.h>
+#include <remedies.h>
 #include <stdio.h>
 
 static const char *restore_fault(const struct dgraft_replica_options *options,
@@ -63,6 +64,7 @@ bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
     const char *fault = restore_fault(options, source);
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+    dgraft_remedy_use_replica();
     const bool restored = fault == NULL && dgraft_calls_open(&replica) && restore_directory(&replica, source, &cause);
     dgraft_calls_close(&replica);
     (void)pthread_setcancelstate(cancel_state, NULL);

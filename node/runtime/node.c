@@ -11,8 +11,8 @@
 #include "options_check.h"
 
 #include <assert.h>
-#include <dgraft/advice.h>
 #include <errno.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -90,10 +90,7 @@ static enum dgraft_status open_directory(const struct dgraft_node_options *optio
     if (only_voter) {
         dgraft_why_remedy(
             why, "; nothing was changed. This node is the only voter, so no other node has what is missing. ",
-            dgraft_advice("Keep the directory, and make a new one from a backup or from what is left: "
-                          "dgraft_stored_state_load, then dgraft_restore",
-                          "Keep the directory, and make a new one from a backup or from what is left: `raftctl format "
-                          "NEWDIR --from DIR --accept-loss`"));
+            DGRAFT_REMEDY_RESCUE("Keep the directory, and make a new one from a backup or from what is left: "));
         return status;
     }
     /* Without random numbers there is no new disk id, and such a directory is refused. */
@@ -355,19 +352,19 @@ static enum dgraft_status fail_no_address(dgraft_node_id id, const struct dgraft
                               dgraft_advice("set `listen` to HOST:PORT", "name one with --listen HOST:PORT"));
     }
     if (members->count > 0) {
-        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                              "node %u was removed from the cluster, and need not run. To add it again, %s", id,
-                              dgraft_advice("open it with `listen` set to HOST:PORT, then use dgraft_node_change",
-                                            "start it with --listen HOST:PORT, then use `raftctl member add`"));
+        return dgraft_why_set(
+            why, DGRAFT_STATUS_CONFIG, "node %u was removed from the cluster, and need not run. To add it again, %s",
+            id,
+            dgraft_remedy("open it with `listen` set to HOST:PORT, then use dgraft_node_change",
+                          "open it with `listen` set to HOST:PORT, then call dgraft_replica_add_member on a member",
+                          "start it with --listen HOST:PORT, then use `raftctl member add`"));
     }
     return dgraft_why_set(
         why, DGRAFT_STATUS_CONFIG,
         "the members' list of node %u is lost, so its address is not known: %s. The other members then "
         "send what is missing. If there are no others, keep the directory, and make a new one from a backup or from "
         "what is left: %s",
-        id, dgraft_advice("set `listen` to HOST:PORT", "name it with --listen HOST:PORT"),
-        dgraft_advice("dgraft_stored_state_load, then dgraft_restore",
-                      "`raftctl format NEWDIR --from DIR --accept-loss`"));
+        id, dgraft_advice("set `listen` to HOST:PORT", "name it with --listen HOST:PORT"), DGRAFT_REMEDY_RESCUE(""));
 }
 
 /* Opens everything between the directory and the driver. */

@@ -31,10 +31,21 @@ complain "a name that belongs to Debian's libraft" < <(grep -nE '\braft_[a-z]+\(
 complain 'a message of the library that names a command outside of dgraft_advice' < <(
     printf '%s\n' "${sources[@]}" | grep -E '^(core|wire|storage|node)/' | xargs perl -0777 -ne '
         s{/\*.*?\*/}{}gs;
-        s{dgraft_advice(\((?:[^()"]++|"(?:\\.|[^"\\])*+"|(?1))*+\))}{}g;
+        s{dgraft_(?:advice|remedy)(\((?:[^()"]++|"(?:\\.|[^"\\])*+"|(?1))*+\))}{}g;
         while (/"((?:\\.|[^"\\])*)"/g) {
             my $text = $1;
             print "$ARGV: $text\n" if $text =~ /(^|[ (`])--[a-z]|raftctl (member|status|format [-A-Z])|^format --/;
+        }')
+# Users of replica.h and of raftd lack the functions of node.h. The files that are left out explain mistakes in calls of it;
+# peers_admission.c names the remedies of both headers.
+complain 'a message that names a function of node.h outside of dgraft_remedy' < <(
+    printf '%s\n' "${sources[@]}" | grep -E '^(storage|node|tools/(raftctl|status))/' |
+        grep -vE '/(options_check|applier_bookmark|node_loop|peers_admission)\.c$' | xargs perl -0777 -ne '
+        s{/\*.*?\*/|\x27\\?"\x27}{}gs;
+        s{dgraft_remedy\((\s*"(?:\\.|[^"\\])*+")+}{}g;
+        while (/"((?:\\.|[^"\\])*)"/g) {
+            my $text = $1;
+            print "$ARGV: $text\n" if $text =~ /dgraft_(?!replica_|kv_)[a-z]/;
         }')
 
 while IFS= read -r document; do

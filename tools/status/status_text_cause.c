@@ -34,7 +34,7 @@ static bool is_sealed_otherwise(const struct status_judgement *judged)
     return false;
 }
 
-#define CHECK " the network between it and the leader, its --carrier, and what it logs"
+#define CHECK " the network between it and the leader, its transport, and what it logs"
 
 /* Adds that the leader does not hear a node or commits nothing, which other leader a node follows, or how far it is
  * behind. */
@@ -75,11 +75,11 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
     if (cause->kind == STATUS_CAUSE_FEW_REMEMBER && judged->members == 0) {
         line_add(line,
                  "; the list of members is lost here: start the other nodes. If this was the only one, restore a "
-                 "backup, or save what its directory still holds: `raftctl format NEWDIR --from DIR --accept-loss`");
+                 "backup, or save what its directory still holds: `raftctl restore NEWDIR --from DIR --accept-loss`");
     } else if (cause->kind == STATUS_CAUSE_FEW_REMEMBER) {
         line_add(line, "; too few voters remember what they promised, and nobody can be elected: keep all directories "
                        "as they are, and bring back the disk, or the file `state`, that one of them lost. If each is "
-                       "lost for good, see `raftctl format --from`");
+                       "lost for good, see `raftctl restore`");
     } else if (cause->kind == STATUS_CAUSE_FEW_VOTE) {
         line_add(line, "; too few voters take part to elect one");
     } else if (cause->kind == STATUS_CAUSE_FEW_ANSWER) {
@@ -89,9 +89,9 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
                                             : "; start more of node ");
         add_silent(line, judged);
         if (is_sealed_otherwise(judged)) {
-            line_add(line, " with the same --key as the others, or without one if they have none");
+            line_add(line, " with the same key as the others, or without one if they have none");
         } else {
-            line_add(line, ". If %s lost for good, see `raftctl format --from`",
+            line_add(line, ". If %s lost for good, see `raftctl restore`",
                      cause->other == 1 ? "its disk is" : "their disks are");
         }
     } else if (cause->kind == STATUS_CAUSE_SCATTERED) {
@@ -108,8 +108,8 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
     } else {
         line_add(line, "; no election succeeds");
         line_add_since(line, cause->since_ms);
-        line_add(line, ": check the network between the nodes, and that all have the same --carrier. Where the network "
-                       "is slow, start all nodes with a longer --election-timeout");
+        line_add(line, ": check the network between the nodes, and that all have the same transport. Where the network "
+                       "is slow, start all nodes with a longer election timeout");
     }
 }
 
@@ -132,7 +132,7 @@ static void add_silent_member(struct line *line, const struct status_judgement *
     } else if (cause->other_detail != NULL) {
         line_add(
             line_begin_advice(line),
-            ": start it; if it runs, check its --key, which was not that of the others, its address and its network");
+            ": start it; if it runs, check its key, which was not that of the others, its address and its network");
     } else {
         line_add(line_begin_advice(line), ": start it; if it runs, check its address and its network");
     }

@@ -1,7 +1,7 @@
 /* Reads entries from the storage. Each caller decides what a failure means. */
 #include "log.h"
 
-#include <dgraft/advice.h>
+#include <remedies.h>
 #include <stdlib.h>
 
 /* Space for any entry but a command. */
@@ -51,12 +51,10 @@ static enum dgraft_status decode_members(const struct log *log, dgraft_index ind
                               log->base->options.directory);
     }
     if (refusal != DGRAFT_ACCEPT || record.entry.kind != DGRAFT_ENTRY_MEMBERSHIP) {
-        return dgraft_why_set(
-            why, DGRAFT_STATUS_DAMAGED,
-            "%s: the entry at index %llu should say who the members are, and does not; "
-            "keep this directory as it is, and make the node a new one with %s",
-            log->base->options.directory, (unsigned long long)index,
-            dgraft_advice("`directory_lost` or dgraft_node_format_replacement", "`raftctl format --replace`"));
+        return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
+                              "%s: the entry at index %llu should say who the members are, and does not; "
+                              "keep this directory as it is, and make the node a new one with %s",
+                              log->base->options.directory, (unsigned long long)index, DGRAFT_REMEDY_REPLACE("", ""));
     }
     return DGRAFT_OK;
 }

@@ -13,7 +13,7 @@
 #include "sessions.h"
 
 #include <assert.h>
-#include <dgraft/advice.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -56,7 +56,8 @@ static void reach(struct peers *peers, dgraft_node_id id, const char *address)
                         "node %u cannot be reached at %s: only the udp transport supports IPv6 link-local addresses. "
                         "%s",
                         id, address,
-                        dgraft_advice("Give it another address, or open all nodes with DGRAFT_CARRIER_UDP",
+                        dgraft_remedy("Give it another address, or open all nodes with DGRAFT_CARRIER_UDP",
+                                      "Give it another address",
                                       "Give it another address with `raftctl member move`, or start all nodes with "
                                       "--carrier udp"));
         return;

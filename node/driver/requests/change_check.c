@@ -1,7 +1,7 @@
 /* Checks a change of the members before the driver proposes it (change_check.h). */
 #include "change_check.h"
 
-#include <dgraft/advice.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -52,7 +52,7 @@ void dgraft_change_explain(const struct dgraft_members *members, dgraft_node_id 
                         "without node %u the voters that answer and keep up would be no majority, and nothing could be "
                         "written until others return or catch up (%s does it anyway); first start, wait for or "
                         "remove",
-                        member, dgraft_advice("`force` of node.h or raftctl", "--force"));
+                        member, dgraft_remedy("`force`, or raftctl's --force,", "raftctl's --force", "--force"));
     const char *separator = " node";
     for (; lacks != 0 && used >= 0 && (size_t)used < why_bytes; lacks &= lacks - 1) {
         const struct dgraft_member *silent = dgraft_members_find(members, dgraft_node_set_first(lacks));

@@ -4,6 +4,7 @@
 #include "replica_call.h"
 
 #include <errno.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -97,6 +98,7 @@ enum dgraft_replica_finding dgraft_replica_check_own(const struct dgraft_replica
         whole.options.pause_ms = check->pause_ms != 0 ? check->pause_ms : PAUSE_MS;
         whole.options.timeout_ms = check->timeout_ms != 0 ? check->timeout_ms : TIMEOUT_MS;
         (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+        dgraft_remedy_use_replica();
         check_in_child(&whole, &verdict);
         (void)pthread_setcancelstate(cancel_state, NULL);
     }

@@ -56,7 +56,8 @@ refused snapshot/snapshot-*
 rm log/state
 for directory in log snapshot; do
     expect 1 "$raftctl" inspect $directory
-    says out 'format NEWDIR --from DIR.*dgraft_restore'
+    says out 'restore NEWDIR --from DIR.*dgraft_replica_restore'
+    ! grep -E 'dgraft_(stored|node)_' out || die 'inspect names a function that replica.h lacks'
 done
 
 # raftd marks its directory, and opens it without the mark, too.

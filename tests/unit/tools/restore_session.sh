@@ -59,7 +59,7 @@ until_says healthy "$raftctl" status
 # Two of three are gone for good.
 kill -9 "$pid1" "$pid2"
 rm -rf n1 n2
-until_says 'format --from' "$raftctl" status
+until_says 'raftctl restore' "$raftctl" status
 kill "$pid3"
 wait "$pid3"
 expect 0 "$raftctl" format new --from n3 --accept-loss --cluster third --node 3 --members "3=$(at 3)"

@@ -170,7 +170,7 @@ Test(status_verdict, names_disks_of_another_cluster)
     row("h:3", SAYS(3, 0, "\"strangers\":[1]"));
     (void)snprintf(
         wanted, sizeof wanted,
-        "no leader: 2 of 3 reachable; start node 2 (h:2). If its disk is lost for good, see `raftctl format --from`%s",
+        "no leader: 2 of 3 reachable; start node 2 (h:2). If its disk is lost for good, see `raftctl restore`%s",
         stranger);
     expect(false, wanted);
     row("h:1", SAYS(1, 0, "\"strangers\":[]"));
@@ -247,7 +247,7 @@ Test(status_verdict, says_how_many_are_missing_for_a_leader)
     row("h:2", NULL);
     row("h:3", NULL);
     expect(false, "no leader: 1 of 3 reachable; start one more of node 2 (h:2), 3 (h:3). If their disks are lost for "
-                  "good, see `raftctl format --from`");
+                  "good, see `raftctl restore`");
 }
 
 Test(status_verdict, tells_an_election_from_an_outage)
@@ -313,12 +313,11 @@ Test(status_verdict, knows_a_member_with_another_key)
     row("h:2", NODE(2, "FOLLOWER", 5, 1));
     row("h:3", NULL);
     expect(false, "not healthy: node 1 leads term 5, 2 of 3 reachable; node 3 (h:3) does not answer: start it; if it "
-                  "runs, check its --key, which was not that of the others, its address and its network" FRAGILE);
+                  "runs, check its key, which was not that of the others, its address and its network" FRAGILE);
     row("h:3", "{\"node\":3,\"role\":\"CANDIDATE\",\"term\":5,\"leader\":0,\"commit\":9,\"applied\":9,\"last\":9,"
                "\"refused\":{\"UNSEALED\":7},\"refused_from\":\"h:1\"," MEMBERS "}");
-    expect(false,
-           "no leader: 1 of 3 reachable; start one more of node 1 (h:1), 2 (h:2) with the same --key as the others, "
-           "or without one if they have none");
+    expect(false, "no leader: 1 of 3 reachable; start one more of node 1 (h:1), 2 (h:2) with the same key as the "
+                  "others, or without one if they have none");
 }
 
 Test(status_verdict, knows_a_member_with_a_key_where_the_others_have_none)
@@ -328,7 +327,7 @@ Test(status_verdict, knows_a_member_with_a_key_where_the_others_have_none)
     row("h:2", NODE(2, "FOLLOWER", 5, 1));
     row("h:3", NULL);
     cr_expect_not(judge(verdict, sizeof verdict));
-    cr_expect_not_null(strstr(verdict, "check its --key"), "%s", verdict);
+    cr_expect_not_null(strstr(verdict, "check its key"), "%s", verdict);
     reset();
 }
 
@@ -424,14 +423,14 @@ Test(status_verdict, who_is_recovering_elects_nobody)
     expect(false, "no leader: 3 of 3 reachable; too few voters remember what they promised, and nobody can be elected: "
                   "keep all directories as they are, and bring back the disk, or the file `state`, that one of them "
                   "lost. If each is lost for good, see "
-                  "`raftctl format --from`" RECOVERING(1) RECOVERING(3));
+                  "`raftctl restore`" RECOVERING(1) RECOVERING(3));
 }
 
 Test(status_verdict, a_node_without_a_list_of_members_may_have_been_the_only_one)
 {
     row("h:1", "{\"node\":1,\"role\":\"FOLLOWER\",\"term\":5,\"leader\":0,\"recovering\":true,\"members\":[]}");
     expect(false, "no leader: 0 of 0 reachable; the list of members is lost here: start the other nodes. If this was "
-                  "the only one, restore a backup, or save what its directory still holds: `raftctl format NEWDIR "
+                  "the only one, restore a backup, or save what its directory still holds: `raftctl restore NEWDIR "
                   "--from DIR --accept-loss`");
 }
 
@@ -713,7 +712,7 @@ Test(status_verdict, names_nodes_that_run_at_each_others_addresses)
 Test(status_verdict, counts_the_old_and_the_new_voters_separately)
 {
     static const char start[] =
-        "no leader: 2 of 3 reachable; start node 2 (h:2). If its disk is lost for good, see `raftctl format --from`";
+        "no leader: 2 of 3 reachable; start node 2 (h:2). If its disk is lost for good, see `raftctl restore`";
     row("h:1", JOINT(1, "outgoing"));
     row("h:2", NULL);
     row("h:3", JOINT(3, "outgoing"));
@@ -740,14 +739,13 @@ Test(status_verdict, names_the_carrier_when_a_node_never_had_a_leader)
     row("h:2", NODE(2, "follower", 5, 1));
     row("h:3", SINCE(3, 0, "\"leader_ms\":null,\"start_ms\":12000"));
     expect(false, "not " LED "; node 3 follows nobody (for 12 s): check the network between it and the leader, its "
-                  "--carrier, and what it logs" FRAGILE);
+                             "transport, and what it logs" FRAGILE);
     row("h:1", SINCE(1, 0, "\"leader_ms\":null,\"start_ms\":12000"));
     row("h:2", NODE(2, "follower", 5, 0));
     row("h:3", NODE(3, "follower", 5, 0));
     cr_expect_not(judge(verdict, sizeof verdict));
-    cr_assert_not_null(strstr(verdict,
-                              "no election succeeds (for 12 s): check the network between the nodes, and that all "
-                              "have the same --carrier"),
+    cr_assert_not_null(strstr(verdict, "no election succeeds (for 12 s): check the network between the nodes, and that "
+                                       "all have the same transport"),
                        "%s", verdict);
     reset();
 }

@@ -139,13 +139,6 @@ static void name_missing(const struct dgraft_inspect_summary *summary, char *tex
     }
 }
 
-/* Returns how to save what can be read. raftctl copies another program's data only if its log is intact. */
-static const char *way_to_save(void)
-{
-    return dgraft_advice("`raftctl format NEWDIR --from DIR --accept-loss`, or dgraft_restore in your program",
-                         "`raftctl format NEWDIR --from DIR --accept-loss`");
-}
-
 /* Describes a damaged directory that can be opened: the damaged entries can still be read, or other members have
  * them. */
 static void verdict_damaged(const struct dgraft_inspect_summary *summary, const char *end, char *text,
@@ -176,7 +169,7 @@ static void verdict_damaged(const struct dgraft_inspect_summary *summary, const 
             "damaged: %u finding%s; %s cannot be read%s; check the disk, and start the node: it fetches them "
             "from the other members; if it is the cluster's only member, keep the directory, and use a backup or save "
             "what can be read: %s",
-            summary->damages, plural, missing, end, way_to_save());
+            summary->damages, plural, missing, end, DGRAFT_ADVICE_RESCUE(""));
     }
 }
 
@@ -237,7 +230,7 @@ char *inspect_verdict(const struct inspect_result *result, char *text, size_t te
                        "damaged: %u finding%s%s; recovering: what this node had promised is lost, and it will say so; "
                        "check the disk, and start the node: the leader adds it again as a new member; if it is the "
                        "cluster's only voter, keep the directory, and use a backup or save what is left: %s",
-                       summary->damages, summary->damages == 1 ? "" : "s", end, way_to_save());
+                       summary->damages, summary->damages == 1 ? "" : "s", end, DGRAFT_ADVICE_RESCUE(""));
     } else if (!summary->refused) {
         verdict_damaged(summary, end, text, text_bytes);
     } else {
@@ -245,7 +238,7 @@ char *inspect_verdict(const struct inspect_result *result, char *text, size_t te
                        "damaged: %u finding%s; do not delete anything: copy the directory away, check "
                        "the disk, and inspect the other nodes, which may hold what is missing. Without other nodes, "
                        "save what can be read: %s",
-                       summary->damages, summary->damages == 1 ? "" : "s", way_to_save());
+                       summary->damages, summary->damages == 1 ? "" : "s", DGRAFT_ADVICE_RESCUE(""));
     }
     return text;
 }

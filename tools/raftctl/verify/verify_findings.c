@@ -18,14 +18,13 @@
     "copies, each side holds confirmed writes that the other lacks: compare them with "
 #define FETCH_TEXT                                                                                                     \
     dgraft_advice(FETCH_START, FETCH_START ". If raftd asks for the node's address, name it with --listen")
-#define RESCUE_TEXT                                                                                                    \
-    dgraft_advice(RESCUE_START "`raftctl format NEWDIR --from DIR --accept-loss`, or dgraft_restore",                  \
-                  RESCUE_START "`raftctl format NEWDIR --from DIR --accept-loss`")
+#define RESCUE_TEXT DGRAFT_ADVICE_RESCUE(RESCUE_START)
 #define SIDES_TEXT                                                                                                     \
-    dgraft_advice(SIDES_START "dgraft_stored_state_load, and make a new cluster of the better one with "               \
-                              "`raftctl format --from`. If nobody did that, report it",                                \
-                  SIDES_START "`raftctl list --files DIR`, and make a new cluster of the better one: `raftctl format " \
-                              "NEWDIR --from DIR --accept-loss`. If nobody did that, report it")
+    dgraft_advice(SIDES_START "`raftctl log DIR`, and make a new cluster of the better one with "                      \
+                              "`raftctl restore`. If nobody did that, report it",                                      \
+                  SIDES_START                                                                                          \
+                  "`raftctl list --files DIR`, and make a new cluster of the better one: `raftctl restore "            \
+                  "NEWDIR --from DIR --accept-loss`. If nobody did that, report it")
 
 /* "entry 5", or "entries 5 to 9". */
 static const char *stretch(const struct run *run, char text[64])

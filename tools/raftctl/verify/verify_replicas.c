@@ -1,7 +1,6 @@
 /* Opens the directories of a cluster's nodes and checks each of them (verify_replicas.h). */
 #include "verify_replicas.h"
 
-#include <dgraft/advice.h>
 #include <dgraft/program.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -193,10 +192,8 @@ static void judge_one(struct verify_report *report, unsigned number)
             return;
         }
         verify_tell(report, finding,
-                    dgraft_advice("start the node with its newest directory, or keep this one and make a new one with "
-                                  "`directory_lost` or dgraft_node_format_replacement",
-                                  "start the node with its newest directory, or keep this one and make a new one: "
-                                  "`raftctl format NEWDIR --replace`"),
+                    "start the node with its newest directory, or keep this one and make a new one: `raftctl format "
+                    "NEWDIR --replace`",
                     "%.200s: the members know node %u by its disk id %016" PRIx64 ", and this is disk id %016" PRIx64
                     ": what it holds counts for nothing",
                     replica->path, node, store, replica->summary.identity.store);

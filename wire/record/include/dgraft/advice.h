@@ -19,6 +19,13 @@ extern "C" {
                   "this process may hold the last copy of the data: save it with `raftctl backup`, and keep it "       \
                   "running until `raftctl status` says that another node has the data")
 
+/* Ends a string literal of raftd or raftctl with the way to make a new cluster from damaged files. raftctl copies another
+ * program's data only if its log is intact, and cannot tell which header that program uses. */
+#define DGRAFT_ADVICE_RESCUE(before)                                                                                   \
+    dgraft_advice(before "`raftctl restore NEWDIR --from DIR --accept-loss`, or your program's "                       \
+                         "dgraft_replica_restore or dgraft_restore",                                                   \
+                  before "`raftctl restore NEWDIR --from DIR --accept-loss`")
+
 /* Lets this process's messages name the commands of raftd and raftctl. These two call it first; other programs do
  * not. */
 void dgraft_advise_commands(void);
