@@ -16,7 +16,6 @@
 #define OUTSTANDING_MAX   16384u
 #define COMMAND_BYTES_MAX (1024u * 1024)
 #define SECOND_NS         UINT64_C(1000000000)
-#define DAY_SECONDS       86400u
 #define DATAGRAM_LEAST    512u
 #define DATAGRAM_MOST     65000u
 #define DATAGRAM_DEFAULT  60000u
@@ -61,7 +60,7 @@ static const struct argp_option options[] = {
     {"rounds", OPTION_ROUNDS, "R", 0,
      "Measure each point R times and show medians (1 to 99; 5). With --sustained: divide the time into R rounds (9)",
      0},
-    {"seconds", OPTION_SECONDS, "SECONDS", 0, "Length of one measurement (100ms to 10m; 2s)", 0},
+    {"seconds", OPTION_SECONDS, "SECONDS", 0, "Length of one measurement (100ms to 1d; 2s)", 0},
     {"outstanding", OPTION_OUTSTANDING, "LIST", 0, "Commands under way at once (1,16,64,256,1024)", 0},
     {"bytes", OPTION_BYTES, "LIST", 0, "Sizes of a command in bytes (128,1k)", 0},
     {"nodes", OPTION_NODES, "N", 0, "Nodes in the cluster (3 to 7; 3)", 0},
@@ -83,7 +82,7 @@ static const struct argp_option options[] = {
      "Measure messages between two processes instead, over each transport and over plain sockets", 0},
     {"sustained", OPTION_SUSTAINED, NULL, 0,
      "Measure for a minute or longer, with snapshots, and print every second; the simplest program runs in turns", 0},
-    {"minutes", OPTION_MINUTES, "MINUTES", 0, "With --sustained: how long (1m to 24h; 1m)", 0},
+    {"minutes", OPTION_MINUTES, "MINUTES", 0, "With --sustained: how long (1s to 1d; 1m)", 0},
     {"state-mib", OPTION_STATE, "MIB", 0, "With --sustained: size of a snapshot (0 to 1T; 0)", 0},
     {"plot", OPTION_PLOT, "FILE", 0, "With --sustained: draw every second, as SVG", 0},
     {"batch", OPTION_BATCH, "LIST", 0, "With --storage: how many commands to write and sync at once (1,16,256)", 0},
@@ -280,7 +279,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->rounds = cli_value_number(state, "--rounds", argument, 1, BENCH_ROUNDS_MAX);
         return 0;
     case OPTION_SECONDS:
-        arguments->seconds = cli_value_seconds(state, "--seconds", argument, SECOND_NS / 10, 600 * SECOND_NS);
+        arguments->seconds = cli_value_seconds(state, "--seconds", argument, SECOND_NS / 10, CLI_DAY_NS);
         return 0;
     case OPTION_OUTSTANDING:
         list_or_misuse("--outstanding", argument, CLI_COUNT, OUTSTANDING_MAX, &arguments->outstanding, state);
@@ -306,8 +305,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->node = false;
         return 0;
     case OPTION_MINUTES:
-        arguments->seconds =
-            (double)cli_value_amount(state, "--minutes", argument, CLI_SECONDS_BARE_MINUTES, 60, DAY_SECONDS);
+        arguments->seconds = (double)cli_value_amount(state, "--minutes", argument, CLI_NANOSECONDS_BARE_MINUTES,
+                                                      SECOND_NS, CLI_DAY_NS) /
+                             1e9;
         arguments->sustained = true;
         return 0;
     case OPTION_STATE:

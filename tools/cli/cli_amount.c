@@ -17,15 +17,16 @@ enum kind { COUNT, DURATION, SIZE };
 static const struct suffix {
     enum kind kind;
     uint64_t scale;
-    const char *names[5];
+    const char *names[6];
 } suffixes[] = {
+    {DURATION, 604800 * SECOND_NS, {"w", "week", "weeks"}},
     {DURATION, 86400 * SECOND_NS, {"d", "day", "days"}},
-    {DURATION, 3600 * SECOND_NS, {"h", "hour", "hours"}},
+    {DURATION, 3600 * SECOND_NS, {"h", "hr", "hrs", "hour", "hours"}},
     {DURATION, 60 * SECOND_NS, {"m", "min", "mins", "minute", "minutes"}},
     {DURATION, SECOND_NS, {"s", "sec", "secs", "second", "seconds"}},
     {DURATION, 1000000, {"ms", "msec", "millisecond", "milliseconds"}},
-    {DURATION, 1000, {"us", "\xc2\xb5s", "\xce\xbcs"}},
-    {DURATION, 1, {"ns"}},
+    {DURATION, 1000, {"us", "usec", "microsecond", "microseconds", "\xc2\xb5s", "\xce\xbcs"}},
+    {DURATION, 1, {"ns", "nsec", "nanosecond", "nanoseconds"}},
     {SIZE, KIB << 30, {"TiB", "T", "TB", "Ti"}},
     {SIZE, KIB << 20, {"GiB", "G", "GB", "Gi"}},
     {SIZE, KIB << 10, {"MiB", "M", "MB", "Mi"}},
@@ -47,7 +48,8 @@ static const struct {
     [CLI_MILLISECONDS] = {DURATION, 1000000, "milliseconds", 1, "milliseconds"},
     [CLI_SECONDS] = {DURATION, SECOND_NS, "seconds", 1, "seconds"},
     [CLI_NANOSECONDS_BARE_SECONDS] = {DURATION, 1, "nanoseconds", SECOND_NS, "seconds"},
-    [CLI_SECONDS_BARE_MINUTES] = {DURATION, SECOND_NS, "seconds", 60, "minutes"},
+    [CLI_NANOSECONDS_BARE_MILLISECONDS] = {DURATION, 1, "nanoseconds", 1000000, "milliseconds"},
+    [CLI_NANOSECONDS_BARE_MINUTES] = {DURATION, 1, "nanoseconds", 60 * SECOND_NS, "minutes"},
     [CLI_BYTES] = {SIZE, 1, "bytes", 1, "bytes"},
     [CLI_MIB] = {SIZE, KIB << 10, "MiB", 1, "MiB"},
     [CLI_MIB_BARE_GIB] = {SIZE, KIB << 10, "MiB", KIB, "GiB"},

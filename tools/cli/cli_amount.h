@@ -8,7 +8,7 @@
 #define CLI_AMOUNT_TEXT_BYTES 32u
 
 /* For help texts. */
-#define CLI_DURATION_HELP "A duration may have a unit: 300ms, 1.5s, 2m, 1h."
+#define CLI_DURATION_HELP "A duration may have a unit: 300ms, 1.5s, 2m, 1h, 7d."
 #define CLI_SIZE_HELP     "A size may have a unit: 64k, 512M, 1GiB; M, MB and MiB all mean 1024 KiB."
 
 /* What a result and its limits count. A number without a unit counts the same, unless the name says otherwise. */
@@ -17,7 +17,8 @@ enum cli_unit {
     CLI_MILLISECONDS,
     CLI_SECONDS,
     CLI_NANOSECONDS_BARE_SECONDS,
-    CLI_SECONDS_BARE_MINUTES,
+    CLI_NANOSECONDS_BARE_MILLISECONDS,
+    CLI_NANOSECONDS_BARE_MINUTES,
     CLI_BYTES,
     CLI_MIB,
     CLI_MIB_BARE_GIB,
@@ -37,7 +38,7 @@ enum cli_amount_fault {
 /* Parses a whole number, or a decimal number with a unit; a duration may have several parts, the largest unit first.
  * Nothing is rounded. Units are in any letter case, except that M alone is never minutes. Sets *out only on success.
  *
- *   durations  ns, us, ms, s (sec, second), m (min, minute), h (hour), d (day); the words also in the plural
+ *   durations  ns, us, ms, s (sec, second), m (min, minute), h (hour), d (day), w (week); words also in the plural
  *   sizes      B (byte), and k, M, G, T, each also with B or iB after it; all are powers of 1024 */
 enum cli_amount_fault cli_amount(const char *text, enum cli_unit unit, uint64_t min, uint64_t max, uint64_t *out);
 

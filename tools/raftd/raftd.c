@@ -169,7 +169,7 @@ static void run_until_signal(const struct raftd_arguments *arguments, struct dgr
         raftd_log_line(log, DGRAFT_LOG_WARNING, "standard output is closed: nobody learns that this is ready");
     }
     raftd_signals_wait(&(struct raftd_life){
-        .node = node, .log = log, .key_file = arguments->key_file, .election_ms = arguments->election_ms});
+        .node = node, .log = log, .key_file = arguments->key_file, .election_ms = arguments->election_ns / 1000000u});
     die_as_usual();
 }
 
@@ -192,11 +192,11 @@ static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct 
         .admin = true,
         .status_fields = kv_service_fields(service),
         .sink = {.context = log, .log = raftd_log_line},
-        .election_timeout_ns = arguments->election_ms * 1000000u,
-        .heartbeat_interval_ns = arguments->heartbeat_ms * 1000000u,
+        .election_timeout_ns = arguments->election_ns,
+        .heartbeat_interval_ns = arguments->heartbeat_ns,
         .datagram_bytes_max = arguments->datagram_bytes,
         .lease_drift_ppm = (uint32_t)arguments->lease_drift_ppm,
-        .write_stall_ns = arguments->write_stall_ms * 1000000u,
+        .write_stall_ns = arguments->write_stall_ns,
         .spares = arguments->spares,
         .snapshot_every = arguments->snapshot_every,
         .snapshot_log_bytes = arguments->snapshot_log_bytes,

@@ -78,7 +78,7 @@ static const struct argp_option options[] = {
      "by at most PPM millionths (1 to 500000); the same on every node (no leases)",
      0},
     {"write-stall", OPTION_STALL, "MS", 0,
-     "If a write takes longer, the node is not healthy, and a leader hands over (10ms to 10m; 10s)", 0},
+     "If a write takes longer, the node is not healthy, and a leader hands over (10ms to 1d; 10s)", 0},
     {"spares", OPTION_SPARES, "N", 0,
      "Segments of 8 MiB to prepare while the node is idle, for bursts of writes (0 to 4096; 4)", 0},
     {"snapshot-every", OPTION_SNAPSHOT_EVERY, "N", 0,
@@ -114,7 +114,14 @@ static const char *address_or_misuse(const char *name, const char *text, const s
     return text;
 }
 
-/* Checks the options after all of them were parsed. */
+/* Returns nanoseconds. A bare number counts milliseconds. */
+static uint64_t duration_or_misuse(const struct argp_state *state, const char *name, const char *text, uint64_t min_ms,
+                                   uint64_t max_ms)
+{
+    return cli_value_amount(state, name, text, CLI_NANOSECONDS_BARE_MILLISECONDS, min_ms * CLI_MILLISECOND_NS,
+                            max_ms * CLI_MILLISECOND_NS);
+}
+
 /* Reports a conflict, and names the line of the option with this key if its value comes from the file. */
 static void refuse_conflict(const struct argp_state *state, int key, const char *text)
 {
@@ -149,8 +156,9 @@ static void check_together(const struct parsing *parsing, const struct argp_stat
     if (arguments->record_mib != 0 && arguments->record == NULL) {
         refuse_conflict(state, OPTION_RECORD_BYTES, "--record-mib is the size of the file that --record names");
     }
-    if (arguments->heartbeat_ms * 2 >= (arguments->election_ms == 0 ? 300 : arguments->election_ms) &&
-        arguments->heartbeat_ms != 0) {
+    if (arguments->heartbeat_ns * 2 >=
+            (arguments->election_ns == 0 ? 300 * CLI_MILLISECOND_NS : arguments->election_ns) &&
+        arguments->heartbeat_ns != 0) {
         refuse_conflict(state, parsing->typed[OPTION_HEARTBEAT] ? OPTION_ELECTION : OPTION_HEARTBEAT,
                         "--heartbeat must be less than half of --election-timeout");
     }
@@ -206,10 +214,10 @@ static error_t parse_option(int key, char *argument, struct argp_state *state)
         http_address_option(argument, &arguments->http, state);
         return 0;
     case OPTION_ELECTION:
-        arguments->election_ms = cli_value_amount(state, "--election-timeout", argument, CLI_MILLISECONDS, 10, 60000);
+        arguments->election_ns = duration_or_misuse(state, "--election-timeout", argument, 10, 60000);
         return 0;
     case OPTION_HEARTBEAT:
-        arguments->heartbeat_ms = cli_value_amount(state, "--heartbeat", argument, CLI_MILLISECONDS, 1, 30000);
+        arguments->heartbeat_ns = duration_or_misuse(state, "--heartbeat", argument, 1, 30000);
         return 0;
     case OPTION_DATAGRAM:
         arguments->datagram_bytes = cli_value_amount(state, "--datagram-bytes", argument, CLI_BYTES, 512, 65000);
@@ -221,7 +229,7 @@ static error_t parse_option(int key, char *argument, struct argp_state *state)
         arguments->lease_drift_ppm = cli_value_number(state, "--leases", argument, 1, 500000);
         return 0;
     case OPTION_STALL:
-        arguments->write_stall_ms = cli_value_amount(state, "--write-stall", argument, CLI_MILLISECONDS, 10, 600000);
+        arguments->write_stall_ns = duration_or_misuse(state, "--write-stall", argument, 10, 86400000);
         return 0;
     case OPTION_CHECK:
         arguments->check_invariants = true;

@@ -15,11 +15,11 @@ struct raftd_arguments {
     const char *listen_clients;
     enum dgraft_carrier carrier;
     const char *multicast;
-    uint64_t election_ms;
-    uint64_t heartbeat_ms;
+    uint64_t election_ns;
+    uint64_t heartbeat_ns;
     uint64_t datagram_bytes;
     uint64_t lease_drift_ppm;
-    uint64_t write_stall_ms;
+    uint64_t write_stall_ns;
     uint32_t spares;
     uint64_t snapshot_every;
     uint64_t snapshot_log_bytes; /* 0 with --snapshot-every */

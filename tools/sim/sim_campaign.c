@@ -36,11 +36,11 @@ struct watch {
     uint32_t looks; /* at that seed */
 };
 
-static uint64_t seconds_now(void)
+static uint64_t clock_ns(void)
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec;
+    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
 static uint32_t size_of(const struct sim_campaign *campaign, uint64_t seed)
@@ -57,7 +57,7 @@ static void work(const struct sim_campaign *campaign, struct worker *worker, uin
                                             .bare = campaign->bare,
                                             .steps_now = &worker->steps,
                                             .manner = campaign->manner};
-        if (seconds_now() >= deadline) {
+        if (clock_ns() >= deadline) {
             return;
         }
         worker->seed = options.seed;
@@ -153,17 +153,17 @@ static uint32_t print_table(const struct sim_campaign *campaign, const struct wo
     return never;
 }
 
-static void print_progress(const struct worker *sum, uint64_t elapsed, const char *end)
+static void print_progress(const struct worker *sum, uint64_t elapsed_ns, const char *end)
 {
     printf("%llu seeds, %llu simulated seconds, %llu events, %llu s%s", (unsigned long long)sum->done,
            (unsigned long long)(sum->simulated_ns / 1000000000u), (unsigned long long)sum->events,
-           (unsigned long long)elapsed, end);
+           (unsigned long long)(elapsed_ns / 1000000000u), end);
     fflush(stdout);
 }
 
 static bool run_workers(const struct sim_campaign *campaign, struct worker *workers, uint64_t started)
 {
-    const uint64_t deadline = campaign->seconds == 0 ? UINT64_MAX : started + campaign->seconds;
+    const uint64_t deadline = campaign->duration_ns == 0 ? UINT64_MAX : started + campaign->duration_ns;
     const bool terminal = isatty(STDOUT_FILENO) != 0;
     struct watch watches[JOBS_MAX] = {0};
     uint32_t running = 0;
@@ -193,7 +193,7 @@ static bool run_workers(const struct sim_campaign *campaign, struct worker *work
         }
         if (terminal) {
             add_up(campaign, workers, &sum);
-            print_progress(&sum, seconds_now() - started, "\r");
+            print_progress(&sum, clock_ns() - started, "\r");
         }
     }
     return !failed;
@@ -202,7 +202,7 @@ static bool run_workers(const struct sim_campaign *campaign, struct worker *work
 int sim_campaign(const struct sim_campaign *wanted)
 {
     struct sim_campaign campaign = *wanted;
-    const uint64_t started = seconds_now();
+    const uint64_t started = clock_ns();
     struct worker sum;
 
     campaign.jobs = campaign.jobs == 0 ? 1 : campaign.jobs;
@@ -215,7 +215,7 @@ int sim_campaign(const struct sim_campaign *wanted)
     }
     const bool good = run_workers(&campaign, workers, started);
     add_up(&campaign, workers, &sum);
-    print_progress(&sum, seconds_now() - started, "\n");
+    print_progress(&sum, clock_ns() - started, "\n");
     munmap(workers, JOBS_MAX * sizeof *workers);
     if (!good) {
         return 1;

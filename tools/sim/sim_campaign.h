@@ -13,7 +13,7 @@
 struct sim_campaign {
     uint64_t from;
     uint64_t count;                /* of seeds; 0: until the time is up */
-    uint64_t seconds;              /* 0: until the seeds are done */
+    uint64_t duration_ns;          /* 0: until the seeds are done */
     uint32_t sizes[SIM_SIZES_MAX]; /* clusters of these sizes in turn */
     uint32_t size_count;           /* 0: each seed draws its own */
     uint32_t jobs;                 /* processes at once; 0: 1 */

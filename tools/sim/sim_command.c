@@ -87,7 +87,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         campaign->from = cli_value_number(state, "--from", argument, 0, UINT64_MAX);
         return 0;
     case 'T':
-        campaign->seconds = cli_value_amount(state, "--seconds", argument, CLI_SECONDS, 1, 1000000);
+        campaign->duration_ns = cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS,
+                                                 CLI_MILLISECOND_NS, CLI_YEAR_NS);
         return 0;
     case 'N':
         sizes(argument, campaign, state);
@@ -136,7 +137,7 @@ int command_sim(int argc, char **argv)
         arguments.replay.nodes = arguments.campaign.size_count > 0 ? arguments.campaign.sizes[0] : 0;
         return sim_replay(&arguments.replay);
     }
-    if (arguments.campaign.count == 0 && arguments.campaign.seconds == 0) {
+    if (arguments.campaign.count == 0 && arguments.campaign.duration_ns == 0) {
         arguments.campaign.count = 1000;
     }
     return sim_campaign(&arguments.campaign);

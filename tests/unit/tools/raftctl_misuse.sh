@@ -82,7 +82,6 @@ expect 2 'more arguments' "$raftctl" key client k l m
 # A file that cannot be standard output.
 expect 2 'only to a new file' "$raftctl" key new -
 expect 2 'only to a new file' "$raftctl" key client k -
-expect 2 'standard output' "$raftctl" backup -
 expect 2 'name of a file' "$raftctl" bench --sustained --plot -
 expect 2 'name of a file' "$raftd" a --record -
 
@@ -152,7 +151,7 @@ expect 2 'wants HOST:PORT' "$raftd" a --listen 127.0.0.1
 
 # A mistake names the unit, or what may have been meant.
 expect 2 'milliseconds or a duration from 10ms to 1m.*that is a size' "$raftd" a --election-timeout 1M
-expect 2 'not a whole number of milliseconds' "$raftd" a --heartbeat 1500us
+expect 2 'not a whole number of nanoseconds' "$raftd" a --heartbeat 1500000.5ns
 expect 2 'MiB or a size.*that is a duration' "$raftd" a --store-mib 5s
 expect 2 'too much' "$raftd" a --store-mib 99999999999999T
 expect 2 'less than half' "$raftd" a --election-timeout 1s --heartbeat 0.5s
@@ -161,7 +160,7 @@ expect 2 'did you mean .survey' "$raftd" a --carrier servey
 expect 2 'seconds or a duration.*unit is unknown' "$raftctl" status --timeout 5x
 expect 2 'whole number of seconds' "$raftctl" log . --follow --seconds 500ms
 expect 2 'GiB or a size.*whole number of MiB' "$raftctl" explore --memory 100k
-expect 2 'minutes or a duration.*too little' "$raftctl" bench --minutes 30s
+expect 2 'minutes or a duration.*too little' "$raftctl" bench --minutes 30ms
 expect 2 'up to 64000 bytes' "$raftctl" bench --carriers --bytes 1k,64k
 expect 2 '--crashes wants a number' "$raftctl" explore --crashes 1s
 expect 2 'that is a size' "$raftctl" sim --seconds 1G

@@ -20,7 +20,8 @@ Test(amounts, without_a_unit_have_that_of_the_option)
     expect("300", CLI_MILLISECONDS, 300);
     expect("512", CLI_MIB, 512);
     expect("4", CLI_MIB_BARE_GIB, 4096);
-    expect("2", CLI_SECONDS_BARE_MINUTES, 120);
+    expect("2", CLI_NANOSECONDS_BARE_MINUTES, 120000000000);
+    expect("2", CLI_NANOSECONDS_BARE_MILLISECONDS, 2000000);
     expect("18446744073709551615", CLI_COUNT, UINT64_MAX);
 }
 
@@ -31,6 +32,7 @@ Test(amounts, are_converted_exactly)
     expect(".001 Sec", CLI_MILLISECONDS, 1);
     expect("2m", CLI_SECONDS, 120);
     expect("1h 30m15s", CLI_SECONDS, 5415);
+    expect("1w1d1hr", CLI_SECONDS, 694800);
     expect("64k", CLI_BYTES, 65536);
     expect("512m", CLI_MIB, 512);
     expect("512 MB", CLI_MIB_BARE_GIB, 512);

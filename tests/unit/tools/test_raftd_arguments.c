@@ -31,7 +31,7 @@ static void expect_sample(const void *bytes, size_t size)
     const struct raftd_arguments arguments = parse(bytes, size, (char *[]){(char[]){"raftd"}, NULL});
     cr_assert_str_eq(arguments.directory, "/caf\u00e9 \U0001F4BE");
     cr_assert_str_eq(arguments.key_file, "etc/a #1");
-    cr_assert_eq(arguments.election_ms, 1500);
+    cr_assert_eq(arguments.election_ns, 1500000000);
     cr_assert(arguments.verbose);
 }
 

@@ -8,8 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TIMEOUT_MAX_NS UINT64_C(86400000000000) /* a day */
-
 static const struct argp_option options[] = {
     {"servers", 's', "HOST:PORT,...", 0,
      "Servers to ask. One is enough: it names the others. Without it the environment's DGRAFT_SERVERS", 1},
@@ -53,7 +51,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         client->key_file = argument;
         return 0;
     case 't':
-        client->timeout_seconds = cli_value_seconds(state, "--timeout", argument, 1, TIMEOUT_MAX_NS);
+        client->timeout_seconds = cli_value_seconds(state, "--timeout", argument, 1, CLI_YEAR_NS);
         return 0;
     case ARGP_KEY_END:
         if (client->offline) {
