@@ -108,6 +108,18 @@ static bool write_all(int file, const uint8_t *bytes, size_t size)
     return true;
 }
 
+bool cli_file_print(int file)
+{
+    static uint8_t piece[65536];
+    ssize_t size = 0;
+    for (off_t offset = 0; (size = pread(file, piece, sizeof piece, offset)) > 0; offset += size) {
+        if (!write_all(STDOUT_FILENO, piece, (size_t)size)) {
+            return false;
+        }
+    }
+    return size == 0 && (fsync(STDOUT_FILENO) == 0 || errno == EINVAL || errno == EROFS);
+}
+
 static bool write_directly(const char *path, const void *bytes, size_t size)
 {
     const int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);

@@ -21,6 +21,10 @@ bool cli_part_match(int file, const char *target);
  * may be the new file then. */
 bool cli_part_keep(const char *target);
 
+/* Copies a file from its beginning to standard output, and syncs that if it is a file. Returns false and errno on
+ * failure. */
+bool cli_file_print(int file);
+
 /* Removes the temporary file. */
 void cli_part_drop(void);
 

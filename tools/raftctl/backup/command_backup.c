@@ -1,10 +1,12 @@
 /* raftctl backup: copies the state of a running cluster at one moment to a file.
  *
  * Each backup is written to a temporary file of its own, which takes FILE's name when it is whole. So several backups to
- * one FILE do not disturb each other, and the one that succeeds last stays. */
+ * one FILE do not disturb each other, and the one that succeeds last stays. A backup for standard output
+ * waits in such a file, too: a copy may have to begin again at another server, and only a checked one is passed on. */
 #include "backup_fetch.h"
 #include "client_options.h"
 #include "commands.h"
+#include "json_output.h"
 
 #include <cli_escape.h>
 #include <cli_file.h>
@@ -21,7 +23,9 @@
 
 struct arguments {
     struct client_options client;
+    bool json;
     const char *file;
+    bool streams; /* to standard output */
     bool force;
 };
 
@@ -29,6 +33,7 @@ enum { OPTION_FORCE = 256 };
 
 static const struct argp_option options[] = {
     {"force", OPTION_FORCE, NULL, 0, "Accept a server that knows that its state is wrong", 0},
+    {"json", 'j', NULL, 0, "Print the summary as JSON", 0},
     {0},
 };
 
@@ -39,6 +44,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case OPTION_FORCE:
         arguments->force = true;
         return 0;
+    case 'j':
+        arguments->json = true;
+        return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
         return 0;
@@ -46,8 +54,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         if (arguments->file != NULL) {
             argp_error(state, "one file, not %s as well", argument);
         }
-        if (strcmp(argument, "-") == 0) {
-            argp_error(state, "a backup is checked before it replaces a file, so it cannot go to standard output");
+        arguments->streams = strcmp(argument, "-") == 0;
+        if (arguments->streams && isatty(STDOUT_FILENO) == 1) {
+            argp_error(state, "standard output is a terminal: redirect it, or name a file");
         }
         arguments->file = argument;
         return 0;
@@ -79,6 +88,12 @@ static bool is_nodes_file(const char *path)
     return found;
 }
 
+static const char *temporary_directory(void)
+{
+    const char *directory = getenv("TMPDIR");
+    return directory != NULL && directory[0] != '\0' ? directory : "/tmp";
+}
+
 /* Finds out which file to replace. Returns false after an error message. */
 static bool find_target(struct backup *backup, const char *file)
 {
@@ -96,7 +111,9 @@ static bool find_target(struct backup *backup, const char *file)
         return errno == ENOENT || backup_file_error(backup, "make", file);
     }
     if (stat(file, &found) != 0 || !S_ISREG(found.st_mode)) {
-        (void)fprintf(stderr, "%s: cannot replace %s, which is not a regular file; give the name of a new file\n",
+        (void)fprintf(stderr,
+                      "%s: cannot replace %s, which is not a regular file; give the name of a new file, or - for "
+                      "standard output\n",
                       backup->program, cli_escape_text(file, escaped, sizeof escaped));
         return false;
     }
@@ -121,15 +138,36 @@ static bool may_replace(const struct backup *backup)
     return false;
 }
 
-static void report(const struct backup *backup, const char *file)
+static void print_json(FILE *stream, const struct backup *backup, const char *file)
+{
+    const struct backup_contents *contents = &backup->contents;
+    json_t *object = json_object();
+    (void)output_set_bytes(object, "file", (const uint8_t *)file, strlen(file));
+    json_object_set_new(object, "cluster_id", output_id(contents->cluster));
+    output_set_number(object, "index", contents->index);
+    output_set_number(object, "bytes", contents->file_bytes);
+    json_object_set_new(object, "keys", contents->has_keys ? output_number(contents->keys) : json_null());
+    json_object_set_new(object, "confirmed", json_boolean(backup->last_copy_of == 0));
+    json_object_set_new(object, "wrong_state", json_boolean(backup->wrong_node != 0));
+    output_print(stream, object, OUTPUT_LINE);
+}
+
+static void print_text(FILE *stream, const struct backup *backup, const char *file)
 {
     const struct backup_contents *contents = &backup->contents;
     char escaped[512];
-    (void)printf("%s: ", cli_escape_text(file, escaped, sizeof escaped));
+    (void)fprintf(stream,
+                  "%s: ", strcmp(file, "-") == 0 ? "standard output" : cli_escape_text(file, escaped, sizeof escaped));
     if (contents->has_keys) {
-        (void)printf("%" PRIu64 " keys, ", contents->keys);
+        (void)fprintf(stream, "%" PRIu64 " keys, ", contents->keys);
     }
-    (void)printf("as of entry %" PRIu64 ", %" PRIu64 " bytes\n", contents->index, contents->file_bytes);
+    (void)fprintf(stream, "as of entry %" PRIu64 ", %" PRIu64 " bytes\n", contents->index, contents->file_bytes);
+}
+
+static void report(const struct backup *backup, const struct arguments *arguments)
+{
+    const struct backup_contents *contents = &backup->contents;
+    (arguments->json ? print_json : print_text)(arguments->streams ? stderr : stdout, backup, arguments->file);
     if (backup->wrong_node != 0) {
         (void)fprintf(stderr, "%s: warning: this is the state of node %" PRIu64 ", which is known to be wrong\n",
                       backup->program, backup->wrong_node);
@@ -147,7 +185,16 @@ static void report(const struct backup *backup, const char *file)
     (void)fputs("Keep the other members' directories, which may have more\n", stderr);
 }
 
-static bool make(struct backup *backup)
+static bool stream_backup(struct backup *backup)
+{
+    if (!backup_fetch(backup)) {
+        return false;
+    }
+    cli_part_drop(); /* the reader may take long, and this process may be killed meanwhile */
+    return cli_file_print(backup->file) || backup_file_error(backup, "write", "standard output");
+}
+
+static bool store_backup(struct backup *backup)
 {
     if (!backup_fetch(backup) || !may_replace(backup)) {
         return false;
@@ -188,7 +235,9 @@ int command_backup(int argc, char **argv)
     backup.program = argv[0];
     backup.force = arguments.force;
     backup.timeout_ns = (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
-    if (!find_target(&backup, arguments.file)) {
+    if (arguments.streams) {
+        (void)snprintf(backup.target, sizeof backup.target, "%s/raftctl-backup", temporary_directory());
+    } else if (!find_target(&backup, arguments.file)) {
         return EXIT_FAILURE;
     }
     backup.client = client_open(argv[0], &arguments.client, &exit_code);
@@ -198,13 +247,15 @@ int command_backup(int argc, char **argv)
     exit_code = EXIT_FAILURE;
     backup.file = cli_part_open(backup.target);
     if (backup.file >= 0) {
-        if (make(&backup)) {
-            report(&backup, arguments.file);
+        if (arguments.streams ? stream_backup(&backup) : store_backup(&backup)) {
+            report(&backup, &arguments);
             exit_code = EXIT_SUCCESS;
         } else {
             cli_part_drop();
         }
         (void)close(backup.file);
+    } else if (arguments.streams) {
+        (void)backup_file_error(&backup, "make a file in TMPDIR, which is", temporary_directory());
     } else {
         (void)backup_file_error(&backup, "make a file beside", backup.target);
     }

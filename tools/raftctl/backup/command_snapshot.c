@@ -1,6 +1,7 @@
 /* raftctl snapshot: makes nodes save their state, so that the log before it can be deleted. */
 #include "client_options.h"
 #include "commands.h"
+#include "json_output.h"
 #include "member_view.h"
 
 #include <cli_parse.h>
@@ -10,12 +11,22 @@
 
 struct arguments {
     struct client_options client;
+    bool json;
+};
+
+static const struct argp_option options[] = {
+    {"json", 'j', NULL, 0, "Print each server's answer as JSON", 0},
+    {0},
 };
 
 static error_t parse(int key, char *argument, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
     (void)argument;
+    if (key == 'j') {
+        arguments->json = true;
+        return 0;
+    }
     if (key != ARGP_KEY_INIT) {
         return ARGP_ERR_UNKNOWN;
     }
@@ -48,20 +59,25 @@ static void request_snapshot(struct status_round *round, const struct kv_ask *as
                                              .until_ns = ask->deadline_ns});
 }
 
-/* Prints what a server answered. Returns the exit code. A server whose name does not exist does not count: the host may
- * be gone, together with its name. */
-static int report(const char *program, const struct kv_client *client, const struct kv_ask *ask,
-                  const struct part *part)
+static bool has_begun(const struct kv_ask *ask)
+{
+    return ask->kind == DGRAFT_ADMIN_SNAPSHOT && ask->fate == KV_DONE;
+}
+
+static json_t *answer_json(const char *server, const struct kv_ask *ask, const struct part *part)
+{
+    const char *failure = ask->fate == KV_REFUSED ? "refused" : "no_answer";
+    const char *result = part->needless != NULL ? "not_needed" : has_begun(ask) ? "begun" : failure;
+    const char *why = part->needless != NULL ? part->needless : ask->why;
+    return json_pack("{so ss so}", "server", output_text(server), "result", result, "why",
+                     has_begun(ask) ? json_null() : output_text(why));
+}
+
+/* Prints why a server makes no snapshot. Returns the exit code. A server whose name does not exist does not count: the
+ * host may be gone, together with its name. */
+static int report_failure(const char *program, const struct kv_client *client, const struct kv_ask *ask)
 {
     const unsigned place = (unsigned)ask->server;
-    if (part->needless != NULL) {
-        (void)printf("%s: %s\n", dgraft_client_server(client, place), part->needless);
-        return EXIT_SUCCESS;
-    }
-    if (ask->kind == DGRAFT_ADMIN_SNAPSHOT && ask->fate == KV_DONE) {
-        (void)printf("%s: a snapshot is begun\n", dgraft_client_server(client, place));
-        return EXIT_SUCCESS;
-    }
     if (ask->fate == KV_REFUSED) {
         (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, place), ask->why);
         return EXIT_FAILURE;
@@ -73,7 +89,7 @@ static int report(const char *program, const struct kv_client *client, const str
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};
 
 const struct argp command_snapshot_argp = {
-    NULL,
+    options,
     parse,
     "",
     "Has each of the servers named write a snapshot of its state, and drop the log before it."
@@ -106,11 +122,21 @@ int command_snapshot(int argc, char **argv)
             request_snapshot(&round, ask, &parts[ask->server]);
         }
     }
+    json_t *answers = json_array();
     for (unsigned i = 0; i < count; i++) {
-        if (report(argv[0], client, &asks[i], &parts[i]) != EXIT_SUCCESS) {
+        const char *server = dgraft_client_server(client, i);
+        const char *success = has_begun(&asks[i]) ? "a snapshot is begun" : parts[i].needless;
+        json_array_append_new(answers, answer_json(server, &asks[i], &parts[i]));
+        if (success != NULL && !arguments.json) {
+            (void)printf("%s: %s\n", server, success);
+        } else if (success == NULL && report_failure(argv[0], client, &asks[i]) != EXIT_SUCCESS) {
             exit_code = EXIT_FAILURE;
         }
     }
+    if (arguments.json) {
+        output_print(stdout, json_pack("{sO}", "servers", answers), OUTPUT_LINE);
+    }
+    json_decref(answers);
     status_round_end(&round);
     dgraft_client_close(client);
     return exit_code;

@@ -25,6 +25,9 @@ bool output_set_bytes(json_t *object, const char *name, const uint8_t *bytes, si
 /* Prints an object, with these flags of Jansson, and a newline. Releases the object. */
 void output_print(FILE *stream, json_t *object, size_t flags);
 
+/* Jansson's flags for one line in which no character can control a terminal. */
+#define OUTPUT_LINE (JSON_COMPACT | JSON_ENSURE_ASCII)
+
 /* Returns an object with a "type", and with a "path" unless that is NULL. */
 json_t *output_object(const char *type, const char *path);
 

@@ -16,6 +16,7 @@
 
 struct arguments {
     struct client_options client;
+    bool json;
     const char *verb;
     const char *what;
     const char *directory; /* of a stopped node, which learns that members have moved */
@@ -35,6 +36,7 @@ static const struct argp_option options[] = {
      "remove, demote: go on although the voters that answer and keep up are no majority without this one. Nothing can "
      "be written until others do",
      0},
+    {"json", 'j', NULL, 0, "list: print the members as JSON", 0},
     {0},
 };
 
@@ -51,6 +53,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         return 0;
     case 'f':
         arguments->force = true;
+        return 0;
+    case 'j':
+        arguments->json = true;
         return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
@@ -74,6 +79,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         } else if (arguments->force && strcmp(arguments->verb, "remove") != 0 &&
                    strcmp(arguments->verb, "demote") != 0) {
             argp_error(state, "--force is for remove and demote");
+        } else if (arguments->json && strcmp(arguments->verb, "list") != 0) {
+            argp_error(state, "--json is for list");
         }
         return 0;
     default:
@@ -243,7 +250,8 @@ int command_member(int argc, char **argv)
     if (client == NULL) {
         return exit_code;
     }
-    exit_code = list ? member_report_list(argv[0], client) : change(argv[0], client, &arguments);
+    exit_code = list ? member_report_list(argv[0], client, arguments.json ? MEMBER_LIST_JSON : MEMBER_LIST_TABLE)
+                     : change(argv[0], client, &arguments);
     dgraft_client_close(client);
     return exit_code;
 }

@@ -1,6 +1,8 @@
 /* Prints the list of members, and the progress of a member that catches up (member_report.h). */
 #include "member_report.h"
 
+#include "json_output.h"
+
 #include <cli_escape.h>
 #include <cli_standard.h>
 #include <dgraft/membership.h>
@@ -55,14 +57,10 @@ static void print_member(const json_t *member, uint64_t leader, uint64_t last)
     }
 }
 
-int member_report_list(const char *program, struct kv_client *client)
+static void print_table(const json_t *json)
 {
-    json_t *json = member_view_leader_json(client, dgraft_client_clock() + ELECTION_NS);
     const json_t *member;
     size_t place;
-    if (json == NULL) {
-        return member_view_no_leader(program, client);
-    }
     (void)printf("%4s  %-24s %s\n", "node", "address", "role");
     json_array_foreach(json_object_get(json, "members"), place, member)
     {
@@ -71,6 +69,24 @@ int member_report_list(const char *program, struct kv_client *client)
     if (status_flag(json, "joint")) {
         (void)printf("the voters are changing: a majority of the old and one of the new ones must agree for now\n");
     }
+}
+
+static void print_json(const json_t *json)
+{
+    output_print(stdout,
+                 json_pack("{so so sb sO?}", "leader", output_number(status_number(json, "leader")), "last",
+                           output_number(status_number(json, "last")), "joint", status_flag(json, "joint"), "members",
+                           json_object_get(json, "members")),
+                 OUTPUT_LINE);
+}
+
+int member_report_list(const char *program, struct kv_client *client, enum member_list_form form)
+{
+    json_t *json = member_view_leader_json(client, dgraft_client_clock() + ELECTION_NS);
+    if (json == NULL) {
+        return member_view_no_leader(program, client);
+    }
+    (form == MEMBER_LIST_JSON ? print_json : print_table)(json);
     json_decref(json);
     return cli_standard_written() ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -4,8 +4,10 @@
 
 #include <member_view.h>
 
+enum member_list_form { MEMBER_LIST_TABLE, MEMBER_LIST_JSON };
+
 /* Prints the leader's list of members. Returns the exit code. */
-int member_report_list(const char *program, struct kv_client *client);
+int member_report_list(const char *program, struct kv_client *client, enum member_list_form form);
 
 /* Waits until a node is a voter, and prints its progress to stderr. Gives up after patience_ns without any progress.
  * Returns the exit code. */

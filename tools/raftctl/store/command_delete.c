@@ -12,6 +12,7 @@
 
 struct arguments {
     struct client_options client;
+    bool json;
     const char *key;
     const char *expected; /* NULL: no condition */
 };
@@ -20,6 +21,7 @@ enum { OPTION_IF_VALUE = 256 };
 
 static const struct argp_option options[] = {
     {"if-value", OPTION_IF_VALUE, "TEXT", 0, "Only if the key exists and has exactly this value", 0},
+    {"json", 'j', NULL, 0, "Print the key and the entry's index as JSON", 0},
     {0},
 };
 
@@ -29,6 +31,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     switch (key) {
     case OPTION_IF_VALUE:
         arguments->expected = argument;
+        return 0;
+    case 'j':
+        arguments->json = true;
         return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
@@ -77,7 +82,9 @@ int command_delete(int argc, char **argv)
                                        .expected = arguments.expected,
                                        .expected_bytes = arguments.expected != NULL ? strlen(arguments.expected) : 0};
     const int exit_code = store_change(argv[0], &arguments.client, &request, &index);
-    if (exit_code == EXIT_SUCCESS) {
+    if (exit_code == EXIT_SUCCESS && arguments.json) {
+        store_change_print_json(&request, index);
+    } else if (exit_code == EXIT_SUCCESS) {
         (void)printf("deleted %s: entry %" PRIu64 "\n", cli_escape_text(arguments.key, escaped, sizeof(escaped)),
                      index);
     }

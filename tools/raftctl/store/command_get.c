@@ -1,6 +1,7 @@
 /* raftctl get: writes the value of a key, unchanged. */
 #include "client_options.h"
 #include "commands.h"
+#include "json_output.h"
 
 #include <cli_escape.h>
 #include <cli_file.h>
@@ -13,6 +14,7 @@
 
 struct arguments {
     struct client_options client;
+    bool json;
     const char *key;
     const char *output;   /* NULL: standard output */
     const char *fallback; /* the value of a key that does not exist; NULL: that is an error */
@@ -23,6 +25,7 @@ enum { OPTION_DEFAULT = 256 };
 static const struct argp_option options[] = {
     {"output", 'o', "FILE", 0, "Write the value to FILE instead of standard output (-); only when there is one", 0},
     {"default", OPTION_DEFAULT, "TEXT", 0, "If the cluster has no such key, write TEXT, and end with exit code 0", 0},
+    {"json", 'j', NULL, 0, "Write the key and its value as JSON, as `list --json` does", 0},
     {0},
 };
 
@@ -35,6 +38,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         return 0;
     case OPTION_DEFAULT:
         arguments->fallback = argument;
+        return 0;
+    case 'j':
+        arguments->json = true;
         return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
@@ -56,9 +62,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 }
 
 /* Only a pipe or a file gets the exact bytes: on a terminal, control characters are escaped. */
-static bool print_value(const uint8_t *value, size_t size)
+static bool print_value(const struct arguments *arguments, const uint8_t *value, size_t size)
 {
-    if (isatty(STDOUT_FILENO) != 1) {
+    if (arguments->json || isatty(STDOUT_FILENO) != 1) {
         return fwrite(value, 1, size, stdout) == size;
     }
     char *text = malloc(4 * size + 8);
@@ -68,15 +74,39 @@ static bool print_value(const uint8_t *value, size_t size)
     return written;
 }
 
-static int write_value(const char *program, const char *path, const uint8_t *value, size_t size)
+static int write_value(const char *program, const struct arguments *arguments, const uint8_t *value, size_t size)
 {
+    const char *path = arguments->output;
     char escaped[256];
-    if (path == NULL ? print_value(value, size) && fflush(stdout) == 0 : cli_file_write(path, value, size)) {
+    if (path == NULL ? print_value(arguments, value, size) && fflush(stdout) == 0 : cli_file_write(path, value, size)) {
         return EXIT_SUCCESS;
     }
     (void)fprintf(stderr, "%s: %s cannot be written: %s\n", program,
                   cli_escape_text(path == NULL ? "standard output" : path, escaped, sizeof(escaped)), strerror(errno));
     return EXIT_FAILURE;
+}
+
+static int write_json(const char *program, const struct arguments *arguments, const uint8_t *value, size_t size)
+{
+    json_t *object = json_object();
+    const bool made = output_set_bytes(object, "key", (const uint8_t *)arguments->key, strlen(arguments->key)) &&
+                      output_set_bytes(object, "value", value, size);
+    char *line = made ? json_dumps(object, OUTPUT_LINE) : NULL;
+    json_decref(object);
+    if (line == NULL) {
+        (void)fprintf(stderr, "%s: out of memory\n", program);
+        return EXIT_FAILURE;
+    }
+    const size_t length = strlen(line);
+    line[length] = '\n';
+    const int exit_code = write_value(program, arguments, (const uint8_t *)line, length + 1);
+    free(line);
+    return exit_code;
+}
+
+static int write_result(const char *program, const struct arguments *arguments, const uint8_t *value, size_t size)
+{
+    return (arguments->json ? write_json : write_value)(program, arguments, value, size);
 }
 
 static int take_answer(const char *program, const struct arguments *arguments, const struct kv_ask *ask)
@@ -90,16 +120,14 @@ static int take_answer(const char *program, const struct arguments *arguments, c
         return EXIT_FAILURE;
     }
     if (ask->answer[0] == 0 && arguments->fallback != NULL) {
-        return write_value(program, arguments->output, (const uint8_t *)arguments->fallback,
-                           strlen(arguments->fallback));
+        return write_result(program, arguments, (const uint8_t *)arguments->fallback, strlen(arguments->fallback));
     }
     if (ask->answer[0] == 0) {
         (void)fprintf(stderr, "%s: there is no key %s\n", program,
                       cli_escape_text(arguments->key, escaped, sizeof(escaped)));
         return EXIT_FAILURE;
     }
-    return write_value(program, arguments->output, ask->answer + KV_FOUND_HEAD_BYTES,
-                       ask->answer_bytes - KV_FOUND_HEAD_BYTES);
+    return write_result(program, arguments, ask->answer + KV_FOUND_HEAD_BYTES, ask->answer_bytes - KV_FOUND_HEAD_BYTES);
 }
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};

@@ -17,6 +17,7 @@
 
 struct arguments {
     struct client_options client;
+    bool json;
     const char *key;
     const char *value; /* NULL: none was given, so it is read from standard input */
     bool if_absent;
@@ -28,6 +29,7 @@ enum { OPTION_IF_ABSENT = 256, OPTION_IF_VALUE };
 static const struct argp_option options[] = {
     {"if-absent", OPTION_IF_ABSENT, NULL, 0, "Only if the key does not exist", 0},
     {"if-value", OPTION_IF_VALUE, "TEXT", 0, "Only if the key exists and has exactly this value", 0},
+    {"json", 'j', NULL, 0, "Print the key, the value's size and the entry's index as JSON", 0},
     {0},
 };
 
@@ -40,6 +42,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         return 0;
     case OPTION_IF_VALUE:
         arguments->expected = argument;
+        return 0;
+    case 'j':
+        arguments->json = true;
         return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
@@ -173,7 +178,9 @@ int command_put(int argc, char **argv)
                                        .expected_bytes = arguments.expected != NULL ? strlen(arguments.expected) : 0};
     uint64_t index = 0;
     exit_code = store_change(argv[0], &arguments.client, &request, &index);
-    if (exit_code == EXIT_SUCCESS) {
+    if (exit_code == EXIT_SUCCESS && arguments.json) {
+        store_change_print_json(&request, index);
+    } else if (exit_code == EXIT_SUCCESS) {
         char escaped[256];
         (void)printf("put %s: %zu bytes, entry %" PRIu64 "\n", cli_escape_text(arguments.key, escaped, sizeof(escaped)),
                      request.value_bytes, index);

@@ -1,6 +1,8 @@
 /* Sends one change, and reports why it was not made (store_change.h). */
 #include "store_change.h"
 
+#include "json_output.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -48,4 +50,15 @@ int store_change(const char *program, const struct client_options *options, cons
     }
     free(payload);
     return exit_code;
+}
+
+void store_change_print_json(const struct kv_request *request, uint64_t index)
+{
+    json_t *object = json_object();
+    (void)output_set_bytes(object, "key", request->key, request->key_bytes);
+    if (request->value != NULL) {
+        output_set_number(object, "bytes", request->value_bytes);
+    }
+    output_set_number(object, "index", index);
+    output_print(stdout, object, OUTPUT_LINE);
 }

@@ -18,4 +18,7 @@
 int store_change(const char *program, const struct client_options *options, const struct kv_request *request,
                  uint64_t *index);
 
+/* Prints a change that was made. */
+void store_change_print_json(const struct kv_request *request, uint64_t index);
+
 #endif
