@@ -110,6 +110,30 @@ int cli_options_end(const struct argp *argp, int argc, char *const *argv)
     return at < argc ? at : argc;
 }
 
+const char *cli_help_topic(const struct argp *argp, int argc, char *const *argv, const char **option)
+{
+    static const struct argp_option helps[] = {{.name = "help", .key = '?'}, {.key = 'h'}, {.name = "usage"}, {0}};
+    struct known known;
+    const char *topic = NULL;
+    collect(argp, &known);
+    add_options(&known, helps);
+    *option = NULL;
+    for (int at = 1, words = 1; at < argc && strcmp(argv[at], "--") != 0; at += words) {
+        words = 1;
+        if (is_option(argv[at])) {
+            const struct argp_option *found = read_option(&known, argv[at], &words);
+            if (found != NULL && ends_process(found)) {
+                *option = found->key != 0 ? "--help" : "--usage";
+            }
+        } else if (topic == NULL && strcasecmp(argv[at], "help") == 0) {
+            *option = "--help";
+        } else if (topic == NULL) {
+            topic = argv[at];
+        }
+    }
+    return *option != NULL ? topic : NULL;
+}
+
 static void refuse_option(const struct argp_state *state, const struct known *known, const char *word)
 {
     const char *names[OPTIONS_MAX] = {NULL};

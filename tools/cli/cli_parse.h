@@ -11,4 +11,8 @@ void cli_parse(const struct argp *argp, int argc, char **argv, void *input);
  * all are. */
 int cli_options_end(const struct argp *argp, int argc, char *const *argv);
 
+/* Returns the subcommand whose help the words ask for, as in `add --help`, `-h add` and `help add`; NULL: they name
+ * none. Sets *option to "--help" or "--usage", or to NULL if they ask for no help. */
+const char *cli_help_topic(const struct argp *argp, int argc, char *const *argv, const char **option);
+
 #endif

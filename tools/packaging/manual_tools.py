@@ -13,6 +13,7 @@ USAGE = re.compile(r"(?:Usage|  or): +(.*)")
 OPTION = re.compile(r" {2,}((?:-[^ ]+, )*-[^ ]+) *(.*)")
 COMMAND = re.compile(r"  ([a-z]+) {2,}([a-z].*)")
 EXAMPLES = re.compile(r"^Examples?:\n((?:  .*\n)+)", re.M)
+HEADING = re.compile(r"([A-Z][a-z' ]+):")  # of a group of commands
 GROUP = re.compile(r" (\S.*):")
 
 
@@ -34,6 +35,8 @@ def add_line(parts: dict[str, list[str]], line: str) -> None:
         parts["OPTIONS"].append(item(option_tag(found[1]), prose(found[2])))
     elif found := COMMAND.fullmatch(line):
         parts["COMMANDS"].append(item(bold(found[1]), prose(found[2]), indent=10))
+    elif found := HEADING.fullmatch(line):
+        parts["COMMANDS"].append(f".SS {escape(found[1])}")
     elif found := GROUP.fullmatch(line):
         parts["OPTIONS"].append(f".SS {escape(found[1])}")
     elif parts["OPTIONS"] and (line.startswith(" " * 20) or parts["OPTIONS"][-1].count("\n") == 1):
@@ -76,14 +79,19 @@ def service_of(unit: Path) -> list[str]:
     return blocks
 
 
-def write_tools(manual: Manual, programs: Path, unit: Path) -> None:
-    raftctl = str(programs / "raftctl")
-    lines = help_of(raftctl)
+def write_command(manual: Manual, programs: Path, words: list[str], summary: str) -> None:
+    """Writes the page of a command, and those of the commands that its help lists."""
+    name = "-".join(words)
+    lines = help_of(str(programs / words[0]), *words[1:])
     commands = {found[1]: found[2] for line in lines if (found := COMMAND.fullmatch(line))}
-    pages = [f"raftctl-{command}.1" for command in commands]
-    write_page(manual, "raftctl", lines, "", {"SEE ALSO": [see_also(["raftd.1", *pages])]})
-    for command, summary in commands.items():
-        write_page(manual, f"raftctl-{command}", help_of(raftctl, command), summary,
-                   {"SEE ALSO": [see_also(["raftctl.1", "raftd.1"])]})
+    above = ["-".join(words[:count]) + ".1" for count in range(1, len(words))]
+    below = [f"{name}-{command}.1" for command in commands]
+    write_page(manual, name, lines, summary, {"SEE ALSO": [see_also([*above, "raftd.1", *below])]})
+    for command, text in commands.items():
+        write_command(manual, programs, [*words, command], text)
+
+
+def write_tools(manual: Manual, programs: Path, unit: Path) -> None:
+    write_command(manual, programs, ["raftctl"], "")
     write_page(manual, "raftd", help_of(str(programs / "raftd")), "",
                {"SYSTEMD": service_of(unit), "SEE ALSO": [see_also(["raftctl.1", "raftctl-format.1"])]})

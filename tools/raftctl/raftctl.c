@@ -2,6 +2,7 @@
  * command_NAME.c. */
 #include "cli_standard.h"
 #include "commands.h"
+#include "raftctl_hint.h"
 
 #include <argp.h>
 #include <bench_command.h>
@@ -28,45 +29,62 @@ enum output {
     CONFIRMS /* it confirms something that is done, also if the output is lost */
 };
 
+enum group { KEYS, CLUSTER, BACKUPS, FILES, DEVELOPERS, GROUPS };
+
+static const char *const headings[GROUPS] = {
+    [KEYS] = "Keys and values of raftd", [CLUSTER] = "Setting up and running a cluster",
+    [BACKUPS] = "Snapshots and backups", [FILES] = "Examining a node's files",
+    [DEVELOPERS] = "For developers",
+};
+
 struct command {
     const char *name;
     const char *help; /* NULL: not listed in the help */
     int (*run)(int argc, char **argv);
     const struct argp *argp; /* NULL: no options may come before its name */
     enum output output;
+    enum group group;
 };
 
+/* In the order of the help. */
 static const struct command commands[] = {
-    {"format", "make the directory of a new node", command_format, &command_format_argp, CONFIRMS},
-    {"inspect", "say what a node's files hold, and whether they are sound", command_inspect, &command_inspect_argp,
-     PRINTS},
-    {"log", "print, search and follow the entries of a log", command_log, &command_log_argp, PRINTS},
-    {"verify", "compare the files of a cluster's nodes, and say who could repair whom", command_verify,
-     &command_verify_argp, PRINTS},
-    {"put", "store a value under a key", command_put, &command_put_argp, CONFIRMS},
-    {"get", "print the value of a key", command_get, &command_get_argp, PRINTS},
-    {"list", "print the keys, or export keys and values", command_list, &command_list_argp, PRINTS},
-    {"delete", "remove a key", command_delete, &command_delete_argp, CONFIRMS},
-    {"load", "store files and directories, or compare them with what is stored", command_load, &command_load_argp,
-     CONFIRMS},
-    {"status", "say who leads, who is reachable, and whether all is well", command_status, &command_status_argp,
-     PRINTS},
-    {"serve", "serve metrics, a health check and a live page over HTTP", command_serve, &command_serve_argp, CONFIRMS},
-    {"member", "add, remove, move, promote, demote and list members", command_member, &command_member_argp, CONFIRMS},
-    {"snapshot", "have nodes write a snapshot and drop the log before it", command_snapshot, &command_snapshot_argp,
-     CONFIRMS},
-    {"backup", "copy the state of a running cluster to a file", command_backup, &command_backup_argp, CONFIRMS},
-    {"transfer", "hand leadership to another node", command_transfer, &command_transfer_argp, CONFIRMS},
-    {"upgrade", "raise the version of the cluster's commands", command_upgrade, &command_upgrade_argp, CONFIRMS},
-    {"key", "make the keys of a cluster and of its clients", command_key, &command_key_argp, CONFIRMS},
-    {"replay", "replay a flight record, and say where it differs", command_replay, &command_replay_argp, PRINTS},
-    {"decode", "print the datagrams of a packet capture", command_decode, &command_decode_argp, PRINTS},
-    {"sim", "run simulated clusters, each from a seed, and check every rule", command_sim, &command_sim_argp, RESULTS},
-    {"bench", "measure what three nodes on this machine commit, or what a log takes", command_bench,
-     &command_bench_argp, RESULTS},
-    {"explore", "make every run of a small cluster, and check every rule", command_explore, &command_explore_argp,
-     RESULTS},
-    {"bench-node", NULL, command_bench_node, NULL, RESULTS},
+    {"put", "store a value under a key", command_put, &command_put_argp, CONFIRMS, KEYS},
+    {"get", "print the value of a key", command_get, &command_get_argp, PRINTS, KEYS},
+    {"list", "list the keys, or export keys and values", command_list, &command_list_argp, PRINTS, KEYS},
+    {"delete", "remove a key", command_delete, &command_delete_argp, CONFIRMS, KEYS},
+    {"load", "store files, or import keys and values", command_load, &command_load_argp, CONFIRMS, KEYS},
+
+    {"format", "make the directory of a new node", command_format, &command_format_argp, CONFIRMS, CLUSTER},
+    {"key", "make the keys of a cluster and of its clients", command_key, &command_key_argp, CONFIRMS, CLUSTER},
+    {"status", "show the leader, the members and their health", command_status, &command_status_argp, PRINTS, CLUSTER},
+    {"serve", "serve metrics, a health check and a live page over HTTP", command_serve, &command_serve_argp, CONFIRMS,
+     CLUSTER},
+    {"member", "list, add, promote, demote, move and remove members", command_member, &command_member_argp, CONFIRMS,
+     CLUSTER},
+    {"transfer", "hand leadership to another node", command_transfer, &command_transfer_argp, CONFIRMS, CLUSTER},
+    {"upgrade", "raise the version of the cluster's commands", command_upgrade, &command_upgrade_argp, CONFIRMS,
+     CLUSTER},
+
+    {"snapshot", "make nodes write a snapshot and drop the log before it", command_snapshot, &command_snapshot_argp,
+     CONFIRMS, BACKUPS},
+    {"backup", "copy the state of a running cluster to a file", command_backup, &command_backup_argp, CONFIRMS,
+     BACKUPS},
+
+    {"log", "print, search and follow the entries of a log", command_log, &command_log_argp, PRINTS, FILES},
+    {"inspect", "show what a node's files hold, and check them for damage", command_inspect, &command_inspect_argp,
+     PRINTS, FILES},
+    {"verify", "compare the files of several nodes, or with a backup", command_verify, &command_verify_argp, PRINTS,
+     FILES},
+
+    {"replay", "replay a flight record, and report the first difference", command_replay, &command_replay_argp, PRINTS,
+     DEVELOPERS},
+    {"decode", "print the datagrams of a packet capture", command_decode, &command_decode_argp, PRINTS, DEVELOPERS},
+    {"sim", "run simulated clusters, and check every rule", command_sim, &command_sim_argp, RESULTS, DEVELOPERS},
+    {"bench", "measure throughput and latency on this machine", command_bench, &command_bench_argp, RESULTS,
+     DEVELOPERS},
+    {"explore", "try every run of a small cluster, and check every rule", command_explore, &command_explore_argp,
+     RESULTS, DEVELOPERS},
+    {"bench-node", NULL, command_bench_node, NULL, RESULTS, DEVELOPERS},
 };
 
 #define COMMAND_COUNT (sizeof(commands) / sizeof(commands[0]))
@@ -74,14 +92,17 @@ static const struct command commands[] = {
 static void print_help(FILE *stream)
 {
     (void)fputs("Usage: raftctl [OPTION...] COMMAND [ARGUMENT...]\n"
-                "Makes, reads and asks nodes of dgraft.\n\n",
+                "Sets up, operates and examines dgraft clusters.\n",
                 stream);
     for (size_t i = 0; i < COMMAND_COUNT; i++) {
+        if (i == 0 || commands[i].group != commands[i - 1].group) {
+            (void)fprintf(stream, "\n%s:\n", headings[commands[i].group]);
+        }
         if (commands[i].help != NULL) {
             (void)fprintf(stream, "  %-10s %s\n", commands[i].name, commands[i].help);
         }
     }
-    (void)fputs("\n`raftctl COMMAND --help` says more about one; `raftctl --version` says the version.\n"
+    (void)fputs("\n`raftctl help COMMAND` describes a command; --version prints the version.\n"
                 "Exit code: 0 done and healthy, 1 refused, damaged or unreachable, 2 misuse.\n\n"
                 "Examples:\n"
                 "    # Three nodes on this machine, for the commands' examples:\n"
@@ -200,7 +221,12 @@ static int run_without_command(const char *word)
     for (size_t i = 0; i < COMMAND_COUNT; i++) {
         names[i] = commands[i].help != NULL ? commands[i].name : NULL;
     }
-    (void)cli_nearest(word, names, COMMAND_COUNT, "", nearest);
+    const char *meant = raftctl_hint(word);
+    if (meant != NULL) {
+        (void)snprintf(nearest, sizeof(nearest), "; did you mean %s?", meant);
+    } else {
+        (void)cli_nearest(word, names, COMMAND_COUNT, "", nearest);
+    }
     (void)fprintf(stderr, "raftctl: there is no command '%s'%s `raftctl --help` lists all\n",
                   cli_escape_text(word, escaped, sizeof(escaped)), nearest[0] != '\0' ? nearest : ";");
     return CLI_EXIT_MISUSE;
@@ -220,6 +246,9 @@ int main(int argc, char **argv)
     const struct command *command = find_command(argc, argv, &at);
     if (command == NULL) {
         command = find_after_other_option(argc, argv, &at);
+    }
+    if (command == NULL && argc > 2 && argv[1] == help && argv[2][0] != '-' && strcasecmp(argv[2], "help") != 0) {
+        (void)run_without_command(argv[2]); /* the general help follows */
     }
     return command != NULL ? run(command, argc, argv, at) : run_without_command(at < argc ? argv[at] : NULL);
 }

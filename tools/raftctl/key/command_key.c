@@ -3,8 +3,8 @@
 #include "commands.h"
 
 #include <cli_escape.h>
-#include <cli_parse.h>
 #include <cli_standard.h>
+#include <cli_subcommand.h>
 #include <cli_value.h>
 #include <dgraft/sealing.h>
 #include <stdlib.h>
@@ -85,24 +85,48 @@ static enum dgraft_status keys_show(const char *file, char *why, size_t why_byte
     return status;
 }
 
-const struct argp command_key_argp = {
-    NULL,
-    parse,
-    "new FILE\nclient CLUSTERKEY FILE\nmonitor KEY FILE\nshow FILE",
-    "Makes a key file that only you can read. `new` draws a cluster's key: the same file for all its nodes (raftd "
-    "--key), and no two clusters with one. `client` makes of it the key of clients (raftctl --key), who can ask "
-    "and "
-    "be answered with it, and neither speak as a node nor read what nodes say. `monitor` makes of either a key "
-    "that allows only status and metrics. `show` prints a number for each key "
-    "in a file, as `raftctl status --json` does in `keys`; the key cannot be computed from it."
-    "\vAn existing file is never overwritten.\n\n"
-    "Examples:\n"
-    "  raftctl key new cluster.key\n"
-    "  raftctl key client cluster.key client.key\n"
-    "  raftctl key show client.key",
-    NULL,
-    NULL,
-    NULL};
+static const struct cli_subcommand subcommands[] = {
+    {"new", "FILE", "",
+     "Writes a random key for a cluster to FILE. Give every node a copy, and never use one key for two clusters."
+     "\vFILE must not exist yet. Only you can read it.\n\n"
+     "Examples:\n"
+     "  raftctl key new demo.key"},
+    {"client", "CLUSTERKEY FILE", "",
+     "Derives the clients' key from the cluster's key, and writes it to FILE. With it a client can make requests, but "
+     "cannot pose as a node or read the traffic between nodes."
+     "\vFILE must not exist yet. Only you can read it.\n\n"
+     "Examples:\n"
+     "  raftctl key client demo.key demo-client.key"},
+    {"monitor", "KEY FILE", "",
+     "Derives the monitors' key from the cluster's or the clients' key, and writes it to FILE. It allows only status "
+     "and metrics."
+     "\vFILE must not exist yet. Only you can read it.\n\n"
+     "Examples:\n"
+     "  raftctl key monitor demo.key demo-monitor.key"},
+    {"show", "FILE", "",
+     "Prints the number and the kind of each key in FILE."
+     "\v`raftctl status --json` shows the same numbers in `keys`. A number does not reveal its key.\n\n"
+     "Examples:\n"
+     "  raftctl key show demo.key"},
+    {0},
+};
+
+const struct argp command_key_argp = {NULL,
+                                      parse,
+                                      "new FILE\nclient CLUSTERKEY FILE\nmonitor KEY FILE\nshow FILE",
+                                      "Makes and identifies the keys that encrypt and authenticate datagrams."
+                                      "\v  new        make the key of a cluster\n"
+                                      "  client     derive the key for its clients\n"
+                                      "  monitor    derive a key that allows only status and metrics\n"
+                                      "  show       identify the keys in a file\n\n"
+                                      "`raftctl key COMMAND --help` describes one command.\n\n"
+                                      "Examples:\n"
+                                      "  raftctl key new cluster.key\n"
+                                      "  raftctl key client cluster.key client.key\n"
+                                      "  raftctl key show client.key",
+                                      NULL,
+                                      NULL,
+                                      NULL};
 
 int command_key(int argc, char **argv)
 {
@@ -110,7 +134,7 @@ int command_key(int argc, char **argv)
     struct dgraft_key key;
     char why[KV_WHY_BYTES] = "";
     char escaped[2 * KV_WHY_BYTES];
-    cli_parse(&command_key_argp, argc, argv, &arguments);
+    cli_subcommand_parse(&command_key_argp, subcommands, argc, argv, &arguments);
     const char *file = arguments.words[arguments.count - 1];
     const bool shows = strcmp(arguments.words[0], "show") == 0;
     enum dgraft_status status =

@@ -2,11 +2,11 @@
 #include "client_options.h"
 #include "commands.h"
 #include "member_change.h"
+#include "member_help.h"
 #include "member_report.h"
 
 #include <cli_escape.h>
 #include <cli_number.h>
-#include <cli_parse.h>
 #include <cli_value.h>
 #include <dgraft/node.h>
 #include <inttypes.h>
@@ -30,13 +30,12 @@ struct arguments {
 #define PATIENCE_NS     UINT64_C(30000000000)
 
 static const struct argp_option options[] = {
-    {"learner", 'l', NULL, 0, "add: it only receives, and does not become a voter by itself", 0},
-    {"no-wait", 'w', NULL, 0, "add, promote: do not wait until it has caught up and votes", 0},
+    {"learner", 'l', NULL, 0, "add: Keep the node a learner, which receives the log but does not vote", 0},
+    {"no-wait", 'w', NULL, 0, "add, promote: Do not wait until the node votes", 0},
     {"force", 'f', NULL, 0,
-     "remove, demote: go on although the voters that answer and keep up are no majority without this one. Nothing can "
-     "be written until others do",
+     "remove, demote: Proceed even if too few working voters remain for a majority. Writes stop until others return",
      0},
-    {"json", 'j', NULL, 0, "list: print the members as JSON", 0},
+    {"json", 'j', NULL, 0, "list: Print the members as JSON", 0},
     {0},
 };
 
@@ -75,7 +74,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         return 0;
     case ARGP_KEY_END:
         if (arguments->verb == NULL) {
-            argp_error(state, "what is to be done? add, remove, move, promote, demote or list");
+            argp_error(state, "which command? add, remove, move, promote, demote or list");
         } else if (arguments->force && strcmp(arguments->verb, "remove") != 0 &&
                    strcmp(arguments->verb, "demote") != 0) {
             argp_error(state, "--force is for remove and demote");
@@ -205,17 +204,15 @@ const struct argp command_member_argp = {
     options,
     parse,
     "list\nadd N=HOST:PORT\nremove N\nmove N=HOST:PORT\nmove DIR N=HOST:PORT,...\npromote N\ndemote N",
-    "Changes the members of a running cluster, one at a time, or lists them.\vA node that is added receives the "
-    "log as a learner first, and becomes a voter by itself when it has caught up. `add` and `promote` wait for "
-    "that, until it has not come "
-    "further for 30 seconds, or for --timeout. Before that, make its directory "
-    "with `raftctl format DIR --node N --join SERVERS` and start your program on it (raftd: `raftd DIR --listen "
-    "HOST:PORT`, with --key CLUSTERKEY if the cluster has a key). For a "
-    "member whose disk was lost, make a new directory with `raftctl format DIR --node N --replace "
-    "SERVERS`.\n`move` gives a member another address, also before it is there. If the nodes cannot find each "
-    "other any more, because all have moved, stop them and tell each directory: `move DIR "
-    "1=HOST:PORT,2=HOST:PORT`. The data stays.\nExit code: 0 done, 1 refused or not known whether it was done, 2 "
-    "misuse.\n\n"
+    "Changes the members of a running cluster, one at a time, or lists them."
+    "\v  list       list the members\n"
+    "  add        add a node\n"
+    "  promote    make a learner a voter\n"
+    "  demote     make a voter a learner\n"
+    "  move       change the address of a member\n"
+    "  remove     remove a member\n\n"
+    "`raftctl member COMMAND --help` describes one command.\n"
+    "" CHANGE_EXIT_HELP "\n\n"
     "Examples:\n"
     "  export DGRAFT_SERVERS=127.0.0.1:7001\n"
     "  raftctl format n4 --node 4 --join 127.0.0.1:7001\n"
@@ -231,7 +228,7 @@ int command_member(int argc, char **argv)
 {
     struct arguments arguments = {.patience_ns = PATIENCE_NS};
     int exit_code = EXIT_SUCCESS;
-    cli_parse(&command_member_argp, argc, argv, &arguments);
+    cli_subcommand_parse(&command_member_argp, member_subcommands, argc, argv, &arguments);
     if (arguments.client.timeout_seconds > 0) {
         arguments.patience_ns = (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
     } else {

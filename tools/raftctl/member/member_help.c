@@ -1,0 +1,44 @@
+#include "member_help.h"
+
+const struct cli_subcommand member_subcommands[] = {
+    {"list", NULL, "j",
+     "Lists the members with their addresses and roles, as the leader sees them."
+     "\vExit code: 0 listed, 1 no leader answers, 2 misuse.\n\n"
+     "Examples:\n"
+     "  raftctl member list --json --servers 127.0.0.1:7001"},
+    {"add", "N=HOST:PORT", "lw",
+     "Adds node N to a running cluster. It begins as a learner, and becomes a voter when it has caught up."
+     "\vFirst make its directory with `raftctl format --join`, and start raftd or your program on it, with the "
+     "cluster's key if there is one. The command waits until the node votes, and gives up if it makes no progress for "
+     "30 seconds, or for --timeout. To replace a member's lost disk, use `raftctl format --replace` instead.\n"
+     "" CHANGE_EXIT_HELP "\n\n"
+     "Examples:\n"
+     "  raftctl format n5 --node 5 --join 127.0.0.1:7001\n"
+     "  raftd n5 --listen 127.0.0.1:7005 &\n"
+     "  raftctl member add 5=127.0.0.1:7005 --learner --servers 127.0.0.1:7001"},
+    {"promote", "N", "w",
+     "Makes learner N a voter as soon as it has caught up."
+     "\vThe command waits until the node votes, and gives up if it makes no progress for 30 seconds, or for "
+     "--timeout.\n"
+     "" CHANGE_EXIT_HELP "\n\n"
+     "Examples:\n"
+     "  raftctl member promote 5 --servers 127.0.0.1:7001"},
+    {"demote", "N", "f",
+     "Makes voter N a learner, which receives the log but does not vote."
+     "\v" CHANGE_EXIT_HELP "\n\n"
+     "Examples:\n"
+     "  raftctl member demote 5 --servers 127.0.0.1:7001"},
+    {"move", "N=HOST:PORT\nDIR N=HOST:PORT,...", "",
+     "Changes the address of member N, before or after the node moves. It keeps its data."
+     "\vIf so many members have moved that they cannot elect a leader, stop them all, and run the second form on each "
+     "node's directory.\n"
+     "" CHANGE_EXIT_HELP "\n\n"
+     "Examples:\n"
+     "  raftctl member move 5=127.0.0.1:7006 --servers 127.0.0.1:7001"},
+    {"remove", "N", "f",
+     "Removes member N from a running cluster. Afterwards you can stop its process."
+     "\v" CHANGE_EXIT_HELP "\n\n"
+     "Examples:\n"
+     "  raftctl member remove 5 --servers 127.0.0.1:7001"},
+    {0},
+};
