@@ -68,10 +68,10 @@ static const struct argp_option options[] = {
     {"dir", OPTION_DIR, "DIR", 0, "Directory for the files (the current one; /dev/shm with --no-sync)", 0},
     {"no-sync", OPTION_NO_SYNC, NULL, 0, "Use a memory file system, where a sync costs nothing", 0},
     {"floor", OPTION_FLOOR, NULL, 0,
-     "Also measure the simplest program that does the same, in turns, and show the ratio", 0},
-    {"floor-only", OPTION_FLOOR_ONLY, NULL, 0, "Measure only the simplest program", 0},
+     "Alternate with the floor, the simplest program that does the same work, and show the ratio", 0},
+    {"floor-only", OPTION_FLOOR_ONLY, NULL, 0, "Measure only the floor", 0},
     {"replica", OPTION_REPLICA, NULL, 0,
-     "Measure replica.h in turns with node.h, both with snapshots (256 outstanding, 128 bytes)", 0},
+     "Measure replica.h and node.h alternately, both with snapshots (256 outstanding, 128 bytes)", 0},
     {"load", OPTION_LOAD, "NAME", 0, "With --replica: measure only this load: " BENCH_LOAD_NAMES, 0},
     {"failover", OPTION_FAILOVER, NULL, 0,
      "Measure how long a caller of replica.h waits after the leader is killed or falls silent (20 rounds)", 0},
@@ -81,10 +81,10 @@ static const struct argp_option options[] = {
     {"carriers", OPTION_CARRIERS, NULL, 0,
      "Measure messages between two processes instead, over each transport and over plain sockets", 0},
     {"sustained", OPTION_SUSTAINED, NULL, 0,
-     "Measure for a minute or longer, with snapshots, and print every second; the simplest program runs in turns", 0},
-    {"minutes", OPTION_MINUTES, "MINUTES", 0, "With --sustained: how long (1s to 1d; 1m)", 0},
+     "Measure for a minute or longer, with snapshots, and print every second; alternates with the floor", 0},
+    {"minutes", OPTION_MINUTES, "MINUTES", 0, "With --sustained: length of the run (1s to 1d; 1m)", 0},
     {"state-mib", OPTION_STATE, "MIB", 0, "With --sustained: size of a snapshot (0 to 1T; 0)", 0},
-    {"plot", OPTION_PLOT, "FILE", 0, "With --sustained: draw every second, as SVG", 0},
+    {"plot", OPTION_PLOT, "FILE", 0, "With --sustained: plot each second in an SVG file", 0},
     {"batch", OPTION_BATCH, "LIST", 0, "With --storage: how many commands to write and sync at once (1,16,256)", 0},
     {"entries", OPTION_ENTRIES, "N", 0, "With --storage: entries in the logs to open (1000000; 0: open none)", 0},
     {"record", OPTION_RECORD, NULL, 0, "Nodes, or cores, also write flight records", 0},
@@ -341,11 +341,9 @@ const struct argp command_bench_argp = {
     options,
     parse,
     NULL,
-    "Measures how many commands the nodes of a cluster on this machine commit: real processes, "
-    "files and sockets (loopback). The "
-    "leader's process proposes each command again when it is answered."
-    "\vdocs/performance.md explains the columns. Compare machines by the ratio to the "
-    "floor, the simplest program that "
+    "Measures how fast a cluster on this machine commits commands, with real processes, files and loopback sockets. "
+    "The leader's process proposes a new command whenever one is answered."
+    "\vdocs/performance.md explains the columns. Compare machines by the ratio to the floor, the simplest program that "
     "does the same. " CLI_DURATION_HELP " " CLI_SIZE_HELP "\n\n"
     "Examples:\n"
     "  raftctl bench --quick --floor\n"

@@ -41,8 +41,9 @@ static const char *const budget_names[EXPLORE_BUDGET_TOTAL] = {
     "late",     "transfers", "damages",  "changes", "formats", "parts"};
 
 static const char doc[] =
-    "Tries all runs of a small cluster of real cores, the shortest first, and checks every rule after each step.\v"
-    "Exit code 0: no rule is broken. 1: one is, and the shortest run that breaks it is printed. 2: misuse.\n\n"
+    "Tries all runs of a small cluster of real cores, the shortest first, and checks every rule after each step."
+    "\vIf a rule is broken, the shortest run that breaks it is printed. Exit code: 0 all rules hold, 1 a rule is "
+    "broken, 2 misuse.\n\n"
     "Examples:\n"
     "  raftctl explore --states 2000000\n"
     "  raftctl explore --states 100000000 --memory 20G";
@@ -56,8 +57,7 @@ static const struct argp_option options[] = {
     {"timeouts", KEY_BUDGET + EXPLORE_BUDGET_TIMEOUTS, "N", 0,
      "Election timeouts, also of leaders without a quorum (2)", 1},
     {"ticks", KEY_BUDGET + EXPLORE_BUDGET_TICKS, "N", 0, "Heartbeats and repeated requests for votes (1)", 1},
-    {"losses", KEY_BUDGET + EXPLORE_BUDGET_LOSSES, "N", 0,
-     "Lost messages (1); a message that is merely late needs no such move", 1},
+    {"losses", KEY_BUDGET + EXPLORE_BUDGET_LOSSES, "N", 0, "Lost messages (1); late messages do not count", 1},
     {"duplicates", KEY_BUDGET + EXPLORE_BUDGET_DUPLICATES, "N", 0, "Messages that arrive twice (1)", 1},
     {"crashes", KEY_BUDGET + EXPLORE_BUDGET_CRASHES, "N", 0, "Crashes, each with a restart (1)", 1},
     {"transfers", KEY_BUDGET + EXPLORE_BUDGET_TRANSFERS, "N", 0, "Transfers of leadership (0)", 1},
@@ -72,10 +72,10 @@ static const struct argp_option options[] = {
     {"prompt-disks", KEY_PROMPT, NULL, 0, "Writes are durable at once", 2},
     {"names-matter", KEY_NAMES, NULL, 0,
      "Count states that differ only in the nodes' ids separately, and try transfers to any voter", 2},
-    {"bare", KEY_BARE, NULL, 0, "Without the core's own checks", 2},
+    {"bare", KEY_BARE, NULL, 0, "Skip the core's own checks", 2},
     {"states", KEY_STATES, "N", 0, "Stop after N states", 3},
     {"depth", KEY_DEPTH, "N", 0, "Stop after N moves", 3},
-    {"memory", KEY_MEMORY, "GIB", 0, "Stop when it uses this much memory, such as 512M (4G)", 3},
+    {"memory", KEY_MEMORY, "GIB", 0, "Stop when the search uses this much memory, such as 512M (4G)", 3},
     {"expect", KEY_EXPECT, "N", 0, "Fail unless there are exactly N states", 4},
     {"quiet", KEY_QUIET, NULL, 0, "Do not print progress", 4},
     {0},

@@ -64,13 +64,13 @@ static const struct argp_option options[] = {
      "Encrypt and authenticate all datagrams with this key, made by `raftctl key new`; the same on every node (no key)",
      0},
     {"http", OPTION_HTTP, "[HOST:]PORT", 0,
-     "Serve this node's /metrics, /health, /live and a page here, read-only; without a host on 127.0.0.1 (no HTTP)", 0},
+     "Serve this node's /metrics, /health, /live and a page here, read-only; HOST defaults to 127.0.0.1 (no HTTP)", 0},
     {"election-timeout", OPTION_ELECTION, "MS", 0,
      "Campaign after one to two times this long without a leader (10ms to 1m; 300ms)", 0},
     {"heartbeat", OPTION_HEARTBEAT, "MS", 0,
-     "A leader sends at least this often (less than half of the election timeout; a sixth of it)", 0},
+     "Longest time between a leader's messages (less than half of the election timeout; default: a sixth of it)", 0},
     {"datagram-bytes", OPTION_DATAGRAM, "BYTES", 0,
-     "Largest UDP datagram to send (512 to 65000; to members what the path to each carries, to clients 1232)", 0},
+     "Largest UDP datagram to send (512 to 65000; default: the path MTU to members, 1232 to clients)", 0},
     {"multicast", OPTION_MULTICAST, "GROUP:PORT", 0,
      "With --carrier udp: send entries for several nodes once, to this group; the same on every node (none)", 0},
     {"leases", OPTION_LEASES, "PPM", 0,
@@ -83,20 +83,20 @@ static const struct argp_option options[] = {
      "Segments of 8 MiB to prepare while the node is idle, for bursts of writes (0 to 4096; 4)", 0},
     {"snapshot-every", OPTION_SNAPSHOT_EVERY, "N", 0,
      "Write all keys to a snapshot after every N entries, and drop the log before it (0 to 1000000000, where 0 waits "
-     "for `raftctl snapshot`; when the log has grown by 64 MiB, and by the size of the last snapshot)",
+     "for `raftctl snapshot`; default: when the log has grown by both 64 MiB and the size of the last snapshot)",
      0},
     {"snapshot-tail", OPTION_SNAPSHOT_TAIL, "N", 0,
      "Entries to keep in the log before a snapshot, for followers that lag (1 to 1000000000; 1024)", 0},
     {"check-invariants", OPTION_CHECK, NULL, 0, "Check the protocol's rules after every step (slow)", 0},
     {"scrub", OPTION_SCRUB, "MIB", 0,
-     "Read this much stored data an hour, to find damage while other nodes still have the data (0 to 1T; 1G)", 0},
+     "Read this much stored data per hour, to find damage while other nodes still have the data (0 to 1T; 1G)", 0},
     {"store-mib", OPTION_STORE, "MIB", 0,
-     "Refuse `put`, but not `delete`, when keys and values would take more memory than this (0: no bound; three "
-     "quarters of what this process may have)",
+     "Refuse `put`, but not `delete`, when keys and values would take more memory than this (0: no limit; default: "
+     "three quarters of this process's memory limit)",
      0},
     {"record", OPTION_RECORD, "FILE", 0, "Keep a flight record here, for `raftctl replay`", 0},
     {"record-mib", OPTION_RECORD_BYTES, "MIB", 0, "Size of the flight record (2M to 64G; 8M)", 0},
-    {"verbose", OPTION_VERBOSE, NULL, 0, "Log more", 0},
+    {"verbose", OPTION_VERBOSE, NULL, 0, "Also log debug messages", 0},
     {0},
 };
 
@@ -291,23 +291,25 @@ void raftd_arguments_parse_with(struct cli_config *config, int argc, char **argv
         .options = options + 1,
         .parser = parse,
         .args_doc = "DIR\n--config FILE [DIR]",
-        .doc = "A replicated key-value server: one node of a cluster, with its data in DIR (made by `raftctl format`)."
-               "\vAn option ends with its limits and its default. " CLI_DURATION_HELP " " CLI_SIZE_HELP
-               " A bare number is in the unit that the option shows (MS, MIB, BYTES).\n\n"
-               "A configuration file has one long option a line, such as `election-timeout = 1s` or `verbose`, and may "
-               "name DIR as `directory = DIR`. # begins a comment; quotes keep it in a value. A relative path begins "
-               "at the file's folder. The file is UTF-8 or UTF-16, with at most 64 KiB and 1000 characters a line.\n\n"
-               "raftd prints one line when it is ready. SIGTERM or SIGINT "
-               "ends it cleanly, after it has handed leadership over; a second one ends it at once. SIGHUP makes it "
-               "read its "
-               "key file again. Exit code: 0 after a signal, 1 when it cannot run (one sentence says why), 2 for "
-               "misuse.\n\n"
-               "Examples:\n"
-               "  raftctl format n1 --cluster demo --node 1 --members 1=127.0.0.1:7001\n"
-               "  raftd n1 --election-timeout 1s --store-mib 512M\n"
-               "  # The same with a configuration file:\n"
-               "  printf 'directory = n1\\nelection-timeout = 1s\\nstore-mib = 512M\\n' >n1.conf\n"
-               "  raftd --config n1.conf"};
+        .doc =
+            "A replicated key-value server: one node of a cluster, with its data in DIR (made by `raftctl format`)."
+            "\vThe parentheses after an option give its limits and its default. " CLI_DURATION_HELP " " CLI_SIZE_HELP
+            " A bare number is in the unit that the option shows (MS, MIB, BYTES).\n\n"
+            "A configuration file has one long option per line, such as `election-timeout = 1s` or `verbose`, and may "
+            "name DIR as `directory = DIR`. # begins a comment; quotes keep it in a value. A relative path begins at "
+            "the file's folder. The file is UTF-8 or UTF-16, with at most 64 KiB and 1000 characters a line.\n\n"
+            "raftd prints one line when it is ready. SIGTERM or SIGINT ends it cleanly, after it has handed leadership "
+            "over; a second one ends it at once. SIGHUP makes it read its key file again. Exit code: 0 ended by a "
+            "signal, 1 the node cannot run, 2 misuse.\n\n"
+            "Examples:\n"
+            "  raftctl format n1 --cluster demo --node 1 --members 1=127.0.0.1:7001\n"
+            "  raftd n1 --election-timeout 1s --store-mib 512M\n"
+            "  # The same with a configuration file:\n"
+            "  printf 'directory = n1\\n"
+            "election-timeout = 1s\\n"
+            "store-mib = 512M\\n"
+            "' >n1.conf\n"
+            "  raftd --config n1.conf"};
     struct parsing parsing = {.arguments = out, .config = config};
     *out = (struct raftd_arguments){.spares = SPARES_DEFAULT,
                                     .scrub_mib = SCRUB_DEFAULT,

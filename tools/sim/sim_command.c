@@ -17,10 +17,10 @@ struct arguments {
 };
 
 static const char doc[] =
-    "Runs whole clusters on a simulated network, disk and clock, and checks every rule after every step.\v"
-    "A finding prints the line that replays it, and keeps a flight record of each node in a directory of its own under "
-    "the one of --flights.\n"
-    "Exit code 0: no finding. 1: a finding, or a fault that never struck. 2: misuse.\n\n"
+    "Runs whole clusters on a simulated network, disk and clock, and checks every rule after every step."
+    "\vFor each finding, the simulator prints the command that repeats it, and saves the nodes' flight records in a "
+    "new directory under --flights.\n"
+    "Exit code: 0 no finding, 1 a finding, or some kind of fault never occurred, 2 misuse.\n\n"
     "Examples:\n"
     "  raftctl sim --seconds 1m --jobs 2\n"
     "  # One seed, with every event printed:\n"
@@ -38,8 +38,8 @@ static const struct argp_option options[] = {
     {"seconds", 'T', "SECONDS", 0, "Stop after this long, such as 90 or 5m", 1},
     {"nodes", 'N', "LIST", 0, "Sizes of clusters, such as 1,2,3,5", 1},
     {"jobs", 'j', "N", 0, "Number of processes (1)", 1},
-    {"bare", 'b', NULL, 0, "Without the core's own checks", 1},
-    {"acts", 'a', "LIST", 0, "What operators do in every seed, instead of what the seed draws: " SIM_ACT_NAMES, 1},
+    {"bare", 'b', NULL, 0, "Skip the core's own checks", 1},
+    {"acts", 'a', "LIST", 0, "Use these scenarios in every seed, instead of random ones: " SIM_ACT_NAMES, 1},
     {"rate", 'R', "N", 0, "Multiply the faults and the changes of members by N", 1},
     {"flights", 'F', "DIR", 0, "Directory for flight records (sim-flights)", 2},
     {"slice", 'l', NULL, 0, "Do not fail if some kind of fault never occurred", 1},

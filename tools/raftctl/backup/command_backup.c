@@ -32,7 +32,7 @@ struct arguments {
 enum { OPTION_FORCE = 256 };
 
 static const struct argp_option options[] = {
-    {"force", OPTION_FORCE, NULL, 0, "Accept a server that knows that its state is wrong", 0},
+    {"force", OPTION_FORCE, NULL, 0, "Accept a state that its server knows to be wrong", 0},
     {"json", 'j', NULL, 0, "Print the summary as JSON", 0},
     {0},
 };
@@ -213,15 +213,17 @@ const struct argp command_backup_argp = {
     options,
     parse,
     "FILE",
-    "Copies the state of a running cluster, as it is at one moment, to FILE, and checks it. An older FILE is "
-    "replaced when the new one is complete."
-    "\vEvery write that was confirmed before the command began is in it. If a server fails, stalls or has a wrong "
-    "state, another one "
-    "is asked. --timeout limits the time without progress, not the whole copy. As a last resort the backup is "
-    "made from the memory of a node whose files are lost, with a warning. `raftctl format --from FILE` makes a new "
-    "cluster of it, and `raftctl list --files FILE` shows raftd's keys.\n\n"
+    "Copies a consistent state of a running cluster to FILE, and checks the copy. An existing FILE is replaced only "
+    "when the new one is complete."
+    "\vThe backup holds every write that was confirmed before the command began. If a server fails, stalls or has a "
+    "wrong state, another one is asked. --timeout limits the time without progress, not the whole copy. As a last "
+    "resort the backup is made from the memory of a node whose files are lost, with a warning.\n"
+    "If FILE is -, the backup is first checked in $TMPDIR, which needs room for it. It then goes to standard output, "
+    "and the summary to standard error.\n"
+    "`raftctl restore` makes a new cluster from a backup, and `raftctl list --files FILE` shows raftd's keys in it.\n\n"
     "Examples:\n"
-    "  raftctl backup demo.backup --timeout 2m --servers 127.0.0.1:7001",
+    "  raftctl backup demo.backup --timeout 2m --servers 127.0.0.1:7001\n"
+    "  raftctl backup - --servers 127.0.0.1:7001 | gzip >demo.backup.gz",
     children,
     NULL,
     NULL};

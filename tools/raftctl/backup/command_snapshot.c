@@ -92,10 +92,10 @@ const struct argp command_snapshot_argp = {
     options,
     parse,
     "",
-    "Has each of the servers named write a snapshot of its state, and drop the log before it."
-    "\vIt goes on by itself; `raftctl status` shows what became of it. A leader first completes a snapshot that it "
-    "is sending, for up to ten minutes. Exit code: 0 begun or not needed, 1 a server did not answer or refused, 2 "
-    "misuse.\n\n"
+    "Makes each server in --servers write a snapshot of its state, and drop the log before it."
+    "\vThe command does not wait for the snapshots; `raftctl status` shows the result. A leader first completes a "
+    "snapshot that it is sending, for up to ten minutes. Exit code: 0 begun or not needed, 1 a server did not answer "
+    "or refused, 2 misuse.\n\n"
     "Examples:\n"
     "  raftctl snapshot --servers 127.0.0.1:7001,127.0.0.1:7002",
     children,

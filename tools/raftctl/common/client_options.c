@@ -10,10 +10,10 @@
 
 static const struct argp_option options[] = {
     {"servers", 's', "HOST:PORT,...", 0,
-     "Servers to ask. One is enough: it names the others. Without it the environment's DGRAFT_SERVERS", 1},
-    {"key", 'k', "FILE", 0,
-     "The clients' key or the cluster's, if the nodes have one; without it the environment's DGRAFT_KEY", 1},
-    {"timeout", 't', "SECONDS", 0, "Give up after this long, such as 5, 300ms or 2m (10; `status` and `serve`: 1)", 1},
+     "Servers to ask; one is enough, because it names the others (default: $DGRAFT_SERVERS)", 1},
+    {"key", 'k', "FILE", 0, "The clients' or the cluster's key, if the cluster has one (default: $DGRAFT_KEY)", 1},
+    {"timeout", 't', "SECONDS", 0,
+     "Give up after this long, such as 5, 300ms or 2h (default: 10s; 1s for `status` and `serve`)", 1},
     {0},
 };
 

@@ -21,12 +21,12 @@ struct arguments {
 };
 
 static const struct argp_option options[] = {
-    {"json", OPTION_JSON, NULL, 0, "One JSON object a line, for programs", 0},
-    {"records", OPTION_RECORDS, NULL, 0, "Show the entries that each frame carries, too", 0},
-    {"key", OPTION_KEY, "FILE", 0, "Open sealed datagrams with this key", 0},
+    {"json", OPTION_JSON, NULL, 0, "Print one JSON object per line", 0},
+    {"records", OPTION_RECORDS, NULL, 0, "Also show the entries in each frame", 0},
+    {"key", OPTION_KEY, "FILE", 0, "Decrypt datagrams with this key", 0},
     {"cluster-id", OPTION_CLUSTER, "ID", 0,
-     "With --key: the cluster's number, for what its nodes say to each other; `raftctl inspect` knows it", 0},
-    {"quiet", OPTION_QUIET, NULL, 0, "Show nothing but the verdict", 0},
+     "With --key: the cluster's number, which `raftctl inspect` shows; needed for traffic between nodes", 0},
+    {"quiet", OPTION_QUIET, NULL, 0, "Print only the verdict", 0},
     {0},
 };
 
@@ -133,11 +133,10 @@ const struct argp command_decode_argp = {
     options,
     parse,
     "FILE",
-    "Prints what dgraft's datagrams say: those of a packet capture (pcap or pcapng, as tcpdump and Wireshark write "
-    "it), or of a file that is a datagram itself. Checks all that a node would, and says why "
-    "it refuses."
+    "Decodes dgraft's datagrams in a packet capture (pcap or pcapng), or a file that holds one datagram. Checks each "
+    "as a node would, and gives the reason if it is refused."
     "\v" INPUT_HELP
-    " Exit code: 0 all are sound, 1 one is refused, there is none, or the file cannot be read, 2 misuse.\n\n"
+    " Exit code: 0 all datagrams are valid, 1 one is refused, there is none, or the file cannot be read, 2 misuse.\n\n"
     "Examples:\n"
     "  # Record with `tcpdump -i any -w capture.pcap udp`, then:\n"
     "  raftctl decode --records capture.pcap",

@@ -38,15 +38,15 @@ struct arguments {
 };
 
 static const struct argp_option options[] = {
-    {"json", OPTION_JSON, NULL, 0, "One JSON object a line, for programs", 0},
+    {"json", OPTION_JSON, NULL, 0, "Print one JSON object per line", 0},
     {"records", OPTION_RECORDS, NULL, 0, "Show every batch and record, however many there are", 0},
     {"no-records", OPTION_NO_RECORDS, NULL, 0, "Show neither batches nor records", 0},
     {"from", OPTION_FROM, "I", 0, "Show only records from index I on", 0},
     {"to", OPTION_TO, "I", 0, "Show only records up to index I", 0},
-    {"payload", OPTION_PAYLOAD, "FORM", 0, "Show whole payloads: hex, text, or json (what raftd's commands say)", 0},
+    {"payload", OPTION_PAYLOAD, "FORM", 0, "Show whole payloads: hex, text, or json (decodes raftd's commands)", 0},
     {"follow", OPTION_FOLLOW, NULL, 0, "Show batches as they are written, until interrupted", 0},
     {"seconds", OPTION_SECONDS, "SECONDS", 0, "With --follow: stop after this long, such as 90 or 5m", 0},
-    {"quiet", OPTION_QUIET, NULL, 0, "Show nothing but the verdict", 0},
+    {"quiet", OPTION_QUIET, NULL, 0, "Print only the verdict", 0},
     {0},
 };
 
@@ -203,13 +203,10 @@ const struct argp command_inspect_argp = {
     options,
     parse,
     "PATH...",
-    "Says what a node's directory, or a single file of one (state, log-...), holds: state slots, segments, "
-    "batches, "
-    "records, what was found, and last a verdict with its remedy. Reads only; the node may be running."
-    "\v" INPUT_HELP
-    " Of a large log the first and last batches and records are shown. Exit code: 0 all are healthy, 1 one is "
-    "damaged, incomplete "
-    "or cannot be read, 2 misuse.\n\n"
+    "Shows what a node's directory, or one of its files, holds: state slots, segments, batches and records. Then "
+    "reports any damage, and ends with a verdict and a remedy. It changes nothing, and the node may be running."
+    "\v" INPUT_HELP " For a large log, only the first and last batches and records are shown. Exit code: 0 all are "
+                    "healthy, 1 one is damaged, incomplete or cannot be read, 2 misuse.\n\n"
     "Examples:\n"
     "  raftctl inspect n1\n"
     "  raftctl inspect n1 --from 2 --payload json",

@@ -83,9 +83,9 @@ const struct argp command_transfer_argp = {
     NULL,
     parse,
     "[NODE]",
-    "Hands leadership to NODE (its number), or to the follower that has received most.\vThe leader takes no "
-    "writes while it hands over, for one election timeout at most; clients are told to try again meanwhile. Exit "
-    "code: 0 NODE leads now, 1 it does not, and why, 2 misuse.\n\n"
+    "Hands leadership to the node with the number NODE, or by default to the most up-to-date follower."
+    "\vWrites wait during the transfer, for at most one election timeout. Exit code: 0 NODE leads now, 1 it does not, "
+    "2 misuse.\n\n"
     "Examples:\n"
     "  raftctl transfer 2 --servers 127.0.0.1:7001",
     children,

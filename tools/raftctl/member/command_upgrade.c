@@ -95,10 +95,9 @@ const struct argp command_upgrade_argp = {
     NULL,
     parse,
     "[VERSION]",
-    "Raises the version of the cluster's commands to VERSION, or to the newest that all members understand.\vAll "
-    "members must run. This cannot be undone: older programs, and all of dgraft 0.1, can no longer be members. "
-    "Exit code: 0 the cluster has this version or a later one, 1 refused or not known whether it was done, 2 "
-    "misuse.\n\n"
+    "Raises the version of the cluster's commands to VERSION, or to the newest that all members understand."
+    "\vAll members must be running. This cannot be undone: older programs, and all of dgraft 0.1, can no longer be "
+    "members. Exit code: 0 the cluster has this version or a later one, 1 refused or in doubt, 2 misuse.\n\n"
     "Examples:\n"
     "  raftctl upgrade --servers 127.0.0.1:7001",
     children,

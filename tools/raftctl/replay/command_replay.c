@@ -29,9 +29,9 @@ struct arguments {
 static const struct argp_option options[] = {
     {"until", OPTION_UNTIL, "N", 0, "Stop after event N", 0},
     {"print", OPTION_PRINT, "WHAT", 0,
-     "state: the core's state at the end. actions: every event and what the core does", 0},
-    {"from", OPTION_FROM, "N", 0, "With --print actions: from event N on", 0},
-    {"json", OPTION_JSON, NULL, 0, "One JSON object a line, for programs", 0},
+     "Print the core's final state (state), or every event with the core's actions (actions)", 0},
+    {"from", OPTION_FROM, "N", 0, "With --print actions: begin at event N", 0},
+    {"json", OPTION_JSON, NULL, 0, "Print one JSON object per line", 0},
     {0},
 };
 
@@ -207,10 +207,9 @@ const struct argp command_replay_argp = {
     options,
     parse,
     "FILE",
-    "Replays a flight record (of `raftd --record`, or of a simulated node) through a core of this build: rebuilds "
-    "the "
-    "exact state, compares every action and state with what was recorded, and stops at the first difference."
-    "\v" INPUT_HELP " Exit code: 0 all is as recorded, 1 different, damaged or unreadable, 2 misuse.\n\n"
+    "Replays a flight record, from `raftd --record` or the simulator, through this build's core. Compares every action "
+    "and state with the record, and stops at the first difference."
+    "\v" INPUT_HELP " Exit code: 0 the replay matches, 1 different, damaged or unreadable, 2 misuse.\n\n"
     "Examples:\n"
     "  # After `raftd n1 --record n1.flight`:\n"
     "  raftctl replay n1.flight --print state\n"

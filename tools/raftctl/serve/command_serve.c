@@ -15,8 +15,8 @@ struct arguments {
 };
 
 static const struct argp_option options[] = {
-    {"http", OPTION_HTTP, "[HOST:]PORT", 0, "Listen here; without a host on 127.0.0.1, with 0.0.0.0 or [::] everywhere",
-     0},
+    {"http", OPTION_HTTP, "[HOST:]PORT", 0,
+     "Listen at this address. HOST defaults to 127.0.0.1; 0.0.0.0 or [::] means all addresses", 0},
     {0},
 };
 
@@ -68,8 +68,9 @@ static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};
 const struct argp command_serve_argp = {
     .options = options,
     .parser = parse,
-    .doc = "Watches a cluster and serves, read-only: a live page at /, the metrics of all nodes at /metrics, and "
-           "at /health 200 if `raftctl status` would succeed, otherwise 503. /live is 200 while this command runs."
+    .doc = "Watches a cluster, and serves a live page at / and the metrics of all nodes at /metrics. /health answers "
+           "200 if `raftctl status` would succeed, and 503 otherwise. /live always answers 200. No request can change "
+           "the cluster."
            "\vA monitor's key is enough. A server that does not answer within a second counts as unreachable; "
            "--timeout changes that. SIGTERM or SIGINT ends the command with exit code 0.\n\n"
            "Examples:\n"

@@ -22,9 +22,9 @@ struct arguments {
 };
 
 static const struct argp_option options[] = {
-    {"json", 'j', NULL, 0, "Print everything that the servers said, as JSON", 0},
-    {"node", 'n', "N", 0, "Judge only this node: has it caught up, and heard a leader lately?", 0},
-    {"wait", 'w', NULL, 0, "Ask until the answer is healthy, for --timeout seconds at most (60)", 0},
+    {"json", 'j', NULL, 0, "Print the verdict and each server's full status as JSON", 0},
+    {"node", 'n', "N", 0, "Check only this node: it must have caught up, and be in contact with a leader", 0},
+    {"wait", 'w', NULL, 0, "Wait until the cluster or node is healthy, at most for --timeout (default: 60s)", 0},
     {0},
 };
 
@@ -99,10 +99,9 @@ const struct argp command_status_argp = {
     options,
     parse,
     "",
-    "Asks every server how it is: who leads, who is reachable, how far each one is, "
-    "what was dropped and why. Exit code 0 when all is well."
-    "\vA server that does not answer within a second counts as unreachable; "
-    "without --wait, --timeout changes that.\n\n"
+    "Shows which node leads, which are reachable, how far each has caught up, and why datagrams were dropped. The exit "
+    "code is 0 if the cluster is healthy."
+    "\vA server that does not answer within a second counts as unreachable; without --wait, --timeout changes that.\n\n"
     "Examples:\n"
     "  raftctl status --wait --timeout 2m --servers 127.0.0.1:7001\n"
     "  raftctl status --wait --json --node 2 --servers 127.0.0.1:7001",

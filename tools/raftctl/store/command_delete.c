@@ -20,7 +20,7 @@ struct arguments {
 enum { OPTION_IF_VALUE = 256 };
 
 static const struct argp_option options[] = {
-    {"if-value", OPTION_IF_VALUE, "TEXT", 0, "Only if the key exists and has exactly this value", 0},
+    {"if-value", OPTION_IF_VALUE, "TEXT", 0, "Delete only if the key has exactly this value", 0},
     {"json", 'j', NULL, 0, "Print the key and the entry's index as JSON", 0},
     {0},
 };
@@ -56,16 +56,16 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};
 
-const struct argp command_delete_argp = {
-    options,
-    parse,
-    "KEY",
-    "Removes a key and its value; a key that is not there is no error.\v" STORE_CONDITION_HELP "\n\n"
-    "Examples:\n"
-    "  raftctl delete greeting --servers 127.0.0.1:7001",
-    children,
-    NULL,
-    NULL};
+const struct argp command_delete_argp = {options,
+                                         parse,
+                                         "KEY",
+                                         "Removes a key and its value. A missing key is not an error."
+                                         "\v" STORE_CONDITION_HELP "\n\n"
+                                         "Examples:\n"
+                                         "  raftctl delete greeting --servers 127.0.0.1:7001",
+                                         children,
+                                         NULL,
+                                         NULL};
 
 int command_delete(int argc, char **argv)
 {

@@ -23,8 +23,9 @@ struct arguments {
 enum { OPTION_DEFAULT = 256 };
 
 static const struct argp_option options[] = {
-    {"output", 'o', "FILE", 0, "Write the value to FILE instead of standard output (-); only when there is one", 0},
-    {"default", OPTION_DEFAULT, "TEXT", 0, "If the cluster has no such key, write TEXT, and end with exit code 0", 0},
+    {"output", 'o', "FILE", 0,
+     "Write to FILE instead of standard output (-). FILE is left alone if the key cannot be read", 0},
+    {"default", OPTION_DEFAULT, "TEXT", 0, "Use TEXT as the value if the key does not exist", 0},
     {"json", 'j', NULL, 0, "Write the key and its value as JSON, as `list --json` does", 0},
     {0},
 };
@@ -136,10 +137,9 @@ const struct argp command_get_argp = {
     options,
     parse,
     "KEY",
-    "Writes the value of a key exactly as it was stored. It is never an old value."
-    "\vExit code 1 means that there is no such key, or that the value could not be read, "
-    "for instance because there is no leader. To use another value only if there is "
-    "no such key, give --default.\n\n"
+    "Writes the value of a key exactly as it was stored. The value is never stale."
+    "\vExit code 1 means that there is no such key, or that the value could not be read, for instance because there is "
+    "no leader. To use another value only if there is no such key, give --default.\n\n"
     "Examples:\n"
     "  raftctl get greeting --servers 127.0.0.1:7001\n"
     "  raftctl get color --default blue --servers 127.0.0.1:7001",

@@ -73,7 +73,7 @@ static const struct argp_option options[] = {
      "Import the keys and values that `raftctl list --json` wrote to PATH; - is standard input. If a line is invalid, "
      "nothing is stored",
      0},
-    {"rate", 'r', "N", 0, "At most N files a second, to leave room for other clients (default: no limit)", 0},
+    {"rate", 'r', "N", 0, "Store at most N files per second, to leave room for other clients (default: no limit)", 0},
     {0},
 };
 
@@ -440,10 +440,9 @@ static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};
 const struct argp command_load_argp = {options,
                                        parse,
                                        "PATH...",
-                                       "Stores files, and all files below directories: a file's path as it is given is "
-                                       "the key, its content the value. Files that are too large are named and skipped."
-                                       "\v"
-                                       "Examples:\n"
+                                       "Stores each file under its path, exactly as you give the path. Directories are "
+                                       "read recursively. Files that are too large are reported and skipped."
+                                       "\vExamples:\n"
                                        "  export DGRAFT_SERVERS=127.0.0.1:7001\n"
                                        "  mkdir -p notes && echo hello >notes/first.txt\n"
                                        "  raftctl load notes\n"

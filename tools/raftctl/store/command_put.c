@@ -27,8 +27,8 @@ struct arguments {
 enum { OPTION_IF_ABSENT = 256, OPTION_IF_VALUE };
 
 static const struct argp_option options[] = {
-    {"if-absent", OPTION_IF_ABSENT, NULL, 0, "Only if the key does not exist", 0},
-    {"if-value", OPTION_IF_VALUE, "TEXT", 0, "Only if the key exists and has exactly this value", 0},
+    {"if-absent", OPTION_IF_ABSENT, NULL, 0, "Store only if the key does not exist", 0},
+    {"if-value", OPTION_IF_VALUE, "TEXT", 0, "Store only if the key has exactly this value", 0},
     {"json", 'j', NULL, 0, "Print the key, the value's size and the entry's index as JSON", 0},
     {0},
 };
@@ -136,22 +136,21 @@ static uint8_t *payload_make(const char *program, const struct arguments *argume
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};
 
-const struct argp command_put_argp = {
-    options,
-    parse,
-    "KEY [VALUE|-|@FILE]",
-    "Stores a value under a key: VALUE itself, standard input (- or no argument), or a file (@FILE). An empty "
-    "value must be given as '' or -. A value that begins with - needs -- before it, and one that is - or begins "
-    "with @ "
-    "must come from standard input.\v" STORE_CONDITION_HELP "\n\n"
-    "Examples:\n"
-    "  raftctl put greeting hello --servers 127.0.0.1:7001\n"
-    "  # Only if the key does not exist:\n"
-    "  raftctl upgrade --servers 127.0.0.1:7001\n"
-    "  raftctl put lock mine --if-absent --servers 127.0.0.1:7001",
-    children,
-    NULL,
-    NULL};
+const struct argp command_put_argp = {options,
+                                      parse,
+                                      "KEY [VALUE|-|@FILE]",
+                                      "Stores a value under a key: VALUE itself, standard input (- or no argument), or "
+                                      "a file (@FILE). Give an empty value as ''. Put -- before a value that begins "
+                                      "with -. To store a single -, or a value that begins with @, use standard input."
+                                      "\v" STORE_CONDITION_HELP "\n\n"
+                                      "Examples:\n"
+                                      "  raftctl put greeting hello --servers 127.0.0.1:7001\n"
+                                      "  # Only if the key does not exist:\n"
+                                      "  raftctl upgrade --servers 127.0.0.1:7001\n"
+                                      "  raftctl put lock mine --if-absent --servers 127.0.0.1:7001",
+                                      children,
+                                      NULL,
+                                      NULL};
 
 int command_put(int argc, char **argv)
 {

@@ -21,8 +21,8 @@ struct arguments {
 };
 
 static const struct argp_option options[] = {
-    {"json", OPTION_JSON, NULL, 0, "One JSON object a line, for programs", 0},
-    {"quiet", OPTION_QUIET, NULL, 0, "Show nothing but the verdict", 0},
+    {"json", OPTION_JSON, NULL, 0, "Print one JSON object per line", 0},
+    {"quiet", OPTION_QUIET, NULL, 0, "Print only the verdict", 0},
     {0},
 };
 
@@ -75,15 +75,12 @@ const struct argp command_verify_argp = {
     options,
     parse,
     "DIRECTORY...",
-    "Compares the directories of a cluster's nodes: whether one (index, term) is the same bytes everywhere, "
-    "whether "
-    "what is known committed is on a majority, and which node could repair what another has lost. Reads only; the "
-    "nodes may be running. If logs differ, it says at which entry they part. A backup among the arguments is "
-    "compared "
-    "with the state that each directory had at the backup's entry."
-    "\v" INPUT_HELP
-    " Exit code: 0 all is sound, 1 there are findings, 2 it could not be done: misuse, a directory that cannot be "
-    "read, directories of different clusters, two of one node.\n\n"
+    "Compares the directories of a cluster's nodes. Checks that entries with the same index and term are identical, "
+    "and that a majority has every committed entry. Reports where logs diverge, and which node can supply entries that "
+    "another has lost. It changes nothing, and the nodes may be running. A backup among the arguments is compared with "
+    "the state that each directory had at the backup's entry."
+    "\v" INPUT_HELP " Exit code: 0 no findings, 1 findings, 2 misuse, an unreadable directory, directories of "
+                    "different clusters, or two directories of one node.\n\n"
     "Examples:\n"
     "  raftctl verify n1 n2 n3",
     NULL,
