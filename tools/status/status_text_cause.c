@@ -34,11 +34,15 @@ static bool is_sealed_otherwise(const struct status_judgement *judged)
     return false;
 }
 
-#define CHECK " the network between it and the leader, its transport, and what it logs"
+/* Returns the text with raftd's option, or the one for another program, which has no such option. */
+static const char *for_program(const struct status_judgement *judged, const char *raftd, const char *other)
+{
+    return judged->best != NULL && json_object_get(judged->best->json, "kv") != NULL ? raftd : other;
+}
 
 /* Adds that the leader does not hear a node or commits nothing, which other leader a node follows, or how far it is
  * behind. */
-static void add_following(struct line *line, const struct status_cause *cause)
+static void add_following(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     const uint64_t node = cause->node;
     if (cause->kind == STATUS_CAUSE_UNHEARD) {
@@ -59,10 +63,13 @@ static void add_following(struct line *line, const struct status_cause *cause)
     } else if (cause->kind == STATUS_CAUSE_FOLLOWS_NOBODY) {
         line_add(line, "; node %" PRIu64 " follows nobody", node);
         line_add_since(line, cause->since_ms);
-        line_add(line_begin_advice(line), "%s",
-                 cause->since_ms == STATUS_UNKNOWN_MS ? ": look again. If it lasts, check" CHECK
-                 : cause->since_ms < LONG_ELECTION_MS ? ": look again"
-                                                      : ": check" CHECK);
+        if (cause->since_ms != STATUS_UNKNOWN_MS && cause->since_ms < LONG_ELECTION_MS) {
+            line_add(line_begin_advice(line), ": look again");
+        } else {
+            line_add(line_begin_advice(line), ": %scheck the network between it and the leader%s and what it logs",
+                     cause->since_ms == STATUS_UNKNOWN_MS ? "look again. If it lasts, " : "",
+                     for_program(judged, ", its --carrier,", ","));
+        }
     } else {
         line_add(line, "; node %" PRIu64 " is %" PRIu64 " entries behind%s", node, cause->amount,
                  cause->other != 0 ? " and catching up" : "");
@@ -89,7 +96,8 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
                                             : "; start more of node ");
         add_silent(line, judged);
         if (is_sealed_otherwise(judged)) {
-            line_add(line, " with the same key as the others, or without one if they have none");
+            line_add(line, " with the same %s as the others, or without one if they have none",
+                     for_program(judged, "--key", "`key_file`"));
         } else {
             line_add(line, ". If %s lost for good, see `raftctl restore`",
                      cause->other == 1 ? "its disk is" : "their disks are");
@@ -108,8 +116,10 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
     } else {
         line_add(line, "; no election succeeds");
         line_add_since(line, cause->since_ms);
-        line_add(line, ": check the network between the nodes, and that all have the same transport. Where the network "
-                       "is slow, start all nodes with a longer election timeout");
+        line_add(line,
+                 ": check the network between the nodes%s. Where the network is slow, start all nodes with a longer %s",
+                 for_program(judged, ", and that all have the same --carrier", ""),
+                 for_program(judged, "--election-timeout", "election timeout"));
     }
 }
 
@@ -130,9 +140,9 @@ static void add_silent_member(struct line *line, const struct status_judgement *
                  "a new one with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`",
                  cause->other, cause->node);
     } else if (cause->other_detail != NULL) {
-        line_add(
-            line_begin_advice(line),
-            ": start it; if it runs, check its key, which was not that of the others, its address and its network");
+        line_add(line_begin_advice(line),
+                 ": start it; if it runs, check its %s, which was not that of the others, its address and its network",
+                 for_program(judged, "--key", "`key_file`"));
     } else {
         line_add(line_begin_advice(line), ": start it; if it runs, check its address and its network");
     }
@@ -271,7 +281,7 @@ void status_text_cause(struct line *line, const struct status_judgement *judged,
     case STATUS_CAUSE_FOLLOWS_OTHER:
     case STATUS_CAUSE_BEHIND:
     case STATUS_CAUSE_NOT_COMMITTING:
-        add_following(line, cause);
+        add_following(line, judged, cause);
         break;
     case STATUS_CAUSE_UNHEALTHY:
     case STATUS_CAUSE_UNRESOLVED:

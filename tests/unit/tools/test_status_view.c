@@ -313,21 +313,23 @@ Test(status_verdict, knows_a_member_with_another_key)
     row("h:2", NODE(2, "FOLLOWER", 5, 1));
     row("h:3", NULL);
     expect(false, "not healthy: node 1 leads term 5, 2 of 3 reachable; node 3 (h:3) does not answer: start it; if it "
-                  "runs, check its key, which was not that of the others, its address and its network" FRAGILE);
+                  "runs, check its `key_file`, which was not that of the others, its address and its network" FRAGILE);
     row("h:3", "{\"node\":3,\"role\":\"CANDIDATE\",\"term\":5,\"leader\":0,\"commit\":9,\"applied\":9,\"last\":9,"
                "\"refused\":{\"UNSEALED\":7},\"refused_from\":\"h:1\"," MEMBERS "}");
-    expect(false, "no leader: 1 of 3 reachable; start one more of node 1 (h:1), 2 (h:2) with the same key as the "
-                  "others, or without one if they have none");
+    expect(
+        false,
+        "no leader: 1 of 3 reachable; start one more of node 1 (h:1), 2 (h:2) with the same `key_file` as the others, "
+        "or without one if they have none");
 }
 
 Test(status_verdict, knows_a_member_with_a_key_where_the_others_have_none)
 {
     row("h:1", "{\"node\":1,\"role\":\"LEADER\",\"term\":5,\"leader\":1,\"commit\":9,\"applied\":9,\"last\":9,"
-               "\"sealed\":false,\"refused\":{\"MAGIC\":7},\"refused_from\":\"h:3\"," MEMBERS "}");
+               "\"kv\":{},\"sealed\":false,\"refused\":{\"MAGIC\":7},\"refused_from\":\"h:3\"," MEMBERS "}");
     row("h:2", NODE(2, "FOLLOWER", 5, 1));
     row("h:3", NULL);
     cr_expect_not(judge(verdict, sizeof verdict));
-    cr_expect_not_null(strstr(verdict, "check its key"), "%s", verdict);
+    cr_expect_not_null(strstr(verdict, "check its --key"), "%s", verdict);
     reset();
 }
 
@@ -415,8 +417,8 @@ Test(status_verdict, who_is_recovering_elects_nobody)
     row("h:1", RECOVERS(1, 5, 0));
     row("h:2", NODE(2, "FOLLOWER", 5, 0));
     row("h:3", NULL);
-    expect(false, "no leader: 2 of 3 reachable; start node 3 (h:3). If its disk is lost for good, see `raftctl format "
-                  "--from`" RECOVERING(1));
+    expect(false, "no leader: 2 of 3 reachable; start node 3 (h:3). If its disk is lost for good, see `raftctl "
+                  "restore`" RECOVERING(1));
     row("h:1", RECOVERS(1, 5, 0));
     row("h:2", NODE(2, "FOLLOWER", 5, 0));
     row("h:3", RECOVERS(3, 5, 0));
@@ -731,21 +733,22 @@ Test(status_verdict, counts_the_old_and_the_new_voters_separately)
 
 #define SINCE(id, leader, times)                                                                                       \
     "{\"node\":" #id ",\"role\":\"candidate\",\"term\":5,\"leader\":" #leader                                          \
-    ",\"commit\":9,\"applied\":9,\"last\":9,\"since\":{" times "}," MEMBERS "}"
+    ",\"commit\":9,\"applied\":9,\"last\":9,\"kv\":{},\"since\":{" times "}," MEMBERS "}"
 
 Test(status_verdict, names_the_carrier_when_a_node_never_had_a_leader)
 {
-    row("h:1", NODE(1, "leader", 5, 1));
+    row("h:1", SINCE(1, 1, ""));
     row("h:2", NODE(2, "follower", 5, 1));
     row("h:3", SINCE(3, 0, "\"leader_ms\":null,\"start_ms\":12000"));
     expect(false, "not " LED "; node 3 follows nobody (for 12 s): check the network between it and the leader, its "
-                             "transport, and what it logs" FRAGILE);
+                  "--carrier, and what it logs" FRAGILE);
     row("h:1", SINCE(1, 0, "\"leader_ms\":null,\"start_ms\":12000"));
     row("h:2", NODE(2, "follower", 5, 0));
     row("h:3", NODE(3, "follower", 5, 0));
     cr_expect_not(judge(verdict, sizeof verdict));
-    cr_assert_not_null(strstr(verdict, "no election succeeds (for 12 s): check the network between the nodes, and that "
-                                       "all have the same transport"),
+    cr_assert_not_null(strstr(verdict,
+                              "no election succeeds (for 12 s): check the network between the nodes, and that all "
+                              "have the same --carrier"),
                        "%s", verdict);
     reset();
 }
