@@ -28,6 +28,8 @@ dgraft_fuzzer(log_arguments INPUT_BYTES_MAX 400 COVERS "times, kinds, search tex
               SOURCES fuzz_log_arguments.c LINKS raftctl_log)
 dgraft_fuzzer(config INPUT_BYTES_MAX 1100 COVERS "configuration files, durations and sizes"
               SOURCES fuzz_config.c LINKS dgraft_cli dgraft::dgraft -Wl,--wrap=argp_error)
+dgraft_fuzzer(help INPUT_BYTES_MAX 128 COVERS "command lines that ask for the help of a subcommand"
+              SOURCES fuzz_help.c LINKS dgraft_cli dgraft::dgraft)
 dgraft_fuzzer(verify INPUT_BYTES_MAX 1024 COVERS "raftctl verify on three damaged directories"
               SOURCES fuzz_verify.c
               RIG printable_stream.c ../unit/tools/replica_rig.c ${storage_fuzz_rig}

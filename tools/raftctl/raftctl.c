@@ -244,11 +244,15 @@ int main(int argc, char **argv)
         argv[1] = help;
     }
     const struct command *command = find_command(argc, argv, &at);
-    if (command == NULL) {
+    if (command == NULL && (at >= argc || raftctl_hint(argv[at]) == NULL)) {
         command = find_after_other_option(argc, argv, &at);
     }
-    if (command == NULL && argc > 2 && argv[1] == help && argv[2][0] != '-' && strcasecmp(argv[2], "help") != 0) {
-        (void)run_without_command(argv[2]); /* the general help follows */
+    if (command != NULL) {
+        return run(command, argc, argv, at);
     }
-    return command != NULL ? run(command, argc, argv, at) : run_without_command(at < argc ? argv[at] : NULL);
+    const int code = run_without_command(at < argc ? argv[at] : NULL);
+    if (argc > 2 && argv[1] == help && argv[2][0] != '-' && strcasecmp(argv[2], "help") != 0) {
+        (void)run_without_command(argv[2]); /* says why `help WORD` printed the general help */
+    }
+    return code;
 }

@@ -14,7 +14,7 @@ ln -s "$raftd" bin/raftd
 PATH=$PWD/bin:$PATH
 exec 3>&2
 
-# paste_examples PROGRAM [COMMAND]
+# paste_examples PROGRAM [COMMAND...]
 paste_examples() {
     local examples
     expect 0 "$@" --help
@@ -44,7 +44,7 @@ raftctl() {
     case "$1 ${2:-}" in
     *' --help') command raftctl "$@" ;;
     serve\ *) serve_briefly raftctl "$@" ;;
-    member\ add) eval "pid4=$!" && ready 4 && command raftctl "$@" ;;
+    member\ add) { [ "$3" = --help ] || { eval "pid${3%%=*}=$!" && ready "${3%%=*}"; }; } && command raftctl "$@" ;;
     sim\ --seed) command raftctl "$@" --steps 200 ;;
     sim\ *) command raftctl "$@" --seeds 1 --nodes 1 --slice ;;
     explore\ *) command raftctl "$@" --states 100 ;;
@@ -71,6 +71,9 @@ cp "$captures/acknowledgements.pcap" capture.pcap
 for name in $(raftctl --help | sed -n 's/^  \([a-z][a-z]*\) .*/\1/p' | grep -vx format); do
     expect 0 "$raftctl" status --wait --servers "$(at 1)"
     paste_examples raftctl "$name"
+    for subcommand in $(raftctl "$name" --help | sed -nE 's/^  ([a-z]+)  .*/\1/p'); do
+        paste_examples raftctl "$name" "$subcommand"
+    done
 done
 [ "$name" = explore ] || die "the last command was $name"
 
