@@ -8,14 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TIMEOUT_MAX_NS UINT64_C(86400000000000) /* a day */
-
 static const struct argp_option options[] = {
     {"servers", 's', "HOST:PORT,...", 0,
-     "Servers to ask. One is enough: it names the others. Without it the environment's DGRAFT_SERVERS", 1},
-    {"key", 'k', "FILE", 0,
-     "The clients' key or the cluster's, if the nodes have one; without it the environment's DGRAFT_KEY", 1},
-    {"timeout", 't', "SECONDS", 0, "Give up after this long, such as 5, 300ms or 2m (10; `status` and `serve`: 1)", 1},
+     "Servers to ask; one is enough, because it names the others (default: $DGRAFT_SERVERS)", 1},
+    {"key", 'k', "FILE", 0, "The clients' or the cluster's key, if the cluster has one (default: $DGRAFT_KEY)", 1},
+    {"timeout", 't', "SECONDS", 0,
+     "Give up after this long, such as 5, 300ms or 2h (default: 10s; 1s for `status` and `serve`)", 1},
     {0},
 };
 
@@ -53,7 +51,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         client->key_file = argument;
         return 0;
     case 't':
-        client->timeout_seconds = cli_value_seconds(state, "--timeout", argument, 1, TIMEOUT_MAX_NS);
+        client->timeout_seconds = cli_value_seconds(state, "--timeout", argument, 1, CLI_YEAR_NS);
         return 0;
     case ARGP_KEY_END:
         if (client->offline) {
