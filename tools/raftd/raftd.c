@@ -197,6 +197,7 @@ static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct 
         .datagram_bytes_max = arguments->datagram_bytes,
         .lease_drift_ppm = (uint32_t)arguments->lease_drift_ppm,
         .write_stall_ns = arguments->write_stall_ns,
+        .keep_log_ns = arguments->keep_log_ns,
         .spares = arguments->spares,
         .snapshot_every = arguments->snapshot_every,
         .snapshot_log_bytes = arguments->snapshot_log_bytes,

@@ -20,6 +20,7 @@ struct raftd_arguments {
     uint64_t datagram_bytes;
     uint64_t lease_drift_ppm;
     uint64_t write_stall_ns;
+    uint64_t keep_log_ns;
     uint32_t spares;
     uint64_t snapshot_every;
     uint64_t snapshot_log_bytes; /* 0 with --snapshot-every */
