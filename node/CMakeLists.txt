@@ -71,7 +71,7 @@ endforeach()
 target_include_directories(dgraft_node_objects PRIVATE ../wire/flow)
 target_include_directories(dgraft_node_objects PRIVATE ../storage/backup ../storage/history ../storage/names ../wire/threads) # nor are these
 set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_DIR}/storage/names"
-             "${PROJECT_SOURCE_DIR}/storage/history") # for its headers
+             "${PROJECT_SOURCE_DIR}/storage/backup" "${PROJECT_SOURCE_DIR}/storage/history") # for its headers
 target_include_directories(dgraft_node_objects PRIVATE ${DGRAFT_RECORD_FOLDERS}) # remedies.h
 dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_save.c replica/replica_status.c

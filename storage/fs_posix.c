@@ -200,7 +200,8 @@ static int posix_deleted(struct dgraft_fs *fs, int file)
     struct statx names;
     struct stat facts;
     (void)fs;
-    if (statx(file, "", AT_EMPTY_PATH, STATX_NLINK, &names) == 0 && (names.stx_mask & STATX_NLINK) != 0) {
+    if (statx(file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_NLINK, &names) == 0 &&
+        (names.stx_mask & STATX_NLINK) != 0) {
         return names.stx_nlink == 0;
     }
     return fstat(file, &facts) == 0 && facts.st_nlink == 0; /* a sandbox may forbid statx */

@@ -7,8 +7,9 @@
  *     renew NAME FENCE MS    keeps it for longer; this is new in version 2
  *     upgrade, save, status  raise the cluster to version 2, save this member's state, describe this member
  *
- * Fencing numbers only rise. Send yours with each write to the resource that the lock guards, and let the resource refuse
- * a lower one than it has seen. Then a holder that has slept through its expiry does no harm.
+ * A fencing number is the index of its command, so it only rises, even after `raftctl restore`. Send yours with each
+ * write to the resource that the lock guards, and let the resource refuse a lower one than it has seen. Then a holder
+ * that has slept through its expiry does no harm.
  *
  * `./locks 1 old` is the program as it was in version 1, for trying an upgrade. `./locks --check [DIRECTORY]` tests the
  * program without a cluster. In the environment, LOCKS_MEMBERS gives another list of members. */
@@ -66,6 +67,7 @@ struct request {
     char name[NAME_BYTES];
     uint64_t numbers[2];
     struct lock *lock; /* NULL: it is free */
+    uint64_t index;
     uint64_t now_ns;
     unsigned version;
 };
@@ -75,8 +77,8 @@ static struct request read_request(struct locks *locks, const void *command, siz
     struct dgraft_replica_context context;
     char line[LINE_BYTES] = "";
     char numbers[2][24] = {"", ""};
-    (void)dgraft_replica_get_context(&context);
-    struct request request = {.now_ns = context.time_ns, .version = context.version}; /* the same on all members */
+    (void)dgraft_replica_get_context(&context); /* it is the same on all members */
+    struct request request = {.index = context.index, .now_ns = context.time_ns, .version = context.version};
     memcpy(line, command, size < sizeof line ? size : 0);
     (void)sscanf(line, "%15s %31s %23s %23s", request.verb, request.name, numbers[0], numbers[1]);
     request.numbers[0] = strtoull(numbers[0], NULL, 10);
@@ -106,7 +108,7 @@ static size_t acquire(struct locks *locks, const struct request *request, void *
     }
     struct lease *lease = &add_lock(locks)->lease;
     memcpy(lease->name, request->name, NAME_BYTES);
-    lease->fence = ++locks->last_fence;
+    lease->fence = locks->last_fence = request->index;
     lease->expires_ns = expiry(request, request->numbers[0]);
     return (size_t)snprintf(result, DGRAFT_REPLICA_RESULT_BYTES_MAX, "fence %" PRIu64, lease->fence);
 }
@@ -195,8 +197,8 @@ static int check(const struct dgraft_replica_options *options, const struct dgra
     static struct dgraft_replica_command commands[COUNT];
     struct dgraft_replica_check_report report;
     for (int i = 0; i < COUNT; i++) { /* 10 ms apart. Some locks are released, some expire, and some fences are wrong */
-        const int size = snprintf(lines[i], sizeof lines[i], "%s door%d %d 300", verbs[i % 4], i / 2 % 7,
-                                  i % 2 == 0 ? 100 : 1 + i / 2);
+        const int size =
+            snprintf(lines[i], sizeof lines[i], "%s door%d %d 300", verbs[i % 4], i / 2 % 7, i % 2 == 0 ? 100 : i);
         commands[i] =
             (struct dgraft_replica_command){.bytes = lines[i], .size = (size_t)size, .version = i < COUNT / 2 ? 1 : 2};
     }

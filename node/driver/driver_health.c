@@ -122,11 +122,12 @@ static bool is_accepted(const struct dgraft_driver_status *status)
 }
 
 /* Returns whether this node's state may be the wrong one. */
-static bool state_is_in_doubt(const struct dgraft_driver_status *status)
+static bool state_is_in_doubt(const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
 {
     const struct dgraft_difference *states = &status->comparison.states;
     const bool in_majority = states->minority != 0 && !dgraft_node_set_has(states->minority, status->core.self);
-    return status->wrong_from != 0 || (states->members != 0 && !in_majority);
+    return status->wrong_from != 0 ||
+           ((states->members & ~driver->applier.checkpoints.comparison.discredited) != 0 && !in_majority);
 }
 
 __attribute__((format(printf, 3, 4))) static void conclude(struct dgraft_driver_status *status,
@@ -157,8 +158,8 @@ static void explain_no_leader(const struct dgraft_driver *driver, struct dgraft_
     } else if ((status->unfit & status->core.membership.voters) != 0 && !alone) {
         char nodes[NODES_TEXT_BYTES];
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
-                 "no member leads, and %s cannot vote: most of the %u members must be well, and reach each other",
-                 dgraft_nodes_text(status->unfit & status->core.membership.voters, nodes), status->members.count);
+                 "no member leads, and %s cannot vote: most voters must be healthy, and reach each other",
+                 dgraft_nodes_text(status->unfit & status->core.membership.voters, nodes));
     } else if (status->members.count > 1) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "no member leads: most of the %u members must run and reach each other; start them, and look at their "
@@ -195,7 +196,7 @@ static dgraft_node_set find_unfit(const struct dgraft_driver *driver, const stru
 static void conclude_disk(struct dgraft_driver_status *status)
 {
     conclude(status, DGRAFT_HEALTH_DISK_HANGS,
-             "this member's disk hangs, and has not completed a write for %llu s: check the disk and the path to it",
+             "this member's disk hangs, and has not answered for %llu s: check the disk and the path to it",
              (unsigned long long)(status->disk_wait_ns / NS_PER_S));
 }
 
@@ -206,8 +207,8 @@ static void conclude_no_commits(struct dgraft_driver_status *status)
     conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
              "this member leads, and has committed nothing for %llu s, because %s %s",
              (unsigned long long)(status->commit_wait_ns / NS_PER_S), dgraft_nodes_text(unfit, nodes),
-             dgraft_node_set_count(unfit) > 1 ? "store nothing: check their health and their disks"
-                                              : "stores nothing: check its health and its disk");
+             dgraft_node_set_count(unfit) > 1 ? "store nothing: check their health, their disks and the network to them"
+                                              : "stores nothing: check its health, its disk and the network to it");
 }
 
 /* Judges a node that has no fault of its own, and is in contact with a leader. */
@@ -255,7 +256,12 @@ void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraf
         conclude(status, DGRAFT_HEALTH_POISONED, "this member takes no part: %.400s", status->poisoned_why.text);
     } else if (status->disk_wait_ns >= dgraft_driver_hang_ns(driver)) {
         conclude_disk(status);
-    } else if (state_is_in_doubt(status)) {
+    } else if (dgraft_quarantine_withholds(&driver->snapshotter) &&
+               dgraft_driver_commits_stall(driver, status->unfit)) {
+        conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
+                 "this member leads with a wrong state, and commits nothing, because it sends no snapshot of that "
+                 "state to members that are behind: start a member whose state is right");
+    } else if (state_is_in_doubt(driver, status) && !dgraft_driver_commits_stall(driver, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_DIFFERS, "%s", status->comparison.why);
     } else if (core->repairing) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
@@ -273,9 +279,16 @@ void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraf
     }
 }
 
-void dgraft_driver_status_age(struct dgraft_driver_status *status, dgraft_time_ns now_ns)
+void dgraft_driver_status_age(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
+                              dgraft_time_ns now_ns)
 {
-    if (status->healthy && now_ns > status->at_ns + LAG_NS) {
+    if (now_ns <= status->at_ns + LAG_NS) {
+        return;
+    }
+    if (atomic_load(&driver->base.health.turn_reads) && !status->poisoned) {
+        status->disk_wait_ns += now_ns - status->at_ns;
+        conclude_disk(status);
+    } else if (status->healthy) {
         conclude_stuck(status, now_ns - status->at_ns);
     }
 }

@@ -6,9 +6,6 @@
 
 #include <string.h>
 
-/* The directory is not measured while a write has been waiting this long, because that might hang, too. */
-#define USAGE_WAIT_NS UINT64_C(1000000000)
-
 void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
 {
     const dgraft_index applied = atomic_load_explicit(&driver->applier.machine_at, memory_order_acquire);
@@ -114,13 +111,15 @@ struct metrics *dgraft_driver_recorded(struct dgraft_driver *driver)
     return &driver->base.metrics;
 }
 
+void dgraft_driver_measure(const struct dgraft_driver *driver, struct dgraft_storage_usage *usage)
+{
+    dgraft_log_usage(&driver->log, usage);
+}
+
 size_t dgraft_driver_write_metrics(const struct dgraft_driver *driver, struct metrics_source *source, char *text,
                                    size_t text_bytes)
 {
     source->recorded = &driver->base.metrics;
-    if (source->status->disk_wait_ns < USAGE_WAIT_NS) {
-        dgraft_log_usage(&driver->log, &source->usage);
-    }
     const struct dgraft_own_metrics *own = &driver->base.options.metrics;
     const size_t length = dgraft_metrics_write(source, text, text_bytes);
     const size_t left = length < text_bytes ? text_bytes - length : 0;
@@ -135,5 +134,6 @@ size_t dgraft_driver_metrics(const struct dgraft_driver *driver, char *text, siz
     struct dgraft_driver_status status;
     struct metrics_source source = {.status = &status, .now_ns = driver->base.now_ns, .wall_ns = driver->base.wall_ns};
     dgraft_driver_status(driver, &status);
+    dgraft_driver_measure(driver, &source.usage);
     return dgraft_driver_write_metrics(driver, &source, text, text_bytes);
 }

@@ -24,7 +24,10 @@ static void watch_files(struct dgraft_driver *driver)
         return;
     }
     driver->stop.look_at_ns = driver->base.now_ns + DRIVER_RESUME_NS;
-    if (dgraft_storage_deleted(driver->log.storage, &why)) {
+    atomic_store(&driver->base.health.turn_reads, true);
+    const bool deleted = dgraft_storage_deleted(driver->log.storage, &why);
+    atomic_store(&driver->base.health.turn_reads, false);
+    if (deleted) {
         dgraft_driver_lose_files(driver, &why);
     }
 }

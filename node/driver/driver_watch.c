@@ -57,7 +57,7 @@ void dgraft_driver_watch_health(struct dgraft_driver *driver)
     dgraft_driver_watch_stalls(driver, &status.core, passed_ns);
     const struct own_notices notices = {.unheard = driver->stalls.unheard,
                                         .unfit = dgraft_node_set_has(status.unfit, status.identity.node),
-                                        .misloaded = status.comparison.load_differs != 0};
+                                        .wrong = status.wrong_from != 0};
     dgraft_peers_send_notices(&driver->peers, &notices);
     log_health(driver, &status, passed_ns);
 }

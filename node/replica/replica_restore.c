@@ -45,9 +45,14 @@ static bool restore_directory(struct dgraft_replica *replica, const struct dgraf
         dgraft_stored_state_load_to(fs, &files, &machine, &state, why) != DGRAFT_OK) {
         return false;
     }
-    if (!source->accept_loss && !dgraft_restore_is_complete_to(fs, &files, &state, why)) {
-        dgraft_why_remedy(why, "; ", "restore a backup, or set `accept_loss`");
-        return false;
+    if (!dgraft_restore_is_complete_to(fs, &files, &state, why)) {
+        if (why->code == DGRAFT_STATUS_UNSUPPORTED) {
+            return false;
+        }
+        if (!source->accept_loss) {
+            dgraft_why_remedy(why, "; ", "restore a backup, or set `accept_loss`");
+            return false;
+        }
     }
     const struct dgraft_restore what = {.directory = options->directory,
                                         .cluster = REPLICA_CLUSTER,

@@ -96,7 +96,9 @@ static bool is_suspect(struct dgraft_fs *fs, const char *directory, const struct
         !dgraft_suspects_have(&suspects, summary->snapshot.index)) {
         return false;
     }
-    (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.160s: node %u had a wrong state, which its snapshot may hold",
+    (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
+                         "%.160s: node %u had a wrong state, which its snapshot may hold. Use a backup or another "
+                         "member's directory; to use this state anyway, delete the file " DGRAFT_SUSPECT_FILE,
                          directory, summary->identity.node);
     return true;
 }

@@ -1,6 +1,7 @@
 /* The thread that prepares segments and works on snapshot files (background_thread.h). */
 #include "background_thread.h"
 
+#include "driver_private.h"
 #include "library_thread.h"
 
 #include <errno.h>
@@ -12,17 +13,19 @@
 /* How often a full disk is checked for space. */
 #define SPACE_CHECK_NS UINT64_C(1000000000)
 
+#define MEASURE_WAIT_NS UINT64_C(500000000)
+
 #define NS_PER_S UINT64_C(1000000000)
 
-/* Waits for a request. Returns true if there was none for this long. */
-static bool wait_for(struct background_thread *background, uint64_t wait_ns)
+/* Waits for a signal. Returns true if there was none for this long. */
+static bool wait_for(struct background_thread *background, pthread_cond_t *signal, uint64_t wait_ns)
 {
     struct timespec until;
     (void)clock_gettime(CLOCK_MONOTONIC, &until);
     const uint64_t nanoseconds = (uint64_t)until.tv_nsec + wait_ns;
     until.tv_sec += (time_t)(nanoseconds / NS_PER_S);
     until.tv_nsec = (long)(nanoseconds % NS_PER_S);
-    return pthread_cond_timedwait(&background->wanted, &background->lock, &until) == ETIMEDOUT;
+    return pthread_cond_timedwait(signal, &background->lock, &until) == ETIMEDOUT;
 }
 
 /* Waits until there is work, until a full disk must be checked again, or until the node is quiet and the pool lacks
@@ -30,12 +33,12 @@ static bool wait_for(struct background_thread *background, uint64_t wait_ns)
 static void wait_for_work(struct background_thread *background, uint64_t *seen)
 {
     if (dgraft_driver_lacks_room(background->driver)) {
-        if (wait_for(background, SPACE_CHECK_NS)) {
+        if (wait_for(background, &background->wanted, SPACE_CHECK_NS)) {
             atomic_store(&background->woken, true);
         }
     } else if (dgraft_driver_wants_fill(background->driver)) {
         *seen = atomic_load(background->writes);
-        (void)wait_for(background, QUIET_NS);
+        (void)wait_for(background, &background->wanted, QUIET_NS);
     } else {
         (void)pthread_cond_wait(&background->wanted, &background->lock);
     }
@@ -51,6 +54,17 @@ static void fill_pool(struct background_thread *background, uint64_t seen)
     }
 }
 
+static void measure_directory(struct background_thread *background)
+{
+    struct dgraft_storage_usage usage;
+    dgraft_driver_measure(background->driver, &usage);
+    (void)pthread_mutex_lock(&background->lock);
+    background->usage = usage;
+    atomic_store(&background->measures, false);
+    (void)pthread_cond_broadcast(&background->measured);
+    (void)pthread_mutex_unlock(&background->lock);
+}
+
 static void *background_main(void *context)
 {
     struct background_thread *background = context;
@@ -60,6 +74,9 @@ static void *background_main(void *context)
         bool wanted = atomic_load(&background->woken);
         atomic_store(&background->woken, false);
         (void)pthread_mutex_unlock(&background->lock);
+        if (atomic_load(&background->measures)) {
+            measure_directory(background);
+        }
         if (wanted) {
             dgraft_driver_spare(background->driver);
             if (dgraft_driver_file_work(background->driver)) {
@@ -85,12 +102,14 @@ void dgraft_background_init(struct background_thread *background)
     (void)pthread_condattr_init(&monotonic);
     (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
     (void)pthread_cond_init(&background->wanted, &monotonic);
+    (void)pthread_cond_init(&background->measured, &monotonic);
     (void)pthread_condattr_destroy(&monotonic);
 }
 
 void dgraft_background_free(struct background_thread *background)
 {
     (void)pthread_cond_destroy(&background->wanted);
+    (void)pthread_cond_destroy(&background->measured);
     (void)pthread_mutex_destroy(&background->lock);
 }
 
@@ -114,6 +133,19 @@ void dgraft_background_stop(struct background_thread *background)
 {
     set_and_signal(background, &background->stopping);
     (void)pthread_join(background->thread, NULL);
+}
+
+void dgraft_background_measure(struct background_thread *background, struct dgraft_storage_usage *usage)
+{
+    (void)pthread_mutex_lock(&background->lock);
+    bool waits = !atomic_exchange(&background->measures, true) || !background->usage.known;
+    atomic_store(&background->woken, true);
+    (void)pthread_cond_signal(&background->wanted);
+    while (waits && atomic_load(&background->measures)) {
+        waits = !wait_for(background, &background->measured, MEASURE_WAIT_NS);
+    }
+    *usage = background->usage;
+    (void)pthread_mutex_unlock(&background->lock);
 }
 
 void dgraft_background_wake(struct background_thread *background)

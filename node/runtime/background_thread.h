@@ -20,6 +20,9 @@ struct background_thread {
     atomic_bool stopping;
     void (*worked)(void *context); /* some work on snapshot files is done: the loop thread should run a turn */
     void *worked_context;
+    pthread_cond_t measured;
+    atomic_bool measures;              /* a measurement was requested, and has not ended; set with the lock held */
+    struct dgraft_storage_usage usage; /* the last one */
 };
 
 void dgraft_background_init(struct background_thread *background);
@@ -34,5 +37,9 @@ void dgraft_background_stop(struct background_thread *background);
 
 /* Called when a segment has begun and the next one must be prepared, or when there is work on snapshot files. */
 void dgraft_background_wake(struct background_thread *background);
+
+/* Has the thread measure the directory. Returns older figures if that takes long, so that metrics are served while the
+ * disk hangs. */
+void dgraft_background_measure(struct background_thread *background, struct dgraft_storage_usage *usage);
 
 #endif

@@ -75,6 +75,7 @@ size_t dgraft_node_metrics(struct dgraft_node *node, char *text, size_t text_byt
     dgraft_loop_status(&node->loop, &status);
     struct metrics_source source = {
         .status = &status, .now_ns = dgraft_loop_now_ns(), .wall_ns = dgraft_loop_wall_clock_ns()};
+    dgraft_background_measure(&node->loop.background, &source.usage);
     return dgraft_driver_write_metrics(node->loop.driver, &source, text, text_bytes);
 }
 

@@ -296,7 +296,7 @@ void dgraft_loop_status(struct node_loop *loop, struct dgraft_driver_status *sta
     (void)pthread_mutex_lock(&loop->published_lock);
     *status = loop->published;
     (void)pthread_mutex_unlock(&loop->published_lock);
-    dgraft_driver_status_age(status, dgraft_loop_now_ns());
+    dgraft_driver_status_age(loop->driver, status, dgraft_loop_now_ns());
     /* The turn may just have ended the fault, and answered the caller. So bad news is worth a longer wait. */
     if (status->healthy || !fresh_status(loop, PUBLISH_EVERY_NS, status)) {
         dgraft_driver_status_catch_up(loop->driver, status);

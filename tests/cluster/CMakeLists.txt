@@ -98,8 +98,9 @@ foreach(bug clock pid address save load early)
     target_link_libraries(locks_${bug} PRIVATE dgraft::node)
     add_dependencies(locks locks_${bug})
 endforeach()
-foreach(part upgrade check bugs)
-    add_test(NAME cluster/locks_${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/locks.py ${part} $<TARGET_FILE:locks>)
+foreach(part upgrade restore check bugs)
+    add_test(NAME cluster/locks_${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/locks.py ${part} $<TARGET_FILE:locks>
+             $<TARGET_FILE:raftctl>)
     set_tests_properties(cluster/locks_${part} PROPERTIES LABELS cluster TIMEOUT 300
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endforeach()

@@ -130,9 +130,24 @@ class Operating(Case):
             self.assertEqual(replica.status().version, 2)
             until(lambda: 1 in leaders)
         self.assertRaises(dgraft.OpenError, alone(Versions(), 'copy').restore, 'missing')
-        alone(Versions(), 'copy').restore('backup')
+        with self.assertLogs('dgraft', 'WARNING'):
+            alone(Versions(), 'copy').restore('backup')
         with alone(Versions(), 'copy') as replica:
             self.assertEqual(replica.read(notes_of), [b'old 1', b'new 2'])
+
+    def test_kept_log_reaches_before_a_save_and_a_restore_continues_it(self) -> None:
+        class Indexes(Notes):
+            def apply(self, command: bytes) -> bytes:
+                return super().apply(b'%d' % dgraft.context().index)
+
+        with alone(Indexes(), 'old', keep_log_seconds=3600) as replica:
+            indexes = [replica.submit(bytes(2**20)) for _ in range(45)]
+            replica.save()
+            until(lambda: os.path.exists('old/kept/log-0000000000000002'))
+        alone(Indexes(), 'new').restore('old', last_index=int(indexes[1]), continue_log=True, skip=1000)
+        with alone(Indexes(), 'new') as replica:
+            self.assertEqual(replica.read(notes_of), indexes[:2])
+            self.assertGreater(int(replica.submit(b'')), int(indexes[-1]) + 1000)
 
     def test_members_are_added_and_removed(self) -> None:
         first, = self.cluster(Notes())

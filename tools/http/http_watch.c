@@ -157,7 +157,7 @@ static void add_own_metrics(const struct http_watch *watch, json_t *families)
     add_gauge(families, "dgraft_cluster_reachable", "", watch->judged.best != NULL,
               "1 if any server of the cluster answers.");
     add_gauge(families, "dgraft_cluster_writes_stopped", "", watch->writes == STATUS_WRITES_STOPPED,
-              "1 if the cluster has no leader, or that commits nothing.");
+              "1 if the cluster has no leader, or its leader commits nothing.");
     add_cluster_name(watch, families);
     json_array_foreach(watch->members, place, member)
     {

@@ -65,12 +65,17 @@ groups:
             Cluster {{ $labels.cluster }}: member {{ $labels.node }} does not answer the monitor. `raftctl status` names
             the remedy.
 
-      # A node that is not a member, or has a fault of its own, may miss the leader. That is no outage.
-      - alert: DgraftNoLeader
+      # A node that is not a member, or has a fault of its own, may miss the leader. That is no outage, and neither is
+      # one that is cut off while its monitor sees a healthy leader.
+      - record: node:dgraft_leader:missing
         expr: >
           (dgraft_leader == 0
           unless ignoring (cause) dgraft_unhealthy{cause=~"removed|not_accepted|takes_no_part|disk_hangs"} == 1)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+          unless on (job, instance) (dgraft_is_leader == 1 and dgraft_healthy == 1)
+
+      - alert: DgraftNoLeader
+        expr: node:dgraft_leader:missing
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -85,7 +90,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: the leader, node {{ $labels.node }}, gets no command done. `raftctl status`
+            Cluster {{ $labels.cluster }}: the leader, node {{ $labels.node }}, completes no command. `raftctl status`
             says why.
 
       - alert: DgraftDiskHangs
@@ -101,8 +106,7 @@ groups:
       - alert: DgraftUnhealthy
         expr: >
           (dgraft_healthy == 0
-          unless (dgraft_leader == 0
-            unless ignoring (cause) dgraft_unhealthy{cause=~"removed|not_accepted|takes_no_part|disk_hangs"} == 1)
+          unless on (job, instance, node) node:dgraft_leader:missing
           unless ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|disk_hangs"} == 1)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 5m

@@ -80,7 +80,10 @@ static const struct argp_option options[] = {
      0},
     {"write-stall", OPTION_STALL, "MS", 0,
      "If a write takes longer, the node is not healthy, and a leader hands over (10ms to 1d; 10s)", 0},
-    {"keep-log", OPTION_KEEP_LOG, "DURATION", 0, "Keep the log that snapshots drop for this long, such as 24h, so that `raftctl restore` reaches every moment since a backup (0 to 3650d; 0)", 0},
+    {"keep-log", OPTION_KEEP_LOG, "DURATION", 0,
+     "Keep the log that snapshots drop for this long, such as 24h, so that `raftctl restore` reaches every moment "
+     "since a backup (0 to 3650d; 0)",
+     0},
     {"spares", OPTION_SPARES, "N", 0,
      "Segments of 8 MiB to prepare while the node is idle, for bursts of writes (0 to 4096; 4)", 0},
     {"snapshot-every", OPTION_SNAPSHOT_EVERY, "N", 0,
@@ -171,6 +174,12 @@ static error_t parse_amount(int key, const char *argument, const struct argp_sta
 {
     struct raftd_arguments *arguments = ((struct parsing *)state->input)->arguments;
     switch (key) {
+    case OPTION_KEEP_LOG:
+        if (argument[strspn(argument, "0123456789.")] == '\0' && strcmp(argument, "0") != 0) {
+            cli_misuse(state, "--keep-log wants a unit, as in 24h or 7d");
+        }
+        arguments->keep_log_ns = duration_or_misuse(state, "--keep-log", argument, 0, 3650 * UINT64_C(86400000));
+        return 0;
     case OPTION_SPARES:
         arguments->spares = (uint32_t)cli_value_number(state, "--spares", argument, 0, DGRAFT_SPARES_MAX);
         return 0;

@@ -48,7 +48,9 @@ static struct http_answer answer(void *context, enum http_resource resource)
         return answer_live(http->node);
     }
     if (http->node == NULL) {
-        return (struct http_answer){.text = strdup("not healthy: this member is loading its data: wait for it\n")};
+        return (struct http_answer){
+            .text = strdup(
+                "not healthy: this member is loading its data: wait for it, and check its disk if this lasts\n")};
     }
     return resource == HTTP_HEALTH    ? answer_health(http->node)
            : resource == HTTP_METRICS ? answer_metrics(http)

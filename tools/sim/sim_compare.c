@@ -167,7 +167,9 @@ static bool reports_flaw(const struct trial *trial, const struct sim_node *node)
     const dgraft_node_set flawed = dgraft_node_set_of(trial->flawed->id);
     const dgraft_node_set sound = trial->comparing & ~flawed;
     const dgraft_index at = trial->run->flawed_at;
-    const bool outvoted = 2 * dgraft_node_set_count(sound) > dgraft_node_set_count(trial->members);
+    const bool outvoted =
+        2 * dgraft_node_set_count(sound) >
+        dgraft_node_set_count(trial->members & (trial->comparing | ~sim_stage_status(node).core.membership.learners));
     return difference->members == (node == trial->flawed ? sound : flawed) &&
            difference->minority == (outvoted ? flawed : 0) && difference->first <= at && at <= difference->last &&
            other->members == 0 &&

@@ -1,6 +1,7 @@
 /* The nodes of the act "kv": raftd without its threads and sockets (sim_kv.h). */
 #include "sim_kv.h"
 
+#include <driver_private.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,6 +18,38 @@ static void list_initial_members(const struct sim_kv_node *node, struct dgraft_m
         members->items[i].roles = DGRAFT_MEMBER_VOTER;
         sim_kv_member_address(node->world, is_alone ? node->slot : i + 1, members->items[i].address);
     }
+}
+
+/* Gives an initial member the log of a restore. It is the same for every cluster of the run. */
+static enum dgraft_status inherit_log(struct sim_kv_node *node, struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES];
+    const struct dgraft_record record = {
+        .entry = {.index = 2, .term = 5, .kind = DGRAFT_ENTRY_NOOP}, .tag = INHERITED_NOOP_TAG, .log_time_ns = 1};
+    const struct dgraft_storage_write write = {.state = true,
+                                               .term = 5,
+                                               .inherited = 2,
+                                               .log = true,
+                                               .keep = 1,
+                                               .first = 2,
+                                               .count = 1,
+                                               .last = {2, 5},
+                                               .records = &(struct iovec){bytes, sizeof bytes},
+                                               .record_pieces = 1,
+                                               .commit = 2,
+                                               .membership = 1,
+                                               .entries = &record.entry};
+    struct dgraft_storage *storage = NULL;
+    dgraft_record_encode_header(&record, bytes);
+    enum dgraft_status status = dgraft_storage_open(
+        &node->disk->fs, DIRECTORY, &(struct dgraft_storage_options){.segment_bytes = 131072}, &storage, why);
+    status = status == DGRAFT_OK ? dgraft_storage_prepare(storage, &write) : status;
+    if (status == DGRAFT_OK) {
+        dgraft_storage_perform(storage);
+        status = dgraft_storage_complete(storage, why);
+    }
+    const enum dgraft_status closed = dgraft_storage_close(storage, why);
+    return status == DGRAFT_OK ? closed : status;
 }
 
 void sim_kv_node_format(struct sim_kv_node *node, uint64_t number, enum sim_disk_use use)
@@ -41,10 +74,13 @@ void sim_kv_node_format(struct sim_kv_node *node, uint64_t number, enum sim_disk
     const struct iovec first = {.iov_base = bytes, .iov_len = dgraft_record_bytes(record.entry.payload_bytes)};
     const struct dgraft_identity identity = {
         .cluster = number, .node = node->id, .store = node->disk_id, .cluster_name = "kv"};
-    const enum dgraft_status status =
+    enum dgraft_status status =
         use == SIM_DISK_REPLACES
             ? dgraft_storage_format_replacement(&node->disk->fs, DIRECTORY, &identity, &why)
             : dgraft_storage_format(&node->disk->fs, DIRECTORY, &identity, &first, use == SIM_DISK_INITIAL, &why);
+    if (status == DGRAFT_OK && use == SIM_DISK_INITIAL && world->run->plan.seed % 2 == 1) {
+        status = inherit_log(node, &why);
+    }
     if (status != DGRAFT_OK) {
         sim_check_fail(&world->run->check, "kv: node %u cannot be formatted: %s", node->slot, why.text);
         return;

@@ -3,6 +3,7 @@
 #include "sim_run.h"
 
 #include <disk_format.h>
+#include <driver_backup.h>
 
 #define PART_PATH "data/" DGRAFT_SNAPSHOT_PART_FILE
 
@@ -80,6 +81,7 @@ void sim_snapshots_options(struct sim_node *node, struct dgraft_driver_options *
     options->machine.restore = restore;
     options->snapshot_every = plan->every;
     options->snapshot_tail_bytes = plan->every % 2 == 0 ? 1 : 0; /* or as many entries as `compact_tail` says */
+    options->storage.keep_log_ns = node->id % 2 * plan->every * UINT64_C(10000000);
     options->core.compact_tail = plan->tail;
     options->core.compact_slow_max = plan->slow_max;
     options->core.snapshot_chunk_bytes = plan->chunk_bytes;
@@ -209,6 +211,10 @@ void sim_snapshots_ask(struct sim_run *run, struct sim_node *node)
         dgraft_driver_snapshot(node->driver) == DGRAFT_OK) {
         run->counts.of[SIM_COUNT_SNAPSHOT_ASKED]++;
         sim_trace_line(&run->trace, node->id, "is asked for a snapshot");
+        /* A backup that nobody reads competes with it. It may be refused. */
+        if (dgraft_driver_backup_begin(node->driver, 1 + run->now_ns % 2, BACKUP_FROM_DISK, NULL) == DGRAFT_OK) {
+            sim_trace_line(&run->trace, node->id, "is asked for a backup");
+        }
         sim_node_plan_turn(node, run->now_ns);
     }
 }

@@ -132,6 +132,16 @@ static void judge_path_to_leader(const struct status_check *check)
     }
 }
 
+static bool has_hanging_disk(const struct status_view *view)
+{
+    for (unsigned i = 0; i < view->count; i++) {
+        if (status_disk_hangs(&view->rows[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Checks whether the leader commits, and whether the cluster could lose another voter. */
 static void judge_leader(struct status_check *check)
 {
@@ -143,7 +153,12 @@ static void judge_leader(struct status_check *check)
         const json_t *health = json_object_get(leader->json, "health");
         const uint64_t since_ms = health != NULL ? status_number(health, "commit_wait_ms")
                                                  : status_since(json_object_get(leader->json, "since"), "commit_ms");
-        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_NOT_COMMITTING, .since_ms = since_ms});
+        /* The leader's own words would repeat the advice for followers that report their disks themselves. */
+        const bool quotes = status_row_blames(leader, "nothing_committed") && !has_hanging_disk(check->now);
+        status_check_add(
+            check, (struct status_cause){.kind = STATUS_CAUSE_NOT_COMMITTING,
+                                         .since_ms = since_ms,
+                                         .detail = quotes ? status_string(leader->json, "unhealthy_why", NULL) : NULL});
     }
     bool fragile = false;
     for (unsigned group = 0; group < VOTERS_GROUPS; group++) {

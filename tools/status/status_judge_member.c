@@ -159,7 +159,7 @@ static bool judge_log(struct status_check *check, const struct status_row *row, 
     } else if (json_is_false(json_object_get(member, "reachable"))) {
         cause.kind = STATUS_CAUSE_UNHEARD;
         cause.since_ms = status_since(member, "heard_ms");
-    } else if (row->applied < wanted) {
+    } else if (row->applied < wanted && !status_row_blames(row, "stuck")) {
         cause.kind = STATUS_CAUSE_BEHIND;
         cause.amount = (leader->commit > wanted ? leader->commit : wanted) - row->applied;
         cause.other = row_first != NULL && row_first->applied < row->applied;

@@ -50,6 +50,9 @@ static void add_following(struct line *line, const struct status_judgement *judg
         line_add_since(line, cause->since_ms);
         line_add(line, ", which answers here");
         line_add(line_begin_advice(line), ": look at the network between them, and at what the node logs");
+    } else if (cause->kind == STATUS_CAUSE_NOT_COMMITTING && cause->detail != NULL) {
+        char detail[2 * DGRAFT_WHY_BYTES];
+        line_add(line, "; the leader reports: %s", cli_escape_text(cause->detail, detail, sizeof(detail)));
     } else if (cause->kind == STATUS_CAUSE_NOT_COMMITTING) {
         line_add(line, "; nothing is committed");
         line_add_since(line, cause->since_ms);
@@ -71,8 +74,8 @@ static void add_following(struct line *line, const struct status_judgement *judg
                      for_program(judged, ", its --carrier,", ","));
         }
     } else {
-        line_add(line, "; node %" PRIu64 " is %" PRIu64 " entries behind%s", node, cause->amount,
-                 cause->other != 0 ? " and catching up" : "");
+        line_add(line, "; node %" PRIu64 " is %" PRIu64 " %s behind%s", node, cause->amount,
+                 cause->amount == 1 ? "entry" : "entries", cause->other != 0 ? " and catching up" : "");
     }
 }
 
@@ -88,7 +91,7 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
                        "as they are, and bring back the disk, or the file `state`, that one of them lost. If each is "
                        "lost for good, see `raftctl restore`");
     } else if (cause->kind == STATUS_CAUSE_FEW_VOTE) {
-        line_add(line, "; too few voters take part to elect one");
+        line_add(line, "; too few voters take part to elect a leader");
     } else if (cause->kind == STATUS_CAUSE_FEW_ANSWER) {
         const bool all = cause->amount == cause->other;
         line_add(line, all                  ? "; start node "
@@ -189,8 +192,9 @@ static void add_report(struct line *line, const struct status_cause *cause)
                  cause->amount != 0 ? "; nodes %" PRIu64 " and %" PRIu64 " do not hear each other"
                                     : "; node %" PRIu64 " does not hear node %" PRIu64,
                  cause->other, cause->node);
-        line_add(line, ", so the next election may fail");
-        line_add(line_begin_advice(line), ": check the network and firewalls between them before you stop the leader");
+        line_add(
+            line_begin_advice(line),
+            ", so the next election may fail: check the network and firewalls between them before you stop the leader");
     } else if (cause->kind == STATUS_CAUSE_PEER_SILENT) {
         line_add(line, "; node %" PRIu64 " is silent", cause->node);
         line_add(line_begin_advice(line), ": start it; if it runs, check the network between it and node %" PRIu64,

@@ -128,7 +128,8 @@ bool status_paragraph(const struct status_judgement *judged, unsigned place, cha
         line_add(&line, ", and %.*s", other.fault_bytes, other.fault);
         shared = true;
     }
-    if (shared && own.advice[0] != '.' && judged->causes[place].kind != STATUS_CAUSE_UNHEALTHY) {
+    if (shared && own.advice[0] != '.' && own.advice[0] != ',' &&
+        judged->causes[place].kind != STATUS_CAUSE_UNHEALTHY) {
         line_add(&line, "%.2sin each case, %s", own.advice, own.advice + SEPARATOR_BYTES);
     } else {
         line_add(&line, "%s", own.advice);

@@ -28,7 +28,7 @@ enum dgraft_event_kind {
     DGRAFT_EVENT_SNAPSHOT_STORED = 16,   /* how much of a leader's snapshot is stored */
     DGRAFT_EVENT_DISK = 17,              /* the disk has become short of space, or has enough again */
     DGRAFT_EVENT_LEADER_PORT = 18,       /* the leader's port is reported closed, or answers after all */
-    DGRAFT_EVENT_RELUCTANCE = 19         /* this node should lead only if no other can, or no longer so */
+    DGRAFT_EVENT_RELUCTANCE = 19         /* whether this node should lead only if no other can */
 };
 
 /* All pointers are borrowed for the call. If the runs do not reach back to the first entry after `commit`, or if there

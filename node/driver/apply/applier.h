@@ -158,8 +158,8 @@ void dgraft_applier_end_period(struct applier *applier, uint64_t log_time_ns);
 void dgraft_applier_restart_checkpoints(struct applier *applier);
 /* Checks the digest of a state that was just loaded. It must be called before further entries are applied. */
 void dgraft_applier_check_loaded(struct applier *applier);
-/* Notes that the state which was just loaded is wrong, unless a majority turns out to have it. */
-void dgraft_applier_distrust(struct applier *applier, dgraft_index from);
+/* Takes the state for wrong from `first` on, until a majority confirms it at `last` or later. */
+void dgraft_applier_distrust(struct applier *applier, dgraft_index first, dgraft_index last);
 /* Returns the digest for a snapshot of the current state, if there is one. Version 0.1 ignores it. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
 /* Returns whether there is such a digest, without computing it. */

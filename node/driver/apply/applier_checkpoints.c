@@ -153,9 +153,21 @@ static void log_difference(struct applier *applier, enum comparison_aspect aspec
     logged->minority = difference->members != 0 ? logged->minority : 0;
 }
 
-void dgraft_applier_distrust(struct applier *applier, dgraft_index from)
+static void describe_distrust(const struct applier *applier, char text[DGRAFT_WHY_BYTES])
 {
-    applier->checkpoints.wrong_from = from;
+    (void)snprintf(text, DGRAFT_WHY_BYTES,
+                   "the state of node %u was found to be wrong, and no majority has confirmed it since: see \"When "
+                   "members differ\" in docs/operations.md",
+                   applier->base->identity.node);
+}
+
+void dgraft_applier_distrust(struct applier *applier, dgraft_index first, dgraft_index last)
+{
+    char text[DGRAFT_WHY_BYTES];
+    applier->checkpoints.wrong_from = first;
+    applier->checkpoints.comparison.outvoted = last - 1;
+    describe_distrust(applier, text);
+    dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "%s", text);
 }
 
 /* A state that was outvoted stays wrong although the other members restart or leave, until a majority has it, or it is
@@ -168,7 +180,12 @@ static void judge_own_state(struct applier *applier)
         return;
     }
     if (comparison->confirmed > comparison->outvoted || applier->peers->members.now.count == 1) {
-        checkpoints->wrong_from = 0;
+        if (checkpoints->wrong_from != 0) {
+            dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "the state of node %u counts as right again, because %s",
+                            applier->base->identity.node,
+                            has_others(applier) ? "a majority has the same" : "it is the only one");
+        }
+        checkpoints->comparison.outvoted = checkpoints->wrong_from = 0;
     } else if (comparison->outvoted != 0 && checkpoints->wrong_from == 0) {
         checkpoints->wrong_from = comparison->confirmed + 1;
     }
@@ -179,11 +196,12 @@ static void judge(struct applier *applier)
     struct comparison *comparison = &applier->checkpoints.comparison;
     const dgraft_node_id self = applier->base->identity.node;
     dgraft_node_set members = dgraft_node_set_of(self);
-    comparison->discredited = applier->checkpoints.load_differs != 0 ? members : 0;
+    comparison->discredited = applier->checkpoints.wrong_from != 0 ? members : 0;
+    comparison->learners = dgraft_core_membership(applier->base->core)->learners;
     for (uint32_t i = 0; i < applier->peers->members.now.count; i++) {
         const dgraft_node_id id = applier->peers->members.now.items[i].id;
         members |= dgraft_node_set_of(id);
-        comparison->discredited |= dgraft_peers_is_misloaded(applier->peers, id) ? dgraft_node_set_of(id) : 0;
+        comparison->discredited |= dgraft_peers_says_wrong(applier->peers, id) ? dgraft_node_set_of(id) : 0;
     }
     dgraft_comparison_keep_members(comparison, members);
     dgraft_comparison_judge(comparison, self, members, applier->base->now_ns);
@@ -247,10 +265,7 @@ void dgraft_applier_report_comparison(const struct applier *applier, struct dgra
     if (out->load_differs != 0) {
         describe_load(applier, out->why);
     } else if (applier->checkpoints.wrong_from != 0 && out->states.minority == 0) {
-        (void)snprintf(out->why, sizeof out->why,
-                       "the state of node %u was in the minority, and no majority has confirmed it since: see \"When "
-                       "members differ\" in docs/operations.md",
-                       applier->base->identity.node);
+        describe_distrust(applier, out->why);
     } else if (out->states.members != 0 || out->results.members != 0) {
         dgraft_comparison_describe(comparison, out->states.members != 0 ? ASPECT_STATES : ASPECT_RESULTS,
                                    applier->base->identity.node, out->why);

@@ -29,7 +29,7 @@ static bool ask_voters(struct applier *applier, dgraft_time_ns took_ns, struct d
     }
     if (watchdog->ask_at_ns == 0) {
         dgraft_base_log(applier->base, DGRAFT_LOG_WARNING,
-                        "the state machine has not returned for %llu ms: another node is to lead",
+                        "a function of the program has not returned for %llu ms: another node is to lead",
                         (unsigned long long)(took_ns / 1000000));
     }
     watchdog->ask_at_ns = applier->base->now_ns +

@@ -131,9 +131,13 @@ static struct answers answers_with(const struct comparison *comparison, const st
     return answers;
 }
 
-static bool is_majority(const struct comparison *comparison, const struct question *question, dgraft_node_set nodes)
+/* Learners count only if they have a value. Members that know their state to be wrong may share a bug, so they outvote
+ * nobody by themselves. */
+static bool is_majority(const struct comparison *comparison, const struct question *question, struct answers answers)
 {
-    return dgraft_node_set_majority(nodes & ~comparison->discredited, question->members);
+    const dgraft_node_set asked = (question->members & ~comparison->learners) | answers.all;
+    return answers.same == asked ||
+           ((answers.same & ~comparison->discredited) != 0 && dgraft_node_set_majority(answers.same, asked));
 }
 
 /* Returns the members that differ from a majority; 0 if no majority has the same value. */
@@ -143,7 +147,7 @@ static dgraft_node_set find_minority(const struct comparison *comparison, const 
         uint64_t value = 0;
         if (value_at(&comparison->others[i], question->own, question->aspect, &value)) {
             const struct answers answers = answers_with(comparison, question, value);
-            if (is_majority(comparison, question, answers.same)) {
+            if (is_majority(comparison, question, answers)) {
                 return answers.all & ~answers.same;
             }
         }
@@ -182,7 +186,7 @@ static void update_minority(struct comparison *comparison, const struct question
 static void note_majority(struct comparison *comparison, const struct question *question)
 {
     const dgraft_index last = question->own->last;
-    if (is_majority(comparison, question, answers_with(comparison, question, question->own_value).same)) {
+    if (is_majority(comparison, question, answers_with(comparison, question, question->own_value))) {
         comparison->confirmed = last > comparison->confirmed ? last : comparison->confirmed;
     } else if (find_minority(comparison, question) != 0) {
         comparison->outvoted = last > comparison->outvoted ? last : comparison->outvoted;

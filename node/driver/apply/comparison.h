@@ -24,9 +24,10 @@ struct comparison {
     dgraft_time_ns waits_since_ns[ASPECT_TOTAL]; /* for more members, before a difference is reported; 0: it does not */
     struct dgraft_difference differences[ASPECT_TOTAL];
     dgraft_index compared;
-    dgraft_node_set discredited; /* members whose digests are known to be wrong: they make no majority */
-    dgraft_index confirmed;      /* the newest checkpoint at which a majority had this node's digest; 0: none */
-    dgraft_index outvoted;       /* the same for another digest */
+    dgraft_node_set discredited; /* members that know their state to be wrong */
+    dgraft_node_set learners;
+    dgraft_index confirmed; /* the newest checkpoint at which a majority had this node's digest; 0: none */
+    dgraft_index outvoted;  /* the same for another digest */
 };
 
 /* Adds a checkpoint, or replaces the one with the same last entry. */

@@ -35,24 +35,27 @@ struct base_callbacks {
 
 /* Entries that cannot be read because of an I/O error, not because they are damaged. */
 struct health_unread {
+    atomic_bool turn_reads; /* a turn is waiting for the disk, and not for the program */
     dgraft_time_ns since_ns;
     dgraft_time_ns newest_ns;
 };
 
 struct health_damage {
-    bool noticed;     /* an entry could not be read: the core must be told */
-    bool saves_first; /* before that, a snapshot should be made that includes the damaged entries */
-    bool reported;    /* the core was told: nothing more is read before the storage is opened again */
-    bool fatal;       /* the damage cannot be repaired: this node must stop taking part */
+    atomic_bool turn_reads; /* a turn is waiting for the disk, and not for the program */
+    bool noticed;           /* an entry could not be read: the core must be told */
+    bool saves_first;       /* before that, a snapshot should be made that includes the damaged entries */
+    bool reported;          /* the core was told: nothing more is read before the storage is opened again */
+    bool fatal;             /* the damage cannot be repaired: this node must stop taking part */
     struct dgraft_why why;
     struct health_unread unread;
 };
 
 struct health {
-    bool poisoned;      /* this node acknowledges nothing more */
-    bool reported_full; /* what the core was last told about the disk's space */
-    bool reluctant;     /* what it was last told about leading */
-    bool reopen_wanted; /* the core has asked for the storage to be opened again */
+    atomic_bool turn_reads; /* a turn is waiting for the disk, and not for the program */
+    bool poisoned;          /* this node acknowledges nothing more */
+    bool reported_full;     /* what the core was last told about the disk's space */
+    bool reluctant;         /* what it was last told about leading */
+    bool reopen_wanted;     /* the core has asked for the storage to be opened again */
     struct health_damage damage;
 };
 

@@ -94,7 +94,7 @@ struct peer_notices {
 struct own_notices {
     dgraft_node_set unheard; /* followers that do not answer it */
     bool unfit;              /* it cannot store or vote */
-    bool misloaded;          /* it has loaded another state than was saved */
+    bool wrong;              /* it knows that its state is wrong */
 };
 
 /* All that is known of another node. */
@@ -293,7 +293,7 @@ bool dgraft_peers_says_unheard(const struct peers *peers, dgraft_node_id id);
 bool dgraft_peers_says_removed(const struct peers *peers, dgraft_node_id id);
 /* Returns the other members that have said lately that they cannot store or vote. */
 dgraft_node_set dgraft_peers_unfit(const struct peers *peers);
-bool dgraft_peers_is_misloaded(const struct peers *peers, dgraft_node_id id);
+bool dgraft_peers_says_wrong(const struct peers *peers, dgraft_node_id id);
 
 /* peers_reports.c */
 

@@ -1,4 +1,4 @@
-/* Tells other nodes what they cannot see themselves: that this node cannot store or vote, or has loaded a wrong state;
+/* Tells other nodes what they cannot see themselves: that this node cannot store or vote, or has a wrong state;
  * and, as the leader, that it does not hear them, or that they are no members.
  *
  * Notices are bits of an ABOUT that older versions ignore. So they can go to a node whose version is unknown, as that
@@ -6,11 +6,11 @@
 #include "peers_parts.h"
 
 /* Values in `understands`. The first three exclude each other. */
-#define NOTICE_UNFIT     0x20u
-#define NOTICE_UNHEARD   0x40u
-#define NOTICE_REMOVED   0x60u
-#define NOTICE_STANDING  0x60u /* their mask */
-#define NOTICE_MISLOADED 0x80u
+#define NOTICE_UNFIT    0x20u
+#define NOTICE_UNHEARD  0x40u
+#define NOTICE_REMOVED  0x60u
+#define NOTICE_STANDING 0x60u /* their mask */
+#define NOTICE_WRONG    0x80u
 
 /* A notice counts for half the silence limit, and is sent this often in that time. */
 #define REPEATS 5u
@@ -28,7 +28,7 @@ uint32_t dgraft_peers_notices_for(const struct peers *peers, dgraft_node_id id)
         return base->leads && peers->members.index <= base->commit ? NOTICE_REMOVED : 0;
     }
     const uint32_t standing = dgraft_node_set_has(own->unheard, id) ? NOTICE_UNHEARD : own->unfit ? NOTICE_UNFIT : 0;
-    return standing | (own->misloaded ? NOTICE_MISLOADED : 0);
+    return standing | (own->wrong ? NOTICE_WRONG : 0);
 }
 
 /* They are sent as questions, because routes and round trips take any other ABOUT for an answer. */
@@ -50,7 +50,7 @@ void dgraft_peers_send_notices(struct peers *peers, const struct own_notices *ow
 
 void dgraft_peers_take_notices(struct peers *peers, dgraft_node_id id, const struct dgraft_about *about)
 {
-    peers->of[id].notices.received = (uint32_t)about->understands & (NOTICE_STANDING | NOTICE_MISLOADED);
+    peers->of[id].notices.received = (uint32_t)about->understands & (NOTICE_STANDING | NOTICE_WRONG);
     peers->of[id].notices.received_at_ns = peers->base->now_ns;
 }
 
@@ -81,7 +81,7 @@ dgraft_node_set dgraft_peers_unfit(const struct peers *peers)
 }
 
 /* This notice does not expire, because the member's checkpoints are kept, too. Its next ABOUT replaces it. */
-bool dgraft_peers_is_misloaded(const struct peers *peers, dgraft_node_id id)
+bool dgraft_peers_says_wrong(const struct peers *peers, dgraft_node_id id)
 {
-    return (peers->of[id].notices.received & NOTICE_MISLOADED) != 0;
+    return (peers->of[id].notices.received & NOTICE_WRONG) != 0;
 }

@@ -131,12 +131,16 @@ struct metrics_source;
 /* Returns what the driver records for its metrics (metrics_record.h). Any thread. */
 struct metrics *dgraft_driver_recorded(struct dgraft_driver *driver);
 
-/* Completes a source that has a status and the time, and writes the metrics. Any thread. */
+/* Measures the directory, which may hang with the disk. Any thread. */
+void dgraft_driver_measure(const struct dgraft_driver *driver, struct dgraft_storage_usage *usage);
+
+/* Completes a source that has a status, the usage and the time, and writes the metrics. Any thread. */
 size_t dgraft_driver_write_metrics(const struct dgraft_driver *driver, struct metrics_source *source, char *text,
                                    size_t text_bytes);
 
 /* Marks an older status as not healthy if the turn that followed it has lasted for seconds. Any thread. */
-void dgraft_driver_status_age(struct dgraft_driver_status *status, dgraft_time_ns now_ns);
+void dgraft_driver_status_age(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
+                              dgraft_time_ns now_ns);
 
 /* The following must not run beside a turn: call them in a callback, or with the loop's lock held. */
 

@@ -78,7 +78,7 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
         snapshotter->making.tried = 0;
     }
     if (found->snapshot.position.index == 0 || found->snapshot.position.index <= snapshotter->applier->applied) {
-        return DGRAFT_OK;
+        return snapshotter->applier->applied == 0 ? dgraft_quarantine_load(snapshotter, why) : DGRAFT_OK;
     }
     const bool has = dgraft_applier_has_applied(snapshotter->applier, found->snapshot.position.index);
     if (!dgraft_loader_begin(&loader, has ? NULL : &snapshotter->base->options.machine, &found->snapshot)) {

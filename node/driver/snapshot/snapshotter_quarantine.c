@@ -1,7 +1,7 @@
 /* Keeps a wrong state from spreading through snapshots (docs/decisions/0020-quarantine.md).
  *
  * A snapshot is suspect if it may hold a state that this node knows to be wrong. It is not sent or backed up. A marker
- * file names the suspect snapshots, because a start would find nothing amiss with them.
+ * file names the entries after which the state was wrong, because a start would find nothing amiss with them.
  *
  * The snapshot that was the newest when the fault became known is kept, with the log after it: from these a corrected
  * program gets the right state. Only when the log grows too long is another one made, and the kept one set aside. */
@@ -46,8 +46,9 @@ enum dgraft_status dgraft_quarantine_load(struct snapshotter *snapshotter, struc
     const enum dgraft_status status =
         dgraft_suspects_read(options->fs, options->directory, snapshotter->applier->disk_id, &quarantine->marked, why);
     quarantine->suspects = quarantine->marked;
-    if (dgraft_quarantine_withholds(snapshotter)) {
-        dgraft_applier_distrust(snapshotter->applier, quarantine->suspects.first);
+    if (quarantine->suspects.first != 0 && quarantine->suspects.last != 0 &&
+        newest_index(snapshotter) <= quarantine->suspects.last) {
+        dgraft_applier_distrust(snapshotter->applier, quarantine->suspects.first, quarantine->suspects.last);
     }
     return status;
 }
@@ -55,8 +56,8 @@ enum dgraft_status dgraft_quarantine_load(struct snapshotter *snapshotter, struc
 static void add_suspect(struct snapshotter *snapshotter, dgraft_index index)
 {
     struct suspect_snapshots *suspects = &snapshotter->quarantine.suspects;
-    suspects->first = dgraft_quarantine_withholds(snapshotter) ? newest_index(snapshotter) : index;
-    suspects->last = index;
+    suspects->first = dgraft_quarantine_withholds(snapshotter) ? newest_index(snapshotter) : wrong_from(snapshotter);
+    suspects->last = index > suspects->last ? index : suspects->last;
 }
 
 /* Returns whether the log must be compacted. If the disk is getting short, that is as early as usual. */
@@ -107,6 +108,9 @@ void dgraft_quarantine_tend(struct snapshotter *snapshotter)
         !dgraft_suspects_have(&quarantine->suspects, newest_index(snapshotter))) {
         add_suspect(snapshotter, newest_index(snapshotter));
     }
+    if (quarantine->stage == QUARANTINE_NONE && snapshotter->applier->checkpoints.load_differs == 0) {
+        add_suspect(snapshotter, snapshotter->applier->applied); /* a start finds a wrong load again by itself */
+    }
     if (quarantine->stage == QUARANTINE_NONE && dgraft_snapshotter_job_state(snapshotter) == FILE_IDLE) {
         quarantine->stage = QUARANTINE_KEEPS;
         if (making->next != FILE_NONE && making->snapshot.position.index >= wrong_from(snapshotter)) {
@@ -138,8 +142,9 @@ void dgraft_quarantine_end_save(struct snapshotter *snapshotter, dgraft_index re
         dgraft_base_log(
             base, DGRAFT_LOG_ERROR,
             "the snapshot of entry %llu was set aside as %s/%s, because node %u had to save its wrong state "
-            "to drop its log. Restore that file like a backup, or delete it",
-            (unsigned long long)replaced, base->options.directory, snapshotter->job.set_aside_as, base->identity.node);
+            "to drop its log. That file is a backup without the later commands%s",
+            (unsigned long long)replaced, base->options.directory, snapshotter->job.set_aside_as, base->identity.node,
+            replaced >= wrong_from(snapshotter) ? ", and its state may be wrong, too" : "");
     } else {
         dgraft_base_log(base, DGRAFT_LOG_ERROR,
                         "node %u had to save its wrong state to drop its log, and has set no older snapshot aside",

@@ -603,7 +603,7 @@ struct dgraft_driver_status {
     dgraft_time_ns commit_wait_ns; /* of a leader: for how long entries have been waiting while none was committed */
     /* This node knows that its state is wrong, from this entry on at the earliest: it is in the minority, or has loaded
      * another state than was saved. It then avoids leading, makes no backup, and sends no snapshot that may be wrong.
-     * 0: it does not. */
+     * 0: it is not known to be wrong. */
     dgraft_index wrong_from;
     bool keeps_snapshot;           /* for that reason it makes no snapshot, until its log grows too long */
     uint64_t reads_waiting;        /* that a turn has taken */

@@ -452,7 +452,7 @@ struct dgraft_replica_source {
 /* Makes `options->directory`, which must be missing or empty, for a member of a new cluster that begins with an old
  * one's state. Do this for every member in `options->members`, from the same source, then open them as usual.
  *
- * It calls `load`, `digest`, `apply` and `save` on this thread, and refuses a state that lacks its saved digest.
+ * It calls `load`, `digest`, `apply` and `save` on this thread, and refuses a state that differs from the saved one.
  * `options->state` must be as before the first command, and holds the restored state afterwards. Returns false on
  * failure, and writes a sentence to `why`, as dgraft_replica_open does. */
 bool dgraft_replica_restore(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,

@@ -62,7 +62,8 @@ struct dgraft_restore {
 /* Returns whether a state that dgraft_stored_state_load loaded from `path` certainly has every write that its cluster
  * confirmed: `path` is the undamaged directory of the only voter, or a snapshot file outside of a node's directory,
  * which counts as a backup of one moment. Otherwise `why` says what may be missing. Nothing can tell that a directory
- * is an old copy. Reads a directory once more. */
+ * is an old copy. If the code in `why` is UNSUPPORTED, the state may be wrong, and not only incomplete. Reads a directory
+ * once more. */
 DGRAFT_MUST_USE bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path,
                                                 const struct dgraft_inspect_summary *summary,
                                                 const struct dgraft_position *applied, struct dgraft_why *why);

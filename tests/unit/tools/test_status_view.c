@@ -176,11 +176,12 @@ Test(status_verdict, names_disks_of_another_cluster)
     row("h:1", SAYS(1, 0, "\"strangers\":[]"));
     row("h:2", SAYS(2, 0, "\"remembered_by\":1"));
     row("h:3", SAYS(3, 0, "\"poisoned\":\"why\""));
-    expect(false,
-           "no leader: 3 of 3 reachable; too few voters take part to elect one; the disk of node 2 is new, and does "
-           "not vote, because node 1 remembers another one. To keep the cluster's data, move the new directory aside, "
-           "and make it again: `raftctl format DIR --node 2 --replace SERVERS`; to start over without the data, stop "
-           "node 1 and move its directory aside; node 3 takes no part: why");
+    expect(
+        false,
+        "no leader: 3 of 3 reachable; too few voters take part to elect a leader; the disk of node 2 is new, and does "
+        "not vote, because node 1 remembers another one. To keep the cluster's data, move the new directory aside, "
+        "and make it again: `raftctl format DIR --node 2 --replace SERVERS`; to start over without the data, stop "
+        "node 1 and move its directory aside; node 3 takes no part: why");
 }
 
 Test(status_verdict, names_what_a_disk_lacks)
@@ -698,7 +699,8 @@ Test(status_verdict, names_nodes_that_run_at_each_others_addresses)
     row("h:3", NODE(3, "candidate", 5, 0));
     expect(
         false,
-        "no leader: 3 of 3 reachable; too few voters take part to elect one; node 1 runs at h:2, which is the address "
+        "no leader: 3 of 3 reachable; too few voters take part to elect a leader; node 1 runs at h:2, which is the "
+        "address "
         "of node 2: stop both, then start node 1 at its own, h:1; node 2 runs at h:1, which is the address of node 1: "
         "stop both, then start node 2 at its own, h:2");
 }

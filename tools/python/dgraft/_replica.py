@@ -50,6 +50,9 @@ class Replica(Generic[S]):
     admin           whether this member answers raftctl. None: if `members` is set
     leader_changed  is called with the new leader's number, or 0, on a thread of the replica
 
+    The threads of the replica block signals, and a process that they start inherits this: it would ignore terminate().
+    Start processes from a thread that was made outside of them.
+
     dgraft/replica.h describes these and the other options in full, under the same names.
     """
 

@@ -222,8 +222,16 @@ static void print_saved(const struct format_from *what, const struct format_from
     }
 }
 
-enum dgraft_status format_from_refuse_loss(const struct dgraft_why *doubts, struct dgraft_why *why)
+enum dgraft_status format_from_judge_doubts(const struct format_from *what, const struct dgraft_why *doubts,
+                                            struct dgraft_why *why)
 {
+    if (doubts->code == DGRAFT_STATUS_UNSUPPORTED) {
+        *why = *doubts;
+        return why->code;
+    }
+    if (what->accept_loss) {
+        return DGRAFT_OK;
+    }
     return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                           "%.360s. While a majority of the voters lives, use `raftctl backup` or `raftctl member` "
                           "instead. If nothing has more than this, add --accept-loss",
@@ -237,8 +245,8 @@ enum dgraft_status format_from(const struct format_from *what, struct dgraft_why
     uint64_t origin = 0;
     enum dgraft_status status =
         (point_given(&what->source) ? read_earlier : read_source)(what, &kv, &origin, &result, why);
-    if (status == DGRAFT_OK && !result.complete && !what->accept_loss) {
-        status = format_from_refuse_loss(&result.doubts, why);
+    if (status == DGRAFT_OK && !result.complete) {
+        status = format_from_judge_doubts(what, &result.doubts, why);
     }
     if (status == DGRAFT_OK) {
         status = make(what, kv, origin, &result, why);

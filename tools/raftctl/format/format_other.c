@@ -123,9 +123,11 @@ enum dgraft_status format_other(const struct format_from *what, struct dgraft_wh
     enum dgraft_status status = fill_spool(what, &machine, &state, why);
     const bool complete =
         status == DGRAFT_OK && dgraft_restore_is_complete_to(input_fs(), &what->source, &state, &doubts);
+    if (status == DGRAFT_OK && !complete) {
+        status = format_from_judge_doubts(what, &doubts, why);
+    }
     if (status == DGRAFT_OK) {
-        status = complete || what->accept_loss ? make_directory(what, machine, &state, why)
-                                               : format_from_refuse_loss(&doubts, why);
+        status = make_directory(what, machine, &state, why);
     }
     if (status == DGRAFT_OK) {
         print_copied(what, &spool, &state, complete ? NULL : doubts.text);

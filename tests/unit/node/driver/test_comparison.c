@@ -42,6 +42,15 @@ Test(comparison, names_the_minority_when_a_late_report_completes_the_majority)
     cr_assert_eq(comparison.differences[ASPECT_STATES].minority, dgraft_node_set_of(4));
 }
 
+Test(comparison, needs_no_absent_learner_for_a_majority)
+{
+    comparison.learners = dgraft_node_set_of(3);
+    add(1, 20, SOUND);
+    add(2, 20, SOUND);
+    add(4, 20, FLAWED);
+    cr_assert_eq(comparison.differences[ASPECT_STATES].minority, dgraft_node_set_of(4));
+}
+
 Test(comparison, names_the_minority_although_it_always_reports_first)
 {
     add(4, 20, FLAWED);

@@ -170,3 +170,14 @@ Test(backup, shows_that_a_long_save_advances)
         dgraft_driver_backup_end(node->driver, method);
     }
 }
+
+Test(backup, drops_no_log_and_puts_off_no_snapshot)
+{
+    cr_assert_eq(prepare(ID, BACKUP_FROM_DISK), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(restore(0), 5u);
+    rig_run(&cluster, 100);
+    cr_assert_eq(rig_status(&cluster, node->id).core.snapshot.position.index, 0u);
+    rig_commit(&cluster, 3);
+    rig_run(&cluster, 200);
+    cr_assert_geq(rig_status(&cluster, node->id).core.snapshot.position.index, 10u);
+}

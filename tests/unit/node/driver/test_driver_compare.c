@@ -413,6 +413,25 @@ Test(comparing, members_that_have_loaded_wrongly_do_not_outvote_the_right_one)
     work(3);
     cr_assert(rig_status(&cluster, 1).wrong_from != 0 && rig_status(&cluster, 2).wrong_from != 0);
     cr_assert(rig_status(&cluster, 3).wrong_from == 0 && rig_lead(&cluster) == 3);
+    work(50);
+    restart(1);
+    restart(2);
+    rig_run(&cluster, 5000);
+    work(3);
+    cr_assert(rig_status(&cluster, 1).wrong_from != 0 && rig_status(&cluster, 3).healthy, "nor after they have saved");
+}
+
+Test(comparing, a_restart_from_a_sound_snapshot_does_not_clear_a_wrong_state)
+{
+    const dgraft_node_id wrong = spoil_leader();
+    cluster.cut = dgraft_node_set_of(wrong);
+    programs[wrong].state_error = 0;
+    restart(wrong);
+    rig_run(&cluster, 3000);
+    cr_assert_gt(rig_status(&cluster, wrong).wrong_from, snapshot_of(wrong));
+    cluster.cut = 0;
+    rig_run(&cluster, 8000);
+    cr_assert(rig_status(&cluster, wrong).healthy, "a majority confirms it");
 }
 
 static uint64_t fail_digest(void *context, uint32_t version)

@@ -1,0 +1,191 @@
+/* Segments that are kept when the log drops them, and clusters that begin with an inherited log. */
+#include "driver_rig.h"
+
+#include <criterion/criterion.h>
+#include <string.h>
+
+static struct rig_cluster cluster;
+static struct dgraft_why why;
+static unsigned warnings;
+static int64_t free_bytes = INT64_MAX;
+
+#define MUST(call) cr_assert_eq(call, DGRAFT_OK, "%s", why.text)
+
+static void close_cluster(void)
+{
+    rig_close(&cluster);
+}
+
+static void count_warning(void *context, enum dgraft_log_level level, const char *text)
+{
+    (void)context;
+    warnings += level == DGRAFT_LOG_WARNING && strstr(text, "/kept") != NULL;
+}
+
+static struct dgraft_history history(void)
+{
+    return rig_status(&cluster, 1).history;
+}
+
+static void write_entries(void)
+{
+    for (unsigned i = 0; i < 20; i++) {
+        rig_commit(&cluster, 3);
+    }
+    rig_run(&cluster, 300);
+}
+
+static void keep_for_ten_seconds(void)
+{
+    rig_open(&cluster, 3, 10, 0, 65536);
+    cluster.payload_bytes = 1000;
+    cluster.nodes[1].options.storage.keep_log_ns = 10000 * RIG_MS;
+    cluster.nodes[1].options.sink.log = count_warning;
+    rig_start_all(&cluster);
+    write_entries();
+    cr_assert(history().first == 1 && history().kept_segments > 5);
+    cr_assert_gt(rig_status(&cluster, 2).history.first, 40);
+}
+
+static void restart_first(void)
+{
+    rig_kill(&cluster, 1, NULL, NULL);
+    MUST(rig_start(&cluster, 1, &why));
+    rig_run(&cluster, 100);
+}
+
+TestSuite(kept_log, .init = keep_for_ten_seconds, .fini = close_cluster);
+
+Test(kept_log, goes_when_its_time_is_over)
+{
+    rig_run(&cluster, 7000);
+    write_entries();
+    cr_assert_eq(history().first, 1);
+    rig_run(&cluster, 4000);
+    cr_assert(history().first > 40 && history().first <= 64 && history().kept_segments > 5);
+    rig_run(&cluster, 8000);
+    cr_assert(history().kept_segments == 0 && warnings == 0);
+}
+
+Test(kept_log, survives_a_power_failure_and_goes_all_the_same)
+{
+    const uint64_t kept = history().kept_segments;
+    restart_first();
+    cr_assert(history().first == 1 && history().kept_segments >= kept);
+    rig_run(&cluster, 13000);
+    cr_assert_eq(history().kept_segments, 0);
+}
+
+static int64_t report_free_bytes(struct dgraft_fs *fs, int file)
+{
+    (void)fs, (void)file;
+    return free_bytes;
+}
+
+Test(kept_log, goes_with_a_warning_before_the_disk_is_short)
+{
+    static struct dgraft_fs_ops ops;
+    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[1].disk);
+    ops = *fs->ops;
+    ops.free_bytes = report_free_bytes;
+    fs->ops = &ops;
+    rig_run(&cluster, 1500);
+    cr_assert_eq(history().first, 1);
+    free_bytes = 40000;
+    rig_run(&cluster, 1500);
+    cr_assert(history().kept_segments == 0 && warnings == 1 && rig_status(&cluster, 1).healthy);
+}
+
+Test(kept_log, stays_without_the_option_until_the_log_drops_more)
+{
+    cluster.nodes[1].options.storage.keep_log_ns = 0;
+    restart_first();
+    cr_assert_eq(history().first, 1);
+    write_entries();
+    cr_assert(history().kept_segments == 0 && warnings == 1);
+}
+
+Test(kept_log, does_not_reach_beyond_a_snapshot_that_was_received)
+{
+    cluster.cut = dgraft_node_set_of(1);
+    rig_run(&cluster, 1000);
+    write_entries();
+    cluster.cut = 0;
+    cr_assert(rig_settled(&cluster, 2000));
+    const dgraft_index received = rig_status(&cluster, 1).core.snapshot.position.index;
+    write_entries();
+    cr_assert(history().first == received + 1 && history().kept_segments > 5 && warnings == 1);
+    restart_first();
+    cr_assert_eq(history().first, received + 1);
+}
+
+/* Gives a new disk the log of a restore, and starts it. */
+static void start_restored(dgraft_node_id id)
+{
+    uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES];
+    const struct dgraft_record record = {
+        .entry = {.index = 2, .term = 7, .kind = DGRAFT_ENTRY_NOOP}, .tag = INHERITED_NOOP_TAG, .log_time_ns = 1};
+    const struct dgraft_storage_write write = {.state = true,
+                                               .term = 7,
+                                               .inherited = 2,
+                                               .log = true,
+                                               .keep = 1,
+                                               .first = 2,
+                                               .count = 1,
+                                               .last = {2, 7},
+                                               .records = &(struct iovec){bytes, sizeof bytes},
+                                               .record_pieces = 1,
+                                               .commit = 2,
+                                               .membership = 1,
+                                               .entries = &record.entry};
+    struct dgraft_storage *storage;
+    dgraft_record_encode_header(&record, bytes);
+    MUST(dgraft_storage_open(memory_fs_seam(cluster.nodes[id].disk), "node", &cluster.nodes[id].options.storage,
+                             &storage, &why));
+    MUST(dgraft_storage_prepare(storage, &write));
+    dgraft_storage_perform(storage);
+    MUST(dgraft_storage_complete(storage, &why));
+    MUST(dgraft_storage_close(storage, &why));
+    MUST(rig_start(&cluster, id, &why));
+}
+
+/* A restored cluster has run, and two of its disks are empty again. Node 3 was started late. */
+static void restore_once(void)
+{
+    rig_open(&cluster, 3, 0, 0, 700);
+    start_restored(1);
+    start_restored(2);
+    rig_commit(&cluster, 5);
+    start_restored(3);
+    cr_assert(rig_settled(&cluster, 2000));
+    rig_run(&cluster, 500);
+    rig_found_again(&cluster, 1);
+    rig_found_again(&cluster, 2);
+}
+
+TestSuite(second_restore, .init = restore_once, .fini = close_cluster);
+
+Test(second_restore, does_not_outvote_a_member_of_the_first)
+{
+    start_restored(1);
+    start_restored(2);
+    rig_run(&cluster, 5000);
+    for (dgraft_node_id id = 1; id <= 2; id++) {
+        cr_assert(rig_status(&cluster, id).core.last.index == 2 && rig_status(&cluster, id).remembered_by == 3);
+    }
+}
+
+Test(second_restore, exchanges_nothing_with_the_first)
+{
+    const dgraft_index last = rig_status(&cluster, 3).core.last.index;
+    rig_kill(&cluster, 3, NULL, NULL);
+    start_restored(1);
+    start_restored(2);
+    cluster.proposed = 0;
+    rig_commit(&cluster, 20);
+    MUST(rig_start(&cluster, 3, &why));
+    rig_run(&cluster, 3000);
+    cr_assert(rig_status(&cluster, 3).core.last.index == last && rig_status(&cluster, 3).core.leader == 0);
+    cr_assert_neq(dgraft_driver_fingerprint(cluster.nodes[1].driver),
+                  dgraft_driver_fingerprint(cluster.nodes[3].driver));
+}
