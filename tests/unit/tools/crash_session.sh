@@ -33,7 +33,7 @@ expect 134 "$program" abort r
 grep -A 9 "applying entry $entry\\..*harmless" err | grep -q '^poisoned' || die 'the entry is not named before it is applied'
 names r "$entry" 2
 expect 0 "$raftctl" inspect --quiet r
-says out "^r: healthy: .* 2 times .* entry $entry\\..*last_index = $((entry - 1))"
+says out "^r: healthy: .* 2 times .* entry $entry\\..*raftctl restore .*--to $((entry - 1))"
 
 expect 0 "$program" restore restored r $((entry - 1))
 expect 0 "$program" abort restored three

@@ -746,9 +746,8 @@ Test(status_verdict, names_the_carrier_when_a_node_never_had_a_leader)
     row("h:2", NODE(2, "follower", 5, 0));
     row("h:3", NODE(3, "follower", 5, 0));
     cr_expect_not(judge(verdict, sizeof verdict));
-    cr_assert_not_null(strstr(verdict,
-                              "no election succeeds (for 12 s): check the network between the nodes, and that all "
-                              "have the same --carrier"),
+    cr_assert_not_null(strstr(verdict, "no election succeeds (for 12 s): check the network between the nodes, and "
+                                       "that all have the same --carrier"),
                        "%s", verdict);
     reset();
 }
