@@ -2,12 +2,15 @@
 #include "cli_when.h"
 
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #define NS_PER_S UINT64_C(1000000000)
+#define LAST_NS  (UINT64_C(9214646400) * NS_PER_S - 1) /* of the year 2261 */
 
 struct typed_time {
     struct tm parts;
+    int days_ahead; /* of today, if there is no date */
     bool has_date;
     bool has_clock;
     bool has_zone;
@@ -43,6 +46,22 @@ static bool take_digits(const char **at, int count, int *out)
     return true;
 }
 
+/* Takes the digits after a decimal point, if any. Returns their value, and reduces *unit_ns to that of the last one. */
+static uint64_t take_fraction(const char **at, uint64_t *unit_ns)
+{
+    uint64_t fraction_ns = 0;
+    if ((**at != '.' && **at != ',') || !is_digit((*at)[1])) {
+        return 0;
+    }
+    for (++*at; is_digit(**at); ++*at) {
+        if (*unit_ns >= 10) {
+            *unit_ns /= 10;
+            fraction_ns += *unit_ns * (uint64_t)(**at - '0');
+        }
+    }
+    return fraction_ns;
+}
+
 static bool take_date(const char **at, struct tm *parts)
 {
     const char *next = *at;
@@ -69,14 +88,7 @@ static bool take_clock(const char **at, struct typed_time *typed)
         return false;
     }
     typed->length_ns = seconds ? NS_PER_S : 60 * NS_PER_S;
-    if (seconds && (*next == '.' || *next == ',') && is_digit(next[1])) {
-        for (next++; is_digit(*next); next++) {
-            if (typed->length_ns > 1) {
-                typed->length_ns /= 10;
-                typed->fraction_ns += typed->length_ns * (uint64_t)(*next - '0');
-            }
-        }
-    }
+    typed->fraction_ns = seconds ? take_fraction(&next, &typed->length_ns) : 0;
     *at = next;
     return true;
 }
@@ -104,26 +116,112 @@ static bool take_zone(const char **at, int *zone_s)
     return true;
 }
 
-static bool parse_ago(const char *at, uint64_t now_ns, struct cli_when *out)
+/* Takes all letters if they are one of `names`, each of which ends in a space. */
+static bool take_name(const char **at, const char *names)
 {
-    static const char units[] = "smhdw";
-    static const uint64_t unit_s[] = {1, 60, 3600, 86400, 604800};
-    uint64_t ago_s = 0;
-    do {
-        const size_t digits = strspn(at, "0123456789");
-        const char *unit = at[digits] == '\0' ? NULL : strchr(units, at[digits]);
-        int count = 0;
-        if (digits == 0 || digits > 9 || unit == NULL || !take_digits(&at, (int)digits, &count)) {
-            return false;
+    const size_t length = strspn(*at, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
+    for (; *names != '\0'; names = strchr(names, ' ') + 1) {
+        if (strncmp(names, *at, length) == 0 && names[length] == ' ') {
+            *at += length;
+            return true;
         }
-        ago_s += (uint64_t)count * unit_s[unit - units];
-        if (ago_s > now_ns / NS_PER_S) {
-            return false;
-        }
-        at++;
-    } while (*at != '\0' && strcmp(at, " ago") != 0);
-    out->first_ns = out->last_ns = now_ns - ago_s * NS_PER_S;
+    }
+    return false;
+}
+
+/* Takes a number of units, such as 1.5. `out` covers the unit of its last digit. */
+static bool take_amount(const char **at, uint64_t unit_ns, struct cli_when *out)
+{
+    const char *next = *at;
+    uint64_t count = 0;
+    for (; is_digit(*next) && count <= LAST_NS / unit_ns; next++) {
+        count = 10 * count + (uint64_t)(*next - '0');
+    }
+    if (next == *at || count > LAST_NS / unit_ns) {
+        return false;
+    }
+    out->first_ns = count * unit_ns;
+    out->first_ns += take_fraction(&next, &unit_ns);
+    out->last_ns = out->first_ns + unit_ns - 1;
+    *at = next;
     return true;
+}
+
+/* Takes a number and its unit. The units are those of systemd.time(7). */
+static bool take_span(const char **at, uint64_t *span_ns)
+{
+    static const struct {
+        const char *names;
+        uint64_t ns;
+    } units[] = {{"us usec ", 1000},
+                 {"ms msec ", 1000000},
+                 {"s sec second seconds ", NS_PER_S},
+                 {"m min minute minutes ", 60 * NS_PER_S},
+                 {"h hr hour hours ", 3600 * NS_PER_S},
+                 {"d day days ", 86400 * NS_PER_S},
+                 {"w week weeks ", 604800 * NS_PER_S},
+                 {"M month months ", 2629800 * NS_PER_S},
+                 {"y year years ", 31557600 * NS_PER_S}};
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        const char *next = *at;
+        struct cli_when amount;
+        if (!take_amount(&next, units[i].ns, &amount)) {
+            break;
+        }
+        next += strspn(next, " ");
+        if (take_name(&next, units[i].names)) {
+            *span_ns = amount.first_ns;
+            *at = next + strspn(next, " ");
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool parse_relative(const char *at, uint64_t now_ns, struct cli_when *out)
+{
+    const bool plus = take_word(&at, "+");
+    const bool has_sign = plus || take_word(&at, "-");
+    uint64_t total_ns = 0;
+    do {
+        uint64_t span_ns = 0;
+        if (!take_span(&at, &span_ns) || span_ns > LAST_NS - total_ns) {
+            return false;
+        }
+        total_ns += span_ns;
+    } while (is_digit(*at));
+    const bool ahead = has_sign ? plus : !take_word(&at, "ago") && take_word(&at, "left");
+    if (*at != '\0' || (ahead ? now_ns + total_ns > LAST_NS : total_ns > now_ns)) {
+        return false;
+    }
+    out->first_ns = out->last_ns = ahead ? now_ns + total_ns : now_ns - total_ns;
+    return true;
+}
+
+static bool take_named_day(const char **at, int *days_ahead)
+{
+    *days_ahead = take_word(at, "yesterday") ? -1 : take_word(at, "tomorrow") ? 1 : 0;
+    return *days_ahead != 0 || take_word(at, "today");
+}
+
+/* Takes a day of the week and a space. Returns its tm_wday, or -1. */
+static int take_weekday(const char **at)
+{
+    static const char *const names[] = {"Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"};
+    const size_t length = strcspn(*at, " ");
+    for (int day = 0; day < 7 && (*at)[length] == ' '; day++) {
+        if ((length == 3 || length == strlen(names[day])) && strncasecmp(*at, names[day], length) == 0) {
+            *at += length + 1;
+            return day;
+        }
+    }
+    return -1;
+}
+
+static int weekday_of(struct tm parts)
+{
+    (void)timegm(&parts);
+    return parts.tm_wday;
 }
 
 static bool same_clock(const struct tm *a, const struct tm *b)
@@ -176,6 +274,8 @@ static bool use_today(struct typed_time *typed, uint64_t now_ns)
     if ((typed->has_zone ? gmtime_r(&now, &today) : localtime_r(&now, &today)) == NULL) {
         return false;
     }
+    today.tm_mday += typed->days_ahead;
+    (void)timegm(&today); /* carries into the month and the year */
     typed->parts.tm_year = today.tm_year;
     typed->parts.tm_mon = today.tm_mon;
     typed->parts.tm_mday = today.tm_mday;
@@ -188,16 +288,21 @@ bool cli_when_parse(const char *text, uint64_t now_ns, struct cli_when *out)
     const char *at = text;
     int64_t first;
     int64_t last;
+    if (take_word(&at, "@")) {
+        return take_amount(&at, NS_PER_S, out) && *at == '\0';
+    }
+    const int weekday = take_weekday(&at);
     typed.has_date = take_date(&at, &typed.parts);
-    const bool joined = typed.has_date && (*at == 'T' || *at == 't' || *at == ' ') && is_digit(at[1]);
+    const bool has_day = typed.has_date || take_named_day(&at, &typed.days_ahead);
+    const bool joined = has_day && (*at == 'T' || *at == 't' || *at == ' ') && is_digit(at[1]);
     at += joined ? 1 : 0;
-    typed.has_clock = (joined || !typed.has_date) && take_clock(&at, &typed);
-    if (!typed.has_date && !typed.has_clock) {
-        return parse_ago(text, now_ns, out);
+    typed.has_clock = (joined || !has_day) && take_clock(&at, &typed);
+    if (!has_day && !typed.has_clock) {
+        return parse_relative(strcmp(text, "now") == 0 ? "0s" : text, now_ns, out);
     }
     typed.has_zone = take_zone(&at, &typed.zone_s);
     if (*at != '\0' || (!typed.has_date && !use_today(&typed, now_ns)) || typed.parts.tm_year < 70 ||
-        typed.parts.tm_year > 361) {
+        typed.parts.tm_year > 361 || (weekday >= 0 && weekday != weekday_of(typed.parts))) {
         return false;
     }
     if (!(typed.has_clock ? find_seconds(&typed, typed.parts, &first, &last) : find_day(&typed, &first, &last)) ||
@@ -206,6 +311,9 @@ bool cli_when_parse(const char *text, uint64_t now_ns, struct cli_when *out)
     }
     out->first_ns = first < 0 ? 0 : (uint64_t)first * NS_PER_S + typed.fraction_ns;
     out->last_ns = (uint64_t)last * NS_PER_S + typed.fraction_ns + typed.length_ns - 1;
+    if (!typed.has_date && !typed.has_clock) { /* as in journalctl, "--until today" ends at midnight */
+        out->last_ns = out->first_ns;
+    }
     return true;
 }
 

@@ -39,6 +39,24 @@ Test(when, is_local_without_a_zone, .init = live_in_berlin)
     expect("2026-10-25 02:30", (MARCH + 238 * UINT64_C(86400) + 1800) * S, 3660 * S);
 }
 
+Test(when, takes_the_times_of_journalctl, .init = live_in_berlin)
+{
+    expect("now", NOW, 1);
+    expect("yesterday", (MARCH - 3600) * S, 1);
+    expect("yesterday UTC", (MARCH - 86400) * S, 1);
+    expect("yesterday 1:02", (MARCH + 120) * S, 60 * S);
+    expect("today", (MARCH + 82800) * S, 1);
+    expect("tomorrow", (MARCH + 169200) * S, 1);
+    expect("5min", NOW - 300 * S, 1);
+    expect("-1h 30min", NOW - 5400 * S, 1);
+    expect("1.5 hours ago", NOW - 5400 * S, 1);
+    expect("+2000ms", NOW + 2 * S, 1);
+    expect("1 week left", NOW + 604800 * S, 1);
+    expect("@1772323200", MARCH * S, S);
+    expect("@1772323200.5", MARCH * S + S / 2, S / 10);
+    expect("Sun 2026-03-01 01:00:00", MARCH * S, S);
+}
+
 Test(when, refuses_what_is_no_time, .init = live_in_berlin)
 {
     static const char *const texts[] = {"",
@@ -46,7 +64,18 @@ Test(when, refuses_what_is_no_time, .init = live_in_berlin)
                                         "m",
                                         "5x",
                                         "5m3",
-                                        "-5m",
+                                        "-5",
+                                        "1772323200",
+                                        "1.5",
+                                        "5 ago",
+                                        "-5m ago",
+                                        "5mi",
+                                        "@",
+                                        "@1s",
+                                        "@99999999999999999999",
+                                        "+290y",
+                                        "todays",
+                                        "Mon 2026-03-01",
                                         "99999w",
                                         "24:00",
                                         "10:60",
