@@ -3,16 +3,16 @@
 
 # To build library and tools.
 DGRAFT_BUILD_PACKAGES=(gcc libc6-dev make cmake pkg-config libxxhash-dev libisal-dev libsodium-dev libssl-dev libjansson-dev libpcap-dev libnng-dev uthash-dev
-    libmicrohttpd-dev libarchive-dev)
+    libmicrohttpd-dev libarchive-dev zlib1g-dev)
 
 # To make Debian packages, besides.
 DGRAFT_PACKAGING_PACKAGES=(dpkg-dev file python3)
 
 # To test, besides: Criterion, a C++ compiler for the headers, clang with libFuzzer, the formatter, linters, nm and size,
-# Python and pip; Wireshark without its windows, ip, nft, jq, xz and zstd; SQLite and libuv for examples.
+# Python and pip; Wireshark without its windows, ip, nft, jq, xz, bzip2 and zstd; SQLite and libuv for examples.
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_TEST_PACKAGES=("${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev g++ clang libclang-rt-dev clang-format-19 clang-tidy cppcheck binutils python3 ccache
-    ninja-build shellcheck flake8 mypy tshark iproute2 nftables jq xz-utils zstd libsqlite3-dev libuv1-dev
+    ninja-build shellcheck flake8 mypy tshark iproute2 nftables jq xz-utils bzip2 zstd libsqlite3-dev libuv1-dev
     python3-venv python3-pip python3-setuptools python3-wheel)
 
 # To fuzz: clang with libFuzzer in place of gcc, which comes first above, and llvm for the names in stack traces.

@@ -42,6 +42,24 @@ head -c -3 nightly | gzip >short
 expect 1 "$raftctl" inspect --json short
 says out '"path":"short","verdict":"damaged",.*"incomplete":true'
 
+# A backup on a pipe that delivers its magic number in pieces; and the same with a wrong checksum.
+for pack in cat gzip zstd xz bzip2; do
+    $pack <nightly >whole
+    { head -c 1 whole && sleep 0.1 && tail -c +2 whole; } | "$raftctl" list --files - >out 2>err
+    says out in-the-middle
+    [ $pack != cat ] || continue
+    { head -c -4 whole && printf wro && tail -c 1 whole; } >bad
+    zstd <bad >bad.zst
+    for command in inspect log 'verify n1' replay decode 'list --files' 'list --files n1 --backup' \
+        "format never --cluster again --node 1 --members 1=$(at 1) --from"; do
+        for file in bad bad.zst; do
+            # shellcheck disable=SC2086 # several words
+            ! "$raftctl" $command $file >out 2>&1 || die "$command accepts a wrong checksum of $pack"
+            says out 'damaged in transit'
+        done
+    done
+done
+
 # A segment that the restart has shortened is healthy beside the next one; no part of a segment or of `state` is.
 for file in n1/log-*; do
     expect 0 "$raftctl" inspect --quiet "$file"

@@ -1,11 +1,13 @@
 /* Archives that were cut short or hold odd names, and the names of numbers in frames. */
 #include <field_names.h>
 #include <input_files.h>
+#include <input_store.h>
 
 #include <archive.h>
 #include <archive_entry.h>
 #include <criterion/criterion.h>
 #include <dgraft/admin.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -70,6 +72,55 @@ Test(input_files, are_incomplete_also_if_an_archive_ends_between_members)
     for (size_t size = 384; size <= 2048; size += 128) {
         cr_assert(!open_first(size, &input) && input.incomplete, "%zu: %s", size, input.why.text);
     }
+}
+
+Test(input_files, are_intact_or_refused_whichever_byte_changes)
+{
+    static const int filters[] = {ARCHIVE_FILTER_GZIP, ARCHIVE_FILTER_XZ, ARCHIVE_FILTER_BZIP2};
+    static const char expected[70000] = "dgsn";
+    static char found[sizeof expected + 1];
+    struct input input;
+    for (size_t i = 0; i < 3; i++) {
+        pack(filters[i], (const char *[]){"a"}, 1, sizeof expected);
+        for (size_t at = 5; at < packed_bytes; at++) { /* without its magic number, it counts as not compressed */
+            packed[at] ^= 16;
+            if (open_first(packed_bytes, &input)) {
+                FILE *file = input_store_stream(input.paths[0]);
+                cr_assert(fread(found, 1, sizeof found, file) == sizeof expected && fclose(file) == 0);
+                cr_assert(memcmp(found, expected, sizeof expected) == 0 && (at < packed_bytes - 8 || i == 2),
+                          "%zu, %zu", i, at);
+            } else {
+                cr_assert_not_null(strstr(input.why.text, "damaged in transit"), "%zu, %zu: %s", i, at, input.why.text);
+            }
+            packed[at] ^= 16;
+        }
+    }
+}
+
+static int count_name(void *count, const char *name)
+{
+    (void)name;
+    ++*(int *)count;
+    return 0;
+}
+
+Test(input_files, count_kept_segments_as_part_of_their_node)
+{
+    static const char *const names[] = {"n1/kept/log-0000000000000001",
+                                        "n1/kept/log-0000000000000002",
+                                        "n1/state",
+                                        "n1/log-0000000000000003",
+                                        "kept/state",
+                                        "kept/log-0000000000000001"};
+    struct input input;
+    int count = 0;
+    pack(ARCHIVE_FILTER_GZIP, names, 6, 4);
+    cr_assert(open_first(packed_bytes, &input) && input.count == 2);
+    cr_assert_str_eq(input.paths[0], "standard input/kept");
+    cr_assert_str_eq(input.paths[1], "standard input/n1");
+    cr_assert(input_fs()->ops->list(input_fs(), "standard input/n1/kept", count_name, &count) == 0 && count == 2);
+    cr_assert(input_open("/dev/stdin/n1", &input) && input.count == 1);
+    cr_assert_eq(input_fs()->ops->list(input_fs(), "/dev/stdin/kept/kept", count_name, &count), -ENOENT);
 }
 
 Test(input_files, stay_below_the_name_of_their_archive)

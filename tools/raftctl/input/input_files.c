@@ -83,6 +83,31 @@ static bool begins_with(const char *path, const char magic[4])
     return equal;
 }
 
+static bool is_node_file(const char *name)
+{
+    return strcmp(name, DGRAFT_STATE_FILE) == 0 || dgraft_name_is_segment(name);
+}
+
+/* Returns whether a file is in the folder of dropped segments of a node's directory, and `root` includes that directory. */
+static bool is_kept_by_node(const char *path, const char *root)
+{
+    static const char folder[] = "/kept/";
+    size_t count;
+    const struct input_file *files = input_store_files(&count);
+    const size_t name_at = (size_t)(strrchr(path, '/') + 1 - path);
+    if (name_at < strlen(root) + strlen(folder) ||
+        strncmp(path + name_at - strlen(folder), folder, strlen(folder)) != 0) {
+        return false;
+    }
+    const size_t length = name_at - strlen(folder) + 1;
+    for (size_t i = 0; i < count; i++) {
+        if (strncmp(files[i].path, path, length) == 0 && is_node_file(files[i].path + length)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Lists the directories in an archive that have a segment, and either `state` or another segment. */
 static bool list_nodes(struct input *input, const char *root)
 {
@@ -90,15 +115,16 @@ static bool list_nodes(struct input *input, const char *root)
     const struct input_file *files = input_store_files(&count);
     for (size_t i = 0; i < count; i++) {
         const char *path = files[i].path;
-        if (input_store_below(path, root) == NULL || !dgraft_name_is_segment(strrchr(path, '/') + 1)) {
+        if (input_store_below(path, root) == NULL || !dgraft_name_is_segment(strrchr(path, '/') + 1) ||
+            is_kept_by_node(path, root)) {
             continue;
         }
         const size_t length = (size_t)(strrchr(path, '/') - path);
         bool node = false;
         for (size_t k = 0; k < count && !node; k++) {
             const char *other = files[k].path;
-            node = strncmp(other, path, length + 1) == 0 && strcmp(other, path) != 0 &&
-                   (strcmp(other + length + 1, DGRAFT_STATE_FILE) == 0 || dgraft_name_is_segment(other + length + 1));
+            node =
+                strncmp(other, path, length + 1) == 0 && strcmp(other, path) != 0 && is_node_file(other + length + 1);
         }
         if (node && !list_path(input, path, length)) {
             return false;
@@ -124,8 +150,9 @@ static bool list_single_files(struct input *input, const char *root)
             const char *name = input_store_below(path, input->paths[k]);
             wanted = name == NULL || strchr(name, '/') != NULL;
         }
-        wanted = wanted && (dgraft_name_is_segment(strrchr(path, '/') + 1) || begins_with(path, "dgsn") ||
-                            begins_with(path, "dglg") || begins_with(path, "dgst"));
+        wanted = wanted && !is_kept_by_node(path, root) &&
+                 (dgraft_name_is_segment(strrchr(path, '/') + 1) || begins_with(path, "dgsn") ||
+                  begins_with(path, "dglg") || begins_with(path, "dgst"));
         if (wanted && !list_path(input, path, strlen(path))) {
             return false;
         }

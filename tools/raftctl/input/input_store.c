@@ -207,6 +207,12 @@ static int file_locked(struct dgraft_fs *fs, int file)
     return file >= FIRST_NUMBER ? 0 : disk->ops->locked(disk, file);
 }
 
+/* Returns whether a path leads into an archive that has no such file. */
+static bool lacks_path(const char *path)
+{
+    return is_in_archive(path) && access(path, F_OK) != 0;
+}
+
 /* Lists only files: the readers do not descend into directories. */
 static int list_files(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name),
                       void *context)
@@ -225,7 +231,11 @@ static int list_files(struct dgraft_fs *fs, const char *path, int (*found)(void 
     }
     struct dgraft_fs *disk = dgraft_fs_posix();
     (void)fs;
-    return find_file(path) != NULL ? -ENOTDIR : disk->ops->list(disk, path, found, context);
+    if (find_file(path) != NULL) {
+        return -ENOTDIR;
+    }
+    result = disk->ops->list(disk, path, found, context);
+    return result == -ENOTDIR && lacks_path(path) ? -ENOENT : result;
 }
 
 struct dgraft_fs *input_store_fs(void)

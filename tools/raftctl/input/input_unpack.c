@@ -1,50 +1,31 @@
-/* Unpacks a stream (input_unpack.h) with two readers of libarchive: the first one decompresses, and the second one
- * reads a tar archive from its output. A single reader would stop at the archive's end marker, and would not notice
- * that the compressed stream is cut short after it. */
+/* Stores a decompressed stream, or the members of the tar archive in it (input_unpack.h). The stream is read beyond
+ * the archive's end marker, because its checksum comes last. */
 #include "input_unpack.h"
 
 #include "input_store.h"
+#include "input_stream.h"
 
 #include <archive.h>
 #include <archive_entry.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#define BUFFER_BYTES    65536u
 #define PATH_BYTES      900u /* the library's readers take longer paths, but not much */
 #define TAR_BLOCK_BYTES 512
 #define TAR_MAGIC_AT    257u
 
 struct unpack {
-    int source;
     const char *name;
     uint64_t bytes_max;
     uint64_t stream_bytes; /* after decompression */
     uint64_t member_bytes; /* sparse members are larger than they are in the stream */
-    bool source_ended;
     bool stream_ended;
-    struct archive *stream;
-    size_t unread; /* bytes in `plain` that nobody has taken yet */
+    struct input_stream *stream;
     enum input_unpacked result;
     struct dgraft_why *why;
-    uint8_t packed[BUFFER_BYTES];
-    uint8_t plain[BUFFER_BYTES];
 };
-
-static bool is_compressed(const uint8_t *head, size_t size)
-{
-    static const char *const magics[] = {"\x1f\x8b", "\x28\xb5\x2f\xfd", "\x50\x2a\x4d\x18", "\xfd\x37zXZ", "BZh"};
-    for (size_t i = 0; i < sizeof magics / sizeof magics[0]; i++) {
-        if (size >= strlen(magics[i]) && memcmp(head, magics[i], strlen(magics[i])) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static bool is_tar(const uint8_t *head, size_t size)
 {
@@ -53,7 +34,7 @@ static bool is_tar(const uint8_t *head, size_t size)
 
 bool input_is_packed(const uint8_t *head, size_t size)
 {
-    return is_compressed(head, size) || is_tar(head, size);
+    return input_is_compressed(head, size) || is_tar(head, size);
 }
 
 /* Returns where to write the reason for a failure: NULL after the first one, which causes the others. */
@@ -66,24 +47,22 @@ static struct dgraft_why *fail(struct unpack *unpack, enum input_unpacked result
     return unpack->why;
 }
 
-static bool fail_incomplete(struct unpack *unpack, const char *what)
+static bool fail_incomplete(struct unpack *unpack)
 {
     (void)dgraft_why_set(fail(unpack, INPUT_INCOMPLETE), DGRAFT_STATUS_DAMAGED,
-                         "the %s is cut short; copy it again, or use another copy", what);
+                         "the tar archive is cut short; copy it again, or use another copy");
     return false;
 }
 
 /* A reader that fails after it has asked for more than there is has met a file that was cut short. */
-static bool fail_reader(struct unpack *unpack, struct archive *reader)
+static bool fail_reader(struct unpack *unpack, struct archive *tar)
 {
-    const bool tar = reader != unpack->stream;
-    const char *what = tar ? "tar archive" : "compressed file";
-    const char *reason = archive_error_string(reader);
-    if (tar ? unpack->stream_ended : unpack->source_ended) {
-        return fail_incomplete(unpack, what);
+    const char *reason = archive_error_string(tar);
+    if (unpack->stream_ended) {
+        return fail_incomplete(unpack);
     }
     (void)dgraft_why_set(fail(unpack, INPUT_FAILED), DGRAFT_STATUS_DAMAGED,
-                         "the %s is damaged (%.200s); copy it again, or use another copy", what,
+                         "the tar archive is damaged (%.200s); copy it again, or use another copy",
                          reason != NULL ? reason : "invalid data");
     return false;
 }
@@ -112,37 +91,14 @@ static bool check_stored(struct unpack *unpack, int error)
     return error == 0;
 }
 
-static la_ssize_t read_source(struct archive *reader, void *context, const void **bytes)
-{
-    struct unpack *unpack = context;
-    const ssize_t got = read(unpack->source, unpack->packed, sizeof unpack->packed);
-    (void)reader;
-    if (got < 0) {
-        const char *reason = strerror(errno);
-        (void)dgraft_why_set(fail(unpack, INPUT_FAILED), DGRAFT_STATUS_IO, "cannot read it: %s", reason);
-    }
-    unpack->source_ended = got == 0;
-    *bytes = unpack->packed;
-    return got;
-}
-
-/* Returns the size of the next decompressed bytes in `plain`; 0 at the end, -1 after a failure. */
+/* Returns the size of the next decompressed bytes; 0 at the end, -1 after a failure. */
 static la_ssize_t read_stream(struct archive *reader, void *context, const void **bytes)
 {
     struct unpack *unpack = context;
-    la_ssize_t got = (la_ssize_t)unpack->unread;
+    const ssize_t got = input_stream_read(unpack->stream, bytes);
     (void)reader;
-    *bytes = unpack->plain;
-    unpack->unread = 0;
-    if (got == 0 && !unpack->stream_ended) {
-        got = archive_read_data(unpack->stream, unpack->plain, sizeof unpack->plain);
-        if (got < 0 ? !fail_reader(unpack, unpack->stream)
-                    : !count_bytes(unpack, &unpack->stream_bytes, (uint64_t)got)) {
-            return -1;
-        }
-        unpack->stream_ended = got == 0;
-    }
-    return got;
+    unpack->stream_ended = got == 0;
+    return got >= 0 && count_bytes(unpack, &unpack->stream_bytes, (uint64_t)got) ? got : -1;
 }
 
 /* Writes `name`/member, without empty parts, "." and "..". Returns false if that is too long. */
@@ -206,7 +162,7 @@ static bool store_members(struct unpack *unpack, struct archive *tar)
         const int status = archive_read_next_header(tar, &entry);
         if (status == ARCHIVE_EOF) { /* libarchive also accepts an end between two members, without the marker */
             return archive_filter_bytes(tar, 0) - archive_read_header_position(tar) >= TAR_BLOCK_BYTES ||
-                   fail_incomplete(unpack, "tar archive");
+                   fail_incomplete(unpack);
         }
         if (status != ARCHIVE_OK && status != ARCHIVE_WARN) { /* it warns of names that are not ASCII */
             return fail_reader(unpack, tar);
@@ -226,9 +182,8 @@ static void store_tar(struct unpack *unpack)
 {
     const void *bytes;
     struct archive *tar = archive_read_new();
-    bool more = tar != NULL ? store_members(unpack, tar) : check_stored(unpack, -ENOMEM);
-    while (more) {
-        more = read_stream(NULL, unpack, &bytes) > 0;
+    (void)(tar != NULL ? store_members(unpack, tar) : check_stored(unpack, -ENOMEM));
+    while (read_stream(NULL, unpack, &bytes) > 0) { /* also after a failure, which a wrong checksum would explain */
     }
     (void)archive_read_free(tar);
 }
@@ -244,65 +199,29 @@ static void store_plain(struct unpack *unpack)
     }
 }
 
-static void store_stream(struct unpack *unpack)
-{
-    struct archive *stream = unpack->stream;
-    struct archive_entry *entry = NULL;
-    const void *bytes;
-    (void)archive_read_support_filter_gzip(stream);
-    (void)archive_read_support_filter_zstd(stream);
-    (void)archive_read_support_filter_xz(stream);
-    (void)archive_read_support_filter_bzip2(stream);
-    (void)archive_read_support_format_raw(stream);
-    (void)archive_read_support_format_empty(stream);
-    int status = archive_read_open(stream, unpack, NULL, read_source, NULL);
-    status = status == ARCHIVE_OK ? archive_read_next_header(stream, &entry) : status;
-    if (status == ARCHIVE_EOF && archive_filter_count(stream) == 1) {
-        (void)dgraft_why_set(fail(unpack, INPUT_INCOMPLETE), DGRAFT_STATUS_DAMAGED,
-                             "it is empty; check the command that writes to the pipe");
-        return;
-    }
-    if (status != ARCHIVE_OK) {
-        (void)fail_reader(unpack, stream);
-        return;
-    }
-    const la_ssize_t got = read_stream(NULL, unpack, &bytes);
-    if (got < 0) {
-        return;
-    }
-    unpack->unread = (size_t)got;
-    if (is_compressed(unpack->plain, unpack->unread)) { /* libarchive did not recognize the header */
-        (void)fail_reader(unpack, stream);
-    } else if (is_tar(unpack->plain, unpack->unread)) {
-        store_tar(unpack);
-    } else {
-        store_plain(unpack);
-    }
-}
-
 enum input_unpacked input_unpack(int source, const char *name, uint64_t bytes_max, struct dgraft_why *why)
 {
-    struct unpack *unpack = calloc(1, sizeof *unpack);
-    struct archive *stream = archive_read_new();
-    enum input_unpacked result = INPUT_FAILED;
+    struct unpack unpack = {
+        .name = name, .bytes_max = bytes_max, .stream = input_stream_new(source), .result = INPUT_UNPACKED, .why = why};
+    const void *head;
     size_t before;
-    (void)input_store_files(&before);
-    if (unpack != NULL && stream != NULL) {
-        unpack->source = source;
-        unpack->name = name;
-        unpack->bytes_max = bytes_max;
-        unpack->stream = stream;
-        unpack->result = INPUT_UNPACKED;
-        unpack->why = why;
-        store_stream(unpack);
-        result = unpack->result;
-    } else {
+    if (unpack.stream == NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
+        return INPUT_FAILED;
     }
-    if (result != INPUT_UNPACKED) {
+    (void)input_store_files(&before);
+    const ssize_t size = input_stream_peek(unpack.stream, &head);
+    if (size > 0) {
+        (is_tar(head, (size_t)size) ? store_tar : store_plain)(&unpack);
+    }
+    const struct input_failure *failure = input_stream_failure(unpack.stream);
+    if (failure != NULL) {
+        unpack.result = failure->incomplete ? INPUT_INCOMPLETE : INPUT_FAILED;
+        *why = failure->why;
+    }
+    if (unpack.result != INPUT_UNPACKED) {
         input_store_keep(before);
     }
-    (void)archive_read_free(stream);
-    free(unpack);
-    return result;
+    input_stream_free(unpack.stream);
+    return unpack.result;
 }
