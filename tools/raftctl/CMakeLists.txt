@@ -47,8 +47,9 @@ raftctl_folder(inspect LINKS raftctl_format
     SOURCES command_inspect.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c inspect_payload.c
             inspect_history.c inspect_object.c inspect_row.c inspect_sessions.c inspect_text.c inspect_verdict.c)
 dgraft_uses_private(raftctl_inspect PUBLIC directory state) # the table of sessions, marker files
-raftctl_folder(log LINKS raftctl_inspect
-    SOURCES command_log.c log_decoder.c log_filter.c log_print.c log_show.c log_stats.c)
+raftctl_folder(log LINKS raftctl_inspect PkgConfig::DGRAFT_XXHASH
+    SOURCES command_log.c log_conditions.c log_decoder.c log_filter.c log_grep.c log_pending.c log_print.c log_raw.c
+            log_reader.c log_show.c log_stats.c log_survey.c)
 target_include_directories(raftctl_log PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(verify LINKS raftctl_common
     SOURCES command_verify.c verify_backups.c verify_findings.c verify_json.c verify_logs.c verify_members.c

@@ -46,11 +46,14 @@ for filter in --until=10:01 --since=10:06 --until=1h; do
     [ -s out ] && die "$filter shows entries"
     says err 'no entry matches'
 done
+expect 0 raftctl upgrade --timeout 30
+expect 3 raftctl put config/port 6666 --if-value 1
+until_says ' failed  *IF EQUAL' raftctl log n1 --key config/port --last 1 --since yesterday
 section 'What was the value before'
 [ "$(cat value)" = 9090 ] || die 'the value before the deletion is not 9090'
 section 'What fills the disk'
-says out ' 3  config/$'
-says out ' 3  config/port$'
+says out ' 4  config/$'
+says out ' 4  config/port$'
 says out ' 1  DELETE$'
 section 'Where do these replicas differ'
 [ "$(grep -c '^n[123]: .* PUT config/port' out)" = 3 ] || die 'not every node shows the entry'

@@ -1,204 +1,7 @@
 /* What `raftctl log` and `raftctl inspect` say about logs that the tests write entry by entry. */
-#include "kv_bytes.h"
-#include "replica_rig.h"
-
-#include <criterion/criterion.h>
-#include <dgraft/session_entry.h>
-#include <inspect_view.h>
-#include <log_show.h>
-#include <memory_fs.h>
-#include <snapshot_state.h>
-#include <stdlib.h>
-
-#define S UINT64_C(1000000000)
-
-static struct memory_fs *memory;
-static struct dgraft_fs *fs;
-static struct log_options options;
-static struct dgraft_why why;
-static char *out;
-static char *messages;
-static size_t out_bytes;
-static size_t messages_bytes;
-
-/* The batch that is being put together. */
-static uint8_t records[1 << 19];
-static struct dgraft_entry entries[4096];
-static size_t records_bytes;
-static uint32_t count;
-static dgraft_index keep = 1;
-static dgraft_term term = 1;
-static uint64_t time_ns = 1000 * S;
-
-static void setup(void)
-{
-    memory = memory_fs_new();
-    fs = memory_fs_seam(memory);
-    replica_format(fs, "n1", 1, 7);
-    options = (struct log_options){.filter = LOG_FILTER_ALL, .json = true};
-}
-
-static void teardown(void)
-{
-    memory_fs_free(memory);
-    free(out);
-    free(messages);
-}
+#include "log_rig.h"
 
 TestSuite(log, .init = setup, .fini = teardown);
-
-static void add(enum dgraft_entry_kind kind, uint8_t flags, uint16_t tag, const void *payload, size_t size)
-{
-    const struct dgraft_record record = {.entry = {.index = keep + 1 + count,
-                                                   .term = term,
-                                                   .kind = kind,
-                                                   .payload_bytes = (uint32_t)size,
-                                                   .checksum = dgraft_crc32c(0, payload, size)},
-                                         .flags = flags,
-                                         .tag = tag,
-                                         .log_time_ns = time_ns,
-                                         .payload = payload};
-    entries[count++] = record.entry;
-    (void)dgraft_record_encode(&record, records + records_bytes);
-    records_bytes += dgraft_record_bytes((uint32_t)size);
-}
-
-static void add_text(const char *text)
-{
-    add(DGRAFT_ENTRY_COMMAND, 0, 0, text, strlen(text));
-}
-
-static void add_put(const char *key, const char *value)
-{
-    uint8_t bytes[8192];
-    add(DGRAFT_ENTRY_COMMAND, 0, KV_PUT, bytes, kv_bytes_entry(bytes, key, value));
-}
-
-static void add_session(struct dgraft_session_entry entry)
-{
-    uint8_t bytes[DGRAFT_SESSION_BYTES];
-    dgraft_session_entry_encode(&entry, bytes);
-    add(DGRAFT_ENTRY_SESSION, 0, 0, bytes, sizeof bytes);
-}
-
-static void add_in_session(dgraft_index session, uint64_t sequence)
-{
-    uint8_t bytes[DGRAFT_SESSION_BYTES + 2] = {[DGRAFT_SESSION_BYTES] = 'h', 'i'};
-    dgraft_session_head_encode(&(struct dgraft_session_head){session, sequence}, bytes);
-    add(DGRAFT_ENTRY_COMMAND, DGRAFT_RECORD_IN_SESSION, 0, bytes, sizeof bytes);
-}
-
-static struct dgraft_storage *open_storage(void)
-{
-    struct dgraft_storage *storage;
-    const struct dgraft_storage_options small = {.segment_bytes = 8192};
-    cr_assert_eq(dgraft_storage_open(fs, "n1", &small, &storage, &why), DGRAFT_OK, "%s", why.text);
-    return storage;
-}
-
-static void write_batch(dgraft_index commit)
-{
-    struct dgraft_storage *storage = open_storage();
-    const struct iovec piece = {records, records_bytes};
-    const struct dgraft_storage_write write = {.state = true,
-                                               .term = term,
-                                               .log = true,
-                                               .keep = keep,
-                                               .first = keep + 1,
-                                               .count = count,
-                                               .last = {keep + count, term},
-                                               .records = &piece,
-                                               .record_pieces = 1,
-                                               .commit = commit,
-                                               .membership = 1,
-                                               .entries = entries};
-    cr_assert_eq(dgraft_storage_prepare(storage, &write), DGRAFT_OK);
-    dgraft_storage_perform(storage);
-    cr_assert_eq(dgraft_storage_complete(storage, &why), DGRAFT_OK, "%s", why.text);
-    cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
-    keep += count;
-    count = 0;
-    records_bytes = 0;
-}
-
-/* Writes one committed entry that fills a segment. */
-static void fill_segment(void)
-{
-    static const uint8_t filler[8192];
-    add(DGRAFT_ENTRY_COMMAND, 0, 0, filler, sizeof filler);
-    write_batch(keep + count);
-}
-
-static void write_snapshot(dgraft_index index, const struct sessions *sessions)
-{
-    const struct dgraft_members members = {
-        .count = 1, .items = {{.id = 1, .roles = DGRAFT_MEMBER_VOTER, .address = "127.0.0.1:1"}}};
-    struct dgraft_snapshot_writer writer = {.size = 0};
-    struct dgraft_storage *storage = open_storage();
-    cr_assert(dgraft_snapshot_state_begin(&writer, 1, &members, sessions));
-    const struct dgraft_snapshot snapshot = {
-        {index, term}, writer.size, dgraft_snapshot_digest(writer.bytes, writer.size)};
-    cr_assert_eq(dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &snapshot, 65536, &why), DGRAFT_OK);
-    cr_assert_eq(dgraft_storage_snapshot_write(storage, DGRAFT_SNAPSHOT_OWN, 0, writer.bytes, writer.size, &why),
-                 DGRAFT_OK);
-    for (bool done = false; !done;) {
-        cr_assert_eq(dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &done, &why), DGRAFT_OK);
-    }
-    cr_assert_eq(dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_OWN, &why), DGRAFT_OK);
-    dgraft_storage_snapshot_adopt(storage, DGRAFT_SNAPSHOT_OWN);
-    cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
-    free(writer.bytes);
-}
-
-static bool has_segment(unsigned sequence, char path[64])
-{
-    (void)snprintf(path, 64, "n1/log-%016u", sequence);
-    const int file = fs->ops->open(fs, path, DGRAFT_FS_READ);
-    return file >= 0 && fs->ops->close(fs, file) == 0;
-}
-
-/* Removes all segments but the newest. */
-static void compact(void)
-{
-    char path[64];
-    for (unsigned sequence = 1; has_segment(sequence + 1, path) && has_segment(sequence, path); sequence++) {
-        cr_assert_eq(fs->ops->unlink(fs, path), 0, "%s", path);
-    }
-}
-
-static bool show(void)
-{
-    free(out);
-    free(messages);
-    options.stream = open_memstream(&out, &out_bytes);
-    options.messages = open_memstream(&messages, &messages_bytes);
-    const bool good = log_show(&options, fs, "n1");
-    cr_assert(fclose(options.stream) == 0 && fclose(options.messages) == 0);
-    return good;
-}
-
-/* Returns "INDEX:STATUS " for each entry in the output, and "TYPE:FIRST-LAST " for each range. */
-static const char *story(void)
-{
-    static char text[1024];
-    size_t used = 0;
-    text[0] = '\0';
-    for (const char *line = out; *line != '\0'; line = strchr(line, '\n') + 1) {
-        const char *word;
-        int first;
-        int last;
-        json_t *object = json_loadb(line, strcspn(line, "\n"), JSON_ALLOW_NUL, NULL);
-        cr_assert_not_null(object, "%s", line);
-        if (json_unpack(object, "{si ss}", "index", &first, "status", &word) == 0) {
-            used += (size_t)snprintf(text + used, sizeof text - used, "%d:%s ", first, word);
-        } else if (json_object_get(object, "verdict") == NULL &&
-                   json_unpack(object, "{ss si si}", "type", &word, "first", &first, "last", &last) == 0) {
-            used += (size_t)snprintf(text + used, sizeof text - used, "%s:%d-%d ", word, first, last);
-        }
-        json_decref(object);
-    }
-    return text;
-}
 
 /* Both commands must tell the same. */
 static void expect_story(const char *expected)
@@ -273,7 +76,7 @@ Test(log, takes_sessions_from_the_snapshot_of_a_compacted_log)
     add_in_session(2, 3);
     add_in_session(1, 10);
     write_batch(9);
-    write_snapshot(6, &sessions);
+    write_snapshot(6, &sessions, NULL);
     dgraft_sessions_free(&sessions);
     compact();
     expect_story("3:ok 4:duplicate 5:ok 6:unverified 7:duplicate 8:ok 9:rejected ");
@@ -356,35 +159,6 @@ Test(log, counts_exactly_although_prefixes_are_merged)
     cr_assert_not_null(strstr(out, "\"count\":3002,\"bytes\":216176,\"name\":\"PUT\""));
 }
 
-/* Changes the directory when --follow lists it after its first output. */
-static struct dgraft_fs_ops hooked;
-static const struct dgraft_fs_ops *plain;
-static void (*meanwhile)(void);
-
-static int list_after_change(struct dgraft_fs *self, const char *path, int (*found)(void *, const char *),
-                             void *context)
-{
-    if (out_bytes > 0) {
-        self->ops = plain;
-        meanwhile();
-    }
-    return plain->list(self, path, found, context);
-}
-
-static bool follow(dgraft_index from, dgraft_index to, void (*change)(void))
-{
-    plain = fs->ops;
-    hooked = *plain;
-    hooked.list = list_after_change;
-    fs->ops = &hooked;
-    meanwhile = change;
-    options.mode = LOG_MODE_FOLLOW;
-    options.seconds = 20;
-    options.filter.from = from;
-    options.filter.to = to;
-    return show();
-}
-
 static void truncate_last(void)
 {
     keep = 2, term = 2;
@@ -416,4 +190,58 @@ Test(log, follow_says_that_compaction_overtook_it)
     write_batch(2);
     cr_assert_not(follow(2, 5, overtake));
     cr_assert_str_eq(story(), "2:ok gap:3-4 5:ok ", "%s", story());
+}
+
+static void commit_all(void)
+{
+    add_text("newest");
+    write_batch(keep);
+}
+
+Test(log, follow_says_that_entries_were_committed)
+{
+    add_text("one");
+    add_text("two");
+    write_batch(1);
+    options.json = false;
+    cr_assert(follow(2, 4, commit_all), "%s", messages);
+    cr_assert_not_null(strstr(messages, "entries 2 to 3 are committed: ok"), "%s", messages);
+}
+
+Test(log, selects_an_exact_key_and_the_last_matches)
+{
+    add_put("a", "1");
+    add_put("a", "2");
+    write_batch(3);
+    add_put("ab", "a");
+    add_put("a", "3");
+    add_put("b", "a");
+    write_batch(6);
+    options.filter.key = "a", options.filter.key_bytes = 1;
+    for (options.last = 1; options.last <= 4; options.last++) {
+        cr_assert(show());
+        cr_assert_str_eq(story(), options.last == 1 ? "5:ok " : options.last == 2 ? "3:ok 5:ok " : "2:ok 3:ok 5:ok ");
+    }
+}
+
+Test(log, fails_at_a_gap_that_may_hide_a_match)
+{
+    add_text("before");
+    write_batch(2);
+    write_snapshot(9, &(struct sessions){.count = 0}, NULL);
+    keep = 9, restart = term, time_ns += 10 * S;
+    add_text("after");
+    write_batch(10);
+    cr_assert_not(show());
+    cr_assert_str_eq(story(), "1:ok 2:ok gap:3-9 10:ok ", "%s", story());
+    options.mode = LOG_MODE_STATS;
+    cr_assert_not(show());
+    options = (struct log_options){.filter = LOG_FILTER_ALL, .last = 1};
+    cr_assert(show(), "%s", messages);
+    options.last = 0, options.filter.from = 10;
+    cr_assert(show(), "%s", messages);
+    options.filter.from = 1, options.filter.since_ns = time_ns + 1;
+    cr_assert(show(), "%s", messages);
+    options.filter.since_ns = 0, options.filter.until_ns = 999 * S;
+    cr_assert(show(), "%s", messages);
 }

@@ -17,11 +17,13 @@
 enum option_key {
     OPTION_JSON = 'j',
     OPTION_FOLLOW = 'f',
+    OPTION_LAST = 'n',
     OPTION_FROM = 256,
     OPTION_TO,
     OPTION_INDEX,
     OPTION_SINCE,
     OPTION_UNTIL,
+    OPTION_KEY,
     OPTION_PREFIX,
     OPTION_KIND,
     OPTION_TAG,
@@ -44,29 +46,38 @@ struct arguments {
 };
 
 static const struct argp_option options[] = {
-    {NULL, 0, NULL, 0, "Filters; an entry must match all of them:", 1},
-    {"from", OPTION_FROM, "I", 0, "Entries from index I on", 0},
-    {"to", OPTION_TO, "I", 0, "Entries up to index I", 0},
-    {"index", OPTION_INDEX, "I", 0, "The entry at index I", 0},
-    {"since", OPTION_SINCE, "TIME", 0, "Entries from this time on", 0},
-    {"until", OPTION_UNTIL, "TIME", 0, "Entries up to and including this time", 0},
-    {"prefix", OPTION_PREFIX, "TEXT", 0, "Keys, or another program's commands, that begin with TEXT", 0},
-    {"kind", OPTION_KIND, "KINDS", 0,
-     "Any of put,delete,command,session,membership,noop; put-if,delete-if: only those with a condition", 0},
-    {"tag", OPTION_TAG, "N", 0, "Entries with this tag", 0},
-    {"session", OPTION_SESSION, "ID", 0, "Entries of this session", 0},
-    {"grep", OPTION_GREP, "TEXT", 0, "Entries whose bytes or decoded text contain TEXT", 0},
+    {NULL, 0, NULL, 0, "Filters (an entry must match all of them):", 1},
+    {"from", OPTION_FROM, "INDEX", 0, "Start at this index", 0},
+    {"to", OPTION_TO, "INDEX", 0, "Stop after this index", 0},
+    {"index", OPTION_INDEX, "INDEX", 0, "Show the entry at this index", 0},
+    {"since", OPTION_SINCE, "TIME", 0, "Start at this time", 0},
+    {"until", OPTION_UNTIL, "TIME", 0, "Stop after this time", 0},
+    {"key", OPTION_KEY, "KEY", 0, "Show writes to exactly this key", 0},
+    {"prefix", OPTION_PREFIX, "TEXT", 0, "Show keys that begin with TEXT; in another program's log, commands that do",
+     0},
+    {"kind", OPTION_KIND, "KIND,...", 0,
+     "Show these kinds: put, delete, command, session, membership, noop. Use put-if and delete-if for writes with a "
+     "condition",
+     0},
+    {"tag", OPTION_TAG, "N", 0, "Show entries with this tag", 0},
+    {"session", OPTION_SESSION, "ID", 0, "Show entries of this session", 0},
+    {"grep", OPTION_GREP, "TEXT", 0, "Show entries whose line or bytes contain TEXT", 0},
     {NULL, 0, NULL, 0, "Output:", 2},
-    {"json", OPTION_JSON, NULL, 0, "One JSON object a line, with the exact bytes", 0},
-    {"raw", OPTION_RAW, NULL, 0, "Write the bytes of the one entry that matches; of a PUT, the value", 0},
-    {"stats", OPTION_STATS, NULL, 0, "Say what fills the disk, by kind, tag and key prefix", 0},
-    {"follow", OPTION_FOLLOW, NULL, 0, "Print new entries as they are written; --from or --since begins earlier", 0},
+    {"last", OPTION_LAST, "N", 0, "Print only the last N matches", 0},
+    {"json", OPTION_JSON, NULL, 0, "Print one JSON object per line, with the exact bytes", 0},
+    {"raw", OPTION_RAW, NULL, 0,
+     "Write the value of a PUT, or the bytes of another entry. Exactly one entry must match", 0},
+    {"stats", OPTION_STATS, NULL, 0, "Show disk usage by kind, tag and key prefix", 0},
+    {"follow", OPTION_FOLLOW, NULL, 0,
+     "Print new entries as they are written, and say when they are committed. Add --last, --from or --since to start "
+     "earlier",
+     0},
     {"seconds", OPTION_SECONDS, "SECONDS", 0, "Stop following after this long, such as 90 or 5m", 0},
     {"decoder", OPTION_DECODER, "COMMAND", 0,
-     "Start this program once, without a shell. It reads a line 'INDEX TAG HEX' for each command, and prints a line of "
-     "text",
+     "Turn commands into text with this program, which runs without a shell. It must answer each line 'INDEX TAG HEX' "
+     "with one line",
      0},
-    {"decoder-timeout", OPTION_DECODER_TIMEOUT, "SECONDS", 0, "How long to wait for each of its lines (10)", 0},
+    {"decoder-timeout", OPTION_DECODER_TIMEOUT, "SECONDS", 0, "Wait this long for each answer (10)", 0},
     {0},
 };
 
@@ -117,6 +128,10 @@ static error_t parse_filter(int key, char *argument, const struct argp_state *st
         return 0;
     case OPTION_UNTIL:
         filter->until_ns = time_or_misuse(state, "--until", argument).last_ns;
+        return 0;
+    case OPTION_KEY:
+        filter->key = argument;
+        filter->key_bytes = strlen(argument);
         return 0;
     case OPTION_PREFIX:
         filter->prefix = argument;
@@ -186,6 +201,10 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case OPTION_JSON:
         arguments->show.json = true;
         return 0;
+    case OPTION_LAST:
+        arguments->show.last = (size_t)cli_value_number(state, "--last", argument, 1, 10000000);
+        arguments->show.only_new = false;
+        return 0;
     case OPTION_RAW:
         choose_mode(&arguments->show, LOG_MODE_RAW, state);
         return 0;
@@ -241,14 +260,17 @@ const struct argp command_log_argp = {
     options,
     parse,
     "PATH...",
-    "Prints one line for each entry in a node's directory or segment: index, time, term, kind, session, status, "
-    "and "
-    "the key or the program's bytes. Only entries with the status 'ok' are known to have taken effect. Reads only; "
-    "the node may be running."
-    "\vTIME is " CLI_WHEN_FORMS ". It is local time unless it names a zone; the output is in UTC. "
-    "Exit code: 0 everything was read, 1 something is damaged, was skipped or failed, 2 misuse.\n\n"
+    "Prints the entries in a node's directory or segment, one per line: index, time, term, kind, session, status and "
+    "content. It changes nothing, and the node may be running."
+    "\vOnly entries with the status 'ok' are known to have taken effect. A write is 'failed' if its condition did not "
+    "hold, and 'unknown' if these files do not show whether it held.\n\n"
+    "TIME is a time such as " CLI_WHEN_FORMS ". It is local unless it names a zone; the output is in UTC. " INPUT_HELP
+    "\n\n"
+    "Exit code: 0 the log was read, even if nothing matched; 1 it is damaged or has a gap, or --raw or the decoder "
+    "failed; 2 misuse.\n\n"
     "Examples:\n"
-    "  raftctl log n1 --since 5m --kind put,delete\n"
+    "  raftctl log n1 --since 5min --kind put,delete\n"
+    "  raftctl log n1 --key config/port --last 3\n"
     "  raftctl log n1 --prefix users/ --json\n"
     "  raftctl log n1 --stats",
     NULL,

@@ -20,7 +20,7 @@ enum log_kind {
 };
 #define LOG_KINDS 8u
 
-/* A bit for each of raftd's commands. The log does not say whether a condition held, so those with one are kinds of their own. */
+/* A bit for each of raftd's commands. */
 #define LOG_KINDS_KEYED (1u << LOG_KIND_PUT | 1u << LOG_KIND_DELETE | 1u << LOG_KIND_PUT_IF | 1u << LOG_KIND_DELETE_IF)
 
 /* Views of a record's contents. */
@@ -43,6 +43,8 @@ struct log_filter {
     dgraft_index session; /* 0: any */
     const char *prefix;   /* NULL: any */
     size_t prefix_bytes;
+    const char *key; /* NULL: any */
+    size_t key_bytes;
     const char *text; /* NULL: any */
     size_t text_bytes;
 };
@@ -87,6 +89,26 @@ LOG_INLINE bool log_entry_has_key(const struct log_entry *entry)
     return (LOG_KINDS_KEYED >> entry->kind & 1) != 0;
 }
 
+LOG_INLINE bool log_entry_has_condition(const struct log_entry *entry)
+{
+    return entry->kind == LOG_KIND_PUT_IF || entry->kind == LOG_KIND_DELETE_IF;
+}
+
+/* Checks the payload's own checksum, which the passes skip in an intact batch. */
+LOG_INLINE bool log_entry_is_intact(const struct log_entry *entry)
+{
+    const struct dgraft_record *record = entry->record;
+    return entry->bytes != NULL &&
+           dgraft_crc32c(0, record->payload, record->entry.payload_bytes) == record->entry.checksum;
+}
+
+LOG_INLINE bool log_filter_selects_key(const struct log_filter *filter, const uint8_t *key, size_t size)
+{
+    return (filter->key == NULL || (size == filter->key_bytes && memcmp(key, filter->key, size) == 0)) &&
+           (filter->prefix == NULL ||
+            (size >= filter->prefix_bytes && memcmp(key, filter->prefix, filter->prefix_bytes) == 0));
+}
+
 /* Another program's commands have no keys, so their beginning counts. */
 LOG_INLINE bool log_entry_has_prefix(const struct log_filter *filter, const struct log_entry *entry)
 {
@@ -107,6 +129,8 @@ LOG_INLINE bool log_filter_selects(const struct log_filter *filter, const struct
            (filter->kinds == 0 || (filter->kinds >> entry->kind & 1) != 0) &&
            (!filter->has_tag || record->tag == filter->tag) &&
            (filter->prefix == NULL || log_entry_has_prefix(filter, entry)) &&
+           (filter->key == NULL || (log_entry_has_key(entry) &&
+                                    log_filter_selects_key(filter, entry->command.key, entry->command.key_bytes))) &&
            (filter->session == 0 || (entry->bytes != NULL && inspect_session_of(record).session == filter->session));
 }
 

@@ -8,12 +8,11 @@
 #include <inspect_hint.h>
 #include <inspect_object.h>
 #include <inspect_payload.h>
-#include <inspect_view.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
-enum { PATH_BYTES = 4096, TERMINAL_BYTES_MAX = 1000 };
+enum { PATH_BYTES = 4096, COLUMNS_BYTES = 160, TERMINAL_BYTES_MAX = 1000 };
 
 void log_print_heading(const struct log_options *options)
 {
@@ -21,8 +20,19 @@ void log_print_heading(const struct log_options *options)
                   "status", "content");
 }
 
-/* Returns the entry as text, which the caller frees; NULL if there is no memory. */
-static char *describe(const struct log_line *line)
+static const char *condition_name(enum log_condition condition)
+{
+    return condition == LOG_CONDITION_HELD ? "held" : condition == LOG_CONDITION_FAILED ? "failed" : "unknown";
+}
+
+const char *log_line_status(const struct log_line *line)
+{
+    const bool applied = line->status == INSPECT_STATUS_OK || line->status == INSPECT_STATUS_UNVERIFIED;
+    const bool held = line->condition == LOG_CONDITION_NONE || line->condition == LOG_CONDITION_HELD;
+    return applied && !held ? condition_name(line->condition) : inspect_status_name(line->status);
+}
+
+char *log_line_content(const struct log_line *line)
 {
     const struct dgraft_record *record = line->entry.record;
     const size_t size = line->decoded != NULL ? 4 * line->decoded_bytes + 8 : inspect_hint_bytes(record);
@@ -36,27 +46,46 @@ static char *describe(const struct log_line *line)
     return (log_entry_has_key(&line->entry) ? inspect_hint : inspect_hint_foreign)(record, DGRAFT_ACCEPT, text, size);
 }
 
-static bool print_text(const struct log_options *options, const char *path, const struct log_line *line)
+char *log_line_text(const struct log_line *line, size_t content_bytes_max)
 {
     const struct dgraft_record *record = line->entry.record;
     char time[CLI_RFC3339_BYTES];
     char session[24] = "-";
-    char *text = describe(line);
-    if (text == NULL) {
-        return false;
+    char *content = log_line_content(line);
+    if (content == NULL) {
+        return NULL;
     }
     if (record->payload != NULL && inspect_session_of(record).session != 0) {
         (void)snprintf(session, sizeof session, "%" PRIu64, inspect_session_of(record).session);
+    }
+    const size_t size = strlen(content);
+    size_t shown = content_bytes_max != 0 && size > content_bytes_max ? content_bytes_max : size;
+    while (shown > 0 && (content[shown] & 0xc0) == 0x80) { /* within a character */
+        shown--;
+    }
+    char *text = malloc(COLUMNS_BYTES + shown);
+    if (text != NULL) {
+        (void)snprintf(text, COLUMNS_BYTES + shown, "%8" PRIu64 "  %-27s %5" PRIu64 "  %-10s %8s  %-*s%.*s%s",
+                       record->entry.index, cli_rfc3339(record->log_time_ns, time), record->entry.term,
+                       inspect_kind_name(record->entry.kind), session, size == 0 ? 0 : 13, log_line_status(line),
+                       (int)shown, content, shown < size ? "..." : "");
+    }
+    free(content);
+    return text;
+}
+
+static bool print_text(const struct log_options *options, const char *path, const struct log_line *line)
+{
+    const bool shorten = options->terminal && line->entry.kind == LOG_KIND_COMMAND;
+    char *text = log_line_text(line, shorten ? TERMINAL_BYTES_MAX : 0);
+    if (text == NULL) {
+        return false;
     }
     if (options->with_path) {
         char escaped[PATH_BYTES];
         (void)fprintf(options->stream, "%s: ", cli_escape_text(path, escaped, sizeof escaped));
     }
-    (void)fprintf(options->stream, "%8" PRIu64 "  %-27s %5" PRIu64 "  %-10s %8s  ", record->entry.index,
-                  cli_rfc3339(record->log_time_ns, time), record->entry.term, inspect_kind_name(record->entry.kind),
-                  session);
-    const bool shorten = options->terminal && line->entry.kind == LOG_KIND_COMMAND;
-    inspect_text_finish(options->stream, line->status, text, shorten ? TERMINAL_BYTES_MAX : 0);
+    (void)fprintf(options->stream, "%s\n", text);
     free(text);
     return true;
 }
@@ -75,29 +104,44 @@ static bool add_content(json_t *object, const struct log_line *line)
         output_set_bytes(object, "command", entry->bytes, entry->size);
         return true;
     }
-    char *text = describe(line);
+    char *text = log_line_content(line);
     const bool added = json_object_set_new(object, "text", text == NULL ? NULL : json_string(text)) == 0;
     output_set_bytes(object, "payload", entry->bytes, entry->size);
     free(text);
     return added;
 }
 
-static bool print_json(const struct log_options *options, const char *path, const struct log_line *line)
+json_t *log_line_object(const struct log_line *line, const char *type, const char *path)
 {
     const struct dgraft_record *record = line->entry.record;
     char escaped[PATH_BYTES];
-    json_t *object = json_pack("{ss ss sI sI ss si sI}", "type", "entry", "path",
+    json_t *object = json_pack("{ss ss sI sI ss si sI}", "type", type, "path",
                                cli_escape_text(path, escaped, sizeof escaped), "index", (json_int_t)record->entry.index,
                                "term", (json_int_t)record->entry.term, "kind", inspect_kind_name(record->entry.kind),
                                "tag", (int)record->tag, "length", (json_int_t)record->entry.payload_bytes);
     if (object == NULL) {
-        return false;
+        return NULL;
     }
     inspect_object_entry(object, record, record->payload != NULL ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_CHECKSUM,
                          line->status);
-    const bool complete = record->payload == NULL || add_content(object, line);
+    if ((record->payload != NULL && !add_content(object, line)) ||
+        (line->condition != LOG_CONDITION_NONE &&
+         (json_object_set_new(object, "status", json_string(log_line_status(line))) != 0 ||
+          json_object_set_new(object, "condition", json_string(condition_name(line->condition))) != 0))) {
+        json_decref(object);
+        return NULL;
+    }
+    return object;
+}
+
+static bool print_json(const struct log_options *options, const char *path, const struct log_line *line)
+{
+    json_t *object = log_line_object(line, "entry", path);
+    if (object == NULL) {
+        return false;
+    }
     inspect_object_print(options->stream, object);
-    return complete;
+    return true;
 }
 
 bool log_print_entry(const struct log_options *options, const char *path, const struct log_line *line)
@@ -124,7 +168,7 @@ void log_print_range(const struct log_options *options, const char *path, const 
 {
     char escaped[PATH_BYTES];
     log_print_message(options, path, "entries %" PRIu64 " to %" PRIu64 " %s", range.first, range.last, text);
-    if (options->json) {
+    if (options->json && options->mode != LOG_MODE_STATS) {
         inspect_object_print(options->stream, json_pack("{ss ss sI sI}", "type", type, "path",
                                                         cli_escape_text(path, escaped, sizeof escaped), "first",
                                                         (json_int_t)range.first, "last", (json_int_t)range.last));

@@ -2,17 +2,29 @@
 #ifndef LOG_PRINT_H
 #define LOG_PRINT_H
 
+#include "log_conditions.h"
 #include "log_show.h"
 
-#include <inspect_history.h>
+#include <jansson.h>
 
 /* An entry, and what is known about it. */
 struct log_line {
     struct log_entry entry;
     enum inspect_status status;
+    enum inspect_status once_committed; /* what UNCOMMITTED will become */
+    enum log_condition condition;
     const uint8_t *decoded; /* the decoder's text; NULL: none */
     size_t decoded_bytes;
 };
+
+/* Returns the status as it is printed. A committed write is "failed" or "unknown" unless its condition held. */
+const char *log_line_status(const struct log_line *line);
+
+/* Return the last column, the line with at most so much of that column (0: all), and the JSON object. The caller frees
+ * them. NULL: there is no memory. */
+char *log_line_content(const struct log_line *line);
+char *log_line_text(const struct log_line *line, size_t content_bytes_max);
+json_t *log_line_object(const struct log_line *line, const char *type, const char *path);
 
 void log_print_heading(const struct log_options *options);
 

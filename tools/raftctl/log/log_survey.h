@@ -1,0 +1,50 @@
+/* The first pass over a log. It learns the history (inspect_history.h), reports damage, counts, and finds out whether
+ * any entry can match. */
+#ifndef LOG_SURVEY_H
+#define LOG_SURVEY_H
+
+#include "log_conditions.h"
+#include "log_show.h"
+#include "log_stats.h"
+
+struct log_survey {
+    /* Set by the caller, who leaves the rest zero */
+    const struct log_options *options;
+    struct dgraft_fs *fs;
+    const char *path;
+    struct log_filter needle;          /* log_grep.h */
+    struct log_conditions *conditions; /* gets the keys of conditions that may be shown */
+    struct log_stats *stats;           /* NULL: this pass does not count */
+    enum log_owner owner;              /* becomes OTHER at a command that is not raftd's */
+
+    /* The results */
+    struct inspect_history history;
+    bool may_match;
+    bool has_keys;
+    bool has_gap;
+    bool damaged;
+    bool other_store; /* the directory was replaced */
+    bool interrupted; /* the last poll found a truncation or a gap */
+    dgraft_index first;
+    uint64_t first_ns;
+    struct inspect_place before_since; /* of the newest batch that begins before --since */
+
+    uint64_t store;
+    bool following;            /* only new batches are read */
+    struct dgraft_batch batch; /* that is being read */
+    bool skipping;             /* its records */
+    bool accepts_gap;
+    bool stalled; /* at a gap */
+};
+
+/* Read the whole log, or what was written since the last call. Both return as dgraft_inspect does. */
+enum dgraft_status log_survey_read(struct log_survey *survey, struct dgraft_why *why);
+enum dgraft_status log_survey_poll(struct log_survey *survey, struct dgraft_why *why);
+
+/* A damaged batch may show records from an earlier use of its file. */
+static inline bool log_batch_has(const struct dgraft_batch *batch, const struct dgraft_record *record)
+{
+    return record->entry.index != 0 && record->entry.index - batch->first < batch->count;
+}
+
+#endif
