@@ -70,6 +70,7 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
         dgraft_reader_restart(&storage->reader);
     }
     dropping->end = kept;
+    dropping->restart = log->restart_sequence;
     dropping->count = (size_t)(kept - dropping->next);
     dropping->segments = true;
 }
@@ -90,7 +91,7 @@ static int retire_segment(struct dgraft_storage *storage, uint64_t sequence)
 {
     struct dgraft_pool *pool = &storage->writer.pool;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
-    if (dgraft_kept_add(storage, sequence)) {
+    if (sequence >= storage->dropping.restart && dgraft_kept_add(storage, sequence)) {
         return dgraft_disk_sync_directory(&storage->disk);
     }
     const size_t most = most_reused(storage);

@@ -14,9 +14,9 @@ if(BUG STREQUAL clock)
     replace("context.time_ns" "(timespec_get(&now, TIME_UTC), now.tv_sec * UINT64_C(1000000000) + now.tv_nsec)")
     replace("struct dgraft_replica_context context;" "struct dgraft_replica_context context; struct timespec now;")
 elseif(BUG STREQUAL pid)
-    replace("++locks->last_fence" "++locks->last_fence << 32 | getpid()")
+    replace("request->index" "request->index << 32 | getpid()")
 elseif(BUG STREQUAL address)
-    replace("++locks->last_fence" "(uintptr_t)lease + (uintptr_t)locks") # a sanitizer's heap has a fixed address
+    replace("request->index" "(uintptr_t)lease + (uintptr_t)locks") # a sanitizer's heap has a fixed address
 elseif(BUG STREQUAL save)
     replace("dgraft_replica_write(writer, &locks->last_fence," "dgraft_replica_write(writer, &(uint64_t){0},")
 elseif(BUG STREQUAL load)

@@ -1,6 +1,7 @@
 """Replicas in this process: calls, their errors, and exceptions in the user's functions."""
 
 import gc
+import os
 import time
 import weakref
 from concurrent.futures import ThreadPoolExecutor

@@ -78,7 +78,7 @@ void sim_kv_node_format(struct sim_kv_node *node, uint64_t number, enum sim_disk
         use == SIM_DISK_REPLACES
             ? dgraft_storage_format_replacement(&node->disk->fs, DIRECTORY, &identity, &why)
             : dgraft_storage_format(&node->disk->fs, DIRECTORY, &identity, &first, use == SIM_DISK_INITIAL, &why);
-    if (status == DGRAFT_OK && use == SIM_DISK_INITIAL && world->run->plan.seed % 2 == 1) {
+    if (status == DGRAFT_OK && use == SIM_DISK_INITIAL && world->run->options.seed % 2 == 1) {
         status = inherit_log(node, &why);
     }
     if (status != DGRAFT_OK) {

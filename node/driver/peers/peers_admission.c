@@ -29,7 +29,7 @@
 #include "marker_files.h"
 #include "peers_parts.h"
 
-#include <dgraft/advice.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -325,10 +325,10 @@ bool dgraft_peers_is_other_disk(const struct peers *peers, dgraft_node_id id, ui
 /* Writes how to make a new directory for a member. Returns `advice`. */
 static const char *replacement_advice(dgraft_node_id id, char advice[ADVICE_BYTES])
 {
-    (void)snprintf(advice, ADVICE_BYTES,
-                   dgraft_advice("`directory_lost` or dgraft_node_format_replacement for node %u",
-                                 "`raftctl format DIR --node %u --replace SERVERS`"),
-                   id);
+    (void)snprintf(advice, ADVICE_BYTES, "%s %u%s",
+                   dgraft_remedy("dgraft_node_format_replacement for node", "`directory_lost` for node",
+                                 "`raftctl format DIR --node"),
+                   id, dgraft_advice("", " --replace SERVERS`"));
     return advice;
 }
 

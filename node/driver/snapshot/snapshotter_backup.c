@@ -102,8 +102,8 @@ enum dgraft_status dgraft_backups_begin(struct snapshotter *snapshotter, uint64_
     const struct base *base = snapshotter->base;
     if (!dgraft_machine_saves(&base->options.machine)) {
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
-                              "the program cannot save its state, so its log is the only copy; give it `save` and "
-                              "`load` (with node.h: `snapshot` and `restore`), or stop a node and copy its directory");
+                              "the program cannot save its state, so its log is the only copy; let it save and load "
+                              "its state, or stop a node and copy its directory");
     }
     if (find_backup(snapshotter, id) != NULL) {
         return DGRAFT_OK;

@@ -220,7 +220,7 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
 {
     return snapshotter->receiving.queue_count == 0 || dgraft_machine_loads(&snapshotter->base->options.machine) ||
            cannot_use(why, "a leader sends a snapshot, and this program's state machine cannot load one",
-                      "start this node with a program that sets `restore` or `stream`");
+                      "start this node with a program that can load a saved state");
 }
 
 /* Returns whether a snapshot may get its name. The sender's term must be durable as this node's own first. Otherwise a

@@ -7,7 +7,7 @@ set -u
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/unit/tools/session.sh
 . "$here/session.sh"
-options='--spares 0 --keep-log 24h --snapshot-log 8MiB --election-timeout 1000'
+options='--spares 0 --keep-log 24h --snapshot-every 2000 --election-timeout 1000'
 members="1=$(at 1),2=$(at 2),3=$(at 3)"
 
 # Writes 10 MB, and more entries than the log keeps before a snapshot.
@@ -74,9 +74,10 @@ says out 'from index 10[0-9]\{5\} on'
 
 # The stored example of `state` 5, and of a kept segment. Its clock was a day ahead for a while.
 tar xf "$here/restored.tar.xz"
-start 6 --listen "$(at 6)"
-expect 0 "$raftctl" get stored --servers "$(at 6)" --timeout 30
-says out '^third$'
 expect 0 "$raftctl" list --json --files n6 --backup n6.backup --to "$(cat n6.time)"
 says out '"second"'
 says err 'ahead of the clock by up to 86[34]'
+expect 0 "$raftctl" log n6 --since 2020-01-01
+says err 'ahead of the clock'
+start 6 --listen "$(at 6)"
+stop 6

@@ -30,8 +30,7 @@ static const struct argp_option options[] = {
     {"join", 'j', "SERVERS", 0,
      "Instead of --cluster and --members: join the cluster of these servers, HOST:PORT,... At least one must run", 0},
     {"replace", 'r', "SERVERS", 0,
-     "Instead of --join: make a new directory for a member of the cluster of these servers whose disk is lost for good",
-     0},
+     "Make a new directory for a member whose disk is lost for good. SERVERS are other members", 0},
     {"key", 'k', "FILE", 0, "With --join or --replace: the key file for these servers (default: $DGRAFT_KEY)", 0},
     {0},
 };
@@ -139,25 +138,21 @@ static enum dgraft_status format_initial_member(struct format_arguments *argumen
     return arguments->other_program ? format_other(&what, why) : format_from(&what, why);
 }
 
-const struct argp command_format_argp = {
-    options,
-    format_parse,
-    "DIR",
-    "Makes DIR, which must not exist or be empty, for one node of a new cluster: its "
-    "identity, and a log that begins "
-    "with the list of members."
-    "\v"
-    "Examples:\n"
-    "  # The first of three nodes:\n"
-    "  raftctl format node1 --cluster demo --node 1 \\\n"
-    "    --members 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003\n"
-    "  # A fourth, later:\n"
-    "  raftctl format node4 --node 4 --join 127.0.0.1:7001\n"
-    "  # A new disk for the third, whose old one died:\n"
-    "  raftctl format node3 --node 3 --replace 127.0.0.1:7001",
-    format_children,
-    NULL,
-    NULL};
+const struct argp command_format_argp = {options,
+                                         format_parse,
+                                         "DIR",
+                                         "Makes the directory of a new node. DIR must be missing or empty."
+                                         "\vExamples:\n"
+                                         "  # The first of three nodes:\n"
+                                         "  raftctl format node1 --cluster demo --node 1 \\\n"
+                                         "    --members 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003\n"
+                                         "  # A fourth, later:\n"
+                                         "  raftctl format node4 --node 4 --join 127.0.0.1:7001\n"
+                                         "  # A new disk for the third, whose old one died:\n"
+                                         "  raftctl format node3 --node 3 --replace 127.0.0.1:7001",
+                                         format_children,
+                                         NULL,
+                                         NULL};
 
 int format_run(const char *program, struct format_arguments *arguments)
 {

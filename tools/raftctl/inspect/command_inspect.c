@@ -32,8 +32,8 @@ struct arguments {
     bool json;
     bool rows_chosen;
     bool follow;
-    uint64_t seconds; /* 0: no limit */
-    char **paths;     /* the arguments that are not options */
+    uint64_t duration_ns; /* 0: no limit */
+    char **paths;         /* the arguments that are not options */
     int path_count;
 };
 
@@ -72,7 +72,7 @@ static void choose_rows(struct arguments *arguments, enum inspect_rows rows, con
 
 static void check_follow(const struct arguments *arguments, const struct argp_state *state)
 {
-    if (!arguments->follow && arguments->seconds != 0) {
+    if (!arguments->follow && arguments->duration_ns != 0) {
         argp_error(state, "--seconds says for how long to --follow");
     }
     if (arguments->follow && arguments->path_count != 1) {
@@ -121,7 +121,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->follow = true;
         return 0;
     case OPTION_SECONDS:
-        arguments->seconds = cli_value_amount(state, "--seconds", argument, CLI_SECONDS, 1, 1000000000);
+        arguments->duration_ns = cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS,
+                                                  CLI_MILLISECOND_NS, CLI_YEAR_NS);
         return 0;
     case OPTION_RECORDS:
         choose_rows(arguments, INSPECT_ROWS_ALL, state);
@@ -206,7 +207,7 @@ const struct argp command_inspect_argp = {
     "Shows what a node's directory, or one of its files, holds: state slots, segments, batches and records. Then "
     "reports any damage, and ends with a verdict and a remedy. It changes nothing, and the node may be running."
     "\v" INPUT_HELP " For a large log, only the first and last batches and records are shown. Exit code: 0 all are "
-                    "healthy, 1 one is damaged, incomplete or cannot be read, 2 misuse.\n\n"
+    "healthy, 1 one is damaged, incomplete or cannot be read, 2 misuse.\n\n"
     "Examples:\n"
     "  raftctl inspect n1\n"
     "  raftctl inspect n1 --from 2 --payload json",
@@ -227,7 +228,7 @@ int command_inspect(int argc, char **argv)
                                         .path = arguments.paths[0],
                                         .options = &arguments.view,
                                         .json = arguments.json};
-        return inspect_follow_run(&follow, arguments.seconds) ? EXIT_SUCCESS : EXIT_FAILURE;
+        return inspect_follow_run(&follow, arguments.duration_ns) ? EXIT_SUCCESS : EXIT_FAILURE;
     }
     for (int i = 0; i < arguments.path_count; i++) {
         healthy = inspect_path(&arguments, arguments.paths[i]) && healthy;

@@ -174,12 +174,12 @@ static uint64_t now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-uint64_t inspect_follow_deadline(uint64_t seconds)
+uint64_t inspect_follow_deadline(uint64_t duration_ns)
 {
     const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)(SA_RESTART | SA_RESETHAND)};
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
-    return seconds == 0 ? UINT64_MAX : now_ms() + seconds * 1000;
+    return duration_ns == 0 ? UINT64_MAX : now_ms() + duration_ns / 1000000;
 }
 
 bool inspect_follow_wait(FILE *stream, uint64_t deadline)
@@ -191,9 +191,9 @@ bool inspect_follow_wait(FILE *stream, uint64_t deadline)
     return poll(&output, 1, POLL_MS) <= 0; /* a pipe without a reader reports an error */
 }
 
-bool inspect_follow_run(struct inspect_follow *follow, uint64_t seconds)
+bool inspect_follow_run(struct inspect_follow *follow, uint64_t duration_ns)
 {
-    const uint64_t deadline = inspect_follow_deadline(seconds);
+    const uint64_t deadline = inspect_follow_deadline(duration_ns);
     struct dgraft_why why = {.text = ""};
     enum dgraft_status status = inspect_follow_begin(follow, &why);
     if (status == DGRAFT_OK && !follow->json) {

@@ -28,9 +28,9 @@ DGRAFT_MUST_USE enum dgraft_status inspect_follow_begin(struct inspect_follow *f
  * not an error. */
 DGRAFT_MUST_USE enum dgraft_status inspect_follow_poll(struct inspect_follow *follow, struct dgraft_why *why);
 
-/* Follows until SIGINT, SIGTERM, or until `seconds` have passed (0: no limit), and prints how much was shown. Returns
+/* Follows until SIGINT, SIGTERM, or until `duration_ns` has passed (0: no limit), and prints how much was shown. Returns
  * false after an error. */
-bool inspect_follow_run(struct inspect_follow *follow, uint64_t seconds);
+bool inspect_follow_run(struct inspect_follow *follow, uint64_t duration_ns);
 
 /* The parts that `raftctl log --follow` shares. */
 
@@ -40,7 +40,7 @@ DGRAFT_MUST_USE enum dgraft_status inspect_segments_from(struct dgraft_fs *fs, c
                                                          struct dgraft_why *why);
 
 /* Catches the first SIGINT or SIGTERM, and returns the deadline for inspect_follow_wait. */
-uint64_t inspect_follow_deadline(uint64_t seconds);
+uint64_t inspect_follow_deadline(uint64_t duration_ns);
 
 /* Flushes the stream, and waits until the next poll. Returns false after the deadline or a signal, or if the stream has
  * lost its reader. */

@@ -8,7 +8,9 @@
 #include <cli_parse.h>
 #include <cli_value.h>
 #include <cli_when.h>
+#include <history_view.h>
 #include <input_files.h>
+#include <point_report.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -40,7 +42,7 @@ struct arguments {
     struct log_options show;
     uint64_t now_ns;
     char *decoder[LOG_DECODER_WORDS_MAX + 1]; /* the first is NULL if there is none */
-    uint64_t decoder_timeout_s;
+    uint64_t decoder_timeout_ns;
     char **paths;
     int path_count;
 };
@@ -177,7 +179,7 @@ static void check(const struct arguments *arguments, const struct argp_state *st
                                                  (stat(arguments->paths[0], &file) == 0 && !S_ISDIR(file.st_mode)))) {
         argp_error(state, "--follow wants one directory");
     }
-    if (show->mode != LOG_MODE_FOLLOW && show->seconds != 0) {
+    if (show->mode != LOG_MODE_FOLLOW && show->duration_ns != 0) {
         argp_error(state, "--seconds says for how long to --follow");
     }
     if (show->mode == LOG_MODE_RAW && (show->json || arguments->path_count != 1)) {
@@ -215,7 +217,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         choose_mode(&arguments->show, LOG_MODE_FOLLOW, state);
         return 0;
     case OPTION_SECONDS:
-        arguments->show.seconds = cli_value_amount(state, "--seconds", argument, CLI_SECONDS, 1, 1000000);
+        arguments->show.duration_ns = cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS,
+                                                       CLI_MILLISECOND_NS, CLI_YEAR_NS);
         return 0;
     case OPTION_DECODER:
         if (!log_decoder_split(argument, arguments->decoder)) {
@@ -223,7 +226,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         }
         return 0;
     case OPTION_DECODER_TIMEOUT:
-        arguments->decoder_timeout_s = cli_value_amount(state, "--decoder-timeout", argument, CLI_SECONDS, 1, 1000000);
+        arguments->decoder_timeout_ns = cli_value_amount(
+            state, "--decoder-timeout", argument, CLI_NANOSECONDS_BARE_SECONDS, CLI_MILLISECOND_NS, 14 * CLI_DAY_NS);
         return 0;
     case ARGP_KEY_ARGS:
         arguments->paths = state->argv + state->next;
@@ -237,13 +241,25 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     }
 }
 
+/* Shows a directory with its kept segments, except those that the user cannot mean. */
+static bool show_history(const struct log_options *show, const char *path)
+{
+    struct history_view view;
+    const bool follows_end = show->mode == LOG_MODE_FOLLOW && (show->only_new || show->last != 0);
+    struct dgraft_fs *fs = follows_end ? input_fs() : dgraft_history_view(&view, input_fs(), show->filter.from);
+    if (show->filter.since_ns != 0 || show->filter.until_ns != UINT64_MAX) {
+        point_warn_ahead(fs, path, 0);
+    }
+    return log_show(show, fs, path);
+}
+
 /* Shows a directory or file, or all that an archive holds. */
 static bool show_path(struct log_options show, const char *path)
 {
     struct input input;
     if (show.mode == LOG_MODE_RAW) {
         const char *one = input_open_one("raftctl log", path);
-        return one != NULL && log_show(&show, input_fs(), one);
+        return one != NULL && show_history(&show, one);
     }
     if (!input_open_or_report("raftctl log", path, &input)) {
         return false;
@@ -251,7 +267,7 @@ static bool show_path(struct log_options show, const char *path)
     bool good = true;
     show.with_path = show.with_path || input.count > 1;
     for (unsigned i = 0; i < input.count; i++) {
-        good = log_show(&show, input_fs(), input.paths[i]) && good;
+        good = show_history(&show, input.paths[i]) && good;
     }
     return good;
 }
@@ -281,7 +297,7 @@ int command_log(int argc, char **argv)
 {
     struct arguments arguments = {.show = {.stream = stdout, .messages = stderr, .only_new = true},
                                   .now_ns = cli_when_now_ns(),
-                                  .decoder_timeout_s = 10};
+                                  .decoder_timeout_ns = 10000000000};
     struct log_options *show = &arguments.show;
     struct log_decoder decoder = {.process = 0};
     bool good = true;
@@ -294,7 +310,7 @@ int command_log(int argc, char **argv)
     show->terminal = !show->json && isatty(STDOUT_FILENO) == 1;
     show->with_path = arguments.path_count > 1;
     if (arguments.decoder[0] != NULL) {
-        if (!log_decoder_start(&decoder, arguments.decoder, arguments.decoder_timeout_s)) {
+        if (!log_decoder_start(&decoder, arguments.decoder, arguments.decoder_timeout_ns)) {
             return EXIT_FAILURE;
         }
         show->decoder = &decoder;

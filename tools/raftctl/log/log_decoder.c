@@ -91,13 +91,13 @@ static void release(struct log_decoder *decoder)
     decoder->process = 0;
 }
 
-bool log_decoder_start(struct log_decoder *decoder, char *const *words, uint64_t timeout_s)
+bool log_decoder_start(struct log_decoder *decoder, char *const *words, uint64_t timeout_ns)
 {
     int input[2] = {-1, -1};
     int output[2] = {-1, -1};
     char escaped[256];
     pid_t process = 0;
-    *decoder = (struct log_decoder){.timeout_s = timeout_s, .answer = malloc(LOG_DECODER_ANSWER_BYTES_MAX + 1)};
+    *decoder = (struct log_decoder){.timeout_ns = timeout_ns, .answer = malloc(LOG_DECODER_ANSWER_BYTES_MAX + 1)};
     const bool ready = decoder->answer != NULL && pipe2(input, O_CLOEXEC) == 0 && pipe2(output, O_CLOEXEC) == 0 &&
                        fcntl(input[1], F_SETFL, O_NONBLOCK) == 0;
     const int error = ready ? spawn(&process, words, input[0], output[1]) : errno;
@@ -156,7 +156,7 @@ static const char *receive_some(const struct log_decoder *decoder, struct exchan
 /* Returns NULL, or what the decoder did wrong. */
 static const char *converse(const struct log_decoder *decoder, struct exchange *exchange)
 {
-    const int64_t deadline_ms = now_ms() + (int64_t)decoder->timeout_s * 1000;
+    const int64_t deadline_ms = now_ms() + (int64_t)(decoder->timeout_ns / 1000000);
     const char *problem = NULL;
     struct pollfd unasked = {.fd = decoder->output, .events = POLLIN};
     if (poll(&unasked, 1, 0) == 1 && (unasked.revents & POLLIN) != 0) {
@@ -214,7 +214,7 @@ const uint8_t *log_decoder_ask(struct log_decoder *decoder, const struct log_ent
 /* Returns NULL if the program ends in time, successfully, and without printing more. */
 static const char *await_end(struct log_decoder *decoder)
 {
-    const int64_t deadline_ms = now_ms() + (int64_t)decoder->timeout_s * 1000;
+    const int64_t deadline_ms = now_ms() + (int64_t)(decoder->timeout_ns / 1000000);
     for (;;) {
         struct pollfd output = {.fd = decoder->output, .events = POLLIN};
         int status = 0;

@@ -14,7 +14,7 @@ struct log_decoder {
     pid_t process; /* 0: it does not run */
     int input;
     int output;
-    uint64_t timeout_s; /* for each answer */
+    uint64_t timeout_ns; /* for each answer */
     bool failed;
     char *answer;
 };
@@ -24,7 +24,7 @@ struct log_decoder {
 bool log_decoder_split(char *command, char *words[LOG_DECODER_WORDS_MAX + 1]);
 
 /* Starts the program. Returns false, after a message, if that fails. */
-bool log_decoder_start(struct log_decoder *decoder, char *const *words, uint64_t timeout_s);
+bool log_decoder_start(struct log_decoder *decoder, char *const *words, uint64_t timeout_ns);
 
 /* Returns a view of the answer without its newline; NULL if it is empty. If the program hangs, ends or prints too much,
  * says so once, ends it, and returns NULL from then on. */

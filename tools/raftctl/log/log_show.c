@@ -149,7 +149,7 @@ static void report_no_match(const struct log_survey *survey)
 static void follow_log(struct show *show)
 {
     const struct log_options *options = show->options;
-    const uint64_t deadline = inspect_follow_deadline(options->seconds);
+    const uint64_t deadline = inspect_follow_deadline(options->duration_ns);
     struct dgraft_why why = {.text = ""};
     if (show->survey.owner == LOG_OWNER_RAFTD) {
         log_conditions_watch_all(show->survey.conditions, &options->filter);

@@ -20,7 +20,7 @@ struct log_options {
     bool with_path;              /* begin each line with the path */
     bool only_new;               /* FOLLOW begins after the last entry */
     size_t last;                 /* show only so many of the newest matches; 0: all */
-    uint64_t seconds;            /* for FOLLOW; 0: no limit */
+    uint64_t duration_ns;        /* for FOLLOW; 0: no limit */
     struct log_decoder *decoder; /* NULL: none */
 };
 

@@ -35,10 +35,10 @@ struct listing {
 };
 
 static const struct argp_option options[] = {
-    {"json", 'j', NULL, 0, "One JSON object a line, with the key and its value", 0},
-    {"null", '0', NULL, 0, "Write keys as they are, each with a zero byte behind it, for xargs -0", 0},
+    {"json", 'j', NULL, 0, "Print one JSON object per line, with the key and its value", 0},
+    {"null", '0', NULL, 0, "Write keys as they are, each followed by a zero byte, for xargs -0", 0},
     {"files", 'f', "PATH", 0, "Read a stopped node's directory, or a snapshot's file, instead of asking servers", 0},
-    {"sizes", 'l', NULL, 0, "Also say how many bytes each value has; with --json instead of the value", 0},
+    {"sizes", 'l', NULL, 0, "Also print each value's size; with --json it replaces the value", 0},
     {0},
 };
 
@@ -232,21 +232,20 @@ static int list_files(const char *program, const struct arguments *arguments, st
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {&point_argp, 0, NULL, 0}, {0}};
 
-const struct argp command_list_argp = {
-    options,
-    parse,
-    "[PREFIX]",
-    "Writes all keys, or those that begin with PREFIX, in the order of their bytes: one a line, with "
-    "escapes for what cannot be printed."
-    "\vIt reads some hundred keys at a time, each time what the cluster has agreed on by then. Keys that are there "
-    "all the while are listed once; those that come or go meanwhile may be, or not.\n\n"
-    "Examples:\n"
-    "  raftctl list --json users/ --servers 127.0.0.1:7001 >users.json\n"
-    "  # The keys as they were after entry 2:\n"
-    "  raftctl list --json --files n1 --to 2",
-    children,
-    NULL,
-    NULL};
+const struct argp command_list_argp = {options,
+                                       parse,
+                                       "[PREFIX]",
+                                       "Writes all keys, or those that begin with PREFIX, in the order of their bytes: "
+                                       "one per line, with unprintable bytes escaped."
+                                       "\vKeys are read a few hundred at a time. A key that exists throughout is "
+                                       "listed once; one that is added or deleted meanwhile may be missed.\n\n"
+                                       "Examples:\n"
+                                       "  raftctl list --json users/ --servers 127.0.0.1:7001 >users.json\n"
+                                       "  # The keys as they were after entry 2:\n"
+                                       "  raftctl list --json --files n1 --to 2",
+                                       children,
+                                       NULL,
+                                       NULL};
 
 int command_list(int argc, char **argv)
 {
