@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <linux/errqueue.h>
+#include <sanitizer/asan_interface.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -68,7 +69,11 @@ int recvmmsg(int fd, struct mmsghdr *messages, unsigned vlen, int flags, struct 
     (void)flags, (void)tmo;
     errno = fake_sockets.fails ? ECONNREFUSED : EAGAIN;
     while (!fake_sockets.fails && fd == fake_sockets.receiver && filled < vlen && fake_sockets.copies > 0) {
+        const struct iovec place = messages[filled].msg_hdr.msg_iov[0]; /* much larger than a datagram */
+        ASAN_UNPOISON_MEMORY_REGION(place.iov_base, place.iov_len);
         messages[filled].msg_len = (unsigned)fill(&messages[filled].msg_hdr, &fake_sockets.datagram, sizeof(int));
+        ASAN_POISON_MEMORY_REGION((uint8_t *)place.iov_base + messages[filled].msg_len,
+                                  place.iov_len - messages[filled].msg_len);
         fake_sockets.copies--;
         filled++;
     }

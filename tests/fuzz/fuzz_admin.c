@@ -5,6 +5,7 @@
  *   1 byte   size; then the payload, which is also the name of the cluster
  *
  * The status is valid JSON whatever that name is, and the driver gets only well-formed changes and transfers. */
+#include "exact_copy.h"
 #include "fake_driver.h"
 
 #include <dgraft/admin.h>
@@ -43,9 +44,7 @@ static void end_requests(struct dgraft_driver *driver, unsigned how)
 static void ask(struct dgraft_admin *admin, struct dgraft_driver *driver, unsigned what, const uint8_t *data,
                 size_t size)
 {
-    uint8_t *payload = malloc(size > 0 ? size : 1); /* of its exact size, for the sanitizer */
-    require(payload != NULL);
-    memcpy(payload, data, size);
+    uint8_t *payload = exact_copy(data, size);
     char *name = driver->status.identity.cluster_name;
     memset(name, 0, sizeof driver->status.identity.cluster_name);
     memcpy(name, data, size < sizeof driver->status.identity.cluster_name ? size : 0);

@@ -117,7 +117,7 @@ static void check(const struct scene *scene)
 /* Gives the client one datagram. */
 static void arrive(struct scene *scene, unsigned which, const uint8_t *bytes, size_t size)
 {
-    struct dgraft_buffer *buffer = dgraft_buffer_new(size > 0 ? size : 1);
+    struct dgraft_buffer *buffer = dgraft_buffer_new(size);
     require(buffer != NULL);
     memcpy(buffer->bytes, bytes, size);
     scene->arriving =

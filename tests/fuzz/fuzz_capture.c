@@ -2,10 +2,12 @@
  * a sentence that says why it has no packets; packets are counted once each. Each datagram is also shown after it was
  * sealed with a key that the decoder has.
  */
+#include "exact_copy.h"
 #include "printable_stream.h"
 #include "scratch_folder.h"
 
 #include <decode_datagram.h>
+#include <pcap/pcap.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,12 +51,32 @@ static void show_sealed(struct decode *decode, const struct decode_packet *packe
     free(bytes);
 }
 
+/* The linker redirects pcap_next_ex to this function, because libpcap reads all packets into one large buffer. */
+int next_exact_packet(pcap_t *capture, struct pcap_pkthdr **header,
+                      const u_char **bytes) __asm__("__wrap_pcap_next_ex");
+int real_pcap_next_ex(pcap_t *capture, struct pcap_pkthdr **header,
+                      const u_char **bytes) __asm__("__real_pcap_next_ex");
+
+int next_exact_packet(pcap_t *capture, struct pcap_pkthdr **header, const u_char **bytes)
+{
+    static u_char *exact;
+    const int result = real_pcap_next_ex(capture, header, bytes);
+    free(exact);
+    exact = result == 1 ? exact_copy(*bytes, (*header)->caplen) : NULL;
+    *bytes = exact;
+    return result;
+}
+
 static void take(void *context, const struct decode_packet *packet)
 {
     struct count *count = context;
     const struct decode_counts before = count->decode.counts;
     count->packets++;
-    decode_packet_show(&count->decode, packet);
+    struct decode_packet exact = *packet;
+    uint8_t *bytes = exact_copy(packet->bytes, packet->size);
+    exact.bytes = bytes;
+    decode_packet_show(&count->decode, &exact);
+    free(bytes);
     const struct decode_counts *after = &count->decode.counts;
     if (after->frames + after->fragments + after->refused + after->sealed + after->probes + after->foreign +
             after->cut ==

@@ -3,6 +3,8 @@
  * from 128 on are none of the store's: their payload is shown as that of a membership. With 64 in its tag a command
  * comes from a session, which is not part of the payload then. The commands have version 2 from the second entry on.
  */
+#include "exact_copy.h"
+
 #include <inspect_hint.h>
 #include <kv_command.h>
 #include <kv_store.h>
@@ -116,9 +118,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const size_t wanted = dgraft_get_u16(data + at + 1);
         at += ENTRY_HEAD_BYTES;
         const size_t length = wanted < size - at ? wanted : size - at;
-        uint8_t *payload = malloc(length > 0 ? length : 1); /* of its own, so that reading on is noticed */
-        require(payload != NULL);
-        memcpy(payload, data + at, length);
+        uint8_t *payload = exact_copy(data + at, length);
         at += length;
         struct dgraft_remembered remembered = {.size = 0};
         const struct dgraft_applied entry = {.position = {.index = ++index, .term = 1},

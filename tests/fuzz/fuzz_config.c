@@ -1,5 +1,6 @@
 /* A configuration file. The same bytes are also read as a duration, a size and a mistyped name. */
 #include "input_reader.h"
+#include <sanitizer/asan_interface.h>
 
 #include <cli_amount.h>
 #include <cli_config.h>
@@ -73,7 +74,9 @@ static void try_file(const uint8_t *data, size_t size)
     static struct argp_state state = {.name = name};
     memset(config.lines, 0, sizeof config.lines);
     config.size = size < sizeof config.bytes ? size : sizeof config.bytes;
+    ASAN_UNPOISON_MEMORY_REGION(config.bytes, sizeof config.bytes);
     memcpy(config.bytes, data, config.size);
+    ASAN_POISON_MEMORY_REGION(config.bytes + config.size, sizeof config.bytes - config.size);
     if (setjmp(refused) == 0) {
         cli_config_apply(&config, options, take_option, &state);
     }

@@ -7,6 +7,7 @@
  *
  * An outcome never changes, an initial list belongs to its cluster, and the explanation is printable. */
 #include "bootstrap_discovery.h"
+#include "exact_copy.h"
 
 #include <dgraft/record.h>
 
@@ -59,9 +60,7 @@ static void deliver(struct discovery *discovery, const uint8_t *bytes, size_t si
     struct dgraft_why why;
     const enum discovery_outcome outcome = discovery->outcome;
     const uint64_t cluster = discovery->cluster;
-    uint8_t *exact = malloc(size > 0 ? size : 1); /* so that the sanitizer sees a read beyond the end */
-    require(exact != NULL);
-    memcpy(exact, bytes, size);
+    uint8_t *exact = exact_copy(bytes, size);
     const size_t reply_bytes =
         dgraft_discovery_take(discovery, &(struct dgraft_datagram){.bytes = exact, .size = size}, reply);
     free(exact);

@@ -7,6 +7,7 @@
  *   3   {255 to repeat u8, offset / 4 u16, damage u8}, then records as above. The recorder writes their events, and the file is
  *       damaged at the offset: 0 not at all, 255 truncated. An undamaged file replays without a difference
  */
+#include "exact_copy.h"
 #include "flight_codec.h"
 #include "flight_format.h"
 #include "flight_small.h"
@@ -76,7 +77,7 @@ static void replay(const uint8_t *file)
     memory_fs_free(memory);
 }
 
-/* Takes the next body of the input; NULL at its end. */
+/* Takes the next body of the input, valid until the next call; NULL at its end. */
 static const uint8_t *next_body(const uint8_t **data, size_t *size, size_t *length)
 {
     if (*size <= 2) {
@@ -87,7 +88,10 @@ static const uint8_t *next_body(const uint8_t **data, size_t *size, size_t *leng
     *length = *length < *size - 2 ? *length : *size - 2;
     *data = body + *length;
     *size -= 2 + *length;
-    return *length == 0 ? NULL : body;
+    static uint8_t *exact;
+    free(exact);
+    exact = exact_copy(body, *length);
+    return *length == 0 ? NULL : exact;
 }
 
 /* Frames what the input holds as records behind `at`. */
@@ -194,7 +198,8 @@ static void as_image(const uint8_t *data, size_t size)
     void *memory = malloc(core_bytes);
     void *actions_memory = calloc(1, dgraft_actions_size(&config));
     require(memory != NULL && actions_memory != NULL);
-    if (size >= 2 && image_bytes <= size - 2 && dgraft_flight_image_decode(data + 2, image_bytes, memory, core_bytes)) {
+    uint8_t *image = size >= 2 && image_bytes <= size - 2 ? exact_copy(data + 2, image_bytes) : NULL;
+    if (image != NULL && dgraft_flight_image_decode(image, image_bytes, memory, core_bytes)) {
         struct dgraft_core *core = dgraft_core_adopt(memory, &config);
         struct dgraft_core_status status;
         if (core != NULL) {
@@ -205,6 +210,7 @@ static void as_image(const uint8_t *data, size_t size)
             require(sigaction(SIGABRT, &before, NULL) == 0);
         }
     }
+    free(image);
     free(memory);
     free(actions_memory);
 }

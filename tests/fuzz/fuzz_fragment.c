@@ -7,6 +7,8 @@
  *   2 bytes  of a datagram: its size; then its bytes. Of a piece: its number. Of an acknowledgement: so many have come,
  *            and a byte of the bits behind them
  */
+#include "exact_copy.h"
+
 #include <dgraft/fragment.h>
 #include <dgraft/record.h>
 
@@ -106,9 +108,7 @@ static void seal(uint8_t *bytes, size_t size)
 static void give(struct dgraft_fragments *fragments, dgraft_time_ns now_ns, const struct dgraft_address *source,
                  const uint8_t *data, size_t size, bool sealed)
 {
-    uint8_t *bytes = malloc(size > 0 ? size : 1);
-    require(bytes != NULL);
-    memcpy(bytes, data, size);
+    uint8_t *bytes = exact_copy(data, size);
     if (sealed) {
         seal(bytes, size);
     }

@@ -2,6 +2,7 @@
  * input is tried as all of them. */
 #include <cli_when.h>
 #include <log_decoder.h>
+#include <log_grep.h>
 
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +25,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     require(!cli_when_parse(text, UINT64_C(1772323200000000000), &when) ||
             (when.first_ns <= when.last_ns && when.last_ns <= INT64_MAX));
     require(log_kinds_parse(text) < 1u << LOG_KINDS);
+
+    const struct log_filter needle = log_grep_needle(&(struct log_options){.filter = {.text = text}});
+    require(log_filter_finds(&needle, data, size));
 
     const struct log_filter filter = {.text = text, .text_bytes = strlen(text) < 4 ? strlen(text) : 4};
     if (size > 4) {

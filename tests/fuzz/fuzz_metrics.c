@@ -1,4 +1,6 @@
 /* Merges two texts of any content, separated by the first zero byte. The result must read back unchanged and complete. */
+#include "exact_copy.h"
+
 #include <assert.h>
 #include <http_metrics.h>
 #include <stdint.h>
@@ -13,7 +15,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const size_t first = strnlen(text, size);
     json_t *merged = json_object();
     json_t *again = json_object();
-    (void)http_metrics_add(merged, text, first);
+    char *exact = exact_copy(text, first);
+    (void)http_metrics_add(merged, exact, first);
+    free(exact);
     if (first < size) {
         (void)http_metrics_add(merged, text + first + 1, size - first - 1);
         (void)http_metrics_add(again, text + first + 1, size - first - 1);

@@ -53,6 +53,20 @@ static void serve(void *context, struct dgraft_driver *driver, const struct dgra
     }
 }
 
+/* In its frame, a payload is followed by padding, which would hide a read beyond its end. */
+static void serve_exact(void *admin, struct dgraft_driver *driver, const struct dgraft_request *request)
+{
+    const struct dgraft_request_handler handler = dgraft_admin_handler(admin);
+    struct dgraft_request exact = *request;
+    exact.buffer = dgraft_buffer_new(request->request.payload_bytes);
+    require(exact.buffer != NULL);
+    if (request->request.payload != NULL) {
+        exact.request.payload = memcpy(exact.buffer->bytes, request->request.payload, request->request.payload_bytes);
+    }
+    handler.request(handler.context, driver, &exact);
+    dgraft_buffer_release(exact.buffer);
+}
+
 static void note_leader(void *context, const struct dgraft_action_notice *notice)
 {
     struct program *program = context;
@@ -91,7 +105,7 @@ static void open_program(struct program *program, struct small_node *node)
                                                                      .listener = {program, note_leader},
                                                                      .fields = kv_service_fields(program->service)});
     require(program->admin != NULL);
-    node->options.requests = dgraft_admin_handler(program->admin);
+    node->options.requests = (struct dgraft_request_handler){program->admin, serve_exact};
     node->options.listener = dgraft_admin_listener(program->admin);
 }
 

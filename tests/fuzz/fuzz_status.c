@@ -2,6 +2,7 @@
  * up to four texts with a zero between them, one for each server. What the first two said counts as an earlier look,
  * too.
  */
+#include "exact_copy.h"
 #include "printable_stream.h"
 
 #include <http_state.h>
@@ -24,7 +25,9 @@ static void require(bool holds)
 /* Reads one text as raftctl does: whatever is no object is no answer. */
 static json_t *answer_json(const uint8_t *text, size_t size)
 {
-    json_t *json = size == 0 ? NULL : json_loadb((const char *)text, size, JSON_REJECT_DUPLICATES, NULL);
+    char *exact = exact_copy(text, size);
+    json_t *json = size == 0 ? NULL : json_loadb(exact, size, JSON_REJECT_DUPLICATES, NULL);
+    free(exact);
     if (!json_is_object(json)) {
         json_decref(json);
         return NULL;

@@ -1,4 +1,8 @@
-/* A file on standard input or at a path, as raftctl unpacks it. Any bytes give a reason, or paths that can be read to their end. */
+/* A file on standard input or at a path, as raftctl unpacks it. Any bytes give a reason, or paths that can be read to their end.
+ * Random changes never fit a checksum, so those of tar's headers are corrected, unless they begin with '!'. An archive of an odd size
+ * is then compressed. */
+#include "exact_copy.h"
+
 #include <input_files.h>
 #include <input_store.h>
 #include <input_unpack.h>
@@ -6,6 +10,9 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
+#include <zlib.h>
+
+enum { BLOCK_BYTES = 512, CHECKSUM_AT = 148, CHECKSUM_BYTES = 8, MAGIC_AT = 257 };
 
 static int read_name(void *context, const char *name)
 {
@@ -55,14 +62,47 @@ static void open_by_path(const char *path)
     stderr = errors;
 }
 
+/* Returns whether it found a header. */
+static bool correct_checksums(uint8_t *bytes, size_t size)
+{
+    bool found = false;
+    for (; size >= BLOCK_BYTES; bytes += BLOCK_BYTES, size -= BLOCK_BYTES) {
+        if (memcmp(bytes + MAGIC_AT, "ustar", 5) != 0 || bytes[CHECKSUM_AT] == '!') {
+            continue;
+        }
+        unsigned sum = 0;
+        memset(bytes + CHECKSUM_AT, ' ', CHECKSUM_BYTES);
+        for (size_t i = 0; i < BLOCK_BYTES; i++) {
+            sum += bytes[i];
+        }
+        (void)snprintf((char *)bytes + CHECKSUM_AT, CHECKSUM_BYTES, "%06o", sum);
+        found = true;
+    }
+    return found;
+}
+
+static bool write_input(int file, const uint8_t *data, size_t size)
+{
+    uint8_t *bytes = exact_copy(data, size);
+    bool written;
+    if (correct_checksums(bytes, size) && size % 2 != 0) {
+        gzFile packed = gzdopen(dup(file), "w1");
+        written = gzwrite(packed, bytes, (unsigned)size) == (int)size && gzclose(packed) == Z_OK;
+    } else {
+        written = write(file, bytes, size) == (ssize_t)size;
+    }
+    free(bytes);
+    return written;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct input input;
     const int file = memfd_create("input", 0);
-    if (file < 0 || setenv(INPUT_MIB_NAME, "1", 1) != 0 || pwrite(file, data, size, 0) != (ssize_t)size ||
-        dup2(file, STDIN_FILENO) < 0) {
+    if (file < 0 || setenv(INPUT_MIB_NAME, "1", 1) != 0 || !write_input(file, data, size) ||
+        lseek(file, 0, SEEK_SET) != 0 || dup2(file, STDIN_FILENO) < 0) {
         abort();
     }
     if (file != STDIN_FILENO) {

@@ -128,7 +128,7 @@ static void answer(struct kv_client *client, struct kv_ask *ask)
         (void)snprintf(ask->why, sizeof ask->why, "%.*s", (int)payload.left, (const char *)payload.at);
         return;
     }
-    ask->buffer = dgraft_buffer_new(payload.left > 0 ? payload.left : 1);
+    ask->buffer = dgraft_buffer_new(payload.left);
     require(ask->buffer != NULL);
     memcpy(ask->buffer->bytes, payload.at, payload.left);
     ask->answer = ask->buffer->bytes;

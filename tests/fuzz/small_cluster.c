@@ -105,7 +105,8 @@ void small_cluster_pass(struct small_cluster *cluster, dgraft_time_ns duration_n
     }
     kv_stats(cluster->nodes[0].kv, &stats[0]);
     kv_stats(cluster->nodes[1].kv, &stats[1]);
-    require(stats[0].applied != stats[1].applied || kv_hash(cluster->nodes[0].kv) == kv_hash(cluster->nodes[1].kv));
+    require(cluster->nodes[1].driver == NULL || stats[0].applied != stats[1].applied ||
+            kv_hash(cluster->nodes[0].kv) == kv_hash(cluster->nodes[1].kv));
 }
 
 void small_cluster_close(struct small_cluster *cluster)

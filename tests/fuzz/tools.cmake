@@ -24,6 +24,13 @@ dgraft_fuzzer(report INPUT_BYTES_MAX 1536 COVERS "the text and JSON that raftctl
               SOURCES fuzz_report.c RIG printable_stream.c ${storage_fuzz_rig}
               LINKS raftctl_log INCLUDES ${storage_fuzz_includes})
 
+dgraft_fuzzer(log INPUT_BYTES_MAX 64 COVERS "histories with conditions, as raftctl log reads, searches and follows them"
+              SOURCES fuzz_log.c RIG ../unit/tools/replica_rig.c ${storage_fuzz_rig}
+              LINKS raftctl_log -Wl,--wrap=inspect_follow_wait
+              INCLUDES ${storage_fuzz_includes} "${PROJECT_SOURCE_DIR}/tests/unit/tools")
+dgraft_fuzzer(kv_scan INPUT_BYTES_MAX 1024 COVERS "the keys in a snapshot, as raftctl log reads them"
+              SOURCES fuzz_kv_scan.c RIG ${storage_fuzz_rig}
+              LINKS dgraft_kv PkgConfig::XXHASH INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
 dgraft_fuzzer(log_arguments INPUT_BYTES_MAX 400 COVERS "times, kinds, search texts and decoder commands that raftctl log is given"
               SOURCES fuzz_log_arguments.c LINKS raftctl_log)
 dgraft_fuzzer(config INPUT_BYTES_MAX 1100 COVERS "configuration files, durations and sizes"
@@ -33,7 +40,7 @@ dgraft_fuzzer(verify INPUT_BYTES_MAX 1024 COVERS "raftctl verify on three damage
               RIG printable_stream.c ../unit/tools/replica_rig.c ${storage_fuzz_rig}
               LINKS raftctl_verify INCLUDES ${storage_fuzz_includes} "${PROJECT_SOURCE_DIR}/tests/unit/tools")
 dgraft_fuzzer(capture INPUT_BYTES_MAX 2048 COVERS "packet captures and datagrams in raftctl decode"
-              SOURCES fuzz_capture.c RIG printable_stream.c scratch_folder.c LINKS raftctl_decode)
+              SOURCES fuzz_capture.c RIG printable_stream.c scratch_folder.c LINKS raftctl_decode -Wl,--wrap=pcap_next_ex)
 dgraft_fuzzer(unpack INPUT_BYTES_MAX 16384 COVERS "compressed files and tar archives that raftctl reads"
               SOURCES fuzz_unpack.c LINKS raftctl_input)
 
@@ -48,6 +55,12 @@ dgraft_fuzzer(service INPUT_BYTES_MAX 384 COVERS "requests to raftd and replica.
               SOURCES fuzz_service.c RIG ${small_cluster_rig}
               LINKS dgraft_kv PkgConfig::XXHASH
               INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
+dgraft_fuzzer(forward INPUT_BYTES_MAX 192 COVERS "forwarded commands, their acknowledgements, and members' reports"
+              SOURCES fuzz_forward.c RIG ${small_cluster_rig}
+              LINKS dgraft_kv PkgConfig::XXHASH INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes} "${PROJECT_SOURCE_DIR}/wire/flow")
+dgraft_fuzzer(install INPUT_BYTES_MAX 64 COVERS "snapshots that a follower receives and installs, while its disk or power fails"
+              SOURCES fuzz_install.c RIG ${small_cluster_rig}
+              LINKS dgraft_kv PkgConfig::XXHASH INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
 dgraft_fuzzer(rescue INPUT_BYTES_MAX 256 COVERS "damaged backups and directories, as they are restored or rescued"
               SOURCES fuzz_rescue.c
               RIG ${small_cluster_rig} ${storage_fuzz_rig} printable_stream.c scratch_folder.c

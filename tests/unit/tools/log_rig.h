@@ -1,11 +1,10 @@
-/* Writes a log entry by entry, and runs `raftctl log` on it. */
+/* Writes a log entry by entry, and runs `raftctl log` on it. Unit tests and a fuzz target share it. */
 #ifndef LOG_RIG_H
 #define LOG_RIG_H
 
 #include "kv_bytes.h"
 #include "replica_rig.h"
 
-#include <criterion/criterion.h>
 #include <dgraft/session_entry.h>
 #include <inspect_view.h>
 #include <kv_snapshot.h>
@@ -35,8 +34,12 @@ static dgraft_term restart; /* of a snapshot at `keep`; 0: none */
 static dgraft_term term = 1;
 static uint64_t time_ns = 1000 * S;
 
+#define RIG_REQUIRE(holds) ((holds) ? (void)0 : ((void)fprintf(stderr, "%s is false; %s\n", #holds, why.text), abort()))
+
 static inline void setup(void)
 {
+    keep = term = 1, count = 0, records_bytes = 0;
+    out = messages = NULL;
     memory = memory_fs_new();
     fs = memory_fs_seam(memory);
     replica_format(fs, "n1", 1, 7);
@@ -84,10 +87,33 @@ static inline void add_session(struct dgraft_session_entry entry)
     add(DGRAFT_ENTRY_SESSION, 0, 0, bytes, sizeof bytes);
 }
 
-static inline void add_in_session(dgraft_index session, uint64_t sequence)
+static struct dgraft_session_head session; /* of the next write; all zero: none */
+
+/* Keys and values have one letter, or are "" if the command has none. Returns a view of the command. */
+static inline struct dgraft_applied add_write(uint16_t tag, const char *key, const char *expected, const char *value)
+{
+    static uint8_t bytes[64];
+    char both[8];
+    (void)snprintf(both, sizeof both, "%s%s", expected, value);
+    const size_t size = kv_bytes_entry(bytes, key, both);
+    bytes[KV_ENTRY_HEAD_BYTES + 4] = (uint8_t)strlen(expected);
+    if (session.session != 0) {
+        dgraft_session_head_encode(&session, bytes);
+    }
+    add(DGRAFT_ENTRY_COMMAND, session.session != 0 ? DGRAFT_RECORD_IN_SESSION : 0, tag, bytes, size);
+    return (struct dgraft_applied){
+        .position = {keep + count, term}, .tag = tag, .payload = bytes, .payload_bytes = (uint32_t)size, .version = 2};
+}
+
+static inline void add_upgrade(void)
+{
+    add_session((struct dgraft_session_entry){.act = DGRAFT_SESSION_UPGRADE, .version = 2});
+}
+
+static inline void add_in_session(dgraft_index id, uint64_t sequence)
 {
     uint8_t bytes[DGRAFT_SESSION_BYTES + 2] = {[DGRAFT_SESSION_BYTES] = 'h', 'i'};
-    dgraft_session_head_encode(&(struct dgraft_session_head){session, sequence}, bytes);
+    dgraft_session_head_encode(&(struct dgraft_session_head){id, sequence}, bytes);
     add(DGRAFT_ENTRY_COMMAND, DGRAFT_RECORD_IN_SESSION, 0, bytes, sizeof bytes);
 }
 
@@ -95,7 +121,7 @@ static inline struct dgraft_storage *open_storage(void)
 {
     struct dgraft_storage *storage;
     const struct dgraft_storage_options small = {.segment_bytes = 8192};
-    cr_assert_eq(dgraft_storage_open(fs, "n1", &small, &storage, &why), DGRAFT_OK, "%s", why.text);
+    RIG_REQUIRE(dgraft_storage_open(fs, "n1", &small, &storage, &why) == DGRAFT_OK);
     return storage;
 }
 
@@ -116,10 +142,10 @@ static inline void write_batch(dgraft_index commit)
                                                .commit = commit,
                                                .membership = 1,
                                                .entries = entries};
-    cr_assert_eq(dgraft_storage_prepare(storage, &write), DGRAFT_OK);
+    RIG_REQUIRE(dgraft_storage_prepare(storage, &write) == DGRAFT_OK);
     dgraft_storage_perform(storage);
-    cr_assert_eq(dgraft_storage_complete(storage, &why), DGRAFT_OK, "%s", why.text);
-    cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
+    RIG_REQUIRE(dgraft_storage_complete(storage, &why) == DGRAFT_OK);
+    RIG_REQUIRE(dgraft_storage_close(storage, &why) == DGRAFT_OK);
     keep += count;
     restart = 0;
     count = 0;
@@ -140,7 +166,7 @@ static inline void write_snapshot(dgraft_index index, const struct sessions *ses
         .count = 1, .items = {{.id = 1, .roles = DGRAFT_MEMBER_VOTER, .address = "127.0.0.1:1"}}};
     struct dgraft_snapshot_writer writer = {.size = 0};
     struct dgraft_storage *storage = open_storage();
-    cr_assert(dgraft_snapshot_state_begin(&writer, 1, &members, sessions));
+    RIG_REQUIRE(dgraft_snapshot_state_begin(&writer, 1, &members, sessions));
     if (store != NULL) {
         void *saving = kv_save_begin(store);
         while (kv_save_piece(store, saving, &writer) == DGRAFT_SAVE_MORE) {
@@ -149,15 +175,15 @@ static inline void write_snapshot(dgraft_index index, const struct sessions *ses
     }
     const struct dgraft_snapshot snapshot = {
         {index, term}, writer.size, dgraft_snapshot_digest(writer.bytes, writer.size)};
-    cr_assert_eq(dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &snapshot, 65536, &why), DGRAFT_OK);
-    cr_assert_eq(dgraft_storage_snapshot_write(storage, DGRAFT_SNAPSHOT_OWN, 0, writer.bytes, writer.size, &why),
-                 DGRAFT_OK);
+    RIG_REQUIRE(dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &snapshot, 65536, &why) == DGRAFT_OK);
+    RIG_REQUIRE(dgraft_storage_snapshot_write(storage, DGRAFT_SNAPSHOT_OWN, 0, writer.bytes, writer.size, &why) ==
+                DGRAFT_OK);
     for (bool done = false; !done;) {
-        cr_assert_eq(dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &done, &why), DGRAFT_OK);
+        RIG_REQUIRE(dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &done, &why) == DGRAFT_OK);
     }
-    cr_assert_eq(dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_OWN, &why), DGRAFT_OK);
+    RIG_REQUIRE(dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_OWN, &why) == DGRAFT_OK);
     dgraft_storage_snapshot_adopt(storage, DGRAFT_SNAPSHOT_OWN);
-    cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK);
+    RIG_REQUIRE(dgraft_storage_close(storage, &why) == DGRAFT_OK);
     free(writer.bytes);
 }
 
@@ -173,7 +199,7 @@ static inline void compact(void)
 {
     char path[64];
     for (unsigned sequence = 1; has_segment(sequence + 1, path) && has_segment(sequence, path); sequence++) {
-        cr_assert_eq(fs->ops->unlink(fs, path), 0, "%s", path);
+        RIG_REQUIRE(fs->ops->unlink(fs, path) == 0);
     }
 }
 
@@ -184,7 +210,7 @@ static inline bool show(void)
     options.stream = open_memstream(&out, &out_bytes);
     options.messages = open_memstream(&messages, &messages_bytes);
     const bool good = log_show(&options, fs, "n1");
-    cr_assert(fclose(options.stream) == 0 && fclose(options.messages) == 0);
+    RIG_REQUIRE(fclose(options.stream) == 0 && fclose(options.messages) == 0);
     return good;
 }
 
@@ -199,7 +225,7 @@ static inline const char *story(void)
         int first;
         int last;
         json_t *object = json_loadb(line, strcspn(line, "\n"), JSON_ALLOW_NUL, NULL);
-        cr_assert_not_null(object, "%s", line);
+        RIG_REQUIRE(object != NULL);
         if (json_unpack(object, "{si ss}", "index", &first, "status", &word) == 0) {
             used += (size_t)snprintf(text + used, sizeof text - used, "%d:%s ", first, word);
         } else if (json_object_get(object, "verdict") == NULL &&

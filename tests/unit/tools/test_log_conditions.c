@@ -1,34 +1,12 @@
 /* What `raftctl log` says about writes with a condition. raftd's store is the oracle. */
 #include "log_rig.h"
 
+#include <criterion/criterion.h>
 #include <file_names.h>
 
 TestSuite(conditions, .init = setup, .fini = teardown);
 
 enum { ENTRIES = 40 };
-
-static struct dgraft_session_head session; /* of the next write; all zero: none */
-
-/* Keys and values have one letter, or are "" if the command has none. Returns a view of the command. */
-static struct dgraft_applied add_write(uint16_t tag, const char *key, const char *expected, const char *value)
-{
-    static uint8_t bytes[64];
-    char both[8];
-    (void)snprintf(both, sizeof both, "%s%s", expected, value);
-    const size_t size = kv_bytes_entry(bytes, key, both);
-    bytes[KV_ENTRY_HEAD_BYTES + 4] = (uint8_t)strlen(expected);
-    if (session.session != 0) {
-        dgraft_session_head_encode(&session, bytes);
-    }
-    add(DGRAFT_ENTRY_COMMAND, session.session != 0 ? DGRAFT_RECORD_IN_SESSION : 0, tag, bytes, size);
-    return (struct dgraft_applied){
-        .position = {keep + count, term}, .tag = tag, .payload = bytes, .payload_bytes = (uint32_t)size, .version = 2};
-}
-
-static void add_upgrade(void)
-{
-    add_session((struct dgraft_session_entry){.act = DGRAFT_SESSION_UPGRADE, .version = 2});
-}
 
 static unsigned draw(unsigned below)
 {
@@ -107,9 +85,8 @@ Test(conditions, have_the_outcome_that_the_store_found)
         (void)check_outcomes(failed, 0);
         drop_segments(2);
         unknown += check_outcomes(failed, snapshot);
-        memory_fs_free(memory);
+        teardown();
         setup();
-        keep = term = 1;
     }
     cr_assert_gt(unknown, 0);
 }

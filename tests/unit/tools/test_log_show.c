@@ -1,6 +1,8 @@
 /* What `raftctl log` and `raftctl inspect` say about logs that the tests write entry by entry. */
 #include "log_rig.h"
 
+#include <criterion/criterion.h>
+
 TestSuite(log, .init = setup, .fini = teardown);
 
 /* Both commands must tell the same. */
