@@ -108,7 +108,7 @@ uint32_t kv_scan(struct dgraft_fs *fs, const char *path, const struct dgraft_sna
     const uint64_t front = dgraft_snapshot_front_find(fs, scan.file).bytes;
     if (front > 0 && front <= snapshot->size && front <= SNAPSHOT_STATE_FRONT_MAX + SESSIONS_ENCODED_MAX) {
         scan.capacity = (size_t)(front + PIECE_BYTES < snapshot->size ? front + PIECE_BYTES : snapshot->size);
-        scan.bytes = malloc(scan.capacity);
+        scan.bytes = calloc(1, scan.capacity);
         scan.digest = XXH3_createState();
     }
     if (scan.bytes != NULL && scan.digest != NULL && XXH3_64bits_reset(scan.digest) == XXH_OK) {

@@ -148,6 +148,21 @@ Test(conditions, use_a_snapshot_only_if_it_is_intact)
     kv_free(store);
 }
 
+Test(conditions, do_not_take_a_restored_store_for_empty)
+{
+    const struct sessions sessions = {.upgraded_to = 2};
+    struct kv *store = kv_new();
+    write_snapshot(1, &sessions, store);
+    restart = term;
+    write_batch(1);
+    (void)add_write(KV_PUT_IF_ABSENT, "k", "", "1");
+    write_batch(2);
+    write_snapshot(2, &sessions, store);
+    kv_free(store);
+    cr_assert(show());
+    cr_assert_not_null(strstr(story(), "2:unknown"), "%s", story());
+}
+
 static void replace_deletion(void)
 {
     keep = 4, term = 2;

@@ -67,6 +67,7 @@ void log_conditions_free(struct log_conditions *conditions)
     free(conditions);
 }
 
+/* NOLINTNEXTLINE(readability-function-size): uthash's macro */
 static struct key *find_key(const struct log_conditions *conditions, XXH128_hash_t name)
 {
     struct key *key;
@@ -74,6 +75,7 @@ static struct key *find_key(const struct log_conditions *conditions, XXH128_hash
     return key;
 }
 
+/* NOLINTNEXTLINE(readability-function-size): uthash's macro */
 static struct key *add_key(struct log_conditions *conditions, XXH128_hash_t name)
 {
     struct key *key = calloc(1, sizeof *key);
@@ -128,6 +130,11 @@ void log_conditions_rewind(struct log_conditions *conditions)
     for (struct key *key = conditions->keys; key != NULL; key = key->hh.next) {
         key->stored = (struct value){.knowledge = VALUE_ABSENT};
     }
+}
+
+void log_conditions_forget(struct log_conditions *conditions)
+{
+    conditions->next = 0;
 }
 
 static struct value hashed_value(const uint8_t *bytes, size_t size)
@@ -296,7 +303,7 @@ enum log_condition log_conditions_apply(struct log_conditions *conditions, const
         return LOG_CONDITION_NONE;
     }
     if (entry->kind == LOG_KIND_COMMAND) { /* a newer version's command may have changed any key */
-        conditions->next = 0;
+        log_conditions_forget(conditions);
     }
     struct key *key =
         log_entry_has_key(entry) ? watched_key(conditions, entry->command.key, entry->command.key_bytes) : NULL;

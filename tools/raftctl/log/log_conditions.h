@@ -26,6 +26,9 @@ void log_conditions_rewind(struct log_conditions *conditions);
 void log_conditions_load(struct log_conditions *conditions, struct dgraft_fs *fs, const char *path,
                          const struct dgraft_snapshot *snapshot);
 
+/* Notes that the next entry may not continue the state so far, even if its index does. */
+void log_conditions_forget(struct log_conditions *conditions);
+
 /* Applies the next entry of any kind, with the status that it has once it is committed: OK, UNVERIFIED, DUPLICATE or
  * REJECTED. Entries that may have been replaced must be left out. The result counts only if the entry has a condition. */
 enum log_condition log_conditions_apply(struct log_conditions *conditions, const struct log_entry *entry,

@@ -96,6 +96,11 @@ static void read_batch(void *context, const char *path, const struct dgraft_batc
     if (reader->skipping) {
         return;
     }
+    if (batch->restart || (intact && batch->keep == 1 && batch->number != reader->number + 1)) {
+        /* A restored cluster has entry 1, and then restarts with a state that no entry describes. That batch may be lost. */
+        log_conditions_forget(reader->survey->conditions);
+    }
+    reader->number = intact ? batch->number : reader->number;
     judge_batch(reader, batch);
     reader->judged_to = intact ? place : reader->judged_to;
     reader->repeating = intact && !inspect_place_before(reader->shown_to, place);

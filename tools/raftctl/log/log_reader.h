@@ -32,6 +32,7 @@ struct log_reader {
     bool skipping;             /* its records */
     bool repeating;            /* they were handed on before */
     dgraft_index committed_to; /* of its entries */
+    uint64_t number;           /* of the newest intact batch */
     struct inspect_place judged_to;
     struct inspect_place shown_to;
     dgraft_index next;
