@@ -110,10 +110,10 @@ static inline void add_upgrade(void)
     add_session((struct dgraft_session_entry){.act = DGRAFT_SESSION_UPGRADE, .version = 2});
 }
 
-static inline void add_in_session(dgraft_index session, uint64_t sequence)
+static inline void add_in_session(dgraft_index id, uint64_t sequence)
 {
     uint8_t bytes[DGRAFT_SESSION_BYTES + 2] = {[DGRAFT_SESSION_BYTES] = 'h', 'i'};
-    dgraft_session_head_encode(&(struct dgraft_session_head){session, sequence}, bytes);
+    dgraft_session_head_encode(&(struct dgraft_session_head){id, sequence}, bytes);
     add(DGRAFT_ENTRY_COMMAND, DGRAFT_RECORD_IN_SESSION, 0, bytes, sizeof bytes);
 }
 
@@ -260,7 +260,7 @@ static inline bool follow(dgraft_index from, dgraft_index to, void (*change)(voi
     fs->ops = &hooked;
     meanwhile = change;
     options.mode = LOG_MODE_FOLLOW;
-    options.duration_ns = 20000000000;
+    options.seconds = 20;
     options.filter.from = from;
     options.filter.to = to;
     return show();
