@@ -2,10 +2,10 @@
 #ifndef DGRAFT_NODE_STORED_PARTS_H
 #define DGRAFT_NODE_STORED_PARTS_H
 
-#include "history_view.h"
 #include "restore_finish.h"
 #include "sessions.h"
 
+#include <dgraft/history.h>
 #include <dgraft/log_walk.h>
 
 enum { ENTRY_TEXT_BYTES = 80 };
@@ -27,7 +27,7 @@ struct stored {
     struct base own; /* the newest intact snapshot in source->path */
     struct base backup;
     struct load_observer *observer; /* may be NULL */
-    struct history_view view;
+    struct dgraft_history_view view;
     dgraft_index needed; /* the kept segments are read from this entry on; 0: they are not */
     dgraft_index proven; /* the backup shows that the entries up to this one are committed */
     bool again;          /* `needed` has just been set */

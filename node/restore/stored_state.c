@@ -189,7 +189,7 @@ static enum dgraft_status open_files(struct stored *stored, struct dgraft_inspec
 {
     const struct dgraft_inspect_visitor visitor = {.context = stored, .snapshot = on_snapshot, .finding = on_finding};
     struct dgraft_fs *fs =
-        stored->needed != 0 ? dgraft_history_view(&stored->view, stored->fs, stored->needed) : stored->fs;
+        stored->needed != 0 ? dgraft_history_fs(&stored->view, stored->fs, stored->needed) : stored->fs;
     for (int tries = 1;; tries++) {
         stored->newer = false;
         const enum dgraft_status status = dgraft_walk_open(fs, stored->source->path, &visitor, summary, walk, why);

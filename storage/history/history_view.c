@@ -1,4 +1,4 @@
-/* Shows kept segments as part of the log (history_view.h). A crash before their removal would leave the same files, so
+/* Shows kept segments as part of the log (history.h). A crash before their removal would leave the same files, so
  * inspections and walks read them by the rules of any other log. */
 #include "history_view.h"
 
@@ -120,7 +120,7 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
 
 static struct dgraft_fs *below_of(struct dgraft_fs *fs)
 {
-    return ((struct history_view *)fs)->below;
+    return ((struct dgraft_history_view *)fs)->below;
 }
 
 static int view_list(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name),
@@ -134,7 +134,7 @@ static int view_list(struct dgraft_fs *fs, const char *path, int (*found)(void *
         return result;
     }
     dgraft_disk_init(&disk, below_of(fs), path);
-    uint64_t sequence = dgraft_history_oldest(&disk, listing.oldest, ((struct history_view *)fs)->needed);
+    uint64_t sequence = dgraft_history_oldest(&disk, listing.oldest, ((struct dgraft_history_view *)fs)->needed);
     for (; result == 0 && sequence < listing.oldest; sequence++) {
         dgraft_segment_name(sequence, name);
         result = found(context, name);
@@ -174,7 +174,7 @@ static int view_locked(struct dgraft_fs *fs, int file)
     return below_of(fs)->ops->locked != NULL ? below_of(fs)->ops->locked(below_of(fs), file) : 0;
 }
 
-struct dgraft_fs *dgraft_history_view(struct history_view *view, struct dgraft_fs *below, dgraft_index needed)
+struct dgraft_fs *dgraft_history_fs(struct dgraft_history_view *view, struct dgraft_fs *below, dgraft_index needed)
 {
     static const struct dgraft_fs_ops ops = {.open = view_open,
                                              .close = view_close,
@@ -182,6 +182,6 @@ struct dgraft_fs *dgraft_history_view(struct history_view *view, struct dgraft_f
                                              .size = view_size,
                                              .locked = view_locked,
                                              .list = view_list};
-    *view = (struct history_view){{&ops}, below, needed};
+    *view = (struct dgraft_history_view){{&ops}, below, needed};
     return &view->fs;
 }

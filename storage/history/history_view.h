@@ -1,26 +1,10 @@
-/* Reads a directory together with its kept segments. This is not a public interface. */
+/* What kept_segments.c needs of history_view.c. */
 #ifndef DGRAFT_STORAGE_HISTORY_VIEW_H
 #define DGRAFT_STORAGE_HISTORY_VIEW_H
 
-#include <dgraft/inspect.h>
+#include "full_io.h"
 
-/* A file system for reading in which the kept segments appear in their node's directory, as if they had never been
- * dropped. It shows only those that lead to the log without a gap. */
-struct history_view {
-    struct dgraft_fs fs;
-    struct dgraft_fs *below;
-    dgraft_index needed;
-};
-
-/* Returns the view's file system. Segments that have only entries before `needed` are left out. */
-struct dgraft_fs *dgraft_history_view(struct history_view *view, struct dgraft_fs *below, dgraft_index needed);
-
-/* Returns how far back an inspected directory reaches. It does not look for damage in kept segments. */
-struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *directory,
-                                        const struct dgraft_inspect_summary *summary);
-
-/* For kept_segments.c. */
-struct dgraft_disk;
+#include <dgraft/history.h>
 
 bool dgraft_history_lacks(struct dgraft_disk *disk, uint64_t sequence);
 

@@ -1,6 +1,6 @@
 #!/bin/bash
-# refuse.sh TODAY RELEASE...: once the version of a cluster's commands was raised, the releases refuse its directories as
-# too new, and change nothing. Until then they open them.
+# refuse.sh TODAY 0.2.0 RELEASE...: once the version of a cluster's commands was raised, the releases refuse its
+# directories as too new, and change nothing. Until then they open them.
 #
 # TODAY and RELEASE are folders that dgraft was installed into.
 set -euo pipefail
@@ -8,7 +8,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/cluster/nodes.sh
 source "$here/../cluster/nodes.sh"
 today=$(realpath "$1")/bin
-mapfile -t releases < <(realpath "${@:2}")
+mapfile -t releases < <(realpath "${@:3}")
 PATH=$today:$PATH
 cd "$work"
 options=(--spares 0 --snapshot-tail 1 --election-timeout 100)
@@ -79,4 +79,9 @@ patiently compgen -G 'n3/snapshot-*'
 stop KILL 3 2 1
 refused n3 'killed after receiving a snapshot'
 refused n2 'killed after dropping the entry'
+
+# A cluster that continues an old log is too new for 0.2.0, too.
+releases+=("$(realpath "$2")")
+raftctl restore again --from n2 --accept-loss --cluster again --node 1 --members "1=$(address 9)" >/dev/null
+refused again 'restored'
 echo 'directories are opened before an upgrade, and refused unchanged after it'

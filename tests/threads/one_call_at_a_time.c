@@ -87,10 +87,13 @@ static void commit(struct dgraft_node *leader)
     }
 }
 
+static atomic_bool changed;
+
 static void on_changed(void *context, const struct dgraft_change_answer *answer)
 {
     (void)context;
     CHECK(answer->fate == DGRAFT_PROPOSAL_COMMITTED, "%s", answer->why != NULL ? answer->why : "not changed");
+    atomic_store(&changed, true);
 }
 
 int main(void)
@@ -112,7 +115,7 @@ int main(void)
         commit(three.nodes[leader]);
     }
     CHECK(dgraft_node_change(three.nodes[leader], &change) == DGRAFT_OK, "change");
-    while (three_nodes_status(&three, slow).members.count <= NODES) {
+    while (three_nodes_status(&three, slow).members.count <= NODES || !atomic_load(&changed)) {
         nap_ms(1);
     }
     CHECK(atomic_load(&program->applying), "the state machine was too quick for this test");

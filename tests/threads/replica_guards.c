@@ -116,6 +116,7 @@ static void a_wrong_load_loses_nothing(void)
     struct dgraft_replica_result result;
     struct dgraft_replica *replica = open_and_add("stock");
     CHECK(dgraft_replica_backup(replica, "backup", &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_save(replica, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     dgraft_replica_close(replica);
 
     stock.load_forgets = true;

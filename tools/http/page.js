@@ -127,7 +127,8 @@ function drawChart(figure, history, { series, format, axis, empty }) {
   }
   svg.replaceChildren(...shapes);
   const last = history.at(-1) ?? {};
-  figure.querySelector(".now").replaceChildren(...(last[series[0].key] == null ? [empty]
+  figure.querySelector(".now").replaceChildren(...(last[series[0].key] == null
+    ? [empty, ...series.filter(({ label }) => label).flatMap(({ tone, label }) => [element("b", tone, "–"), ` ${label}`])]
     : series.flatMap(({ key, tone, label }) => [element("b", tone, format(last[key] ?? 0)), ` ${label}`])));
 }
 

@@ -21,7 +21,6 @@ raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE P
     SOURCES input_files.c input_store.c input_stream.c input_unpack.c)
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
     SOURCES client_options.c field_names.c json_output.c point_options.c point_report.c)
-target_include_directories(raftctl_common PUBLIC "${PROJECT_SOURCE_DIR}/storage/history")
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
@@ -41,7 +40,7 @@ dgraft_uses_private(raftctl_backup PRIVATE admin driver/private)
 raftctl_folder(format LINKS raftctl_common dgraft_status
     SOURCES command_format.c format_damaged.c format_from.c format_join.c format_other.c format_rest.c
             format_sessions.c format_snapshot.c format_spool.c command_restore.c format_options.c)
-dgraft_uses_private(raftctl_format PRIVATE directory driver/private restore state) # the decoders of a snapshot
+dgraft_uses_private(raftctl_format PRIVATE directory restore state) # the decoders of a snapshot
 raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_format

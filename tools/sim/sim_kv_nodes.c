@@ -1,7 +1,6 @@
 /* The nodes of the act "kv": raftd without its threads and sockets (sim_kv.h). */
 #include "sim_kv.h"
 
-#include <driver_private.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,8 +23,9 @@ static void list_initial_members(const struct sim_kv_node *node, struct dgraft_m
 static enum dgraft_status inherit_log(struct sim_kv_node *node, struct dgraft_why *why)
 {
     uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES];
-    const struct dgraft_record record = {
-        .entry = {.index = 2, .term = 5, .kind = DGRAFT_ENTRY_NOOP}, .tag = INHERITED_NOOP_TAG, .log_time_ns = 1};
+    const struct dgraft_record record = {.entry = {.index = 2, .term = 5, .kind = DGRAFT_ENTRY_NOOP},
+                                         .tag = DGRAFT_RECORD_TAG_INHERITED,
+                                         .log_time_ns = 1};
     const struct dgraft_storage_write write = {.state = true,
                                                .term = 5,
                                                .inherited = 2,

@@ -4,6 +4,7 @@
 #include <dgraft/membership.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #define PROBE_NS UINT64_C(2000000000) /* for a node that may not exist */
@@ -17,28 +18,30 @@ void member_view_parse(const json_t *json, struct member_view *view)
     const json_t *versions = json_object_get(json, "versions");
     const json_t *member;
     size_t place;
-    *view = (struct member_view){.node = status_number(json, "node"),
-                                 .leader = status_number(json, "leader"),
-                                 .term = status_number(json, "term"),
-                                 .applied = status_number(json, "applied"),
-                                 .commit = status_number(json, "commit"),
-                                 .snapshot = status_number(snapshots, "index"),
-                                 .snapshot_bytes = status_number(snapshots, "bytes"),
-                                 .snapshots_failed = status_number(snapshots, "failed"),
-                                 .state_bytes = status_number(json_object_get(json, "kv"), "bytes"),
-                                 .is_wrong = status_knows_wrong_state(json),
-                                 .guards_backups = json_object_get(json, "health") != NULL,
-                                 .stopped = json_is_string(json_object_get(json, "poisoned")),
-                                 .files_lost = status_flag(json_object_get(json, "disk"), "files_lost"),
-                                 .generation = status_number(json, "generation"),
-                                 .raftd = json_object_get(json, "kv") != NULL,
-                                 .clients_apart = status_flag(json, "clients_apart"),
-                                 .runs_ms = json_is_integer(start) ? (uint64_t)json_integer_value(start) : UINT64_MAX,
-                                 .transfers = status_number(json_object_get(json, "requests"), "transfers"),
-                                 .version = status_number(versions, "cluster"),
-                                 .understands = versions != NULL ? status_number(versions, "understands") : 1,
-                                 .membership = status_number(membership, "index"),
-                                 .membership_checksum = (uint32_t)status_number(membership, "checksum")};
+    *view = (struct member_view){
+        .node = status_number(json, "node"),
+        .leader = status_number(json, "leader"),
+        .term = status_number(json, "term"),
+        .applied = status_number(json, "applied"),
+        .commit = status_number(json, "commit"),
+        .snapshot = status_number(snapshots, "index"),
+        .snapshot_bytes = status_number(snapshots, "bytes"),
+        .snapshots_failed = status_number(snapshots, "failed"),
+        .state_bytes = status_number(json_object_get(json, "kv"), "bytes"),
+        .is_in_doubt = strcmp(status_string(json_object_get(json, "health"), "cause", ""), "state_differs") == 0,
+        .is_wrong = status_knows_wrong_state(json),
+        .guards_backups = json_object_get(json, "health") != NULL,
+        .stopped = json_is_string(json_object_get(json, "poisoned")),
+        .files_lost = status_flag(json_object_get(json, "disk"), "files_lost"),
+        .generation = status_number(json, "generation"),
+        .raftd = json_object_get(json, "kv") != NULL,
+        .clients_apart = status_flag(json, "clients_apart"),
+        .runs_ms = json_is_integer(start) ? (uint64_t)json_integer_value(start) : UINT64_MAX,
+        .transfers = status_number(json_object_get(json, "requests"), "transfers"),
+        .version = status_number(versions, "cluster"),
+        .understands = versions != NULL ? status_number(versions, "understands") : 1,
+        .membership = status_number(membership, "index"),
+        .membership_checksum = (uint32_t)status_number(membership, "checksum")};
     json_array_foreach(json_object_get(json, "members"), place, member)
     {
         const uint64_t id = status_number(member, "id");

@@ -29,6 +29,7 @@ struct member_view {
     uint64_t stores[DGRAFT_NODE_ID_MAX]; /* the recorded disk of member id at id - 1; 0: unknown */
     uint64_t generation;                 /* how often its disk forgot its promises; not 0 if it is a replacement */
     bool clients_apart;                  /* members reach it at another address than clients, maybe not by UDP */
+    bool is_in_doubt;                    /* its state differs from another one, and may be wrong */
     bool is_wrong;                       /* it knows that its state is wrong */
     bool guards_backups;                 /* and would refuse a backup for that, which version 0.2.0 does not */
     bool stopped;                        /* it takes no part in the cluster */

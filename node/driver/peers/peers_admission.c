@@ -91,7 +91,8 @@ static bool is_inherited(const struct peers *peers, const uint8_t *header)
 {
     struct dgraft_record record;
     return dgraft_record_decode_header(header, DGRAFT_RECORD_HEADER_BYTES, &record) == DGRAFT_ACCEPT &&
-           (record.entry.kind == DGRAFT_ENTRY_NOOP ? record.tag == INHERITED_NOOP_TAG : peers->admission.joined);
+           (record.entry.kind == DGRAFT_ENTRY_NOOP ? record.tag == DGRAFT_RECORD_TAG_INHERITED
+                                                   : peers->admission.joined);
 }
 
 /* Returns the cluster fingerprint, a hash of the cluster's first own entry; 0 if the log does not have it.

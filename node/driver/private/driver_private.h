@@ -150,9 +150,6 @@ bool dgraft_driver_has_member(const struct dgraft_driver *driver, dgraft_node_id
 
 /* Returns the nodes that were members, and are not in the newest list. Only for a driver with the option `forward`. */
 dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver);
-/* The tag of no-ops that a restore has made. They are no fingerprints (peers_admission.c). */
-#define INHERITED_NOOP_TAG 1u
-
 /* Returns the cluster fingerprint (`birth` in frame.h); 0 until this node knows that it is committed. */
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver);
 

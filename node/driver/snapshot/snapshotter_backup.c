@@ -142,6 +142,14 @@ static void offer_file(struct snapshotter *snapshotter, struct backup *backup, c
     backup->stage = BACKUP_READY;
 }
 
+static void end_silent_stream(struct snapshotter *snapshotter)
+{
+    struct backups *backups = &snapshotter->backups;
+    if (backups->streamed != NULL && is_silent(snapshotter, backups->streamed, YIELD_NS)) {
+        release_backup(snapshotter, backups->streamed);
+    }
+}
+
 static void prepare_on_disk(struct snapshotter *snapshotter, struct backup *backup)
 {
     const struct dgraft_snapshot newest = dgraft_storage_snapshot(snapshotter->log->storage);
@@ -155,6 +163,7 @@ static void prepare_on_disk(struct snapshotter *snapshotter, struct backup *back
     } else if (snapshotter->failed && snapshotter->stats.failed > backup->failed_before) {
         fail_backup(snapshotter, backup, DGRAFT_STATUS_IO, "it cannot write a snapshot: see its log and its disk");
     } else {
+        end_silent_stream(snapshotter);
         snapshotter->backups.need_file = true;
     }
 }
@@ -175,9 +184,7 @@ void dgraft_backups_open_draft(struct snapshotter *snapshotter)
 static void prepare_in_memory(struct snapshotter *snapshotter, struct backup *backup)
 {
     struct backups *backups = &snapshotter->backups;
-    if (backups->streamed != NULL && is_silent(snapshotter, backups->streamed, YIELD_NS)) {
-        release_backup(snapshotter, backups->streamed);
-    }
+    end_silent_stream(snapshotter);
     if (snapshotter->base->health.poisoned && snapshotter->making.next != FILE_NONE &&
         dgraft_snapshotter_job_state(snapshotter) == FILE_IDLE) {
         dgraft_snapshotter_drop_made(snapshotter); /* it would never be finished */

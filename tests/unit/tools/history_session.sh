@@ -44,7 +44,7 @@ expect 0 "$raftctl" log old/n1 --kind delete --json
 second=$(jq -r 'select(.key == "price").time' out | cut -c1-19)Z
 
 # Damage in a segment before the backup stops nothing.
-printf 'damage' | dd of=old/n1/kept/log-0000000000000001 bs=1 seek=4230 conv=notrunc 2>/dev/null
+printf 'damage' | dd of=old/n1/kept/log-0000000000000002 bs=1 seek=900000 conv=notrunc 2>/dev/null
 restore 1 none 1 --from old/n1 --to "$second"
 says err 'has kept is damaged'
 TZ=EST5 restore 1 none 1 --from old/n1 --backup night.backup --to "${second%Z}"

@@ -260,7 +260,7 @@ static inline bool follow(dgraft_index from, dgraft_index to, void (*change)(voi
     fs->ops = &hooked;
     meanwhile = change;
     options.mode = LOG_MODE_FOLLOW;
-    options.seconds = 20;
+    options.duration_ns = 20000000000;
     options.filter.from = from;
     options.filter.to = to;
     return show();

@@ -42,6 +42,8 @@ start 1
 head -c 1000000 /dev/zero | tr '\0' x >large
 for i in $(seq 4); do expect 0 "$raftctl" put "key$i" @large; done
 expect 0 "$raftctl" backup backup
+expect 0 "$raftctl" snapshot
+until_says snapshot-0 ls n1
 
 # A backup never takes the place of a node's own file.
 for name in state lock log-0000000000000002 snapshot-1; do

@@ -240,6 +240,7 @@ static bool is_intact(struct fetch *fetch)
     struct backup *backup = fetch->backup;
     struct source *writer = fetch->writer;
     if (backup_check(cli_part_name(), &backup->contents) && backup->contents.index == writer->index) {
+        backup->is_in_doubt = writer->status.is_in_doubt;
         backup->wrong_node = writer->status.is_wrong ? writer->status.node : 0;
         backup->last_copy_of = fetch->last_resort ? writer->status.node : 0;
         return true;

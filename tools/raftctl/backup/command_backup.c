@@ -171,6 +171,9 @@ static void report(const struct backup *backup, const struct arguments *argument
     if (backup->wrong_node != 0) {
         (void)fprintf(stderr, "%s: warning: this is the state of node %" PRIu64 ", which is known to be wrong\n",
                       backup->program, backup->wrong_node);
+    } else if (backup->is_in_doubt) {
+        (void)fprintf(stderr, "%s: warning: the members' states differ, and no majority is known to have this one\n",
+                      backup->program);
     }
     if (backup->last_copy_of == 0) {
         return;

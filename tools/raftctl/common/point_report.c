@@ -3,7 +3,7 @@
 
 #include <cli_rfc3339.h>
 #include <cli_when.h>
-#include <history_view.h>
+#include <dgraft/history.h>
 #include <input_files.h>
 #include <inttypes.h>
 #include <time.h>
@@ -48,7 +48,7 @@ enum dgraft_status point_check(const struct dgraft_stored_source *source, const 
 
 void point_print(FILE *stream, const struct dgraft_stored_source *source, const struct dgraft_stored_state *state)
 {
-    struct history_view view;
+    struct dgraft_history_view view;
     char text[TIMES_BYTES];
     (void)fprintf(stream, "  last kept      entry %" PRIu64 ", %s\n", state->applied.index,
                   both_times(state->log_time_ns, text));
@@ -62,7 +62,7 @@ void point_print(FILE *stream, const struct dgraft_stored_source *source, const 
     }
     (void)fflush(stream);
     if (source->last_time_ns != 0) {
-        point_warn_ahead(dgraft_history_view(&view, input_fs(), state->applied.index), source->path,
+        point_warn_ahead(dgraft_history_fs(&view, input_fs(), state->applied.index), source->path,
                          state->end.log_time_ns);
     }
 }

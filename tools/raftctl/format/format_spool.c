@@ -2,7 +2,6 @@
 #include "format_spool.h"
 
 #include <dgraft/session_entry.h>
-#include <driver_private.h>
 #include <errno.h>
 #include <kv_owner.h>
 #include <limits.h>
@@ -77,7 +76,7 @@ static void spool_other_entry(void *context, const struct dgraft_record *record,
         spool_upgrade(spool, version, entry);
         spool->version = version;
     } else {
-        entry.tag = INHERITED_NOOP_TAG;
+        entry.tag = DGRAFT_RECORD_TAG_INHERITED;
         spool_entry(spool, DGRAFT_ENTRY_NOOP, &entry);
     }
 }
@@ -156,7 +155,7 @@ static bool read_record(struct spool *spool, dgraft_index index, struct dgraft_e
 {
     struct dgraft_record record = {
         .entry = {.index = index, .term = spool->end.position.term, .kind = DGRAFT_ENTRY_NOOP},
-        .tag = INHERITED_NOOP_TAG,
+        .tag = DGRAFT_RECORD_TAG_INHERITED,
         .log_time_ns = spool->end.log_time_ns};
     *framed = (struct iovec){.iov_base = NULL};
     if (index <= spool->last && !spool_read(spool, &record, sizeof record)) {

@@ -4,9 +4,9 @@
 
 #include <cli_escape.h>
 #include <dgraft/advice.h>
+#include <dgraft/history.h>
 #include <dgraft/snapshot_members.h>
 #include <errno.h>
-#include <history_view.h>
 #include <inttypes.h>
 
 static int stop(void *context, const char *name)

@@ -8,7 +8,7 @@
 #include <cli_parse.h>
 #include <cli_value.h>
 #include <cli_when.h>
-#include <history_view.h>
+#include <dgraft/history.h>
 #include <input_files.h>
 #include <point_report.h>
 #include <stdlib.h>
@@ -244,9 +244,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 /* Shows a directory with its kept segments, except those that the user cannot mean. */
 static bool show_history(const struct log_options *show, const char *path)
 {
-    struct history_view view;
+    struct dgraft_history_view view;
     const bool follows_end = show->mode == LOG_MODE_FOLLOW && (show->only_new || show->last != 0);
-    struct dgraft_fs *fs = follows_end ? input_fs() : dgraft_history_view(&view, input_fs(), show->filter.from);
+    struct dgraft_fs *fs = follows_end ? input_fs() : dgraft_history_fs(&view, input_fs(), show->filter.from);
     if (show->filter.since_ns != 0 || show->filter.until_ns != UINT64_MAX) {
         point_warn_ahead(fs, path, 0);
     }

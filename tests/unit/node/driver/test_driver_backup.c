@@ -123,11 +123,12 @@ Test(backup, is_released_after_a_silence)
 Test(backup, takes_the_place_of_an_abandoned_one)
 {
     for (uint64_t id = 1; id <= BACKUPS_MAX; id++) {
-        cr_assert_eq(prepare(id, id == 2 ? BACKUP_FROM_MEMORY : BACKUP_FROM_DISK), DGRAFT_OK);
+        cr_assert_eq(prepare(id, id == BACKUPS_MAX ? BACKUP_FROM_MEMORY : BACKUP_FROM_DISK), DGRAFT_OK);
     }
     cr_assert_eq(dgraft_driver_backup_begin(node->driver, 99, BACKUP_FROM_MEMORY, &why), DGRAFT_STATUS_BUSY);
     rig_run(&cluster, 3000);
     cr_assert_eq(prepare(99, BACKUP_FROM_MEMORY), DGRAFT_OK);
+    cr_assert_eq(prepare(100, BACKUP_FROM_DISK), DGRAFT_OK);
 }
 
 Test(backup, saves_the_memory_of_a_node_whose_files_are_lost)

@@ -123,8 +123,9 @@ Test(kept_log, does_not_reach_beyond_a_snapshot_that_was_received)
 static void start_restored(dgraft_node_id id)
 {
     uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES];
-    const struct dgraft_record record = {
-        .entry = {.index = 2, .term = 7, .kind = DGRAFT_ENTRY_NOOP}, .tag = INHERITED_NOOP_TAG, .log_time_ns = 1};
+    const struct dgraft_record record = {.entry = {.index = 2, .term = 7, .kind = DGRAFT_ENTRY_NOOP},
+                                         .tag = DGRAFT_RECORD_TAG_INHERITED,
+                                         .log_time_ns = 1};
     const struct dgraft_storage_write write = {.state = true,
                                                .term = 7,
                                                .inherited = 2,

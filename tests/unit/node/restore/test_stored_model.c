@@ -159,12 +159,19 @@ static int skip_sync(struct dgraft_fs *fs, int file)
     return 0;
 }
 
+static int skip_sync_directory(struct dgraft_fs *fs, const char *path)
+{
+    (void)fs, (void)path;
+    return 0;
+}
+
 static void start_member(void)
 {
     static struct dgraft_fs_ops ops;
     static struct dgraft_fs fs = {&ops};
     ops = *dgraft_fs_posix()->ops;
     ops.sync = skip_sync;
+    ops.sync_directory = skip_sync_directory;
     ops.set_access = NULL;
     const struct dgraft_storage_options options = {.segment_bytes = 8192, .keep_log_ns = member.keeps};
     MUST(dgraft_storage_open(&fs, member.directory, &options, &member.storage, &why));

@@ -31,6 +31,8 @@ extern "C" {
 #define DGRAFT_RECORD_NUMBER_MAX (UINT64_MAX / 2)
 /* Flag: the payload begins with session and sequence. Only for COMMAND. */
 #define DGRAFT_RECORD_IN_SESSION 0x01u
+/* The tag of a NOOP that a restore has made, and not a leader. */
+#define DGRAFT_RECORD_TAG_INHERITED 1u
 
 struct dgraft_record {
     struct dgraft_entry entry; /* index, term, kind, payload_bytes, checksum */
