@@ -3,6 +3,7 @@
 #include "commands.h"
 #include "member_view.h"
 
+#include <cli_escape.h>
 #include <cli_parse.h>
 #include <dgraft/record.h>
 #include <stdio.h>
@@ -63,7 +64,9 @@ static int report(const char *program, const struct kv_client *client, const str
         return EXIT_SUCCESS;
     }
     if (ask->fate == KV_REFUSED) {
-        (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, place), ask->why);
+        char escaped[4 * sizeof ask->why];
+        (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, place),
+                      cli_escape_text(ask->why, escaped, sizeof escaped));
         return EXIT_FAILURE;
     }
     const int exit_code = client_failed(program, ask);
