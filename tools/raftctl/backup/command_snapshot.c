@@ -4,6 +4,7 @@
 #include "json_output.h"
 #include "member_view.h"
 
+#include <cli_escape.h>
 #include <cli_parse.h>
 #include <dgraft/record.h>
 #include <stdio.h>
@@ -79,7 +80,9 @@ static int report_failure(const char *program, const struct kv_client *client, c
 {
     const unsigned place = (unsigned)ask->server;
     if (ask->fate == KV_REFUSED) {
-        (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, place), ask->why);
+        char escaped[4 * sizeof ask->why];
+        (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, place),
+                      cli_escape_text(ask->why, escaped, sizeof escaped));
         return EXIT_FAILURE;
     }
     const int exit_code = client_failed(program, ask);
