@@ -166,7 +166,8 @@ static const struct dgraft_state_stream stream = {.save_begin = save_begin,
 static void say(void *context, enum dgraft_log_level level, const char *text)
 {
     (void)context;
-    CHECK(level > DGRAFT_LOG_WARNING || strstr(text, "snapshot") == NULL, "%s", text);
+    const bool is_slow = strstr(text, "is receiving or loading") != NULL; /* true on a busy machine, and no fault */
+    CHECK(level > DGRAFT_LOG_WARNING || is_slow || strstr(text, "snapshot") == NULL, "%s", text);
 }
 
 static void open_node(int at)

@@ -167,7 +167,8 @@ def rolling_restart(stage):
         (stage.directory / f"n{n}.hang").touch()  # so that its start lasts
         stage.start_node(n)
         until("its server", lambda: "serves HTTP" in stage.log(f"n{n}"))
-        assert (get(stage.at[n], "/live").status, get(stage.at[n], "/health").status) == (200, 503)
+        live, health = get(stage.at[n], "/live"), get(stage.at[n], "/health")
+        assert (live.status, health.status) == (200, 503) and "loading" in health.text, (live.text, health.text)
         (stage.directory / f"n{n}.hang").unlink()
         stage.await_health()
         scrapes.append(scrape(stage.http))
@@ -202,6 +203,7 @@ def try_fault(fault):
 
 
 if __name__ == "__main__":
+    assert os.path.exists(sys.argv[3]), "the library is missing, and the loader would only warn of that"
     print("| fault | /health | /live | status | log | metric | alerts |\n" + "|---" * 7 + "|")
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         for row in pool.map(try_fault, [fault for fault in FAULTS if fault.__name__ in sys.argv or not sys.argv[4:]]):

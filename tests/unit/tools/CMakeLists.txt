@@ -95,7 +95,7 @@ dgraft_test_helper(kv_pauses EXCLUDE_FROM_ALL LINKS dgraft_kv)
 # The same: the puts of kv.h, for kv_speed.sh.
 dgraft_test_helper(kv_speed EXCLUDE_FROM_ALL LINKS kv_client)
 
-add_library(faulty_host MODULE EXCLUDE_FROM_ALL "${PROJECT_SOURCE_DIR}/tests/web/faulty_host.c")
+add_library(faulty_host MODULE "${PROJECT_SOURCE_DIR}/tests/web/faulty_host.c")
 dgraft_compile_options(faulty_host)
 target_compile_definitions(faulty_host PRIVATE _GNU_SOURCE)
 
