@@ -162,7 +162,8 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
                               driver->base.options.directory, found.identity.node, driver->base.options.core.self);
     }
     status = dgraft_applier_check_bookmark(&driver->applier, &found, why);
-    if (status == DGRAFT_OK && driver->base.turns == 0 && found.snapshot.position.index != 0) {
+    if (status == DGRAFT_OK && driver->base.turns == 0 &&
+        (found.snapshot.position.index != 0 || found.inherited != 0)) {
         status = dgraft_peers_load_marks(&driver->peers, driver->applier.disk_id, why);
     }
     if (status == DGRAFT_OK) {

@@ -18,7 +18,7 @@ elseif(BUG STREQUAL pid)
 elseif(BUG STREQUAL address)
     replace("request->index" "(uintptr_t)lease + (uintptr_t)locks") # a sanitizer's heap has a fixed address
 elseif(BUG STREQUAL save)
-    replace("dgraft_replica_write(writer, &locks->last_fence," "dgraft_replica_write(writer, &(uint64_t){0},")
+    replace("dgraft_replica_write(writer, &lock->lease," "if (lock->next != NULL) dgraft_replica_write(writer, &lock->lease,")
 elseif(BUG STREQUAL load)
     replace("drop_expired(locks, UINT64_MAX);" "")
 elseif(BUG STREQUAL early)

@@ -3,7 +3,6 @@
 #include "sim_run.h"
 
 #include <disk_format.h>
-#include <driver_backup.h>
 
 #define PART_PATH "data/" DGRAFT_SNAPSHOT_PART_FILE
 
@@ -211,10 +210,6 @@ void sim_snapshots_ask(struct sim_run *run, struct sim_node *node)
         dgraft_driver_snapshot(node->driver) == DGRAFT_OK) {
         run->counts.of[SIM_COUNT_SNAPSHOT_ASKED]++;
         sim_trace_line(&run->trace, node->id, "is asked for a snapshot");
-        /* A backup that nobody reads competes with it. It may be refused. */
-        if (dgraft_driver_backup_begin(node->driver, 1 + run->now_ns % 2, BACKUP_FROM_DISK, NULL) == DGRAFT_OK) {
-            sim_trace_line(&run->trace, node->id, "is asked for a backup");
-        }
         sim_node_plan_turn(node, run->now_ns);
     }
 }

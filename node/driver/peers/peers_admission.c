@@ -31,7 +31,6 @@
 
 #include <remedies.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* The features of this version. */
 #define UNDERSTANDS                                                                                                    \
@@ -49,7 +48,7 @@
 #define ORIGIN_SHIFT 8u
 #define ORIGIN_MAX   UINT64_C(0xffffff)
 
-enum { ADVICE_BYTES = 80, NOOP_BYTES_MAX = DGRAFT_RECORD_HEADER_BYTES + 64 };
+enum { ADVICE_BYTES = 80 };
 
 /* The driver does not wait for answers that take longer. */
 #define TRIP_NS_MAX UINT64_C(900000000)
@@ -79,39 +78,6 @@ static bool lately(const struct peers *peers, dgraft_time_ns at_ns)
     return at_ns != 0 && peers->base->now_ns - at_ns < HOLDS_TIMEOUTS * timeout_ns(peers);
 }
 
-/* Returns the index of the first entry that a leader of this cluster has made, as far as this directory knows. */
-static dgraft_index first_own_entry(const struct peers *peers)
-{
-    return peers->admission.inherited != 0 ? peers->admission.inherited + 1 : 2;
-}
-
-/* Returns whether a restore has made that entry after all. This node has joined then, or has lost its `state`, and
- * learns the fingerprint from other members. */
-static bool is_inherited(const struct peers *peers, const uint8_t *header)
-{
-    struct dgraft_record record;
-    return dgraft_record_decode_header(header, DGRAFT_RECORD_HEADER_BYTES, &record) == DGRAFT_ACCEPT &&
-           (record.entry.kind == DGRAFT_ENTRY_NOOP ? record.tag == DGRAFT_RECORD_TAG_INHERITED
-                                                   : peers->admission.joined);
-}
-
-/* Returns the cluster fingerprint, a hash of the cluster's first own entry; 0 if the log does not have it.
- * That entry is the no-op of the first leader: the time in it, in nanoseconds, distinguishes the clusters. While a
- * snapshot replaces the log, the files still hold the old log, whose first entries may never have been committed. */
-static uint64_t fingerprint_in_log(const struct peers *peers)
-{
-    struct bytes buffer = {.bytes = NULL};
-    struct log_read read;
-    struct dgraft_why why;
-    const dgraft_index index = first_own_entry(peers);
-    const bool found = peers->log->forget == 0 && peers->log->durable >= index &&
-                       dgraft_log_read(peers->log, index, index, NOOP_BYTES_MAX, &buffer, &read, &why) == DGRAFT_OK &&
-                       read.bytes <= NOOP_BYTES_MAX && !is_inherited(peers, buffer.bytes);
-    const uint64_t fingerprint = found ? dgraft_snapshot_digest(buffer.bytes, DGRAFT_RECORD_HEADER_BYTES) | 1 : 0;
-    free(buffer.bytes);
-    return fingerprint;
-}
-
 /* Handles the first committed entries: the nodes that sent or accepted them belong to this cluster. */
 static void admit_at_first_commit(struct peers *peers)
 {
@@ -124,8 +90,8 @@ static void admit_at_first_commit(struct peers *peers)
     }
     for (uint32_t i = 0; i < core.peer_count; i++) {
         struct peer_handshake *peer = &peers->of[core.peers[i].id].handshake;
-        peer->admitted =
-            peer->admitted || (core.peers[i].match >= first_own_entry(peers) && core.peers[i].store == peer->disk_id);
+        peer->admitted = peer->admitted || (core.peers[i].match >= dgraft_peers_first_own_entry(peers) &&
+                                            core.peers[i].store == peer->disk_id);
     }
 }
 
@@ -152,6 +118,13 @@ static bool waits_to_be_named(const struct peers *peers)
            !dgraft_store_related(named_disk_id, peers->base->identity.store);
 }
 
+/* Returns whether a start finds the fingerprint in the log, or in the marker file beside a snapshot. */
+static bool is_in_files(const struct peers *peers)
+{
+    return dgraft_storage_snapshot(peers->log->storage).position.index != 0 ||
+           dgraft_peers_fingerprint_in_log(peers) != 0;
+}
+
 /* Makes the storage keep the cluster fingerprint as long as an initial member may be recognized only by it, because the
  * log will lose its first entries. A disk that replaces a lost one keeps it until it is named: until then the
  * fingerprint alone says where its entries come from. */
@@ -169,7 +142,7 @@ static void keep_fingerprint(struct peers *peers)
     }
     const uint64_t before = admission->kept;
     const bool sure = !all_named || peers->base->commit >= members->index; /* otherwise it may be superseded */
-    admission->kept = all_named && sure && !waits_to_be_named(peers) ? 0 : admission->fingerprint;
+    admission->kept = all_named && sure && !waits_to_be_named(peers) && is_in_files(peers) ? 0 : admission->fingerprint;
     admission->kept_for = sure ? members->index : UINT64_MAX;
     dgraft_storage_keep_birth(peers->log->storage, admission->kept);
     if (admission->kept != 0 && admission->kept != before) {
@@ -195,14 +168,13 @@ static void watch_beginning(struct peers *peers)
     const struct base *base = peers->base;
     struct admission_state *admission = &peers->admission;
     keep_fingerprint(peers);
-    if (admission->commit_seen || base->commit < first_own_entry(peers) ||
-        peers->log->durable < first_own_entry(peers)) {
+    if (admission->commit_seen || !dgraft_peers_reach_own_entry(peers)) {
         return;
     }
-    admission->fingerprint = admission->fingerprint != 0 ? admission->fingerprint : fingerprint_in_log(peers);
     admission->commit_seen = admission->fingerprint != 0 || dgraft_core_membership(base->core)->voters != 0;
     if (admission->commit_seen && base->turns > 1) {
         admit_at_first_commit(peers);
+        admission->handshake_at_ns = admission->fingerprint == 0 ? base->now_ns : admission->handshake_at_ns;
     }
 }
 
@@ -211,7 +183,8 @@ static void watch_beginning(struct peers *peers)
 static uint64_t known_fingerprint(struct peers *peers)
 {
     struct admission_state *admission = &peers->admission;
-    const uint64_t fingerprint = admission->fingerprint != 0 ? admission->fingerprint : fingerprint_in_log(peers);
+    const uint64_t fingerprint =
+        admission->fingerprint != 0 ? admission->fingerprint : dgraft_peers_fingerprint_in_log(peers);
     admission->fingerprint = admission->commit_seen ? fingerprint : admission->fingerprint;
     return fingerprint;
 }
@@ -561,9 +534,8 @@ static void look_back(struct peers *peers)
     }
 }
 
-/* Lets an initial member that was started late, and received a snapshot instead of the first entries, learn the cluster
- * fingerprint from a member that its list names. Otherwise only the leader that sent the snapshot would recognize
- * it. */
+/* Lets a member that received a snapshot instead of the first entries learn the cluster fingerprint
+ * from a member that its list names. Otherwise clients and other members might not recognize it. */
 static void learn_fingerprint(struct peers *peers, dgraft_node_id id)
 {
     struct admission_state *admission = &peers->admission;
@@ -636,10 +608,12 @@ void dgraft_peers_handshake(struct peers *peers)
     for (uint32_t i = 0; i < peers->members.now.count; i++) {
         const dgraft_node_id id = peers->members.now.items[i].id;
         const struct peer_handshake *peer = &peers->of[id].handshake;
-        if (id == base->identity.node || dgraft_peers_belongs(peers, id)) {
+        const bool may_answer = !peer->has_about && peer->asked < ASKS_MAX;
+        const bool may_teach = may_answer && admission->commit_seen && admission->fingerprint == 0;
+        if (id == base->identity.node || (dgraft_peers_belongs(peers, id) && !may_teach)) {
             continue;
         }
-        if (!peer->has_about && peer->asked < ASKS_MAX) {
+        if (may_answer) {
             ask(peers, id);
             more = true;
         } else if (peer->has_about && peer->about.settled == DGRAFT_SETTLED_NOT && !admission->commit_seen) {

@@ -71,4 +71,14 @@ void dgraft_peers_follow_configured(struct peers *peers, const struct dgraft_mem
 /* Replaces the addresses that a configured address overrides. */
 void dgraft_peers_use_configured(const struct peers *peers, struct dgraft_members *members);
 
+/* peers_fingerprint.c */
+
+/* Returns the index of the first entry that a leader of this cluster has made, as far as this node knows. */
+dgraft_index dgraft_peers_first_own_entry(const struct peers *peers);
+/* Returns whether that entry is committed and durable here, and then takes the fingerprint from it if it can. A node
+ * that has joined, or has lost its `state`, finds the end of an inherited log in this way. */
+bool dgraft_peers_reach_own_entry(struct peers *peers);
+/* Returns 0 if the log does not have that entry. */
+uint64_t dgraft_peers_fingerprint_in_log(const struct peers *peers);
+
 #endif

@@ -266,8 +266,8 @@ class Replica(Generic[S]):
         are those of dgraft_replica_source. Set `continue_log`, so that no index is used twice; `last_index` goes back
         to before a mistake. Raises OpenError."""
         source = c.Source(string('path', path), accept_loss, unsigned('last_index', last_index, 2**64 - 1),
-                          unsigned('last_time_ns', last_time_ns, 2**64 - 1), string('backup', backup), continue_log,
-                          unsigned('skip', skip, 2**64 - 1))
+                          unsigned('last_time_ns', last_time_ns, 2**64 - 1), string('backup', backup),
+                          unsigned('skip', skip, 2**64 - 1), continue_log)
         why = ctypes.create_string_buffer(c.WHY_BYTES)
 
         def run() -> None:

@@ -65,7 +65,7 @@ class Context(Structure):
 
 class Source(Structure):
     _fields_ = [('path', c_char_p), ('accept_loss', c_bool), ('last_index', c_uint64), ('last_time_ns', c_uint64),
-                ('backup', c_char_p), ('continue_log', c_bool), ('skip', c_uint64)]
+                ('backup', c_char_p), ('skip', c_uint64), ('continue_log', c_bool)]
 
 
 def _sized(name: str, result: Any, *arguments: Any) -> Any:

@@ -190,3 +190,30 @@ Test(second_restore, exchanges_nothing_with_the_first)
     cr_assert_neq(dgraft_driver_fingerprint(cluster.nodes[1].driver),
                   dgraft_driver_fingerprint(cluster.nodes[3].driver));
 }
+
+Test(restored_cluster, shows_its_fingerprint_on_a_member_that_has_joined, .fini = close_cluster)
+{
+    rig_open(&cluster, 3, 0, 0, 700);
+    start_restored(1);
+    start_restored(2);
+    rig_commit(&cluster, 5);
+    const uint64_t fingerprint = dgraft_driver_fingerprint(cluster.nodes[1].driver);
+    struct rig_node *node = &cluster.nodes[3];
+    struct dgraft_identity identity = rig_status(&cluster, 1).identity;
+    identity.node = 3;
+    identity.store *= 7;
+    memory_fs_free(node->disk);
+    node->disk = memory_fs_new();
+    MUST(dgraft_storage_format_replacement(memory_fs_seam(node->disk), "node", &identity, &why));
+    MUST(rig_start(&cluster, 3, &why));
+    cr_assert(rig_settled(&cluster, 5000));
+    rig_commit(&cluster, 5);
+    rig_run(&cluster, 2000);
+
+    rig_kill(&cluster, 3, NULL, NULL);
+    cluster.cut = dgraft_node_set_of(3);
+    MUST(rig_start(&cluster, 3, &why));
+    rig_run(&cluster, 10);
+    cr_assert(fingerprint != 0 && dgraft_driver_fingerprint(node->driver) == fingerprint);
+    cr_assert_eq(node->driver->peers.admission.inherited, 2, "it needs no other member for that");
+}
