@@ -158,6 +158,14 @@ bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_sto
     if (state->at_limit && is_suspect(fs, source->path, &state->summary, state->applied.index, why)) {
         return false;
     }
+    if (state->applied.index > state->summary.last.index && state->applied.index > state->summary.snapshot.index) {
+        (void)dgraft_why_set(
+            why, DGRAFT_STATUS_DAMAGED,
+            "%.160s ends before the backup, so nothing shows that they are of one cluster, and none of "
+            "its own writes were used",
+            source->path);
+        return false;
+    }
     if (state->at_limit && state->committed) {
         return true;
     }

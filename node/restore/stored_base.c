@@ -220,6 +220,15 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     if (own_index == 0 || (stored->gone == 0 && read_entry(walk, 1, &step))) {
         return DGRAFT_OK;
     }
+    const struct dgraft_history history = dgraft_history_of(stored->fs, source->path, &stored->state->summary);
+    if (history.kept_segments != 0 && !continued && within_limits(source, history.first, history.wall_ns)) {
+        char text[ENTRY_TEXT_BYTES];
+        return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
+                              "%.200s has kept its log from %s on, but no state before entry %llu; give a backup that "
+                              "was made between that first entry and the wanted one",
+                              source->path, dgraft_stored_entry_text(history.first, history.wall_ns, text),
+                              (unsigned long long)own_index);
+    }
     if (is_usable(stored, backup)) {
         char texts[2][ENTRY_TEXT_BYTES];
         return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,

@@ -102,6 +102,13 @@ static bool apply_entry(struct stored *stored, const struct dgraft_record *recor
     return true;
 }
 
+/* Returns whether a limit lies among the entries that an earlier restore has dropped. They have the time of the last. */
+static bool ends_in_dropped(const struct dgraft_stored_source *source, const struct dgraft_record *record)
+{
+    return record->entry.kind == DGRAFT_ENTRY_NOOP && record->tag == DGRAFT_RECORD_TAG_DROPPED &&
+           !within_limits(source, record->entry.index + 1, record->log_time_ns);
+}
+
 /* Applies the entries after the snapshot, as far as they can be read and are within the limits. *decisive is the newest
  * entry on which the result depends. */
 static enum dgraft_status apply_log(struct stored *stored, struct dgraft_walk *walk, dgraft_index *decisive,
@@ -124,6 +131,12 @@ static enum dgraft_status apply_log(struct stored *stored, struct dgraft_walk *w
         }
         if (status != DGRAFT_OK || step.what != DGRAFT_WALKED_ENTRY || step.first != state->applied.index + 1) {
             return status;
+        }
+        if (ends_in_dropped(source, &step.record)) {
+            return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
+                                  "the restore that made %.200s dropped the entries at that point, such as entry %llu; "
+                                  "use the files that it was restored from",
+                                  source->path, (unsigned long long)step.first);
         }
         if (!within_limits(source, step.first, step.record.log_time_ns)) {
             *decisive = step.first; /* an entry that replaces it may have an earlier time */

@@ -185,6 +185,8 @@ def test_restore(program: str) -> None:
             restore("--from", "old/1", "--to", f"@{second}", *(("--backup", "night") if name == "gate" else ()))
             expect(cluster.ask(2, f"renew {name} {fence} {HOUR_MS}"), "^ok$")
             assert cluster.acquire(3, f"{name}0") > highest
+            expect(raftctl("restore", "none", "--node", "1", *again, "--from", "locks-1", "--to", str(highest), code=1),
+                   "dropped the entries at that point")
         copy = "copy", "--node", "1", *again, "--from", "old/2", "--accept-loss"
         expect(raftctl("restore", *copy, "--skip", "9", code=2), "dgraft_replica_restore")
         expect(raftctl("format", *copy), "warning: .* new indexes")

@@ -41,7 +41,7 @@ class Package(Case):
                         facts[f'sizeof(({struct} *)0)->{field}'] = place.size
                     if name == 'Member':
                         facts[f'sizeof({struct})'] = ctypes.sizeof(value)
-                    else:
+                    elif name not in ('Options', 'Source'):  # the package tells the library their sizes
                         facts[f'first_sizes.{name.lower()}'] = place.offset + place.size
         self.assertGreater(len(facts), 130)
         lines = ''.join(f'printf("%zu\\n", (size_t)({fact}));\n' for fact in facts)

@@ -183,7 +183,7 @@ void status_print_history(FILE *stream, const struct dgraft_history *history)
     if (history->wall_ns != 0) {
         (void)fprintf(stream, " (%.19sZ)", cli_rfc3339(history->wall_ns, time));
     }
-    (void)fputs(history->first > 1 ? ", with a backup from then on" : "", stream);
+    (void)fputs(history->first > 1 ? ", if you have a backup from then on" : "", stream);
     if (history->kept_segments != 0) {
         (void)fprintf(stream, "; kept segments: %" PRIu64, history->kept_segments);
     }

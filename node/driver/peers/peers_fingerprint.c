@@ -18,7 +18,7 @@ dgraft_index dgraft_peers_first_own_entry(const struct peers *peers)
 static enum first_entry_kind judge_entry(const struct peers *peers, const struct dgraft_record *record, size_t bytes)
 {
     if (record->entry.kind == DGRAFT_ENTRY_NOOP) {
-        return record->tag == DGRAFT_RECORD_TAG_INHERITED ? FIRST_INHERITED : FIRST_OWN;
+        return record->tag != 0 ? FIRST_INHERITED : FIRST_OWN;
     }
     if (peers->admission.inherited != 0) {
         return FIRST_INHERITED;

@@ -34,10 +34,10 @@ bool dgraft_history_is_due(struct snapshotter *snapshotter)
 void dgraft_history_tended(struct snapshotter *snapshotter)
 {
     static const char *const causes[] = {
-        [KEPT_NO_SPACE] = "were removed early, because the disk is getting short",
+        [KEPT_NO_SPACE] = "were removed early, because the disk is low on space",
         [KEPT_CUT_OFF] = "were removed, because this node has received a snapshot instead of the entries after them",
         [KEPT_UNWANTED] = "were removed, because this node is no longer set to keep them",
-        [KEPT_NOT_MOVED] = "lack one, because it could not be moved into that folder"};
+        [KEPT_NOT_MOVED] = "are incomplete, because a segment could not be moved into that folder"};
     struct base *base = snapshotter->base;
     struct snapshot_history *history = &snapshotter->history;
     const enum kept_loss loss = history->report.loss;
@@ -47,7 +47,8 @@ void dgraft_history_tended(struct snapshotter *snapshotter)
         history->warned_of = loss;
         history->warned_at_ns = base->now_ns;
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                        "the old log segments in %s/" DGRAFT_KEPT_FOLDER " %s: its history begins with entry %llu",
+                        "the old log segments in %s/" DGRAFT_KEPT_FOLDER
+                        " %s: this node's history begins with entry %llu",
                         base->options.directory, causes[loss], (unsigned long long)history->known.first);
     }
 }

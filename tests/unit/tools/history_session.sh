@@ -47,6 +47,13 @@ second=$(jq -r 'select(.key == "price").time' out | cut -c1-19)Z
 printf 'damage' | dd of=old/n1/kept/log-0000000000000002 bs=1 seek=900000 conv=notrunc 2>/dev/null
 restore 1 none 1 --from old/n1 --to "$second"
 says err 'has kept is damaged'
+expect 0 "$raftctl" inspect old/n1 --json
+[ -n "$(jq 'select(.history_first > 100).last' out)" ] || die 'the history reaches across the damage'
+cp -a old/n1 short && rm short/kept/log-000000000000000[12]
+restore 1 none 1 --from short --to "$second"
+says err 'has kept its log from entry [0-9]\{4\} .* give a backup'
+restore 2 none 1 --from night.backup --backup later.backup
+says err 'ends before the backup'
 TZ=EST5 restore 1 none 1 --from old/n1 --backup night.backup --to "${second%Z}"
 says err 'is in the future'
 for node in 1 2 3; do
@@ -59,6 +66,8 @@ expect 0 "$raftctl" get price --timeout 30
 says out '^20$'
 expect 0 "$raftctl" put price 21
 [ "$(grep -o 'entry [0-9]*' out | cut -d' ' -f2)" -gt "$last" ] || die "an index up to $last is used again"
+expect 0 "$raftctl" log n1
+says err 'from which this one was restored'
 
 # A node that joins knows the cluster by the same fingerprint.
 expect 0 "$raftctl" format n4 --node 4 --join "$(at 1)"
@@ -71,6 +80,18 @@ expect 0 "$raftctl" verify n1 n2 n3 n4
 "$raftctl" backup - | gzip -1 | "$raftctl" restore piped --from - --skip 1000000 --node 1 --cluster piped \
     --members "1=$(at 5)" >out 2>err || die 'a backup is not restored from a pipe'
 says out 'from index 10[0-9]\{5\} on'
+
+# Another restore of the same files cannot add a disk of this one.
+stop 4 && stop 1 && stop 2 && stop 3
+mkdir drill && mv n1 n2 n3 drill
+for node in 1 2; do
+    restore 0 "n$node" "$node" --from old/n1 --backup night.backup --to "$second"
+    start "$node"
+done
+expect 0 "$raftctl" put price 22 --timeout 30
+start 4 --listen "$(at 4)"
+expect 1 "$raftctl" member add "4=$(at 4)" --timeout 3
+until_says 'belongs to another cluster' cat log.4
 
 # The stored example of `state` 5, and of a kept segment. Its clock was a day ahead for a while.
 tar xf "$here/restored.tar.xz"

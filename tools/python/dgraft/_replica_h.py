@@ -1,7 +1,7 @@
 """dgraft/replica.h for ctypes. Structs and constants have the header's names, and a test compares them with it."""
 
 from ctypes import CFUNCTYPE, POINTER, Structure, c_bool, c_char, c_char_p, c_int, c_size_t, c_ubyte, c_uint, c_uint64
-from ctypes import c_void_p, sizeof
+from ctypes import c_void_p
 from functools import partial
 from typing import Any
 
@@ -68,9 +68,14 @@ class Source(Structure):
                 ('backup', c_char_p), ('skip', c_uint64), ('continue_log', c_bool)]
 
 
+def _end(struct: Any) -> int:
+    last = getattr(struct, struct._fields_[-1][0])
+    return int(last.offset + last.size)
+
+
 def _sized(name: str, result: Any, *arguments: Any) -> Any:
     """Returns a function that takes the Options and the Source above. Under its plain name it takes those of 0.2.0."""
-    sizes = (c_size_t * 9)(sizeof(Options), 0, 0, 0, 0, sizeof(Source))
+    sizes = (c_size_t * 9)(_end(Options), 0, 0, 0, 0, _end(Source))
     return partial(function(f'{PREFIX}{name}_sized', result, POINTER(c_size_t), *arguments), sizes)
 
 

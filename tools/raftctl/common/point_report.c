@@ -40,31 +40,11 @@ enum dgraft_status point_check(const struct dgraft_stored_source *source, const 
     if (begin_ns <= cli_when_now_ns() || begin_ns <= state->end.log_time_ns) {
         return DGRAFT_OK;
     }
-    return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
-                          "%s is in the future, and the last entry has %s. A time is local unless it ends with Z or an "
-                          "offset, and is today's unless it has a date",
-                          both_times(source->last_time_ns, texts[0]), both_times(state->end.log_time_ns, texts[1]));
-}
-
-void point_print(FILE *stream, const struct dgraft_stored_source *source, const struct dgraft_stored_state *state)
-{
-    struct dgraft_history_view view;
-    char text[TIMES_BYTES];
-    (void)fprintf(stream, "  last kept      entry %" PRIu64 ", %s\n", state->applied.index,
-                  both_times(state->log_time_ns, text));
-    if (state->dropped.position.index != 0) {
-        (void)fprintf(stream, "  first dropped  entry %" PRIu64 ", %s\n", state->dropped.position.index,
-                      both_times(state->dropped.log_time_ns, text));
-    } else if (state->applied.index < state->end.position.index) {
-        (void)fprintf(stream, "  first dropped  entry %" PRIu64 ", which the log lacks\n", state->applied.index + 1);
-    } else {
-        (void)fputs("  first dropped  none: the files end there\n", stream);
-    }
-    (void)fflush(stream);
-    if (source->last_time_ns != 0) {
-        point_warn_ahead(dgraft_history_fs(&view, input_fs(), state->applied.index), source->path,
-                         state->end.log_time_ns);
-    }
+    return dgraft_why_set(
+        why, DGRAFT_STATUS_NOT_FOUND,
+        "%s is in the future, and the last entry is from %s. A time is local unless it ends with Z or an "
+        "offset, and is today's unless it has a date",
+        both_times(source->last_time_ns, texts[0]), both_times(state->end.log_time_ns, texts[1]));
 }
 
 struct ahead {
@@ -73,6 +53,8 @@ struct ahead {
     uint64_t most_ns;
     dgraft_index first;
     dgraft_index last;
+    dgraft_index kept;      /* the last entry that a time has selected; 0: none */
+    uint64_t kept_clock_ns; /* when it was first stored here; 0: unknown */
 };
 
 static void note_batch(void *context, const char *path, const struct dgraft_batch *batch)
@@ -80,6 +62,9 @@ static void note_batch(void *context, const char *path, const struct dgraft_batc
     struct ahead *ahead = context;
     (void)path;
     const bool has_clock = batch->refusal == DGRAFT_ACCEPT && batch->wall_clock_ns != 0;
+    if (has_clock && ahead->kept - batch->first < batch->count && ahead->kept_clock_ns == 0) {
+        ahead->kept_clock_ns = batch->wall_clock_ns;
+    }
     ahead->clock_ns =
         has_clock && batch->wall_clock_ns < ahead->now_ns ? batch->wall_clock_ns : (ahead->now_ns = cli_when_now_ns());
 }
@@ -97,9 +82,10 @@ static void note_record(void *context, const char *path, uint64_t offset, const 
     }
 }
 
-void point_warn_ahead(struct dgraft_fs *fs, const char *path, uint64_t last_time_ns)
+/* Returns when entry `kept` was stored; 0: unknown. */
+static uint64_t compare_clocks(struct dgraft_fs *fs, const char *path, uint64_t last_time_ns, dgraft_index kept)
 {
-    struct ahead ahead = {.now_ns = cli_when_now_ns()};
+    struct ahead ahead = {.now_ns = cli_when_now_ns(), .kept = kept};
     const struct dgraft_inspect_visitor visitor = {
         .context = &ahead, .batch = note_batch, .record = note_record, .trust_batches = true};
     struct dgraft_inspect_summary summary;
@@ -109,10 +95,44 @@ void point_warn_ahead(struct dgraft_fs *fs, const char *path, uint64_t last_time
     } else if (last_time_ns >= ahead.now_ns + AHEAD_MIN_NS) {
         ahead.most_ns = last_time_ns - ahead.now_ns;
     } else {
-        return;
+        return ahead.kept_clock_ns;
     }
     (void)fprintf(stderr,
                   "warning: the log's time was ahead of the clock by up to %" PRIu64
                   " s %s, so a time may select other entries than you mean; use an index instead\n",
                   (ahead.most_ns + SECOND_NS / 2) / SECOND_NS, where);
+    return ahead.kept_clock_ns;
+}
+
+void point_warn_ahead(struct dgraft_fs *fs, const char *path)
+{
+    (void)compare_clocks(fs, path, 0, 0);
+}
+
+void point_print(FILE *stream, const struct dgraft_stored_source *source, const struct dgraft_stored_state *state)
+{
+    struct dgraft_history_view view;
+    char text[TIMES_BYTES];
+    (void)fprintf(stream, "  last kept      entry %" PRIu64 ", %s\n", state->applied.index,
+                  both_times(state->log_time_ns, text));
+    if (state->dropped.position.index != 0) {
+        (void)fprintf(stream, "  first dropped  entry %" PRIu64 ", %s\n", state->dropped.position.index,
+                      both_times(state->dropped.log_time_ns, text));
+    } else if (state->applied.index < state->end.position.index) {
+        (void)fprintf(stream, "  first dropped  entry %" PRIu64 ", which the log lacks\n", state->applied.index + 1);
+    } else {
+        (void)fputs("  first dropped  none: the files end there\n", stream);
+    }
+    (void)fflush(stream);
+    if (source->last_time_ns == 0) {
+        return;
+    }
+    const uint64_t stored_ns = compare_clocks(dgraft_history_fs(&view, input_fs(), state->applied.index), source->path,
+                                              state->end.log_time_ns, state->applied.index);
+    if (stored_ns >= source->last_time_ns + AHEAD_MIN_NS) {
+        (void)fprintf(stderr,
+                      "warning: this member stored the last kept entry only at %s. Unless it was catching up, the "
+                      "leader's clock was slow, and the state is newer than you mean; use an index instead\n",
+                      both_times(stored_ns, text));
+    }
 }

@@ -9,11 +9,10 @@
 enum dgraft_status point_check(const struct dgraft_stored_source *source, const struct dgraft_stored_state *state,
                                struct dgraft_why *why);
 
-/* Prints the last entry in a state and the first one after it. If a time chose them, it calls point_warn_ahead. */
+/* Prints the last entry in a state and the first one after it. If a time chose them, it warns of wrong clocks. */
 void point_print(FILE *stream, const struct dgraft_stored_source *source, const struct dgraft_stored_state *state);
 
-/* Warns on standard error if entries have a later time than the clock had that stored them, or than this machine's has
- * now. `last_time_ns` is that of an entry which the log may lack. Reads the log once more. */
-void point_warn_ahead(struct dgraft_fs *fs, const char *path, uint64_t last_time_ns);
+/* Warns if the log's time was ahead of the clock of the node that stored it, or is ahead of this machine's. */
+void point_warn_ahead(struct dgraft_fs *fs, const char *path);
 
 #endif

@@ -232,10 +232,11 @@ enum dgraft_status format_from_judge_doubts(const struct format_from *what, cons
     if (what->accept_loss) {
         return DGRAFT_OK;
     }
-    return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                          "%.360s. While a majority of the voters lives, use `raftctl backup` or `raftctl member` "
-                          "instead. If nothing has more than this, add --accept-loss",
-                          doubts->text);
+    return dgraft_why_set(
+        why, DGRAFT_STATUS_CONFIG, "%.360s. %s. If nothing has more than this, add --accept-loss", doubts->text,
+        what->source.last_index != 0 || what->source.last_time_ns != 0 || what->source.backup != NULL
+            ? "Give --from a directory whose log goes further, and --backup an older backup"
+            : "While a majority of the voters lives, use `raftctl backup` or `raftctl member` instead");
 }
 
 enum dgraft_status format_from(const struct format_from *what, struct dgraft_why *why)

@@ -155,7 +155,7 @@ static bool read_record(struct spool *spool, dgraft_index index, struct dgraft_e
 {
     struct dgraft_record record = {
         .entry = {.index = index, .term = spool->end.position.term, .kind = DGRAFT_ENTRY_NOOP},
-        .tag = DGRAFT_RECORD_TAG_INHERITED,
+        .tag = DGRAFT_RECORD_TAG_DROPPED,
         .log_time_ns = spool->end.log_time_ns};
     *framed = (struct iovec){.iov_base = NULL};
     if (index <= spool->last && !spool_read(spool, &record, sizeof record)) {

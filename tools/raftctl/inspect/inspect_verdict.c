@@ -34,6 +34,42 @@ static struct apply_interruption find_interruption(struct dgraft_fs *fs, const c
     return dgraft_apply_marker_decode(&mark, &scope);
 }
 
+struct kept_check {
+    struct dgraft_history *history;
+    dgraft_index log_first;
+    dgraft_index next;
+};
+
+static void check_kept_batch(void *context, const char *path, const struct dgraft_batch *batch)
+{
+    struct kept_check *check = context;
+    (void)path;
+    if (batch->refusal != DGRAFT_ACCEPT || batch->mends) {
+        return;
+    }
+    if (batch->first > check->next && batch->first > check->history->first && batch->first <= check->log_first) {
+        check->history->first = batch->first;
+        check->history->wall_ns = batch->wall_clock_ns;
+    }
+    check->next = batch->first + batch->count;
+}
+
+/* Reads the kept segments, so that the history begins after their last damage. */
+static struct dgraft_history find_history(struct dgraft_fs *fs, const char *path,
+                                          const struct dgraft_inspect_summary *log)
+{
+    struct dgraft_history history = dgraft_history_of(fs, path, log);
+    struct kept_check check = {&history, log->first.index != 0 ? log->first.index : log->last.index + 1, history.first};
+    const struct dgraft_inspect_visitor visitor = {.context = &check, .batch = check_kept_batch, .trust_batches = true};
+    struct dgraft_history_view view;
+    struct dgraft_inspect_summary all;
+    if (history.kept_segments != 0 &&
+        dgraft_inspect(dgraft_history_fs(&view, fs, 0), path, &visitor, &all, NULL) != DGRAFT_OK) {
+        return (struct dgraft_history){.first = check.log_first};
+    }
+    return history;
+}
+
 void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_visitor *visitor,
                  struct inspect_result *result)
 {
@@ -43,8 +79,8 @@ void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_ins
     result->interruption = find_interruption(fs, path, result, &before);
     result->other = result->status == DGRAFT_STATUS_DAMAGED ? inspect_other(fs, path) : NULL;
     result->single = fs->ops->list(fs, path, stop, NULL) == -ENOTDIR;
-    result->history = result->status == DGRAFT_OK ? dgraft_history_of(fs, path, &result->summary)
-                                                  : (struct dgraft_history){.first = 0};
+    result->history =
+        result->status == DGRAFT_OK ? find_history(fs, path, &result->summary) : (struct dgraft_history){.first = 0};
 }
 
 bool inspect_healthy(const struct inspect_result *result)

@@ -248,7 +248,7 @@ static bool show_history(const struct log_options *show, const char *path)
     const bool follows_end = show->mode == LOG_MODE_FOLLOW && (show->only_new || show->last != 0);
     struct dgraft_fs *fs = follows_end ? input_fs() : dgraft_history_fs(&view, input_fs(), show->filter.from);
     if (show->filter.since_ns != 0 || show->filter.until_ns != UINT64_MAX) {
-        point_warn_ahead(fs, path, 0);
+        point_warn_ahead(fs, path);
     }
     return log_show(show, fs, path);
 }

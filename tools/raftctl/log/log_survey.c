@@ -153,9 +153,17 @@ static void survey_records(void *context, const uint8_t *bytes, size_t size, dgr
     }
 }
 
+static void survey_slot(void *context, const char *path, const struct dgraft_state_slot *slot)
+{
+    struct log_survey *survey = context;
+    (void)path;
+    survey->inherited = slot->refusal == DGRAFT_ACCEPT && slot->inherited != 0 ? slot->inherited : survey->inherited;
+}
+
 static struct dgraft_inspect_visitor survey_visitor(struct log_survey *survey)
 {
     return (struct dgraft_inspect_visitor){.context = survey,
+                                           .state_slot = survey_slot,
                                            .snapshot = survey_snapshot,
                                            .segment = survey_segment,
                                            .batch = survey_batch,

@@ -23,8 +23,9 @@ struct log_survey {
     bool has_keys;
     bool has_gap;
     bool damaged;
-    bool other_store; /* the directory was replaced */
-    bool interrupted; /* the last poll found a truncation or a gap */
+    bool other_store;       /* the directory was replaced */
+    bool interrupted;       /* the last poll found a truncation or a gap */
+    dgraft_index inherited; /* the end of the log that this member was restored with; 0: none */
     dgraft_index first;
     uint64_t first_ns;
     struct inspect_place before_since; /* of the newest batch that begins before --since */

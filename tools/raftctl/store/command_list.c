@@ -195,7 +195,8 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
                       "%s: changes after entry %" PRIu64
                       " are in it that this node did not know to be committed: a cluster of several may have others\n",
                       program, known);
-    } else if (point_given(files) && !dgraft_restore_is_complete_to(input_fs(), files, state, &doubts)) {
+    } else if ((point_given(files) || files->backup != NULL) &&
+               !dgraft_restore_is_complete_to(input_fs(), files, state, &doubts)) {
         char escaped[2 * DGRAFT_WHY_BYTES];
         (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(doubts.text, escaped, sizeof escaped));
     }

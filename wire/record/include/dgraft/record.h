@@ -31,8 +31,9 @@ extern "C" {
 #define DGRAFT_RECORD_NUMBER_MAX (UINT64_MAX / 2)
 /* Flag: the payload begins with session and sequence. Only for COMMAND. */
 #define DGRAFT_RECORD_IN_SESSION 0x01u
-/* The tag of a NOOP that a restore has made, and not a leader. */
+/* The tags of a NOOP that a restore has made: for an entry that was no command, and for one that it has dropped. */
 #define DGRAFT_RECORD_TAG_INHERITED 1u
+#define DGRAFT_RECORD_TAG_DROPPED   2u
 
 struct dgraft_record {
     struct dgraft_entry entry; /* index, term, kind, payload_bytes, checksum */
