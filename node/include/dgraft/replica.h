@@ -50,8 +50,8 @@
  *
  * Fields that you leave 0 or NULL have a good default. Every error comes with a sentence that says what to do.
  *
- * The end of this header has calls that do not wait, results of any size, changes of members, backups, and a check for
- * your tests. node.h offers more and opens the same directories: states larger than memory, and other transports. */
+ * The end of this header has calls that do not wait, results of any size, states on a disk, changes of members, backups,
+ * and a check for your tests. node.h offers more, such as other transports, and opens the same directories. */
 #ifndef DGRAFT_REPLICA_H
 #define DGRAFT_REPLICA_H
 
@@ -71,6 +71,7 @@ extern "C" {
 
 struct dgraft_replica;        /* one member, as its own program sees it */
 struct dgraft_replica_writer; /* receives the bytes that `save` writes */
+struct dgraft_replica_reader; /* yields them to `load_from` */
 
 enum dgraft_replica_admin {
     DGRAFT_REPLICA_ADMIN_DEFAULT = 0, /* on if `members` is set */
@@ -119,7 +120,7 @@ struct dgraft_replica_options {
      * perhaps on another member or in an older version of your program. They return false if they fail: then the state
      * is not saved this time, or this member does not start.
      *
-     * With these two the replica saves the state whenever the commands have taken 64 MiB on the disk, and deletes those
+     * With these two the replica saves the state whenever the commands have taken `save_after_mib`, and deletes those
      * commands. Without them it keeps every command for ever, and each start applies them all. Set both or neither.
      *
      * They may take long: this member's commands wait meanwhile, but it keeps its role, unless `save` writes nothing
@@ -190,6 +191,41 @@ struct dgraft_replica_options {
     /* Keeps commands for this many seconds after a save has made them unnecessary, unless the disk gets short. With a
      * backup from within that time, dgraft_replica_restore then reaches every moment since. 0: they are not kept. */
     unsigned keep_log_seconds;
+
+    /* For a state that is on a disk. It follows each run of up to 256 calls of `apply`, and each `load`. Store their
+     * effects and the DGRAFT_REPLICA_BOOKMARK_BYTES at `bookmark`, together or not at all; no sync is needed. Calls end,
+     * and your other functions run, only after it. If commands can be applied twice, you may store an older bookmark
+     * than the state's. If it fails, call dgraft_replica_state_lost. NULL: each start builds the state anew. */
+    void (*commit)(void *state, const void *bookmark);
+
+    /* The bookmark that was stored last: commands up to it are not applied again. It is needed only until
+     * dgraft_replica_open returns. NULL, or all zero: there is none, and the state is replaced by the saved one, if there
+     * is one. So a `load` that is not atomic must remove the stored bookmark first, and must not bring another's. */
+    const void *bookmark;
+
+    /* Returns a view of the state that later commands do not change; NULL: the state is not saved this time. `save` then
+     * receives the view instead of `state`, on a thread of its own, while your other functions go on. It is called exactly
+     * once for each view, and frees it. There is one view at a time, and `load` waits until it is freed. */
+    void *(*freeze)(void *state);
+
+    /* Instead of `load`, for a state that does not fit in memory: reads the saved bytes with dgraft_replica_take. */
+    bool (*load_from)(void *state, struct dgraft_replica_reader *reader);
+
+    /* Makes the state as it was before the first command, without a bookmark. Only for dgraft_replica_state_lost, on a
+     * member that has not saved its state yet. Returns false if it fails. */
+    bool (*clear)(void *state);
+
+    /* The members that should lead, the best first: "1,2". Give all members the same list. Another voter leads only until
+     * one of these is healthy and has caught up. NULL: any voter. */
+    const char *leaders;
+
+    /* dgraft_replica_open gives up soon after *cancel_start has become non-zero. Another thread or a signal handler may
+     * set it, so it can be a `volatile sig_atomic_t`. It is needed only until that call returns. NULL: not needed. */
+    const volatile int *cancel_start;
+
+    /* The state is saved when the commands take this many MiB on the disk, and at least as much as the last saved state.
+     * 0: 64. */
+    unsigned save_after_mib;
 };
 
 /* Opens this member, and creates its directory at the first start. Returns NULL on failure, and writes a sentence with
@@ -217,6 +253,12 @@ struct dgraft_replica_result {
     uint64_t sequence;
     uint64_t token;
     bool delivered; /* DONE: `apply` ran for this call with `caller_waits` set: see dgraft_replica_get_context */
+    /* DONE, but `bytes` is unknown, and `size` is 0: a start with a `bookmark` has skipped the command, on this member or
+     * on the one that sent it a saved state. */
+    bool result_lost;
+    bool reply_lost; /* DONE, but if `apply` gave a reply, this member does not have it: see dgraft_replica_reply */
+    void *reply;     /* DONE: that reply; NULL: none. Pass it to free(), except in `done`, where it is only lent */
+    size_t reply_size;
 };
 
 /* Submits a command of `size` bytes, 0 to DGRAFT_REPLICA_COMMAND_BYTES_MAX, and waits until it is done, for
@@ -259,6 +301,10 @@ enum dgraft_replica_end dgraft_replica_read(struct dgraft_replica *replica, void
 /* For `save` only: adds bytes to the saved state. */
 void dgraft_replica_write(struct dgraft_replica_writer *writer, const void *bytes, size_t size);
 
+/* For `save` only: returns the version of the cluster's commands in that state. Every member can load a format that this
+ * version of your program knows. */
+unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer);
+
 #define DGRAFT_REPLICA_MEMBERS_MAX   16u
 #define DGRAFT_REPLICA_ADDRESS_BYTES 264u
 
@@ -282,6 +328,7 @@ struct dgraft_replica_status {
     bool results_differ; /* `apply` has returned different bytes on members: a bug, or unset padding */
     char difference[DGRAFT_REPLICA_WHY_BYTES]; /* if either is set: which members and entries, and what to do */
     uint64_t time_ahead_ns; /* how far the log's time is ahead of this member's clock, because a leader's clock was */
+    bool stands_in;         /* the leader is not in `leaders`, and hands over when it can */
 };
 
 /* Reports this member's status, without waiting for others. It reflects every call that has ended on this member. If
@@ -383,6 +430,34 @@ struct dgraft_replica_context {
 
 /* For `apply` only: describes the command that it was given. Returns false anywhere else. */
 bool dgraft_replica_get_context(struct dgraft_replica_context *context);
+
+/* How many replies a member keeps for retries, and how many bytes. Beyond either, it drops the oldest. */
+#define DGRAFT_REPLICA_KEPT_REPLIES_MAX     8192u
+#define DGRAFT_REPLICA_KEPT_REPLY_BYTES_MAX 67108864u /* the newest one may be larger */
+
+/* For `apply` only: adds bytes to the command's *reply*, a result of any size besides the bytes that `apply` returns.
+ * Call it on every member alike: only the caller's member copies them. If the call has ended as UNKNOWN, that member keeps
+ * the reply until a retry has it. The result says `reply_lost` if the member has dropped it, had no memory for it, was
+ * closed meanwhile, or received the command's effect in a saved state. Members do not compare replies. */
+void dgraft_replica_reply(const void *bytes, size_t size);
+
+/* ---- A state on a disk: see `commit`, `freeze` and `load_from` in the options, and docs/examples/sqlite.c. ---- */
+
+#define DGRAFT_REPLICA_BOOKMARK_BYTES 64u
+
+/* For `load_from` only: copies the next saved bytes, and returns how many. That is less than `size` only at their end, or
+ * after a failure. The second function returns how many are left, so it is 0 only if all were read. */
+size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, size_t size);
+uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
+
+/* Reports that the state is damaged, or cannot be stored. `why` is for the log and the status. Any thread may call it;
+ * in your functions, `replica` may be NULL. The result of the `apply` or `look` that calls it does not count, nor do those
+ * that still await `commit`, which is not called.
+ *
+ * The member is then not healthy, hands over the leadership, and saves nothing, but still votes and stores commands. It
+ * rebuilds the state with `load` or `clear`, and applies the commands after that again. If that fails, it tries again
+ * after growing pauses of up to 30 s. Its calls wait meanwhile. */
+void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why);
 
 /* ---- Changes of members, upgrades, and backups. `raftctl` does the same from outside. ----
  *

@@ -22,9 +22,9 @@ struct dgraft_replica_sizes {
 
 /* clang-format off */
 static const struct dgraft_replica_sizes dgraft_replica_header_sizes = {
-    offsetof(struct dgraft_replica_options, keep_log_seconds) + sizeof(unsigned),
-    offsetof(struct dgraft_replica_result, delivered) + sizeof(bool),
-    offsetof(struct dgraft_replica_status, time_ahead_ns) + sizeof(uint64_t),
+    offsetof(struct dgraft_replica_options, save_after_mib) + sizeof(unsigned),
+    offsetof(struct dgraft_replica_result, reply_size) + sizeof(size_t),
+    offsetof(struct dgraft_replica_status, stands_in) + sizeof(bool),
     offsetof(struct dgraft_replica_call, local) + sizeof(bool),
     offsetof(struct dgraft_replica_context, version) + sizeof(unsigned),
     offsetof(struct dgraft_replica_source, continue_log) + sizeof(bool),
