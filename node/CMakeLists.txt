@@ -14,7 +14,7 @@ node_folder(state file_read.c machine_stream.c sessions.c sessions_encode.c snap
     snapshot_state.c)
 node_folder(flight flight_codec.c flight_describe.c flight_fields.c flight_fingerprint.c flight_format.c flight_image.c
     flight_open.c flight_reader.c flight_recorder.c flight_replay.c flight_values.c flight_write.c)
-node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c)
+node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c quick_start.c)
 node_folder(driver/private)
 node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c base_lines.c)
 node_folder(driver/log log.c log_append.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c
@@ -28,9 +28,9 @@ node_folder(driver/requests change_check.c requests.c requests_changes.c request
 node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c forwarder_proposals.c forwarder_sessions.c
     forwarder_stream.c)
 node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_checkpoints.c applier_entries.c
-    applier_watchdog.c comparison.c)
+    applier_rebuild.c applier_watchdog.c comparison.c)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
-    snapshotter_history.c
+    snapshotter_history.c snapshotter_rebuild.c
     snapshotter_jobs.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_quarantine.c
     snapshotter_receive.c snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_flight.c driver_forward.c driver_health.c
@@ -44,13 +44,14 @@ node_folder(client kv_address.c kv_calls.c kv_client.c kv_client_answer.c kv_cli
     kv_threads.c name_lookup.c)
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
     node_machine.c)
-node_folder(replica/base replica_base.c replica_describe.c replica_unsettled.c)
+node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_unsettled.c)
 node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c
-    replica_call_wait.c replica_submit.c)
+    replica_call_apply.c replica_call_wait.c replica_replies.c replica_submit.c)
 node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)
 node_folder(replica/operate replica_backup.c replica_operate.c replica_operate_save.c replica_operate_serve.c
     replica_operate_turn.c replica_removed.c)
-node_folder(replica replica.c replica_hand_over.c replica_restore.c replica_save.c replica_serve.c replica_status.c)
+node_folder(replica replica.c replica_freeze.c replica_hand_over.c replica_restore.c replica_save.c replica_serve.c
+    replica_status.c)
 node_folder(replica/check replica_check.c replica_check_input.c replica_check_plan.c replica_check_process.c
     replica_check_report.c replica_check_run.c)
 node_folder(replica/abi replica_plain.c replica_sized.c)

@@ -548,11 +548,11 @@ static enum dgraft_status open_directory(struct dgraft_fs *fs, const char *direc
     if (storage->writer.segment_bytes < 2 * DGRAFT_BLOCK_BYTES) {
         storage->writer.segment_bytes = 2 * DGRAFT_BLOCK_BYTES;
     }
-    const uint32_t runs_max = options != NULL && options->runs_max != 0 ? options->runs_max : RUNS_MAX_DEFAULT;
+    struct dgraft_storage_options given = options != NULL ? *options : (struct dgraft_storage_options){.runs_max = 0};
+    given.runs_max = given.runs_max != 0 ? given.runs_max : RUNS_MAX_DEFAULT;
     enum dgraft_status status = lock_directory(storage, why);
     if (status == DGRAFT_OK) {
-        const uint64_t successor = options != NULL ? options->successor : 0;
-        status = dgraft_recover(&storage->disk, runs_max, successor, records, &recovery, why);
+        status = dgraft_recover(&storage->disk, &given, records, &recovery, why);
         if (status == DGRAFT_OK && options != NULL && options->complete) {
             status = check_complete(storage, &recovery, why);
         }

@@ -259,27 +259,50 @@ enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directo
     return write_marker_file(fs, directory, DGRAFT_ORIGIN_FILE, marker, why);
 }
 
-enum dgraft_status dgraft_fingerprint_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
-                                           uint64_t *fingerprint, struct dgraft_why *why)
+static enum dgraft_status read_hash(struct dgraft_fs *fs, const char *directory, const char *name, uint64_t disk_id,
+                                    uint64_t *hash, struct dgraft_why *why)
 {
     uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     size_t size;
-    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_CLUSTER_FILE, bytes, &size, why);
-    *fingerprint = dgraft_fingerprint_decode(disk_id, bytes, size);
+    const enum dgraft_status status = read_marker_file(fs, directory, name, bytes, &size, why);
+    *hash = dgraft_fingerprint_decode(disk_id, bytes, size);
     return status;
+}
+
+static enum dgraft_status save_hash(struct dgraft_fs *fs, const char *directory, const char *name, uint64_t disk_id,
+                                    uint64_t hash, struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
+    uint64_t saved;
+    if (hash == 0 || (read_hash(fs, directory, name, disk_id, &saved, NULL) == DGRAFT_OK && saved == hash)) {
+        return DGRAFT_OK;
+    }
+    const struct iovec marker = {bytes, dgraft_fingerprint_encode(disk_id, hash, bytes)};
+    return write_marker_file(fs, directory, name, marker, why);
+}
+
+enum dgraft_status dgraft_fingerprint_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                           uint64_t *fingerprint, struct dgraft_why *why)
+{
+    return read_hash(fs, directory, DGRAFT_CLUSTER_FILE, disk_id, fingerprint, why);
 }
 
 enum dgraft_status dgraft_fingerprint_save(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                            uint64_t fingerprint, struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    uint64_t saved;
-    if (fingerprint == 0 ||
-        (dgraft_fingerprint_read(fs, directory, disk_id, &saved, NULL) == DGRAFT_OK && saved == fingerprint)) {
-        return DGRAFT_OK;
-    }
-    const struct iovec marker = {bytes, dgraft_fingerprint_encode(disk_id, fingerprint, bytes)};
-    return write_marker_file(fs, directory, DGRAFT_CLUSTER_FILE, marker, why);
+    return save_hash(fs, directory, DGRAFT_CLUSTER_FILE, disk_id, fingerprint, why);
+}
+
+enum dgraft_status dgraft_members_sum_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id, uint64_t *sum,
+                                           struct dgraft_why *why)
+{
+    return read_hash(fs, directory, DGRAFT_MEMBERS_FILE, disk_id, sum, why);
+}
+
+enum dgraft_status dgraft_members_sum_save(struct dgraft_fs *fs, const char *directory, uint64_t disk_id, uint64_t sum,
+                                           struct dgraft_why *why)
+{
+    return save_hash(fs, directory, DGRAFT_MEMBERS_FILE, disk_id, sum, why);
 }
 
 enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,

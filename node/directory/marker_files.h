@@ -71,6 +71,12 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_fingerprint_save(struct dgraft_fs *fs,
                                                            uint64_t disk_id, uint64_t fingerprint,
                                                            struct dgraft_why *why);
 
+/* The same two for the checksum of the members in the newest snapshot. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_members_sum_read(struct dgraft_fs *fs, const char *directory,
+                                                           uint64_t disk_id, uint64_t *sum, struct dgraft_why *why);
+DGRAFT_MUST_USE enum dgraft_status dgraft_members_sum_save(struct dgraft_fs *fs, const char *directory,
+                                                           uint64_t disk_id, uint64_t sum, struct dgraft_why *why);
+
 /* Reads the extras, which are all zero if none were saved. Returns OK, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                                       struct snapshot_extras *extras, struct dgraft_why *why);

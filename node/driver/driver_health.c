@@ -256,6 +256,9 @@ void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraf
         conclude(status, DGRAFT_HEALTH_POISONED, "this member takes no part: %.400s", status->poisoned_why.text);
     } else if (status->disk_wait_ns >= dgraft_driver_hang_ns(driver)) {
         conclude_disk(status);
+    } else if (dgraft_applier_rebuilds(&driver->applier)) {
+        conclude(status, DGRAFT_HEALTH_STATE_LOST, "this member's state is lost, and not rebuilt yet: %.400s",
+                 driver->applier.rebuild.why.text);
     } else if (dgraft_quarantine_withholds(&driver->snapshotter) &&
                dgraft_driver_commits_stall(driver, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,

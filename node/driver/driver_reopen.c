@@ -31,7 +31,8 @@ static bool save_first(struct dgraft_driver *driver, const struct dgraft_why *wh
 {
     const dgraft_node_set members = dgraft_membership_all(dgraft_core_membership(driver->core));
     if (members != dgraft_node_set_of(driver->base.identity.node) ||
-        !dgraft_machine_saves(&driver->base.options.machine) || dgraft_applier_machine_ahead(&driver->applier)) {
+        !dgraft_machine_saves(&driver->base.options.machine) || dgraft_applier_machine_ahead(&driver->applier) ||
+        dgraft_applier_rebuilds(&driver->applier)) {
         return false;
     }
     if (dgraft_health_await_snapshot(&driver->base, why)) {
@@ -142,7 +143,7 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
     } else if (driver->base.health.damage.noticed) {
         dgraft_driver_damaged(driver, &driver->base.health.damage.why);
     }
-    if (driver->applier.state_lost && !driver->base.health.poisoned) {
+    if (driver->applier.state_lost && !dgraft_applier_rebuilds(&driver->applier) && !driver->base.health.poisoned) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_DAMAGED}; /* the core ends its writes, then asks to reopen */
         dgraft_driver_step(driver, &event);
     }

@@ -54,6 +54,11 @@ bool dgraft_driver_is_removed(const struct dgraft_driver *driver)
     return (told || logged) && (driver->progress.caught_up || !dgraft_driver_hears_leader(driver));
 }
 
+bool dgraft_driver_rebuilds(const struct dgraft_driver *driver)
+{
+    return dgraft_applier_rebuilds(&driver->applier);
+}
+
 enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver)
 {
     if (driver->base.health.poisoned && driver->stop.resume_at_ns == 0) {

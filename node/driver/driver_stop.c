@@ -40,7 +40,9 @@ void dgraft_driver_watch_fitness(struct dgraft_driver *driver)
         struct dgraft_event event = dgraft_health_disk_event(&driver->base);
         dgraft_driver_step(driver, &event);
     }
-    if ((driver->applier.checkpoints.wrong_from != 0) != driver->base.health.reluctant) {
+    dgraft_applier_watch_loss(&driver->applier);
+    if ((driver->applier.checkpoints.wrong_from != 0 || dgraft_applier_rebuilds(&driver->applier)) !=
+        driver->base.health.reluctant) {
         struct dgraft_event event = dgraft_health_reluctance_event(&driver->base);
         dgraft_driver_step(driver, &event);
     }

@@ -52,6 +52,7 @@ static void complete_file_work(struct dgraft_driver *driver)
         }
     }
     dgraft_snapshotter_compact(&driver->snapshotter);
+    dgraft_snapshotter_rebuild(&driver->snapshotter);
 }
 
 static void begin_file_work(struct dgraft_driver *driver)
@@ -136,6 +137,7 @@ void dgraft_driver_apply(struct dgraft_driver *driver)
 {
     struct dgraft_why why;
     const dgraft_index before = driver->applier.applied;
+    const bool replays = driver->applier.rebuild.stage == REBUILD_REPLAYS; /* its snapshot may be news to the core */
     if (dgraft_applier_puts_off(&driver->applier)) {
         return;
     }
@@ -149,7 +151,7 @@ void dgraft_driver_apply(struct dgraft_driver *driver)
         dgraft_driver_poison(driver, &why);
         break;
     }
-    if (driver->applier.applied > before) {
+    if (driver->applier.applied > before || replays) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_APPLIED, .u.applied.index = driver->applier.applied};
         dgraft_driver_step(driver, &event);
     }

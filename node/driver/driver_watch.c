@@ -10,6 +10,7 @@ static dgraft_time_ns patience_ns(const struct dgraft_driver *driver, enum dgraf
     switch (health) {
     case DGRAFT_HEALTH_POISONED:
     case DGRAFT_HEALTH_DIFFERS:
+    case DGRAFT_HEALTH_STATE_LOST:
         return UINT64_MAX; /* the module that finds the fault logs it */
     case DGRAFT_HEALTH_NO_LEADER:
     case DGRAFT_HEALTH_NOT_ACCEPTED:

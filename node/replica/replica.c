@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SNAPSHOT_LOG_BYTES (UINT64_C(64) * 1024 * 1024)
+#define SAVE_AFTER_MIB 64u
 
 #define ELECTION_TIMEOUT_MIN_MS       10u
 #define ELECTION_TIMEOUT_MAX_MS       60000u
@@ -43,8 +43,17 @@ const char *dgraft_replica_options_fault(const struct dgraft_replica_options *op
     if (options->apply == NULL) {
         return "`apply` is not set: without it no command can change the state";
     }
-    if ((options->save == NULL) != (options->load == NULL)) {
+    if ((options->save == NULL) != (options->load == NULL && options->load_from == NULL)) {
         return "only one of `save` and `load` is set: a state that is saved must be loaded again; set both or neither";
+    }
+    if (options->load != NULL && options->load_from != NULL) {
+        return "`load` and `load_from` are both set: set only one of them";
+    }
+    if (options->save == NULL && (options->freeze != NULL || options->save_after_mib != 0)) {
+        return "`freeze` or `save_after_mib` is set, and `save` is not: set `save` and `load`, too";
+    }
+    if (options->bookmark != NULL && options->commit == NULL) {
+        return "`bookmark` is set and `commit` is not: without it no newer bookmark can be stored";
     }
     if (options->members == NULL && options->id > 1) {
         return "`id` is set and `members` is not: give every member the list of all";
@@ -143,39 +152,70 @@ static dgraft_time_ns election_timeout_ns(const struct dgraft_replica_options *o
     return (shortened ? ELECTION_TIMEOUT_ALONE_MAX_MS : options->election_timeout_ms) * REPLICA_MS;
 }
 
+static bool take_bookmark(const struct dgraft_replica *replica, struct dgraft_bookmark *bookmark,
+                          struct dgraft_why *why)
+{
+    if (replica->program.bookmark == NULL || dgraft_replica_bookmark_decode(replica->program.bookmark, bookmark)) {
+        return true;
+    }
+    (void)dgraft_why_set(
+        why, DGRAFT_STATUS_DAMAGED,
+        "`bookmark` is damaged, or of a newer version: pass all %u bytes as `commit` received them, or start "
+        "with an empty state and no bookmark",
+        DGRAFT_REPLICA_BOOKMARK_BYTES);
+    return false;
+}
+
+/* A new directory would not fit a stored state, which may be the last copy. */
+static bool may_make_directory(const struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark,
+                               struct dgraft_why *why)
+{
+    if (bookmark->position.index == 0) {
+        return true;
+    }
+    (void)dgraft_why_set(
+        why, DGRAFT_STATUS_FOREIGN,
+        "%.200s is missing or empty, and the state has a `bookmark`: correct `directory`. If it is lost, move "
+        "the state aside and keep it, then %s",
+        replica->program.directory,
+        replica->list->count > 1 ? "start with an empty one and `directory_lost`" : "restore a backup");
+    return false;
+}
+
 /* `keys` are the cluster's two keys; NULL: datagrams are not sealed. */
 static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why)
 {
-    const bool saves = replica->program.save != NULL;
+    const uint64_t save_after_mib =
+        replica->program.save_after_mib != 0 ? replica->program.save_after_mib : SAVE_AFTER_MIB;
     const dgraft_time_ns timeout_ns = election_timeout_ns(&replica->program);
-    const struct dgraft_node_options options = {
-        .directory = replica->program.directory,
-        .listen = replica->program.listen,
-        .flight_path = replica->program.flight_path,
-        .key = keys,
-        .other_key = keys != NULL ? &keys[1] : NULL,
-        .machine = {.context = replica,
-                    .apply = dgraft_calls_apply,
-                    .snapshot = saves ? dgraft_replica_call_save : NULL,
-                    .restore = saves ? dgraft_replica_call_load : NULL,
-                    .digest = replica->program.digest != NULL ? dgraft_replica_call_digest : NULL,
-                    .version = replica->program.version},
-        .requests = {.context = replica, .request = dgraft_replica_serve},
-        .sink = {.context = replica, .log = hear_log},
-        .listener = {.context = replica, .notice = hear_notice},
-        .election_timeout_ns = timeout_ns,
-        .snapshot_log_bytes = saves ? SNAPSHOT_LOG_BYTES : 0,
-        .program = replica->program.program,
-        .addresses = replica->program.members,
-        .admin = answers_raftctl(&replica->program),
-        .keep_log_ns = 1000 * REPLICA_MS * replica->program.keep_log_seconds,
-        .forward = true};
+    struct dgraft_node_options options = {.directory = replica->program.directory,
+                                          .listen = replica->program.listen,
+                                          .flight_path = replica->program.flight_path,
+                                          .key = keys,
+                                          .other_key = keys != NULL ? &keys[1] : NULL,
+                                          .machine = dgraft_replica_machine(replica),
+                                          .requests = {.context = replica, .request = dgraft_replica_serve},
+                                          .sink = {.context = replica, .log = hear_log},
+                                          .listener = {.context = replica, .notice = hear_notice},
+                                          .election_timeout_ns = timeout_ns,
+                                          .snapshot_log_bytes =
+                                              replica->program.save != NULL ? save_after_mib << 20 : 0,
+                                          .program = replica->program.program,
+                                          .addresses = replica->program.members,
+                                          .admin = answers_raftctl(&replica->program),
+                                          .keep_log_ns = 1000 * REPLICA_MS * replica->program.keep_log_seconds,
+                                          .forward = true};
     struct dgraft_driver_status status;
+    if (!take_bookmark(replica, &options.machine.bookmark, why)) {
+        return false;
+    }
     enum dgraft_status opened = dgraft_node_open_replica(&options, &replica->node, why);
-    if (opened == DGRAFT_STATUS_NOT_FOUND && dgraft_replica_bootstrap(replica, keys, why)) {
+    if (opened == DGRAFT_STATUS_NOT_FOUND && may_make_directory(replica, &options.machine.bookmark, why) &&
+        dgraft_replica_bootstrap(replica, keys, why)) {
         opened = dgraft_node_open_replica(&options, &replica->node, why);
     }
     if (opened != DGRAFT_OK) {
+        (void)dgraft_replica_explain_loss(replica, why);
         return false;
     }
     replica->place = realpath(replica->program.directory, NULL);
@@ -205,6 +245,7 @@ static bool open_with_key(struct dgraft_replica *replica, struct dgraft_why *why
 static void free_parts(struct dgraft_replica *replica)
 {
     dgraft_node_close(replica->node);
+    dgraft_replica_await_thaw(replica);
     dgraft_calls_close(replica);
     explicit_bzero(&replica->key, sizeof replica->key);
     if (replica->operating != NULL) {
@@ -252,12 +293,14 @@ static struct dgraft_replica *open_replica(const struct dgraft_replica_options *
     struct dgraft_replica *replica = calloc(1, sizeof *replica);
     if (replica != NULL) {
         dgraft_replica_note_process(replica);
+        atomic_store(&replica->opener, (uintptr_t)pthread_self());
         replica->list = calloc(1, sizeof *replica->list);
         replica->operating = calloc(1, sizeof *replica->operating);
         (void)pthread_mutex_init(&replica->lock, NULL);
         dgraft_replica_condition(&replica->changed);
         if (replica->list != NULL && replica->operating != NULL && dgraft_calls_open(replica) &&
             take_options(replica, options, &cause) && open_with_key(replica, &cause)) {
+            atomic_store(&replica->opener, 0);
             attach_calls(replica);
             return replica;
         }
@@ -288,7 +331,7 @@ void dgraft_replica_close(struct dgraft_replica *replica)
     if (replica == NULL || dgraft_replica_in_child(replica)) {
         return;
     }
-    if (dgraft_replica_entered(replica)) {
+    if (dgraft_replica_running() == replica) {
         dgraft_replica_log(replica,
                            "dgraft_replica_close was called from within one of the program's functions, where it would "
                            "wait for itself: nothing was closed");

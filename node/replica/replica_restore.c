@@ -9,6 +9,8 @@
 #include <remedies.h>
 #include <stdio.h>
 
+#define COMMIT_EVERY 128u /* entries */
+
 static const char *restore_fault(const struct dgraft_replica_options *options,
                                  const struct dgraft_replica_source *source)
 {
@@ -25,16 +27,36 @@ static const char *restore_fault(const struct dgraft_replica_options *options,
     return fault;
 }
 
+/* The state gets no bookmark, because its directory does not exist yet. So the first start loads it again. */
+static void commit(struct dgraft_replica *replica)
+{
+    if (replica->program.commit != NULL) {
+        dgraft_calls_apply_durably(replica, NULL, 0, &(struct dgraft_bookmark){.cluster = 0});
+    }
+}
+
+static void apply_command(void *replica, const struct dgraft_applied *entries, size_t count)
+{
+    dgraft_calls_apply(replica, entries, count);
+    if (entries->position.index % COMMIT_EVERY == 0) {
+        commit(replica);
+    }
+}
+
+static uint64_t compute_digest(void *replica, uint32_t version)
+{
+    commit(replica);
+    return dgraft_replica_call_digest(replica, version);
+}
+
 static bool restore_directory(struct dgraft_replica *replica, const struct dgraft_replica_source *source,
                               struct dgraft_why *why)
 {
     const struct dgraft_replica_options *options = &replica->program;
-    const struct dgraft_state_machine machine = {.context = replica,
-                                                 .apply = dgraft_calls_apply,
-                                                 .snapshot = dgraft_replica_call_save,
-                                                 .restore = dgraft_replica_call_load,
-                                                 .digest = options->digest != NULL ? dgraft_replica_call_digest : NULL,
-                                                 .version = options->version};
+    struct dgraft_state_machine machine = dgraft_replica_machine(replica);
+    machine.apply = apply_command;
+    machine.apply_durably = NULL;
+    machine.digest = options->digest != NULL ? compute_digest : NULL;
     struct dgraft_fs *fs = dgraft_fs_posix();
     const struct dgraft_stored_source files = {.path = source->path,
                                                .backup = source->backup,
@@ -45,6 +67,7 @@ static bool restore_directory(struct dgraft_replica *replica, const struct dgraf
         dgraft_stored_state_load_to(fs, &files, &machine, &state, why) != DGRAFT_OK) {
         return false;
     }
+    commit(replica);
     if (!dgraft_restore_is_complete_to(fs, &files, &state, why)) {
         if (why->code == DGRAFT_STATUS_UNSUPPORTED) {
             return false;
@@ -77,13 +100,15 @@ static bool restore_directory(struct dgraft_replica *replica, const struct dgraf
 bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
                                 const struct dgraft_replica_source *source, char *why, size_t why_bytes)
 {
-    struct dgraft_replica replica = {.program = *options, .id = options->id != 0 ? options->id : 1};
+    struct dgraft_replica replica = {
+        .program = *options, .id = options->id != 0 ? options->id : 1, .lock = PTHREAD_MUTEX_INITIALIZER};
     struct dgraft_why cause = {.text = "out of memory"};
     const char *fault = restore_fault(options, source);
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     dgraft_remedy_use_replica();
     const bool restored = fault == NULL && dgraft_calls_open(&replica) && restore_directory(&replica, source, &cause);
+    (void)dgraft_replica_explain_loss(&replica, &cause);
     dgraft_calls_close(&replica);
     (void)pthread_setcancelstate(cancel_state, NULL);
     if (why != NULL) {

@@ -1,11 +1,31 @@
-/* The program's `save`, `load` and `digest`, as the functions of a state machine. `context` is the replica. */
+/* The program's functions for its whole state, as those of a state machine. `context` is the replica. */
 #ifndef DGRAFT_NODE_REPLICA_SAVE_H
 #define DGRAFT_NODE_REPLICA_SAVE_H
 
-#include <dgraft/driver.h>
+#include "replica_state.h"
 
+struct dgraft_replica_writer {
+    struct dgraft_snapshot_writer *to;
+};
+
+/* replica_save.c */
+
+/* Returns the state machine for the replica's options, without a bookmark. */
+struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replica);
+
+/* Returns whether the state is lost, and then writes a sentence for a start or a restore that fails for that. */
+bool dgraft_replica_explain_loss(struct dgraft_replica *replica, struct dgraft_why *why);
+
+/* These run on the caller's thread, also with `freeze` or `load_from`. */
 bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to);
 bool dgraft_replica_call_load(void *context, const uint8_t *bytes, size_t size);
 uint64_t dgraft_replica_call_digest(void *context, uint32_t version);
+
+/* replica_freeze.c */
+
+/* Sets the functions of the replica's extension that save a view on a thread. */
+void dgraft_replica_use_freeze(struct dgraft_replica *replica);
+/* Waits until no view is left. The driver must have ended its save. */
+void dgraft_replica_await_thaw(struct dgraft_replica *replica);
 
 #endif

@@ -19,17 +19,55 @@ struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *wh
     return point;
 }
 
-/* Makes the state machine write the next piece. Returns false if it fails. */
-static bool save_piece(const struct dgraft_state_machine *machine, void *saving, struct dgraft_snapshot_writer *writer,
-                       bool *more)
+/* The snapshot's file, and the bytes that are still to be written to it. */
+struct draft {
+    struct dgraft_storage *storage;
+    struct dgraft_snapshot_writer buffer;
+    uint64_t written;
+    enum dgraft_status status;
+    struct dgraft_why *why;
+};
+
+/* Writes the buffer if it has at least so many bytes. Returns false after any failure. */
+static bool flush_draft(struct draft *draft, size_t least_bytes)
 {
-    const struct timespec moment = {.tv_nsec = 1000 * 1000};
-    enum dgraft_save_step step;
-    while ((step = dgraft_machine_save_piece(machine, saving, writer)) == DGRAFT_SAVE_WAIT) {
-        (void)nanosleep(&moment, NULL);
+    if (draft->status == DGRAFT_OK && draft->buffer.size >= least_bytes) {
+        draft->status = dgraft_storage_snapshot_write(draft->storage, DGRAFT_SNAPSHOT_OWN, draft->written,
+                                                      draft->buffer.bytes, draft->buffer.size, draft->why);
+        draft->written += draft->buffer.size;
+        draft->buffer.size = 0;
     }
-    *more = step == DGRAFT_SAVE_MORE;
-    return step != DGRAFT_SAVE_FAILED && !writer->failed;
+    return draft->status == DGRAFT_OK && !draft->buffer.failed;
+}
+
+static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
+{
+    struct draft *draft = context;
+    for (size_t at = 0; at < size && flush_draft(draft, PIECE_BYTES); at += PIECE_BYTES) {
+        (void)dgraft_snapshot_write(&draft->buffer, bytes + at, size - at < PIECE_BYTES ? size - at : PIECE_BYTES);
+    }
+    return flush_draft(draft, PIECE_BYTES);
+}
+
+static bool save_machine(const struct dgraft_state_machine *machine, uint32_t version, struct draft *draft)
+{
+    struct dgraft_snapshot_writer writer = {.pass_on = take_bytes, .context = draft, .version = version};
+    if (machine->stream == NULL) {
+        return machine->snapshot(machine->context, &writer);
+    }
+    void *saving = machine->stream->save_begin(machine->context);
+    enum dgraft_save_step step = DGRAFT_SAVE_MORE;
+    if (saving == NULL) {
+        return false;
+    }
+    while ((step == DGRAFT_SAVE_MORE || step == DGRAFT_SAVE_WAIT) && flush_draft(draft, PIECE_BYTES)) {
+        step = machine->stream->save_piece(machine->context, saving, &writer);
+        if (step == DGRAFT_SAVE_WAIT) {
+            (void)nanosleep(&(struct timespec){.tv_nsec = 1000 * 1000}, NULL);
+        }
+    }
+    machine->stream->save_end(machine->context, saving);
+    return step == DGRAFT_SAVE_DONE;
 }
 
 static struct saved_digest digest_to_save(const struct dgraft_restore *what, dgraft_index index)
@@ -49,31 +87,14 @@ static enum dgraft_status write_state(struct dgraft_storage *storage, const stru
     const struct sessions none = {.upgraded_to = what->version > 1 ? what->version : 0,
                                   .saved = digest_to_save(what, at->position.index),
                                   .log_time_ns = at->log_time_ns};
-    struct dgraft_snapshot_writer writer = {.bytes = NULL};
-    uint64_t written = 0;
-    bool more = true;
-    void *saving = dgraft_machine_save_begin(machine);
-    bool saved = saving != NULL && dgraft_snapshot_state_begin(&writer, 1, members, &none);
-    enum dgraft_status status = DGRAFT_OK;
-    while (saved && status == DGRAFT_OK && (more || writer.size > 0)) {
-        if (more) {
-            saved = save_piece(machine, saving, &writer, &more);
-        }
-        if (saved && (writer.size >= PIECE_BYTES || !more)) {
-            status =
-                dgraft_storage_snapshot_write(storage, DGRAFT_SNAPSHOT_OWN, written, writer.bytes, writer.size, why);
-            written += writer.size;
-            writer.size = 0;
-        }
-    }
-    if (saving != NULL) {
-        dgraft_machine_save_end(machine, saving);
-    }
-    free(writer.bytes);
-    return saved ? status
-                 : dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
-                                  "the state machine could not save its state, or there "
-                                  "is no memory for it");
+    struct draft draft = {.storage = storage, .why = why};
+    const bool saved = dgraft_snapshot_state_begin(&draft.buffer, 1, members, &none) &&
+                       save_machine(machine, dgraft_sessions_version(&none), &draft) && flush_draft(&draft, 1);
+    free(draft.buffer.bytes);
+    return saved || draft.status != DGRAFT_OK ? draft.status
+                                              : dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
+                                                               "the state machine could not save its state, or there "
+                                                               "is no memory for it");
 }
 
 static enum dgraft_status store_write(struct dgraft_storage *storage, const struct dgraft_storage_write *write,

@@ -29,20 +29,30 @@ void dgraft_stored_close_base(struct stored *stored, struct base *base)
     }
 }
 
+struct open_file {
+    struct dgraft_fs *fs;
+    int file;
+};
+
+static bool read_file(void *context, uint64_t offset, uint8_t *bytes, size_t size)
+{
+    const struct open_file *open = context;
+    return dgraft_snapshot_contents_read(open->fs, open->file, offset, bytes, size);
+}
+
 /* Loads a snapshot's sessions and its time, and its state unless `machine` is NULL. */
 static enum dgraft_status load_snapshot(struct stored *stored, struct base *base,
                                         const struct dgraft_state_machine *machine, struct dgraft_why *why)
 {
     struct snapshot_loader loader = {.bytes = NULL};
     enum loader_step step = LOADER_NO_MEMORY;
+    struct open_file file = {stored->fs, base->file};
     bool read = base->file >= 0;
     if (read && machine != NULL && !dgraft_machine_loads(machine)) {
         step = LOADER_MACHINE;
     } else if (read && dgraft_loader_begin(&loader, machine, &base->snapshot)) {
-        for (step = LOADER_MORE; read && step == LOADER_MORE;) {
-            read = dgraft_snapshot_contents_read(stored->fs, base->file, loader.at, loader.bytes, loader.size);
-            step = read ? dgraft_loader_take(&loader) : step;
-        }
+        loader.source = (struct loader_source){read_file, &file};
+        step = dgraft_loader_take_all(&loader);
     }
     if (read && step == LOADER_DONE) {
         step = machine != NULL ? dgraft_loader_hand_over(&loader) : step;
@@ -54,6 +64,7 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct base *base
     if (step == LOADER_TOO_OLD) {
         *why = loader.too_old;
     }
+    read = read && !loader.unreadable;
     dgraft_loader_end(&loader);
     if (!read) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s cannot be read any more; if its node runs, try again",

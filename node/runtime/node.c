@@ -9,6 +9,7 @@
 #include "node_private.h"
 #include "only_voter.h"
 #include "options_check.h"
+#include "quick_start.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -72,6 +73,10 @@ static enum dgraft_status open_directory(const struct dgraft_node_options *optio
     struct dgraft_why unread = {.text = ""};
     bool only_voter;
     bool alone;
+    *storage = dgraft_quick_start(fs_of(options), options->directory, defaults, &options->machine);
+    if (*storage != NULL) {
+        return DGRAFT_OK;
+    }
     enum dgraft_status status = dgraft_storage_open(fs_of(options), options->directory, &defaults, storage, why);
     if (status != DGRAFT_STATUS_DAMAGED) {
         return status;
@@ -427,9 +432,9 @@ static void watch_apply(const struct dgraft_node_options *options, struct dgraft
     char text[APPLY_MARKER_TEXT_BYTES];
     const struct apply_interruption *found = &node->machine.interruption;
     if (fs_of(options) == dgraft_fs_posix()) { /* another file system may not expect calls from `apply` */
-        const bool is_replica =
-            node->loop.snapshot_calls == SNAPSHOT_CALLS_LIKE_APPLY; /* it applies one by one anyway */
-        dgraft_node_machine_watch(&node->machine, options->directory, is_replica ? UINT64_MAX : SINGLES_NS);
+        /* A replica without `commit` applies one by one anyway. */
+        const bool is_free = options->machine.extension != NULL && options->machine.apply != NULL;
+        dgraft_node_machine_watch(&node->machine, options->directory, is_free ? UINT64_MAX : SINGLES_NS);
     }
     dgraft_driver_hook_apply(node->loop.driver, dgraft_node_machine_apply, &node->machine);
     if (found->times != 0) {

@@ -43,13 +43,17 @@ static void free_whole(struct whole *whole)
     free(whole);
 }
 
-void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine)
+void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine, uint32_t version)
 {
+    if (dgraft_machine_freezes(machine)) {
+        return machine->extension->freeze(machine->context, version);
+    }
     if (machine->stream != NULL) {
         return machine->stream->save_begin(machine->context);
     }
     struct whole *whole = calloc(1, sizeof *whole);
     if (whole != NULL) {
+        whole->writer.version = version;
         whole->failed = !machine->snapshot(machine->context, &whole->writer) || whole->writer.failed;
     }
     return whole;
@@ -58,6 +62,9 @@ void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine)
 enum dgraft_save_step dgraft_machine_save_piece(const struct dgraft_state_machine *machine, void *saving,
                                                 struct dgraft_snapshot_writer *writer)
 {
+    if (dgraft_machine_freezes(machine)) {
+        return machine->extension->save_piece(machine->context, saving, writer);
+    }
     if (machine->stream != NULL) {
         return machine->stream->save_piece(machine->context, saving, writer);
     }
@@ -74,7 +81,9 @@ enum dgraft_save_step dgraft_machine_save_piece(const struct dgraft_state_machin
 
 void dgraft_machine_save_end(const struct dgraft_state_machine *machine, void *saving)
 {
-    if (machine->stream != NULL) {
+    if (dgraft_machine_freezes(machine)) {
+        machine->extension->save_end(machine->context, saving);
+    } else if (machine->stream != NULL) {
         machine->stream->save_end(machine->context, saving);
     } else {
         free_whole(saving);

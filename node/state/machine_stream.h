@@ -5,6 +5,42 @@
 
 #include "snapshot_state.h"
 
+struct snapshot_loader;
+
+/* What the state machine of a replica can do beyond driver.h. Its `apply_durably` also writes answers to remember. Each
+ * function may be NULL. Those that may take long are called like `apply`. */
+struct dgraft_machine_extension {
+    /* Instead of `restore`: reads the state with dgraft_loader_read. */
+    bool (*restore_from)(void *context, struct snapshot_loader *loader);
+
+    /* Instead of `snapshot` in a driver: as save_begin, save_piece and save_end of a stream. */
+    void *(*freeze)(void *context, uint32_t version);
+    enum dgraft_save_step (*save_piece)(void *context, void *saving, struct dgraft_snapshot_writer *writer);
+    void (*save_end)(void *context, void *saving);
+    bool (*is_frozen)(void *context); /* a save that was ended early is still running, and `freeze` would wait for it */
+
+    /* Returns true, and the cause, from when the state is lost until it is replaced. The machine applies nothing then. */
+    bool (*is_lost)(void *context, struct dgraft_why *why);
+    bool (*clear)(void *context);
+};
+
+static inline bool dgraft_machine_freezes(const struct dgraft_state_machine *machine)
+{
+    return machine->extension != NULL && machine->extension->freeze != NULL;
+}
+
+/* Returns whether the machine writes answers for retries. */
+static inline bool dgraft_machine_answers(const struct dgraft_state_machine *machine)
+{
+    return machine->apply_durably == NULL || machine->extension != NULL;
+}
+
+/* Returns whether a start leaves the snapshot's state unread if the machine's bookmark is past it. */
+static inline bool dgraft_machine_starts_quickly(const struct dgraft_state_machine *machine)
+{
+    return machine->apply_durably != NULL && machine->extension != NULL;
+}
+
 /* Return whether the machine can save and load its state at all. */
 bool dgraft_machine_saves(const struct dgraft_state_machine *machine);
 bool dgraft_machine_loads(const struct dgraft_state_machine *machine);
@@ -18,7 +54,7 @@ static inline uint32_t dgraft_machine_version(const struct dgraft_state_machine 
 }
 
 /* As the functions of struct dgraft_state_stream. */
-void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine);
+void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine, uint32_t version);
 enum dgraft_save_step dgraft_machine_save_piece(const struct dgraft_state_machine *machine, void *saving,
                                                 struct dgraft_snapshot_writer *writer);
 void dgraft_machine_save_end(const struct dgraft_state_machine *machine, void *saving);

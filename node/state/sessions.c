@@ -333,6 +333,13 @@ void dgraft_sessions_remember(struct sessions *sessions, const struct dgraft_ses
     }
 }
 
+const struct dgraft_remembered *dgraft_sessions_lost_answer(void)
+{
+    static const struct dgraft_remembered lost = {DGRAFT_SESSION_ANSWER_BYTES_MAX,
+                                                  "dgraft: this result is lost, because a start skipped it (4f1c9)"};
+    return &lost;
+}
+
 static uint64_t fraction_of(uint64_t token)
 {
     return 1 + token % (NS_PER_S - 1);

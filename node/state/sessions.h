@@ -114,6 +114,10 @@ enum session_verdict dgraft_sessions_take(struct sessions *sessions, const struc
 void dgraft_sessions_remember(struct sessions *sessions, const struct dgraft_session_head *head,
                               const struct dgraft_remembered *answer);
 
+/* Stands for the answer to a command that a start has skipped. It is an answer like any other, so that every version
+ * passes it on in its snapshots. */
+const struct dgraft_remembered *dgraft_sessions_lost_answer(void);
+
 /* Returns the same verdict without noting anything. FRESH is not final: the command may be in the log and not applied
  * yet. The other three are. For NONE the id must be at most the index of the newest applied entry. */
 enum session_verdict dgraft_sessions_look(const struct sessions *sessions, const struct dgraft_session_head *head,

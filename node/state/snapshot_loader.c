@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define SLICE_BYTES ((size_t)1024 * 1024)
 
@@ -43,6 +44,11 @@ static enum loader_step more_front(struct snapshot_loader *loader, uint64_t fron
     return LOADER_MORE;
 }
 
+static bool reads_by_itself(const struct dgraft_state_machine *machine)
+{
+    return machine->extension != NULL && machine->extension->restore_from != NULL;
+}
+
 /* Reads the members and sessions. Returns DONE if they are complete, and the state machine is ready for its part. */
 static enum loader_step take_front(struct snapshot_loader *loader)
 {
@@ -69,6 +75,11 @@ static enum loader_step take_front(struct snapshot_loader *loader)
     if (!dgraft_machine_understands(loader->machine, dgraft_sessions_version(&state->sessions), &loader->too_old)) {
         return LOADER_TOO_OLD;
     }
+    if (reads_by_itself(loader->machine)) {
+        loader->at = loader->size;
+        loader->unread = loader->size - state->front_bytes;
+        return LOADER_DONE;
+    }
     loader->loading = dgraft_machine_load_begin(loader->machine, snapshot->size - state->front_bytes);
     if (loader->loading != NULL) {
         return LOADER_DONE;
@@ -94,7 +105,7 @@ enum loader_step dgraft_loader_take(struct snapshot_loader *loader)
     size_t front = 0;
     if (loader->loading == NULL) {
         const enum loader_step step = take_front(loader);
-        if (step != LOADER_DONE || loader->machine == NULL) {
+        if (step != LOADER_DONE || loader->loading == NULL) {
             return step;
         }
         front = loader->state.front_bytes;
@@ -109,12 +120,55 @@ enum loader_step dgraft_loader_take(struct snapshot_loader *loader)
     return loader->size > 0 ? LOADER_MORE : LOADER_DONE;
 }
 
+static bool read_planned(struct snapshot_loader *loader)
+{
+    loader->unreadable =
+        loader->unreadable || !loader->source.read(loader->source.context, loader->at, loader->bytes, loader->size);
+    return !loader->unreadable;
+}
+
+enum loader_step dgraft_loader_take_all(struct snapshot_loader *loader)
+{
+    enum loader_step step = LOADER_MORE;
+    while (step == LOADER_MORE && read_planned(loader)) {
+        step = dgraft_loader_take(loader);
+    }
+    return step;
+}
+
+uint64_t dgraft_loader_bytes_left(const struct snapshot_loader *loader)
+{
+    return loader->snapshot.size - loader->at + loader->unread;
+}
+
+size_t dgraft_loader_read(struct snapshot_loader *loader, uint8_t *bytes, size_t size)
+{
+    size_t done = 0;
+    while (done < size && dgraft_loader_bytes_left(loader) > 0) {
+        if (loader->unread == 0) {
+            loader->size = at_most(loader->snapshot.size - loader->at, loader->capacity);
+            if (!read_planned(loader)) {
+                break;
+            }
+            loader->at += loader->size;
+            loader->unread = loader->size;
+        }
+        const size_t part = at_most(size - done, loader->unread);
+        memcpy(bytes + done, loader->bytes + loader->size - loader->unread, part);
+        loader->unread -= part;
+        done += part;
+    }
+    return done;
+}
+
 enum loader_step dgraft_loader_hand_over(struct snapshot_loader *loader)
 {
     void *loading = loader->loading;
     loader->loading = NULL;
     errno = 0;
-    if (dgraft_machine_load_take(loader->machine, loading)) {
+    const struct dgraft_state_machine *machine = loader->machine;
+    if (reads_by_itself(machine) ? machine->extension->restore_from(machine->context, loader) && !loader->unreadable
+                                 : dgraft_machine_load_take(machine, loading)) {
         return LOADER_DONE;
     }
     return errno == ENOMEM ? LOADER_MACHINE_MEMORY : LOADER_MACHINE;

@@ -5,7 +5,8 @@
  *     DONE: the state can be used (dgraft_loader_hand_over)
  *     end, in any case
  *
- * Without a state machine it is DONE as soon as members and sessions are read. */
+ * Without a state machine it is DONE as soon as members and sessions are read. So it is with `restore_from`, which reads
+ * the rest from `source` while it is handed over. */
 #ifndef DGRAFT_NODE_SNAPSHOT_LOADER_H
 #define DGRAFT_NODE_SNAPSHOT_LOADER_H
 
@@ -24,6 +25,12 @@ enum loader_step {
     LOADER_TOO_OLD = 8 /* the state machine does not understand the version of the commands: `too_old` says so */
 };
 
+/* Reads from a snapshot's contents. Returns whether it got all `size` bytes. */
+struct loader_source {
+    bool (*read)(void *context, uint64_t offset, uint8_t *bytes, size_t size);
+    void *context;
+};
+
 struct snapshot_loader {
     const struct dgraft_state_machine *machine; /* borrowed until end; NULL: only members and sessions are read */
     struct dgraft_snapshot snapshot;
@@ -36,6 +43,9 @@ struct snapshot_loader {
     struct dgraft_why too_old;
     struct snapshot_state state; /* valid after members and sessions were read; the sessions are owned */
     void *loading;               /* NULL before that, and after it was handed over */
+    struct loader_source source; /* set by the caller */
+    size_t unread;               /* bytes at the end of the `size` in `bytes` that `restore_from` has not taken yet */
+    bool unreadable;             /* `source` has failed */
 };
 
 /* Returns false if there is no memory. */
@@ -49,6 +59,13 @@ void dgraft_loader_limit(struct snapshot_loader *loader, size_t piece_max);
 
 /* Replaces the state machine's state with what was read. Returns DONE, MACHINE or MACHINE_MEMORY. */
 enum loader_step dgraft_loader_hand_over(struct snapshot_loader *loader);
+
+/* Reads from `source` until the step is not MORE, or `unreadable` is set. */
+enum loader_step dgraft_loader_take_all(struct snapshot_loader *loader);
+
+/* For `restore_from`: as dgraft_replica_take and dgraft_replica_bytes_left. */
+size_t dgraft_loader_read(struct snapshot_loader *loader, uint8_t *bytes, size_t size);
+uint64_t dgraft_loader_bytes_left(const struct snapshot_loader *loader);
 
 /* Also accepts an all-zero loader. */
 void dgraft_loader_end(struct snapshot_loader *loader);

@@ -83,6 +83,13 @@ bool dgraft_snapshot_state_begin(struct dgraft_snapshot_writer *writer, dgraft_i
     return true;
 }
 
+uint64_t dgraft_snapshot_members_sum(dgraft_index members_index, const struct dgraft_members *members)
+{
+    uint8_t encoded[8 + DGRAFT_MEMBERSHIP_BYTES_MAX];
+    dgraft_put_u64(encoded, members_index);
+    return dgraft_snapshot_digest(encoded, 8 + dgraft_membership_encode(members, encoded + 8)) | 1;
+}
+
 uint64_t dgraft_snapshot_front_bytes(const uint8_t *head)
 {
     return UINT64_C(0) + SNAPSHOT_STATE_HEAD_BYTES + dgraft_get_u32(head + AT_MEMBERS) +

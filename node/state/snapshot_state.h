@@ -23,6 +23,7 @@ struct dgraft_snapshot_writer {
     bool failed; /* there was no memory */
     bool (*pass_on)(void *context, const uint8_t *bytes, size_t size);
     void *context;
+    uint32_t version; /* of the commands in the state that a machine's `snapshot` writes */
 };
 
 /* The parts of a snapshot before the state machine's state. */
@@ -36,6 +37,9 @@ struct snapshot_state {
 /* Writes everything before the state machine's part. Returns false if there is no memory. */
 bool dgraft_snapshot_state_begin(struct dgraft_snapshot_writer *writer, dgraft_index members_index,
                                  const struct dgraft_members *members, const struct sessions *sessions);
+
+/* Returns a checksum of a snapshot's members, which is never 0. */
+uint64_t dgraft_snapshot_members_sum(dgraft_index members_index, const struct dgraft_members *members);
 
 /* Returns the size of everything before the machine's state, from a snapshot's first SNAPSHOT_STATE_HEAD_BYTES. */
 uint64_t dgraft_snapshot_front_bytes(const uint8_t *head);

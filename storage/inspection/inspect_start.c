@@ -80,7 +80,8 @@ void dgraft_start_ask(struct dgraft_inspect_start *start, struct dgraft_disk *di
         dgraft_start_free(start);
         start->asked = true;
         start->status =
-            dgraft_recover(disk, RUNS_MAX, ANY_SUCCESSOR, DGRAFT_RECORDS_SUMMED, &start->recovery, &start->why);
+            dgraft_recover(disk, &(struct dgraft_storage_options){.runs_max = RUNS_MAX, .successor = ANY_SUCCESSOR},
+                           DGRAFT_RECORDS_SUMMED, &start->recovery, &start->why);
         if (start->status == DGRAFT_OK && !take_last(&start->recovery)) {
             start->status = dgraft_why_set(&start->why, DGRAFT_STATUS_NO_MEMORY, "there is no memory to read it");
         }

@@ -220,7 +220,7 @@ static bool has_hole(struct dgraft_inspect_pass *pass)
     struct dgraft_inspect_summary *summary = pass->summary;
     const bool hole = !pass->broken && !pass->newer && pass->log.base.index > summary->snapshot.index;
     if (hole && summary->running &&
-        dgraft_recover_snapshot(&pass->disk, &summary->identity, &header, NULL, NULL) == DGRAFT_OK &&
+        dgraft_recover_snapshot(&pass->disk, &summary->identity, 0, &header, NULL, NULL) == DGRAFT_OK &&
         header.refusal == DGRAFT_ACCEPT) {
         use_snapshot(pass, &header);
     }
@@ -278,7 +278,7 @@ static enum dgraft_status inspect_older_snapshot(struct dgraft_inspect_pass *pas
     struct dgraft_why why = {.text = ""};
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
     char path[DGRAFT_DISK_PATH_BYTES];
-    const enum dgraft_status status = dgraft_recover_snapshot(&pass->disk, identity, &header, &damaged, &why);
+    const enum dgraft_status status = dgraft_recover_snapshot(&pass->disk, identity, 0, &header, &damaged, &why);
     if (status == DGRAFT_OK && header.refusal == DGRAFT_ACCEPT) {
         dgraft_snapshot_name(header.snapshot.position, name);
         dgraft_disk_path(&pass->disk, name, path);
@@ -303,9 +303,10 @@ static enum dgraft_status inspect_snapshot(struct dgraft_inspect_pass *pass, con
     char name[DGRAFT_SNAPSHOT_NAME_BYTES] = "";
     char path[DGRAFT_DISK_PATH_BYTES];
     struct dgraft_why why = {.text = ""};
-    enum dgraft_status status = dgraft_recover_snapshot(&pass->disk, identity, &header, NULL, &why);
+    enum dgraft_status status = dgraft_recover_snapshot(&pass->disk, identity, 0, &header, NULL, &why);
     for (int again = 0; again < 8 && status == DGRAFT_STATUS_NOT_FOUND && pass->summary->running; again++) {
-        status = dgraft_recover_snapshot(&pass->disk, identity, &header, NULL, &why); /* a newer one has replaced it */
+        status =
+            dgraft_recover_snapshot(&pass->disk, identity, 0, &header, NULL, &why); /* a newer one has replaced it */
     }
     if (header.refusal == DGRAFT_ACCEPT) {
         dgraft_snapshot_name(header.snapshot.position, name);

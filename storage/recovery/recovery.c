@@ -703,14 +703,14 @@ static enum dgraft_status finish(struct dgraft_pass *pass)
     return DGRAFT_OK;
 }
 
-enum dgraft_status dgraft_recover(struct dgraft_disk *disk, uint32_t runs_max, uint64_t successor,
+enum dgraft_status dgraft_recover(struct dgraft_disk *disk, const struct dgraft_storage_options *options,
                                   enum dgraft_scan_records records, struct dgraft_recovery *out, struct dgraft_why *why)
 {
     struct dgraft_pass pass;
     size_t top = 0;
     memset(out, 0, sizeof *out);
     memset(&pass, 0, sizeof pass);
-    out->successor = successor;
+    out->successor = options->successor;
     pass.disk = disk;
     pass.out = out;
     pass.why = why;
@@ -719,7 +719,7 @@ enum dgraft_status dgraft_recover(struct dgraft_disk *disk, uint32_t runs_max, u
     pass.last = &pass.plans[1];
     dgraft_window_init(&pass.scan.window, disk, WINDOW_BYTES);
     enum dgraft_status status = DGRAFT_OK;
-    if (!dgraft_log_index_init(&out->log, runs_max)) {
+    if (!dgraft_log_index_init(&out->log, options->runs_max)) {
         status = dgraft_why_errno(why, disk, "read", "", -ENOMEM);
     }
     if (status == DGRAFT_OK) {
@@ -728,7 +728,8 @@ enum dgraft_status dgraft_recover(struct dgraft_disk *disk, uint32_t runs_max, u
     }
     if (status == DGRAFT_OK) {
         struct dgraft_why found = {.text = ""};
-        status = dgraft_recover_snapshot(disk, &out->identity, &out->snapshot, &out->damaged_snapshot, &found);
+        status = dgraft_recover_snapshot(disk, &out->identity, options->unchecked_to, &out->snapshot,
+                                         &out->damaged_snapshot, &found);
         if (status != DGRAFT_OK && why != NULL) {
             *why = found;
         } else if (out->damaged_snapshot.index != 0) {

@@ -66,9 +66,11 @@ struct dgraft_recovery {
     struct dgraft_why damage; /* the first damage found, even if it was repaired later; empty: none */
 };
 
-/* For `successor`, see struct dgraft_storage_options. Returns OK, NOT_FOUND, DAMAGED, FOREIGN, TOO_NEW, IO, READ_ONLY,
- * NO_MEMORY; `why` says what is wrong, where, and what to do. The caller must free `out` in any case. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_recover(struct dgraft_disk *disk, uint32_t runs_max, uint64_t successor,
+/* Uses `runs_max`, which must not be 0, `successor` and `unchecked_to` of the options. Returns OK, NOT_FOUND, DAMAGED,
+ * FOREIGN, TOO_NEW, IO, READ_ONLY, NO_MEMORY; `why` says what is wrong, where, and what to do. The caller must free
+ * `out` in any case. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_recover(struct dgraft_disk *disk,
+                                                  const struct dgraft_storage_options *options,
                                                   enum dgraft_scan_records records, struct dgraft_recovery *out,
                                                   struct dgraft_why *why);
 void dgraft_recovery_free(struct dgraft_recovery *recovery);
@@ -82,13 +84,13 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_recover_slots(struct dgraft_disk *disk
  * negative errno if none is found and a file cannot be read. */
 DGRAFT_MUST_USE int dgraft_recover_identity(struct dgraft_disk *disk, struct dgraft_identity *identity);
 
-/* Finds the newest snapshot and checks all of it. out->refusal is EMPTY if there is none. If it is damaged, *damaged
- * (all zero before) becomes its position, `why` describes the last damaged one, and the newest intact snapshot is used.
- * With `damaged` NULL, a damaged one gives DAMAGED. Returns OK, DAMAGED, FOREIGN, TOO_NEW, IO, READ_ONLY, NO_MEMORY. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_recover_snapshot(struct dgraft_disk *disk,
-                                                           const struct dgraft_identity *identity,
-                                                           struct dgraft_snapshot_header *out,
-                                                           struct dgraft_position *damaged, struct dgraft_why *why);
+/* Finds the newest snapshot and checks it, as struct dgraft_storage_options says. out->refusal is EMPTY if there is
+ * none. If it is damaged, *damaged (all zero before) becomes its position, `why` describes the last damaged one, and
+ * the newest intact snapshot is used. With `damaged` NULL, a damaged one gives DAMAGED. Returns OK, DAMAGED, FOREIGN,
+ * TOO_NEW, IO, READ_ONLY, NO_MEMORY. */
+DGRAFT_MUST_USE enum dgraft_status
+dgraft_recover_snapshot(struct dgraft_disk *disk, const struct dgraft_identity *identity, dgraft_index unchecked_to,
+                        struct dgraft_snapshot_header *out, struct dgraft_position *damaged, struct dgraft_why *why);
 
 /* Reads a snapshot's file and checks its bytes against their digest. out->refusal says whether its header is good.
  * Returns OK, DAMAGED, TOO_NEW, IO, READ_ONLY, NO_MEMORY. */

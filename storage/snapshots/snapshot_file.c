@@ -445,14 +445,16 @@ static int64_t verify(struct dgraft_disk *disk, int file, const struct dgraft_sn
     return got < 0 ? got : 0;
 }
 
-enum dgraft_status dgraft_snapshot_examine(struct dgraft_disk *disk, const char *name,
-                                           struct dgraft_snapshot_header *out, struct dgraft_why *why)
+static enum dgraft_status examine_file(struct dgraft_disk *disk, const char *name, dgraft_index unchecked_to,
+                                       struct dgraft_snapshot_header *out, struct dgraft_why *why)
 {
     char path[DGRAFT_DISK_PATH_BYTES];
     const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
     int64_t result = file < 0 ? file : read_block(disk, file, out);
     if (result >= 0 && out->refusal == DGRAFT_ACCEPT) {
-        result = verify(disk, file, out);
+        const bool trusted =
+            out->snapshot.position.index <= unchecked_to && out->file_bytes == DGRAFT_BLOCK_BYTES + out->snapshot.size;
+        result = trusted ? 0 : verify(disk, file, out);
     }
     dgraft_disk_close(disk, file);
     dgraft_disk_path(disk, name, path);
@@ -467,14 +469,20 @@ enum dgraft_status dgraft_snapshot_examine(struct dgraft_disk *disk, const char 
     return result < 0 ? dgraft_why_errno(why, disk, "read", name, result) : DGRAFT_OK;
 }
 
+enum dgraft_status dgraft_snapshot_examine(struct dgraft_disk *disk, const char *name,
+                                           struct dgraft_snapshot_header *out, struct dgraft_why *why)
+{
+    return examine_file(disk, name, 0, out, why);
+}
+
 /* Reads and checks the snapshot at this position. Returns as dgraft_recover_snapshot. */
 static enum dgraft_status check_snapshot(struct dgraft_disk *disk, const struct dgraft_identity *identity,
-                                         struct dgraft_position position, struct dgraft_snapshot_header *out,
-                                         struct dgraft_why *why)
+                                         struct dgraft_position position, dgraft_index unchecked_to,
+                                         struct dgraft_snapshot_header *out, struct dgraft_why *why)
 {
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
     dgraft_snapshot_name(position, name);
-    const enum dgraft_status status = dgraft_snapshot_examine(disk, name, out, why);
+    const enum dgraft_status status = examine_file(disk, name, unchecked_to, out, why);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -491,8 +499,8 @@ static enum dgraft_status check_snapshot(struct dgraft_disk *disk, const struct 
 }
 
 enum dgraft_status dgraft_recover_snapshot(struct dgraft_disk *disk, const struct dgraft_identity *identity,
-                                           struct dgraft_snapshot_header *out, struct dgraft_position *damaged,
-                                           struct dgraft_why *why)
+                                           dgraft_index unchecked_to, struct dgraft_snapshot_header *out,
+                                           struct dgraft_position *damaged, struct dgraft_why *why)
 {
     struct search search = {.below = UINT64_MAX};
     for (;;) {
@@ -506,7 +514,7 @@ enum dgraft_status dgraft_recover_snapshot(struct dgraft_disk *disk, const struc
         if (search.newest.index == 0) {
             return DGRAFT_OK;
         }
-        const enum dgraft_status status = check_snapshot(disk, identity, search.newest, out, why);
+        const enum dgraft_status status = check_snapshot(disk, identity, search.newest, unchecked_to, out, why);
         if (status != DGRAFT_STATUS_DAMAGED || damaged == NULL) {
             return status;
         }

@@ -90,11 +90,18 @@ static void adopt_snapshot(struct applier *applier, struct snapshot_loader *load
     dgraft_forwarder_note_snapshot(applier->forwarder);
 }
 
-enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader)
+/* Returns whether the state machine needs the snapshot's state. */
+static bool is_newer(const struct applier *applier, const struct snapshot_loader *loader)
 {
     const struct dgraft_position position = loader->snapshot.position;
-    const bool newer = !dgraft_applier_has_applied(applier, position.index) ||
-                       !dgraft_applier_bookmark_fits(applier, position, loader->state.sessions.log_time_ns);
+    return loader->machine != NULL &&
+           (!dgraft_applier_has_applied(applier, position.index) ||
+            !dgraft_applier_bookmark_fits(applier, position, loader->state.sessions.log_time_ns));
+}
+
+enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader)
+{
+    const bool newer = is_newer(applier, loader);
     const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
     if (step != LOADER_DONE) {
         return step;
@@ -102,31 +109,45 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
     dgraft_applier_await_restore(applier, loader);
     adopt_snapshot(applier, loader);
     if (newer) {
-        dgraft_applier_set_bookmark(applier, position);
+        dgraft_applier_note_replaced(applier);
+        dgraft_applier_set_bookmark(applier, loader->snapshot.position);
     }
     return LOADER_DONE;
 }
 
 enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct snapshot_loader *loader)
 {
+    const bool newer = is_newer(applier, loader);
     dgraft_applier_begin_snapshot_call(applier);
-    const enum loader_step step = dgraft_loader_hand_over(loader);
-    dgraft_base_end_apply(applier->base);
-    if (step == LOADER_DONE) {
+    const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
+    dgraft_applier_end_snapshot_call(applier);
+    const bool tries_again = step != LOADER_DONE && dgraft_applier_notice_loss(applier);
+    if (step == LOADER_DONE || tries_again) {
         adopt_snapshot(applier, loader);
     } else {
         applier->again_at_ns = UINT64_MAX; /* the entries committed meanwhile do not fit the machine's state */
     }
+    if (tries_again) {
+        dgraft_applier_note_not_replaced(applier, "the program could not load the saved state");
+    } else if (step == LOADER_DONE && newer) {
+        applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
+        dgraft_applier_note_replaced(applier);
+        dgraft_applier_save_bookmark(applier, loader->snapshot.position);
+    }
     dgraft_applier_resume(applier);
-    return step;
+    return tries_again ? LOADER_DONE : step;
 }
 
 void dgraft_applier_begin_snapshot_call(struct applier *applier)
 {
-    applier->in_snapshot_call = true;
-    const bool unlocked = dgraft_base_begin_apply(applier->base);
-    assert(unlocked);
-    (void)unlocked;
+    applier->in_snapshot_call = dgraft_base_begin_apply(applier->base);
+}
+
+void dgraft_applier_end_snapshot_call(struct applier *applier)
+{
+    if (applier->in_snapshot_call) {
+        dgraft_base_end_apply(applier->base);
+    }
 }
 
 void dgraft_applier_resume(struct applier *applier)
@@ -150,17 +171,30 @@ void dgraft_applier_clear(struct applier *applier)
                     "the state machine made room for a snapshot that was not installed: rebuilding its state from "
                     "this node's snapshot and log");
     machine->stream->state_clear(machine->context);
-    struct sessions cleared = {.stats = applier->sessions.stats};
+    dgraft_applier_rewind(applier);
+    dgraft_applier_forget_cluster(applier);
+    applier->to = 0;
+    applier->state_lost = false;
+}
+
+void dgraft_applier_rewind(struct applier *applier)
+{
+    const struct sessions *old = &applier->sessions;
+    const struct sessions cleared = {.stats = old->stats, .removed = old->removed, .upgraded_to = old->upgraded_to};
     dgraft_sessions_free(&applier->sessions);
     applier->sessions = cleared;
-    dgraft_peers_set_applied(applier->peers, 0, &(struct dgraft_members){.count = 0});
     applier->applied = 0;
     atomic_store(&applier->machine_at, 0);
-    applier->to = 0;
     applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
     applier->backpressure = (struct apply_backpressure){.from = 0};
-    applier->state_lost = false;
     dgraft_applier_restart_checkpoints(applier);
+}
+
+void dgraft_applier_forget_cluster(struct applier *applier)
+{
+    applier->sessions.removed = 0;
+    applier->sessions.upgraded_to = 0;
+    dgraft_peers_set_applied(applier->peers, 0, &(struct dgraft_members){.count = 0});
 }
 
 dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier)

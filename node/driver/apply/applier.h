@@ -48,6 +48,29 @@ struct apply_checkpoints {
     struct comparison comparison;
 };
 
+enum rebuild_stage {
+    REBUILD_NONE = 0,
+    REBUILD_REPORTED, /* the state machine has lost its state during a batch */
+    REBUILD_WAITS,    /* `applied` and the sessions are forgotten; the next attempt begins at at_ns */
+    REBUILD_REPLAYS   /* the state was replaced, and has not reached `until` yet */
+};
+
+/* The way back from a state that the program has reported as lost (applier_rebuild.c). */
+struct apply_rebuild {
+    enum rebuild_stage stage;
+    dgraft_index until;
+    dgraft_time_ns at_ns;
+    dgraft_time_ns pause_ns; /* before the attempt after the next */
+    dgraft_time_ns ended_ns;
+    struct dgraft_why why;
+};
+
+/* What a call of a durable state machine costs, however few commands it has. */
+struct apply_cost {
+    dgraft_time_ns fixed_ns;
+    dgraft_time_ns slow_ns; /* how long the last call took, if the batch was halved for that; otherwise 0 */
+};
+
 struct applier {
     struct base *base;
     struct log *log;
@@ -58,11 +81,11 @@ struct applier {
     dgraft_index applied;
     _Atomic dgraft_index machine_at; /* what the state machine has applied, for threads that ask outside of a turn */
     struct sessions sessions;        /* after entry `applied` */
-    bool state_lost;                 /* the state machine freed state for a snapshot that was not installed */
-    dgraft_index to;                 /* the core wants entries applied up to here */
-    bool put_off;                    /* applying was postponed in the last turn, because of a write */
-    uint64_t arrived;                /* entries from a leader since the last applying */
-    apply_hook *hook;                /* NULL: none */
+    bool state_lost;  /* the state machine says so, or freed state for a snapshot that was not installed */
+    dgraft_index to;  /* the core wants entries applied up to here */
+    bool put_off;     /* applying was postponed in the last turn, because of a write */
+    uint64_t arrived; /* entries from a leader since the last applying */
+    apply_hook *hook; /* NULL: none */
     void *hook_context;
     uint32_t batch_max;    /* how many commands the state machine gets at once, depending on its speed */
     bool in_sessions;      /* the batch has a command of a session */
@@ -78,6 +101,8 @@ struct applier {
     dgraft_time_ns again_at_ns;      /* entries could not be read: do not try before this time */
     struct apply_backpressure backpressure;
     struct apply_watchdog watchdog;
+    struct apply_rebuild rebuild;
+    struct apply_cost cost;
     struct apply_checkpoints checkpoints;
 };
 
@@ -106,19 +131,24 @@ void dgraft_applier_release_room(struct applier *applier);
  * or MACHINE or MACHINE_MEMORY if the state machine fails. */
 enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader);
 /* As dgraft_applier_restore, while another thread runs brief turns. The core has installed the snapshot in an earlier
- * step, and dgraft_applier_await_restore was called then. After a failure nothing more is applied. */
+ * step, and dgraft_applier_await_restore was called then. After a failure nothing more is applied. A state
+ * that is lost is rebuilt later, which counts as DONE. */
 enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct snapshot_loader *loader);
 /* Prepares for the entries that follow a snapshot, which may be appended and committed before it is restored. */
 void dgraft_applier_await_restore(struct applier *applier, const struct snapshot_loader *loader);
-/* Lets another thread run brief turns during a call of `snapshot` or `restore`. dgraft_base_end_apply and
- * dgraft_applier_resume must follow. */
+/* Lets another thread run brief turns during a call of `snapshot` or `restore`, if there are threads.
+ * dgraft_applier_resume must follow the end. */
 void dgraft_applier_begin_snapshot_call(struct applier *applier);
+void dgraft_applier_end_snapshot_call(struct applier *applier);
 /* Follows dgraft_base_end_apply: sends the answers and makes the calls that waited for the state machine. */
 void dgraft_applier_resume(struct applier *applier);
 /* Notes that the state machine has lost its state. Nothing is applied until dgraft_applier_clear. */
 void dgraft_applier_lose_state(struct applier *applier);
 /* Returns the state machine and the node's own part of the state to what they are before the first entry. */
 void dgraft_applier_clear(struct applier *applier);
+/* The node's two parts of that: the position and the sessions; and the members and the version. */
+void dgraft_applier_rewind(struct applier *applier);
+void dgraft_applier_forget_cluster(struct applier *applier);
 dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier);
 
 /* applier_entries.c */
@@ -131,6 +161,23 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
 /* Makes a state machine that is durable by itself store its position, if entries without a command have followed its
  * last batch. */
 void dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position);
+
+/* applier_rebuild.c */
+
+static inline bool dgraft_applier_rebuilds(const struct applier *applier)
+{
+    return applier->rebuild.stage != REBUILD_NONE;
+}
+
+/* Asks the state machine whether it has lost its state, and returns `state_lost`. It may be called within a batch. */
+bool dgraft_applier_notice_loss(struct applier *applier);
+/* Outside of a batch: forgets what was applied to a lost state, and ends a rebuild that has caught up. */
+void dgraft_applier_watch_loss(struct applier *applier);
+/* Notes that the state was replaced by one at `applied`, or that an attempt at that has failed. */
+void dgraft_applier_note_replaced(struct applier *applier);
+void dgraft_applier_note_not_replaced(struct applier *applier, const char *cause);
+/* Replaces a lost state by that before the first entry. */
+void dgraft_applier_rebuild_empty(struct applier *applier);
 
 /* applier_bookmark.c */
 
@@ -154,6 +201,8 @@ enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const 
 
 /* Takes a checkpoint before an entry whose log time ends the current period. All entries before it are applied. */
 void dgraft_applier_end_period(struct applier *applier, uint64_t log_time_ns);
+/* Leaves the results up to this entry out of the comparison, because this node has not computed that of the entry. */
+void dgraft_applier_omit_results(struct applier *applier, dgraft_index index);
 /* Begins again after the state and the sessions were replaced. */
 void dgraft_applier_restart_checkpoints(struct applier *applier);
 /* Checks the digest of a state that was just loaded. It must be called before further entries are applied. */

@@ -2,7 +2,7 @@
  * the follower takes new entries only as fast as it applies them, and treats the others as lost. If a majority needs
  * it, the leader commits no faster than that, and no successor begins with a backlog of minutes. Entries that are
  * committed without this node are always taken: their copies are worth more than the time. Nor does
- * a machine count as slow while it saves or loads its state: that pause ends by itself. */
+ * a machine count as slow while it saves, loads or rebuilds its state: that pause ends by itself. */
 #include "applier.h"
 
 /* How long the machine may need for its backlog. */
@@ -43,7 +43,8 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
     const struct base *base = applier->base;
     struct apply_backpressure *backpressure = &applier->backpressure;
     const bool committed = append->prev.index + append->count <= append->commit;
-    if (committed || append->membership_count > 0 || applier->in_snapshot_call || !lags(applier)) {
+    if (committed || append->membership_count > 0 || applier->in_snapshot_call || dgraft_applier_rebuilds(applier) ||
+        !lags(applier)) {
         return append->count;
     }
     if (base->now_ns >= backpressure->log_at_ns) {

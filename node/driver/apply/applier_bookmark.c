@@ -14,6 +14,8 @@
 #include "applier.h"
 #include "only_voter.h"
 
+#include <remedies.h>
+
 bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index)
 {
     return index <= applier->bookmark.position.index;
@@ -78,6 +80,8 @@ static enum dgraft_status compare(struct applier *applier, dgraft_index index, s
                : dgraft_applier_bookmark_differs(applier, why);
 }
 
+#define KEEP_DATA_TEXT "No other node has this data, so keep it: put back the directory that belongs to it, or "
+
 /* The log ends before the data: never build on both. Without other voters, nobody else has what the data holds. */
 static enum dgraft_status refuse_short_log(const struct applier *applier, const struct dgraft_found *found,
                                            struct dgraft_why *why)
@@ -93,13 +97,14 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
                          "the directory is new or an older copy, or has lost its end",
                          (unsigned long long)applier->bookmark.position.index, directory,
                          (unsigned long long)found->last.index);
-    dgraft_why_remedy(
-        why, ". ",
-        status != DGRAFT_OK || only_voter
-            ? "No other node has this data, so keep it: put back the directory that belongs to it, or make "
-              "a new one from the data with dgraft_restore"
-            : "Put back the directory that belongs to the data. If it is lost, move the data aside and keep it, and "
-              "make a new one with dgraft_node_format_replacement, which a leader fills");
+    dgraft_why_remedy(why, ". ",
+                      status != DGRAFT_OK || only_voter
+                          ? dgraft_remedy(KEEP_DATA_TEXT "make a new one from the data with dgraft_restore",
+                                          KEEP_DATA_TEXT "restore a backup", "")
+                          : DGRAFT_REMEDY_REPLACE("Put back the directory that belongs to the data. If it is lost, "
+                                                  "move the data aside and keep it, and "
+                                                  "make a new one with ",
+                                                  ", which a leader fills"));
     return DGRAFT_STATUS_FOREIGN;
 }
 

@@ -92,6 +92,13 @@ void dgraft_applier_end_period(struct applier *applier, uint64_t log_time_ns)
     begin_period(applier, log_time_ns);
 }
 
+/* Results are compared only between checkpoints that begin with the same entry. */
+void dgraft_applier_omit_results(struct applier *applier, dgraft_index index)
+{
+    applier->checkpoints.after = index;
+    applier->checkpoints.results = 0;
+}
+
 void dgraft_applier_restart_checkpoints(struct applier *applier)
 {
     applier->checkpoints.loaded = applier->sessions.saved;

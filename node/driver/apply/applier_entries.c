@@ -58,12 +58,30 @@ static dgraft_time_ns turn_share_ns(const struct applier *applier)
     return half > SHARE_LEAST_NS ? half : SHARE_LEAST_NS;
 }
 
+/* A durable machine pays for a commit in each call, so only the time beyond twice that cost makes a call slow. The cost
+ * is that of the quickest call, until it shows to be higher: with one command, or because half as many took as long. */
+static void adapt_durable_batch(struct applier *applier, size_t commands, dgraft_time_ns took_ns)
+{
+    struct apply_cost *cost = &applier->cost;
+    if (commands == 1 || took_ns < cost->fixed_ns || (cost->slow_ns != 0 && took_ns > cost->slow_ns / 4 * 3)) {
+        cost->fixed_ns = took_ns;
+    }
+    cost->slow_ns = took_ns > 2 * cost->fixed_ns + turn_share_ns(applier) ? took_ns : 0;
+    if (cost->slow_ns != 0) {
+        applier->batch_max = ((uint32_t)commands + 1) / 2;
+    } else if (commands >= applier->batch_max) {
+        applier->batch_max = 2 * applier->batch_max < APPLY_BATCH_MAX ? 2 * applier->batch_max : APPLY_BATCH_MAX;
+    }
+}
+
 /* Adapts the number of commands per call to how long the state machine took: doubles it after a quick call, and halves
  * it after a slow one. */
 static void adapt_batch(struct applier *applier, size_t commands, dgraft_time_ns took_ns)
 {
     const struct base *base = applier->base;
-    if (took_ns > turn_share_ns(applier)) {
+    if (base->options.machine.apply_durably != NULL) {
+        adapt_durable_batch(applier, commands, took_ns);
+    } else if (took_ns > turn_share_ns(applier)) {
         applier->batch_max = commands > 1 ? (uint32_t)commands / 2 : 1;
     } else if (took_ns < turn_share_ns(applier) / 4 && applier->batch_max < APPLY_BATCH_MAX) {
         applier->batch_max = 2 * applier->batch_max < APPLY_BATCH_MAX ? 2 * applier->batch_max : APPLY_BATCH_MAX;
@@ -101,7 +119,7 @@ static void run_machine(struct applier *applier, size_t commands, const struct d
         dgraft_base_end_apply(applier->base);
         dgraft_applier_resume(applier);
     }
-    if (machine->apply_durably != NULL) {
+    if (!dgraft_applier_notice_loss(applier) && machine->apply_durably != NULL) {
         applier->bookmark = *bookmark;
     }
 }
@@ -168,7 +186,7 @@ static void answer_run(struct applier *applier, dgraft_index last)
     dgraft_counter_add(&applier->base->metrics.proposals[DGRAFT_PROPOSAL_COMMITTED], answered);
 }
 
-/* An empty answer adds nothing to a checkpoint, as on a member with `apply_durably`, which remembers none. */
+/* An empty answer adds nothing to a checkpoint. */
 static uint64_t hash_answer(const struct dgraft_applied *applied)
 {
     const struct dgraft_remembered *answer = applied->remembered;
@@ -196,12 +214,31 @@ static void finish_in_sessions(struct applier *applier, size_t commands)
     }
 }
 
+/* After the state was lost in a batch: ends the commands whose callers have their results already. The others end when
+ * they are applied again. */
+static void abandon_batch(struct applier *applier, size_t commands)
+{
+    struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->forwarder->leader};
+    for (size_t i = 0; i < commands; i++) {
+        struct driver_command *command = applier->batch[i].session != 0 ? applier->awaiting[i] : NULL;
+        if (command != NULL && atomic_load(&command->state) == COMMAND_ENDED) {
+            reply.position = applier->batch[i].position;
+            reply.remembered = applier->batch[i].remembered;
+            dgraft_forwarder_finish(applier->forwarder, command, &reply);
+        }
+    }
+}
+
 /* Hands a batch to the state machine, remembers the answers to commands in sessions, then answers its proposals. */
 static void apply_batch(struct applier *applier, size_t commands, dgraft_index last)
 {
     size_t next = 0;
     if (commands > 0) {
         hand_over(applier, commands);
+    }
+    if (applier->state_lost) {
+        abandon_batch(applier, commands);
+        return;
     }
     atomic_store_explicit(&applier->machine_at, last, memory_order_release);
     const bool in_sessions = applier->in_sessions;
@@ -277,9 +314,11 @@ static void batch_add(struct applier *applier, size_t *commands, const struct to
         struct driver_command *command = dgraft_forwarder_find(applier->forwarder, &entry->head);
         applier->awaiting[*commands] = command;
         applied->proposal = command != NULL ? command->context : applied->proposal;
-        if (applier->base->options.machine.apply_durably == NULL) {
+        if (dgraft_machine_answers(&applier->base->options.machine)) {
             applied->remembered = &applier->remembered[*commands];
             applied->remembered->size = 0;
+        } else {
+            dgraft_applier_omit_results(applier, entry->position.index);
         }
     }
     (*commands)++;
@@ -320,6 +359,23 @@ static bool holds_last_place(const struct applier *applier)
     return applier->keeps_room && applier->sessions.count == SESSIONS_MAX - 1 && !applier->base->closing;
 }
 
+/* Returns false if the state is lost. */
+static bool flush_batch(struct applier *applier, struct apply_pass *pass, dgraft_index last)
+{
+    apply_batch(applier, pass->commands, last);
+    pass->commands = 0;
+    return !applier->state_lost;
+}
+
+/* Notes a command of a session that the state machine had applied before the start. */
+static void skip_command(struct applier *applier, const struct to_apply *entry)
+{
+    dgraft_applier_omit_results(applier, entry->position.index);
+    if (dgraft_machine_answers(&applier->base->options.machine)) {
+        dgraft_sessions_remember(&applier->sessions, &entry->head, dgraft_sessions_lost_answer());
+    }
+}
+
 /* Applies the next entry: adds it to the batch, or hands over the batch and applies the entry alone, or
  * only notes it if the machine has applied it already. Returns false, and changes nothing, if it cannot. */
 static bool take_entry(struct applier *applier, struct apply_pass *pass, const struct to_apply *entry)
@@ -333,8 +389,9 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
         return false;
     }
     if (log_time_ns >= applier->checkpoints.period_end_ns) {
-        apply_batch(applier, pass->commands, position.index - 1);
-        pass->commands = 0;
+        if (!flush_batch(applier, pass, position.index - 1)) {
+            return false;
+        }
         dgraft_applier_end_period(applier, log_time_ns);
     }
     dgraft_sessions_advance(&applier->sessions, log_time_ns);
@@ -357,8 +414,9 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
     }
     if (alone) {
         /* The earlier try may be in the batch, and must be remembered first. */
-        apply_batch(applier, pass->commands, position.index - 1);
-        pass->commands = 0;
+        if (!flush_batch(applier, pass, position.index - 1)) {
+            return false;
+        }
         apply_alone(applier, entry);
         return true;
     }
@@ -367,6 +425,8 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
     }
     if (!dgraft_applier_has_applied(applier, position.index)) {
         batch_add(applier, &pass->commands, entry);
+    } else if (entry->head.session != 0) {
+        skip_command(applier, entry);
     }
     return true;
 }
@@ -583,6 +643,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
             break;
         }
     }
+    dgraft_applier_watch_loss(applier);
     if (pass.result == APPLY_OK && may_apply(applier, saving) && !applier->base->health.poisoned) {
         dgraft_base_request_turn(applier->base);
     }

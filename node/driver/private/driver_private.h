@@ -168,6 +168,9 @@ void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index
 /* Returns whether this node leads, or has heard a leader lately. */
 bool dgraft_driver_hears_leader(const struct dgraft_driver *driver);
 
+/* Returns whether the program has reported its state as lost, and that is not rebuilt yet. */
+bool dgraft_driver_rebuilds(const struct dgraft_driver *driver);
+
 enum driver_standing {
     STANDING_TAKES_PART = 0, /* or will do so again by itself */
     STANDING_REMOVED,

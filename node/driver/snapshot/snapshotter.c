@@ -125,6 +125,10 @@ static enum file_job next_job(struct snapshotter *snapshotter)
     if (making->next != FILE_NONE && making->next != FILE_AWAIT) {
         return making->next;
     }
+    if (snapshotter->verify_at_ns != 0 && snapshotter->base->now_ns >= snapshotter->verify_at_ns) {
+        snapshotter->verify_at_ns = 0;
+        snapshotter->unverified = true;
+    }
     if (snapshotter->unverified) {
         return FILE_VERIFY;
     }
@@ -133,6 +137,16 @@ static enum file_job next_job(struct snapshotter *snapshotter)
         return FILE_MARK;
     }
     return dgraft_snapshotter_scrub_due(snapshotter) ? FILE_SCRUB : FILE_NONE;
+}
+
+static uint64_t members_sum_for(const struct snapshotter *snapshotter, enum file_job job)
+{
+    const struct snapshot_state *received = &snapshotter->receiving.loader.state;
+    if (!dgraft_machine_starts_quickly(&snapshotter->base->options.machine)) {
+        return 0;
+    }
+    return job == FILE_TAKE ? dgraft_snapshot_members_sum(received->members_index, &received->members)
+                            : snapshotter->making.members_sum;
 }
 
 bool dgraft_snapshotter_plan(struct snapshotter *snapshotter, struct dgraft_why *why)
@@ -158,6 +172,7 @@ bool dgraft_snapshotter_plan(struct snapshotter *snapshotter, struct dgraft_why 
     if (job->kind != FILE_NONE) {
         job->aside = dgraft_extras_for_job(snapshotter, job->kind);
         job->fingerprint = dgraft_peers_fingerprint(snapshotter->peers);
+        job->members_sum = members_sum_for(snapshotter, job->kind);
         job->suspects = snapshotter->quarantine.suspects;
         job->sets_aside = snapshotter->quarantine.stage == QUARANTINE_YIELDS &&
                           snapshotter->making.snapshot.position.index >
@@ -188,6 +203,10 @@ dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter)
         !base->health.poisoned) {
         at = receiving->load_at_ns;
     }
-    at = making->room_until_ns > base->now_ns && making->room_until_ns < at ? making->room_until_ns : at;
-    return look_at_ns > base->now_ns && look_at_ns < at ? look_at_ns : at;
+    const dgraft_time_ns times[] = {making->room_until_ns, look_at_ns, snapshotter->verify_at_ns,
+                                    snapshotter->applier->rebuild.at_ns};
+    for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
+        at = times[i] > base->now_ns && times[i] < at ? times[i] : at;
+    }
+    return at;
 }

@@ -75,6 +75,7 @@ struct snapshot_job {
     struct dgraft_why why;
     struct snapshot_extras aside; /* FILE_PUBLISH and FILE_TAKE: to store beside the snapshot; all zero: it has them */
     uint64_t fingerprint;         /* the cluster's, to store as well: the log loses its entry; 0: unknown */
+    uint64_t members_sum;         /* of the snapshot, for quick_start.h; 0: not needed */
     struct suspect_snapshots suspects; /* FILE_SUSPECT */
     bool sets_aside;                   /* FILE_PUBLISH: the older snapshot is to be kept, */
     const char *set_aside_as;          /* and has got this name; NULL: it has not */
@@ -102,6 +103,7 @@ struct snapshot_making {
     void *saving;                       /* the state machine's, while it has more to write; otherwise NULL */
     struct dgraft_snapshot snapshot;    /* its size and digest are set when it is sealed */
     bool for_backup;                    /* it will not be published, so it changes nothing in the directory */
+    uint64_t members_sum;
     dgraft_time_ns begun_ns;
     uint64_t written;
     size_t made_written; /* of `made` */
@@ -225,6 +227,9 @@ struct snapshotter {
     dgraft_node_set sent;         /* peers to which all of the newest snapshot was sent */
     uint64_t marked;              /* the fingerprint of the last FILE_MARK */
     bool unverified;              /* the newest snapshot must be checked */
+    dgraft_time_ns verify_at_ns;  /* a start has not checked it, and that follows at this time; 0: it has */
+    bool rebuild_verified;        /* it was checked for the next attempt to rebuild the state, or is being checked */
+    struct dgraft_why unread;     /* why a loader could not read it */
     bool drop;                    /* there are files to remove */
     bool failed;                  /* the newest attempt to make a snapshot */
     struct dgraft_snapshots_stats stats;
@@ -319,6 +324,11 @@ void dgraft_snapshotter_drop_early(struct snapshotter *snapshotter);
 /* Restores the state machine from the stored snapshot, if there is one. */
 enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                   struct dgraft_why *why);
+
+/* snapshotter_rebuild.c */
+
+/* Once a turn, before entries are applied: replaces a state that the program has reported as lost, if that is due. */
+void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter);
 
 /* snapshotter_extras.c */
 

@@ -220,7 +220,9 @@ static bool is_wrong(const struct snapshotter *snapshotter, const struct backup 
 static void tend_backup(struct snapshotter *snapshotter, struct backup *backup)
 {
     const bool on_disk = backup->method == BACKUP_FROM_DISK;
-    if (is_wrong(snapshotter, backup)) {
+    if (backup->stage == BACKUP_PREPARING && dgraft_applier_rebuilds(snapshotter->applier)) {
+        fail_backup(snapshotter, backup, DGRAFT_STATUS_DAMAGED, "its state is lost");
+    } else if (is_wrong(snapshotter, backup)) {
         fail_backup(snapshotter, backup, DGRAFT_STATUS_DAMAGED, "its state is known to be wrong");
     } else if (backup->stage ==
                BACKUP_PREPARING) { /* its reader may be silent because this node was, during a long save */

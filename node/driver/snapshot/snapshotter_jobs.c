@@ -50,6 +50,9 @@ static enum dgraft_status publish(struct snapshotter *snapshotter, enum dgraft_s
     struct snapshot_job *job = &snapshotter->job;
     const uint64_t disk_id = snapshotter->applier->disk_id;
     enum dgraft_status status = save_fingerprint(snapshotter);
+    if (status == DGRAFT_OK) {
+        status = dgraft_members_sum_save(options->fs, options->directory, disk_id, job->members_sum, &job->why);
+    }
     if (status == DGRAFT_OK && has_extras(&job->aside)) {
         status = dgraft_extras_write(options->fs, options->directory, disk_id, &job->aside, &job->why);
     }

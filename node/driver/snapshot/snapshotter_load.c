@@ -1,13 +1,20 @@
 /* Gives a snapshot's state to the state machine, and loads the snapshot that a start begins with. */
 #include "snapshotter_parts.h"
 
-#include <assert.h>
+/* A start has more urgent things to read than a snapshot that it does not need. */
+#define VERIFY_AFTER_NS UINT64_C(10000000000)
+
+void dgraft_snapshotter_end_saves(struct snapshotter *snapshotter)
+{
+    if (snapshotter->making.saving != NULL ||
+        (snapshotter->backups.stream.saving != NULL && dgraft_machine_freezes(&snapshotter->base->options.machine))) {
+        dgraft_snapshotter_drop_made(snapshotter);
+    }
+}
 
 enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, struct snapshot_loader *loader)
 {
-    if (snapshotter->making.saving != NULL) {
-        dgraft_snapshotter_drop_made(snapshotter);
-    }
+    dgraft_snapshotter_end_saves(snapshotter);
     const enum loader_step step = dgraft_applier_restore(snapshotter->applier, loader);
     if (step == LOADER_DONE) {
         snapshotter->making.tried = loader->snapshot.position.index;
@@ -15,22 +22,31 @@ enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, str
     return step;
 }
 
-/* Reads the stored snapshot until the state machine has all of it, or an error occurs. Returns OK or IO; *step has the
- * details. */
-static enum dgraft_status load_all(struct snapshotter *snapshotter, struct snapshot_loader *loader,
-                                   enum loader_step *step, struct dgraft_why *why)
+static bool read_newest(void *context, uint64_t offset, uint8_t *bytes, size_t size)
 {
-    do {
-        size_t got = 0;
-        const enum dgraft_status status =
-            dgraft_storage_snapshot_read(snapshotter->log->storage, loader->at, loader->bytes, loader->size, &got, why);
-        if (status != DGRAFT_OK) {
-            return status;
-        }
-        assert(got == loader->size);
-        *step = dgraft_loader_take(loader);
-    } while (*step == LOADER_MORE);
-    return DGRAFT_OK;
+    struct snapshotter *snapshotter = context;
+    size_t got = 0;
+    dgraft_applier_note_progress(snapshotter->applier);
+    return dgraft_storage_snapshot_read(snapshotter->log->storage, offset, bytes, size, &got, &snapshotter->unread) ==
+           DGRAFT_OK;
+}
+
+struct loader_source dgraft_snapshotter_source(struct snapshotter *snapshotter)
+{
+    return (struct loader_source){read_newest, snapshotter};
+}
+
+/* Prepares the next quick start, and has the snapshot checked if this was one. Neither is needed to go on. */
+static void follow_quick_start(struct snapshotter *snapshotter, const struct snapshot_loader *loader)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    const uint64_t sum = dgraft_snapshot_members_sum(loader->state.members_index, &loader->state.members);
+    struct dgraft_why why;
+    if (dgraft_members_sum_save(options->fs, options->directory, snapshotter->applier->disk_id, sum, &why) !=
+        DGRAFT_OK) {
+        dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO, "the next start reads all of the snapshot: %s", why.text);
+    }
+    snapshotter->verify_at_ns = loader->machine == NULL ? snapshotter->base->now_ns + VERIFY_AFTER_NS : 0;
 }
 
 /* Explains why the stored snapshot could not be loaded. */
@@ -39,6 +55,10 @@ static enum dgraft_status not_loaded(const struct snapshotter *snapshotter, cons
 {
     const unsigned long long index = loader->snapshot.position.index;
     const char *directory = snapshotter->base->options.directory;
+    if (loader->unreadable) {
+        *why = snapshotter->unread;
+        return why->code;
+    }
     if (step == LOADER_REFUSED) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%s: the snapshot at index %llu cannot be used: %s", directory,
                              index, dgraft_refusal_text(loader->refusal));
@@ -73,20 +93,27 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     enum loader_step step = LOADER_MACHINE;
     enum dgraft_status status = DGRAFT_OK;
     snapshotter->history.is_stale = found->snapshot.position.index != 0;
-    if (snapshotter->applier->state_lost) {
+    if (snapshotter->applier->state_lost && dgraft_applier_rebuilds(snapshotter->applier)) {
+        dgraft_applier_rewind(snapshotter->applier); /* the snapshot may be an older one now */
+        dgraft_applier_forget_cluster(snapshotter->applier);
+        dgraft_applier_reset(snapshotter->applier);
+    } else if (snapshotter->applier->state_lost) {
         dgraft_applier_clear(snapshotter->applier);
         snapshotter->making.tried = 0;
     }
     if (found->snapshot.position.index == 0 || found->snapshot.position.index <= snapshotter->applier->applied) {
         return snapshotter->applier->applied == 0 ? dgraft_quarantine_load(snapshotter, why) : DGRAFT_OK;
     }
-    const bool has = dgraft_applier_has_applied(snapshotter->applier, found->snapshot.position.index);
+    /* A lost state is replaced later, while the node takes part. */
+    const bool has = dgraft_applier_has_applied(snapshotter->applier, found->snapshot.position.index) ||
+                     snapshotter->applier->state_lost;
     if (!dgraft_loader_begin(&loader, has ? NULL : &snapshotter->base->options.machine, &found->snapshot)) {
         step = LOADER_NO_MEMORY;
     } else if (has || dgraft_machine_loads(&snapshotter->base->options.machine)) {
-        status = load_all(snapshotter, &loader, &step, why);
+        loader.source = dgraft_snapshotter_source(snapshotter);
+        step = dgraft_loader_take_all(&loader);
     }
-    if (status == DGRAFT_OK && has && step == LOADER_DONE &&
+    if (has && step == LOADER_DONE &&
         !dgraft_applier_bookmark_fits(snapshotter->applier, found->snapshot.position,
                                       loader.state.sessions.log_time_ns)) {
         status = dgraft_applier_bookmark_differs(snapshotter->applier, why);
@@ -104,6 +131,9 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     }
     if (status == DGRAFT_OK && step != LOADER_DONE) {
         status = not_loaded(snapshotter, &loader, step, why);
+    }
+    if (status == DGRAFT_OK && dgraft_machine_starts_quickly(&snapshotter->base->options.machine)) {
+        follow_quick_start(snapshotter, &loader);
     }
     dgraft_loader_end(&loader);
     return status == DGRAFT_OK ? dgraft_quarantine_load(snapshotter, why) : status;

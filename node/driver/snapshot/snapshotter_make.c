@@ -33,7 +33,8 @@ static bool too_early(const struct snapshotter *snapshotter)
         any |= members->items[i].store;
     }
     return (snapshotter->peers->members.applied_index != 0 && any == 0) ||
-           dgraft_applier_machine_ahead(snapshotter->applier) || snapshotter->applier->state_lost;
+           dgraft_applier_machine_ahead(snapshotter->applier) || snapshotter->applier->state_lost ||
+           dgraft_applier_rebuilds(snapshotter->applier);
 }
 
 /* Returns the answer to a request for a snapshot. */
@@ -68,6 +69,7 @@ void dgraft_snapshotter_trust(struct snapshotter *snapshotter)
 {
     snapshotter->making.replace = false;
     snapshotter->unverified = false;
+    snapshotter->verify_at_ns = 0;
     snapshotter->sent = 0;
 }
 
@@ -151,8 +153,7 @@ static bool log_is_long(struct snapshotter *snapshotter)
 /* Returns whether a state machine that writes the file itself (snapshotter_save.c) cannot do so now. */
 static bool files_unavailable(const struct snapshotter *snapshotter)
 {
-    return dgraft_snapshotter_calls_like_apply(snapshotter) &&
-           (dgraft_snapshotter_job_state(snapshotter) != FILE_IDLE || atomic_load(&snapshotter->making.stopped));
+    return dgraft_snapshotter_saves_in_one_call(snapshotter) && dgraft_snapshotter_job_state(snapshotter) != FILE_IDLE;
 }
 
 static bool is_due(struct snapshotter *snapshotter)
@@ -177,7 +178,8 @@ static bool is_due(struct snapshotter *snapshotter)
 static bool cannot_save(const struct snapshotter *snapshotter)
 {
     return snapshotter->backups.streamed != NULL || too_early(snapshotter) || snapshotter->making.next != FILE_NONE ||
-           files_unavailable(snapshotter) || dgraft_quarantine_holds(snapshotter);
+           files_unavailable(snapshotter) || atomic_load(&snapshotter->making.stopped) ||
+           dgraft_snapshotter_is_frozen(snapshotter) || dgraft_quarantine_holds(snapshotter);
 }
 
 /* Returns whether to begin a snapshot in this turn. */
@@ -247,6 +249,8 @@ static void make(struct snapshotter *snapshotter)
     const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
     dgraft_quarantine_begin_save(snapshotter);
+    making->members_sum =
+        dgraft_snapshot_members_sum(snapshotter->peers->members.applied_index, &snapshotter->peers->members.applied);
     making->begun_ns = base->now_ns;
     making->written = 0;
     making->made_written = 0;
@@ -261,11 +265,14 @@ static void make(struct snapshotter *snapshotter)
         not_made(snapshotter);
         return;
     }
-    if (dgraft_snapshotter_calls_like_apply(snapshotter)) {
+    if (dgraft_snapshotter_saves_in_one_call(snapshotter)) {
         save_in_one_call(snapshotter);
         return;
     }
-    making->saving = dgraft_machine_save_begin(machine);
+    making->saving = dgraft_snapshotter_begin_saving(snapshotter);
+    if (applier->in_snapshot_call) {
+        dgraft_applier_resume(snapshotter->applier);
+    }
     if (making->saving == NULL) {
         not_made(snapshotter);
         return;
@@ -329,7 +336,8 @@ void dgraft_snapshotter_replace(struct snapshotter *snapshotter, const struct dg
 {
     struct snapshot_making *making = &snapshotter->making;
     snapshotter->unverified = false;
-    if (!dgraft_machine_saves(&snapshotter->base->options.machine)) {
+    if (!dgraft_machine_saves(&snapshotter->base->options.machine) ||
+        snapshotter->applier->rebuild.stage == REBUILD_WAITS) {
         dgraft_health_notice_damage(snapshotter->base, why); /* other members must supply what it holds */
         dgraft_base_request_turn(snapshotter->base);
         return;

@@ -9,6 +9,20 @@ static inline bool dgraft_snapshotter_calls_like_apply(const struct snapshotter 
     return snapshotter->base->calls.threads.snapshot_calls == SNAPSHOT_CALLS_LIKE_APPLY;
 }
 
+/* Returns whether the state machine writes all of a snapshot in one long call (snapshotter_save.c). */
+static inline bool dgraft_snapshotter_saves_in_one_call(const struct snapshotter *snapshotter)
+{
+    return dgraft_snapshotter_calls_like_apply(snapshotter) &&
+           !dgraft_machine_freezes(&snapshotter->base->options.machine);
+}
+
+/* Returns whether the state machine still saves a view, although nobody wants its bytes. */
+static inline bool dgraft_snapshotter_is_frozen(const struct snapshotter *snapshotter)
+{
+    const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
+    return dgraft_machine_freezes(machine) && machine->extension->is_frozen(machine->context);
+}
+
 /* Returns whether save_piece has failed; `before` is the writer's size before the call. An empty piece that is not the
  * last would be followed by others for ever. */
 static inline bool dgraft_snapshotter_piece_failed(enum dgraft_save_step step,
@@ -90,6 +104,10 @@ void dgraft_backup_stream_end(struct snapshotter *snapshotter);
  * `job.status` is not OK, and `job.why` has the cause. */
 enum file_job dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter);
 
+/* As dgraft_machine_save_begin, for the applied state. If `in_snapshot_call` is set then, dgraft_applier_resume must
+ * follow. */
+void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter);
+
 /* snapshotter_make.c */
 
 /* Begins a snapshot if one is requested or due, or continues one that has paused. */
@@ -120,6 +138,10 @@ void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter);
 
 /* snapshotter_load.c */
 
+/* Gives up what the state machine is still saving, because its state is about to be replaced. */
+void dgraft_snapshotter_end_saves(struct snapshotter *snapshotter);
+/* Returns the source that reads the newest snapshot. */
+struct loader_source dgraft_snapshotter_source(struct snapshotter *snapshotter);
 /* As dgraft_applier_restore. A snapshot being made is older, and is given up. */
 enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, struct snapshot_loader *loader);
 

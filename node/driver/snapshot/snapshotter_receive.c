@@ -160,6 +160,7 @@ static void received(struct snapshotter *snapshotter, struct dgraft_event *event
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_SNAPSHOT_RECEIVED};
     event->u.snapshot_received.snapshot = snapshotter->receiving.snapshot;
     dgraft_membership_of(&state->members, state->members_index, &event->u.snapshot_received.membership);
+    snapshotter->receiving.loader.source = dgraft_snapshotter_source(snapshotter);
     dgraft_storage_snapshot_adopt(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED);
     snapshotter->drop = true;
     dgraft_extras_add(snapshotter, &snapshotter->receiving.loader, &snapshotter->job.aside);
@@ -200,12 +201,18 @@ bool dgraft_snapshotter_end_received(struct snapshotter *snapshotter, struct dgr
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     if (receiving->restore_due) {
         receiving->restore_due = false;
+        dgraft_snapshotter_end_saves(snapshotter);
         receiving->restored = dgraft_applier_restore_unlocked(snapshotter->applier, &receiving->loader);
         snapshotter->making.tried = snapshotter->applier->applied;
     }
     const enum loader_step restored = receiving->restored;
+    const bool unreadable = receiving->loader.unreadable;
     if (snapshotter->job.kind == FILE_TAKE) { /* it is installed, or the log has gone on without it */
         dgraft_snapshotter_drop_received(snapshotter);
+    }
+    if (restored != LOADER_DONE && unreadable) {
+        *why = snapshotter->unread;
+        return false;
     }
     if (restored == LOADER_MACHINE_MEMORY) {
         return cannot_use(why, "the state machine has no memory for the snapshot that arrived",

@@ -73,7 +73,8 @@ enum file_job dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
     struct save_call call = {.snapshotter = snapshotter};
-    struct dgraft_snapshot_writer writer = {.pass_on = take_bytes, .context = &call};
+    struct dgraft_snapshot_writer writer = {
+        .pass_on = take_bytes, .context = &call, .version = dgraft_sessions_version(&snapshotter->applier->sessions)};
     assert(dgraft_snapshotter_job_state(snapshotter) == FILE_IDLE);
     snapshotter->job.status = DGRAFT_OK;
     dgraft_applier_begin_snapshot_call(snapshotter->applier);
@@ -81,10 +82,22 @@ enum file_job dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter)
     if (!saved && call.has_file && snapshotter->job.status == DGRAFT_OK) {
         snapshotter->job.status = begin_file(snapshotter); /* frees the file's space, as a failed write does */
     }
-    dgraft_base_end_apply(snapshotter->base);
+    dgraft_applier_end_snapshot_call(snapshotter->applier);
     dgraft_applier_resume(snapshotter->applier);
     if (!saved) {
         return FILE_NONE;
     }
     return call.has_file ? FILE_WRITE : FILE_BEGIN;
+}
+
+void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter)
+{
+    const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
+    const uint32_t version = dgraft_sessions_version(&snapshotter->applier->sessions);
+    if (dgraft_machine_freezes(machine)) {
+        dgraft_applier_begin_snapshot_call(snapshotter->applier);
+    }
+    void *saving = dgraft_machine_save_begin(machine, version);
+    dgraft_applier_end_snapshot_call(snapshotter->applier);
+    return saving;
 }

@@ -28,15 +28,15 @@ static bool save_whole(struct snapshotter *snapshotter)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
     struct backup_stream *stream = &snapshotter->backups.stream;
-    struct dgraft_snapshot_writer writer = {.pass_on = take_bytes, .context = snapshotter};
+    struct dgraft_snapshot_writer writer = {.pass_on = take_bytes,
+                                            .context = snapshotter,
+                                            .version = dgraft_sessions_version(&snapshotter->applier->sessions)};
     const bool unlocked = dgraft_snapshotter_calls_like_apply(snapshotter);
     if (unlocked) {
         dgraft_applier_begin_snapshot_call(snapshotter->applier);
     }
     const bool saved = machine->snapshot(machine->context, &writer);
-    if (unlocked) {
-        dgraft_base_end_apply(snapshotter->base);
-    }
+    dgraft_applier_end_snapshot_call(snapshotter->applier);
     seal_stream(stream);
     return saved && !stream->buffer.failed && !atomic_load(&snapshotter->making.stopped);
 }
@@ -48,7 +48,8 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter)
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
     const struct peers_members *members = &snapshotter->peers->members;
     struct dgraft_core_status core;
-    if (applier->state_lost || dgraft_applier_machine_ahead(applier) || members->applied_index == 0) {
+    if (applier->state_lost || dgraft_applier_rebuilds(applier) || dgraft_applier_machine_ahead(applier) ||
+        members->applied_index == 0) {
         return "it has no complete state in memory";
     }
     /* A log that could not be opened again no longer knows the entry's term. A restore does not depend on it. */
@@ -62,8 +63,9 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter)
     }
     (void)XXH3_64bits_reset(stream->hash);
     (void)XXH3_64bits_update(stream->hash, stream->buffer.bytes, stream->buffer.size);
-    stream->saving = machine->stream != NULL ? dgraft_machine_save_begin(machine) : NULL;
-    if (machine->stream != NULL ? stream->saving == NULL : !save_whole(snapshotter)) {
+    const bool in_pieces = machine->stream != NULL || dgraft_machine_freezes(machine);
+    stream->saving = in_pieces ? dgraft_snapshotter_begin_saving(snapshotter) : NULL;
+    if (in_pieces ? stream->saving == NULL : !save_whole(snapshotter)) {
         dgraft_backups_stop_stream(snapshotter, BACKUP_NOT_SAVED);
     }
     if (applier->in_snapshot_call) { /* last, because the requests that waited may read or end this backup */

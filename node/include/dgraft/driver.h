@@ -155,6 +155,7 @@ struct dgraft_state_machine {
     uint64_t (*digest)(void *context, uint32_t version);
     /* The newest version of its commands that the machine understands: see dgraft_driver_upgrade. 0: 1. */
     uint32_t version;
+    const struct dgraft_machine_extension *extension; /* belongs to replica.h: leave it NULL */
 };
 
 enum dgraft_proposal_fate {
@@ -506,7 +507,8 @@ enum dgraft_health {
     DGRAFT_HEALTH_DIFFERS = 7,    /* its state differs from the saved one, or from a member's and no majority has it */
     DGRAFT_HEALTH_DISK_HANGS = 8, /* a write has lasted for core.write_stall_ns, or holds the node up for seconds */
     DGRAFT_HEALTH_NOT_COMMITTING = 9, /* it leads, and too few voters have stored anything for longer than that */
-    DGRAFT_HEALTH_UNHEARD = 10        /* it hears its leader, which does not hear it */
+    DGRAFT_HEALTH_UNHEARD = 10,       /* it hears its leader, which does not hear it */
+    DGRAFT_HEALTH_STATE_LOST = 11     /* see dgraft_replica_state_lost */
 };
 
 /* A difference between members that have applied the same entries. */

@@ -152,12 +152,20 @@ enum dgraft_replica_start dgraft_replica_read_async_sized(const struct dgraft_re
 
 /* Calls with a result. RETURN_END evaluates an expression in which `result` is the library's struct. */
 
+static void copy_result_out(struct sized_pair pair)
+{
+    copy_out(pair);
+    if (!is_shared(pair) && pair.their_bytes <= offsetof(struct dgraft_replica_result, reply)) {
+        free(((struct dgraft_replica_result *)pair.own)->reply);
+    }
+}
+
 #define RETURN_END(expression)                                                                                         \
     struct dgraft_replica_result own_result;                                                                           \
     const struct sized_pair results = PAIR(result, result, &own_result);                                               \
     result = copy_in(results);                                                                                         \
     const enum dgraft_replica_end end = (expression);                                                                  \
-    copy_out(results);                                                                                                 \
+    copy_result_out(results);                                                                                          \
     return end
 
 static enum dgraft_replica_end refuse_call(struct dgraft_replica_result *result, enum dgraft_replica_end end)

@@ -7,6 +7,7 @@
 
 /* The replica whose function is running on this thread. */
 static _Thread_local const struct dgraft_replica *entered;
+static _Thread_local struct dgraft_replica *entered_apart;
 
 dgraft_time_ns dgraft_replica_now_ns(void)
 {
@@ -51,6 +52,16 @@ bool dgraft_replica_entered(const struct dgraft_replica *replica)
 bool dgraft_replica_entered_any(void)
 {
     return entered != NULL;
+}
+
+void dgraft_replica_enter_apart(struct dgraft_replica *replica)
+{
+    entered_apart = replica;
+}
+
+struct dgraft_replica *dgraft_replica_running(void)
+{
+    return entered != NULL ? (struct dgraft_replica *)(uintptr_t)entered : entered_apart;
 }
 
 void dgraft_replica_log(const struct dgraft_replica *replica, const char *format, ...)

@@ -3,6 +3,7 @@
 #ifndef REPLICA_STATE_H
 #define REPLICA_STATE_H
 
+#include "machine_stream.h"
 #include "replica_operation.h"
 
 #include <pthread.h>
@@ -17,6 +18,7 @@
     "dgraft_replica_add_member"
 
 struct call_pool;
+struct frozen_save;
 struct replica_operating;
 
 /* What runs the replica's driver: its node, or the simulator. Any thread may call these. */
@@ -42,6 +44,12 @@ struct dgraft_replica {
     struct dgraft_key key; /* the clients' key */
     atomic_uint leader;    /* 0: unknown */
     bool removed;          /* `log` was told that this member was removed; for the node's threads */
+
+    struct dgraft_machine_extension extension;
+    struct frozen_save *frozen; /* the newest save of a view, until its thread is joined; for the node's threads */
+    _Atomic uintptr_t opener;   /* the thread that is in dgraft_replica_open; 0: none */
+    atomic_bool lost;           /* from dgraft_replica_state_lost until the state is replaced */
+    char *lost_why;             /* protected by the lock; NULL: unknown */
 
     pthread_mutex_t lock;
     pthread_cond_t changed; /* a call or the hand-over has ended while the replica closes, or it has closed */
@@ -82,6 +90,18 @@ void dgraft_replica_return(struct dgraft_replica *replica);
 /* Returns whether a function of this replica runs on this thread, or one of any replica. */
 bool dgraft_replica_entered(const struct dgraft_replica *replica);
 bool dgraft_replica_entered_any(void);
+
+/* Notes that this thread saves a view of the replica's state. Unlike the other functions, that holds up no call. */
+void dgraft_replica_enter_apart(struct dgraft_replica *replica);
+/* Returns the replica whose function runs on this thread in either way; NULL: none. */
+struct dgraft_replica *dgraft_replica_running(void);
+
+/* Translate between a bookmark and the bytes that the program stores. All zero is no bookmark in both. The second returns
+ * false if the bytes are damaged, or of a newer version. */
+void dgraft_replica_bookmark_encode(const struct dgraft_bookmark *bookmark,
+                                    uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES]);
+bool dgraft_replica_bookmark_decode(const uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES],
+                                    struct dgraft_bookmark *bookmark);
 
 __attribute__((format(printf, 2, 3))) void dgraft_replica_log(const struct dgraft_replica *replica, const char *format,
                                                               ...);

@@ -5,7 +5,8 @@
  *   replica_submit.c       the functions of replica.h that submit and read
  *   replica_call_count.c   counts the calls that are under way, for closing
  *   replica_call_pool.c    the structs and the copies of commands, and their limits
- *   replica_call_turn.c    all that happens on the node's threads
+ *   replica_call_apply.c   calls `apply` and `commit`
+ *   replica_call_turn.c    all else that happens on the node's threads
  *   replica_call_wait.c    how callers sleep, and are woken
  *   replica_call_result.c  what the caller is told
  *
@@ -16,7 +17,10 @@
 
 #include "driver_private.h"
 #include "metrics_record.h"
+#include "replica_replies.h"
 #include "replica_state.h"
+
+#include <string.h>
 
 #define REPLICA_RESULT_ROOM 2048u
 _Static_assert(sizeof(struct dgraft_replica_result) <= REPLICA_RESULT_ROOM, "older libraries give `done` no more");
@@ -53,6 +57,7 @@ struct call {
     enum driver_standing standing;  /* of this member, unless the call was done */
     uint32_t size;
     unsigned char bytes[DGRAFT_REPLICA_RESULT_BYTES_MAX];
+    struct call_reply reply;
 };
 
 struct call_list {
@@ -95,6 +100,8 @@ struct call_pool {
     dgraft_time_ns expire_at_ns; /* no deadline of these calls is earlier */
     uint32_t ended;              /* bits of the callers that are still to be woken */
     unsigned told_leader;
+    bool rebuilds; /* the state is lost, or older than one that was read */
+    struct kept_replies replies;
     bool uses_context; /* `apply` has asked for its context */
     union {
         struct dgraft_replica_result result;            /* for `done` */
@@ -156,7 +163,12 @@ struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct 
 void dgraft_calls_queue(struct call *call);
 /* Ends a call that is in no list, and has its caller told. Returns false if the caller has left. */
 bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, const struct dgraft_remembered *result);
-/* The `apply` of the node's state machine. */
+
+/* replica_call_apply.c */
+
+/* The `apply` and `apply_durably` of the node's state machine. */
+void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entries, size_t count,
+                                const struct dgraft_bookmark *bookmark);
 void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count);
 
 /* replica_call_wait.c */
@@ -198,8 +210,8 @@ enum dgraft_replica_end dgraft_calls_explain_unsettled(struct dgraft_replica_res
 enum dgraft_replica_end dgraft_calls_explain_slow(struct dgraft_replica *replica, enum dgraft_replica_end end,
                                                   const char *activity, struct dgraft_replica_result *result);
 /* Fills in the result of a call that has ENDED, or was withdrawn in another state. Only commands change more than
- * `why`. */
-enum dgraft_replica_end dgraft_calls_report(const struct call *call, enum command_state state,
+ * `why`. The reply moves to the result. */
+enum dgraft_replica_end dgraft_calls_report(struct call *call, enum command_state state,
                                             struct dgraft_replica_result *result);
 
 /* Counts a command for the metrics, unless it is DONE: the node's threads count those, which is cheaper. */
@@ -230,6 +242,32 @@ static inline struct call *dgraft_calls_take_all(struct call_list *list)
 static inline bool dgraft_calls_is_withdrawn(const struct call *call)
 {
     return atomic_load_explicit(&call->command.state, memory_order_relaxed) == COMMAND_WITHDRAWN;
+}
+
+/* Keeps the caller from leaving until the call has ENDED. Returns false if it has left, or the call has ended. */
+static inline bool dgraft_calls_begin_running(struct call *call)
+{
+    uint32_t state = atomic_load_explicit(&call->command.state, memory_order_acquire);
+    while (state <= COMMAND_SENT) {
+        if (atomic_compare_exchange_weak(&call->command.state, &state, COMMAND_RUNNING)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static inline void dgraft_calls_end_command(struct call *call, enum dgraft_proposal_fate fate,
+                                            const struct dgraft_remembered *result)
+{
+    if (fate == DGRAFT_PROPOSAL_COMMITTED && call->kind != CALL_OPERATION) {
+        dgraft_metrics_count_proposal(call->replica->pool->metrics, fate);
+    }
+    call->fate = fate;
+    call->size = result != NULL ? result->size : 0;
+    if (result != NULL) {
+        memcpy(call->bytes, result->bytes, sizeof call->bytes);
+    }
+    atomic_store_explicit(&call->command.state, COMMAND_ENDED, memory_order_release);
 }
 
 /* Notes that an operation may take effect from now on. Returns false if it was withdrawn, and must not. */

@@ -26,7 +26,10 @@ void dgraft_calls_close(struct dgraft_replica *replica)
     }
     for (unsigned i = 0; i < atomic_load(&pool->count); i++) {
         free(pool->calls[i].copy.iov_base);
+        free(pool->calls[i].reply.bytes);
     }
+    dgraft_replies_free(&pool->replies);
+    free(replica->lost_why);
     for (int place = 0; place < PLACE_KINDS; place++) {
         (void)pthread_cond_destroy(&pool->room[place]);
     }
@@ -112,6 +115,7 @@ void dgraft_calls_release(struct call *call, unsigned holders)
     if (holders < 2 && atomic_fetch_sub(&call->holders, holders) != holders) {
         return;
     }
+    dgraft_reply_free(&call->reply);
     (void)pthread_mutex_lock(&replica->lock);
     if (pool->kept_bytes + call->capacity > KEPT_BYTES_MAX) {
         spare = call->copy.iov_base;

@@ -86,7 +86,13 @@ static enum dgraft_replica_end report_operation(const struct call *call, enum co
     return dgraft_calls_explain_unsettled(result);
 }
 
-enum dgraft_replica_end dgraft_calls_report(const struct call *call, enum command_state state,
+static bool has_lost_result(const struct call *call)
+{
+    const struct dgraft_remembered *lost = dgraft_sessions_lost_answer();
+    return !call->reply.known && call->size == lost->size && memcmp(call->bytes, lost->bytes, lost->size) == 0;
+}
+
+enum dgraft_replica_end dgraft_calls_report(struct call *call, enum command_state state,
                                             struct dgraft_replica_result *result)
 {
     const bool ended = state == COMMAND_ENDED;
@@ -102,13 +108,18 @@ enum dgraft_replica_end dgraft_calls_report(const struct call *call, enum comman
     }
     const bool never =
         call->kind == CALL_COMMAND && (ended ? call->fate == DGRAFT_PROPOSAL_REFUSED : state == COMMAND_UNSENT);
-    result->size = done ? call->size : 0;
+    result->result_lost = done && has_lost_result(call);
+    result->reply_lost = done && !call->reply.known;
+    result->reply = done ? call->reply.bytes : NULL;
+    result->reply_size = done ? call->reply.size : 0;
+    result->size = done && !result->result_lost ? call->size : 0;
     result->delivered = done && call->delivered;
     result->session = done || never ? 0 : call->command.head.session;
     result->sequence = done || never ? 0 : call->command.head.sequence;
     result->token = done || never ? 0 : call->command.token;
     if (done) {
-        memcpy(result->bytes, call->bytes, call->size);
+        memcpy(result->bytes, call->bytes, result->size);
+        call->reply.bytes = NULL;
         return DGRAFT_REPLICA_DONE;
     }
     if (!ended) {

@@ -1,10 +1,9 @@
-/* Serves the calls on the node's threads: passes them to the driver, applies commands, and calls `look`, `done` and
+/* Serves the calls on the node's threads: passes them to the driver, and calls `look`, `done` and
  * `leader_changed` (replica_call.h). These functions run one at a time. */
 #include "node_private.h"
 #include "replica_call.h"
 
-#include <assert.h>
-#include <string.h>
+#include <stdlib.h>
 
 /* How long a read that was refused waits, unless another member becomes the leader. */
 #define STALL_NS (5 * REPLICA_MS)
@@ -12,109 +11,32 @@
 /* How often the deadlines are checked, at most. */
 #define EXPIRE_EVERY_NS REPLICA_MS
 
-/* A call of the program's `apply`. */
-struct applying {
-    const struct dgraft_applied *entry;
-    struct call_pool *pool;
-    struct call *call; /* that submitted the command here; NULL: none */
-    bool holds;        /* its caller waits, and cannot leave */
-};
-
-/* The one that runs on this thread. */
-static _Thread_local struct applying *applying;
-
-/* Keeps the caller from leaving until the call has ENDED. Returns false if it has left, or the call has ended. */
-static bool begin_running(struct call *call)
+/* Keeps the reply of a command whose caller has no result, or has it kept when it comes. */
+static void keep_for_retry(struct call *call, enum dgraft_proposal_fate fate)
 {
-    uint32_t state = atomic_load_explicit(&call->command.state, memory_order_acquire);
-    while (state <= COMMAND_SENT) {
-        if (atomic_compare_exchange_weak(&call->command.state, &state, COMMAND_RUNNING)) {
-            return true;
-        }
+    struct kept_replies *replies = &call->replica->pool->replies;
+    const struct dgraft_session_head *head = &call->command.head;
+    if (call->reply.known ||
+        (head->session != 0 && fate == DGRAFT_PROPOSAL_UNKNOWN && !dgraft_replies_have(replies, head))) {
+        dgraft_replies_keep(replies, head, &call->reply);
     }
-    return false;
-}
-
-static void end_command(struct call *call, enum dgraft_proposal_fate fate, const struct dgraft_remembered *result)
-{
-    if (fate == DGRAFT_PROPOSAL_COMMITTED && call->kind != CALL_OPERATION) {
-        dgraft_metrics_count_proposal(call->replica->pool->metrics, fate);
-    }
-    call->fate = fate;
-    call->size = result != NULL ? result->size : 0;
-    if (result != NULL) {
-        memcpy(call->bytes, result->bytes, sizeof call->bytes);
-    }
-    atomic_store_explicit(&call->command.state, COMMAND_ENDED, memory_order_release);
-}
-
-/* Returns the call that is a proposal's context; NULL if it is a request of another member. */
-static struct call *call_of(struct call_pool *pool, void *proposal)
-{
-    return (uintptr_t)proposal - (uintptr_t)pool->calls < sizeof pool->calls ? proposal : NULL;
-}
-
-static bool hold_caller(struct applying *now)
-{
-    now->holds = now->holds || (now->call != NULL && begin_running(now->call));
-    return now->holds;
-}
-
-/* A program that was written for version 0.1.1 may block `apply` until the caller's time is up. So the caller is held
- * only if it may be given a large result. */
-void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count)
-{
-    struct dgraft_replica *replica = context;
-    struct dgraft_remembered unheard = {.size = 0};
-    struct applying now = {.pool = replica->pool};
-    dgraft_replica_enter(replica, "apply");
-    applying = &now;
-    for (size_t i = 0; i < count; i++) {
-        struct dgraft_remembered *result = entries[i].remembered != NULL ? entries[i].remembered : &unheard;
-        now.entry = &entries[i];
-        now.call = call_of(replica->pool, entries[i].proposal);
-        now.holds = false;
-        if (now.call != NULL && (now.pool->uses_context || now.call->argument != NULL)) {
-            (void)hold_caller(&now);
-        }
-        const size_t size =
-            replica->program.apply(replica->program.state, entries[i].payload, entries[i].payload_bytes, result->bytes);
-        assert(size <= DGRAFT_REPLICA_RESULT_BYTES_MAX); /* the size of apply's result */
-        result->size = (uint32_t)size;
-        if (now.call != NULL && hold_caller(&now)) {
-            now.call->delivered = true;
-            end_command(now.call, DGRAFT_PROPOSAL_COMMITTED, result);
-        }
-    }
-    applying = NULL;
-    dgraft_replica_return(replica);
-}
-
-bool dgraft_replica_get_context_own(struct dgraft_replica_context *context)
-{
-    *context = (struct dgraft_replica_context){.index = 0};
-    if (applying == NULL) {
-        return false;
-    }
-    applying->pool->uses_context = true;
-    context->index = applying->entry->position.index;
-    context->term = applying->entry->position.term;
-    context->time_ns = applying->entry->log_time_ns;
-    context->version = applying->entry->version;
-    context->caller_waits = hold_caller(applying);
-    context->argument = context->caller_waits ? applying->call->argument : NULL;
-    return true;
 }
 
 bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, const struct dgraft_remembered *result)
 {
     struct dgraft_replica *replica = call->replica;
-    if (begin_running(call)) {
+    if (dgraft_calls_begin_running(call)) {
         call->standing = dgraft_driver_standing(replica->driver);
         dgraft_driver_before_answer(replica->driver);
-        end_command(call, fate, result);
+        if (fate == DGRAFT_PROPOSAL_COMMITTED && call->kind == CALL_RETRY && !call->reply.known) {
+            call->reply = dgraft_replies_take(&replica->pool->replies, &call->command.head);
+        }
+        dgraft_calls_end_command(call, fate, result);
     }
     const bool received = atomic_load_explicit(&call->command.state, memory_order_relaxed) == COMMAND_ENDED;
+    if (!received || fate != DGRAFT_PROPOSAL_COMMITTED) {
+        keep_for_retry(call, fate);
+    }
     if (received && call->done != NULL) {
         dgraft_calls_push(&replica->pool->ready, call);
         return true;
@@ -157,6 +79,8 @@ static void start_read(struct call *call)
     call->read = (struct dgraft_read){.context = call, .ready = read_ready};
     if (dgraft_calls_is_withdrawn(call)) {
         dgraft_calls_release(call, 1);
+    } else if (call->kind == CALL_LOCAL_READ) {
+        dgraft_calls_push(&call->replica->pool->ready, call);
     } else if (dgraft_driver_standing(call->replica->driver) != STANDING_TAKES_PART) {
         (void)dgraft_calls_finish(call, DGRAFT_PROPOSAL_REFUSED, NULL);
     } else if (dgraft_driver_read(call->replica->driver, &call->read) != DGRAFT_OK) {
@@ -197,9 +121,7 @@ static void start_call(struct call_pool *pool, struct call *call, dgraft_time_ns
             pool->expire_at_ns = call->deadline_ns;
         }
     }
-    if (call->kind == CALL_LOCAL_READ) {
-        dgraft_calls_push(&pool->ready, call);
-    } else if (call->kind == CALL_READ) {
+    if (dgraft_calls_is_read(call)) {
         start_read(call);
     } else if (call->kind == CALL_OPERATION) {
         pool->hooks->start(call);
@@ -261,6 +183,7 @@ static bool collect_calls(void *context, struct dgraft_driver *driver)
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
     replica->driver = driver;
+    pool->rebuilds = dgraft_driver_rebuilds(driver);
     const bool withdrawn = atomic_load(&pool->withdrawn) && atomic_exchange(&pool->withdrawn, false);
     pool->hooks->watch(replica, driver);
     start_incoming(replica);
@@ -304,7 +227,7 @@ static void call_back(struct call *call, enum command_state state, unsigned hold
     if (call->kind != CALL_COMMAND && call->kind != CALL_RETRY) {
         result->size = 0;
         result->session = 0;
-        result->delivered = false;
+        result->delivered = result->result_lost = result->reply_lost = false;
     }
     const enum dgraft_replica_end end = dgraft_calls_report(call, state, result);
     dgraft_calls_count_failure(replica->pool, call->kind, end);
@@ -313,23 +236,39 @@ static void call_back(struct call *call, enum command_state state, unsigned hold
     dgraft_calls_release(call, holders);
     atomic_store_explicit(&replica->function, "done", memory_order_relaxed);
     done(argument, end, result);
+    free(result->reply);
+    result->reply = NULL;
+    result->reply_size = 0;
     dgraft_replica_count_down(replica);
 }
 
-/* Lets a read look at the state. Returns false if its caller has left. */
+static bool lacks_state(struct dgraft_replica *replica)
+{
+    return replica->pool->rebuilds || atomic_load(&replica->lost);
+}
+
+/* Lets a read look at the state. Returns false if its caller has left, or it must wait for a state. */
 static bool run_look(struct call *call)
 {
     struct dgraft_replica *replica = call->replica;
-    if (!begin_running(call)) {
-        return !dgraft_calls_is_withdrawn(call); /* it was refused */
+    if (!dgraft_calls_begin_running(call)) {
+        const bool refused = !dgraft_calls_is_withdrawn(call);
+        if (!refused) {
+            dgraft_calls_release(call, 1);
+        }
+        return refused;
     }
     call->fate = DGRAFT_PROPOSAL_COMMITTED;
-    if (call->look != NULL) {
+    if (call->look != NULL && !lacks_state(replica)) {
         atomic_store_explicit(&replica->function, "look", memory_order_relaxed);
         call->look(replica->program.state, call->argument);
     }
-    atomic_store_explicit(&call->command.state, COMMAND_ENDED, memory_order_release);
-    return true;
+    const bool counts = !lacks_state(replica);
+    atomic_store_explicit(&call->command.state, counts ? COMMAND_ENDED : COMMAND_UNSENT, memory_order_release);
+    if (!counts) {
+        stall_read(call);
+    }
+    return counts;
 }
 
 /* Withdraws the calls whose time is up. Their `done` follows in the next round, when the driver has dropped them, so
@@ -368,8 +307,9 @@ static void deliver_results(void *context)
     for (struct call *call = dgraft_calls_take_all(&pool->ready), *next; call != NULL; call = next) {
         next = call->next;
         if (dgraft_calls_is_read(call) && !run_look(call)) {
-            dgraft_calls_release(call, 1);
-        } else if (call->done != NULL) {
+            continue;
+        }
+        if (call->done != NULL) {
             call_back(call, COMMAND_ENDED, 2);
         } else {
             dgraft_calls_note_ended(call);

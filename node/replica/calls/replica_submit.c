@@ -1,6 +1,7 @@
 /* The functions that submit commands and read, and the start of operations (replica_call.h). */
 #include "replica_call.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* The number of all calls that come from the program's functions. */
@@ -215,6 +216,8 @@ enum dgraft_replica_end dgraft_replica_submit_with_own(struct dgraft_replica *re
     } else if (earlier != result) {
         *result = *earlier;
     }
+    result->reply = NULL;
+    result->reply_size = 0;
     if (earlier != NULL && (!can_retry(earlier) || size > DGRAFT_REPLICA_COMMAND_BYTES_MAX)) {
         return dgraft_calls_explain(
             result, earlier->session == 0 ? DGRAFT_REPLICA_NOT_DONE : DGRAFT_REPLICA_GIVEN_UP,
@@ -225,7 +228,9 @@ enum dgraft_replica_end dgraft_replica_submit_with_own(struct dgraft_replica *re
                                     "the command has %zu bytes, and at most %u are possible: submit it in parts", size,
                                     DGRAFT_REPLICA_COMMAND_BYTES_MAX);
     }
-    return make_blocking_call(replica, &arguments, result);
+    const enum dgraft_replica_end end = make_blocking_call(replica, &arguments, result);
+    free(own.reply);
+    return end;
 }
 
 enum dgraft_replica_end dgraft_replica_submit_own(struct dgraft_replica *replica, const void *command, size_t size,

@@ -67,6 +67,9 @@ struct dgraft_storage_options {
     /* For a driver: dropped segments are kept for this long, unless the disk gets short, so that a backup from within
      * that time reaches every moment since (stored_state.h). 0: they are not kept. */
     uint64_t keep_log_ns;
+    /* Of a snapshot that ends at this entry or before, only the header and the size are checked. The caller must use
+     * dgraft_storage_snapshot_prove before it relies on the bytes. 0: all of it is checked. */
+    dgraft_index unchecked_to;
 };
 
 /* How far back a log reaches, with its kept segments. It continues every backup that ends at entry first - 1 or later. */

@@ -1,0 +1,106 @@
+/* Follows a state that the program has reported as lost, until it is rebuilt. The core does not notice: the node goes on
+ * voting and storing. To the other modules it looks like one that has just started, and has applied nothing yet.
+ *
+ *     NONE -> REPORTED -> WAITS -> REPLAYS -> NONE         snapshotter_rebuild.c replaces the state, or a leader's
+ *                 ^-------------------'                    snapshot does */
+#include "applier.h"
+
+#define PAUSE_FIRST_NS UINT64_C(250000000)
+#define PAUSE_MAX_NS   UINT64_C(30000000000)
+
+/* A state that has lasted this long is rebuilt at once when it is lost again. */
+#define QUIET_NS (2 * PAUSE_MAX_NS)
+
+static bool reports_loss(struct applier *applier)
+{
+    const struct dgraft_state_machine *machine = &applier->base->options.machine;
+    return machine->extension != NULL && machine->extension->is_lost != NULL &&
+           machine->extension->is_lost(machine->context, &applier->rebuild.why);
+}
+
+bool dgraft_applier_notice_loss(struct applier *applier)
+{
+    struct apply_rebuild *rebuild = &applier->rebuild;
+    if (!applier->state_lost && reports_loss(applier)) {
+        if (rebuild->stage == REBUILD_NONE && applier->base->now_ns - rebuild->ended_ns >= QUIET_NS) {
+            rebuild->pause_ns = 0;
+        }
+        rebuild->stage = REBUILD_REPORTED;
+        dgraft_applier_lose_state(applier);
+    }
+    return applier->state_lost;
+}
+
+/* A state counts as rebuilt only beyond the entries at which it was lost, because they may fail again. */
+static void await_attempt(struct applier *applier)
+{
+    struct apply_rebuild *rebuild = &applier->rebuild;
+    rebuild->stage = REBUILD_WAITS;
+    rebuild->until = applier->to;
+    rebuild->at_ns = applier->base->now_ns + 1 + rebuild->pause_ns; /* a turn for handing over comes first */
+    rebuild->pause_ns = rebuild->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * rebuild->pause_ns;
+    rebuild->pause_ns = rebuild->pause_ns < PAUSE_MAX_NS ? rebuild->pause_ns : PAUSE_MAX_NS;
+    dgraft_applier_lose_state(applier);
+    dgraft_applier_rewind(applier);
+    dgraft_base_note_change(applier->base);
+    dgraft_base_log(applier->base, DGRAFT_LOG_ERROR, "the state of node %u is lost, and is to be rebuilt: %.400s",
+                    applier->base->identity.node, rebuild->why.text);
+}
+
+void dgraft_applier_watch_loss(struct applier *applier)
+{
+    struct apply_rebuild *rebuild = &applier->rebuild;
+    (void)dgraft_applier_notice_loss(applier);
+    if (rebuild->stage == REBUILD_REPORTED) {
+        await_attempt(applier);
+    } else if (rebuild->stage == REBUILD_REPLAYS && applier->applied >= rebuild->until) {
+        rebuild->stage = REBUILD_NONE;
+        rebuild->ended_ns = applier->base->now_ns;
+        dgraft_base_note_change(applier->base);
+        dgraft_base_request_turn(applier->base);
+        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "the state of node %u is rebuilt, up to entry %llu",
+                        applier->base->identity.node, (unsigned long long)applier->applied);
+    }
+}
+
+void dgraft_applier_note_replaced(struct applier *applier)
+{
+    if (dgraft_applier_rebuilds(applier)) {
+        applier->rebuild.stage = REBUILD_REPLAYS;
+        applier->state_lost = false;
+        dgraft_base_request_turn(applier->base);
+    }
+}
+
+void dgraft_applier_note_not_replaced(struct applier *applier, const char *cause)
+{
+    if (!reports_loss(applier)) {
+        (void)dgraft_why_set(&applier->rebuild.why, DGRAFT_STATUS_DAMAGED, "%s", cause);
+    }
+    await_attempt(applier);
+}
+
+void dgraft_applier_rebuild_empty(struct applier *applier)
+{
+    const struct dgraft_state_machine *machine = &applier->base->options.machine;
+    if (machine->extension->clear == NULL) {
+        (void)dgraft_why_set(
+            &applier->rebuild.why, DGRAFT_STATUS_UNSUPPORTED,
+            "there is no saved state yet, and the program has no `clear`: start it again with an empty "
+            "state and no `bookmark`");
+        await_attempt(applier);
+        applier->rebuild.at_ns = UINT64_MAX;
+        return;
+    }
+    dgraft_applier_begin_snapshot_call(applier);
+    const bool cleared = machine->extension->clear(machine->context);
+    dgraft_applier_end_snapshot_call(applier);
+    if (cleared) {
+        dgraft_applier_rewind(applier);
+        dgraft_applier_forget_cluster(applier);
+        dgraft_applier_note_replaced(applier);
+    } else {
+        dgraft_applier_note_not_replaced(applier, "the program's `clear` has failed");
+    }
+    dgraft_applier_resume(applier);
+}

@@ -1,0 +1,173 @@
+/* Calls the program's `apply` and `commit`, and serves the functions that `apply` may call (replica_call.h). */
+#include "replica_call.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A call of the program's `apply`. */
+struct applying {
+    const struct dgraft_applied *entry;
+    struct call_pool *pool;
+    struct call *call;       /* that submitted the command here; NULL: none */
+    bool holds;              /* its caller waits, and cannot leave */
+    struct call_reply reply; /* not `known` if nobody on this member wants it */
+};
+
+/* The one that runs on this thread. */
+static _Thread_local struct applying *applying;
+
+/* Returns the call that is a proposal's context; NULL if it is a request of another member. */
+static struct call *call_of(struct call_pool *pool, void *proposal)
+{
+    return (uintptr_t)proposal - (uintptr_t)pool->calls < sizeof pool->calls ? proposal : NULL;
+}
+
+static bool hold_caller(struct applying *now)
+{
+    now->holds = now->holds || (now->call != NULL && dgraft_calls_begin_running(now->call));
+    return now->holds;
+}
+
+static bool is_lost(struct dgraft_replica *replica)
+{
+    return atomic_load_explicit(&replica->lost, memory_order_relaxed);
+}
+
+static struct dgraft_session_head head_of(const struct dgraft_applied *entry)
+{
+    return (struct dgraft_session_head){entry->session, entry->sequence};
+}
+
+/* `apply` may have written beyond its result, so nothing can be trusted any more. */
+__attribute__((noreturn)) static void end_process(const struct dgraft_replica *replica, dgraft_index index, size_t size)
+{
+    char text[DGRAFT_WHY_BYTES];
+    (void)snprintf(
+        text, sizeof text,
+        "`apply` returned %zu bytes for entry %llu, and at most %u are possible, so this process ends: pass a "
+        "larger result to dgraft_replica_reply",
+        size, (unsigned long long)index, DGRAFT_REPLICA_RESULT_BYTES_MAX);
+    (void)fprintf(stderr, "dgraft: %s\n", text);
+    dgraft_replica_log(replica, "%s", text);
+    abort();
+}
+
+/* With `commit`, the driver ends the call after the batch. Its caller may leave until then. */
+static void pass_result(struct applying *now, const struct dgraft_remembered *result)
+{
+    struct call *call = now->call;
+    call->reply = now->reply;
+    if (!hold_caller(now)) {
+        return;
+    }
+    call->delivered = true;
+    if (call->replica->program.commit != NULL || is_lost(call->replica)) {
+        atomic_store(&call->command.state, COMMAND_SENT);
+    } else {
+        dgraft_calls_end_command(call, DGRAFT_PROPOSAL_COMMITTED, result);
+    }
+}
+
+/* A program that was written for version 0.1.1 may block `apply` until the caller's time is up. So the caller is held
+ * only if `apply` may use its `argument`. */
+static void apply_command(struct dgraft_replica *replica, struct applying *now, struct dgraft_remembered *result)
+{
+    const struct dgraft_applied *entry = now->entry;
+    const struct dgraft_session_head head = head_of(entry);
+    struct kept_replies *replies = &now->pool->replies;
+    const bool awaited = replies->count > 0 && dgraft_replies_have(replies, &head);
+    now->call = call_of(now->pool, entry->proposal);
+    now->holds = false;
+    now->reply = (struct call_reply){.known = now->call != NULL || awaited};
+    if (now->call != NULL && (now->pool->uses_context || now->call->argument != NULL)) {
+        (void)hold_caller(now);
+    }
+    const size_t size =
+        replica->program.apply(replica->program.state, entry->payload, entry->payload_bytes, result->bytes);
+    if (size > DGRAFT_REPLICA_RESULT_BYTES_MAX) {
+        end_process(replica, entry->position.index, size);
+    }
+    result->size = (uint32_t)size;
+    if (now->call != NULL) {
+        free(now->call->reply.bytes); /* of a state that was lost */
+        pass_result(now, result);
+    }
+    if (awaited && now->call != NULL) {
+        free(dgraft_replies_take(replies, &head).bytes);
+    } else if (awaited) {
+        dgraft_replies_keep(replies, &head, &now->reply);
+    }
+}
+
+/* The commands of a batch in which the state was lost are applied again, unless a snapshot brings their effect. */
+static void forget_results(struct call_pool *pool, const struct dgraft_applied *entries, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct call *call = call_of(pool, entries[i].proposal);
+        const struct dgraft_session_head head = head_of(&entries[i]);
+        if (call != NULL && atomic_load(&call->command.state) != COMMAND_ENDED) {
+            call->delivered = false;
+            dgraft_reply_free(&call->reply);
+        } else if (dgraft_replies_have(&pool->replies, &head)) {
+            dgraft_replies_keep(&pool->replies, &head, &(struct call_reply){.known = false});
+        }
+    }
+}
+
+void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count)
+{
+    struct dgraft_replica *replica = context;
+    struct dgraft_remembered unheard = {.size = 0};
+    struct applying now = {.pool = replica->pool};
+    dgraft_replica_enter(replica, "apply");
+    applying = &now;
+    for (size_t i = 0; i < count && !is_lost(replica); i++) {
+        now.entry = &entries[i];
+        apply_command(replica, &now, entries[i].remembered != NULL ? entries[i].remembered : &unheard);
+    }
+    applying = NULL;
+    dgraft_replica_return(replica);
+    if (is_lost(replica)) {
+        forget_results(replica->pool, entries, count);
+    }
+}
+
+void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entries, size_t count,
+                                const struct dgraft_bookmark *bookmark)
+{
+    struct dgraft_replica *replica = context;
+    uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    dgraft_calls_apply(replica, entries, count);
+    if (!is_lost(replica)) {
+        dgraft_replica_bookmark_encode(bookmark, bytes);
+        dgraft_replica_enter(replica, "commit");
+        replica->program.commit(replica->program.state, bytes);
+        dgraft_replica_return(replica);
+    }
+    if (is_lost(replica)) {
+        forget_results(replica->pool, entries, count);
+    }
+}
+
+void dgraft_replica_reply(const void *bytes, size_t size)
+{
+    if (applying != NULL) {
+        dgraft_reply_add(&applying->reply, bytes, size);
+    }
+}
+
+bool dgraft_replica_get_context_own(struct dgraft_replica_context *context)
+{
+    *context = (struct dgraft_replica_context){.index = 0};
+    if (applying == NULL) {
+        return false;
+    }
+    applying->pool->uses_context = true;
+    context->index = applying->entry->position.index;
+    context->term = applying->entry->position.term;
+    context->time_ns = applying->entry->log_time_ns;
+    context->version = applying->entry->version;
+    context->caller_waits = hold_caller(applying);
+    context->argument = context->caller_waits ? applying->call->argument : NULL;
+    return true;
+}
