@@ -1,6 +1,7 @@
 /* The marks of a directory: what is accepted is printable, and is written again as the same bytes. */
 #include "apply_marker.h"
 #include "marker_files.h"
+#include "replica_state.h"
 
 #include <dgraft/record.h>
 #include <stdlib.h>
@@ -75,12 +76,27 @@ static void decode_apply_marker(const uint8_t *data, size_t size)
     decode_interruption(&mark);
 }
 
+/* A bookmark is accepted as it was written, and not with any byte changed. */
+static void decode_bookmark(const uint8_t *data)
+{
+    uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    struct dgraft_bookmark bookmark;
+    (void)dgraft_replica_bookmark_decode(data, &bookmark);
+    dgraft_replica_bookmark_encode(&bookmark, bytes);
+    require(dgraft_replica_bookmark_decode(bytes, &bookmark));
+    bytes[data[0] % sizeof bytes] ^= data[1];
+    require(dgraft_replica_bookmark_decode(bytes, &bookmark) == (data[1] == 0));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     decode_marks(data, size);
     decode_apply_marker(data, size);
+    if (size >= DGRAFT_REPLICA_BOOKMARK_BYTES) {
+        decode_bookmark(data + size - DGRAFT_REPLICA_BOOKMARK_BYTES);
+    }
     if (size >= 8) { /* again with the right checksum, which a fuzzer does not find */
         uint8_t *mended = malloc(size);
         require(mended != NULL);

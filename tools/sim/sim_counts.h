@@ -134,6 +134,7 @@
     X(SNAPSHOT_MEMBERS, "memberships taken from a snapshot")                                                           \
     X(SNAPSHOT_JOINER, "nodes with an empty log brought up by a snapshot")                                             \
     X(SNAPSHOT_CAUGHT_UP, "followers that needed a snapshot and caught up")                                            \
+    X(STATE_LOST, "states that their programs reported as lost")                                                       \
     X(DATA_KEPT, "starts of state machines that had their state")                                                      \
     X(DATA_REFUSED, "of those, refused because the node's directory was another one")                                  \
     X(CRASH_IN_FILES, "power failures within work on snapshots' files")                                                \

@@ -25,7 +25,7 @@ static void apply_durably(void *context, const struct dgraft_applied *entries, s
 {
     struct sim_node *node = context;
     sim_node_apply(node, entries, count);
-    if (node->dying) {
+    if (node->dying || node->state_lost) {
         return; /* within the transaction */
     }
     node->stored = (struct sim_stored){.machine = node->machine, .bookmark = *bookmark};

@@ -22,7 +22,11 @@ void sim_health_turned(struct sim_node *node, const struct dgraft_driver_status 
     const bool is_calm = run->phase == SIM_PHASE_QUIET && !run->stages_health;
     const bool hangs = node->performing && now_ns >= node->performing_since_ns + HANG_MIN_NS;
     const bool commits = now_ns < node->committed_at_ns + HANG_MIN_NS;
+    if (node->state_lost && status->healthy) {
+        sim_check_fail(node->check, "L-HEALTH: node %u has lost its state, and says that it is healthy", node->id);
+    }
     if ((status->health == DGRAFT_HEALTH_DISK_HANGS && !hangs) ||
+        (status->health == DGRAFT_HEALTH_STATE_LOST && node->losses == 0) ||
         (status->health == DGRAFT_HEALTH_NOT_COMMITTING && (commits || is_calm)) ||
         (status->health == DGRAFT_HEALTH_UNHEARD && is_calm)) {
         sim_check_fail(node->check, "I-ALARM: node %u says without cause: %.200s", node->id, status->unhealthy_why);

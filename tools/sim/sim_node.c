@@ -53,7 +53,7 @@ void sim_node_hear(struct sim_node *node, const struct sim_heard *heard)
 void sim_node_apply(struct sim_node *node, const struct dgraft_applied *entries, size_t count)
 {
     sim_program_takes_time(node);
-    for (size_t i = 0; i < count && !node->dying; i++) {
+    for (size_t i = 0; i < count && !node->dying && !sim_loss_strikes(node); i++) {
         struct sim_command command = {0};
         if (!sim_command_decode(entries[i].payload, entries[i].payload_bytes, &command) ||
             !sim_machine_apply(&node->machine, entries[i].position, entries[i].payload, entries[i].payload_bytes)) {
@@ -301,6 +301,9 @@ static void check_heard(struct sim_node *node)
         case SIM_HEARD_APPLIED:
             check_command(node, heard);
             break;
+        case SIM_HEARD_LOST:
+            check->ghosts[node->id].applied = 0;
+            break;
         case SIM_HEARD_RESTORED:
             sim_check_restored(check, node->id, &heard->machine);
             break;
@@ -379,6 +382,7 @@ void sim_node_open(struct sim_node *node)
     options.fragment_seed = sim_random_next(&run->random);
     node->machine = (struct sim_machine){0};
     sim_durable_options(node, &options);
+    sim_loss_options(node, &options);
     sim_replica_options(node, &options);
     node->disk->sync_failures_seen = 0;
     node->disk->full_seen = 0;
@@ -489,7 +493,7 @@ static void plan_perform(struct sim_node *node)
 static void check_sessions(struct sim_node *node, const struct dgraft_driver_status *status)
 {
     struct sim_run *run = node->run;
-    if (sim_check_broken(node->check)) {
+    if (sim_check_broken(node->check) || sim_loss_hides_sessions(node)) {
         return;
     }
     run->counts.of[SIM_COUNT_SESSION_EXPIRED] += status->sessions.expired - node->sessions_expired_seen;

@@ -478,6 +478,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     run->wall_offset_most_ns = run->plan.wall_skew_ns;
     sim_nat_draw(run);
     sim_durable_draw(run);
+    sim_loss_draw(run);
     if (make_world(run)) {
         fail_faults(run);
         if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_calls_healed(run) &&

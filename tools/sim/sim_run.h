@@ -112,6 +112,7 @@ struct sim_plan {
     uint32_t acts;              /* bit n: act n */
     uint64_t storm_ns;          /* duration of a time in which most datagrams are lost; 0: none */
     uint64_t durable;           /* bit n: the state machine of node n is durable by itself; 0: none is */
+    bool loses_states;          /* see sim_loss.c */
     uint64_t loop_ns;           /* duration of a time with a command that kills every node; 0: none */
     uint64_t digests;           /* bit n: the state machine of node n has a digest */
     uint64_t outdated;          /* bit n: node n, unless it is an initial member, keeps version 1 during the faults */
@@ -145,7 +146,7 @@ struct sim_operation {
 };
 
 /* What callbacks reported during a turn; it is checked after the turn. */
-enum sim_heard_kind { SIM_HEARD_ANSWER = 0, SIM_HEARD_APPLIED, SIM_HEARD_RESTORED };
+enum sim_heard_kind { SIM_HEARD_ANSWER = 0, SIM_HEARD_APPLIED, SIM_HEARD_RESTORED, SIM_HEARD_LOST };
 
 struct sim_heard {
     enum sim_heard_kind kind;
@@ -229,6 +230,8 @@ struct sim_node {
     struct sim_stored stored_before; /* some transactions earlier */
     uint64_t transactions;
     bool stored_elsewhere; /* the node's directory is another one since, or an older copy, or lacks its end */
+    bool state_lost;
+    uint32_t losses; /* since its start */
     uint64_t incarnation;
     uint64_t awake_ns;      /* since when it runs without a pause */
     bool dying;             /* in a callback: nothing that it does from now on is seen */
@@ -301,6 +304,7 @@ struct sim_run {
     struct sim_random rot_random;
     struct sim_random acts_random;
     struct sim_random durable_random;
+    struct sim_random loss_random;
     struct sim_random program_random; /* for digests, versions and clocks */
     /* A stream for each act after SIM_ACT_CLOCK. It also decides whether the seed has that act. */
     struct sim_random act_random[SIM_ACT_TOTAL];
@@ -451,6 +455,16 @@ void sim_durable_opened(struct sim_node *node);
 bool sim_durable_refused(struct sim_node *node, enum dgraft_status status);
 /* Returns the last entry that the state machine has applied, which may be later than its node's after a start. */
 dgraft_index sim_durable_applied(const struct sim_node *node, const struct dgraft_driver_status *status);
+
+/* sim_loss.c */
+
+void sim_loss_draw(struct sim_run *run);
+void sim_loss_options(struct sim_node *node, struct dgraft_driver_options *options);
+/* Called before a command is applied. Returns whether the state is lost. */
+bool sim_loss_strikes(struct sim_node *node);
+void sim_loss_replaced(struct sim_node *node);
+/* Returns whether the node's sessions cannot be compared: they are being rebuilt, or a start may have lost answers. */
+bool sim_loss_hides_sessions(const struct sim_node *node);
 
 /* sim_faults.c */
 void sim_fault(struct sim_run *run);

@@ -3,6 +3,7 @@
 #include "sim_run.h"
 
 #include <disk_format.h>
+#include <driver_private.h>
 
 #define PART_PATH "data/" DGRAFT_SNAPSHOT_PART_FILE
 
@@ -64,6 +65,7 @@ static bool restore(void *context, const uint8_t *bytes, size_t size)
         return sim_check_fail(node->check, "I-VERSION: node %u understands version %u, and loads a state of version %u",
                               node->id, node->version, version);
     }
+    sim_loss_replaced(node);
     sim_compare_loaded(node);
     sim_node_hear(node, &(struct sim_heard){.kind = SIM_HEARD_RESTORED, .machine = node->machine});
     return true;
@@ -102,7 +104,7 @@ void sim_snapshots_opened(struct sim_node *node, const struct dgraft_driver_stat
         sim_check_part(node->check, node->id, part, size, sim_disk_synced_end(node->disk, PART_PATH), &status->core);
     }
     sim_check_stopped(node->check, node->id, sim_durable_applied(node, status), &node->machine);
-    if (!sim_check_broken(node->check)) {
+    if (!sim_check_broken(node->check) && !sim_loss_hides_sessions(node)) {
         sim_check_sessions(node->check, node->id, status->core.applied, dgraft_driver_sessions_digest(node->driver));
     }
 }
@@ -159,7 +161,9 @@ void sim_snapshots_turned(struct sim_node *node, const struct dgraft_driver_stat
     node->snapshots_seen = *now;
     node->segments_dropped_seen = status->storage.segments_dropped;
     node->segments_reused_seen = status->storage.segments_reused;
-    sim_check_stopped(node->check, node->id, sim_durable_applied(node, status), &node->machine);
+    if (!dgraft_driver_rebuilds(node->driver)) {
+        sim_check_stopped(node->check, node->id, sim_durable_applied(node, status), &node->machine);
+    }
     plan_work(node);
 }
 

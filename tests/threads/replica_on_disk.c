@@ -1,0 +1,428 @@
+/* A program on replica.h whose state is on a disk: `commit`, `freeze`, `load_from`, replies, and a state that is lost. The
+ * disk is a second copy of the state, which only `commit` changes. */
+#include "own_address.h"
+#include "temp_directory.h"
+#include "three_replicas.h"
+
+#include <fcntl.h>
+#include <glob.h>
+#include <string.h>
+
+enum { FILLER_WORDS = 800000, REPLY_BYTES = 3000000, TAIL_ENTRIES = 3000 };
+
+struct program {
+    struct dgraft_replica *replica;
+    struct dgraft_replica_options options;
+    char directory[80];
+    unsigned count; /* of commands: the state */
+    atomic_uint stored;
+    unsigned char bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+
+    atomic_uint applies, commits, loads, views, commit_ms, saved_version, replaced, damaged;
+    atomic_bool holds_commit, holds_save, is_full;
+};
+
+struct view {
+    struct program *program;
+    unsigned count;
+};
+
+static struct program programs[MEMBERS + 1];
+static char room[] = "/tmp/dgraft-on-disk-XXXXXX";
+static char list[128];
+static char why[DGRAFT_REPLICA_WHY_BYTES];
+
+/* A command that is not empty gets a reply, which ends with its result. */
+static size_t apply(void *state, const void *command, size_t size, void *result)
+{
+    static const char filler[REPLY_BYTES];
+    struct program *program = state;
+    (void)command;
+    program->count++;
+    program->applies++;
+    if (size > 0) {
+        dgraft_replica_reply(filler, sizeof filler);
+        dgraft_replica_reply(&program->count, sizeof program->count);
+    }
+    memcpy(result, &program->count, sizeof program->count);
+    return sizeof program->count;
+}
+
+static bool can_store(struct program *program)
+{
+    if (program->is_full) {
+        program->count += 1000000;
+        dgraft_replica_state_lost(NULL, "the disk is full");
+        return false;
+    }
+    return true;
+}
+
+static void commit(void *state, const void *bookmark)
+{
+    struct program *program = state;
+    AWAIT(!program->holds_commit);
+    sleep_ms(program->commit_ms);
+    if (can_store(program)) {
+        memcpy(program->bookmark, bookmark, sizeof program->bookmark);
+        program->stored = program->count;
+        program->commits++;
+    }
+}
+
+static void *freeze(void *state)
+{
+    struct program *program = state;
+    struct view *view = malloc(sizeof *view);
+    CHECK(view != NULL && program->views++ == 0 && program->count == program->stored, "a second or early view");
+    *view = (struct view){program, program->count};
+    return view;
+}
+
+static bool save(void *frozen, struct dgraft_replica_writer *writer)
+{
+    struct view *view = frozen;
+    unsigned words[1000];
+    AWAIT(!view->program->holds_save);
+    for (unsigned i = 0; i < FILLER_WORDS; i++) {
+        words[i % 1000] = i;
+        if (i % 1000 == 999) {
+            dgraft_replica_write(writer, words, sizeof words);
+        }
+    }
+    dgraft_replica_write(writer, &view->count, sizeof view->count);
+    view->program->saved_version = dgraft_replica_save_version(writer);
+    view->program->views--;
+    free(view);
+    return true;
+}
+
+static bool load_from(void *state, struct dgraft_replica_reader *reader)
+{
+    struct program *program = state;
+    unsigned words[125];
+    CHECK(program->views == 0, "a view is being saved");
+    for (unsigned i = 0; i < FILLER_WORDS; i += 125) {
+        if (dgraft_replica_take(reader, words, sizeof words) != sizeof words) {
+            return false;
+        }
+        CHECK(words[0] == i && words[124] == i + 124, "word %u", i);
+    }
+    CHECK(dgraft_replica_bytes_left(reader) == 4 && dgraft_replica_take(reader, words, sizeof words) == 4, "the end");
+    program->count = words[0];
+    program->loads++;
+    return can_store(program);
+}
+
+static bool clear(void *state)
+{
+    ((struct program *)state)->count = 0;
+    return can_store(state);
+}
+
+static uint64_t digest(void *state, unsigned version)
+{
+    (void)version;
+    return ((struct program *)state)->count;
+}
+
+static void say(void *state, const char *line)
+{
+    CHECK(strstr(line, "differ") == NULL, "%s", line);
+    ((struct program *)state)->replaced += strstr(line, "a new snapshot takes its place") != NULL;
+    ((struct program *)state)->damaged += strstr(line, "the snapshot is damaged") != NULL;
+}
+
+static void look(void *state, void *count)
+{
+    *(unsigned *)count = ((struct program *)state)->count;
+}
+
+static struct program *make(unsigned id, const char *name, const char *members_list)
+{
+    struct program *program = &programs[id];
+    *program = (struct program){.options = {.directory = program->directory,
+                                            .members = members_list,
+                                            .id = id,
+                                            .state = program,
+                                            .apply = apply,
+                                            .save = save,
+                                            .log = say,
+                                            .digest = digest,
+                                            .version = 2,
+                                            .commit = commit,
+                                            .bookmark = program->bookmark,
+                                            .freeze = freeze,
+                                            .load_from = load_from,
+                                            .clear = clear}};
+    (void)snprintf(program->directory, sizeof program->directory, "%s/%s%u", room, name, id);
+    return program;
+}
+
+static bool try_restart(struct program *program)
+{
+    dgraft_replica_close(program->replica);
+    program->count = program->stored;
+    program->applies = program->loads = 0;
+    program->replica = dgraft_replica_open(&program->options, why, sizeof why);
+    return program->replica != NULL;
+}
+
+static struct program *restart(struct program *program)
+{
+    CHECK(try_restart(program), "%s", why);
+    return program;
+}
+
+static void stop(struct program *program)
+{
+    dgraft_replica_close(program->replica);
+    program->replica = NULL;
+    CHECK(program->views == 0, "a view outlives the replica");
+}
+
+#define MUST(call, ...)                                                                                                \
+    do {                                                                                                               \
+        struct dgraft_replica_result ended = {.size = 0};                                                              \
+        CHECK(dgraft_replica_##call(__VA_ARGS__, &ended, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", ended.why);        \
+    } while (0)
+
+static unsigned count_at(struct program *program)
+{
+    unsigned count = 0;
+    MUST(read, program->replica, look, &count);
+    return count;
+}
+
+static struct dgraft_replica_status status_of(struct program *program)
+{
+    struct dgraft_replica_status status;
+    dgraft_replica_get_status(program->replica, &status);
+    return status;
+}
+
+static bool status_says(struct program *program, const char *words)
+{
+    const struct dgraft_replica_status status = status_of(program);
+    return !status.healthy && strstr(status.why, words) != NULL;
+}
+
+static atomic_uint under_way;
+
+static void check_stored(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    unsigned count;
+    memcpy(&count, result->bytes, sizeof count);
+    CHECK(end == DGRAFT_REPLICA_DONE && count <= ((struct program *)argument)->stored, "%s", result->why);
+    under_way--;
+}
+
+static void submit_many(struct program *program, unsigned count)
+{
+    const struct dgraft_replica_call call = {.done = check_stored, .argument = program, .timeout_ms = PATIENCE_MS};
+    under_way = count;
+    for (unsigned i = 0; i < count; i++) {
+        CHECK(dgraft_replica_submit_async(program->replica, "", 0, &call) == DGRAFT_REPLICA_STARTED, "busy");
+    }
+    AWAIT(under_way == 0);
+}
+
+/* Submits a command whose time is up while `commit` cannot end. */
+static struct dgraft_replica_result submit_unknown(struct program *program, atomic_bool *obstacle)
+{
+    struct dgraft_replica_result result;
+    *obstacle = true;
+    for (unsigned ms = 30; dgraft_replica_submit(program->replica, "r", 1, &result, ms) != DGRAFT_REPLICA_UNKNOWN;
+         ms *= 2) {
+        CHECK(ms < PATIENCE_MS && result.size == 0, "%s", result.why);
+    }
+    return result;
+}
+
+static void retry(struct program *program, struct dgraft_replica_result *result)
+{
+    CHECK(dgraft_replica_retry(program->replica, "r", 1, result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s",
+          result->why);
+}
+
+static void expect_reply(struct program *program, struct dgraft_replica_result result, unsigned count)
+{
+    retry(program, &result);
+    CHECK(!result.reply_lost && !result.result_lost && result.reply_size == REPLY_BYTES + sizeof count, "no reply");
+    CHECK(memcmp(result.bytes, &count, sizeof count) == 0 &&
+              memcmp((char *)result.reply + REPLY_BYTES, &count, sizeof count) == 0,
+          "not the result %u", count);
+    free(result.reply);
+}
+
+static void damage_snapshot(const struct program *program, off_t offset)
+{
+    char pattern[100];
+    glob_t found;
+    (void)snprintf(pattern, sizeof pattern, "%s/snap*-*", program->directory);
+    CHECK(glob(pattern, 0, NULL, &found) == 0, "no %s", pattern);
+    const int file = open(found.gl_pathv[found.gl_pathc - 1], O_WRONLY);
+    CHECK(file >= 0 && pwrite(file, "\2\2\2", 3, 4096 + offset) == 3 && close(file) == 0, "cannot damage it");
+    globfree(&found);
+}
+
+static void commands_share_commits_and_go_on_during_a_save(void)
+{
+    struct program *program = restart(make(1, "shared", NULL));
+    program->commit_ms = 30;
+    submit_many(program, 3000);
+    CHECK(program->commits < 150, "%u commits", program->commits);
+    program->commit_ms = 0;
+    MUST(upgrade, program->replica, 2);
+    program->holds_save = true;
+    AWAIT(dgraft_replica_save(program->replica, NULL, 10) != DGRAFT_REPLICA_DONE && program->views == 1);
+    submit_many(program, 10);
+    program->holds_save = false;
+    MUST(save, program->replica);
+    CHECK(program->saved_version == 2, "version %u", program->saved_version);
+    submit_many(program, 5);
+    CHECK(count_at(restart(program)) == 3015 && program->applies == 0 && program->loads == 0, "it was built again");
+
+    stop(program);
+    program->options.bookmark = NULL;
+    program->options.cancel_start = &(const int){1};
+    CHECK(!try_restart(program) && program->loads == 0, "it loads although it was cancelled");
+    program->options.cancel_start = NULL;
+    CHECK(count_at(restart(program)) == 3015 && program->applies == 5 && program->loads == 1, "%u", program->applies);
+    stop(program);
+
+    program->options.bookmark = program->bookmark;
+    program->directory[strlen(room) + 1] = 'x';
+    CHECK(!try_restart(program) && strstr(why, "has a `bookmark`") != NULL && access(program->directory, F_OK) != 0,
+          "%s", why);
+    program->bookmark[24]++;
+    CHECK(!try_restart(program) && strstr(why, "`bookmark` is damaged") != NULL, "%s", why);
+}
+
+static void a_restored_state_is_committed(void)
+{
+    char path[80];
+    struct program *program = make(1, "restored", NULL);
+    (void)snprintf(path, sizeof path, "%s/shared1", room);
+    const struct dgraft_replica_source source = {.path = path, .continue_log = true};
+    CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why) && program->stored == 3015, "%s", why);
+    CHECK(program->saved_version == 2 && count_at(restart(program)) == 3015, "another state");
+    stop(program);
+}
+
+static void a_retry_gets_its_reply_or_is_told(void)
+{
+    struct program *program = restart(make(1, "replies", NULL));
+    MUST(submit, program->replica, "", 0);
+    struct dgraft_replica_result result = submit_unknown(program, &program->holds_commit);
+    program->holds_commit = false;
+    AWAIT(program->stored == 2);
+    expect_reply(program, result, 2);
+    retry(program, &result);
+    CHECK(result.reply_lost && result.reply == NULL && !result.result_lost && result.bytes[0] == 2, "it is kept twice");
+    CHECK(dgraft_replica_submit(program->replica, "r", 1, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE,
+          "without a result");
+
+    result = submit_unknown(program, &program->holds_commit);
+    program->holds_commit = false;
+    AWAIT(program->stored == 4);
+    CHECK(count_at(restart(program)) == 4, "another state");
+    MUST(save, program->replica);
+    retry(restart(program), &result);
+    CHECK(result.result_lost && result.reply_lost && result.size == 0 && count_at(program) == 4, "a result is made up");
+    stop(program);
+}
+
+static void a_sole_member_rebuilds_its_state(void)
+{
+    struct program *program = restart(make(1, "sole", NULL));
+    const struct dgraft_replica_call local = {.local = true, .timeout_ms = 30};
+    for (unsigned round = 1; round <= 2; round++) { /* by `clear`, then by `load_from` */
+        submit_many(program, 9);
+        const struct dgraft_replica_result result = submit_unknown(program, &program->is_full);
+        AWAIT(status_says(program, "the disk is full"));
+        CHECK(dgraft_replica_read_with(program->replica, look, &local, NULL) == DGRAFT_REPLICA_NOT_DONE, "it is read");
+        CHECK(dgraft_replica_save(program->replica, NULL, PATIENCE_MS) == DGRAFT_REPLICA_NOT_DONE, "it is saved");
+        program->is_full = false;
+        CHECK(count_at(program) == 10 * round && (program->loads > 0) == (round == 2), "another state");
+        expect_reply(program, result, 10 * round);
+        MUST(save, program->replica);
+    }
+    stop(program);
+    make(1, "unclear", NULL)->options.clear = NULL;
+    dgraft_replica_state_lost(restart(program)->replica, "a wrong checksum");
+    AWAIT(status_says(program, "has no `clear`"));
+    stop(program);
+}
+
+/* Members 2 and 3 join member 1. */
+static void open_three(void)
+{
+    for (unsigned id = 1; id <= MEMBERS; id++) {
+        char address[40];
+        (void)snprintf(address, sizeof address, "%.*s700%u", (int)strlen(own_address()) - 1, own_address(), id);
+        (void)snprintf(list + strlen(list), sizeof list - strlen(list), "%s%u=%s", id > 1 ? "," : "", id, address);
+        if (id > 1) {
+            MUST(add_member, programs[1].replica, id, address);
+        }
+        submit_many(restart(make(id, "three", list)), 1);
+        AWAIT(status_of(&programs[1]).member[id - 1].votes);
+    }
+}
+
+static void a_leader_without_a_state_hands_over_and_still_votes(void)
+{
+    programs[1].is_full = true;
+    dgraft_replica_state_lost(programs[1].replica, NULL);
+    AWAIT(status_of(&programs[2]).leader > 1);
+    stop(&programs[3]);
+    submit_many(&programs[2], TAIL_ENTRIES);
+    programs[1].is_full = false;
+    CHECK(count_at(&programs[1]) == 3 + TAIL_ENTRIES, "another state");
+    MUST(save, programs[1].replica);
+    MUST(save, programs[2].replica);
+
+    programs[3].is_full = true; /* so that the snapshot that it receives cannot be stored at first */
+    restart(&programs[3]);
+    AWAIT(programs[3].loads > 0 && status_says(&programs[3], "the disk is full"));
+    programs[3].is_full = false;
+    CHECK(count_at(&programs[3]) == 3 + TAIL_ENTRIES && programs[3].stored == 3 + TAIL_ENTRIES, "another state");
+}
+
+static void a_damaged_snapshot_is_never_used(void)
+{
+    stop(&programs[1]);
+    damage_snapshot(&programs[1], 2000000);
+    CHECK(count_at(restart(&programs[1])) == 3 + TAIL_ENTRIES && programs[1].replaced == 0, "the start has read it");
+    AWAIT(programs[1].replaced == 1);
+    damage_snapshot(&programs[2], 2000000);
+    dgraft_replica_state_lost(programs[2].replica, "a wrong checksum");
+    submit_many(&programs[2], 1);
+
+    CHECK(count_at(&programs[1]) == 4 + TAIL_ENTRIES, "another state");
+    MUST(save, programs[1].replica);
+    stop(&programs[1]);
+    damage_snapshot(&programs[1], 50); /* in a member's disk id */
+    CHECK(restart(&programs[1])->damaged > 0, "the start has used the damaged members");
+    for (unsigned id = 1; id <= MEMBERS; id++) {
+        CHECK(count_at(&programs[id]) == 4 + TAIL_ENTRIES, "another state");
+        AWAIT(status_of(&programs[id]).healthy);
+    }
+}
+
+int main(void)
+{
+    temp_directory_make(room);
+    commands_share_commits_and_go_on_during_a_save();
+    a_restored_state_is_committed();
+    a_retry_gets_its_reply_or_is_told();
+    a_sole_member_rebuilds_its_state();
+    open_three();
+    a_leader_without_a_state_hands_over_and_still_votes();
+    a_damaged_snapshot_is_never_used();
+    for (unsigned id = 1; id <= MEMBERS; id++) {
+        stop(&programs[id]);
+    }
+    temp_directory_remove(room);
+    return 0;
+}
