@@ -34,6 +34,20 @@ bool sim_call_counts(const struct sim_call *call)
     return call->operation != NULL ? !sim_of_before(call->run, call->operation) : call->begun_ns > call->run->began_ns;
 }
 
+/* I-REPLY: a command's reply is its own. A member that has run without a break, and installed no snapshot, loses none. */
+static void check_reply(const struct sim_call *call, const struct dgraft_replica_result *result)
+{
+    const struct sim_node *node = &call->run->nodes[call->node];
+    const uint64_t number = call->operation->number;
+    struct dgraft_driver_status status;
+    dgraft_driver_status(node->driver, &status);
+    const bool may_be_lost = status.snapshots.received > 0 || (call->retried && node->incarnation > 1);
+    if (result->reply_lost ? !may_be_lost
+                           : result->reply_size != sizeof number || dgraft_get_u64(result->reply) != number) {
+        sim_check_fail(&call->run->check, "I-REPLY: operation %llu ends without its reply", (unsigned long long)number);
+    }
+}
+
 static void note_command(struct sim_call *call, const struct dgraft_replica_result *result)
 {
     struct sim_run *run = call->run;
@@ -57,6 +71,7 @@ static void note_command(struct sim_call *call, const struct dgraft_replica_resu
                            : UINT64_MAX;
     }
     if (done) {
+        check_reply(call, result);
         sim_served(run, operation);
     }
 }
@@ -84,7 +99,8 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
     sim_replica_check_status(replica);
     if (call->kind == SIM_CALL_COMMAND) {
         note_command(call, result);
-    } else if (call->kind == SIM_CALL_LOCAL_READ && end != DGRAFT_REPLICA_DONE && !replica->closing) {
+    } else if (call->kind == SIM_CALL_LOCAL_READ && end != DGRAFT_REPLICA_DONE && !replica->closing &&
+               replica->node->losses == 0) {
         sim_check_fail(&run->check, "I-LOCAL: a local read of node %u is not done: %s", call->node, result->why);
     } else if (call->kind == SIM_CALL_READ && call->operation != NULL &&
                call->operation->counts != (end == DGRAFT_REPLICA_DONE)) {

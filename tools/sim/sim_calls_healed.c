@@ -146,6 +146,6 @@ bool sim_calls_healed(struct sim_run *run)
     const dgraft_node_id id = (dgraft_node_id)sim_random_between(random, 1, run->plan.nodes);
     struct sim_replica *replica = sim_replica_of(run, id);
     const bool fit = replica != NULL && now != NULL && dgraft_node_set_has(now->membership.voters, id) &&
-                     (run->plan.durable >> id & 1u) == 0; /* a durable machine does not apply through its replica */
+                     (run->plan.durable >> id & 1u) == 0; /* its batches follow other rules */
     return !fit || !sim_random_chance(random, 200000) || reads_keep_up(run, replica);
 }

@@ -24,7 +24,9 @@ static void apply_durably(void *context, const struct dgraft_applied *entries, s
                           const struct dgraft_bookmark *bookmark)
 {
     struct sim_node *node = context;
-    sim_node_apply(node, entries, count);
+    if (!sim_replica_apply(node, entries, count)) {
+        sim_node_apply(node, entries, count);
+    }
     if (node->dying || node->state_lost) {
         return; /* within the transaction */
     }

@@ -39,6 +39,15 @@ bool sim_loss_strikes(struct sim_node *node)
     return node->state_lost;
 }
 
+/* If the storage is opened again during a rebuild, the core learns that less is applied. */
+void sim_loss_turned(struct sim_node *node)
+{
+    if (node->was_rebuilding) {
+        node->check->ghosts[node->id].seen.applied = 0;
+    }
+    node->was_rebuilding = dgraft_driver_rebuilds(node->driver);
+}
+
 void sim_loss_replaced(struct sim_node *node)
 {
     set_lost(node, false);

@@ -2,6 +2,7 @@
 #include "sim_run.h"
 
 #include <disk_format.h>
+#include <driver_private.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -607,6 +608,7 @@ void sim_node_turn(struct sim_node *node)
     check_damage(node, &status);
     sim_snapshots_installed(node, &status);
     note_recoveries(node, &status);
+    sim_loss_turned(node);
     sim_check_turned(node->check, node->id, &status.core);
     sim_remember(node, &status.core);
     if (status.core.role == DGRAFT_ROLE_LEADER) {
@@ -614,7 +616,9 @@ void sim_node_turn(struct sim_node *node)
     }
     check_heard(node);
     check_sessions(node, &status);
-    sim_check_version(node->check, node->id, status.core.applied, status.version, node->version);
+    if (!dgraft_driver_rebuilds(node->driver)) {
+        sim_check_version(node->check, node->id, status.core.applied, status.version, node->version);
+    }
     sim_check_voters_versions(node->check);
     sim_compare_turned(node, &status);
     sim_health_turned(node, &status);

@@ -63,7 +63,11 @@ static void take_request(void *context, struct dgraft_driver *driver, const stru
 static size_t apply_command(void *state, const void *command, size_t size, void *result)
 {
     struct sim_replica *replica = state;
-    (void)command, (void)size, (void)result;
+    struct sim_command decoded;
+    (void)result;
+    if (sim_command_decode(command, (uint32_t)size, &decoded)) {
+        dgraft_replica_reply(&decoded.operation, sizeof decoded.operation);
+    }
     sim_node_apply(replica->node, replica->entry, 1);
     if (replica->apply_ns != 0) {
         sim_program_is_busy(replica->node, replica->apply_ns);
@@ -81,6 +85,12 @@ bool sim_replica_apply(struct sim_node *node, const struct dgraft_applied *entri
         dgraft_calls_apply(&replica->replica, entries, count);
     }
     return replica != NULL;
+}
+
+/* sim_durable.c stores the state. */
+static void commit(void *state, const void *bookmark)
+{
+    (void)state, (void)bookmark;
 }
 
 void sim_replica_free(struct sim_run *run, dgraft_node_id id)
@@ -103,7 +113,9 @@ void sim_replica_options(struct sim_node *node, struct dgraft_driver_options *op
     }
     *replica = (struct sim_replica){
         .replica = {.host = {.clock = read_clock, .wake = wake, .status = read_status, .context = replica},
-                    .program = {.state = replica, .apply = apply_command},
+                    .program = {.state = replica,
+                                .apply = apply_command,
+                                .commit = options->machine.apply_durably != NULL ? commit : NULL},
                     .id = node->id,
                     .list = &replica->list,
                     .lock = PTHREAD_MUTEX_INITIALIZER,

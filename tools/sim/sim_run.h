@@ -231,7 +231,8 @@ struct sim_node {
     uint64_t transactions;
     bool stored_elsewhere; /* the node's directory is another one since, or an older copy, or lacks its end */
     bool state_lost;
-    uint32_t losses; /* since its start */
+    bool was_rebuilding; /* after its last turn */
+    uint32_t losses;     /* since its start */
     uint64_t incarnation;
     uint64_t awake_ns;      /* since when it runs without a pause */
     bool dying;             /* in a callback: nothing that it does from now on is seen */
@@ -462,6 +463,7 @@ void sim_loss_draw(struct sim_run *run);
 void sim_loss_options(struct sim_node *node, struct dgraft_driver_options *options);
 /* Called before a command is applied. Returns whether the state is lost. */
 bool sim_loss_strikes(struct sim_node *node);
+void sim_loss_turned(struct sim_node *node);
 void sim_loss_replaced(struct sim_node *node);
 /* Returns whether the node's sessions cannot be compared: they are being rebuilt, or a start may have lost answers. */
 bool sim_loss_hides_sessions(const struct sim_node *node);

@@ -58,6 +58,11 @@ static dgraft_time_ns turn_share_ns(const struct applier *applier)
     return half > SHARE_LEAST_NS ? half : SHARE_LEAST_NS;
 }
 
+static void double_batch(struct applier *applier)
+{
+    applier->batch_max = 2 * applier->batch_max < APPLY_BATCH_MAX ? 2 * applier->batch_max : APPLY_BATCH_MAX;
+}
+
 /* A durable machine pays for a commit in each call, so only the time beyond twice that cost makes a call slow. The cost
  * is that of the quickest call, until it shows to be higher: with one command, or because half as many took as long. */
 static void adapt_durable_batch(struct applier *applier, size_t commands, dgraft_time_ns took_ns)
@@ -70,7 +75,7 @@ static void adapt_durable_batch(struct applier *applier, size_t commands, dgraft
     if (cost->slow_ns != 0) {
         applier->batch_max = ((uint32_t)commands + 1) / 2;
     } else if (commands >= applier->batch_max) {
-        applier->batch_max = 2 * applier->batch_max < APPLY_BATCH_MAX ? 2 * applier->batch_max : APPLY_BATCH_MAX;
+        double_batch(applier);
     }
 }
 
@@ -84,7 +89,7 @@ static void adapt_batch(struct applier *applier, size_t commands, dgraft_time_ns
     } else if (took_ns > turn_share_ns(applier)) {
         applier->batch_max = commands > 1 ? (uint32_t)commands / 2 : 1;
     } else if (took_ns < turn_share_ns(applier) / 4 && applier->batch_max < APPLY_BATCH_MAX) {
-        applier->batch_max = 2 * applier->batch_max < APPLY_BATCH_MAX ? 2 * applier->batch_max : APPLY_BATCH_MAX;
+        double_batch(applier);
     }
     if (took_ns > base->options.core.election_timeout_ns / 2 && base->now_ns >= applier->warn_at_ns) {
         applier->warn_at_ns = base->now_ns + WARN_EVERY_NS;
