@@ -31,7 +31,7 @@ static void print_own_help(struct argp argp, const struct cli_subcommand *subcom
             options[count++].doc += strcspn(each->doc, ":") + strlen(": ");
         }
     }
-    argp.options = options;
+    argp.options = count > 0 ? options : NULL; /* glibc leaks memory for an empty list */
     argp.args_doc = subcommand->arguments;
     argp.doc = subcommand->help;
     (void)snprintf(title, sizeof title, "%s %s", command, subcommand->name);
