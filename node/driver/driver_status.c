@@ -134,6 +134,9 @@ size_t dgraft_driver_metrics(const struct dgraft_driver *driver, char *text, siz
     struct dgraft_driver_status status;
     struct metrics_source source = {.status = &status, .now_ns = driver->base.now_ns, .wall_ns = driver->base.wall_ns};
     dgraft_driver_status(driver, &status);
+    atomic_bool *reads = (atomic_bool *)(uintptr_t)&driver->base.health.turn_reads;
+    atomic_store(reads, true);
     dgraft_driver_measure(driver, &source.usage);
+    atomic_store(reads, false);
     return dgraft_driver_write_metrics(driver, &source, text, text_bytes);
 }

@@ -136,6 +136,9 @@ bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path, const st
         check_log(summary, applied->index, &warnings);
         check_voters(fs, path, applied->index, &now, &warnings);
     } else if (is_nodes_snapshot(fs, path, directory)) {
+        if (is_suspect(fs, directory, summary, applied->index, why)) {
+            return false;
+        }
         check_voters(fs, directory, applied->index, &now, &warnings);
         if (now.last.index > applied->index || now.damages != 0) {
             add_warning(&warnings,
@@ -161,8 +164,7 @@ bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_sto
     if (state->applied.index > state->summary.last.index && state->applied.index > state->summary.snapshot.index) {
         (void)dgraft_why_set(
             why, DGRAFT_STATUS_DAMAGED,
-            "%.160s ends before the backup, so nothing shows that they are of one cluster, and none of "
-            "its own writes were used",
+            "%.160s ends before the backup, and nothing shows that both are of one cluster: use only one of them",
             source->path);
         return false;
     }

@@ -49,6 +49,9 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct base *base
         dgraft_sessions_free(&stored->sessions);
         stored->sessions = loader.state.sessions;
         base->log_time_ns = stored->sessions.log_time_ns;
+        for (uint32_t i = 0; i < loader.state.members.count; i++) {
+            base->disks[i] = loader.state.members.items[i].store;
+        }
         memset(&loader.state.sessions, 0, sizeof loader.state.sessions);
     }
     if (step == LOADER_TOO_OLD) {
@@ -166,6 +169,20 @@ static enum dgraft_status check_digest(struct stored *stored, const struct base 
         base->path);
 }
 
+/* Returns whether the backup names disks, and the directory's snapshot none of them. */
+static bool has_other_disks(const struct stored *stored)
+{
+    bool named = false;
+    bool shared = false;
+    for (const uint64_t *disk = stored->backup.disks; disk < stored->backup.disks + DGRAFT_MEMBERS_MAX; disk++) {
+        named = named || *disk != 0;
+        for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
+            shared = shared || (*disk != 0 && *disk == stored->own.disks[i]);
+        }
+    }
+    return named && !shared;
+}
+
 static bool is_usable(const struct stored *stored, const struct base *base)
 {
     const dgraft_index index = base->snapshot.position.index;
@@ -210,6 +227,11 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     if (is_usable(stored, backup) && (base == NULL || backup_index > own_index) &&
         (continued || backup_index == source->last_index)) {
         base = backup;
+    }
+    if (base == backup && stored->proven == 0 && backup_index < own_index && has_other_disks(stored)) {
+        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                              "%.160s and %.160s have no entry and no member in common; use a later backup",
+                              source->path, source->backup);
     }
     if (base != NULL) {
         stored->proven = base == backup ? backup_index : stored->proven;

@@ -16,6 +16,7 @@ struct base {
     char path[1024];
     int file; /* -1: not open */
     uint64_t log_time_ns;
+    uint64_t disks[DGRAFT_MEMBERS_MAX]; /* of its members; 0: not named */
 };
 
 struct stored {

@@ -30,6 +30,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
         .state_bytes = status_number(json_object_get(json, "kv"), "bytes"),
         .is_in_doubt = strcmp(status_string(json_object_get(json, "health"), "cause", ""), "state_differs") == 0,
         .is_wrong = status_knows_wrong_state(json),
+        .fingerprint = strtoull(status_string(json, "fingerprint", "0"), NULL, 16),
         .guards_backups = json_object_get(json, "health") != NULL,
         .stopped = json_is_string(json_object_get(json, "poisoned")),
         .files_lost = status_flag(json_object_get(json, "disk"), "files_lost"),

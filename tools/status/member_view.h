@@ -15,6 +15,7 @@ struct member_view {
     char cluster[64];
     char cluster_id[24];
     char store[24];
+    uint64_t fingerprint; /* 0: unknown */
     uint64_t term;
     uint64_t applied;
     uint64_t commit;

@@ -95,7 +95,7 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
     } else if (cause->kind == STATUS_CAUSE_FEW_ANSWER) {
         const bool all = cause->amount == cause->other;
         line_add(line, all                  ? "; start node "
-                       : cause->amount == 1 ? "; start one more of node "
+                       : cause->amount == 1 ? "; start one of the nodes "
                                             : "; start more of node ");
         add_silent(line, judged);
         if (is_sealed_otherwise(judged)) {

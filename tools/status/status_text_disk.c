@@ -47,7 +47,7 @@ void status_text_disk(struct line *line, const struct status_cause *cause)
     } else {
         line_add(line, " hangs in a write");
         line_add_since(line, cause->since_ms);
-        line_add(line_begin_advice(line), ": check it, and the path to it");
+        line_add(line_begin_advice(line), ": check the disk and the path to it");
     }
 }
 

@@ -11,8 +11,7 @@
  *      cluster.
  *
  * So a node that knows of committed entries accepts messages only from disks that belong to its cluster. A disk does
- *   - if this node's members' list names it, or that disk's list names this node's disk and the fingerprints do not
- *     differ: disk ids are drawn at random;
+ *   - if this node's members' list names it, or that disk's list names this node's disk: disk ids are drawn at random;
  *   - or if both logs began with the same entry after the initial membership (its hash is the cluster fingerprint):
  *     that covers the first moments, when no list names any disk yet. A restored cluster may begin with an inherited
  *     log, which is the same in every restore of its files. Then the entry after that log counts, here and below;
@@ -276,12 +275,10 @@ static struct peer_handshake *load_handshake(struct peers *peers, dgraft_node_id
     return peer;
 }
 
-/* Another cluster knows this disk, too, if it was told to add it. */
 static bool of_this_cluster(const struct peers *peers, const struct peer_handshake *peer)
 {
     const uint64_t fingerprint = peers->admission.fingerprint;
-    return (dgraft_store_related(peer->about.knows_store, peers->base->identity.store) &&
-            !of_another_cluster(peers, peer)) ||
+    return dgraft_store_related(peer->about.knows_store, peers->base->identity.store) ||
            (fingerprint != 0 && fingerprint == peer->about.birth);
 }
 

@@ -442,7 +442,7 @@ struct dgraft_replica_source {
     uint64_t last_index;
     uint64_t last_time_ns;
     const char *backup; /* an older backup, which the log in `path` continues; NULL: none */
-    /* With `continue_log`: leaves out this many more indexes, which the old cluster may have used after the files end. */
+    /* With `continue_log`: begins so many indexes higher, in case the old cluster went on after the files end. */
     uint64_t skip;
     /* Set this: the new cluster then continues the indexes, terms and log time after the last entry in the files, even
      * if it goes back to an earlier state. Otherwise it counts from the beginning, and `log` gets a warning. */

@@ -49,6 +49,8 @@ restore 1 none 1 --from old/n1 --to "$second"
 says err 'has kept is damaged'
 expect 0 "$raftctl" inspect old/n1 --json
 [ -n "$(jq 'select(.history_first > 100).last' out)" ] || die 'the history reaches across the damage'
+expect 0 "$raftctl" inspect old/n1
+says out 'kept segments are damaged'
 cp -a old/n1 short && rm short/kept/log-000000000000000[12]
 restore 1 none 1 --from short --to "$second"
 says err 'has kept its log from entry [0-9]\{4\} .* give a backup'
@@ -90,8 +92,8 @@ for node in 1 2; do
 done
 expect 0 "$raftctl" put price 22 --timeout 30
 start 4 --listen "$(at 4)"
-expect 1 "$raftctl" member add "4=$(at 4)" --timeout 3
-until_says 'belongs to another cluster' cat log.4
+expect 1 "$raftctl" member add "4=$(at 4)" --timeout 30
+says err 'has the data of another cluster'
 
 # The stored example of `state` 5, and of a kept segment. Its clock was a day ahead for a while.
 tar xf "$here/restored.tar.xz"

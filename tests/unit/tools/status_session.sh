@@ -96,7 +96,7 @@ well 3
 # No leader: what to start is named; an election is mentioned only while there is one.
 stop 2
 stop 3
-until_says 'no leader.*start one more of node 2 .*, 3 ' "$raftctl" status
+until_says 'no leader.*start one of the nodes 2 .*, 3 ' "$raftctl" status
 ! grep -q 'election' out || die "an election is mentioned, and nobody can be elected"
 start 2
 start 3

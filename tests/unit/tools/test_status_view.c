@@ -194,7 +194,7 @@ Test(status_verdict, names_what_a_disk_lacks)
         {"\"snapshots\":{\"failed\":3,\"last_failed\":true}",
          "node 3 could not store its last snapshot: make room on its disk, or see what it logs, then run `raftctl "
          "snapshot --servers h:3`"},
-        {"\"disk\":{\"slow\":true}", "the disk of node 3 hangs in a write: check it, and the path to it" FRAGILE},
+        {"\"disk\":{\"slow\":true}", "the disk of node 3 hangs in a write: check the disk and the path to it" FRAGILE},
         {"\"disk\":{\"waits_for_room\":true},\"poisoned\":\"no space\"",
          "the disk of node 3 is full: make room, and it takes part again by itself" FRAGILE},
     };
@@ -247,7 +247,7 @@ Test(status_verdict, says_how_many_are_missing_for_a_leader)
     row("h:1", NODE(1, "PRE_CANDIDATE", 5, 0));
     row("h:2", NULL);
     row("h:3", NULL);
-    expect(false, "no leader: 1 of 3 reachable; start one more of node 2 (h:2), 3 (h:3). If their disks are lost for "
+    expect(false, "no leader: 1 of 3 reachable; start one of the nodes 2 (h:2), 3 (h:3). If their disks are lost for "
                   "good, see `raftctl restore`");
 }
 
@@ -319,7 +319,7 @@ Test(status_verdict, knows_a_member_with_another_key)
                "\"refused\":{\"UNSEALED\":7},\"refused_from\":\"h:1\"," MEMBERS "}");
     expect(
         false,
-        "no leader: 1 of 3 reachable; start one more of node 1 (h:1), 2 (h:2) with the same `key_file` as the others, "
+        "no leader: 1 of 3 reachable; start one of the nodes 1 (h:1), 2 (h:2) with the same `key_file` as the others, "
         "or without one if they have none");
 }
 
@@ -773,7 +773,7 @@ Test(status_verdict, tells_a_leader_that_ended_from_one_that_only_this_client_ca
             row("h:2", hears ? HEARS(2, 6000, 40) : HEARS(2, 6000, 1020));
             row("h:3", answering == 1 ? NULL : hears ? HEARS(3, 6000, 30) : HEARS(3, 6000, 1020));
             cr_expect_not(judge(verdict, sizeof verdict));
-            const char *wanted = !hears ? answering == 2 ? "node 1 led and does not answer" : "start one more of node 1"
+            const char *wanted = !hears ? answering == 2 ? "node 1 led and does not answer" : "start one of the nodes 1"
                                  : answering == 2
                                      ? "not healthy: 2 of 3 reachable; nodes 2 and 3 follow node 1, which does "
                                        "not answer you: check the network from here to h:1"

@@ -129,7 +129,7 @@ void point_print(FILE *stream, const struct dgraft_stored_source *source, const 
     }
     const uint64_t stored_ns = compare_clocks(dgraft_history_fs(&view, input_fs(), state->applied.index), source->path,
                                               state->end.log_time_ns, state->applied.index);
-    if (stored_ns >= source->last_time_ns + AHEAD_MIN_NS) {
+    if (stored_ns > source->last_time_ns && stored_ns >= state->log_time_ns + AHEAD_MIN_NS) {
         (void)fprintf(stderr,
                       "warning: this member stored the last kept entry only at %s. Unless it was catching up, the "
                       "leader's clock was slow, and the state is newer than you mean; use an index instead\n",

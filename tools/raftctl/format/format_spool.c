@@ -76,7 +76,8 @@ static void spool_other_entry(void *context, const struct dgraft_record *record,
         spool_upgrade(spool, version, entry);
         spool->version = version;
     } else {
-        entry.tag = DGRAFT_RECORD_TAG_INHERITED;
+        entry.tag =
+            record->entry.kind == DGRAFT_ENTRY_NOOP && record->tag != 0 ? record->tag : DGRAFT_RECORD_TAG_INHERITED;
         spool_entry(spool, DGRAFT_ENTRY_NOOP, &entry);
     }
 }

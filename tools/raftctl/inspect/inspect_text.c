@@ -239,6 +239,10 @@ static void print_identity(const struct view *view, const char *path, const stru
     if (summary->snapshot.index != 0 && view->result.history.first != 0) {
         (void)fputs("  its history ", view->stream);
         status_print_history(view->stream, &view->result.history);
+        (void)fputs(view->result.kept_damaged
+                        ? "  the kept segments are damaged before that entry; the node does not need them\n"
+                        : "",
+                    view->stream);
     }
     if (summary->spares > 0) {
         (void)fprintf(view->stream, "  %" PRIu64 " segment%s prepared for later\n", summary->spares,

@@ -81,6 +81,8 @@ void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_ins
     result->single = fs->ops->list(fs, path, stop, NULL) == -ENOTDIR;
     result->history =
         result->status == DGRAFT_OK ? find_history(fs, path, &result->summary) : (struct dgraft_history){.first = 0};
+    result->kept_damaged = result->history.kept_segments != 0 &&
+                           result->history.first > dgraft_history_of(fs, path, &result->summary).first;
 }
 
 bool inspect_healthy(const struct inspect_result *result)

@@ -42,6 +42,7 @@ struct inspect_result {
     const char *other; /* describes the file if another command reads it; otherwise NULL */
     bool single;       /* the path is a file */
     struct dgraft_history history;
+    bool kept_damaged; /* the history would begin earlier otherwise */
     struct apply_interruption interruption;
 };
 

@@ -246,7 +246,10 @@ static bool show_history(const struct log_options *show, const char *path)
 {
     struct dgraft_history_view view;
     const bool follows_end = show->mode == LOG_MODE_FOLLOW && (show->only_new || show->last != 0);
-    struct dgraft_fs *fs = follows_end ? input_fs() : dgraft_history_fs(&view, input_fs(), show->filter.from);
+    const struct dgraft_inspect_visitor nothing = {.trust_batches = true};
+    struct dgraft_inspect_summary now;
+    const bool has_end = follows_end && dgraft_inspect(input_fs(), path, &nothing, &now, NULL) == DGRAFT_OK;
+    struct dgraft_fs *fs = dgraft_history_fs(&view, input_fs(), has_end ? now.last.index + 1 : show->filter.from);
     if (show->filter.since_ns != 0 || show->filter.until_ns != UINT64_MAX) {
         point_warn_ahead(fs, path);
     }

@@ -31,6 +31,27 @@ static void warn_silent(const char *program, const char *key_file, const struct 
         client_raftd_key(key_file, key, sizeof(key)));
 }
 
+/* Returns whether a node has been part of some cluster. */
+static bool knows_disks(const struct member_view *node)
+{
+    uint64_t any = 0;
+    for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX; i++) {
+        any |= node->stores[i];
+    }
+    return any != 0;
+}
+
+/* Two clusters with the same name and members have the same number. Once a list names a disk, admission trusts it. */
+static bool is_stranger(const struct member_view *node, const struct member_view *cluster)
+{
+    bool related = node->fingerprint != 0 && node->fingerprint == cluster->fingerprint;
+    for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX; i++) {
+        related = related || (cluster->stores[i] != 0 && (cluster->stores[i] == node->stores[i] ||
+                                                          cluster->stores[i] == strtoull(node->store, NULL, 16)));
+    }
+    return !related && knows_disks(node);
+}
+
 bool member_change_check_address(const char *program, struct kv_client *client, const char *key_file,
                                  struct member_change *change)
 {
@@ -55,7 +76,7 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
         warn_silent(program, key_file, change);
         return false;
     }
-    if (change->answers) { /* the leader itself may have moved there, where the other members do not know it */
+    if (change->answers && moves) { /* the leader itself may have moved there, where the other members do not know it */
         (void)dgraft_client_server_add(client, change->address);
     }
     const bool led = member_view_of_leader(client, 0, &cluster);
@@ -69,6 +90,12 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
         (void)fprintf(stderr, "%s: node %" PRIu64 " at %s belongs to another cluster, %s%s\n", program, node, shown,
                       there.cluster_id,
                       moves ? "" : "; keep its directory, and make a new one with `raftctl format --join`");
+    } else if (led && !moves && is_stranger(&there, &cluster)) {
+        (void)fprintf(stderr,
+                      "%s: node %" PRIu64
+                      " at %s has the data of another cluster with the same name, or left this one long "
+                      "ago; keep its directory, and make a new one with `raftctl format --join`\n",
+                      program, node, shown);
     } else if (led && !moves && there.understands < cluster.version) {
         (void)fprintf(stderr,
                       "%s: node %" PRIu64 " at %s is too old: it understands version %" PRIu64
@@ -83,7 +110,7 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
                       "directory there, or one made with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`\n",
                       program, shown, node, node);
     } else {
-        change->store = moves ? 0 : strtoull(there.store, NULL, 16);
+        change->store = moves || (!led && knows_disks(&there)) ? 0 : strtoull(there.store, NULL, 16);
         return true;
     }
     return false;
