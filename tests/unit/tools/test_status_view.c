@@ -754,6 +754,7 @@ Test(status_verdict, names_the_carrier_when_a_node_never_had_a_leader)
     reset();
 }
 
+#define UNREACHED " node 1, which does not answer you: check the network from here to h:1"
 #define HEARS(id, times, heard)                                                                                        \
     "{\"node\":" #id ",\"role\":\"follower\",\"term\":5,\"leader\":1,\"since\":{\"leader_ms\":" #times                 \
     "},\"cluster_id\":\"c1\",\"members\":[{\"id\":1,\"address\":\"h:1\",\"heard_ms\":" #heard                          \
@@ -774,11 +775,8 @@ Test(status_verdict, tells_a_leader_that_ended_from_one_that_only_this_client_ca
             row("h:3", answering == 1 ? NULL : hears ? HEARS(3, 6000, 30) : HEARS(3, 6000, 1020));
             cr_expect_not(judge(verdict, sizeof verdict));
             const char *wanted = !hears ? answering == 2 ? "node 1 led and does not answer" : "start one of the nodes 1"
-                                 : answering == 2
-                                     ? "not healthy: 2 of 3 reachable; nodes 2 and 3 follow node 1, which does "
-                                       "not answer you: check the network from here to h:1"
-                                     : "not healthy: 1 of 3 reachable; node 2 follows node 1, which does not "
-                                       "answer you: check the network from here to h:1";
+                                 : answering == 2 ? "not healthy: 2 of 3 reachable; nodes 2 and 3 follow" UNREACHED
+                                                  : "not healthy: 1 of 3 reachable; node 2 follows" UNREACHED;
             cr_assert_not_null(strstr(verdict, wanted), "%s", verdict);
             reset();
         }

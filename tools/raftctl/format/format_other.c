@@ -53,7 +53,7 @@ static enum dgraft_status fill_spool(const struct format_from *what, const struc
         return dgraft_why_set(
             why, DGRAFT_STATUS_CONFIG,
             "--skip needs a saved state with no commands after it, because only the program can apply them. Restore a "
-            "backup, or let the program call dgraft_replica_restore or dgraft_restore with `skip`");
+            "backup, or let the program call dgraft_replica_restore with `skip`");
     }
     return point_check(&what->source, state, why);
 }
