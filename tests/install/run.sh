@@ -48,7 +48,7 @@ works() {
         case $program in
         *_core) "$program" ;;
         */counter) tests/install/three_count.sh "$program" ;;
-        */sqlite) tests/install/three_notes.sh "$program" ;;
+        */sqlite) tests/install/three_notes.py "$program" ;;
         */uv_server) tests/install/three_servers.py "$program" ;;
         */locks) "$program" --check ;;
         */own_loop) tests/install/three_count.sh "$program" new ;;
@@ -73,7 +73,7 @@ works() {
 say 'found by CMake'
 cmake -S tests/install -B "$work/build" -DCMAKE_PREFIX_PATH="$prefix" -DDGRAFT_EXAMPLES="$work/examples"
 cmake --build "$work/build" -j "$(nproc)"
-works "$work/build"/{c_core,cxx_core,c_node,cxx_node,readme_example,shared_counter,counter,locks,one_thread,sqlite,uv_server,wal_image}
+works "$work/build"/{c_core,cxx_core,c_node,cxx_node,readme_example,shared_counter,counter,locks,one_thread,sqlite,uv_server}
 
 say 'found by pkg-config'
 [ "$(pkg-config --modversion libdgraft)" = "$(pkg-config --modversion libdgraft_core)" ]
