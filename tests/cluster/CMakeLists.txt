@@ -79,6 +79,25 @@ add_test(NAME cluster/replica_history_lossy COMMAND ${replica_history} --relay $
 set_tests_properties(cluster/replica_history cluster/replica_history_lossy PROPERTIES LABELS cluster TIMEOUT 300
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
+# The same with a state in SQLite. sqlite_member belongs to sqlite_figures.py. A build for another processor lacks SQLite.
+if(NOT CMAKE_CROSSCOMPILING)
+    find_package(SQLite3 REQUIRED)
+    add_executable(sqlite_member sqlite_member.c)
+    target_include_directories(sqlite_member PRIVATE ${PROJECT_SOURCE_DIR}/docs/examples)
+    add_executable(history_sqlite history_member.c history_database.c)
+    target_compile_definitions(history_sqlite PRIVATE HISTORY_SQLITE)
+    foreach(name sqlite_member history_sqlite)
+        dgraft_compile_options(${name})
+        target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
+        target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/threads)
+        target_link_libraries(${name} PRIVATE dgraft::node SQLite::SQLite3)
+    endforeach()
+    add_test(NAME cluster/replica_history_sqlite
+             COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_sqlite> --sqlite)
+    set_tests_properties(cluster/replica_history_sqlite PROPERTIES LABELS cluster TIMEOUT 300
+                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+endif()
+
 # A short program gets all of docs/operations.md.
 add_executable(drill_counter ${PROJECT_SOURCE_DIR}/docs/examples/counter.c)
 target_link_libraries(drill_counter PRIVATE dgraft::node)

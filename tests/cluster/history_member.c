@@ -6,12 +6,17 @@
  *     done COMMAND ENDED PLACE RETRIES              also: not-done, unknown and given-up, with PLACE 0
  *     read COMMAND BEGAN ENDED PLACE                the last command that `look` saw; also: local-read
  *     loaded PLACE
+ *     result-lost COMMAND ENDED                     DONE without a result
+ *     kept-reply COMMAND                            a retry got a reply that `apply` had given before it
  *
  * The member itself checks the promises that need no other member, such as one callback for each call. It keeps the
  * leader's number and its count of DONE commands in the file status-START.
  *
  * SIGTERM closes it with calls under way. SIGUSR1 makes it wait for its calls, get one more command done, and close.
- * With the header of version 0.1.1 it makes blocking calls only. */
+ * With the header of version 0.1.1 it makes blocking calls only. No new call begins while a file `rest` exists.
+ *
+ * With HISTORY_SQLITE the state is in a database (history_database.h), and large results are replies. */
+#include "history_database.h"
 #include "plain_check.h"
 
 #include <dgraft/replica.h>
@@ -31,14 +36,14 @@
 #define ASYNC_THREADS 0
 #endif
 
+#if defined HISTORY_SQLITE && defined DGRAFT_REPLICA_KEPT_REPLIES_MAX
+#define REPLIES 1
+#else
+#define REPLIES 0
+#endif
+
 enum { BLOCKING_THREADS = 2, THREADS = BLOCKING_THREADS + ASYNC_THREADS, CALLS_PER_THREAD = 48 };
 enum { LARGE_RESULT_WORDS = 512, PATIENCE_MS = 60000, STRIDE_WORDS = 61 };
-
-/* The state, and the result of a command. */
-struct position {
-    uint64_t place;
-    uint64_t command;
-};
 
 struct call {
     atomic_bool taken;     /* by a command with its retries, or by a read */
@@ -71,6 +76,7 @@ static _Atomic uint64_t last_command;
 static atomic_uint done_count;
 static atomic_uint loads;
 static atomic_bool closing;
+static atomic_bool resting;
 static int history;
 
 static uint64_t now_ns(void)
@@ -88,6 +94,13 @@ static void sleep_ms(unsigned ms)
 static unsigned draw(struct caller *caller, unsigned bound)
 {
     return (unsigned)rand_r(&caller->seed) % bound;
+}
+
+static void await_turn(struct caller *caller, unsigned bound_ms)
+{
+    do {
+        sleep_ms(draw(caller, bound_ms));
+    } while (atomic_load(&resting) && !atomic_load(&caller->stop));
 }
 
 static unsigned draw_timeout_ms(struct caller *caller)
@@ -110,6 +123,12 @@ static void record_applied(void)
     index = context.index;
     term = context.term;
     time_ns = context.time_ns;
+#endif
+#if REPLIES
+    for (uint64_t word = state.place; word < state.place + LARGE_RESULT_WORDS; word++) {
+        dgraft_replica_reply(&word, sizeof word);
+    }
+#elif ASYNC_THREADS > 0
     if (context.caller_waits) {
         struct call *call = context.argument;
         CHECK(call != NULL && atomic_load(&call->under_way) && call->command == state.command && !call->filled,
@@ -134,8 +153,14 @@ static size_t apply(void *unused, const void *command, size_t size, void *result
         CHECK(memcmp((const char *)command + 8 * i, &expected, 8) == 0, "command %" PRIu64 " is damaged",
               state.command);
     }
+#ifdef HISTORY_SQLITE
+    state.place = database_add(state.command);
+#else
     state.place++;
-    record_applied();
+#endif
+    if (state.place != 0) {
+        record_applied();
+    }
     memcpy(result, &state, sizeof state);
     return sizeof state;
 }
@@ -147,23 +172,38 @@ static bool save(void *unused, struct dgraft_replica_writer *writer)
     return true;
 }
 
+static void record_loaded(uint64_t place)
+{
+    atomic_fetch_add(&loads, 1);
+    (void)dprintf(history, "loaded %" PRIu64 "\n", place);
+}
+
 static bool load(void *unused, const void *bytes, size_t size)
 {
     (void)unused;
     CHECK(size == sizeof state, "a saved state of %zu bytes", size);
     memcpy(&state, bytes, size);
-    atomic_fetch_add(&loads, 1);
-    (void)dprintf(history, "loaded %" PRIu64 "\n", state.place);
+    record_loaded(state.place);
     return true;
+}
+
+/* A `look` does not count if another thread reports meanwhile that the state is lost. */
+static bool has_counted(const struct call *call)
+{
+    return call->filled && !REPLIES;
 }
 
 static void look(void *unused, void *argument)
 {
     struct call *call = argument;
     (void)unused;
-    CHECK(atomic_load(&call->under_way) && call->command == 0 && !call->filled, "no read waits for `look`");
+    CHECK(atomic_load(&call->under_way) && call->command == 0 && !has_counted(call), "no read waits for `look`");
+#ifdef HISTORY_SQLITE
+    call->filled = database_look(&call->seen);
+#else
     call->seen = state;
     call->filled = true;
+#endif
 }
 
 static void print_log(void *unused, const char *line)
@@ -182,6 +222,7 @@ static void prepare_command(struct caller *caller, struct call *call)
     call->command = atomic_fetch_add(&last_command, 1) + 1;
     call->patient = draw(caller, 10) != 0;
     call->retries = 0;
+    call->loads_before = atomic_load(&loads);
     call->local = false;
     (void)dprintf(history, "submit %" PRIu64 " %d %" PRIu64 "\n", call->command, (int)(caller - callers), now_ns());
 }
@@ -205,13 +246,24 @@ static void begin_try(struct caller *caller, struct call *call)
         caller->bytes[i] = call->command * call->size + i;
     }
     call->filled = false;
-    call->loads_before = atomic_load(&loads);
     atomic_store(&call->under_way, true);
 }
 
 static void check_large_result(const struct call *call, const struct dgraft_replica_result *result, uint64_t place)
 {
-#if ASYNC_THREADS > 0
+#if REPLIES
+    const uint64_t *words = result->reply;
+    CHECK(!result->reply_lost || atomic_load(&loads) != call->loads_before,
+          "command %" PRIu64 " lost its reply, although no snapshot was involved", call->command);
+    CHECK(result->reply_size == (result->reply_lost ? 0 : sizeof call->large_result), "a reply of %zu bytes",
+          result->reply_size);
+    for (unsigned i = 0; i < result->reply_size / 8; i++) {
+        CHECK(words[i] == place + i, "the reply of command %" PRIu64, call->command);
+    }
+    if (!result->reply_lost && !result->delivered) {
+        (void)dprintf(history, "kept-reply %" PRIu64 "\n", call->command);
+    }
+#elif ASYNC_THREADS > 0
     CHECK(result->delivered == call->filled, "`delivered` is wrong for command %" PRIu64, call->command);
     CHECK(call->filled || call->retries > 0 || atomic_load(&loads) != call->loads_before,
           "command %" PRIu64 " got no large result, although neither a retry nor a snapshot was involved",
@@ -224,13 +276,35 @@ static void check_large_result(const struct call *call, const struct dgraft_repl
 #endif
 }
 
+/* Version 0.2.0 has no `result_lost`: its caller gets the sentence that stands for such a result in a snapshot. */
+static bool is_result_lost(const struct dgraft_replica_result *result)
+{
+#if REPLIES
+    return result->result_lost;
+#elif defined HISTORY_SQLITE
+    return result->size == DGRAFT_REPLICA_RESULT_BYTES_MAX && memcmp(result->bytes, "dgraft: ", 8) == 0;
+#else
+    (void)result;
+    return false;
+#endif
+}
+
+static void free_reply(const struct call *call, struct dgraft_replica_result *result)
+{
+#if REPLIES
+    free(call->command != 0 ? result->reply : NULL);
+#else
+    (void)call, (void)result;
+#endif
+}
+
 /* Records the end of a try. Returns whether the command is to be retried. */
 static bool end_try(struct call *call, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
 {
     static const char *const words[] = {"done", "not-done", "unknown", "given-up"};
     struct position position = {0};
     CHECK(atomic_exchange(&call->under_way, false), "a call has ended twice");
-    CHECK(end == DGRAFT_REPLICA_DONE || (!call->filled && result->why[0] != 0),
+    CHECK(end == DGRAFT_REPLICA_DONE || (!has_counted(call) && result->why[0] != 0),
           "call %" PRIu64 " ended as %s after its `apply` or `look`, or without a reason", call->command, words[end]);
     if (call->command == 0) {
         CHECK(end == DGRAFT_REPLICA_NOT_DONE || call->filled, "a read ended as %s without `look`", words[end]);
@@ -241,11 +315,19 @@ static bool end_try(struct call *call, enum dgraft_replica_end end, const struct
         }
         return false;
     }
+    if (end == DGRAFT_REPLICA_DONE && is_result_lost(result)) {
+        CHECK(atomic_load(&loads) != call->loads_before, "a result is lost, although no snapshot was involved");
+        (void)dprintf(history, "result-lost %" PRIu64 " %" PRIu64 "\n", call->command, now_ns());
+        return false;
+    }
     if (end == DGRAFT_REPLICA_DONE) {
         memcpy(&position, result->bytes, sizeof position);
         CHECK(result->size == sizeof position && position.command == call->command,
               "command %" PRIu64 " got the result of %" PRIu64, call->command, position.command);
         check_large_result(call, result, position.place);
+#ifdef HISTORY_SQLITE
+        database_check_committed(position.place);
+#endif
         atomic_fetch_add(&done_count, 1);
     }
     (void)dprintf(history, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %u\n", words[end], call->command, now_ns(),
@@ -284,10 +366,11 @@ static void *run_blocking(void *argument)
     bool again = false;
     while (!atomic_load(&caller->stop)) {
         if (!again) {
-            sleep_ms(draw(caller, 12));
+            await_turn(caller, 12);
             prepare_call(caller, call);
         }
         again = end_try(call, try_blocking(caller, call, &result, draw_timeout_ms(caller)), &result);
+        free_reply(call, &result);
     }
     return NULL;
 }
@@ -334,7 +417,7 @@ static void *run_async(void *argument)
 {
     struct caller *caller = argument;
     while (!atomic_load(&caller->stop)) {
-        sleep_ms(draw(caller, 60));
+        await_turn(caller, 60);
         unsigned burst = 1 + draw(caller, draw(caller, 8) == 0 ? CALLS_PER_THREAD : 8);
         for (struct call *call = caller->calls; call < caller->calls + CALLS_PER_THREAD && burst > 0; call++) {
             if (!atomic_exchange(&call->taken, true)) {
@@ -374,6 +457,7 @@ static void finish_work(void)
     const enum dgraft_replica_end end = try_blocking(&callers[0], call, &result, PATIENCE_MS);
     CHECK(end == DGRAFT_REPLICA_DONE, "the last command: %s", result.why);
     (void)end_try(call, end, &result);
+    free_reply(call, &result);
 }
 
 static int create_file(const char *kind, const char *start, int flags)
@@ -393,6 +477,10 @@ static int report_status_until_signal(int file, const sigset_t *signals)
         char line[32];
         struct dgraft_replica_status status;
         dgraft_replica_get_status(replica, &status);
+#ifdef HISTORY_SQLITE
+        database_watch(replica, &status);
+#endif
+        atomic_store(&resting, access("rest", F_OK) == 0);
         const int size = snprintf(line, sizeof line, "%2u %10u\n", status.leader, atomic_load(&done_count));
         CHECK(pwrite(file, line, (size_t)size, 0) == size, "cannot write the status");
         received = sigtimedwait(signals, NULL, &(struct timespec){.tv_nsec = 20000000});
@@ -413,15 +501,18 @@ int main(int argc, char **argv)
     history = create_file("history", argv[2], O_APPEND);
     atomic_store(&last_command, strtoull(argv[2], NULL, 10) * 1000000000u);
     (void)snprintf(directory, sizeof directory, "n%s", argv[1]);
-    const struct dgraft_replica_options options = {.directory = directory,
-                                                   .members = argv[3],
-                                                   .id = (unsigned)strtoul(argv[1], NULL, 10),
-                                                   .apply = apply,
-                                                   .save = save,
-                                                   .load = load,
-                                                   .log = print_log,
-                                                   .key_file = argv[5],
-                                                   .listen = argv[4]};
+    struct dgraft_replica_options options = {.directory = directory,
+                                             .members = argv[3],
+                                             .id = (unsigned)strtoul(argv[1], NULL, 10),
+                                             .apply = apply,
+                                             .save = save,
+                                             .load = load,
+                                             .log = print_log,
+                                             .key_file = argv[5],
+                                             .listen = argv[4]};
+#ifdef HISTORY_SQLITE
+    database_open(&options, history, record_loaded);
+#endif
     replica = dgraft_replica_open(&options, why, sizeof why);
     CHECK(replica != NULL, "%s", why);
     for (unsigned i = 0; i <= THREADS; i++) {

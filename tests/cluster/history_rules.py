@@ -46,6 +46,9 @@ def true_answers(history):
     for command, _, place, _ in history.lines['done']:
         if history.place_of.get(command) != place:
             yield f'command {command} was DONE at place {place}, but applied at {history.place_of.get(command)}'
+    for command, _ in history.lines['result-lost']:
+        if command not in history.place_of:
+            yield f'command {command} was DONE without a result, but never applied'
     for command, *_ in history.lines['not-done']:
         if command in history.place_of:
             yield f'command {command} ended as NOT_DONE, but was applied'
@@ -65,7 +68,7 @@ def thread_order(history):
 
 def real_time(history):
     """A call sees every place that a call had returned before it began, and no command that began after its end."""
-    ended = {command: time for command, time, *_ in history.lines['done']}
+    ended = {command: time for command, time, *_ in history.lines['done'] + history.lines['result-lost']}
     # (began, ended, places before it, place after it, name)
     calls = [(began, end, place, place, 'a read') for _, began, end, place in history.lines['read']]
     calls += [(history.began[command], ended.get(command, math.inf), place - 1, place, f'command {command}')
@@ -114,6 +117,7 @@ def check_rules():
             (at_most_once, 'applied 3 7 7 2 100\n'),
             (at_most_once, 'applied 3 9 7 2 100\n'),
             (true_answers, 'submit 9 0 1\ndone 9 40 3 0\n'),
+            (true_answers, 'result-lost 9 40\n'),
             (true_answers, 'not-done 8 40 0 0\n'),
             (true_answers, 'local-read 7 30 31 2\n'),
             (thread_order, 'submit 8 1 10\nsubmit 7 1 11\n'),

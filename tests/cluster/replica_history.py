@@ -14,6 +14,7 @@ import time
 
 sys.dont_write_bytecode = True
 import history_rules  # noqa: E402
+import history_sqlite  # noqa: E402
 
 MEMBERS = 1, 2, 3
 PATIENCE_SECONDS = 60
@@ -73,10 +74,13 @@ class Cluster:
     def stop(self, number, *members):
         self.send(number, *members)
         for member in members:
-            code = self.processes[member].wait(2 * PATIENCE_SECONDS)
-            del self.processes[member]
-            if code != (-signal.SIGKILL if number == signal.SIGKILL else 0):
-                raise Failure(f'member {member} ended with {code}')
+            self.await_end(member, -signal.SIGKILL if number == signal.SIGKILL else 0)
+
+    def await_end(self, member, expected):
+        code = self.processes[member].wait(2 * PATIENCE_SECONDS)
+        del self.processes[member]
+        if code != expected:
+            raise Failure(f'member {member} ended with {code}')
 
     def status(self, member):
         """Returns the leader that a member knows, and how many commands it got done since its start."""
@@ -206,6 +210,8 @@ def run(cluster, options):
             print('dgraft cluster key 1', os.urandom(32).hex(), file=file)
     if options.relay:
         cluster.start_relay()
+    if options.sqlite:
+        history_sqlite.prepare(cluster)
     cluster.start(*MEMBERS)
     cluster.progress()
     if options.relay:
@@ -216,10 +222,12 @@ def run(cluster, options):
             cluster.set_way(f'{way} lose=3 reorder=10')
     until = time.monotonic() + options.seconds
     while True:
-        (upgrade if options.old else strike)(cluster)
+        (history_sqlite.strike if options.sqlite else upgrade if options.old else strike)(cluster)
         if time.monotonic() >= until:
             break
     cluster.progress()
+    if options.sqlite:
+        history_sqlite.await_equal_databases(cluster)
     cluster.stop(signal.SIGUSR1, 1)  # a member needs the others for its last command
     cluster.start(1)
     cluster.progress()
@@ -229,12 +237,14 @@ def run(cluster, options):
     cluster.stop(signal.SIGKILL, 1, 3)
 
 
-def check():
+def check(options):
     history = history_rules.read(glob.glob('history-*'))
     print(', '.join(f'{count} {kind}' for kind, count in sorted(history.counts.items())))
     violations = history_rules.violations(history)
     violations += [f'the history has no call of the kind "{kind}"'
                    for kind in ('done', 'done by a retry', 'unknown', 'read') if history.counts[kind] == 0]
+    if options.sqlite:
+        violations += history_sqlite.violations(history)
     if violations:
         raise Failure('\n'.join(violations[:10]))
 
@@ -245,10 +255,12 @@ def main():
     parser.add_argument('--relay', type=os.path.abspath, help='dgraft_relay: lose, repeat and reorder datagrams')
     parser.add_argument('--key', action='store_true', help='give the members a key')
     parser.add_argument('--old', type=os.path.abspath, help='history_member of a release: upgrade it; needs --relay')
+    parser.add_argument('--sqlite', action='store_true', help='for members built with HISTORY_SQLITE: faults strike '
+                        'inside their functions; with --old, one member stays old, and no relay is needed')
     parser.add_argument('--seconds', type=float, default=0, help='repeat the faults for this long (each strikes once)')
     parser.add_argument('--seed', type=int, default=1, help='decides the order of the faults (1)')
     options = parser.parse_args()
-    if options.old and not options.relay:
+    if options.old and not options.relay and not options.sqlite:
         parser.error('--old needs --relay')
     history_rules.check_rules()
     random.seed(options.seed)
@@ -257,7 +269,7 @@ def main():
     cluster = Cluster(options)
     try:
         run(cluster, options)
-        check()
+        check(options)
     except (Failure, subprocess.SubprocessError) as failure:
         subprocess.run(['tail', '-n', '20', *sorted(glob.glob('log-*'))], stdin=subprocess.DEVNULL)
         sys.exit(f'FAILED: {failure}\nthe files are kept in {work}')

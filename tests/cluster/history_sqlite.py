@@ -1,0 +1,149 @@
+"""The faults and checks of replica_history.py for members that keep their state in SQLite (history_database.h)."""
+import contextlib
+import glob
+import os
+import pathlib
+import random
+import signal
+import sqlite3
+
+MEMBERS = 1, 2, 3
+KILLS = 'kill-in-commit', 'kill-after-commit', 'kill-in-save'
+LOSSES = 'lose-in-apply', 'lose-in-commit', 'lose-in-save', 'lose-in-look', 'lose-in-thread'
+REQUIRED = *KILLS, *LOSSES, 'kill-in-load', 'loaded', 'kept-reply'  # kinds of lines in the history
+TAIL_ENTRIES = 1024  # that a log keeps before its snapshot
+
+
+def connect(member):
+    return contextlib.closing(sqlite3.connect(f'file:n{member}.db?mode=ro', uri=True, timeout=60))
+
+
+def rows(member):
+    with connect(member) as database:
+        return database.execute('SELECT place, command FROM commands ORDER BY place').fetchall()
+
+
+def arm(member, fault):
+    print(f'member {member}: {fault}', flush=True)
+    path = pathlib.Path(f'fault-{member}-{fault}')
+    path.touch()
+    return path
+
+
+def inflict(cluster, member, fault):
+    path = arm(member, fault)
+    cluster.wait_until(lambda: not path.exists(), f'{path} strikes')
+
+
+def restart_after_kill(cluster, member):
+    cluster.await_end(member, -signal.SIGKILL)
+    cluster.start(member)
+    cluster.progress()
+
+
+def snapshot_index(member):
+    return max((int(name.split('-')[1]) for name in glob.glob(f'n{member}/snapshot-*-*')), default=0)
+
+
+def newest_index(cluster, member):
+    lines = pathlib.Path(f'history-{cluster.start_of[member]}').read_text().split('\n')[:-1]
+    return next((int(line.split()[3]) for line in reversed(lines) if line.startswith('applied ')), 0)
+
+
+def leave_behind(cluster, absent):
+    """Waits until the others have deleted entries that a stopped member lacks, so that it needs a snapshot."""
+    others = [member for member in MEMBERS if member != absent]
+    goal = newest_index(cluster, cluster.progress(others)) + TAIL_ENTRIES + 200
+    for member in others:
+        cluster.wait_until(lambda: newest_index(cluster, member) > goal, 'the log grows')
+        inflict(cluster, member, 'save-now')
+    cluster.wait_until(lambda: min(map(snapshot_index, others)) > goal, 'the others save')
+    cluster.progress(others)
+
+
+def lose_transactions(cluster, member):
+    """Puts an older copy in place of the database, as a power cut does with commits that were not synced."""
+    print(f'member {member} loses its last transactions', flush=True)
+    with connect(member) as database, contextlib.closing(sqlite3.connect('older.db')) as older:
+        older.execute('PRAGMA synchronous = OFF')
+        database.backup(older)
+    cluster.progress()
+    cluster.stop(signal.SIGKILL, member)
+    for name in glob.glob(f'n{member}.db*'):
+        os.remove(name)
+    os.rename('older.db', f'n{member}.db')
+    cluster.start(member)
+
+
+def kill_in_received_load(cluster, member):
+    cluster.stop(signal.SIGKILL, member)
+    leave_behind(cluster, member)
+    arm(member, 'kill-in-load')
+    cluster.start(member)
+    restart_after_kill(cluster, member)
+
+
+def pause_until_behind(cluster, member):
+    """The member's calls under way get their results from a snapshot."""
+    print(f'member {member} is paused until it needs a snapshot', flush=True)
+    cluster.send(signal.SIGSTOP, member)
+    leave_behind(cluster, member)
+    cluster.send(signal.SIGCONT, member)
+
+
+def prepare(cluster):
+    """Member 3 runs the release, if there is one. The others lose their state before they have saved it."""
+    for member in (1, 2) if cluster.options.old else MEMBERS:
+        cluster.programs[member] = cluster.options.member
+        arm(member, 'lose-in-apply')
+
+
+def strike(cluster):
+    current = [member for member in MEMBERS if cluster.programs[member] == cluster.options.member]
+
+    def victim():
+        leader = cluster.progress()
+        return leader if leader in current and random.random() < 0.5 else random.choice(current)
+
+    # A member pauses before it rebuilds its state a second time, so a start comes before each loss.
+    for fault, loss in zip(random.sample([*KILLS, lose_transactions, kill_in_received_load], 5), LOSSES):
+        member = victim()
+        if callable(fault):
+            fault(cluster, member)
+        else:
+            arm(member, fault)
+            restart_after_kill(cluster, member)
+        cluster.progress()
+        inflict(cluster, member, loss)
+    member = victim()
+    cluster.wait_until(lambda: snapshot_index(member) > 0, f'member {member} saves')
+    arm(member, 'kill-in-load')
+    arm(member, 'lose-in-commit')
+    restart_after_kill(cluster, member)
+    pause_until_behind(cluster, 3)
+    if cluster.options.old:  # a leader of the release sends its snapshot
+        cluster.progress()
+        cluster.stop(signal.SIGTERM, 1)
+        leave_behind(cluster, 1)
+        cluster.stop(signal.SIGKILL, 2)
+        cluster.start(1)
+        cluster.progress([1, 3])
+        cluster.start(2)
+
+
+def await_equal_databases(cluster):
+    rest = pathlib.Path('rest')
+    rest.touch()
+    cluster.wait_until(lambda: rows(1) == rows(2) == rows(3) != [], 'the databases are equal')
+    print(f'the databases have the same {len(rows(1))} rows')
+    rest.unlink()
+
+
+def violations(history):
+    applied = sorted(history.command_at.items())
+    for member in MEMBERS:
+        stored = rows(member)
+        if stored != applied[:len(stored)]:
+            yield f'the database of member {member} does not have the commands that were applied'
+        yield from (line for line in pathlib.Path(f'log-{member}').read_text().splitlines() if ' differ' in line)
+    yield from (f'the history has no line "{kind}"' for kind in REQUIRED if history.counts[kind] == 0)
