@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { WINDOW_BYTES = 262144 };
+enum { WINDOW_BYTES = 262144, WHOLE_BATCH_BYTES = 8 << 20 };
 
 /* The facts that the table was given, and its verdict. */
 struct dgraft_judgement {
@@ -715,6 +715,7 @@ enum dgraft_status dgraft_recover(struct dgraft_disk *disk, const struct dgraft_
     pass.out = out;
     pass.why = why;
     pass.scan.records = records;
+    pass.scan.whole_bytes = WHOLE_BATCH_BYTES;
     pass.plan = &pass.plans[0];
     pass.last = &pass.plans[1];
     dgraft_window_init(&pass.scan.window, disk, WINDOW_BYTES);
