@@ -54,6 +54,11 @@ bool dgraft_driver_is_removed(const struct dgraft_driver *driver)
     return (told || logged) && (driver->progress.caught_up || !dgraft_driver_hears_leader(driver));
 }
 
+bool dgraft_driver_compacts(const struct dgraft_driver *driver)
+{
+    return !driver->base.health.poisoned && (driver->log.forget != 0 || driver->snapshotter.drop);
+}
+
 bool dgraft_driver_rebuilds(const struct dgraft_driver *driver)
 {
     return dgraft_applier_rebuilds(&driver->applier);

@@ -171,6 +171,9 @@ bool dgraft_driver_hears_leader(const struct dgraft_driver *driver);
 /* Returns whether the program has reported its state as lost, and that is not rebuilt yet. */
 bool dgraft_driver_rebuilds(const struct dgraft_driver *driver);
 
+/* Returns whether files that a snapshot has made unnecessary are still to be removed. */
+bool dgraft_driver_compacts(const struct dgraft_driver *driver);
+
 enum driver_standing {
     STANDING_TAKES_PART = 0, /* or will do so again by itself */
     STANDING_REMOVED,

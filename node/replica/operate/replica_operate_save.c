@@ -15,6 +15,9 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_calls_release(call, 1);
     } else if (status->core.snapshot.position.index >= save->save_index && !status->files_lost) {
+        if (call->replica->program.commit != NULL && dgraft_driver_compacts(driver)) {
+            return false; /* if the program ended now, its next starts would read all of the old log */
+        }
         dgraft_operate_end(call, DGRAFT_REPLICA_DONE, "%s", "");
     } else if (status->poisoned) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, CANNOT_SAVE_TEXT, status->poisoned_why.text);
