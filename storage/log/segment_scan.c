@@ -95,6 +95,24 @@ int dgraft_scan_zeros(struct dgraft_scan *scan, uint64_t offset, uint64_t *nonze
     return 0;
 }
 
+/* Finds out whether any byte from `offset` on is not zero. In a segment that is used again, one of the first is. */
+static int find_nonzero(struct dgraft_scan *scan, uint64_t offset, bool *found)
+{
+    int error = 0;
+    *found = false;
+    while (offset < scan->window.file_bytes && !*found) {
+        const uint64_t left = scan->window.file_bytes - offset;
+        const size_t size = left < STEP_BYTES ? (size_t)left : STEP_BYTES;
+        const uint8_t *bytes = dgraft_window_view(&scan->window, offset, size, &error);
+        if (bytes == NULL) {
+            return error;
+        }
+        *found = !dgraft_all_zero(bytes, size);
+        offset += size;
+    }
+    return 0;
+}
+
 int dgraft_scan_later(struct dgraft_scan *scan, uint64_t offset, uint64_t number, uint64_t *found)
 {
     struct dgraft_place place = {scan->store, scan->sequence, 0};
@@ -154,11 +172,11 @@ int dgraft_scan_torn(struct dgraft_scan *scan, const struct dgraft_scanned *torn
  * used, and a few wrong bytes are no batch. */
 static int find_batches(struct dgraft_scan *scan, uint64_t older, bool empty, bool *found)
 {
-    uint64_t end = DGRAFT_BLOCK_BYTES;
+    bool written;
     uint64_t later = 0;
-    int error = dgraft_scan_zeros(scan, DGRAFT_BLOCK_BYTES, &end);
+    int error = find_nonzero(scan, DGRAFT_BLOCK_BYTES, &written);
     *found = false;
-    if (error != 0 || end == DGRAFT_BLOCK_BYTES) {
+    if (error != 0 || !written) {
         return error;
     }
     const uint64_t behind = scan->window.file_bytes - DGRAFT_BLOCK_BYTES;
@@ -381,9 +399,7 @@ static int walk_records(struct dgraft_scan *scan, struct dgraft_batch *batch, st
 /* Checks whether other bytes follow a header of zeros, or the last bytes of a file, in which no header fits. */
 static int look_behind(struct dgraft_scan *scan, uint64_t offset, struct dgraft_scanned *out)
 {
-    uint64_t nonzero_end;
-    const int error = dgraft_scan_zeros(scan, offset, &nonzero_end);
-    out->behind = nonzero_end != offset;
+    const int error = find_nonzero(scan, offset, &out->behind);
     if (!out->behind || out->batch.refusal == DGRAFT_REFUSAL_EMPTY) {
         out->look = DGRAFT_LOOK_NOTHING;
         out->batch.refusal = DGRAFT_REFUSAL_EMPTY;
