@@ -14,6 +14,10 @@ REQUIRED = *KILLS, *LOSSES, 'kill-in-load', 'loaded', 'kept-reply'  # kinds of l
 TAIL_ENTRIES = 1024  # that a log keeps before its snapshot
 
 
+def others(member):
+    return [other for other in MEMBERS if other != member]
+
+
 def connect(member):
     return contextlib.closing(sqlite3.connect(f'file:n{member}.db?mode=ro', uri=True, timeout=60))
 
@@ -45,20 +49,30 @@ def snapshot_index(member):
     return max((int(name.split('-')[1]) for name in glob.glob(f'n{member}/snapshot-*-*')), default=0)
 
 
+def history_text(cluster, member):
+    return pathlib.Path(f'history-{cluster.start_of[member]}').read_text()
+
+
+def lose_state(cluster, member, fault):
+    inflict(cluster, member, fault)
+    cluster.wait_until(lambda: 'loaded ' in history_text(cluster, member).partition(fault)[2],
+                       f'member {member} replaces its state')
+
+
 def newest_index(cluster, member):
-    lines = pathlib.Path(f'history-{cluster.start_of[member]}').read_text().split('\n')[:-1]
+    lines = history_text(cluster, member).split('\n')[:-1]
     return next((int(line.split()[3]) for line in reversed(lines) if line.startswith('applied ')), 0)
 
 
 def leave_behind(cluster, absent):
     """Waits until the others have deleted entries that a stopped member lacks, so that it needs a snapshot."""
-    others = [member for member in MEMBERS if member != absent]
-    goal = newest_index(cluster, cluster.progress(others)) + TAIL_ENTRIES + 200
-    for member in others:
+    present = others(absent)
+    goal = newest_index(cluster, cluster.progress(present)) + TAIL_ENTRIES + 200
+    for member in present:
         cluster.wait_until(lambda: newest_index(cluster, member) > goal, 'the log grows')
         inflict(cluster, member, 'save-now')
-    cluster.wait_until(lambda: min(map(snapshot_index, others)) > goal, 'the others save')
-    cluster.progress(others)
+    cluster.wait_until(lambda: min(map(snapshot_index, present)) > goal, 'the others save')
+    cluster.progress(present)
 
 
 def lose_transactions(cluster, member):
@@ -84,11 +98,16 @@ def kill_in_received_load(cluster, member):
 
 
 def pause_until_behind(cluster, member):
-    """The member's calls under way get their results from a snapshot."""
+    """The member's calls under way get their results from a snapshot, which lacks those that a start has skipped."""
     print(f'member {member} is paused until it needs a snapshot', flush=True)
+    loads = history_text(cluster, member).count('loaded ')
     cluster.send(signal.SIGSTOP, member)
+    cluster.progress(others(member))
+    cluster.stop(signal.SIGKILL, *others(member))
+    cluster.start(*others(member))
     leave_behind(cluster, member)
     cluster.send(signal.SIGCONT, member)
+    cluster.wait_until(lambda: history_text(cluster, member).count('loaded ') > loads, f'member {member} loads')
 
 
 def prepare(cluster):
@@ -114,7 +133,7 @@ def strike(cluster):
             arm(member, fault)
             restart_after_kill(cluster, member)
         cluster.progress()
-        inflict(cluster, member, loss)
+        lose_state(cluster, member, loss)
     member = victim()
     cluster.wait_until(lambda: snapshot_index(member) > 0, f'member {member} saves')
     arm(member, 'kill-in-load')

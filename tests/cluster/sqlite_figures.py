@@ -88,6 +88,9 @@ def measure(options):
             report(f'longest write, {write_ns / 1e6:.0f} ms, against the save, {save_ns / 1e6:.0f} ms',
                    write_ns / save_ns, most=0.05)
         report('saving: more memory, MB', member.peak_mb() - empty_mb, most=64)
+        member.ask('save', 0)
+    with Member(options) as member:  # its segments were used before
+        measure_start(member, 0, empty_mb)
         member.ask('add', 2, address(2))
         with Member(options, 2) as receiver:
             received, _, loads = receiver.ask('read', 0)
