@@ -89,7 +89,7 @@ static enum dgraft_replica_end report_operation(const struct call *call, enum co
 static bool has_lost_result(const struct call *call)
 {
     const struct dgraft_remembered *lost = dgraft_sessions_lost_answer();
-    return !call->reply.known && call->size == lost->size && memcmp(call->bytes, lost->bytes, lost->size) == 0;
+    return !call->delivered && call->size == lost->size && memcmp(call->bytes, lost->bytes, lost->size) == 0;
 }
 
 enum dgraft_replica_end dgraft_calls_report(struct call *call, enum command_state state,
