@@ -13,7 +13,7 @@
  * leader's number and its count of DONE commands in the file status-START.
  *
  * SIGTERM closes it with calls under way. SIGUSR1 makes it wait for its calls, get one more command done, and close.
- * With the header of version 0.1.1 it makes blocking calls only. No new call begins while a file `rest` exists.
+ * With the header of version 0.1.1 it makes blocking calls only. Its threads rest while a file rest-ID exists.
  *
  * With HISTORY_SQLITE the state is in a database (history_database.h), and large results are replies. */
 #include "history_database.h"
@@ -480,7 +480,8 @@ static int report_status_until_signal(int file, const sigset_t *signals)
 #ifdef HISTORY_SQLITE
         database_watch(replica, &status);
 #endif
-        atomic_store(&resting, access("rest", F_OK) == 0);
+        (void)snprintf(line, sizeof line, "rest-%u", status.id);
+        atomic_store(&resting, access(line, F_OK) == 0);
         const int size = snprintf(line, sizeof line, "%2u %10u\n", status.leader, atomic_load(&done_count));
         CHECK(pwrite(file, line, (size_t)size, 0) == size, "cannot write the status");
         received = sigtimedwait(signals, NULL, &(struct timespec){.tv_nsec = 20000000});

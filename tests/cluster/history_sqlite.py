@@ -151,11 +151,10 @@ def strike(cluster):
 
 
 def await_equal_databases(cluster):
-    rest = pathlib.Path('rest')
-    rest.touch()
+    cluster.rest(MEMBERS)
     cluster.wait_until(lambda: rows(1) == rows(2) == rows(3) != [], 'the databases are equal')
     print(f'the databases have the same {len(rows(1))} rows')
-    rest.unlink()
+    cluster.rest([])
 
 
 def violations(history):

@@ -4,6 +4,7 @@ checks what their callers were told (history_rules.py). A failure keeps the dire
 import argparse
 import glob
 import os
+import pathlib
 import random
 import shutil
 import signal
@@ -101,6 +102,15 @@ class Cluster:
                 raise Failure(f'waited in vain until {what}')
             time.sleep(0.01)
 
+    def rest(self, members):
+        """Lets only the other members begin calls."""
+        for member in MEMBERS:
+            path = pathlib.Path(f'rest-{member}')
+            if member in members:
+                path.touch()
+            else:
+                path.unlink(missing_ok=True)
+
     def progress(self, members=MEMBERS):
         """Waits until these members get commands done under one of them, and returns that leader."""
         goals = {member: self.status(member)[1] + 20 for member in members}
@@ -108,11 +118,14 @@ class Cluster:
 
         def reached():
             statuses = {member: self.status(member) for member in members}
+            if self.options.sqlite:  # on a busy machine, a member catches up hardly faster than the others write
+                self.rest([member for member, (_, done) in statuses.items() if done > goals[member] + 100])
             leaders.clear()
             leaders.update(leader for leader, _ in statuses.values())
             return (len(leaders) == 1 and leaders <= set(members) and
                     all(done >= goals[member] for member, (_, done) in statuses.items()))
         self.wait_until(reached, f'members {members} get commands done')
+        self.rest([])
         return leaders.pop()
 
     def end(self):
