@@ -18,3 +18,6 @@ target_link_options(make_corpus_wire PRIVATE -fsanitize=fuzzer-no-link)
 dgraft_fuzzer(udp INPUT_BYTES_MAX 384 COVERS "UDP datagrams, path MTU probes and ICMP reports"
               SOURCES fuzz_udp.c RIG fake_sockets.c numeric_hosts.c
               LINKS dgraft::wire INCLUDES ${PROJECT_SOURCE_DIR}/wire/transport)
+
+dgraft_fuzzer(leaders INPUT_BYTES_MAX 256 COVERS "the list of members that should lead"
+              SOURCES fuzz_leaders.c LINKS dgraft::wire)

@@ -47,7 +47,8 @@ enum dgraft_node_frame_type {
     DGRAFT_FRAME_EXTRAS = 27       /* follows a chunk of a snapshot that had no room for its extras */
 };
 
-/* Features that version 0.1.0 did not have when it was released first. New ones are added at the end. */
+/* Features that version 0.1.0 did not have when it was released first. The other bits are in use, too: see
+ * docs/wire-format.md. */
 enum dgraft_understands {
     DGRAFT_UNDERSTANDS_ABOUT = 1,
     DGRAFT_UNDERSTANDS_LONG_NAMES = 2, /* addresses of more than 63 characters: version 2 of a membership's payload */

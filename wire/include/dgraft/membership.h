@@ -76,6 +76,20 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_members_parse(const char *text, struct
 DGRAFT_MUST_USE enum dgraft_status dgraft_members_parse_stored(const char *text, struct dgraft_members *out, char *why,
                                                                size_t why_bytes);
 
+/* The members that should lead, the best first. */
+struct dgraft_leaders {
+    uint32_t count; /* 0: any voter */
+    dgraft_node_id ids[DGRAFT_MEMBERS_MAX];
+};
+
+/* Parses ids that are separated by commas or spaces: "1,2". NULL and "" are the empty list. Returns OK; or CONFIG, an
+ * empty list, and in `why` one sentence. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_leaders_parse(const char *text, struct dgraft_leaders *out, char *why,
+                                                        size_t why_bytes);
+
+/* Returns how many members of the list are better than this one: `count` if it is not in the list. */
+uint32_t dgraft_leaders_rank(const struct dgraft_leaders *leaders, dgraft_node_id id);
+
 /* Returns the cluster's number: the XXH3-64 of its name and initial members, never 0. Initial members that were
  * formatted with different lists of members belong to different clusters. They refuse each other's frames, which
  * prevents them from sharing a log while their first entries differ. */
