@@ -20,7 +20,7 @@ node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c base_
 node_folder(driver/log log.c log_append.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c
     record_arena.c)
 node_folder(driver/peers peers_admission.c peers_configured.c peers_fingerprint.c peers_leader.c peers_members.c
-    peers_notices.c peers_reports.c peers_routes.c peers_silence.c peers_table.c)
+    peers_handover.c peers_notices.c peers_reports.c peers_routes.c peers_silence.c peers_table.c)
 node_folder(driver/send frame_send.c sender.c sender_answers.c sender_appends.c sender_fetched.c sender_flow.c
     sender_frames.c)
 node_folder(driver/requests change_check.c requests.c requests_changes.c requests_encode.c requests_inbox.c
@@ -35,7 +35,7 @@ node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early
     snapshotter_receive.c snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_flight.c driver_forward.c driver_health.c
     driver_leave.c driver_receive.c driver_reopen.c driver_stalls.c driver_standing.c driver_start.c driver_status.c
-    driver_step.c driver_stop.c driver_turn.c driver_watch.c options_check.c)
+    driver_step.c driver_stop.c driver_turn.c driver_watch.c driver_leaders.c options_check.c)
 node_folder(restore node_format.c restore.c restore_source.c restore_state.c stored_base.c stored_state.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c
     admin_upgrade.c admin_verdicts.c)
@@ -44,7 +44,7 @@ node_folder(client kv_address.c kv_calls.c kv_client.c kv_client_answer.c kv_cli
     kv_threads.c name_lookup.c)
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
     node_machine.c)
-node_folder(replica/base replica_base.c replica_describe.c replica_unsettled.c)
+node_folder(replica/base replica_base.c replica_describe.c replica_leader.c replica_unsettled.c)
 node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c
     replica_call_wait.c replica_submit.c)
 node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)

@@ -63,6 +63,9 @@ enum dgraft_status dgraft_driver_open(const struct dgraft_driver_options *option
     }
     status = open_modules(driver, options, now_ns, why);
     if (status == DGRAFT_OK) {
+        status = dgraft_options_read_leaders(options->leaders, &driver->leaders.list, why);
+    }
+    if (status == DGRAFT_OK) {
         status = dgraft_log_open_storage(&driver->log, why);
     }
     if (status == DGRAFT_OK) {

@@ -51,7 +51,7 @@ void dgraft_driver_note_message(struct dgraft_driver *driver, const struct dgraf
 }
 
 /* A new leader knows what is committed only when an entry of its own term is [§6.4]. */
-static bool has_applied_this_term(const struct dgraft_driver *driver)
+bool dgraft_driver_applied_this_term(const struct dgraft_driver *driver)
 {
     struct dgraft_core_status core;
     dgraft_core_status(driver->core, &core);
@@ -72,7 +72,8 @@ static struct driver_progress progress_at(const struct dgraft_driver *driver, dg
         progress.caught_up = progress.caught_up && in_time && !progress.idle; /* idle: the state was cleared */
         return progress;
     }
-    progress.caught_up = (in_time || applied >= commit) && (progress.caught_up || has_applied_this_term(driver));
+    progress.caught_up =
+        (in_time || applied >= commit) && (progress.caught_up || dgraft_driver_applied_this_term(driver));
     progress.idle = applied >= commit;
     progress.goal = commit;
     progress.goal_at_ns = now_ns;

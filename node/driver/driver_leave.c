@@ -60,10 +60,14 @@ void dgraft_driver_continue_leaving(struct dgraft_driver *driver)
         begin_stage(driver, LEAVING_SESSIONS);
     }
     if (leaving->stage == LEAVING_SESSIONS && !waits_for_sessions(driver)) {
+        begin_stage(driver, LEAVING_OFFERS);
+    }
+    if (leaving->stage == LEAVING_OFFERS && !dgraft_driver_awaits_offers(driver)) {
         begin_stage(driver, LEAVING_LEADERSHIP);
     }
     if (leaving->stage == LEAVING_LEADERSHIP && !waits_for_successor(driver)) {
         leaving->stage = LEAVING_DONE;
-        leaving->left(leaving->context, leaving->transferred && !driver->base.leads ? driver->forwarder.leader : 0);
+        const bool handed_over = (leaving->preferred || leaving->transferred) && !driver->base.leads;
+        leaving->left(leaving->context, handed_over ? driver->forwarder.leader : 0);
     }
 }

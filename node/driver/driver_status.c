@@ -91,6 +91,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->log_time_ahead_ns = dgraft_log_time_ahead_ns(&driver->log);
     dgraft_applier_report_comparison(&driver->applier, &status->comparison);
     dgraft_peers_report_silence(&driver->peers, status);
+    dgraft_driver_report_leaders(driver, status);
     dgraft_driver_judge_health(driver, status);
 }
 

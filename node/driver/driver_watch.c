@@ -48,6 +48,7 @@ void dgraft_driver_watch_health(struct dgraft_driver *driver)
     const dgraft_time_ns since_ns = driver->base.now_ns - driver->watch.looked_at_ns;
     const dgraft_time_ns passed_ns = since_ns < most_ns ? since_ns : most_ns; /* this node may have been paused */
     dgraft_driver_note_progress(driver);
+    dgraft_driver_prefer_leaders(driver);
     if (passed_ns < LOOK_EVERY_NS) {
         return;
     }

@@ -69,6 +69,10 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
     }
     replica->id = options->id != 0 ? options->id : 1;
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
+    struct dgraft_leaders leaders; /* a wrong list is refused before the first start waits for others */
+    if (dgraft_leaders_parse(options->leaders, &leaders, why->text, sizeof why->text) != DGRAFT_OK) {
+        return false;
+    }
     if (options->members != NULL) {
         if (dgraft_members_parse_stored(options->members, replica->list, why->text, sizeof why->text) != DGRAFT_OK) {
             return false;
@@ -167,6 +171,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
         .snapshot_log_bytes = saves ? SNAPSHOT_LOG_BYTES : 0,
         .program = replica->program.program,
         .addresses = replica->program.members,
+        .leaders = replica->program.leaders,
         .admin = answers_raftctl(&replica->program),
         .keep_log_ns = 1000 * REPLICA_MS * replica->program.keep_log_seconds,
         .forward = true};

@@ -91,6 +91,7 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
         dgraft_replica_answer_initial_members(driver, request);
         return;
     case REPLICA_JOIN:
+    case REPLICA_LEARN:
         dgraft_replica_answer_join(replica, driver, request);
         return;
     case REPLICA_OPERATE:

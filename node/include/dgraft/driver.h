@@ -369,6 +369,8 @@ struct dgraft_driver_options {
     /* Accepts commands on any member, and forwards them to the leader: see `forward` in struct dgraft_node_options. */
     bool forward;
     struct dgraft_own_metrics metrics; /* optional */
+    /* The members that should lead: see `leaders` in struct dgraft_node_options. Borrowed for the call. */
+    const char *leaders;
 };
 
 /* Opens directory and core. Returns CONFIG if the options cannot work, or what dgraft_storage_open, dgraft_config_check
@@ -608,6 +610,8 @@ struct dgraft_driver_status {
     bool keeps_snapshot;           /* for that reason it makes no snapshot, until its log grows too long */
     uint64_t reads_waiting;        /* that a turn has taken */
     struct dgraft_history history; /* all zero until there is a snapshot */
+    struct dgraft_leaders leaders; /* from the options */
+    bool stands_in;                /* the leader is not in that list, and hands over when it can */
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

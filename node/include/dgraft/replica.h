@@ -97,6 +97,9 @@ struct dgraft_replica_options {
      * theirs. Or start all members with the longer list, but that does not bring back a member that was removed. If a
      * single member may get others later, give it a list of one from the beginning.
      *
+     * "4=HOST:PORT/learner" has the state, and can submit and read, but neither votes nor leads. The list decides that
+     * only when a member begins or joins; later, use dgraft_replica_set_votes.
+     *
      * If members get new addresses, correct the list, and start all members again with it, one by one or together. Any
      * number of them may move at once. A member that still has the old list takes part, too. */
     const char *members;
@@ -162,7 +165,9 @@ struct dgraft_replica_options {
     unsigned election_timeout_ms;
 
     /* Is told when another member leads, or none (0). It may make calls that do not wait. If leaders change quickly, it
-     * is told only of the newest. NULL: not needed. */
+     * is told only of the newest. It is told that this member leads only when all commands that were done before are
+     * applied here, and 0 until then; the status does not wait for that. It is told again for each new term of this
+     * member, perhaps without another call between. NULL: not needed. */
     void (*leader_changed)(void *state, struct dgraft_replica *replica, unsigned leader);
 
     /* Whether this member answers raftctl: status, changes of the members, transfer, snapshot and backup. With a
@@ -216,7 +221,8 @@ struct dgraft_replica_options {
     bool (*clear)(void *state);
 
     /* The members that should lead, the best first: "1,2". Give all members the same list. Another voter leads only until
-     * one of these is healthy and has caught up. NULL: any voter. */
+     * one of these is healthy and has caught up, so work that is meant for them should check `stands_in` in the status.
+     * `leaders` in node.h has the details. NULL: any voter. */
     const char *leaders;
 
     /* dgraft_replica_open gives up soon after *cancel_start has become non-zero. Another thread or a signal handler may
@@ -463,7 +469,7 @@ void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why);
  *
  * These calls work on any member. Like dgraft_replica_submit they wait for `timeout_ms` at most (0: 10,000), return
  * when the replica closes, and are refused in your functions. `result` may be NULL; only its `why` is changed. After
- * UNKNOWN, make the same call again on the same replica: it is a retry, and continues the earlier one. The first four
+ * UNKNOWN, make the same call again on the same replica: it is a retry, and continues the earlier one. The first five
  * need a majority, and a leader of version 0.2.0 or later.
  *
  * DONE means that the result was in force during the call, and that this member's status has shown it. NOT_DONE means
@@ -471,7 +477,8 @@ void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why);
  * exceptions. */
 
 /* Adds a member with a number from 1 to 64, which the others reach at `address`, "HOST:PORT". Start it before or after
- * this call, with a list that has its address and those of the others. It votes once it has caught up. */
+ * this call, with a list that has its address and those of the others. It votes once it has caught up, unless
+ * `address` ends in "/learner". */
 enum dgraft_replica_end dgraft_replica_add_member(struct dgraft_replica *replica, unsigned id, const char *address,
                                                   struct dgraft_replica_result *result, unsigned timeout_ms);
 
@@ -481,7 +488,13 @@ enum dgraft_replica_end dgraft_replica_add_member(struct dgraft_replica *replica
 enum dgraft_replica_end dgraft_replica_remove_member(struct dgraft_replica *replica, unsigned id,
                                                      struct dgraft_replica_result *result, unsigned timeout_ms);
 
-/* Makes member `id` the leader; 0: any other than the present one. */
+/* Makes a member a voter or a learner. As after dgraft_replica_add_member, a new voter votes once it has caught up, which
+ * may be after DONE. A leader that loses its vote hands over. Taking a vote is refused if the remaining voters that
+ * answer would not be a majority. */
+enum dgraft_replica_end dgraft_replica_set_votes(struct dgraft_replica *replica, unsigned id, bool votes,
+                                                 struct dgraft_replica_result *result, unsigned timeout_ms);
+
+/* Makes member `id` the leader; 0: any other than the present one. If `leaders` prefers another, that soon takes over. */
 enum dgraft_replica_end dgraft_replica_transfer(struct dgraft_replica *replica, unsigned id,
                                                 struct dgraft_replica_result *result, unsigned timeout_ms);
 

@@ -59,6 +59,8 @@ static const struct dgraft_replica_sizes dgraft_replica_header_sizes = {
       struct dgraft_replica_result *result, unsigned timeout_ms), replica, id, address, result, timeout_ms) \
     X(remove_member, enum dgraft_replica_end, return, (struct dgraft_replica *replica, unsigned id, \
       struct dgraft_replica_result *result, unsigned timeout_ms), replica, id, result, timeout_ms) \
+    X(set_votes, enum dgraft_replica_end, return, (struct dgraft_replica *replica, unsigned id, bool votes, \
+      struct dgraft_replica_result *result, unsigned timeout_ms), replica, id, votes, result, timeout_ms) \
     X(transfer, enum dgraft_replica_end, return, (struct dgraft_replica *replica, unsigned id, \
       struct dgraft_replica_result *result, unsigned timeout_ms), replica, id, result, timeout_ms) \
     X(upgrade, enum dgraft_replica_end, return, (struct dgraft_replica *replica, unsigned version, \
@@ -96,6 +98,7 @@ DGRAFT_REPLICA_SIZED(DGRAFT_REPLICA_INLINE)
 #define dgraft_replica_get_context   dgraft_replica_get_context_inline
 #define dgraft_replica_add_member    dgraft_replica_add_member_inline
 #define dgraft_replica_remove_member dgraft_replica_remove_member_inline
+#define dgraft_replica_set_votes     dgraft_replica_set_votes_inline
 #define dgraft_replica_transfer      dgraft_replica_transfer_inline
 #define dgraft_replica_upgrade       dgraft_replica_upgrade_inline
 #define dgraft_replica_save          dgraft_replica_save_inline

@@ -225,6 +225,13 @@ enum dgraft_replica_end dgraft_replica_remove_member_sized(const struct dgraft_r
     RETURN_END(dgraft_replica_remove_member_own(replica, id, result, timeout_ms));
 }
 
+enum dgraft_replica_end dgraft_replica_set_votes_sized(const struct dgraft_replica_sizes *sizes,
+                                                       struct dgraft_replica *replica, unsigned id, bool votes,
+                                                       struct dgraft_replica_result *result, unsigned timeout_ms)
+{
+    RETURN_END(dgraft_replica_set_votes_own(replica, id, votes, result, timeout_ms));
+}
+
 enum dgraft_replica_end dgraft_replica_transfer_sized(const struct dgraft_replica_sizes *sizes,
                                                       struct dgraft_replica *replica, unsigned id,
                                                       struct dgraft_replica_result *result, unsigned timeout_ms)

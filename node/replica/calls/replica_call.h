@@ -94,8 +94,7 @@ struct call_pool {
     unsigned timed;
     dgraft_time_ns expire_at_ns; /* no deadline of these calls is earlier */
     uint32_t ended;              /* bits of the callers that are still to be woken */
-    unsigned told_leader;
-    bool uses_context; /* `apply` has asked for its context */
+    bool uses_context;           /* `apply` has asked for its context */
     union {
         struct dgraft_replica_result result;            /* for `done` */
         unsigned char result_room[REPLICA_RESULT_ROOM]; /* a newer program reads zeros from the fields that it lacks */

@@ -250,12 +250,6 @@ static dgraft_time_ns expiry_due_in_ns(struct dgraft_replica *replica)
                                             : time_until(replica, replica->pool->expire_at_ns);
 }
 
-static bool has_new_leader(struct dgraft_replica *replica)
-{
-    return replica->program.leader_changed != NULL && replica->pool->told_leader != atomic_load(&replica->leader) &&
-           !atomic_load(&replica->closing);
-}
-
 static bool collect_calls(void *context, struct dgraft_driver *driver)
 {
     struct dgraft_replica *replica = context;
@@ -275,7 +269,7 @@ static bool collect_calls(void *context, struct dgraft_driver *driver)
         }
     }
     dgraft_calls_wake(pool);
-    return pool->ready.first != NULL || expiry_due_in_ns(replica) == 0 || has_new_leader(replica);
+    return dgraft_replica_note_leader(replica) || pool->ready.first != NULL || expiry_due_in_ns(replica) == 0;
 }
 
 static dgraft_time_ns due_in_ns(void *context)
@@ -283,7 +277,7 @@ static dgraft_time_ns due_in_ns(void *context)
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
     if (atomic_load(&pool->incoming) != NULL || atomic_load(&pool->withdrawn) || pool->ready.first != NULL ||
-        pool->ended != 0 || has_new_leader(replica)) {
+        pool->ended != 0 || dgraft_replica_has_new_leader(replica)) {
         return 0;
     }
     const dgraft_time_ns stalled_ns = stalled_due_in_ns(replica);
@@ -361,10 +355,7 @@ static void deliver_results(void *context)
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
     dgraft_replica_enter(replica, "leader_changed");
-    if (has_new_leader(replica)) {
-        pool->told_leader = atomic_load(&replica->leader);
-        replica->program.leader_changed(replica->program.state, replica, pool->told_leader);
-    }
+    dgraft_replica_tell_leader(replica);
     for (struct call *call = dgraft_calls_take_all(&pool->ready), *next; call != NULL; call = next) {
         next = call->next;
         if (dgraft_calls_is_read(call) && !run_look(call)) {
