@@ -13,6 +13,7 @@
  *   driver_step.c     passes one event through the core
  *   driver_actions.c  hands each action to its module
  *   driver_leave.c    closes sessions and hands over, before the node closes
+ *   driver_leaders.c  hands over to the members that should lead
  *   driver_status.c   the status for people and programs
  *   driver_health.c   judges whether the node is healthy
  *   driver_stalls.c   measures for how long its disk, its followers and its commits have been hanging
@@ -122,7 +123,24 @@ struct driver_watch {
     enum health_cause logged;
 };
 
-enum leaving_stage { LEAVING_NOT = 0, LEAVING_SESSIONS, LEAVING_LEADERSHIP, LEAVING_DONE };
+/* The recent handovers to a member, whether they succeeded or not. */
+struct handover_attempts {
+    uint32_t count;
+    dgraft_time_ns newest_ns;
+};
+
+struct driver_leaders {
+    struct dgraft_leaders list;
+    struct handover_attempts attempts[DGRAFT_MEMBERS_MAX]; /* by rank */
+    dgraft_node_id leader; /* the last one known, its term, and when that was first seen */
+    dgraft_term term;
+    dgraft_time_ns since_ns;
+    dgraft_index due;      /* a member that keeps up has this entry */
+    dgraft_index next_due; /* the commit index at marked_at_ns */
+    dgraft_time_ns marked_at_ns;
+};
+
+enum leaving_stage { LEAVING_NOT = 0, LEAVING_SESSIONS, LEAVING_OFFERS, LEAVING_LEADERSHIP, LEAVING_DONE };
 
 struct driver_leaving {
     atomic_bool asked; /* the next two fields are set */
@@ -130,7 +148,8 @@ struct driver_leaving {
     void *context;
     enum leaving_stage stage;
     dgraft_time_ns until_ns; /* when the stage is given up */
-    bool transferred;        /* it has begun a transfer */
+    bool transferred;        /* it has begun a transfer to any voter */
+    bool preferred;          /* it has begun one to a member of `leaders` */
 };
 
 struct dgraft_driver {
@@ -146,6 +165,7 @@ struct dgraft_driver {
     struct driver_stalls stalls;
     struct driver_watch watch;
     struct driver_leaving leaving;
+    struct driver_leaders leaders;
 
     /* The modules, from the bottom up. */
     struct base base;
@@ -167,6 +187,15 @@ static inline bool dgraft_driver_files_idle(const struct dgraft_driver *driver)
 
 /* driver_leave.c: continues what dgraft_driver_leave has begun. */
 void dgraft_driver_continue_leaving(struct dgraft_driver *driver);
+
+/* driver_leaders.c */
+
+/* Once a turn: offers to take over, or hands over. */
+void dgraft_driver_prefer_leaders(struct dgraft_driver *driver);
+/* In the stage LEAVING_OFFERS: begins a transfer to the best member that offers. Returns whether it still waits. */
+bool dgraft_driver_awaits_offers(struct dgraft_driver *driver);
+/* Fills in `leaders` and `stands_in` of a status that has its core. */
+void dgraft_driver_report_leaders(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 
 /* driver_turn.c: phases of a turn that closing needs, too. */
 void dgraft_driver_complete_write(struct dgraft_driver *driver);
@@ -227,6 +256,8 @@ void dgraft_driver_carry_out(struct dgraft_driver *driver, const struct driver_f
 
 /* Notes what a peer's message says about the leader. */
 void dgraft_driver_note_message(struct dgraft_driver *driver, const struct dgraft_message *message);
+/* Returns whether the state machine has applied an entry of the current term. */
+bool dgraft_driver_applied_this_term(const struct dgraft_driver *driver);
 /* Once a turn, after receiving and applying. */
 void dgraft_driver_note_progress(struct dgraft_driver *driver);
 /* Adds the judgement to a status that is otherwise complete. */

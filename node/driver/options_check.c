@@ -95,3 +95,10 @@ const char *dgraft_driver_options_fault(const struct dgraft_driver_options *opti
     return common_fault(&options->machine, options->directory, options->snapshot_every, options->snapshot_log_bytes,
                         options->core.election_timeout_ns);
 }
+
+enum dgraft_status dgraft_options_read_leaders(const char *text, struct dgraft_leaders *leaders, struct dgraft_why *why)
+{
+    char fault[DGRAFT_WHY_BYTES];
+    const enum dgraft_status status = dgraft_leaders_parse(text, leaders, fault, sizeof fault);
+    return status == DGRAFT_OK ? status : dgraft_why_set(why, status, "%s", fault);
+}

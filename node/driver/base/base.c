@@ -52,7 +52,8 @@ void dgraft_base_open(struct base *base, const struct dgraft_driver_options *opt
                       struct dgraft_driver *driver)
 {
     *base = (struct base){.options = *options, .driver = driver, .identity.node = options->core.self, .now_ns = now_ns};
-    base->options.addresses = NULL; /* borrowed for the call */
+    base->options.addresses = NULL; /* these are borrowed for the call */
+    base->options.leaders = NULL;
     defaults(base, now_ns);
 }
 

@@ -90,6 +90,18 @@ struct peer_notices {
     dgraft_time_ns received_at_ns;
 };
 
+/* A member's wish for a handover between it and this node (peers_handover.c). */
+struct peer_wish {
+    dgraft_time_ns at_ns;    /* when it was last received; 0: the member has none */
+    dgraft_time_ns since_ns; /* since when one process has repeated it */
+    uint32_t instance;       /* of that process */
+};
+
+struct own_wish {
+    dgraft_node_set with;
+    dgraft_time_ns sent_at_ns;
+};
+
 /* What this node has to tell the members. */
 struct own_notices {
     dgraft_node_set unheard; /* followers that do not answer it */
@@ -105,6 +117,7 @@ struct peer_record {
     struct peer_contact contact;
     struct peer_report report;
     struct peer_notices notices;
+    struct peer_wish wish;
     struct configured_address configured;
     uint64_t lag_bytes; /* as last reported */
 };
@@ -168,6 +181,7 @@ struct peers {
     struct leader_watch watch;
     dgraft_node_set watched; /* the other members, when their silence was last checked */
     struct own_notices notices;
+    struct own_wish wish;
     uint64_t frames_sent;
     struct peer_record of[DGRAFT_NODE_ID_MAX + 1]; /* by id */
 };
@@ -294,6 +308,13 @@ bool dgraft_peers_says_removed(const struct peers *peers, dgraft_node_id id);
 /* Returns the other members that have said lately that they cannot store or vote. */
 dgraft_node_set dgraft_peers_unfit(const struct peers *peers);
 bool dgraft_peers_says_wrong(const struct peers *peers, dgraft_node_id id);
+
+/* peers_handover.c */
+
+/* Once a turn: tells these members that this node wishes a handover, and withdraws that from the others. */
+void dgraft_peers_wish_handover(struct peers *peers, dgraft_node_set with);
+/* Returns whether a member wishes one, and has said so after a time. */
+bool dgraft_peers_wishes_handover(const struct peers *peers, dgraft_node_id id, dgraft_time_ns after_ns);
 
 /* peers_reports.c */
 

@@ -213,7 +213,8 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
     const struct dgraft_about about = {
         .birth = known_fingerprint(peers),
         .knows_store = named_disk_id == 0 && peer->admitted ? peer->disk_id : named_disk_id,
-        .understands = UNDERSTANDS | dgraft_peers_notices_for(peers, id) | own_origin(peers) << ORIGIN_SHIFT,
+        .understands = UNDERSTANDS | dgraft_peers_notices_for(peers, id) | dgraft_peers_wish_for(peers, id) |
+                       own_origin(peers) << ORIGIN_SHIFT,
         .settled = settled,
         .asks = kind == ABOUT_QUESTION,
         .instance = dgraft_peers_own_instance(peers)};
@@ -577,6 +578,7 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
         dgraft_peers_note_instance(peers, id, frame->about.instance);
         if (dgraft_peers_belongs(peers, id)) {
             dgraft_peers_take_notices(peers, id, &frame->about);
+            dgraft_peers_take_wish(peers, id, &frame->about);
         }
     }
     if (!frame->about.asks && peer->asked_once) {

@@ -81,4 +81,10 @@ bool dgraft_peers_reach_own_entry(struct peers *peers);
 /* Returns 0 if the log does not have that entry. */
 uint64_t dgraft_peers_fingerprint_in_log(const struct peers *peers);
 
+/* peers_handover.c */
+
+/* Returns the bits that an ABOUT for this node adds to `understands`. */
+uint32_t dgraft_peers_wish_for(const struct peers *peers, dgraft_node_id id);
+void dgraft_peers_take_wish(struct peers *peers, dgraft_node_id id, const struct dgraft_about *about);
+
 #endif

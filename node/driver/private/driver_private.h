@@ -46,9 +46,10 @@ void dgraft_driver_hook_apply(struct dgraft_driver *driver, apply_hook *hook, vo
 void dgraft_driver_stop_saving(struct dgraft_driver *driver);
 
 /* Prepares for dgraft_driver_close. The node closes its sessions, except those with a command that may need a retry.
- * Then, if it leads, it hands over to a voter that answers. It waits an election timeout at most for each, and from now
- * on no leader can hand over to it. `left` is called in a turn, unless the driver closes before; `successor` is the
- * voter that took over, or 0. Any thread, once; a turn must follow. */
+ * Then, if it leads, it hands over to a member of `leaders` or, failing that, to any voter that answers.
+ * It waits an election timeout at most for each step, and from now on no leader can hand over to it. `left` is called
+ * in a turn, unless the driver closes before; `successor` is the voter that took over, or 0. Any thread, once; a turn
+ * must follow. */
 void dgraft_driver_leave(struct dgraft_driver *driver, void (*left)(void *context, dgraft_node_id successor),
                          void *context);
 
@@ -167,6 +168,14 @@ void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index
 
 /* Returns whether this node leads, or has heard a leader lately. */
 bool dgraft_driver_hears_leader(const struct dgraft_driver *driver);
+
+struct driver_leadership {
+    dgraft_node_id leader; /* 0: unknown */
+    dgraft_term own_term;  /* 0: this node does not lead */
+    bool is_behind;        /* it leads, and its state may lack commands that are done */
+};
+
+struct driver_leadership dgraft_driver_leadership(const struct dgraft_driver *driver);
 
 enum driver_standing {
     STANDING_TAKES_PART = 0, /* or will do so again by itself */

@@ -152,20 +152,18 @@ bool dgraft_changes_make_target(const struct requests *requests, const struct dg
         (void)snprintf(why, why_bytes, learner ? "node %u is a learner already" : "node %u is not a member", id);
         target->voters &= ~set;
         target->learners |= set;
+        target->promote &= ~set;
         break;
     case DGRAFT_CHANGE_REMOVE:
         (void)snprintf(why, why_bytes, "node %u is not a member", id);
         target->voters &= ~set;
         target->learners &= ~set;
         target->promote &= ~set;
-        if (learner) {
-            return true;
-        }
         break;
     }
     if (voter && target->voters == 0) {
         (void)snprintf(why, why_bytes, "node %u is the only voter: nobody would be left to decide", id);
         return false;
     }
-    return voter;
+    return voter || (change->kind == DGRAFT_CHANGE_REMOVE ? learner : (old->promote & set) != 0);
 }

@@ -113,6 +113,11 @@ struct dgraft_node_options {
     /* Keeps the log that snapshots drop for this long, unless the disk gets short, so that a backup from within that
      * time reaches every moment since (restore.h). 0: it is not kept. */
     uint64_t keep_log_ns;
+    /* The members that should lead, the best first: "1,2". Any voter may still be elected. It hands over when a better
+     * one has been healthy and has kept up for two election timeouts, which also undoes a transfer. That time doubles
+     * with each attempt, until the member has led for a minute. The lists of both must agree, so give all members the
+     * same. A leader that closes prefers the list, too. NULL: any voter. */
+    const char *leaders;
 };
 
 /* Makes a directory for node `id` of a new cluster: parses `members` ("1=HOST:PORT,2=HOST:PORT,..."), draws a random

@@ -1,0 +1,219 @@
+/* Moves the leadership to the members of the option `leaders`. Elections ignore that list, because any voter may be the
+ * only one with the whole log.
+ *
+ * Only a follower knows whether it is healthy and has applied its log. So it offers to take over if its own list ranks
+ * it above the leader, and the leader accepts if its list agrees. Two members with opposite lists never agree.
+ *
+ * A transfer stops proposals, so the offer must have lasted for a pause, which doubles with each attempt. A member that
+ * keeps restarting soon runs for less than its pause. Followers count the handovers too, because any of them may lead
+ * next.
+ *
+ * A leader that closes asks all members of the list for offers, and needs no pause. */
+#include "driver_top.h"
+
+#define PAUSE_TIMEOUTS 2u
+#define DOUBLINGS_MAX  10u
+
+/* The attempts are forgotten when the member has led for a minute, or the last one is an hour older than its pause. */
+#define PROVEN_NS UINT64_C(60000000000)
+#define FORGET_NS UINT64_C(3600000000000)
+
+/* Returns a time that is longer than a round trip, and much shorter than a transfer may take. */
+static dgraft_time_ns moment_ns(const struct dgraft_driver *driver)
+{
+    return driver->base.options.core.election_timeout_ns / 4;
+}
+
+static dgraft_time_ns later(dgraft_time_ns a, dgraft_time_ns b)
+{
+    return a > b ? a : b;
+}
+
+static dgraft_time_ns pause_ns(const struct dgraft_driver *driver, uint32_t rank)
+{
+    return PAUSE_TIMEOUTS * driver->base.options.core.election_timeout_ns << driver->leaders.attempts[rank].count;
+}
+
+static void count_attempt(struct dgraft_driver *driver, uint32_t rank)
+{
+    struct handover_attempts *attempts = &driver->leaders.attempts[rank];
+    attempts->count += attempts->count < DOUBLINGS_MAX;
+    attempts->newest_ns = driver->base.now_ns;
+}
+
+static void forget_attempts(struct dgraft_driver *driver, dgraft_node_id leader)
+{
+    struct driver_leaders *leaders = &driver->leaders;
+    const dgraft_time_ns now_ns = driver->base.now_ns;
+    for (uint32_t rank = 0; rank < leaders->list.count; rank++) {
+        if ((leaders->list.ids[rank] == leader && now_ns - leaders->since_ns >= PROVEN_NS) ||
+            now_ns - leaders->attempts[rank].newest_ns >= pause_ns(driver, rank) + FORGET_NS) {
+            leaders->attempts[rank].count = 0;
+        }
+    }
+}
+
+/* Notes a new leadership, and counts it if it looks like another leader's handover. */
+static void note_leadership(struct dgraft_driver *driver, const struct dgraft_core_status *core)
+{
+    struct driver_leaders *leaders = &driver->leaders;
+    const uint32_t rank = dgraft_leaders_rank(&leaders->list, core->leader);
+    if (leaders->leader != 0 && leaders->leader != core->self && core->term == leaders->term + 1 &&
+        rank < dgraft_leaders_rank(&leaders->list, leaders->leader) &&
+        driver->base.now_ns - leaders->since_ns >= pause_ns(driver, rank)) {
+        count_attempt(driver, rank);
+    }
+    leaders->leader = core->leader;
+    leaders->term = core->term;
+    leaders->since_ns = driver->base.now_ns;
+}
+
+/* Under load every follower is some entries behind. It keeps up if it has what was committed a moment ago. */
+static void mark_commit(struct dgraft_driver *driver, const struct dgraft_core_status *core)
+{
+    struct driver_leaders *leaders = &driver->leaders;
+    if (driver->base.now_ns - leaders->marked_at_ns >= moment_ns(driver)) {
+        leaders->due = leaders->next_due;
+        leaders->next_due = driver->base.leads ? core->commit : driver->progress.leader_commit;
+        leaders->marked_at_ns = driver->base.now_ns;
+    }
+}
+
+static bool is_fit_to_lead(const struct dgraft_driver *driver, const struct dgraft_core_status *core)
+{
+    const bool is_healthy = driver->watch.cause == HEALTH_CAUSE_NONE && driver->progress.caught_up;
+    const bool avoids_leading = core->disk_alarm || driver->base.health.reluctant ||
+                                dgraft_applier_refuses_to_lead(&driver->applier) || atomic_load(&driver->leaving.asked);
+    return is_healthy && !avoids_leading && dgraft_node_set_has(core->membership.voters, core->self) &&
+           driver->applier.applied >= driver->leaders.due;
+}
+
+static bool offers_to_lead(const struct dgraft_driver *driver, const struct dgraft_core_status *core)
+{
+    const struct driver_leaders *leaders = &driver->leaders;
+    if (core->leader == 0 || !is_fit_to_lead(driver, core)) {
+        return false;
+    }
+    return dgraft_leaders_rank(&leaders->list, core->self) < dgraft_leaders_rank(&leaders->list, core->leader) ||
+           dgraft_peers_wishes_handover(&driver->peers, core->leader, leaders->since_ns);
+}
+
+/* Returns the voters of the list to which this node could hand over now. */
+static dgraft_node_set find_candidates(const struct dgraft_driver *driver, const struct dgraft_core_status *core)
+{
+    const struct driver_leaders *leaders = &driver->leaders;
+    dgraft_node_set candidates = 0;
+    if (core->role != DGRAFT_ROLE_LEADER || core->transfer_target != 0 || core->membership.outgoing != 0 ||
+        core->membership.index > core->commit) {
+        return 0;
+    }
+    for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
+        if (peer->voter && peer->recent && peer->match >= leaders->due &&
+            dgraft_leaders_rank(&leaders->list, peer->id) < leaders->list.count) {
+            candidates |= dgraft_node_set_of(peer->id);
+        }
+    }
+    return candidates;
+}
+
+static void hand_over(struct dgraft_driver *driver, uint32_t rank)
+{
+    const dgraft_node_id id = driver->leaders.list.ids[rank];
+    struct dgraft_event event = {.kind = DGRAFT_EVENT_TRANSFER,
+                                 .u.transfer = {.id = dgraft_base_next_id(&driver->base), .target = id}};
+    dgraft_base_log(&driver->base, DGRAFT_LOG_INFO, "node %u hands over to node %u, which the list of leaders prefers",
+                    driver->base.identity.node, id);
+    count_attempt(driver, rank);
+    dgraft_driver_step(driver, &event);
+}
+
+/* An offer is accepted only in the turn in which it arrives: later, its sender may have stopped. */
+static void accept_offer(struct dgraft_driver *driver, const struct dgraft_core_status *core)
+{
+    const struct driver_leaders *leaders = &driver->leaders;
+    const dgraft_time_ns now_ns = driver->base.now_ns;
+    const dgraft_node_set candidates = find_candidates(driver, core);
+    const uint32_t own_rank = dgraft_leaders_rank(&leaders->list, core->self);
+    for (uint32_t rank = 0; rank < own_rank; rank++) {
+        const dgraft_node_id id = leaders->list.ids[rank];
+        if (!dgraft_node_set_has(candidates, id) ||
+            !dgraft_peers_wishes_handover(&driver->peers, id, leaders->since_ns)) {
+            continue;
+        }
+        const struct peer_wish *offer = &driver->peers.of[id].wish;
+        const dgraft_time_ns due_ns =
+            later(later(offer->since_ns, leaders->since_ns), leaders->attempts[rank].newest_ns) +
+            pause_ns(driver, rank);
+        if (now_ns >= due_ns && offer->at_ns == now_ns) {
+            hand_over(driver, rank);
+        }
+        if (now_ns + driver->base.options.core.election_timeout_ns >= due_ns) {
+            return; /* a worse member would only hand over again */
+        }
+    }
+}
+
+void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
+{
+    if (driver->leaders.list.count == 0) {
+        return;
+    }
+    struct dgraft_core_status core;
+    dgraft_node_set wished = 0;
+    dgraft_core_status(driver->core, &core);
+    if (core.leader != 0 && core.term != driver->leaders.term) {
+        note_leadership(driver, &core);
+    }
+    forget_attempts(driver, core.leader);
+    mark_commit(driver, &core);
+    if (core.role != DGRAFT_ROLE_LEADER) {
+        wished = offers_to_lead(driver, &core) ? dgraft_node_set_of(core.leader) : 0;
+    } else if (driver->leaving.stage == LEAVING_OFFERS) {
+        wished = find_candidates(driver, &core);
+    } else if (driver->leaving.stage == LEAVING_NOT) {
+        accept_offer(driver, &core);
+    }
+    dgraft_peers_wish_handover(&driver->peers, wished);
+}
+
+bool dgraft_driver_awaits_offers(struct dgraft_driver *driver)
+{
+    const struct dgraft_leaders *list = &driver->leaders.list;
+    const dgraft_time_ns asked_at_ns = driver->leaving.until_ns - driver->base.options.core.election_timeout_ns;
+    struct dgraft_core_status core;
+    dgraft_core_status(driver->core, &core);
+    const dgraft_node_set candidates = find_candidates(driver, &core);
+    for (uint32_t rank = 0; rank < list->count; rank++) {
+        if (!dgraft_node_set_has(candidates, list->ids[rank])) {
+            continue;
+        }
+        if (dgraft_peers_wishes_handover(&driver->peers, list->ids[rank], asked_at_ns)) {
+            driver->leaving.preferred = true;
+            hand_over(driver, rank);
+            return false;
+        }
+        if (driver->base.now_ns < asked_at_ns + moment_ns(driver)) {
+            return true; /* the next heartbeat wakes this node */
+        }
+    }
+    return false;
+}
+
+void dgraft_driver_report_leaders(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+{
+    const struct dgraft_leaders *list = &driver->leaders.list;
+    status->leaders = *list;
+    status->stands_in =
+        list->count > 0 && status->core.leader != 0 && dgraft_leaders_rank(list, status->core.leader) == list->count;
+}
+
+struct driver_leadership dgraft_driver_leadership(const struct dgraft_driver *driver)
+{
+    struct dgraft_core_status core;
+    dgraft_core_status(driver->core, &core);
+    const bool leads = core.leader == core.self;
+    const bool rebuilds = driver->applier.state_lost || driver->applier.applied < core.applied;
+    return (struct driver_leadership){.leader = core.leader,
+                                      .own_term = leads ? core.term : 0,
+                                      .is_behind = leads && (rebuilds || !dgraft_driver_applied_this_term(driver))};
+}
