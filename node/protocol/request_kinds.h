@@ -64,7 +64,8 @@ struct request_traits {
         "from 0.3.0: disk id u64 (0: not accepted), fingerprint u64", \
         "`index`: of the members that lack it, or 0") \
     OWN(REPLICA_, NEWCOMER, 0x64670008, CLIENT, READS, "0.2.0", "as WHO, for the list without the sender", \
-        "as WHO; only for a non-member")
+        "as WHO; only for a non-member") \
+    OWN(REPLICA_, LEARN, 0x64670009, CLIENT, WRITES, "0.3.0", "as JOIN, for a learner", "-")
 /* clang-format on */
 
 #define REQUEST_SKIP(...)

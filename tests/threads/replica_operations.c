@@ -128,6 +128,35 @@ static void removed_member_returns_only_when_added(void)
     CHECK(status_of(third).members == 3, "%u members", status_of(third).members);
 }
 
+/* Member 3 returns as a learner, although its list is the initial one, and gives it a vote. */
+static void learner_stays_one(void)
+{
+    struct member *third = &members[3];
+    char address[DGRAFT_REPLICA_ADDRESS_BYTES + sizeof "/learner"];
+    const struct dgraft_replica_status before = status_of(&members[1]);
+    (void)snprintf(address, sizeof address, "%s/learner", before.member[2].address);
+    member_close(third);
+    MUST(dgraft_replica_remove_member(members[1].replica, 3, &result, PATIENCE_MS));
+    MUST(dgraft_replica_add_member(members[1].replica, 3, address, &result, PATIENCE_MS));
+    MUST(dgraft_replica_read(members[2].replica, NULL, NULL, &result, PATIENCE_MS));
+    for (unsigned start = 0; start < 3; start++) { /* it joins, restarts, and loses its disk */
+        if (start != 1) {
+            temp_directory_remove(third->directory);
+        }
+        third->options.directory_lost = start == 2;
+        member_open(third);
+        member_must_submit(third, 10 + start);
+        CHECK(member_applied(third, 10) == 1, "the learner lacks a command");
+        AWAIT(status_of(third).healthy);
+        MUST_REFUSE(dgraft_replica_transfer(third->replica, 3, &result, PATIENCE_MS), "not a voter");
+        member_close(third);
+    }
+    third->options.directory_lost = false;
+    member_open(third);
+    MUST(dgraft_replica_set_votes(third->replica, 3, true, &result, PATIENCE_MS));
+    make_leader(third, 3);
+}
+
 static void *back_up_until_closed(void *replica)
 {
     struct dgraft_replica_result own;
@@ -231,6 +260,7 @@ int main(void)
     bad_calls_are_refused();
     clients_cannot_change_members();
     removed_member_returns_only_when_added();
+    learner_stays_one();
     backup_has_everything_before_it();
     const unsigned leader = three_replicas_leader();
     for (int id = 1; id <= MEMBERS; id++) {

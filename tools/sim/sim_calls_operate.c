@@ -9,6 +9,11 @@ static struct sim_random *random_of(struct sim_run *run)
     return &run->act_random[SIM_ACT_CALLS];
 }
 
+static bool concerns_learner(enum operation_kind kind)
+{
+    return kind == OPERATION_ADD_LEARNER || kind == OPERATION_PROMOTE || kind == OPERATION_DEMOTE;
+}
+
 static bool is_operating(const struct sim_run *run, dgraft_node_id id)
 {
     const struct sim_call *call = run->calls->operations[id];
@@ -33,14 +38,14 @@ static void operate(struct sim_replica *replica, enum operation_kind kind, uint3
     if (call == NULL) {
         return;
     }
-    if (kind == OPERATION_ADD) {
+    if (dgraft_operation_adds(kind)) {
         call->address = run->nodes[subject].home;
         (void)snprintf(operation.address, sizeof operation.address, "%s", sim_address(run->nodes[subject].home));
     }
-    if (kind == OPERATION_ADD || kind == OPERATION_REMOVE || kind == OPERATION_UPGRADE) {
-        const enum sim_effect_kind effect = kind == OPERATION_ADD      ? SIM_ADDS
-                                            : kind == OPERATION_REMOVE ? SIM_REMOVES
-                                                                       : SIM_UPGRADES;
+    if (dgraft_operation_adds(kind) || kind == OPERATION_REMOVE || kind == OPERATION_UPGRADE) {
+        const enum sim_effect_kind effect = dgraft_operation_adds(kind) ? SIM_ADDS
+                                            : kind == OPERATION_REMOVE  ? SIM_REMOVES
+                                                                        : SIM_UPGRADES;
         call->cause = sim_cause_new(run, effect, subject);
     }
     call->what = kind;
@@ -74,8 +79,12 @@ static bool take_over(struct sim_run *run, enum operation_kind kind, uint32_t su
 /* With a damaged log it matters which voters are left, and a call may take effect much later. */
 bool sim_calls_take_change(struct sim_run *run, enum dgraft_change_kind kind, dgraft_node_id member)
 {
-    return run->plan.rot == 0 && (kind == DGRAFT_CHANGE_ADD_VOTER || kind == DGRAFT_CHANGE_REMOVE) &&
-           take_over(run, kind == DGRAFT_CHANGE_REMOVE ? OPERATION_REMOVE : OPERATION_ADD, member);
+    static const enum operation_kind kinds[] = {[DGRAFT_CHANGE_ADD_LEARNER] = OPERATION_ADD_LEARNER,
+                                                [DGRAFT_CHANGE_ADD_VOTER] = OPERATION_ADD,
+                                                [DGRAFT_CHANGE_PROMOTE] = OPERATION_PROMOTE,
+                                                [DGRAFT_CHANGE_DEMOTE] = OPERATION_DEMOTE,
+                                                [DGRAFT_CHANGE_REMOVE] = OPERATION_REMOVE};
+    return run->plan.rot == 0 && kind != DGRAFT_CHANGE_MOVE && take_over(run, kinds[kind], member);
 }
 
 bool sim_calls_take_upgrade(struct sim_run *run, uint32_t version)
@@ -105,6 +114,7 @@ void sim_calls_operation_turned(struct sim_run *run, dgraft_node_id id)
     run->calls->operations[id] = NULL;
     call->ended_commit = run->check.committed_last;
     run->counts.of[SIM_COUNT_CALLS_OPERATED] += call->end == DGRAFT_REPLICA_DONE;
+    run->counts.of[SIM_COUNT_CALLS_LEARNERS] += call->end == DGRAFT_REPLICA_DONE && concerns_learner(call->what);
     if (call->cause != NULL) {
         call->cause->refused = call->end == DGRAFT_REPLICA_NOT_DONE;
     }
@@ -125,6 +135,15 @@ void sim_calls_operation_turned(struct sim_run *run, dgraft_node_id id)
     }
 }
 
+/* Returns the nodes that are as a change of this kind leaves them. */
+static dgraft_node_set nodes_after(enum operation_kind kind, const struct dgraft_membership *members)
+{
+    if (kind == OPERATION_ADD || kind == OPERATION_PROMOTE) {
+        return members->voters | members->promote;
+    }
+    return kind == OPERATION_REMOVE ? ~dgraft_membership_all(members) : members->learners & ~members->promote;
+}
+
 /* Returns whether a committed membership had the result of a call at some time during it. A member that knows of
  * its own removal cannot ask whether it was added again. */
 static bool members_showed(const struct sim_call *call)
@@ -136,8 +155,7 @@ static bool members_showed(const struct sim_call *call)
             index != 0 ? sim_members_at(check, (struct dgraft_position){index, check->committed[index].term}) : NULL;
         const struct dgraft_membership *members = found != NULL ? &found->membership : NULL;
         if (members != NULL && members->outgoing == 0 &&
-            (call->what == OPERATION_ADD ? dgraft_node_set_has(members->voters | members->promote, call->subject)
-                                         : !dgraft_node_set_has(dgraft_membership_all(members), call->subject))) {
+            dgraft_node_set_has(nodes_after(call->what, members), call->subject)) {
             return true;
         }
     }
@@ -161,6 +179,9 @@ static bool was_in_force(const struct sim_call *call)
 {
     switch (call->what) {
     case OPERATION_ADD:
+    case OPERATION_ADD_LEARNER:
+    case OPERATION_PROMOTE:
+    case OPERATION_DEMOTE:
     case OPERATION_REMOVE:
         return members_showed(call);
     case OPERATION_TRANSFER:

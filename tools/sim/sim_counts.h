@@ -165,6 +165,7 @@
     X(CALLS_RETRY_DONE, "of those, retries that were done")                                                            \
     X(CALLS_GIVEN_UP, "of those, retries that were given up")                                                          \
     X(CALLS_OPERATED, "of those, operations that were done")                                                           \
+    X(CALLS_LEARNERS, "of those, learners added and votes changed")                                                    \
     X(CALLS_CLOSED, "replicas closed with calls under way")                                                            \
     X(CALLS_FLOODED, "local reads while all places were taken")                                                        \
     X(CALLS_BACKLOG, "backlogs with reads behind them")                                                                \
@@ -177,6 +178,8 @@
     X(ACT_LEAVE, "leaders that handed over before closing")                                                            \
     X(ACT_CROWD, "snapshots of a full session table that were loaded")                                                 \
     X(ACT_HEALTH, "clusters that reported their hanging disks and unheard members")                                    \
+    X(ACT_LEADERS, "clusters whose preferred member led after the faults")                                             \
+    X(LEADERS_SOON, "of those, within ten election timeouts")                                                          \
     X(ACT_FORWARD, "frames with forwarded commands")                                                                   \
     X(HEALED, "clusters healed in time")
 

@@ -21,6 +21,7 @@ void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_repli
     } else {
         (void)snprintf(status->why, sizeof status->why, "%s", node.unhealthy_why);
     }
+    status->stands_in = node.stands_in;
     status->version = node.version;
     status->states_differ = node.comparison.states.members != 0 || node.wrong_from != 0;
     status->results_differ = node.comparison.results.members != 0;

@@ -6,7 +6,21 @@
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
 
-enum operation_kind { OPERATION_ADD = 1, OPERATION_REMOVE, OPERATION_TRANSFER, OPERATION_UPGRADE, OPERATION_SAVE };
+enum operation_kind {
+    OPERATION_ADD = 1,
+    OPERATION_REMOVE,
+    OPERATION_TRANSFER,
+    OPERATION_UPGRADE,
+    OPERATION_SAVE,
+    OPERATION_ADD_LEARNER,
+    OPERATION_PROMOTE,
+    OPERATION_DEMOTE
+};
+
+static inline bool dgraft_operation_adds(enum operation_kind kind)
+{
+    return kind == OPERATION_ADD || kind == OPERATION_ADD_LEARNER;
+}
 
 struct operation {
     enum operation_kind kind;

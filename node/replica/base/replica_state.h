@@ -12,6 +12,8 @@
 
 #define REPLICA_TIMEOUT_MS 10000u /* of a call that names none */
 
+#define REPLICA_LEARNER_SUFFIX "/learner" /* of an address */
+
 #define REPLICA_REMOVED_TEXT                                                                                           \
     "member %u was removed from the cluster, and takes no part: stop it, or add it again with "                        \
     "dgraft_replica_add_member"
@@ -25,6 +27,12 @@ struct replica_host {
     void (*wake)(void *context);            /* makes the next turn due */
     void (*status)(void *context, struct dgraft_driver_status *status); /* only for people: it may be a copy */
     void *context;
+};
+
+/* A leader, as `leader_changed` is told of it. */
+struct replica_leader {
+    dgraft_node_id id;
+    dgraft_term own_term; /* 0: it is not this member */
 };
 
 struct dgraft_replica {
@@ -43,6 +51,10 @@ struct dgraft_replica {
     atomic_uint leader;    /* 0: unknown */
     bool removed;          /* `log` was told that this member was removed; for the node's threads */
 
+    /* These belong to replica_leader.c. */
+    struct replica_leader noted_leader;
+    struct replica_leader told_leader;
+
     pthread_mutex_t lock;
     pthread_cond_t changed; /* a call or the hand-over has ended while the replica closes, or it has closed */
     atomic_bool closing;
@@ -56,6 +68,12 @@ struct dgraft_replica {
     struct replica_operating *operating;
     struct unsettled_operation unsettled[UNSETTLED_MAX]; /* protected by the lock, and still read after closing */
 };
+
+/* Returns whether a member votes, or will when it has caught up. */
+static inline bool dgraft_member_will_vote(const struct dgraft_member *member)
+{
+    return (member->roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_PROMOTE)) != 0;
+}
 
 /* Reads the monotonic clock, for threads that wait. */
 dgraft_time_ns dgraft_replica_now_ns(void);
@@ -85,6 +103,13 @@ bool dgraft_replica_entered_any(void);
 
 __attribute__((format(printf, 2, 3))) void dgraft_replica_log(const struct dgraft_replica *replica, const char *format,
                                                               ...);
+
+/* Return whether `leader_changed` is due. They read the driver, so they must not run beside a turn. The second also
+ * notes the leader for dgraft_replica_tell_leader, which may. */
+bool dgraft_replica_has_new_leader(const struct dgraft_replica *replica);
+bool dgraft_replica_note_leader(struct dgraft_replica *replica);
+/* Calls `leader_changed` if the noted leader is a new one. */
+void dgraft_replica_tell_leader(struct dgraft_replica *replica);
 
 /* As dgraft_replica_get_status, within a call. */
 void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_replica_status *status);

@@ -21,7 +21,7 @@ struct dgraft_replica;
 #define REPLICA_NOWHERE "127.0.0.1:1"
 
 /* Space for a list of members as text. */
-#define REPLICA_LIST_BYTES (DGRAFT_MEMBERS_MAX * (sizeof "64=," + DGRAFT_ADDRESS_TEXT_BYTES))
+#define REPLICA_LIST_BYTES (DGRAFT_MEMBERS_MAX * (sizeof "64=/learner," + DGRAFT_ADDRESS_TEXT_BYTES))
 
 /* A WHO request contains the checksum of the sender's list. The answer has the cluster's number, and one of these
  * values. */

@@ -11,6 +11,11 @@
 
 #define SEAL_WAY_OFFSET 5u
 
+static bool asks_to_join(enum request_kind kind)
+{
+    return kind == REPLICA_JOIN || kind == REPLICA_LEARN;
+}
+
 void dgraft_discovery_init(struct discovery *discovery, enum request_kind kind, const struct dgraft_members *list,
                            dgraft_node_id self, uint64_t sequence)
 {
@@ -28,6 +33,8 @@ void dgraft_discovery_init(struct discovery *discovery, enum request_kind kind, 
             dgraft_address_normalize(peer->member->address, peer->address, sizeof peer->address);
             dgraft_bootstrap_name_init(&peer->name, peer->address);
             others.items[others.count++] = list->items[i];
+        } else if (kind == REPLICA_JOIN && list->items[i].roles == DGRAFT_MEMBER_LEARNER) {
+            discovery->kind = REPLICA_LEARN;
         }
     }
     discovery->others_sum = dgraft_members_checksum(&others);
@@ -39,8 +46,8 @@ size_t dgraft_discovery_request(const struct discovery *discovery, const struct 
     uint8_t payload[REPLICA_WHO_BYTES];
     size_t padding = 0;
     const bool has_payload =
-        kind == REPLICA_WHO || kind == REPLICA_NEWCOMER || (kind == REPLICA_JOIN && discovery->version > 1);
-    dgraft_put_u64(payload, kind == REPLICA_JOIN       ? discovery->version
+        kind == REPLICA_WHO || kind == REPLICA_NEWCOMER || (asks_to_join(kind) && discovery->version > 1);
+    dgraft_put_u64(payload, asks_to_join(kind)         ? discovery->version
                             : kind == REPLICA_NEWCOMER ? discovery->others_sum
                                                        : discovery->list_sum);
     const struct dgraft_frame_header header = {.cluster = 0};
@@ -146,7 +153,11 @@ static void take_initial_list(struct discovery *discovery, struct discovery_peer
 static void take_objection(struct discovery_peer *peer, const struct dgraft_client_answer *answer)
 {
     static const char other_list[] = "it was started with another list of members";
-    if (answer->payload_bytes > 0 && answer->index == REPLICA_OBJECTS_REMOVED) {
+    static const char too_old[] = "it runs a version of dgraft before 0.3.0, which would give this learner a vote: "
+                                  "upgrade it, or add the learner with dgraft_replica_add_member on a newer member";
+    if (answer->kind == REPLICA_LEARN && answer->result == DGRAFT_CLIENT_REFUSED) {
+        note_reason(peer, REASON_OBJECTION, too_old, strlen(too_old));
+    } else if (answer->payload_bytes > 0 && answer->index == REPLICA_OBJECTS_REMOVED) {
         note_reason(peer, REASON_REMOVED, answer->payload, answer->payload_bytes);
     } else if (answer->payload_bytes > 0) {
         note_reason(peer, answer->result == DGRAFT_CLIENT_NOT_LEADER ? REASON_NOT_LEADING : REASON_OBJECTION,
@@ -182,7 +193,7 @@ static void take_answer(struct discovery *discovery, struct discovery_peer *peer
         (void)snprintf(peer->reason_text, sizeof peer->reason_text,
                        "member %u answers there: correct the list, or `id` or `listen` of that member",
                        frame->header.from);
-    } else if (discovery->kind == REPLICA_JOIN) {
+    } else if (asks_to_join(discovery->kind)) {
         discovery->outcome = DISCOVERY_ACCEPTED;
     } else if (answer->payload_bytes == REPLICA_KNOWN_BYTES) {
         peer->reason = REASON_NONE;
@@ -281,7 +292,7 @@ void dgraft_discovery_explain(const struct discovery *discovery, struct dgraft_w
     char subject[100];
     const struct discovery_peer *peer = peer_to_explain(discovery);
     const dgraft_node_id id = peer->member->id;
-    const bool joins = discovery->kind == REPLICA_JOIN;
+    const bool joins = asks_to_join(discovery->kind);
     (void)snprintf(subject, sizeof subject, "%s member %u, which needs %s",
                    joins ? "cannot add" : "this is the first start of", discovery->self,
                    joins ? "most of the old members, with the new list" : "all members");

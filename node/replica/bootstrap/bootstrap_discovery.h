@@ -58,11 +58,11 @@ enum discovery_outcome {
     DISCOVERY_FORM = 1,    /* this is an initial member: of `initial` or, if that is empty, of the program's list */
     DISCOVERY_JOIN = 2,    /* it must join `cluster` */
     DISCOVERY_REPLACE = 3, /* it had another disk in `cluster` */
-    DISCOVERY_ACCEPTED = 4 /* the only outcome of JOIN */
+    DISCOVERY_ACCEPTED = 4 /* the only outcome of JOIN and LEARN */
 };
 
 struct discovery {
-    enum request_kind kind; /* WHO or JOIN */
+    enum request_kind kind; /* WHO, JOIN or LEARN */
     dgraft_node_id self;
     uint32_t version; /* that the program understands; the caller may set it. 0: 1 */
     uint64_t sequence;
@@ -78,7 +78,8 @@ struct discovery {
     char initial[REPLICA_LIST_BYTES];
 };
 
-/* `list` has at least two members, and is retained. `sequence` must be random. */
+/* `list` has at least two members, and is retained. `sequence` must be random. A learner sends LEARN instead of
+ * JOIN, which would make it a voter under a leader before version 0.3.0. */
 void dgraft_discovery_init(struct discovery *discovery, enum request_kind kind, const struct dgraft_members *list,
                            dgraft_node_id self, uint64_t sequence);
 

@@ -29,15 +29,17 @@ static void addition_answered(void *context, const struct dgraft_change_answer *
     free(addition);
 }
 
-static void add_voter(struct dgraft_driver *driver, const struct dgraft_request *request,
-                      const struct dgraft_member *member)
+/* The member gets a vote only if both its own list and that of this member give it one. */
+static void add_member(struct dgraft_driver *driver, const struct dgraft_request *request,
+                       const struct dgraft_member *member)
 {
+    const bool votes = request->request.kind == REPLICA_JOIN && dgraft_member_will_vote(member);
     struct addition *addition = malloc(sizeof *addition);
     if (addition == NULL) {
         return; /* the request will be repeated */
     }
     *addition = (struct addition){.reply = reply_to(driver, request),
-                                  .change = {.kind = DGRAFT_CHANGE_ADD_VOTER,
+                                  .change = {.kind = votes ? DGRAFT_CHANGE_ADD_VOTER : DGRAFT_CHANGE_ADD_LEARNER,
                                              .member = member->id,
                                              .address = member->address,
                                              .context = addition,
@@ -132,7 +134,7 @@ void dgraft_replica_answer_join(const struct dgraft_replica *replica, struct dgr
                    "dgraft_replica_add_member");
         return;
     }
-    add_voter(driver, request, wanted);
+    add_member(driver, request, wanted);
 }
 
 static void reply_known(struct reply reply, uint64_t cluster, enum replica_known known)
@@ -152,8 +154,10 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
     dgraft_driver_status(driver, &status);
     const dgraft_node_id id = (dgraft_node_id)request->request.client;
     const struct dgraft_member *member = dgraft_members_find(&status.members, id);
-    /* A member that was added must join, even if an initial member had its number. Its list may be any. */
-    const bool awaited = member != NULL && member->store == 0 && (member->roles & DGRAFT_MEMBER_PROMOTE) != 0;
+    /* A member that was added must join, even if an initial member had its number. Its list may be any. Each begins as a
+     * learner. An initial learner that is late joins, too, because no election needs it. */
+    const bool awaited =
+        member != NULL && member->store == 0 && (member->roles & DGRAFT_MEMBER_LEARNER) != 0 && !never_led(driver);
     const bool added = awaited || (member != NULL && dgraft_members_find(replica->list, id) == NULL);
     if (request->request.payload_bytes != REPLICA_WHO_BYTES ||
         (dgraft_get_u64(request->request.payload) != replica->list_sum && (!added || never_led(driver)))) {
@@ -173,11 +177,12 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
                                             : REPLICA_HAD_DISK);
 }
 
-/* Returns the checksum of the members in force, as it would be for a program's list of them. */
-static uint32_t sum_as_list(struct dgraft_members members)
+/* Returns the checksum of the members in force, as it would be for a program's list with these learners. */
+static uint32_t sum_as_list(struct dgraft_members members, dgraft_node_set learners)
 {
     for (uint32_t i = 0; i < members.count; i++) {
-        members.items[i].roles = DGRAFT_MEMBER_VOTER;
+        members.items[i].roles =
+            dgraft_node_set_has(learners, members.items[i].id) ? DGRAFT_MEMBER_LEARNER : DGRAFT_MEMBER_VOTER;
         members.items[i].store = 0;
     }
     return dgraft_members_checksum(&members);
@@ -193,8 +198,11 @@ void dgraft_replica_answer_newcomer(const struct dgraft_replica *replica, struct
     const uint64_t sum =
         request->request.payload_bytes == REPLICA_WHO_BYTES ? dgraft_get_u64(request->request.payload) : 0;
     dgraft_driver_status(driver, &status);
-    if (sum == 0 || (sum != replica->list_sum && sum != sum_as_list(status.members)) || status.members.count == 0 ||
-        never_led(driver) || dgraft_members_find(&status.members, (dgraft_node_id)request->request.client) != NULL) {
+    const dgraft_node_set learners = status.core.membership.learners & ~status.core.membership.promote;
+    const bool is_same = sum == replica->list_sum || sum == sum_as_list(status.members, learners) ||
+                         sum == sum_as_list(status.members, 0);
+    if (sum == 0 || !is_same || status.members.count == 0 || never_led(driver) ||
+        dgraft_members_find(&status.members, (dgraft_node_id)request->request.client) != NULL) {
         return;
     }
     reply_known(reply, status.identity.cluster, REPLICA_NOT_MEMBER);
@@ -210,8 +218,9 @@ void dgraft_replica_answer_initial_members(struct dgraft_driver *driver, const s
     struct reply reply = reply_to(driver, request);
     if (never_led(driver) && dgraft_driver_read_members(driver, INITIAL_INDEX, &initial)) {
         for (uint32_t i = 0; i < initial.count; i++) {
-            used += (size_t)snprintf(list + used, sizeof list - used, "%s%u=%s", i > 0 ? "," : "", initial.items[i].id,
-                                     initial.items[i].address);
+            used += (size_t)snprintf(list + used, sizeof list - used, "%s%u=%s%s", i > 0 ? "," : "",
+                                     initial.items[i].id, initial.items[i].address,
+                                     dgraft_member_will_vote(&initial.items[i]) ? "" : REPLICA_LEARNER_SUFFIX);
         }
     }
     reply_text(reply, DGRAFT_CLIENT_OK, list);

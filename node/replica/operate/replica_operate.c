@@ -1,8 +1,9 @@
-/* The functions that add and remove members, transfer the leadership, raise the version, and save the state
+/* The functions that change the members, transfer the leadership, raise the version, and save the state
  * (replica_operate.h). */
 #include "replica_operate.h"
 
 #include <string.h>
+#include <strings.h>
 
 static enum dgraft_replica_end refuse_id(unsigned id, struct dgraft_replica_result *result)
 {
@@ -10,14 +11,22 @@ static enum dgraft_replica_end refuse_id(unsigned id, struct dgraft_replica_resu
                                 "there can be no member %u: give a number from 1 to %u", id, DGRAFT_NODE_ID_MAX);
 }
 
+/* Returns the length of an address without the suffix of a learner. */
+static size_t address_length(const char *address)
+{
+    const char *slash = strrchr(address, '/');
+    return slash != NULL && strcasecmp(slash, REPLICA_LEARNER_SUFFIX) == 0 ? (size_t)(slash - address)
+                                                                           : strlen(address);
+}
+
 enum dgraft_replica_end dgraft_replica_add_member_own(struct dgraft_replica *replica, unsigned id, const char *address,
                                                       struct dgraft_replica_result *result, unsigned timeout_ms)
 {
-    struct operation operation = {.kind = OPERATION_ADD, .id = id};
+    struct operation operation = {.id = id};
     if (!dgraft_node_id_valid(id)) {
         return refuse_id(id, result);
     }
-    if (address == NULL || strlen(address) >= sizeof operation.address) {
+    if (address == NULL || address_length(address) >= sizeof operation.address) {
         return dgraft_calls_explain(result, DGRAFT_REPLICA_NOT_DONE,
                                     "member %u needs an address of at most %u characters: give HOST:PORT", id,
                                     DGRAFT_ADDRESS_TEXT_BYTES - 1);
@@ -27,7 +36,9 @@ enum dgraft_replica_end dgraft_replica_add_member_own(struct dgraft_replica *rep
                                     "no other member could reach this one, because it was opened without `members`: "
                                     "open it with a list of one first");
     }
-    memcpy(operation.address, address, strlen(address) + 1);
+    const size_t length = address_length(address);
+    operation.kind = address[length] != '\0' ? OPERATION_ADD_LEARNER : OPERATION_ADD;
+    memcpy(operation.address, address, length);
     return dgraft_calls_operate(replica, &operation, result, timeout_ms);
 }
 
@@ -35,6 +46,14 @@ enum dgraft_replica_end dgraft_replica_remove_member_own(struct dgraft_replica *
                                                          struct dgraft_replica_result *result, unsigned timeout_ms)
 {
     const struct operation operation = {.kind = OPERATION_REMOVE, .id = id};
+    return dgraft_node_id_valid(id) ? dgraft_calls_operate(replica, &operation, result, timeout_ms)
+                                    : refuse_id(id, result);
+}
+
+enum dgraft_replica_end dgraft_replica_set_votes_own(struct dgraft_replica *replica, unsigned id, bool votes,
+                                                     struct dgraft_replica_result *result, unsigned timeout_ms)
+{
+    const struct operation operation = {.kind = votes ? OPERATION_PROMOTE : OPERATION_DEMOTE, .id = id};
     return dgraft_node_id_valid(id) ? dgraft_calls_operate(replica, &operation, result, timeout_ms)
                                     : refuse_id(id, result);
 }

@@ -91,8 +91,12 @@ static bool is_in_force(const struct operation *operation, const struct operatio
     const bool settled = core->membership.index <= core->applied && core->membership.outgoing == 0;
     switch (operation->kind) {
     case OPERATION_ADD:
-        return settled && member != NULL && (member->roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_PROMOTE)) != 0 &&
+    case OPERATION_ADD_LEARNER:
+        return settled && member != NULL && dgraft_member_will_vote(member) == (operation->kind == OPERATION_ADD) &&
                (progress->stage == STAGE_ACCEPTED || dgraft_driver_has_address(driver, member, operation->address));
+    case OPERATION_PROMOTE:
+    case OPERATION_DEMOTE:
+        return settled && member != NULL && dgraft_member_will_vote(member) == (operation->kind == OPERATION_PROMOTE);
     case OPERATION_REMOVE:
         return settled && dgraft_driver_removal_of(driver, operation->id, 0) != 0;
     case OPERATION_TRANSFER:
@@ -121,10 +125,13 @@ static uint32_t encode_request(const struct dgraft_replica *replica, const struc
         size += dgraft_transfer_payload_encode(
             &(struct transfer_payload){.target = operation->id, .term = status->core.term}, carried);
     } else {
-        const bool adds = operation->kind == OPERATION_ADD;
-        struct change_payload change = {.kind = adds ? DGRAFT_CHANGE_ADD_VOTER : DGRAFT_CHANGE_REMOVE,
-                                        .member = operation->id,
-                                        .membership = status->core.membership.index};
+        static const enum dgraft_change_kind kinds[] = {[OPERATION_ADD] = DGRAFT_CHANGE_ADD_VOTER,
+                                                        [OPERATION_REMOVE] = DGRAFT_CHANGE_REMOVE,
+                                                        [OPERATION_ADD_LEARNER] = DGRAFT_CHANGE_ADD_LEARNER,
+                                                        [OPERATION_PROMOTE] = DGRAFT_CHANGE_PROMOTE,
+                                                        [OPERATION_DEMOTE] = DGRAFT_CHANGE_DEMOTE};
+        struct change_payload change = {
+            .kind = kinds[operation->kind], .member = operation->id, .membership = status->core.membership.index};
         memcpy(change.address, operation->address, sizeof change.address);
         dgraft_put_u64(payload + 16, DGRAFT_ADMIN_CHANGE);
         size += dgraft_change_payload_encode(&change, carried);
@@ -234,7 +241,7 @@ static void end_refused(struct dgraft_replica *replica, const struct dgraft_driv
     const struct operation *operation = dgraft_calls_operation(replica->operating->queue.first);
     const struct dgraft_member *member = dgraft_members_find(&status->members, operation->id);
     const char *advice = "; an earlier leader may have done it: call this again to find out";
-    const bool may_have_moved = operation->kind == OPERATION_ADD && member != NULL &&
+    const bool may_have_moved = dgraft_operation_adds(operation->kind) && member != NULL &&
                                 !dgraft_driver_has_address(driver, member, operation->address);
     if (!progress.tries.in_doubt) {
         settle_oldest(replica, DGRAFT_REPLICA_NOT_DONE, progress.refusal, "");

@@ -140,7 +140,7 @@ static void start_operation(struct outcome *outcome, dgraft_node_id node, enum o
 {
     struct operation operation = {.kind = kind, .id = subject, .version = subject};
     const struct dgraft_replica_call call = options_for(outcome, node, operation_ms);
-    if (kind == OPERATION_ADD) {
+    if (dgraft_operation_adds(kind)) {
         (void)snprintf(operation.address, sizeof operation.address, "node:%u", subject);
     }
     heard.size = 0;
@@ -643,4 +643,84 @@ Test(replica_calls, a_repeated_change_that_gets_no_place_stays_unknown)
     }
     cr_assert_eq(dgraft_replica_remove_member(&replicas[caller], third, &outcome.result, 1), DGRAFT_REPLICA_UNKNOWN);
     cr_assert_eq(dgraft_replica_remove_member(&replicas[caller], leader, &outcome.result, 1), DGRAFT_REPLICA_NOT_DONE);
+}
+
+Test(replica_calls, a_leader_that_loses_its_vote_hands_over_and_can_get_it_back)
+{
+    cr_assert_eq(operate(leader, OPERATION_DEMOTE, leader), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(operate(caller, OPERATION_DEMOTE, leader), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 100);
+    cr_assert_neq(rig_lead(&cluster), leader);
+    cr_assert_eq(rig_status(&cluster, caller).core.membership.learners, dgraft_node_set_of(leader));
+    cr_assert_eq(operate(leader, OPERATION_PROMOTE, leader), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 500);
+    cr_assert_eq(rig_status(&cluster, caller).core.membership.learners, 0);
+    cr_assert_eq(operate(caller, OPERATION_DEMOTE, 9), DGRAFT_REPLICA_NOT_DONE);
+}
+
+Test(replica_calls, a_promotion_that_waits_can_be_taken_back)
+{
+    cr_assert_eq(operate(caller, OPERATION_ADD_LEARNER, 4), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(operate(caller, OPERATION_ADD, 4), DGRAFT_REPLICA_NOT_DONE);
+    cr_assert_eq(operate(caller, OPERATION_PROMOTE, 4), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(rig_status(&cluster, caller).core.membership.promote, dgraft_node_set_of(4));
+    cr_assert_eq(operate(caller, OPERATION_DEMOTE, 4), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(rig_status(&cluster, caller).core.membership.promote, 0);
+}
+
+static void ask_to_join(enum request_kind kind, dgraft_node_id id)
+{
+    const struct dgraft_request request = {.request = {.kind = kind, .client = id}};
+    dgraft_replica_serve(&replicas[leader], cluster.nodes[leader].driver, &request);
+    rig_run(&cluster, 100);
+}
+
+Test(replica_calls, a_member_joins_as_a_voter_only_if_both_lists_say_so)
+{
+    static struct dgraft_members list;
+    cr_assert_eq(dgraft_members_parse("4=node:4/learner,5=node:5,6=node:6", &list, NULL, 0), DGRAFT_OK);
+    replicas[leader].list = &list;
+    ask_to_join(REPLICA_JOIN, 4);
+    ask_to_join(REPLICA_LEARN, 5);
+    cr_assert_eq(rig_status(&cluster, leader).core.membership.promote, 0);
+    cr_assert_eq(operate(caller, OPERATION_REMOVE, 5), DGRAFT_REPLICA_DONE); /* the rig has room for five members */
+    ask_to_join(REPLICA_JOIN, 6);
+    const struct dgraft_membership members = rig_status(&cluster, leader).core.membership;
+    cr_assert_eq(members.learners, dgraft_node_set_of(4) | dgraft_node_set_of(6));
+    cr_assert_eq(members.promote, dgraft_node_set_of(6));
+}
+
+static unsigned own_terms;
+
+static void count_own_terms(void *state, struct dgraft_replica *replica, unsigned id)
+{
+    (void)state;
+    if (id == replica->id) {
+        own_terms++;
+        cr_assert_eq(cluster.nodes[id].machine.count, cluster.proposed);
+    }
+}
+
+Test(replica_calls, a_member_is_told_that_it_leads_when_it_has_applied_all)
+{
+    cluster.cut = dgraft_node_set_of(third);
+    rig_commit(&cluster, 1);
+    cluster.cut = dgraft_node_set_of(leader);
+    start(caller); /* it does not know that the command is committed */
+    replicas[caller].program.leader_changed = count_own_terms;
+    rig_run(&cluster, 2000);
+    cr_assert_eq(own_terms, 1);
+}
+
+Test(replica_calls, a_leader_that_has_missed_its_loss_is_told_of_its_new_term)
+{
+    replicas[leader].program.leader_changed = count_own_terms;
+    rig_run(&cluster, 10);
+    replicas[leader].program.leader_changed = NULL; /* as if the program were busy */
+    cr_assert_eq(operate(third, OPERATION_TRANSFER, caller), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(operate(third, OPERATION_TRANSFER, leader), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 100);
+    replicas[leader].program.leader_changed = count_own_terms;
+    rig_run(&cluster, 10);
+    cr_assert_eq(own_terms, 2);
 }
