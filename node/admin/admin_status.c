@@ -374,6 +374,16 @@ static void add_health(struct dgraft_json *json, const struct dgraft_driver_stat
     dgraft_json_end_object(json);
 }
 
+static void add_leaders(struct dgraft_json *json, const struct dgraft_driver_status *driver)
+{
+    dgraft_json_begin_array(json, "leaders");
+    for (uint32_t i = 0; i < driver->leaders.count; i++) {
+        dgraft_json_number(json, NULL, driver->leaders.ids[i]);
+    }
+    dgraft_json_end_array(json);
+    dgraft_json_boolean(json, "stands_in", driver->stands_in);
+}
+
 /* Adds the program's fields, and the counters of requests. */
 static void add_program(struct dgraft_json *json, const struct admin_status *status)
 {
@@ -447,5 +457,6 @@ char *dgraft_admin_status_json(const struct admin_status *status)
     dgraft_json_number(&json, "log_time_ahead_ms", status->driver->log_time_ahead_ns / 1000000);
     add_identifier(&json, "fingerprint", status->fingerprint);
     add_health(&json, status->driver);
+    add_leaders(&json, status->driver);
     return end_status(&json);
 }

@@ -198,6 +198,7 @@ static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct 
         .lease_drift_ppm = (uint32_t)arguments->lease_drift_ppm,
         .write_stall_ns = arguments->write_stall_ns,
         .keep_log_ns = arguments->keep_log_ns,
+        .leaders = arguments->leaders,
         .spares = arguments->spares,
         .snapshot_every = arguments->snapshot_every,
         .snapshot_log_bytes = arguments->snapshot_log_bytes,

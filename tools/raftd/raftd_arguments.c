@@ -26,6 +26,7 @@ enum option_key {
     OPTION_CARRIER,
     OPTION_CLIENTS,
     OPTION_LEASES,
+    OPTION_LEADERS,
     OPTION_STALL,
     OPTION_SPARES,
     OPTION_KEEP_LOG,
@@ -70,6 +71,10 @@ static const struct argp_option options[] = {
      "Campaign after one to two times this long without a leader (10ms to 1m; 300ms)", 0},
     {"heartbeat", OPTION_HEARTBEAT, "MS", 0,
      "Longest time between a leader's messages (less than half of the election timeout; default: a sixth of it)", 0},
+    {"leaders", OPTION_LEADERS, "ID,...", 0,
+     "Nodes that should lead, the best first. Another leads only until one of these is healthy and has caught up; the "
+     "same on every node (any voter)",
+     0},
     {"datagram-bytes", OPTION_DATAGRAM, "BYTES", 0,
      "Largest UDP datagram to send (512 to 65000; default: the path MTU to members, 1232 to clients)", 0},
     {"multicast", OPTION_MULTICAST, "GROUP:PORT", 0,
@@ -115,6 +120,16 @@ static const char *address_or_misuse(const char *name, const char *text, const s
     char why[200];
     if (dgraft_address_check(text, why, sizeof(why)) != DGRAFT_OK) {
         cli_misuse(state, "%s: %s", name, why);
+    }
+    return text;
+}
+
+static const char *leaders_or_misuse(const char *text, const struct argp_state *state)
+{
+    struct dgraft_leaders leaders;
+    char why[200];
+    if (dgraft_leaders_parse(text, &leaders, why, sizeof why) != DGRAFT_OK) {
+        cli_misuse(state, "--leaders: %s", why);
     }
     return text;
 }
@@ -235,6 +250,9 @@ static error_t parse_option(int key, char *argument, struct argp_state *state)
         return 0;
     case OPTION_MULTICAST:
         arguments->multicast = address_or_misuse("--multicast", argument, state);
+        return 0;
+    case OPTION_LEADERS:
+        arguments->leaders = leaders_or_misuse(argument, state);
         return 0;
     case OPTION_LEASES:
         arguments->lease_drift_ppm = cli_value_number(state, "--leases", argument, 1, 500000);

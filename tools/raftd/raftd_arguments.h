@@ -15,6 +15,7 @@ struct raftd_arguments {
     const char *listen_clients;
     enum dgraft_carrier carrier;
     const char *multicast;
+    const char *leaders;
     uint64_t election_ns;
     uint64_t heartbeat_ns;
     uint64_t datagram_bytes;

@@ -21,6 +21,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
     *view = (struct member_view){
         .node = status_number(json, "node"),
         .leader = status_number(json, "leader"),
+        .leaders = status_leaders(json),
         .term = status_number(json, "term"),
         .applied = status_number(json, "applied"),
         .commit = status_number(json, "commit"),

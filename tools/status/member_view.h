@@ -40,6 +40,7 @@ struct member_view {
     uint64_t understands;                /* the newest version that its program understands */
     uint64_t understood_min; /* the least of these among the members, as far as they have reported it; 0: none has */
     uint64_t understood_max; /* the greatest */
+    struct dgraft_leaders leaders;
 };
 
 /* Reads a status, which may be NULL or contain anything. */

@@ -50,3 +50,16 @@ bool status_knows_wrong_state(const json_t *status)
     return status_number(json_object_get(status, "health"), "wrong_from") != 0 ||
            status_number(comparison, "load_differs") != 0 || status_set_has(minority, status_number(status, "node"));
 }
+
+struct dgraft_leaders status_leaders(const json_t *status)
+{
+    const json_t *list = json_object_get(status, "leaders");
+    struct dgraft_leaders leaders = {.count = 0};
+    for (size_t i = 0; i < json_array_size(list) && i < DGRAFT_MEMBERS_MAX; i++) {
+        const json_int_t id = json_integer_value(json_array_get(list, i));
+        if (id >= 1 && id <= DGRAFT_NODE_ID_MAX) {
+            leaders.ids[leaders.count++] = (dgraft_node_id)id;
+        }
+    }
+    return leaders;
+}

@@ -2,6 +2,7 @@
 #ifndef STATUS_JSON_H
 #define STATUS_JSON_H
 
+#include <dgraft/membership.h>
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -23,5 +24,8 @@ bool status_set_has(const json_t *set, uint64_t node);
 
 /* Returns whether a server knows that its state is in the minority, or is not the one that was saved. */
 bool status_knows_wrong_state(const json_t *status);
+
+/* Returns the nodes that should lead, according to a server. Unused places are 0. */
+struct dgraft_leaders status_leaders(const json_t *status);
 
 #endif

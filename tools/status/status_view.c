@@ -274,6 +274,40 @@ static void print_versions(const struct status_view *view, FILE *stream)
     }
 }
 
+/* Prints the leader's list of leaders, and the first server that has another. */
+static void print_leaders(const struct status_view *view, FILE *stream)
+{
+    const struct status_row *leader = NULL;
+    for (const struct status_row *row = view->rows; row < view->rows + view->count; row++) {
+        if (row->node != 0 && status_number(row->json, "leader") == row->node &&
+            (leader == NULL || status_number(row->json, "term") > status_number(leader->json, "term"))) {
+            leader = row;
+        }
+    }
+    if (leader == NULL) {
+        return;
+    }
+    const struct dgraft_leaders list = status_leaders(leader->json);
+    for (uint32_t i = 0; i < list.count; i++) {
+        (void)fprintf(stream, "%s%u%s", i == 0 ? "preferred leaders: " : "", list.ids[i],
+                      i + 1 < list.count ? ", " : "\n");
+    }
+    if (status_flag(leader->json, "stands_in")) {
+        (void)fprintf(stream, "node %" PRIu64 " stands in until a preferred voter is healthy and has caught up\n",
+                      leader->node);
+    }
+    for (const struct status_row *row = view->rows; row < view->rows + view->count; row++) {
+        const struct dgraft_leaders other = status_leaders(row->json);
+        if (row->json != NULL && memcmp(other.ids, list.ids, sizeof list.ids) != 0) {
+            (void)fprintf(stream,
+                          "warning: nodes %" PRIu64 " and %" PRIu64
+                          " have different lists of leaders: give all nodes the same\n",
+                          leader->node, row->node);
+            return;
+        }
+    }
+}
+
 void status_view_print(const struct status_view *view, FILE *stream)
 {
     int width = (int)strlen("server");
@@ -292,6 +326,7 @@ void status_view_print(const struct status_view *view, FILE *stream)
         print_dropped(&view->rows[i], stream);
     }
     print_versions(view, stream);
+    print_leaders(view, stream);
     print_unsealed(view, stream);
 }
 

@@ -6,7 +6,6 @@
 #include <cli_number.h>
 #include <cli_parse.h>
 #include <dgraft/record.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,6 +41,21 @@ static uint32_t encode(uint64_t node, const struct member_view *leader, uint8_t 
     return dgraft_transfer_payload_encode(&payload, out);
 }
 
+/* Prints the new leader, and warns if the list of leaders will undo the transfer. */
+static void print_leader(const char *program, const struct member_view *view, dgraft_node_id node)
+{
+    (void)printf("node %u leads\n", node);
+    for (uint32_t rank = 0; rank < dgraft_leaders_rank(&view->leaders, node); rank++) {
+        if (dgraft_node_set_has(view->members, view->leaders.ids[rank])) {
+            (void)fprintf(stderr,
+                          "%s: warning: the list of leaders prefers node %u, which takes over whenever it is a healthy "
+                          "voter; to prevent that, stop it or change the list\n",
+                          program, view->leaders.ids[rank]);
+            return;
+        }
+    }
+}
+
 /* Asks the leader to hand over. If another node leads when the request arrives, and it is not the requested one, asks
  * that one. Returns the exit code. */
 static int transfer(const char *program, struct kv_client *client, uint64_t node, dgraft_time_ns deadline_ns)
@@ -55,7 +69,7 @@ static int transfer(const char *program, struct kv_client *client, uint64_t node
             return member_view_no_leader(program, client);
         }
         if (first != 0 && (node == 0 ? leader.node != first : leader.node == node)) {
-            (void)printf("node %" PRIu64 " leads\n", leader.node);
+            print_leader(program, &leader, (dgraft_node_id)leader.node);
             return EXIT_SUCCESS;
         }
         first = first == 0 ? leader.node : first;
@@ -69,7 +83,7 @@ static int transfer(const char *program, struct kv_client *client, uint64_t node
             continue;
         }
         if (ask.fate == KV_DONE) {
-            (void)printf("node %u leads\n", ask.leader);
+            print_leader(program, &leader, ask.leader);
         }
         const int exit_code = ask.fate == KV_DONE ? EXIT_SUCCESS : client_failed(program, &ask);
         dgraft_client_ask_clear(&ask);
@@ -84,8 +98,8 @@ const struct argp command_transfer_argp = {
     parse,
     "[NODE]",
     "Hands leadership to the node with the number NODE, or by default to the most up-to-date follower."
-    "\vWrites wait during the transfer, for at most one election timeout. Exit code: 0 NODE leads now, 1 it does not, "
-    "2 misuse.\n\n"
+    "\vWrites wait during the transfer, for at most one election timeout. A node that `raftd --leaders` prefers soon "
+    "takes over again. Exit code: 0 NODE leads now, 1 it does not, 2 misuse.\n\n"
     "Examples:\n"
     "  raftctl transfer 2 --servers 127.0.0.1:7001",
     children,
