@@ -38,6 +38,7 @@
     X(CROWD, "crowd", ACT_CROWD, 150000)                                                                               \
     X(CALLS, "calls", ACT_CALLS, 150000)                                                                               \
     X(HEALTH, "health", ACT_HEALTH, 200000)                                                                            \
+    X(LEADERS, "leaders", ACT_LEADERS, 60000)                                                                          \
     X(FORWARD, "forward", ACT_FORWARD, 300000)
 
 enum sim_act {

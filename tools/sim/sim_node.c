@@ -378,6 +378,7 @@ void sim_node_open(struct sim_node *node)
     options.core.seed = sim_random_next(&run->random);
     options.fragment_seed = sim_random_next(&run->random);
     node->machine = (struct sim_machine){0};
+    options.leaders = node->leaders;
     sim_durable_options(node, &options);
     sim_replica_options(node, &options);
     node->disk->sync_failures_seen = 0;

@@ -479,11 +479,13 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     sim_nat_draw(run);
     sim_durable_draw(run);
     if (make_world(run)) {
+        sim_leaders_draw(run);
         fail_faults(run);
-        if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && stays_quiet(run) && sim_calls_healed(run) &&
-            sim_calls_check(run) && sim_causes_check(run) && sim_transfers(run) && sim_low_on_space(run) &&
-            sim_compare_flaw(run) && sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) &&
-            sim_health(run) && sim_crowd(run) && sim_history_check(run)) {
+        if (sim_go_on(run, run->plan.faulty_ns) && recovers(run) && sim_leaders_healed(run, run->plan.faulty_ns) &&
+            stays_quiet(run) && sim_calls_healed(run) && sim_calls_check(run) && sim_causes_check(run) &&
+            sim_leaders(run) && sim_transfers(run) && sim_low_on_space(run) && sim_compare_flaw(run) &&
+            sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) && sim_health(run) &&
+            sim_crowd(run) && sim_history_check(run)) {
             sim_kv(run);
         }
     }

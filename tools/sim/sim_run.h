@@ -14,6 +14,7 @@
  *   sim_versions.c  newer and older programs, upgrades, and clocks that jump
  *   sim_short.c     disks that all run out of space together
  *   sim_transfers.c bulk data on slow links
+ *   sim_leaders.c   members that should lead
  *   sim_leave.c     members that prepare to close
  *   sim_health.c    what members say about their health, and disks that hang
  *   sim_crowd.c     a session table that is full
@@ -218,7 +219,8 @@ struct sim_node {
     struct sim_disk *disk;
     struct dgraft_transport *transport;
     struct sim_port port;
-    struct dgraft_driver *driver; /* NULL: down */
+    char leaders[3 * SIM_NODES_MAX]; /* the option for its next start */
+    struct dgraft_driver *driver;    /* NULL: down */
     struct sim_machine machine;
     uint32_t version;                              /* of the commands that it understands */
     uint64_t version_ran_ns[SIM_VERSIONS_MAX + 1]; /* the last turn of a program with each version */
@@ -573,6 +575,13 @@ bool sim_low_on_space(struct sim_run *run);
 /* sim_transfers.c */
 /* L-LINK: a transfer over a slow link costs no election, and sends little more than its bytes. */
 bool sim_transfers(struct sim_run *run);
+
+/* sim_leaders.c */
+void sim_leaders_draw(struct sim_run *run);
+/* L-PREFER, after the faults that ended at healed_ns. */
+bool sim_leaders_healed(struct sim_run *run, uint64_t healed_ns);
+/* L-PREFER and L-STEADY in staged trials. Afterwards no node has a list. */
+bool sim_leaders(struct sim_run *run);
 
 /* sim_leave.c */
 /* L-CLOSE and L-HAND: a member that closes ends its sessions, and a leader hands over at once. */
