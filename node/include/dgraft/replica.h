@@ -488,13 +488,13 @@ enum dgraft_replica_end dgraft_replica_add_member(struct dgraft_replica *replica
 enum dgraft_replica_end dgraft_replica_remove_member(struct dgraft_replica *replica, unsigned id,
                                                      struct dgraft_replica_result *result, unsigned timeout_ms);
 
-/* Makes a member a voter or a learner. As after dgraft_replica_add_member, a new voter votes once it has caught up, which
+/* Makes a member a voter or a learner. Like one that is added, a new voter votes once it has caught up, which
  * may be after DONE. A leader that loses its vote hands over. Taking a vote is refused if the remaining voters that
  * answer would not be a majority. */
 enum dgraft_replica_end dgraft_replica_set_votes(struct dgraft_replica *replica, unsigned id, bool votes,
                                                  struct dgraft_replica_result *result, unsigned timeout_ms);
 
-/* Makes member `id` the leader; 0: any other than the present one. If `leaders` prefers another, that soon takes over. */
+/* Makes member `id` the leader; 0: any other than the present one. The option `leaders` may soon undo this. */
 enum dgraft_replica_end dgraft_replica_transfer(struct dgraft_replica *replica, unsigned id,
                                                 struct dgraft_replica_result *result, unsigned timeout_ms);
 
