@@ -61,7 +61,8 @@ static bool await_leader(struct sim_run *run, dgraft_node_id id, uint64_t pause_
 /* L-QUIET follows, and checks that it stays. */
 bool sim_leaders_healed(struct sim_run *run, uint64_t healed_ns)
 {
-    const struct dgraft_driver_status status = sim_stage_status(sim_only_leader(run));
+    struct dgraft_driver_status status;
+    dgraft_driver_status(sim_only_leader(run)->driver, &status);
     for (uint32_t rank = 0; rank < status.leaders.count; rank++) {
         if (dgraft_node_set_has(status.core.membership.voters, status.leaders.ids[rank])) {
             const bool leads = await_leader(run, status.leaders.ids[rank], 2 * healed_ns);

@@ -12,7 +12,10 @@ static bool program_listens(const struct dgraft_replica *replica)
 static struct replica_leader leader_to_tell(const struct dgraft_replica *replica)
 {
     const struct driver_leadership now = dgraft_driver_leadership(replica->driver);
-    return now.is_behind ? (struct replica_leader){.id = 0} : (struct replica_leader){now.leader, now.own_term};
+    if (now.is_behind) {
+        return (struct replica_leader){.id = 0};
+    }
+    return (struct replica_leader){now.leader, now.own_term};
 }
 
 static bool was_told(const struct dgraft_replica *replica, struct replica_leader leader)

@@ -154,8 +154,8 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
     dgraft_driver_status(driver, &status);
     const dgraft_node_id id = (dgraft_node_id)request->request.client;
     const struct dgraft_member *member = dgraft_members_find(&status.members, id);
-    /* A member that was added must join, even if an initial member had its number. Its list may be any. Each begins as a
-     * learner. An initial learner that is late joins, too, because no election needs it. */
+    /* A member that was added must join, even if an initial member had its number. Its list may be any. Each begins
+     * as a learner. An initial learner that is late joins, too, because no election needs it. */
     const bool awaited =
         member != NULL && member->store == 0 && (member->roles & DGRAFT_MEMBER_LEARNER) != 0 && !never_led(driver);
     const bool added = awaited || (member != NULL && dgraft_members_find(replica->list, id) == NULL);
