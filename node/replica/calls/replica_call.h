@@ -95,7 +95,9 @@ struct call_pool {
     dgraft_time_ns expire_at_ns; /* no deadline of these calls is earlier */
     uint32_t ended;              /* bits of the callers that are still to be woken */
     unsigned told_leader;
-    bool uses_context; /* `apply` has asked for its context */
+    bool uses_context;    /* `apply` has asked for its context */
+    bool pretends_caller; /* see dgraft_calls_pretend_caller */
+    void *pretended_argument;
     union {
         struct dgraft_replica_result result;            /* for `done` */
         unsigned char result_room[REPLICA_RESULT_ROOM]; /* a newer program reads zeros from the fields that it lacks */
@@ -158,6 +160,8 @@ void dgraft_calls_queue(struct call *call);
 bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, const struct dgraft_remembered *result);
 /* The `apply` of the node's state machine. */
 void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count);
+/* For a replica without a node: from now on `apply` is told that a caller with this argument waits. */
+void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument);
 
 /* replica_call_wait.c */
 

@@ -101,9 +101,16 @@ bool dgraft_replica_get_context_own(struct dgraft_replica_context *context)
     context->term = applying->entry->position.term;
     context->time_ns = applying->entry->log_time_ns;
     context->version = applying->entry->version;
-    context->caller_waits = hold_caller(applying);
-    context->argument = context->caller_waits ? applying->call->argument : NULL;
+    const bool held = hold_caller(applying);
+    context->caller_waits = held || applying->pool->pretends_caller;
+    context->argument = held ? applying->call->argument : applying->pool->pretended_argument;
     return true;
+}
+
+void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument)
+{
+    replica->pool->pretends_caller = true;
+    replica->pool->pretended_argument = argument;
 }
 
 bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, const struct dgraft_remembered *result)
