@@ -1,15 +1,17 @@
-/* dgraft_replica_check, on a table of counters with one bug at a time. Another thread runs meanwhile, SIGCHLD is ignored,
- * and the process has an exit handler and unflushed output. */
+/* dgraft_replica_check, on a table of counters with one bug at a time. Another thread runs during most cases, SIGCHLD
+ * is ignored, and the process has an exit handler and unflushed output. */
 #include "plain_check.h"
 #include "temp_directory.h"
 
 #include <dgraft/replica.h>
 
+#include <locale.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -34,13 +36,22 @@ enum bug {
     LOAD_KEEPS_NEWER,
     LOAD_KEEPS_OLDER,
     OTHER_FORMAT,
-    EARLY_USE
+    EARLY_USE,
+    UNSET_HEAP,
+    CALLER_WAITS,
+    TIME_ZONE,
+    LOCALE,
+    ROUNDING,
+    LOAD_IN_ZONE,
+    NEEDS_THREAD
 };
 
 struct table {
     enum bug bug;
     bool padded;      /* results have unset bytes */
     bool own_context; /* the commands have the default times and indexes */
+    bool answers;     /* `apply` writes to the argument of a caller that waits */
+    uint64_t seed;    /* of the digest; it is not saved */
     size_t cells;
     uint64_t hidden; /* not in the digest */
     uint64_t cell[CELLS];
@@ -53,8 +64,42 @@ static struct dgraft_replica_check_report report;
 static atomic_int *exit_handlers_run; /* shared with all children */
 static atomic_bool finished;
 
+static atomic_uint turns; /* of the other thread */
+
+static uint64_t local_minute(void)
+{
+    struct tm local;
+    return (uint64_t)localtime_r(&(time_t){0}, &local)->tm_min;
+}
+
+static uint64_t read_unset_heap(void)
+{
+    uint8_t *block = malloc(2000);
+    uint8_t *zeros = calloc(1, 1 << 20);
+    __asm__ volatile("" : "+r"(block), "+r"(zeros) : : "memory");
+    CHECK(block != NULL && zeros != NULL && zeros[0] == 0, "calloc's block is not zero");
+    const uint8_t byte = block[100];
+    free(block);
+    free(zeros);
+    return byte;
+}
+
+static uint64_t read_condition(enum bug bug, const struct dgraft_replica_context *context)
+{
+    const volatile double three = 3;
+    return bug == CALLER_WAITS ? context->caller_waits
+           : bug == TIME_ZONE  ? local_minute()
+           : bug == LOCALE     ? MB_CUR_MAX
+           : bug == ROUNDING   ? (uint64_t)(0x1p60 / three)
+           : bug == UNSET_HEAP ? read_unset_heap()
+                               : 0;
+}
+
 static uint64_t misbehave(enum bug bug)
 {
+    for (const unsigned seen = atomic_load(&turns); bug == NEEDS_THREAD && atomic_load(&turns) == seen;) {
+        (void)usleep(10000);
+    }
     if (bug == CRASH) {
         (void)raise(SIGSEGV);
     }
@@ -83,7 +128,13 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
                                  context.time_ns == UINT64_C(1577836800000000000) + (number - 1) * UINT64_C(10000000)),
           "the wrong context");
     uint64_t *cell = &self->cell[number % self->cells];
-    *cell += number + (number == BAD ? misbehave(self->bug) : 0);
+    *cell += number + (number == BAD ? misbehave(self->bug) + read_condition(self->bug, &context) : 0);
+    if (self->answers && context.caller_waits) {
+        if (context.argument == NULL) {
+            abort();
+        }
+        memcpy(context.argument, cell, sizeof *cell);
+    }
     self->hidden++;
     const uint64_t answer = number % BAD != 0 ? *cell : self->bug == PID_IN_RESULT ? (uint64_t)getpid() : self->hidden;
     memcpy(result, &answer, sizeof answer);
@@ -121,13 +172,14 @@ static bool load(void *state, const void *bytes, size_t size)
     }
     self->hidden = self->bug == HIDDEN_FIELD ? 0 : hidden;
     memcpy(self->cell, (const char *)bytes + sizeof hidden, self->cells * sizeof *self->cell);
+    self->cell[0] += self->bug == LOAD_IN_ZONE ? local_minute() : 0;
     return true;
 }
 
 static uint64_t digest(void *state, unsigned version)
 {
     const struct table *self = state;
-    uint64_t hash = version;
+    uint64_t hash = version + self->seed;
     for (size_t i = 0; i < self->cells; i++) {
         hash = (hash ^ self->cell[i]) * UINT64_C(0x100000001b3);
     }
@@ -171,12 +223,10 @@ static void finds_each_bug(void)
         {STACK_ADDRESS, DGRAFT_REPLICA_FOUND_APPLY, BAD, "`apply`"},
         {PID_IN_RESULT, DGRAFT_REPLICA_FOUND_RESULTS, BAD, "The digests agree"},
         {CRASH, DGRAFT_REPLICA_FOUND_CRASH, BAD, "`apply` crashed with signal 11"},
-        {EXIT, DGRAFT_REPLICA_FOUND_CRASH, BAD, "`apply` ended the process"},
         {LONG_RESULT, DGRAFT_REPLICA_FOUND_CRASH, BAD, "more than 64 bytes"},
         {SAVE_CHANGES, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "`save` changes the state"},
         {SAVE_FAILS, DGRAFT_REPLICA_FOUND_NOTHING, 0, "`save` always returned false"},
         {LOAD_FAILS, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "`load` returned false"},
-        {LOAD_CRASHES, DGRAFT_REPLICA_FOUND_CRASH, 0, "`load` crashed with signal 6"},
         {HIDDEN_FIELD, DGRAFT_REPLICA_FOUND_SAVE_LOAD, BAD, "leaves out a part"},
         {LOAD_KEEPS_NEWER, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "does not reset"},
         {LOAD_KEEPS_OLDER, DGRAFT_REPLICA_FOUND_SAVE_LOAD, ANY_INDEX, "does not reset"},
@@ -185,13 +235,92 @@ static void finds_each_bug(void)
         prepare(cases[i].bug);
         expect(cases[i].finding, cases[i].index, cases[i].words);
     }
-    prepare(HANG);
-    with.timeout_ms = 1000;
-    expect(DGRAFT_REPLICA_FOUND_CRASH, BAD, "`apply` did not return within 1000 ms at command 157");
     prepare(SECONDS);
     with.count = BAD;
     with.pause_ms = 1000;
     expect(DGRAFT_REPLICA_FOUND_APPLY, BAD, "`apply`");
+}
+
+static void blames_failures_without_other_threads(void)
+{
+    struct stat tasks; /* an emulator or a sanitizer may have a thread of its own */
+    CHECK(stat("/proc/self/task", &tasks) == 0, "no list of threads");
+    const enum dgraft_replica_finding finding =
+        tasks.st_nlink == 3 ? DGRAFT_REPLICA_FOUND_CRASH : DGRAFT_REPLICA_NOT_CHECKED;
+    prepare(EXIT);
+    expect(finding, BAD, "`apply` ended the process");
+    prepare(LOAD_CRASHES);
+    expect(finding, 0, "`load` crashed with signal 6");
+    prepare(HANG);
+    with.timeout_ms = 1000;
+    expect(finding, BAD, "`apply` did not return within 1000 ms at command 157");
+}
+
+/* NULL unless the test has a sanitizer, or AddressSanitizer. */
+extern void any_sanitizer(const char *path) __asm__("__sanitizer_set_report_path") __attribute__((weak));
+extern int address_sanitizer(void) __asm__("__asan_report_present") __attribute__((weak));
+
+static void survive_signal(int number)
+{
+    (void)number;
+}
+
+static void does_not_blame_its_own_conditions(void)
+{
+    static uint64_t answer;
+    prepare(NEEDS_THREAD);
+    with.timeout_ms = 1000;
+    expect(DGRAFT_REPLICA_NOT_CHECKED, BAD, "other threads");
+    prepare(TIME_ZONE);
+    table.answers = true;
+    expect(DGRAFT_REPLICA_FOUND_APPLY, BAD, "time zone");
+    table.bug = NO_BUG;
+    expect(DGRAFT_REPLICA_NOT_CHECKED, 1, "`argument`");
+    with.argument = &answer;
+    expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "no difference");
+    if (any_sanitizer == NULL) {
+        prepare(CRASH);
+        (void)signal(SIGSEGV, survive_signal);
+        expect(DGRAFT_REPLICA_NOT_CHECKED, BAD, "handler");
+        (void)signal(SIGSEGV, SIG_DFL);
+    }
+}
+
+static void names_the_condition(void)
+{
+    static const struct {
+        enum bug bug;
+        bool *same;
+        const char *words;
+    } cases[] = {{TIME_ZONE, &with.same_time_zone, "time zone"},
+                 {LOCALE, &with.same_locale, "locale"},
+                 {ROUNDING, &with.same_rounding, "rounding mode"}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        prepare(cases[i].bug);
+        expect(DGRAFT_REPLICA_FOUND_APPLY, BAD, cases[i].words);
+        *cases[i].same = true;
+        expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "no difference");
+    }
+    prepare(CALLER_WAITS);
+    expect(DGRAFT_REPLICA_FOUND_APPLY, BAD, "`caller_waits`");
+    prepare(LOAD_IN_ZONE);
+    expect(DGRAFT_REPLICA_FOUND_SAVE_LOAD, ANY_INDEX, "time zone");
+    prepare(LOCALE);
+    CHECK(setlocale(LC_ALL, "C.UTF-8") != NULL, "no locale");
+    expect(DGRAFT_REPLICA_FOUND_APPLY, BAD, "locale");
+    (void)setlocale(LC_ALL, "C");
+}
+
+static void finds_unset_memory_or_says_that_it_cannot(void)
+{
+    prepare(NO_BUG);
+    expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, address_sanitizer != NULL ? "unset memory" : "");
+    const bool warned = strstr(report.why, "unset memory") != NULL;
+    CHECK(!warned || any_sanitizer != NULL, "%s", report.why);
+    if (!warned || address_sanitizer != NULL) {
+        prepare(UNSET_HEAP);
+        expect(DGRAFT_REPLICA_FOUND_APPLY, BAD, "unset memory");
+    }
 }
 
 static void padding_is_named_and_hides_nothing(void)
@@ -216,6 +345,7 @@ static void says_what_it_left_out(void)
     prepare(NO_BUG);
     with.count = 0;
     expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "in 0 commands");
+    CHECK(strstr(report.why, "seed") != NULL, "%s", report.why);
 }
 
 static void compares_versions(void)
@@ -302,7 +432,11 @@ static void reads_a_directory(void)
         CHECK(i != BAD - 6 || dgraft_replica_save(replica, &result, 60000) == DGRAFT_REPLICA_DONE, "%s", result.why);
     }
     expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "no difference in 7 commands");
+    CHECK(strstr(report.why, "seed") == NULL, "%s", report.why);
     dgraft_replica_close(replica);
+    table.seed = 1;
+    expect(DGRAFT_REPLICA_FOUND_SAVE_LOAD, ANY_INDEX, "seed");
+    table.seed = 0;
     table.bug = RANDOM;
     expect(DGRAFT_REPLICA_FOUND_APPLY, ANY_INDEX, "after entry");
     program.program = "another";
@@ -324,7 +458,7 @@ static void leaves_buffered_output_alone(void)
     CHECK(dup2(file, STDOUT_FILENO) == STDOUT_FILENO && printf("once") == 4, "no output");
     prepare(EXIT);
     program.apply = apply_and_flush;
-    expect(DGRAFT_REPLICA_FOUND_CRASH, BAD, "ended the process");
+    expect(DGRAFT_REPLICA_NOT_CHECKED, BAD, "ended the process");
     CHECK(fflush(stdout) == 0 && lseek(file, 0, SEEK_END) == 4, "the output was written twice");
 }
 
@@ -336,6 +470,7 @@ static void count_exit_handler(void)
 static void *run_beside(void *argument)
 {
     while (!atomic_load(&finished)) {
+        (void)atomic_fetch_add(&turns, 1);
         (void)usleep(10000);
     }
     return argument;
@@ -351,11 +486,16 @@ int main(void)
     exit_handlers_run =
         mmap(NULL, sizeof *exit_handlers_run, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(exit_handlers_run != MAP_FAILED && atexit(count_exit_handler) == 0, "no exit handler");
+    CHECK(setenv("TZ", "UTC0", 1) == 0, "no time zone");
+    blames_failures_without_other_threads();
     CHECK(pthread_create(&thread, NULL, run_beside, NULL) == 0, "no thread");
     refuses_wrong_options();
     says_what_it_left_out();
     (void)signal(SIGCHLD, SIG_IGN);
     finds_each_bug();
+    does_not_blame_its_own_conditions();
+    names_the_condition();
+    finds_unset_memory_or_says_that_it_cannot();
     padding_is_named_and_hides_nothing();
     compares_versions();
     names_the_command_despite_a_slow_digest();

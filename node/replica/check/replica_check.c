@@ -13,6 +13,21 @@
 #define PAUSE_MS   2u
 #define TIMEOUT_MS 10000u
 
+static const char *program_fault(const struct dgraft_replica_options *program)
+{
+    if (program->apply == NULL) {
+        return "`apply` is not set: without it no command can change the state";
+    }
+    if (program->commit != NULL) {
+        return "`commit` is set, so the check's processes would all change the same state on the disk: check the "
+               "program without `commit`, on a state in memory";
+    }
+    if ((program->save != NULL) != dgraft_check_can_load(program)) {
+        return "only one of `save` and `load` is set: a state that is saved must be loaded again; set both or neither";
+    }
+    return NULL;
+}
+
 static const char *options_fault(const struct dgraft_replica_options *options,
                                  const struct dgraft_replica_check_options *check)
 {
@@ -20,11 +35,9 @@ static const char *options_fault(const struct dgraft_replica_options *options,
         return "the check needs the program's options, and either `commands` or `path`: set one of the two";
     }
     const struct dgraft_replica_options *older = check->older != NULL ? check->older : options;
-    if (options->apply == NULL || older->apply == NULL) {
-        return "`apply` is not set: without it no command can change the state";
-    }
-    if ((options->save == NULL) != (options->load == NULL) || (older->save == NULL) != (older->load == NULL)) {
-        return "only one of `save` and `load` is set: a state that is saved must be loaded again; set both or neither";
+    const char *fault = program_fault(options) != NULL ? program_fault(options) : program_fault(older);
+    if (fault != NULL) {
+        return fault;
     }
     if (dgraft_check_version(older) > dgraft_check_version(options)) {
         return "`older` has a higher `version` than the program: exchange the two";

@@ -9,6 +9,7 @@
  *   replica_check_plan.c     chooses the runs, and narrows a difference down to one command
  *   replica_check_process.c  makes and watches processes
  *   replica_check_run.c      calls the program's functions
+ *   replica_check_vary.c     changes unset memory, the time zone and the like
  *   replica_check_report.c   describes the outcome */
 #ifndef REPLICA_CHECK_H
 #define REPLICA_CHECK_H
@@ -16,6 +17,7 @@
 #include <dgraft/driver.h>
 #include <dgraft/replica.h>
 
+#include <signal.h>
 #include <stdatomic.h>
 
 enum { CHECK_SAVES_MAX = 7 }; /* points at which the state is saved */
@@ -57,7 +59,21 @@ enum check_role {
     CHECK_FIRST = 1,  /* applies all commands, and records */
     CHECK_SECOND = 2, /* does the same in other circumstances */
     CHECK_SAVER = 3,  /* also saves */
-    CHECK_LOADER = 4  /* applies some commands, loads a state, and goes on from there */
+    CHECK_LOADER = 4, /* applies some commands, loads a state, and goes on from there */
+    CHECK_VARIED = 5  /* applies all commands under another condition */
+};
+
+/* Something in which members may differ, and which a forked process would inherit. */
+enum check_condition {
+    CHECK_AS_CALLED = 0,
+    CHECK_CALLER_WAITS,
+    CHECK_ZONE_EAST,
+    CHECK_ZONE_WEST,
+    CHECK_LOCALE_FOREIGN,
+    CHECK_LOCALE_C,
+    CHECK_ROUND_UP,
+    CHECK_ROUND_DOWN,
+    CHECK_LAST_CONDITION = CHECK_ROUND_DOWN
 };
 
 enum check_program { CHECK_CURRENT = 0, CHECK_OLDER = 1, CHECK_PROGRAMS = 2 };
@@ -65,6 +81,7 @@ enum check_program { CHECK_CURRENT = 0, CHECK_OLDER = 1, CHECK_PROGRAMS = 2 };
 struct check_run {
     enum check_role role;
     enum check_program program;
+    enum check_condition condition;
     size_t end; /* the last point */
     /* Digests are compared at the points where the state is saved, and as often as possible between these two. */
     size_t watch_from;
@@ -102,10 +119,20 @@ struct check_outcome {
     bool result_set;    /* some results differ in more than bytes that are known to be unset */
 };
 
+/* What the runs could see. */
+struct check_coverage {
+    bool has_digest;       /* `digest` has succeeded */
+    bool has_saved_digest; /* it was compared with the one in the files */
+    bool lacks_heap_fill;
+    bool lacks_locale; /* with a decimal comma */
+    bool lacks_rounding;
+};
+
 /* The memory that the supervisor shares with the runs. */
 struct check_shared {
     _Atomic uint64_t calls; /* rises while a run makes progress */
     struct check_outcome outcome;
+    struct check_coverage coverage;
     struct check_saved saved[CHECK_PROGRAMS][CHECK_SAVES_MAX];
     uint64_t file_bytes;
     struct check_record records[]; /* one for each point */
@@ -121,6 +148,9 @@ struct check {
     size_t points[CHECK_SAVES_MAX]; /* at which the state is saved, in ascending order */
     size_t point_count;
     size_t older_end; /* the older program understands the commands up to this point */
+    /* What the caller has, and the runs lack. */
+    bool has_threads;
+    sigset_t handled;
 };
 
 struct check_verdict {
@@ -131,6 +161,11 @@ struct check_verdict {
 static inline unsigned dgraft_check_version(const struct dgraft_replica_options *program)
 {
     return program->version != 0 ? program->version : 1;
+}
+
+static inline bool dgraft_check_can_load(const struct dgraft_replica_options *program)
+{
+    return program->load != NULL || program->load_from != NULL;
 }
 
 /* replica_check_input.c: fills in `check->input`, which lasts as long as the process. */
@@ -149,6 +184,13 @@ struct check_outcome dgraft_check_fork_run(const struct check *check, const stru
 
 /* replica_check_run.c: makes a run in this process, and ends the process. */
 _Noreturn void dgraft_check_run(const struct check *check, const struct check_run *run);
+
+/* replica_check_vary.c */
+
+/* Lets malloc fill new blocks with this byte. Returns false if the allocator does not, or only in part. */
+bool dgraft_check_fill_heap(uint8_t fill);
+/* Returns false if the run is not needed or not possible. */
+bool dgraft_check_set_condition(const struct check *check, enum check_condition condition);
 
 /* replica_check_report.c */
 

@@ -133,7 +133,7 @@ static bool read_files(struct check *check, struct dgraft_why *why)
         dgraft_stored_state_load_to(dgraft_fs_posix(), &source, &machine, &state, why) != DGRAFT_OK) {
         return false;
     }
-    if (check->input.has_base && program->load == NULL) {
+    if (check->input.has_base && !dgraft_check_can_load(program)) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s begins with a saved state: set `save` and `load`",
                              source.path);
         return false;

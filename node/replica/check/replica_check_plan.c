@@ -6,7 +6,8 @@
  *   one that saves                              a `save` that changes the state
  *   those that load into a fresh state          something that `save` or `load` leaves out
  *   those that load into an older or newer one  something that `load` does not reset
- *   the older program's, and loads between both a change that does not wait for the cluster's version */
+ *   the older program's, and loads between both a change that does not wait for the cluster's version
+ *   those under another condition               a dependence on `caller_waits`, the time zone, locale or rounding mode */
 #include "replica_check.h"
 
 #include "replica_state.h"
@@ -53,7 +54,7 @@ static void choose_points(struct plan *plan)
     struct check *check = plan->check;
     const struct dgraft_replica_options *older = check->programs[CHECK_OLDER];
     const struct check_input *input = &check->input;
-    while (older != NULL && (older->load != NULL || !input->has_base) && check->older_end < input->count &&
+    while (older != NULL && (dgraft_check_can_load(older) || !input->has_base) && check->older_end < input->count &&
            input->commands[check->older_end].version <= dgraft_check_version(older)) {
         check->older_end++;
     }
@@ -144,7 +145,7 @@ static bool apply_passes(struct plan *plan)
 static bool fresh_loads_pass(struct plan *plan, enum check_program saved_by, enum check_program program)
 {
     const struct check *check = plan->check;
-    for (size_t i = 0; i < check->point_count && check->programs[program]->load != NULL; i++) {
+    for (size_t i = 0; i < check->point_count && dgraft_check_can_load(check->programs[program]); i++) {
         struct check_run run = whole_run(check, CHECK_LOADER, program);
         run.saved_by = saved_by;
         run.saved = check->shared->saved[saved_by][i];
@@ -191,6 +192,40 @@ static bool versions_pass(struct plan *plan)
             fresh_loads_pass(plan, CHECK_OLDER, CHECK_CURRENT) && fresh_loads_pass(plan, CHECK_CURRENT, CHECK_OLDER));
 }
 
+/* Members also load what was saved under another condition. A state from the middle leaves commands to compare. */
+static bool condition_passes(struct plan *plan, enum check_condition condition)
+{
+    const struct check *check = plan->check;
+    struct check_run run = whole_run(check, CHECK_VARIED, CHECK_CURRENT);
+    run.condition = condition;
+    if (!run_passes(plan, run)) {
+        return false;
+    }
+    run.role = CHECK_LOADER;
+    run.saved = check->shared->saved[CHECK_CURRENT][check->point_count / 2];
+    run.history = CHECK_NO_POINT;
+    run.watch_to = 0;
+    return !run.saved.exists || run_passes(plan, run);
+}
+
+/* A condition under which the program cannot be judged does not hide a difference under a later one. */
+static bool conditions_pass(struct plan *plan)
+{
+    bool passed = true;
+    for (enum check_condition condition = CHECK_CALLER_WAITS; condition <= CHECK_LAST_CONDITION; condition++) {
+        struct plan attempt = *plan;
+        if (condition_passes(&attempt, condition)) {
+            continue;
+        }
+        *plan = attempt;
+        passed = false;
+        if (dgraft_check_judge(plan->check, &plan->run, &plan->outcome) != DGRAFT_REPLICA_NOT_CHECKED) {
+            break;
+        }
+    }
+    return passed;
+}
+
 /* A clock of whole seconds may tick between any two runs. If a plain run differs now, too, the cause is `apply`. */
 static void blame_apply_if_it_differs(struct plan *plan)
 {
@@ -209,7 +244,7 @@ void dgraft_check_make_runs(struct check *check, struct check_verdict *verdict)
     struct plan plan = {.check = check, .verdict = &found, .random = check->options.seed};
     choose_points(&plan);
     const bool deterministic = apply_passes(&plan);
-    if (!deterministic || !saving_passes(&plan) || !versions_pass(&plan)) {
+    if (!deterministic || !saving_passes(&plan) || !versions_pass(&plan) || !conditions_pass(&plan)) {
         if (deterministic) {
             blame_apply_if_it_differs(&plan);
         }

@@ -13,10 +13,14 @@
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 enum { LOOK_EVERY_MS = 20 };
+
+/* NULL unless the program has a sanitizer. */
+extern void sanitizer_set_report_path(const char *path) __asm__("__sanitizer_set_report_path") __attribute__((weak));
 
 static pid_t fork_dependent(void)
 {
@@ -64,11 +68,26 @@ static void detach_from_caller(void)
     (void)atexit(exit_at_once);
 }
 
+/* Notes what the runs will lack. A sanitizer's handlers do not count: they only report a crash. */
+static void describe_caller(struct check *check)
+{
+    struct stat tasks; /* has two links, and one for each thread */
+    check->has_threads = stat("/proc/self/task", &tasks) != 0 || tasks.st_nlink != 3;
+    (void)sigemptyset(&check->handled);
+    for (int number = 1; number < NSIG && sanitizer_set_report_path == NULL; number++) {
+        struct sigaction action;
+        if (sigaction(number, NULL, &action) == 0 && action.sa_handler != SIG_DFL && action.sa_handler != SIG_IGN) {
+            (void)sigaddset(&check->handled, number);
+        }
+    }
+}
+
 bool dgraft_check_supervise(struct check *check, struct check_verdict *verdict,
                             void (*body)(struct check *, struct check_verdict *))
 {
     sigset_t all;
     sigset_t before;
+    describe_caller(check);
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     const pid_t child = fork_dependent();

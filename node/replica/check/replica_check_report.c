@@ -37,10 +37,78 @@ static bool involves_older(const struct check_run *run)
     return run->program == CHECK_OLDER || run->saved_by == CHECK_OLDER;
 }
 
+struct condition_words {
+    const char *circumstance;
+    const char *if_different;
+    const char *if_failed;
+};
+
+static struct condition_words describe_condition(enum check_condition condition)
+{
+    switch (condition) {
+    case CHECK_CALLER_WAITS:
+        return (struct condition_words){
+            ", with `caller_waits` set",
+            "The state and the returned bytes must not depend on `caller_waits` or `argument`, which only one member "
+            "has",
+            "The check has no real caller, so this may not be a bug: give it an `argument` like those of your calls"};
+    case CHECK_ZONE_EAST:
+    case CHECK_ZONE_WEST:
+        return (struct condition_words){
+            ", in another time zone",
+            "The program depends on the time zone: use UTC, or give all members the same zone and set `same_time_zone`",
+            "The check chose that zone: if all members have the same, set `same_time_zone`"};
+    case CHECK_LOCALE_FOREIGN:
+    case CHECK_LOCALE_C:
+        return (struct condition_words){", in another locale",
+                                        "The program depends on the locale: if it never calls setlocale, or all "
+                                        "members have the same, set `same_locale`",
+                                        "The check chose that locale: if all members have the same, set `same_locale`"};
+    case CHECK_ROUND_UP:
+    case CHECK_ROUND_DOWN:
+        return (struct condition_words){
+            ", in another rounding mode",
+            "The program rounds floating-point numbers: use integers, or set `same_rounding` if all members run the "
+            "same build and nothing in it changes the mode",
+            "The check chose that mode: if nothing in the program changes it, set `same_rounding`"};
+    case CHECK_AS_CALLED:
+        break;
+    }
+    return (struct condition_words){"", NULL, NULL};
+}
+
+static bool is_fault_signal(int number)
+{
+    return number == SIGSEGV || number == SIGBUS || number == SIGFPE || number == SIGILL;
+}
+
+/* Returns how the check itself may have made a function crash or hang, or NULL. A function that misses a thread waits
+ * for it, or gives up with exit or abort. A handler does not survive abort. */
+static const char *find_own_cause(const struct check *check, const struct check_run *run,
+                                  const struct check_outcome *outcome)
+{
+    const bool signalled = outcome->end == CHECK_SIGNALLED;
+    if (!signalled && outcome->end != CHECK_HUNG && outcome->end != CHECK_EXITED) {
+        return NULL;
+    }
+    if (run->condition != CHECK_AS_CALLED && outcome->function != CHECK_IN_LIBRARY) {
+        return describe_condition(run->condition).if_failed;
+    }
+    if (signalled && outcome->code != SIGABRT && sigismember(&check->handled, outcome->code) == 1) {
+        return "The check's processes lack the program's handler for that signal. Unless the function relies on the "
+               "handler, this is a bug";
+    }
+    if (check->has_threads && !(signalled && is_fault_signal(outcome->code))) {
+        return "The check's processes are made by fork, and lack the program's other threads, which the function or a "
+               "garbage collector may need: call the check before any thread starts, if you can";
+    }
+    return NULL;
+}
+
 enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const struct check_run *run,
                                                const struct check_outcome *outcome)
 {
-    if (outcome->end == CHECK_NO_RESOURCES ||
+    if (outcome->end == CHECK_NO_RESOURCES || find_own_cause(check, run, outcome) != NULL ||
         (outcome->end != CHECK_COMPLETE && outcome->function == CHECK_IN_LIBRARY)) {
         return DGRAFT_REPLICA_NOT_CHECKED;
     }
@@ -52,6 +120,9 @@ enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const 
     }
     if (involves_older(run)) {
         return DGRAFT_REPLICA_FOUND_VERSION;
+    }
+    if (run->role == CHECK_VARIED && outcome->end == CHECK_COMPLETE) {
+        return DGRAFT_REPLICA_FOUND_APPLY;
     }
     if (run->role != CHECK_SECOND || outcome->end == CHECK_LOAD_REFUSED ||
         (outcome->state_at == 0 && check->input.has_base)) {
@@ -129,6 +200,7 @@ static void add_circumstances(struct check_verdict *verdict, const struct check 
     } else if (run->role == CHECK_SECOND && outcome->end == CHECK_COMPLETE) {
         add_text(verdict, ", between two processes that did the same");
     }
+    add_text(verdict, "%s", describe_condition(run->condition).circumstance);
     if (!outcome->loaded) {
         return;
     }
@@ -151,7 +223,8 @@ static const char *save_load_advice(const struct check_run *run, const struct ch
         return "Let `load` accept everything that `save` writes, or has written in older programs";
     }
     if (outcome->end == CHECK_LOAD_DIFFERS) {
-        return "The likely cause is that `save` or `load` leaves out a part of the state, or that `digest` has changed";
+        return "The likely cause is that `save` or `load` leaves out a part of the state, such as a seed that is drawn "
+               "at each start, or that `digest` has changed";
     }
     if (run->role == CHECK_SAVER) {
         return "The likely cause is that `save` changes the state";
@@ -163,9 +236,16 @@ static const char *save_load_advice(const struct check_run *run, const struct ch
                                           : "The likely cause is that `load` does not reset a part of the state";
 }
 
-static const char *advice_for(enum dgraft_replica_finding finding, const struct check_run *run,
-                              const struct check_outcome *outcome)
+static const char *advice_for(const struct check *check, enum dgraft_replica_finding finding,
+                              const struct check_run *run, const struct check_outcome *outcome)
 {
+    const char *own_cause = find_own_cause(check, run, outcome);
+    if (own_cause != NULL) {
+        return own_cause;
+    }
+    if (run->condition != CHECK_AS_CALLED && finding != DGRAFT_REPLICA_NOT_CHECKED) {
+        return describe_condition(run->condition).if_different;
+    }
     switch (finding) {
     case DGRAFT_REPLICA_FOUND_APPLY:
         return "The likely cause is `apply`: it, or `digest`, uses the clock, the process id, random numbers, an "
@@ -204,7 +284,23 @@ void dgraft_check_report_finding(const struct check *check, const struct check_r
         add_failure(verdict, check, outcome);
     }
     add_circumstances(verdict, check, run, outcome);
-    add_text(verdict, ". %s", advice_for(verdict->finding, run, outcome));
+    add_text(verdict, ". %s", advice_for(check, verdict->finding, run, outcome));
+}
+
+static void add_blind_spots(struct check_verdict *verdict, const struct check_coverage *coverage)
+{
+    if (coverage->lacks_heap_fill) {
+        add_text(verdict, ". This allocator or sanitizer hides some unset memory: also check a plain build");
+    }
+    if (coverage->has_digest && !coverage->has_saved_digest) {
+        add_text(verdict, ". A seed drawn at the start shows only with a `path` that has a saved digest");
+    }
+    if (coverage->lacks_locale) {
+        add_text(verdict, ". No locale with a decimal comma was tried: install de_DE.UTF-8");
+    }
+    if (coverage->lacks_rounding) {
+        add_text(verdict, ". The rounding mode was not varied");
+    }
 }
 
 void dgraft_check_report_nothing(const struct check *check, struct check_verdict *verdict)
@@ -217,8 +313,9 @@ void dgraft_check_report_nothing(const struct check *check, struct check_verdict
     }
     *verdict = (struct check_verdict){.finding = DGRAFT_REPLICA_FOUND_NOTHING};
     add_text(verdict, "no difference in %zu commands and %zu saved states", check->input.count, saves);
-    if (program->digest == NULL) {
-        add_text(verdict, ". States were not compared: set `digest`");
+    if (!check->shared->coverage.has_digest) {
+        add_text(verdict, ". States were not compared: %s",
+                 program->digest == NULL ? "set `digest`" : "`digest` always failed");
     }
     if (saves == 0) {
         add_text(verdict, ". Loading was not checked: %s",
@@ -234,4 +331,5 @@ void dgraft_check_report_nothing(const struct check *check, struct check_verdict
     if (check->options.pause_ms < 1000) {
         add_text(verdict, ". A clock of whole seconds shows only with a `pause_ms` of 1,000");
     }
+    add_blind_spots(verdict, &check->shared->coverage);
 }

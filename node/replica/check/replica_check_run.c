@@ -7,7 +7,6 @@
 #include "snapshot_state.h"
 
 #include <errno.h>
-#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -159,9 +158,14 @@ static bool wants_digest(size_t point)
     return passed == width || passed % (width / DIGESTS_MIN + 1) == 0 || self.digests_ns < DIGESTS_NS * passed / width;
 }
 
-static void compare_digest(size_t point)
+static uint32_t version_at(size_t point)
 {
     const struct check_input *input = &self.check->input;
+    return point > 0 ? input->commands[point - 1].version : input->base_version;
+}
+
+static void compare_digest(size_t point)
+{
     struct check_record *record = &self.check->shared->records[point];
     const bool wanted = self.program->digest != NULL && wants_digest(point);
     if (self.run->role == CHECK_FIRST) {
@@ -172,12 +176,12 @@ static void compare_digest(size_t point)
     }
     const dgraft_time_ns began_ns = dgraft_replica_now_ns();
     enter_function(CHECK_IN_DIGEST, point);
-    const uint64_t digest = dgraft_replica_call_digest(
-        self.check->replica, point > 0 ? input->commands[point - 1].version : input->base_version);
+    const uint64_t digest = dgraft_replica_call_digest(self.check->replica, version_at(point));
     self.digests_ns += dgraft_replica_now_ns() - began_ns;
     if (self.run->role == CHECK_FIRST) {
         record->digest = digest;
         record->has_digest = digest != DGRAFT_NO_DIGEST;
+        self.check->shared->coverage.has_digest |= record->has_digest;
     } else if (digest != DGRAFT_NO_DIGEST && record->digest != digest) {
         self.outcome->state_at = point;
         end_run(CHECK_COMPLETE);
@@ -267,6 +271,7 @@ static void compare_saved_digest(void)
     }
     enter_function(CHECK_IN_DIGEST, 0);
     const uint64_t digest = dgraft_replica_call_digest(self.check->replica, input->saved_version);
+    self.check->shared->coverage.has_saved_digest = digest != DGRAFT_NO_DIGEST;
     if (digest != DGRAFT_NO_DIGEST && digest != input->saved_digest) {
         self.outcome->state_at = 0;
         end_run(CHECK_LOAD_DIFFERS);
@@ -332,9 +337,10 @@ _Noreturn void dgraft_check_run(const struct check *check, const struct check_ru
     self.fill = run->role == CHECK_SECOND ? FILL_SECOND : FILL_OTHERS;
     check->replica->program = *self.program;
     check->replica->program.apply = apply_on_filled_stack;
-#ifdef M_PERTURB
-    (void)mallopt(M_PERTURB, (uint8_t)~self.fill); /* new blocks get the complement */
-#endif
+    check->shared->coverage.lacks_heap_fill |= !dgraft_check_fill_heap(self.fill);
+    if (!dgraft_check_set_condition(check, run->condition)) {
+        end_run(CHECK_COMPLETE);
+    }
     if (run->role == CHECK_SECOND) {
         const unsigned seed = (unsigned)random() + 1; /* differs from the seed in use, and is the same in each check */
         srand(seed);
