@@ -391,9 +391,62 @@ static void keys_differ(struct cluster *cluster)
     finish(cluster, 2, "has another key");
 }
 
-static void (*const cases[])(struct cluster *) = {far_apart_with_loss, behind_a_firewall,     names_appear_later,
-                                                  name_stays_unknown,  name_server_is_silent, names_have_both_families,
-                                                  keys_differ};
+/* Starts a member that must wait, and cancels that. If `has_directory`, the wait is one that comes after making it. */
+static void start_and_cancel(struct member *member, bool has_directory)
+{
+    int cancel = 0;
+    const long until_ms = now_ms() + PATIENCE_MS / 2;
+    member->options.cancel_start = &cancel;
+    CHECK(pthread_create(&member->thread, NULL, open_member, member) == 0, "thread");
+    do {
+        (void)poll(NULL, 0, 300);
+    } while (has_directory && access(member->directory, F_OK) != 0 && now_ms() < until_ms);
+    __atomic_store_n(&cancel, 1, __ATOMIC_RELAXED);
+    (void)pthread_join(member->thread, NULL);
+    member->options.cancel_start = NULL;
+    CHECK(member->replica == NULL && strstr(member->why, "cancelled") != NULL && now_ms() < until_ms, "%s",
+          member->why);
+    CHECK((access(member->directory, F_OK) == 0) == has_directory, "%s", member->directory);
+}
+
+static void first_start_is_cancelled(struct cluster *cluster)
+{
+    struct member *first = &cluster->members[0];
+    first->options.listen = "silent:7001";
+    start_and_cancel(first, false);
+    first->options.listen = NULL;
+    start_and_cancel(first, false);
+    start(cluster, MEMBERS);
+    finish(cluster, MEMBERS, NULL);
+}
+
+/* The third member cannot be added, because the first has no majority without the second. */
+static void joining_is_cancelled(struct cluster *cluster)
+{
+    struct member *members = cluster->members;
+    char two[256];
+    (void)snprintf(two, sizeof two, "1=%s,2=%s", members[0].listen, members[1].listen);
+    members[0].options.members = members[1].options.members = two;
+    start(cluster, 2);
+    for (unsigned i = 0; i < 2; i++) {
+        (void)pthread_join(members[i].thread, NULL);
+        CHECK(members[i].replica != NULL &&
+                  dgraft_replica_read(members[i].replica, NULL, NULL, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE,
+              "%s", members[i].why);
+    }
+    dgraft_replica_close(members[0].replica);
+    dgraft_replica_close(members[1].replica);
+    members[0].options.members = members[1].options.members = cluster->list;
+    (void)open_member(&members[0]);
+    start_and_cancel(&members[2], true);
+    dgraft_replica_close(members[0].replica);
+    start(cluster, MEMBERS);
+    finish(cluster, MEMBERS, NULL);
+}
+
+static void (*const cases[])(struct cluster *) = {
+    far_apart_with_loss,      behind_a_firewall, names_appear_later,       name_stays_unknown,  name_server_is_silent,
+    names_have_both_families, keys_differ,       first_start_is_cancelled, joining_is_cancelled};
 
 enum { CASES = sizeof cases / sizeof *cases };
 

@@ -44,11 +44,23 @@ static void log_waiting(const struct dgraft_replica *replica, const struct dgraf
     }
 }
 
-/* Returns false if the time is up. Otherwise logs the reason for waiting if it has changed. */
-static bool may_wait(const struct dgraft_replica *replica, struct deadline *deadline, const struct dgraft_why *why)
+/* Returns whether the program has cancelled the start, and then says so in `why`. */
+static bool is_cancelled(const struct dgraft_replica *replica, struct dgraft_why *why)
+{
+    const volatile int *flag = replica->program.cancel_start;
+    if (flag == NULL || __atomic_load_n(flag, __ATOMIC_RELAXED) == 0) {
+        return false;
+    }
+    (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                         "the program cancelled the start of member %u: start it again to continue", replica->id);
+    return true;
+}
+
+/* Returns false if the start is cancelled or the time is up. Otherwise logs the reason for waiting if it has changed. */
+static bool may_wait(const struct dgraft_replica *replica, struct deadline *deadline, struct dgraft_why *why)
 {
     const dgraft_time_ns now_ns = dgraft_replica_now_ns();
-    if (now_ns >= deadline->at_ns) {
+    if (is_cancelled(replica, why) || now_ns >= deadline->at_ns) {
         return false;
     }
     if (now_ns >= deadline->note_ns && deadline->notes < NOTES_MAX && strcmp(deadline->noted.text, why->text) != 0) {
@@ -147,7 +159,7 @@ bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraf
             return false;
         }
     }
-    if (!await_own_name(replica, &deadline, why)) {
+    if (is_cancelled(replica, why) || !await_own_name(replica, &deadline, why)) {
         return false;
     }
     if (replica->list->count <= 1) {
