@@ -43,7 +43,8 @@ enum bug {
     LOCALE,
     ROUNDING,
     LOAD_IN_ZONE,
-    NEEDS_THREAD
+    NEEDS_THREAD,
+    LOSES_STATE
 };
 
 struct table {
@@ -102,6 +103,9 @@ static uint64_t misbehave(enum bug bug)
     }
     if (bug == CRASH) {
         (void)raise(SIGSEGV);
+    }
+    if (bug == LOSES_STATE) {
+        dgraft_replica_state_lost(NULL, "damaged");
     }
     if (bug == EXIT) {
         exit(0);
@@ -224,6 +228,7 @@ static void finds_each_bug(void)
         {PID_IN_RESULT, DGRAFT_REPLICA_FOUND_RESULTS, BAD, "The digests agree"},
         {CRASH, DGRAFT_REPLICA_FOUND_CRASH, BAD, "`apply` crashed with signal 11"},
         {LONG_RESULT, DGRAFT_REPLICA_FOUND_CRASH, BAD, "more than 64 bytes"},
+        {LOSES_STATE, DGRAFT_REPLICA_NOT_CHECKED, BAD, "state is lost"},
         {SAVE_CHANGES, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "`save` changes the state"},
         {SAVE_FAILS, DGRAFT_REPLICA_FOUND_NOTHING, 0, "`save` always returned false"},
         {LOAD_FAILS, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "`load` returned false"},
@@ -346,6 +351,45 @@ static void says_what_it_left_out(void)
     with.count = 0;
     expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "in 0 commands");
     CHECK(strstr(report.why, "seed") != NULL, "%s", report.why);
+}
+
+static void *freeze(void *state)
+{
+    static struct table view;
+    return memcpy(&view, state, sizeof view);
+}
+
+static bool save_view(void *view, struct dgraft_replica_writer *writer)
+{
+    const unsigned version = ((struct table *)view)->hidden < BAD ? 1 : 2;
+    CHECK(view != &table && dgraft_replica_save_version(writer) == version, "no view, or the wrong version");
+    return save(view, writer);
+}
+
+static bool load_from(void *state, struct dgraft_replica_reader *reader)
+{
+    static uint8_t bytes[sizeof table];
+    return load(state, bytes, dgraft_replica_take(reader, bytes, sizeof bytes));
+}
+
+static void commit(void *state, const void *bookmark)
+{
+    (void)state, (void)bookmark;
+}
+
+static void takes_views_and_readers_but_no_commit(void)
+{
+    prepare(NO_BUG);
+    program = (struct dgraft_replica_options){
+        .state = &table, .apply = apply, .freeze = freeze, .save = save_view, .load_from = load_from, .version = 2};
+    commands[0].version = 1;
+    commands[BAD - 1].version = 2;
+    expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "6 saved states");
+    table.bug = HIDDEN_FIELD;
+    expect(DGRAFT_REPLICA_FOUND_SAVE_LOAD, BAD, "leaves out a part");
+    program.commit = commit;
+    expect(DGRAFT_REPLICA_NOT_CHECKED, 0, "`commit`");
+    commands[0].version = commands[BAD - 1].version = 0;
 }
 
 static void compares_versions(void)
@@ -498,6 +542,7 @@ int main(void)
     finds_unset_memory_or_says_that_it_cannot();
     padding_is_named_and_hides_nothing();
     compares_versions();
+    takes_views_and_readers_but_no_commit();
     names_the_command_despite_a_slow_digest();
     reads_a_directory();
     leaves_buffered_output_alone();

@@ -102,6 +102,7 @@ enum check_end {
     CHECK_LONG_RESULT,
     CHECK_LOAD_REFUSED,
     CHECK_LOAD_DIFFERS, /* from the digest in the file */
+    CHECK_STATE_LOST,
     CHECK_NO_RESOURCES
 };
 

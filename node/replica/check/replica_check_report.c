@@ -108,7 +108,8 @@ static const char *find_own_cause(const struct check *check, const struct check_
 enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const struct check_run *run,
                                                const struct check_outcome *outcome)
 {
-    if (outcome->end == CHECK_NO_RESOURCES || find_own_cause(check, run, outcome) != NULL ||
+    if (outcome->end == CHECK_NO_RESOURCES || outcome->end == CHECK_STATE_LOST ||
+        find_own_cause(check, run, outcome) != NULL ||
         (outcome->end != CHECK_COMPLETE && outcome->function == CHECK_IN_LIBRARY)) {
         return DGRAFT_REPLICA_NOT_CHECKED;
     }
@@ -155,6 +156,9 @@ static void add_failure(struct check_verdict *verdict, const struct check *check
         break;
     case CHECK_LOAD_DIFFERS:
         add_text(verdict, "the state that `load` makes of the file differs from the one that was saved");
+        break;
+    case CHECK_STATE_LOST:
+        add_text(verdict, "%s reported that the state is lost", name);
         break;
     case CHECK_EXITED:
     case CHECK_COMPLETE:
@@ -269,7 +273,8 @@ static const char *advice_for(const struct check *check, enum dgraft_replica_fin
     case DGRAFT_REPLICA_NOT_CHECKED:
         break;
     }
-    return "Nothing is known about the program: try again";
+    return outcome->end == CHECK_STATE_LOST ? "The check does not rebuild a state: remove the cause"
+                                            : "Nothing is known about the program: try again";
 }
 
 void dgraft_check_report_finding(const struct check *check, const struct check_run *run,

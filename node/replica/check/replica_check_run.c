@@ -46,6 +46,14 @@ static void enter_function(enum check_function function, size_t point)
     (void)atomic_fetch_add_explicit(&self.check->shared->calls, 1, memory_order_relaxed);
 }
 
+/* The replica calls no function on a lost state, so all runs would seem to agree. */
+static void end_if_lost(void)
+{
+    if (atomic_load(&self.check->replica->lost)) {
+        end_run(CHECK_STATE_LOST);
+    }
+}
+
 static void *allocate_or_exit(size_t size)
 {
     void *memory = malloc(size != 0 ? size : 1);
@@ -89,6 +97,7 @@ static void apply_command(size_t point, struct dgraft_remembered *result)
     command.remembered = result;
     enter_function(CHECK_IN_APPLY, point);
     dgraft_calls_apply(self.check->replica, &command, 1);
+    end_if_lost();
 }
 
 static void note_result_difference(size_t point, size_t byte, bool is_unset)
@@ -177,6 +186,7 @@ static void compare_digest(size_t point)
     const dgraft_time_ns began_ns = dgraft_replica_now_ns();
     enter_function(CHECK_IN_DIGEST, point);
     const uint64_t digest = dgraft_replica_call_digest(self.check->replica, version_at(point));
+    end_if_lost();
     self.digests_ns += dgraft_replica_now_ns() - began_ns;
     if (self.run->role == CHECK_FIRST) {
         record->digest = digest;
@@ -228,11 +238,12 @@ static void save_if_planned(size_t point)
     if (self.run->role != CHECK_SAVER || self.program->save == NULL || place == self.check->point_count) {
         return;
     }
-    struct dgraft_snapshot_writer writer = {.pass_on = take_saved_bytes};
+    struct dgraft_snapshot_writer writer = {.pass_on = take_saved_bytes, .version = version_at(point)};
     const uint64_t offset = shared->file_bytes;
     self.buffer = self.buffer != NULL ? self.buffer : allocate_or_exit(SAVE_BUFFER_BYTES);
     enter_function(CHECK_IN_SAVE, point);
     const bool saved = dgraft_replica_call_save(self.check->replica, &writer);
+    end_if_lost();
     write_buffer();
     shared->saved[self.run->program][place] = (struct check_saved){
         .exists = saved, .point = point, .offset = offset, .size = (size_t)(shared->file_bytes - offset)};
@@ -271,6 +282,7 @@ static void compare_saved_digest(void)
     }
     enter_function(CHECK_IN_DIGEST, 0);
     const uint64_t digest = dgraft_replica_call_digest(self.check->replica, input->saved_version);
+    end_if_lost();
     self.check->shared->coverage.has_saved_digest = digest != DGRAFT_NO_DIGEST;
     if (digest != DGRAFT_NO_DIGEST && digest != input->saved_digest) {
         self.outcome->state_at = 0;
@@ -335,6 +347,7 @@ _Noreturn void dgraft_check_run(const struct check *check, const struct check_ru
     self.program = check->programs[run->program];
     self.outcome = &check->shared->outcome;
     self.fill = run->role == CHECK_SECOND ? FILL_SECOND : FILL_OTHERS;
+    (void)pthread_mutex_init(&check->replica->lock, NULL);
     check->replica->program = *self.program;
     check->replica->program.apply = apply_on_filled_stack;
     check->shared->coverage.lacks_heap_fill |= !dgraft_check_fill_heap(self.fill);
