@@ -76,5 +76,6 @@ set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_D
 target_include_directories(dgraft_node_objects PRIVATE ${DGRAFT_RECORD_FOLDERS}) # remedies.h
 dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_save.c replica/replica_status.c
-              replica/calls/replica_call_result.c replica/abi/replica_plain.c replica/abi/replica_sized.c)
+              replica/calls/replica_call_apply.c replica/calls/replica_call_result.c replica/abi/replica_plain.c
+              replica/abi/replica_sized.c)
 dgraft_export(node include/dgraft/kv.h client/kv_calls.c)
