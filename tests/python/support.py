@@ -61,8 +61,8 @@ def alone(state: Any, directory: Any = 'data', **options: Any) -> dgraft.Replica
     return dgraft.Replica(state, directory, election_timeout_ms=20, **options)
 
 
-def member(state: Any, id: int, count: int) -> dgraft.Replica[Any]:
-    return dgraft.Replica(state, f'data-{id}', members=members(count), id=id, election_timeout_ms=100)
+def member(state: Any, id: int, count: int, **options: Any) -> dgraft.Replica[Any]:
+    return dgraft.Replica(state, f'data-{id}', members=members(count), id=id, election_timeout_ms=100, **options)
 
 
 class Case(unittest.TestCase):
@@ -72,8 +72,8 @@ class Case(unittest.TestCase):
         self.addCleanup(os.chdir, HERE)
         os.chdir(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def cluster(self, *states: Any) -> list[dgraft.Replica[Any]]:
-        replicas = [member(state, id, len(states)) for id, state in enumerate(states, 1)]
+    def cluster(self, *states: Any, **options: Any) -> list[dgraft.Replica[Any]]:
+        replicas = [member(state, id, len(states), **options) for id, state in enumerate(states, 1)]
         with ThreadPoolExecutor(len(states)) as pool:
             return list(pool.map(self.enterContext, replicas))
 

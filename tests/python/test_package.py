@@ -3,6 +3,7 @@
 import ctypes
 import importlib.metadata
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -27,27 +28,31 @@ class Package(Case):
         self.assertRegex(done.stderr.splitlines()[-1], '^ImportError: .*missing.so.*DGRAFT_LIBRARY')
 
     def test_structs_and_constants_are_those_of_the_headers(self) -> None:
-        """A struct may grow in the header. The plain functions go on using it up to the end that `first_sizes` has."""
+        """A struct may grow in the header. The package tells the library how much of each it knows."""
         facts = {}
         for module in _replica_h, _kv_h:
             for name, value in vars(module).items():
                 if name.isupper() and isinstance(value, int):
                     facts[module.PREFIX.upper() + name] = value
                 elif isinstance(value, type) and value.__base__ is ctypes.Structure:
-                    struct = f'struct {module.PREFIX}{name.lower()}'
+                    c_name = re.sub(r'\B(?=[A-Z])', '_', name).lower()
+                    struct = f'struct {module.PREFIX}{c_name}'
                     for field, _ in value._fields_:
                         place = getattr(value, field)
                         facts[f'offsetof({struct}, {field})'] = place.offset
                         facts[f'sizeof(({struct} *)0)->{field}'] = place.size
                     if name == 'Member':
                         facts[f'sizeof({struct})'] = ctypes.sizeof(value)
-                    elif name not in ('Options', 'Source'):  # the package tells the library their sizes
-                        facts[f'first_sizes.{name.lower()}'] = place.offset + place.size
+                    elif module is _replica_h:
+                        offset = module.SIZED.index(value) * ctypes.sizeof(ctypes.c_size_t)
+                        facts[f'offsetof(struct dgraft_replica_sizes, {c_name})'] = offset
+        for finding in dgraft.Finding:
+            facts[f'DGRAFT_REPLICA_{"" if finding.name == "NOT_CHECKED" else "FOUND_"}{finding.name}'] = finding.value
         self.assertGreater(len(facts), 130)
         lines = ''.join(f'printf("%zu\\n", (size_t)({fact}));\n' for fact in facts)
-        Path('facts.c').write_text('#include "replica_plain.c"\n#include <dgraft/kv.h>\n#include <stdio.h>\n'
+        Path('facts.c').write_text('#include <dgraft/replica.h>\n#include <dgraft/kv.h>\n#include <stdio.h>\n'
                                    f'int main(void) {{\n{lines}}}\n')
-        includes = [f'-I{folder}' for folder in (TOP / 'node/replica/abi', *TOP.glob('[nt]*/**/include'))]
+        includes = [f'-I{folder}' for folder in TOP.glob('[nt]*/**/include')]
         library = Path(dgraft.__file__).with_name('libdgraft_shared.so.0')
         subprocess.run(['cc', *includes, 'facts.c', library, f'-Wl,-rpath,{library.parent}', '-o', 'facts'], check=True)
         self.assertEqual(facts, dict(zip(facts, map(int, subprocess.check_output(['./facts']).split()))))

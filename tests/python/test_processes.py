@@ -101,6 +101,15 @@ class Processes(Case):
         process.send_signal(signal.SIGINT)
         self.ends(process, -signal.SIGINT)
 
+    def test_close_in_a_signal_handler_ends_a_first_start(self) -> None:
+        _, errors = self.ends(self.program('''
+            replica = member(Notes(), 1, 2, first_start_ms=999000)
+            signal.signal(signal.SIGALRM, lambda *_: replica.close())
+            signal.alarm(1)
+            replica.open()
+        '''), 1)
+        self.assertRegex(errors, 'OpenError.*cancelled')
+
     def test_the_interpreter_closes_a_busy_replica_at_its_end(self) -> None:
         output, errors = self.ends(self.program('''
             import threading

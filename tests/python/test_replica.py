@@ -1,11 +1,13 @@
 """Replicas in this process: calls, their errors, and exceptions in the user's functions."""
 
 import gc
+import hashlib
 import os
 import time
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+from unittest import mock
 
 import dgraft
 from support import PATIENCE, Case, Notes, alone, member, members, notes_of, until
@@ -101,16 +103,23 @@ class Calls(Case):
         first.close()
         self.assertRaises(dgraft.GivenUp, first.retry, unknown)
 
-    def test_a_large_result_that_is_gone_is_not_made_up(self) -> None:
+    def test_a_large_result_is_kept_for_one_retry(self) -> None:
         large = b'large' * 20
         first, unknown = self.unknown_without_majority(large)
         with member(Notes(), 2, 2):
-            try:
-                self.assertEqual(first.retry(unknown, timeout=PATIENCE), large)
-            except dgraft.ResultLost:  # it was applied before the retry began
-                pass
+            first.submit(b'later', timeout=PATIENCE)  # so the large one is applied before its retry
+            self.assertEqual(first.retry(unknown, timeout=PATIENCE), large)
             self.assertRaises(dgraft.ResultLost, first.retry, unknown, timeout=PATIENCE)
             self.assertEqual(first.read(notes_of, timeout=PATIENCE).count(large), 1)
+
+    def test_members_compare_the_blake2b_of_a_large_result(self) -> None:
+        """Members of other releases must return the same bytes."""
+        def end(call: Any, end: int, result: Any) -> None:
+            call.value = bytes(result.bytes)[:result.size]
+
+        with alone(Notes()) as replica, mock.patch('dgraft._calls.Command.end', end):
+            self.assertEqual(replica.submit(bytes(63)), bytes(63))
+            self.assertEqual(replica.submit(bytes(64)), hashlib.blake2b(bytes(64)).digest())
 
 
 class Operating(Case):

@@ -23,6 +23,7 @@ have it on disk; from then on it is never lost and never done twice. An exceptio
 
     State     the methods that your class needs
     Replica   a member: commands, reads, status and operating, blocking or for asyncio
+    check     finds what would make members differ, for your unit tests
     Client    a client for raftd, the key-value server that comes with dgraft
 
 `pip install ./tools/python` in a clone compiles the C library and puts it into the package. DGRAFT_LIBRARY chooses
@@ -32,14 +33,17 @@ Your methods need the global interpreter lock. While another thread computes wit
 for sys.getswitchinterval(), 5 ms: move such work to another process.
 """
 
-from ._errors import Error, GivenUp, NotDone, OpenError, ResultLost, Unknown
+from ._check import Command, Finding, Report, check
+from ._disk import Clearable, Durable, Freezable, Streaming, View
+from ._errors import Error, GivenUp, NotDone, OpenError, ResultLost, StateLost, Unknown
 from ._kv import Client
-from ._machine import Context, State, context
+from ._machine import Context, State, context, save_version
 from ._replica import Replica
 from ._status import Member, Status
 
-__all__ = ['Client', 'Context', 'Error', 'GivenUp', 'Member', 'NotDone', 'OpenError', 'Replica', 'ResultLost', 'State',
-           'Status', 'Unknown', 'context']
+__all__ = ['Clearable', 'Client', 'Command', 'Context', 'Durable', 'Error', 'Finding', 'Freezable', 'GivenUp', 'Member',
+           'NotDone', 'OpenError', 'Replica', 'Report', 'ResultLost', 'State', 'StateLost', 'Status', 'Streaming',
+           'Unknown', 'View', 'check', 'context', 'save_version']
 
 for _name in __all__:  # for tracebacks and help()
     globals()[_name].__module__ = __name__

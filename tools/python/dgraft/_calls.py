@@ -13,8 +13,9 @@ from ctypes import pointer
 from typing import Any
 
 from . import _replica_h as c
-from ._errors import Error, GivenUp, NotDone, ResultLost, Unknown
-from ._library import milliseconds, sentence
+from ._errors import Error, GivenUp, NotDone, ResultLost, StateLost, Unknown
+from ._library import bytes_at, milliseconds, sentence
+from ._machine import report_lost
 from ._threads import check_may_wait, enter_callback, immortal
 
 BUSY_PAUSE = 0.002  # seconds between attempts while the library has too many calls
@@ -111,10 +112,15 @@ class Command(Call):
             self.error = self.unknown(sentence(result.why), result)
         elif end != c.DONE:
             self.error = ERRORS[end](sentence(result.why))
+        elif result.result_lost:
+            self.error = ResultLost('the command was done, but a start has skipped it, so its result is unknown: read '
+                                    'what you need from the state')
         elif result.size < c.RESULT_BYTES_MAX:
             self.value = bytes(result.bytes)[:result.size]
-        elif self.value is None:
-            self.error = ResultLost('the command was done, but members do not remember results of 64 bytes or more: '
+        elif result.reply is not None:
+            self.value = bytes_at(result.reply, result.reply_size)
+        else:
+            self.error = ResultLost('the command was done, but this member no longer has its long result: '
                                     'read what you need from the state')
 
     def wait(self) -> Any:
@@ -201,7 +207,10 @@ def _look(state: int, number: int) -> None:
     try:
         enter_callback()
         assert isinstance(call, Read)
+        call.error = None
         call.value = call.look()
+    except StateLost as error:  # the library looks again when it has rebuilt the state
+        report_lost(error)
     except BaseException as error:
         call.error = error
 

@@ -28,8 +28,19 @@ class GivenUp(Error):
 
 
 class ResultLost(Error):
-    """The command was done, but its result had 64 bytes or more and is gone. Read what you need from the state.
+    """The command was done, but its result is gone. Read what you need from the state.
 
-    Members remember only shorter results. This matters if the command was applied before `retry` began, or if this
-    member received its effect in a snapshot.
+    All members remember results of less than 64 bytes. A longer one is kept only by the member that was called, until
+    the call or its retry has it. It is lost if that member was closed meanwhile, received the command's effect in a
+    snapshot, or has 8,192 newer ones or 64 MiB waiting. Any result is lost if the start of a Durable state has skipped
+    the command, here or on the member that sent a snapshot.
+    """
+
+
+class StateLost(Error):
+    """Raise this in a method of your state, or in a read, if the state is damaged or cannot be stored.
+
+    The member is then not healthy, hands over the leadership, and saves nothing. It rebuilds the state with `load`, or
+    with `clear` (see Clearable), and applies the commands after that again. Its calls wait meanwhile. Elsewhere, call
+    Replica.state_lost.
     """

@@ -3,20 +3,25 @@ value to the library as if all were well."""
 
 import ctypes
 import hashlib
+import io
 import itertools
 import logging
 import operator
 import os
 import sys
+import threading
 import traceback
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import Any, NoReturn, Protocol
+from typing import Any, BinaryIO, NoReturn, Protocol
 
-from . import _calls, _replica_h as c
+from . import _replica_h as c
+from ._disk import Clearable, Durable, Freezable, Streaming, View
+from ._errors import StateLost
 from ._library import Bytes, as_bytes, bytes_at, sentence, unsigned
-from ._threads import enter_callback, immortal, in_thread
+from ._reader import Reader
+from ._threads import enter_callback, enter_only_callback, immortal, in_thread
 
 log = logging.getLogger('dgraft')
 
@@ -33,6 +38,8 @@ class State(Protocol):
                         a hash of the state, of which 64 bits are used. Members compare it, and report a difference
                         in the log and the status. Use hashlib or zlib: hash() differs between processes. An
                         exception is logged, and counts as no digest
+
+    For a state that is large or on a disk, inherit from Durable, Freezable, Streaming or Clearable.
     """
 
     def apply(self, command: bytes, /) -> Bytes | None:
@@ -45,11 +52,12 @@ class State(Protocol):
         without `finally` or atexit: the state may be half changed. No caller on this member is told that the command
         was done, and that state is neither read nor saved. The command stays in the log, so it will usually end every
         member, at every start, until the method is corrected. To refuse a bad command, say so in the result.
+        Only StateLost does not end the process.
         """
 
     def save(self) -> Bytes | Iterable[Bytes]:
         """Returns all of the state, or yields it in pieces. After an exception, which is logged, the replica keeps its
-        commands and tries again later."""
+        commands and tries again later. To change the format, see `save_version`."""
 
     def load(self, saved: bytes, /) -> None:
         """Replaces all of the state by what `save` returned, perhaps on another member. After an exception the replica
@@ -66,10 +74,28 @@ class Context:
     version: int  # of the cluster's commands
 
 
+class _Current(threading.local):
+    save_version: int | None = None
+    replayed: Context | None = None  # of a command that `check` applies without the library
+
+
+current = _Current()
+
+
+def save_version() -> int:
+    """Returns the cluster's version in the state that `save` is saving. Every member can load a format that this
+    version of your program knows. Raises RuntimeError anywhere else."""
+    if current.save_version is None:
+        raise RuntimeError('dgraft.save_version() describes the state that is being saved: call it only from save')
+    return current.save_version
+
+
 def context() -> Context:
     """Describes the command that `apply` was given. Raises RuntimeError anywhere else."""
     found = c.Context()
     if not c.get_context(found):
+        if current.replayed is not None:
+            return current.replayed
         raise RuntimeError('dgraft.context() describes the command that is being applied: call it only from apply')
     return Context(found.index, found.term, found.time_ns, found.version)
 
@@ -88,12 +114,51 @@ class Machine:
         self.leader_changed = leader_changed
         self.load_error: BaseException | None = None  # if set, the state may be half loaded
         self.digest_fails = False
+        self.view: View | None = None  # from `freeze` until `save`
+
+    def apply(self, command: bytes) -> bytes:
+        returned = self.state.apply(command)
+        if type(returned) is bytes:
+            return returned
+        return b'' if returned is None else as_bytes('the result of apply', returned)
+
+    def digest(self, version: int) -> int:
+        return operator.index(self.state.digest(version)) % 2**64
+
+    def save(self, source: Any) -> Iterator[bytes]:
+        """Yields the bytes of the state, or of a view."""
+        whole = source.save()
+        for piece in whole if isinstance(whole, Iterable) and not isinstance(whole, str | Bytes) else [whole]:
+            yield as_bytes('what save returns', piece)
+
+    def load(self, saved: bytes | BinaryIO) -> None:
+        if isinstance(self.state, Streaming):
+            self.state.load_from(io.BytesIO(saved) if isinstance(saved, bytes) else saved)
+        else:
+            self.state.load(saved)
+
+    def bookmark(self) -> bytes | None:
+        stored = self.state.bookmark() if isinstance(self.state, Durable) else None
+        bookmark = None if stored is None else as_bytes('a bookmark', stored)
+        if bookmark is not None and len(bookmark) != c.BOOKMARK_BYTES:
+            raise ValueError(f'the bookmark has {len(bookmark)} bytes: return those that commit was given, or None')
+        return bookmark
 
     @contextmanager
     def attached(self, options: c.Options) -> Iterator[None]:
         """Enters the callbacks in `options`. They work until the block ends."""
         key = options.state = next(_keys)
-        options.apply, options.save, options.load, options.log = _APPLY, _SAVE, _LOAD, _LOG
+        options.apply, options.save, options.log = _APPLY, _SAVE, _LOG
+        if isinstance(self.state, Streaming):
+            options.load_from = _LOAD_FROM
+        else:
+            options.load = _LOAD
+        if isinstance(self.state, Durable):
+            options.commit = _COMMIT
+        if isinstance(self.state, Freezable):
+            options.freeze = _FREEZE
+        if isinstance(self.state, Clearable):
+            options.clear = _CLEAR
         options.version = self.version
         if callable(getattr(self.state, 'digest', None)):
             options.digest = _DIGEST
@@ -132,21 +197,27 @@ def _end_process(error: BaseException) -> NoReturn:
         os._exit(os.EX_SOFTWARE)
 
 
+def report_lost(error: BaseException) -> None:
+    """Tells the replica whose function runs on this thread that its state is lost."""
+    text = type(error).__name__
+    with suppress(BaseException):  # from its __str__
+        text = f'{text}: {error}'
+    c.state_lost(None, text.encode(errors='backslashreplace'))
+
+
 def _apply(key: int, command: int | None, size: int, result: int) -> int:
     try:
         enter_callback()
-        returned = _machines[key].state.apply(bytes_at(command, size))
-        if type(returned) is not bytes:
-            returned = b'' if returned is None else as_bytes('the result of apply', returned)
+        returned = _machines[key].apply(bytes_at(command, size))
         if len(returned) >= c.RESULT_BYTES_MAX:
-            # The caller gets it directly. The library remembers and compares a hash, which its length marks as one.
-            found = c.Context()
-            c.get_context(found)
-            if found.caller_waits:
-                _calls.under_way[found.argument].value = returned
+            # The caller gets it as a reply. The library remembers and compares a hash, which its length marks as one.
+            c.reply(returned, len(returned))
             returned = hashlib.blake2b(returned, digest_size=c.RESULT_BYTES_MAX).digest()
         _ResultBytes.from_address(result).raw = returned
         return len(returned)
+    except StateLost as error:
+        report_lost(error)
+        return 0
     except BaseException as error:
         _end_process(error)
 
@@ -157,30 +228,77 @@ def _report(text: str) -> None:
         log.exception(text)
 
 
-def _save(key: int, writer: int) -> bool:
+def _commit(key: int, bookmark: int) -> None:
     try:
         enter_callback()
-        whole = _machines[key].state.save()
-        for piece in whole if isinstance(whole, Iterable) and not isinstance(whole, str | Bytes) else [whole]:
-            piece = as_bytes('what save returns', piece)
-            c.write(writer, piece, len(piece))
-        return True
-    except BaseException:
-        _report('save failed, so the state is not saved this time')
-        return False
+        _machines[key].state.commit(bytes_at(bookmark, c.BOOKMARK_BYTES))
+    except BaseException as error:
+        report_lost(error)
+        _report('commit failed, so the state is rebuilt')
 
 
-def _load(key: int, saved: int | None, size: int) -> bool:
+def _freeze(key: int) -> int | None:
+    """There is one view at a time, so the state's key also stands for it."""
     machine = _machines[key]
     try:
         enter_callback()
-        machine.state.load(bytes_at(saved, size))
+        machine.view = machine.state.freeze()
+        return None if machine.view is None else key
+    except StateLost as error:
+        report_lost(error)
+    except BaseException:
+        _report('freeze failed, so the state is not saved this time')
+    return None
+
+
+def _save(key: int, writer: int) -> bool:
+    machine = _machines[key]
+    view, machine.view = machine.view, None
+    try:
+        if view is None:
+            enter_callback()
+        else:
+            enter_only_callback()
+        current.save_version = c.save_version(writer)
+        for piece in machine.save(machine.state if view is None else view):
+            c.write(writer, piece, len(piece))
+        return True
+    except StateLost as error:
+        report_lost(error)
+    except BaseException:
+        _report('save failed, so the state is not saved this time')
+    finally:
+        current.save_version = None
+    return False
+
+
+def _replace_state(key: int, name: str, replace: Callable[[Machine], object]) -> bool:
+    machine = _machines[key]
+    try:
+        enter_callback()
+        replace(machine)
         machine.load_error = None
         return True
     except BaseException as error:
         machine.load_error = error
-        _report('load failed, so this member stops')
+        _report(f'{name} failed, so this member cannot use its state')
         return False
+
+
+def _load(key: int, saved: int | None, size: int) -> bool:
+    return _replace_state(key, 'load', lambda machine: machine.load(bytes_at(saved, size)))
+
+
+def _load_from(key: int, reader: int) -> bool:
+    def load(machine: Machine) -> None:
+        with Reader(reader) as raw:
+            machine.load(io.BufferedReader(raw, 65536))
+
+    return _replace_state(key, 'load_from', load)
+
+
+def _clear(key: int) -> bool:
+    return _replace_state(key, 'clear', lambda machine: machine.state.clear())
 
 
 _NO_DIGEST = 0x7473656769646f6e  # DGRAFT_REPLICA_NO_DIGEST
@@ -190,14 +308,16 @@ def _digest(key: int, version: int) -> int:
     machine = _machines[key]
     try:
         enter_callback()
-        digest = operator.index(machine.state.digest(version)) % 2**64
+        digest = machine.digest(version)
         machine.digest_fails = False
         return digest
+    except StateLost as error:
+        report_lost(error)
     except BaseException:
         if not machine.digest_fails:  # it is called every second
             machine.digest_fails = True
             _report('digest failed, so the states of the members cannot be compared')
-        return _NO_DIGEST
+    return _NO_DIGEST
 
 
 def _log(key: int, line: bytes) -> None:
@@ -218,6 +338,10 @@ def _leader_changed(key: int, replica: int, leader: int) -> None:
 _APPLY = immortal(c.Apply(_apply))
 _SAVE = immortal(c.Save(_save))
 _LOAD = immortal(c.Load(_load))
+_LOAD_FROM = immortal(c.LoadFrom(_load_from))
+_COMMIT = immortal(c.Commit(_commit))
+_FREEZE = immortal(c.Freeze(_freeze))
+_CLEAR = immortal(c.Clear(_clear))
 _DIGEST = immortal(c.Digest(_digest))
 _LOG = immortal(c.Log(_log))
 _LEADER_CHANGED = immortal(c.LeaderChanged(_leader_changed))

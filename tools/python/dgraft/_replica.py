@@ -39,7 +39,8 @@ class Replica(Generic[S]):
     under way, further calls wait for room. A call that is cancelled or interrupted by Ctrl-C returns at once, but its
     command may still be done, and cannot be retried: prefer `timeout`. Warnings go to the logger "dgraft".
 
-    state           a new object, as before the first command: opening loads it and applies the commands since
+    state           a new object, as before the first command: opening loads it and applies the commands since.
+                    A Durable one is as it was stored
     directory       this member's data. The first start creates it
     members         "1=HOST:PORT,2=HOST:PORT,3=HOST:PORT", the same on all members. None: this is the only one
     id              this member's number in that list
@@ -48,7 +49,10 @@ class Replica(Generic[S]):
     program         a name that is stored in the directory, so that another program refuses it
     directory_lost  set it for one start after the directory was lost for good: the others fill a new one
     admin           whether this member answers raftctl. None: if `members` is set
-    leader_changed  is called with the new leader's number, or 0, on a thread of the replica
+    leader_changed  is called with the new leader's number, or 0, on a thread of the replica. A member is told that
+                    it leads only when it has applied all that was done before
+    leaders         "1,2": the members that should lead, the best first; the same on all members. None: any voter
+    save_after_mib  the state is saved when the commands take this much disk, and as much as the last saved state
 
     The threads of the replica block signals, and a process that they start inherits this: it would ignore terminate().
     Start processes from a thread that was made outside of them.
@@ -60,7 +64,8 @@ class Replica(Generic[S]):
                  key_file: Path | None = None, listen: str | None = None, program: str | None = None,
                  directory_lost: bool = False, admin: bool | None = None,
                  leader_changed: Callable[[int], object] | None = None, first_start_ms: int = 60000,
-                 election_timeout_ms: int = 300, flight_path: Path | None = None, keep_log_seconds: int = 0) -> None:
+                 election_timeout_ms: int = 300, flight_path: Path | None = None, keep_log_seconds: int = 0,
+                 leaders: str | None = None, save_after_mib: int = 64) -> None:
         self._machine = Machine(state, leader_changed)
         self._options = c.Options(
             directory=string('directory', directory), members=string('members', members), id=unsigned('id', id),
@@ -68,7 +73,9 @@ class Replica(Generic[S]):
             directory_lost=directory_lost, admin={None: c.ADMIN_DEFAULT, True: c.ADMIN_ON, False: c.ADMIN_OFF}[admin],
             first_start_ms=unsigned('first_start_ms', first_start_ms), flight_path=string('flight_path', flight_path),
             election_timeout_ms=unsigned('election_timeout_ms', election_timeout_ms),
-            keep_log_seconds=unsigned('keep_log_seconds', keep_log_seconds))
+            keep_log_seconds=unsigned('keep_log_seconds', keep_log_seconds), leaders=string('leaders', leaders),
+            save_after_mib=unsigned('save_after_mib', save_after_mib))
+        self._cancel_start = ctypes.c_int(0)
         self._unused = threading.Lock()
         self._handle: int | None = None  # stays valid after closing: the library then refuses calls
         self._process = os.getpid()
@@ -85,7 +92,7 @@ class Replica(Generic[S]):
         try:
             self._begin().result()
         except BaseException:
-            self._stop.put(None)  # the library cannot be interrupted: the replica is closed as soon as it is open
+            self._ask_to_stop()
             raise
         return self
 
@@ -95,22 +102,22 @@ class Replica(Generic[S]):
         try:
             await asyncio.wrap_future(self._begin())
         except BaseException:
-            self._stop.put(None)
+            self._ask_to_stop()
             raise
         return self
 
     def close(self) -> None:
         """Ends the calls that still wait, hands the leadership over, and closes the replica. Your object is yours
-        again afterwards. A signal handler may call this."""
+        again afterwards. A signal handler may call this. An `open` that still waits raises OpenError."""
         check_may_wait()
         if self._closed is not None and self._process == os.getpid():
-            self._stop.put(None)
+            self._ask_to_stop()
             self._closed.result()
 
     async def close_async(self) -> None:
         """As `close`, for asyncio."""
         if self._closed is not None and self._process == os.getpid():
-            self._stop.put(None)
+            self._ask_to_stop()
             await asyncio.wrap_future(self._closed)
 
     def __enter__(self) -> Self:
@@ -125,6 +132,10 @@ class Replica(Generic[S]):
     async def __aexit__(self, *exception: object) -> None:
         await self.close_async()
 
+    def _ask_to_stop(self) -> None:
+        self._cancel_start.value = 1
+        self._stop.put(None)
+
     def _use_state(self) -> None:
         if not self._unused.acquire(blocking=False):
             raise RuntimeError('this Replica has been used, and its object would get the same commands twice: make a '
@@ -132,6 +143,8 @@ class Replica(Generic[S]):
 
     def _begin(self) -> 'Future[None]':
         self._process = os.getpid()
+        self._options.bookmark = self._machine.bookmark()
+        self._options.cancel_start = ctypes.pointer(self._cancel_start)
         opened: Future[None] = running_future()
         self._closed = in_thread(lambda: self._keep(opened))
         return opened
@@ -232,6 +245,10 @@ class Replica(Generic[S]):
         c.metrics(self._replica(), text, len(text))
         return text.value.decode()
 
+    def state_lost(self, why: str) -> None:
+        """Reports that the state is damaged or cannot be stored, from any thread: see StateLost. It does not wait."""
+        c.state_lost(self._replica(), why.encode(errors='backslashreplace'))
+
     # Operating. These calls work on any member and raise NotDone or Unknown. In asyncio, use asyncio.to_thread.
 
     def add_member(self, id: int, address: str, *, timeout: float = 10) -> None:
@@ -251,7 +268,7 @@ class Replica(Generic[S]):
         self._operate(c.upgrade, timeout, unsigned('version', version))
 
     def save(self, *, timeout: float = 10) -> None:
-        """Saves this member's state now, so that the next start is faster. Otherwise that happens every 64 MiB."""
+        """Saves this member's state now, so that the next start is faster. See also `save_after_mib`."""
         self._operate(c.save, timeout)
 
     def backup(self, file: Path, *, timeout: float = 10) -> None:

@@ -14,6 +14,7 @@ RESULT_BYTES_MAX = 64
 WHY_BYTES = 512
 MEMBERS_MAX = 16
 ADDRESS_BYTES = 264
+BOOKMARK_BYTES = 64
 ADMIN_DEFAULT, ADMIN_ON, ADMIN_OFF = range(3)
 DONE, NOT_DONE, UNKNOWN, GIVEN_UP = range(4)
 STARTED, BUSY, CLOSED, INVALID = range(4)
@@ -24,6 +25,10 @@ Load = CFUNCTYPE(c_bool, c_void_p, c_void_p, c_size_t)
 Log = CFUNCTYPE(None, c_void_p, c_char_p)
 LeaderChanged = CFUNCTYPE(None, c_void_p, c_void_p, c_uint)
 Digest = CFUNCTYPE(c_uint64, c_void_p, c_uint)
+Commit = CFUNCTYPE(None, c_void_p, c_void_p)
+Freeze = CFUNCTYPE(c_void_p, c_void_p)
+LoadFrom = CFUNCTYPE(c_bool, c_void_p, c_void_p)
+Clear = CFUNCTYPE(c_bool, c_void_p)
 Look = CFUNCTYPE(None, c_void_p, c_void_p)
 Done = CFUNCTYPE(None, c_void_p, c_int, c_void_p)
 
@@ -33,12 +38,15 @@ class Options(Structure):
                 ('save', Save), ('load', Load), ('log', Log), ('key_file', c_char_p), ('listen', c_char_p),
                 ('first_start_ms', c_uint), ('directory_lost', c_bool), ('program', c_char_p),
                 ('election_timeout_ms', c_uint), ('leader_changed', LeaderChanged), ('admin', c_int),
-                ('flight_path', c_char_p), ('digest', Digest), ('version', c_uint), ('keep_log_seconds', c_uint)]
+                ('flight_path', c_char_p), ('digest', Digest), ('version', c_uint), ('keep_log_seconds', c_uint),
+                ('commit', Commit), ('bookmark', c_char_p), ('freeze', Freeze), ('load_from', LoadFrom),
+                ('clear', Clear), ('leaders', c_char_p), ('cancel_start', POINTER(c_int)), ('save_after_mib', c_uint)]
 
 
 class Result(Structure):
     _fields_ = [('size', c_size_t), ('bytes', c_ubyte * RESULT_BYTES_MAX), ('why', c_char * WHY_BYTES),
-                ('session', c_uint64), ('sequence', c_uint64), ('token', c_uint64), ('delivered', c_bool)]
+                ('session', c_uint64), ('sequence', c_uint64), ('token', c_uint64), ('delivered', c_bool),
+                ('result_lost', c_bool), ('reply_lost', c_bool), ('reply', c_void_p), ('reply_size', c_size_t)]
 
 
 class Member(Structure):
@@ -50,7 +58,7 @@ class Status(Structure):
     _fields_ = [('id', c_uint), ('leader', c_uint), ('members', c_uint), ('healthy', c_bool),
                 ('why', c_char * WHY_BYTES), ('member', Member * MEMBERS_MAX), ('version', c_uint),
                 ('states_differ', c_bool), ('results_differ', c_bool), ('difference', c_char * WHY_BYTES),
-                ('time_ahead_ns', c_uint64)]
+                ('time_ahead_ns', c_uint64), ('stands_in', c_bool)]
 
 
 class Call(Structure):
@@ -68,30 +76,53 @@ class Source(Structure):
                 ('backup', c_char_p), ('skip', c_uint64), ('continue_log', c_bool)]
 
 
+class Command(Structure):
+    _fields_ = [('bytes', c_char_p), ('size', c_size_t), ('time_ns', c_uint64), ('version', c_uint)]
+
+
+class CheckOptions(Structure):
+    _fields_ = [('commands', POINTER(Command)), ('count', c_size_t), ('path', c_char_p), ('seed', c_uint64),
+                ('older', POINTER(Options)), ('pause_ms', c_uint), ('timeout_ms', c_uint), ('argument', c_void_p),
+                ('same_time_zone', c_bool), ('same_locale', c_bool), ('same_rounding', c_bool)]
+
+
+class CheckReport(Structure):
+    _fields_ = [('index', c_uint64), ('states_differ', c_bool), ('results_differ', c_bool), ('why', c_char * WHY_BYTES)]
+
+
+SIZED = Options, Result, Status, Call, Context, Source, Command, CheckOptions, CheckReport  # dgraft_replica_sizes
+
+
 def _end(struct: Any) -> int:
     last = getattr(struct, struct._fields_[-1][0])
     return int(last.offset + last.size)
 
 
 def _sized(name: str, result: Any, *arguments: Any) -> Any:
-    """Returns a function that takes the Options and the Source above. Under its plain name it takes those of 0.2.0."""
-    sizes = (c_size_t * 9)(_end(Options), 0, 0, 0, 0, _end(Source))
+    """Returns a function that takes the structs above. Under its plain name it takes those of 0.2.0."""
+    sizes = (c_size_t * len(SIZED))(*map(_end, SIZED))
     return partial(function(f'{PREFIX}{name}_sized', result, POINTER(c_size_t), *arguments), sizes)
 
 
 open = _sized('open', c_void_p, POINTER(Options), c_char_p, c_size_t)
 close = function(PREFIX + 'close', None, c_void_p)
 write = function(PREFIX + 'write', None, c_void_p, c_char_p, c_size_t)
-get_status = function(PREFIX + 'get_status', None, c_void_p, POINTER(Status))
-get_context = function(PREFIX + 'get_context', c_bool, POINTER(Context))
+save_version = function(PREFIX + 'save_version', c_uint, c_void_p)
+take = function(PREFIX + 'take', c_size_t, c_void_p, c_void_p, c_size_t)
+bytes_left = function(PREFIX + 'bytes_left', c_uint64, c_void_p)
+reply = function(PREFIX + 'reply', None, c_char_p, c_size_t)
+state_lost = function(PREFIX + 'state_lost', None, c_void_p, c_char_p)
+get_status = _sized('get_status', None, c_void_p, POINTER(Status))
+get_context = _sized('get_context', c_bool, POINTER(Context))
 metrics = function(PREFIX + 'metrics', c_size_t, c_void_p, c_char_p, c_size_t)
 start_text = function(PREFIX + 'start_text', c_char_p, c_int)
-submit_async = function(PREFIX + 'submit_async', c_int, c_void_p, c_char_p, c_size_t, POINTER(Call))
-read_async = function(PREFIX + 'read_async', c_int, c_void_p, Look, POINTER(Call))
-add_member = function(PREFIX + 'add_member', c_int, c_void_p, c_uint, c_char_p, POINTER(Result), c_uint)
-remove_member = function(PREFIX + 'remove_member', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
-transfer = function(PREFIX + 'transfer', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
-upgrade = function(PREFIX + 'upgrade', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
-save = function(PREFIX + 'save', c_int, c_void_p, POINTER(Result), c_uint)
-backup = function(PREFIX + 'backup', c_int, c_void_p, c_char_p, POINTER(Result), c_uint)
+submit_async = _sized('submit_async', c_int, c_void_p, c_char_p, c_size_t, POINTER(Call))
+read_async = _sized('read_async', c_int, c_void_p, Look, POINTER(Call))
+add_member = _sized('add_member', c_int, c_void_p, c_uint, c_char_p, POINTER(Result), c_uint)
+remove_member = _sized('remove_member', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
+transfer = _sized('transfer', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
+upgrade = _sized('upgrade', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
+save = _sized('save', c_int, c_void_p, POINTER(Result), c_uint)
+backup = _sized('backup', c_int, c_void_p, c_char_p, POINTER(Result), c_uint)
+check = _sized('check', c_int, POINTER(Options), POINTER(CheckOptions), POINTER(CheckReport))
 restore = _sized('restore', c_bool, POINTER(Options), POINTER(Source), c_char_p, c_size_t)

@@ -31,6 +31,7 @@ class Status:
     results_differ: bool  # `apply` has returned different bytes on members
     difference: str  # if either is set: where, and what to do
     time_ahead_ns: int  # how far the log's time is ahead of this member's clock
+    stands_in: bool = False  # the leader is not in `leaders`, and hands over when it can
 
 
 def status_of(replica: int) -> Status:
@@ -39,4 +40,5 @@ def status_of(replica: int) -> Status:
     members = tuple(Member(member.id, sentence(member.address), member.votes, member.silent, member.version)
                     for member in found.member[:found.members])
     return Status(found.id, found.leader, found.healthy, sentence(found.why), members, found.version,
-                  found.states_differ, found.results_differ, sentence(found.difference), found.time_ahead_ns)
+                  found.states_differ, found.results_differ, sentence(found.difference), found.time_ahead_ns,
+                  found.stands_in)

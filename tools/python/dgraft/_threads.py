@@ -29,6 +29,11 @@ def enter_callback() -> None:
         _thread.calls_back = True
 
 
+def enter_only_callback() -> None:
+    """Marks a thread of the library that may end after this callback, so its interpreter state must not be kept."""
+    _thread.calls_back = True
+
+
 def check_may_wait() -> None:
     if _thread.calls_back:
         raise RuntimeError('called from apply, a read or another function that a replica runs, this would wait for '

@@ -1,0 +1,90 @@
+"""dgraft.check, on states with one bug at a time."""
+
+import copy
+import random
+import sys
+import time
+import zlib
+from functools import partial
+from pathlib import Path
+from typing import Any, BinaryIO
+
+import dgraft
+from dgraft import Finding
+from support import PATIENCE, Case, Notes, alone
+
+COMMANDS = [b'note\0%d' % number for number in range(1, 11)]
+
+
+class Buggy(Notes):
+    def __init__(self, bug: str = '', version: int = 1) -> None:
+        super().__init__()
+        self.bug, self.version = bug, version
+
+    def apply(self, command: bytes) -> bytes:
+        if command == COMMANDS[6]:
+            extras = {'set': list(set('abcdefgh')), 'random': random.random(), 'zone': time.localtime(0), 'early': 1}
+            command += repr((extras.get(self.bug), dgraft.context(), 1 / len(command))).encode()
+        return super().apply(command)
+
+    def digest(self, version: int) -> int:
+        return zlib.crc32(b''.join(self.notes))
+
+    def save(self) -> Any:
+        return [b'%d:' % hash('key'), *super().save()]
+
+    def load(self, saved: bytes) -> None:
+        key, notes = saved.split(b':')
+        super().load(b'' if self.bug == 'saved hash' and int(key) != hash('key') else notes)
+
+
+class Large(Buggy, dgraft.Freezable, dgraft.Streaming):
+    def freeze(self) -> Any:
+        return copy.deepcopy(self)
+
+    def load_from(self, saved: BinaryIO) -> None:
+        self.load(saved.read())
+
+
+class Stored(Notes, dgraft.Durable):
+    commit = bookmark = print
+
+
+class Check(Case):
+    def expect(self, finding: Finding, words: str, *arguments: Any, **options: Any) -> int:
+        report = dgraft.check(*arguments, timeout=PATIENCE, **options)
+        self.assertEqual((report.finding, bool(report)), (finding, finding is Finding.NOTHING), report.why)
+        self.assertIn(words, report.why)
+        return report.index
+
+    def test_a_correct_state_passes(self) -> None:
+        self.expect(Finding.NOTHING, '10 commands', Large, COMMANDS)
+
+    def test_each_cause_is_named(self) -> None:
+        for bug, words in ('set', 'hash seed'), ('random', 'random numbers'), ('zone', 'time zone'):
+            self.assertEqual(self.expect(Finding.APPLY, words, partial(Buggy, bug), COMMANDS), 7)
+        self.expect(Finding.SAVE_LOAD, 'hash seed', partial(Buggy, 'saved hash'), COMMANDS)
+        commands = [dgraft.Command(command, version=1) for command in COMMANDS]
+        self.expect(Finding.VERSION, 'older', partial(Buggy, 'early', 2), commands, older=Buggy)
+
+    def test_the_directory_of_a_running_member_is_checked(self) -> None:
+        with alone(Buggy()) as replica:
+            replica.submit(COMMANDS[0])
+            replica.save()
+            replica.submit(COMMANDS[6])
+            self.expect(Finding.NOTHING, '1 commands', Buggy, path='data')
+            self.expect(Finding.APPLY, 'hash seed', partial(Buggy, 'set'), path='data')
+
+    def test_what_cannot_be_checked_is_refused(self) -> None:
+        self.expect(Finding.NOT_CHECKED, 'commit', Stored, [])
+        self.expect(Finding.NOT_CHECKED, 'path', Notes)
+        self.assertRaises(TypeError, dgraft.check, Notes(), COMMANDS)
+        self.assertRaises(TypeError, dgraft.check, lambda: Notes(), COMMANDS)
+
+    def test_a_class_of_the_main_script_needs_a_guard(self) -> None:
+        for guard, said in ('__name__ == "__main__"', 'CRASH.*index=2'), ('True', 'NOT_CHECKED.*__main__'):
+            Path('script.py').write_text('from support import *\n'
+                                         'class Own(Notes):\n'
+                                         '    def apply(self, command): return members(int(command)).encode()\n'
+                                         f'if {guard}: print(dgraft.check(Own, [b"1", b"x"]))\n')
+            self.assertRegex(self.ends(self.spawn(sys.executable, '-B', 'script.py'), 0)[0], said)
