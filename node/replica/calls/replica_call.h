@@ -99,8 +99,7 @@ struct call_pool {
     unsigned timed;
     dgraft_time_ns expire_at_ns; /* no deadline of these calls is earlier */
     uint32_t ended;              /* bits of the callers that are still to be woken */
-    unsigned told_leader;
-    bool rebuilds; /* the state is lost, or older than one that was read */
+    bool rebuilds;               /* the state is lost, or older than one that was read */
     struct kept_replies replies;
     bool uses_context;    /* `apply` has asked for its context */
     bool pretends_caller; /* see dgraft_calls_pretend_caller */
