@@ -53,7 +53,7 @@ node_folder(replica/operate replica_backup.c replica_operate.c replica_operate_s
 node_folder(replica replica.c replica_freeze.c replica_hand_over.c replica_restore.c replica_save.c replica_serve.c
     replica_status.c)
 node_folder(replica/check replica_check.c replica_check_input.c replica_check_plan.c replica_check_process.c
-    replica_check_report.c replica_check_run.c)
+    replica_check_report.c replica_check_run.c replica_check_vary.c)
 node_folder(replica/abi replica_plain.c replica_sized.c)
 
 dgraft_component(node INCLUDE include LAYERS ${folders} SOURCES ${sources}
@@ -76,5 +76,6 @@ set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_D
 target_include_directories(dgraft_node_objects PRIVATE ${DGRAFT_RECORD_FOLDERS}) # remedies.h
 dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_save.c replica/replica_status.c
-              replica/calls/replica_call_result.c replica/abi/replica_plain.c replica/abi/replica_sized.c)
+              replica/calls/replica_call_apply.c replica/calls/replica_call_result.c replica/abi/replica_plain.c
+              replica/abi/replica_sized.c)
 dgraft_export(node include/dgraft/kv.h client/kv_calls.c)

@@ -101,7 +101,9 @@ struct call_pool {
     uint32_t ended;              /* bits of the callers that are still to be woken */
     bool rebuilds;               /* the state is lost, or older than one that was read */
     struct kept_replies replies;
-    bool uses_context; /* `apply` has asked for its context */
+    bool uses_context;    /* `apply` has asked for its context */
+    bool pretends_caller; /* see dgraft_calls_pretend_caller */
+    void *pretended_argument;
     union {
         struct dgraft_replica_result result;            /* for `done` */
         unsigned char result_room[REPLICA_RESULT_ROOM]; /* a newer program reads zeros from the fields that it lacks */
@@ -169,6 +171,8 @@ bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, cons
 void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entries, size_t count,
                                 const struct dgraft_bookmark *bookmark);
 void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count);
+/* For a replica without a node: from now on `apply` is told that a caller with this argument waits. */
+void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument);
 
 /* replica_call_wait.c */
 
