@@ -60,7 +60,7 @@ static void *save_main(void *context)
     (void)pthread_mutex_unlock(&save->lock);
     dgraft_replica_enter_apart(save->replica);
     const bool saved =
-        save->view != NULL && save->replica->program.save(save->view, &(struct dgraft_replica_writer){&to});
+        save->view != NULL && save->replica->program.save(save->view, &(struct dgraft_replica_writer){.to = &to});
     set_stage(save, saved ? FROZEN_SAVED : FROZEN_FAILED);
     return NULL;
 }

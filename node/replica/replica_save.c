@@ -31,7 +31,14 @@ bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
 
 void dgraft_replica_write(struct dgraft_replica_writer *writer, const void *bytes, size_t size)
 {
-    (void)dgraft_snapshot_write(writer->to, bytes, size); /* after a failure the node discards the snapshot */
+    if (size > 0 && !dgraft_snapshot_write(writer->to, bytes, size)) {
+        writer->is_discarded = true;
+    }
+}
+
+bool dgraft_replica_save_is_wanted(const struct dgraft_replica_writer *writer)
+{
+    return !writer->is_discarded;
 }
 
 unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer)

@@ -19,7 +19,7 @@ struct program {
     unsigned char bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
 
     atomic_uint applies, commits, loads, views, commit_ms, saved_version, replaced, damaged;
-    atomic_bool holds_commit, holds_save, is_full;
+    atomic_bool holds_commit, holds_save, saves_for_ever, is_full;
 };
 
 struct view {
@@ -89,6 +89,10 @@ static bool save(void *frozen, struct dgraft_replica_writer *writer)
         if (i % 1000 == 999) {
             dgraft_replica_write(writer, words, sizeof words);
         }
+    }
+    while (view->program->saves_for_ever && dgraft_replica_save_is_wanted(writer)) {
+        dgraft_replica_write(writer, words, 1);
+        sleep_ms(1);
     }
     dgraft_replica_write(writer, &view->count, sizeof view->count);
     view->program->saved_version = dgraft_replica_save_version(writer);
@@ -283,6 +287,8 @@ static void commands_share_commits_and_go_on_during_a_save(void)
     submit_many(program, 5);
     CHECK(count_at(restart(program)) == 3015 && program->applies == 0 && program->loads == 0, "it was built again");
 
+    program->saves_for_ever = true;
+    AWAIT(dgraft_replica_save(program->replica, NULL, 10) != DGRAFT_REPLICA_DONE && program->views == 1);
     stop(program);
     program->options.bookmark = NULL;
     program->options.cancel_start = &(const int){1};

@@ -263,7 +263,7 @@ struct dgraft_replica_result {
      * on the one that sent it a saved state. */
     bool result_lost;
     bool reply_lost; /* DONE, but if `apply` gave a reply, this member does not have it: see dgraft_replica_reply */
-    void *reply;     /* DONE: that reply; NULL: none. Pass it to free(), except in `done`, where it is only lent */
+    void *reply;     /* DONE: that reply; NULL: none. Pass it to free(), except in `done`. Only commands set it */
     size_t reply_size;
 };
 
@@ -451,6 +451,10 @@ void dgraft_replica_reply(const void *bytes, size_t size);
 
 #define DGRAFT_REPLICA_BOOKMARK_BYTES 64u
 
+/* For `save` only: returns false once its bytes are discarded, because the replica closes, its disk has failed, or the
+ * state is to be replaced. A long `save` should then return, because the replica may be waiting for that. */
+bool dgraft_replica_save_is_wanted(const struct dgraft_replica_writer *writer);
+
 /* For `load_from` only: copies the next saved bytes, and returns how many. That is less than `size` only at their end, or
  * after a failure. The second function returns how many are left, so it is 0 only if all were read. */
 size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, size_t size);
@@ -458,7 +462,8 @@ uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
 
 /* Reports that the state is damaged, or cannot be stored. `why` is for the log and the status. Any thread may call it;
  * in your functions, `replica` may be NULL. The result of the `apply` or `look` that calls it does not count, nor do those
- * that still await `commit`, which is not called.
+ * that still await `commit`. That is not called, so `load` or `clear` must undo an open transaction. The `look` is
+ * called again later.
  *
  * The member is then not healthy, hands over the leadership, and saves nothing, but still votes and stores commands. It
  * rebuilds the state with `load` or `clear`, and applies the commands after that again. If that fails, it tries again

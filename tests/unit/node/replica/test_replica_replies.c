@@ -34,6 +34,16 @@ Test(kept_replies, give_way_to_newer_ones)
     dgraft_replies_free(&table);
 }
 
+Test(kept_replies, do_not_hide_that_a_snapshot_has_lost_the_result)
+{
+    const struct dgraft_remembered *lost = dgraft_sessions_lost_answer();
+    struct call call = {.kind = CALL_RETRY, .fate = DGRAFT_PROPOSAL_COMMITTED, .size = lost->size, .reply.known = true};
+    struct dgraft_replica_result result;
+    memcpy(call.bytes, lost->bytes, lost->size);
+    cr_assert_eq(dgraft_calls_report(&call, COMMAND_ENDED, &result), DGRAFT_REPLICA_DONE);
+    cr_assert(result.result_lost && result.size == 0 && !result.reply_lost);
+}
+
 Test(replica_bookmark, of_version_1_is_read)
 {
     static const uint8_t stored[DGRAFT_REPLICA_BOOKMARK_BYTES] = {
