@@ -175,6 +175,13 @@ class Operating(Case):
             self.assertLess(time.monotonic() - began, PATIENCE / 2)
         until(lambda: len(first.status().members) == 1)
 
+    def test_another_member_stands_in_while_the_preferred_one_has_no_vote(self) -> None:
+        first, _ = self.cluster(Notes(), Notes(), leaders='2')
+        for votes, leader in (True, 2), (False, 1), (True, 2):
+            first.set_votes(2, votes, timeout=PATIENCE)
+            until(lambda: ((status := first.status()).leader, status.members[1].votes, status.stands_in)
+                  == (leader, votes, not votes))
+
 
 class Exceptions(Case):
     def test_a_read_raises_in_its_caller(self) -> None:

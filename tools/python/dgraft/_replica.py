@@ -252,12 +252,18 @@ class Replica(Generic[S]):
     # Operating. These calls work on any member and raise NotDone or Unknown. In asyncio, use asyncio.to_thread.
 
     def add_member(self, id: int, address: str, *, timeout: float = 10) -> None:
-        """Adds a member at "HOST:PORT". Start it before or after this call, with a list that includes it."""
+        """Adds a member at "HOST:PORT". Start it before or after this call, with a list that includes it.
+
+        With "HOST:PORT/learner", here or in `members`, it has the state and takes calls, but does not vote."""
         self._operate(c.add_member, timeout, unsigned('id', id), string('address', address))
 
     def remove_member(self, id: int, *, timeout: float = 10) -> None:
         """Removes a member, which may be down, the leader, or this one."""
         self._operate(c.remove_member, timeout, unsigned('id', id))
+
+    def set_votes(self, id: int, votes: bool, *, timeout: float = 10) -> None:
+        """Makes a member a voter or a learner. A new voter votes once it has caught up, which may be later."""
+        self._operate(c.set_votes, timeout, unsigned('id', id), votes)
 
     def transfer(self, id: int = 0, *, timeout: float = 10) -> None:
         """Makes a member the leader; 0: any other than the present one."""

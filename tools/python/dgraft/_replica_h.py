@@ -120,6 +120,7 @@ submit_async = _sized('submit_async', c_int, c_void_p, c_char_p, c_size_t, POINT
 read_async = _sized('read_async', c_int, c_void_p, Look, POINTER(Call))
 add_member = _sized('add_member', c_int, c_void_p, c_uint, c_char_p, POINTER(Result), c_uint)
 remove_member = _sized('remove_member', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
+set_votes = _sized('set_votes', c_int, c_void_p, c_uint, c_bool, POINTER(Result), c_uint)
 transfer = _sized('transfer', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
 upgrade = _sized('upgrade', c_int, c_void_p, c_uint, POINTER(Result), c_uint)
 save = _sized('save', c_int, c_void_p, POINTER(Result), c_uint)

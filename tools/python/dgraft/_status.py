@@ -12,7 +12,7 @@ class Member:
 
     id: int
     address: str
-    votes: bool  # False while a new member catches up
+    votes: bool  # False for a learner, and while a new member catches up
     silent: bool  # not heard for five seconds, or four election timeouts if that is longer
     version: int  # the newest that it understands; 0: unknown
 
