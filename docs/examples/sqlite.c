@@ -90,7 +90,7 @@ static bool save(void *view, struct dgraft_replica_writer *writer)
 {
     sqlite3_stmt *rows = NULL;
     bool good = sqlite3_prepare_v2(view, "SELECT text FROM notes ORDER BY number", -1, &rows, NULL) == SQLITE_OK;
-    while (good && sqlite3_step(rows) == SQLITE_ROW) {
+    while (good && dgraft_replica_save_is_wanted(writer) && sqlite3_step(rows) == SQLITE_ROW) {
         const void *text = sqlite3_column_blob(rows, 0);
         const uint32_t size = (uint32_t)sqlite3_column_bytes(rows, 0);
         dgraft_replica_write(writer, &(uint32_t){htonl(size)}, sizeof size);
