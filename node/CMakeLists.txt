@@ -14,7 +14,7 @@ node_folder(state file_read.c machine_stream.c sessions.c sessions_encode.c snap
     snapshot_state.c)
 node_folder(flight flight_codec.c flight_describe.c flight_fields.c flight_fingerprint.c flight_format.c flight_image.c
     flight_open.c flight_reader.c flight_recorder.c flight_replay.c flight_values.c flight_write.c)
-node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c quick_start.c)
+node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c quick_start.c session_cache.c)
 node_folder(driver/private)
 node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c base_lines.c)
 node_folder(driver/log log.c log_append.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c
@@ -30,7 +30,7 @@ node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c for
 node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_checkpoints.c applier_entries.c
     applier_rebuild.c applier_watchdog.c comparison.c)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
-    snapshotter_history.c snapshotter_rebuild.c
+    snapshotter_cache.c snapshotter_history.c snapshotter_rebuild.c
     snapshotter_jobs.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_quarantine.c
     snapshotter_receive.c snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_flight.c driver_forward.c driver_health.c

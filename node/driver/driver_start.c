@@ -140,6 +140,20 @@ static enum dgraft_status fail_no_memory(struct dgraft_why *why)
     return DGRAFT_STATUS_NO_MEMORY;
 }
 
+static void step_start(struct dgraft_driver *driver, const struct dgraft_found *found, struct dgraft_event *event)
+{
+    dgraft_driver_step(driver, event);
+    if (driver->applier.state_lost) { /* only the core takes the snapshot for applied */
+        dgraft_applier_rewind(&driver->applier);
+    }
+    if (found->receiving.position.index != 0) {
+        struct dgraft_event stored = {.kind = DGRAFT_EVENT_SNAPSHOT_STORED};
+        stored.u.snapshot_stored =
+            (struct dgraft_event_snapshot_stored){.snapshot = found->receiving, .offset = found->received_bytes};
+        dgraft_driver_step(driver, &stored);
+    }
+}
+
 enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgraft_why *why)
 {
     struct dgraft_found found;
@@ -202,12 +216,6 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     }
     (void)dgraft_core_init(driver->core, &driver->base.options.core); /* it may have continued from an earlier start */
     dgraft_forwarder_start(&driver->forwarder, start->term);
-    dgraft_driver_step(driver, &event);
-    if (found.receiving.position.index != 0) {
-        struct dgraft_event stored = {.kind = DGRAFT_EVENT_SNAPSHOT_STORED};
-        stored.u.snapshot_stored =
-            (struct dgraft_event_snapshot_stored){.snapshot = found.receiving, .offset = found.received_bytes};
-        dgraft_driver_step(driver, &stored);
-    }
+    step_start(driver, &found, &event);
     return DGRAFT_OK;
 }

@@ -18,6 +18,7 @@
 #define DGRAFT_PROGRAM_FILE       "program.mark" /* also public, in program.h; the compiler compares the two */
 #define DGRAFT_ORIGIN_FILE        "origin.mark"
 #define DGRAFT_MEMBERS_FILE       "members.mark"
+#define DGRAFT_SESSIONS_FILE      "sessions.cache"
 #define DGRAFT_CLUSTER_FILE       "cluster.mark"
 #define DGRAFT_APPLY_FILE         "apply.mark"
 #define DGRAFT_EXTRAS_FILE        "extras.mark"

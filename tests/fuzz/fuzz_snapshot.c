@@ -2,6 +2,7 @@
  * written again alike; the members alone are read the same. With the sessions' checksum made to fit, too: fuzzing would
  * never find it. */
 #include <dgraft/record.h>
+#include <session_cache.h>
 #include <snapshot_loader.h>
 #include <snapshot_state.h>
 
@@ -32,6 +33,20 @@ static bool loads(const uint8_t *bytes, size_t size, dgraft_index index)
     return step == LOADER_DONE;
 }
 
+/* The cache of the same sessions is accepted, and not after a byte has changed. */
+static void decode_as_cache(const struct snapshot_state *state, size_t changed)
+{
+    struct session_cache cache = {1, {UINT64_MAX / 2, 1}, *state};
+    struct dgraft_snapshot_writer writer = {.bytes = NULL};
+    require(dgraft_session_cache_encode(&cache, &writer) &&
+            dgraft_session_cache_decode(writer.bytes, writer.size, &cache));
+    require(dgraft_sessions_digest(&cache.state.sessions) == dgraft_sessions_digest(&state->sessions));
+    dgraft_sessions_free(&cache.state.sessions);
+    writer.bytes[changed % writer.size]++;
+    require(!dgraft_session_cache_decode(writer.bytes, writer.size, &cache));
+    free(writer.bytes);
+}
+
 static void decode(const uint8_t *bytes, size_t size, dgraft_index index)
 {
     struct snapshot_state state;
@@ -56,6 +71,7 @@ static void decode(const uint8_t *bytes, size_t size, dgraft_index index)
     }
     require(memcmp(writer.bytes, bytes, state.front_bytes) == 0);
     free(writer.bytes);
+    decode_as_cache(&state, bytes[size - 1]);
     dgraft_sessions_free(&state.sessions);
 }
 
@@ -63,6 +79,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    struct session_cache cache;
+    if (dgraft_session_cache_decode(data, size, &cache)) {
+        dgraft_sessions_free(&cache.state.sessions);
+    }
     decode(data, size, 1000);
     decode(data, size, UINT64_MAX / 2);
     if (size < SNAPSHOT_STATE_HEAD_BYTES) {

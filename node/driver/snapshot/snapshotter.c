@@ -38,6 +38,7 @@ void dgraft_snapshotter_close(struct snapshotter *snapshotter)
     dgraft_snapshotter_release(snapshotter);
     dgraft_backups_close(snapshotter);
     free(snapshotter->chunk.bytes);
+    free(snapshotter->cache.writer.bytes);
 }
 
 static void verified(struct snapshotter *snapshotter)
@@ -57,6 +58,7 @@ bool dgraft_snapshotter_take_result(struct snapshotter *snapshotter, struct dgra
     case FILE_NONE:
     case FILE_AWAIT:
     case FILE_SUSPECT:
+    case FILE_CACHE:
     case FILE_MARK: /* if it has failed, the next snapshot tries again */
         break;
     case FILE_BEGIN:
@@ -121,6 +123,9 @@ static enum file_job next_job(struct snapshotter *snapshotter)
     }
     if (snapshotter->drop) {
         return FILE_DROP;
+    }
+    if (dgraft_snapshotter_prepare_cache(snapshotter)) {
+        return FILE_CACHE;
     }
     if (making->next != FILE_NONE && making->next != FILE_AWAIT) {
         return making->next;

@@ -53,6 +53,7 @@ enum file_job {
     FILE_HISTORY,
     FILE_VERIFY,
     FILE_SCRUB,
+    FILE_CACHE,   /* stores the sessions for the next start */
     FILE_SUSPECT, /* stores which snapshots are suspect */
     FILE_MARK     /* stores a fingerprint that was learned after a leader's snapshot */
 };
@@ -172,6 +173,11 @@ struct snapshot_history {
     dgraft_time_ns warned_at_ns;
 };
 
+struct snapshot_cache {
+    dgraft_index index;                   /* of the newest one */
+    struct dgraft_snapshot_writer writer; /* its bytes, for the job */
+};
+
 enum backup_stage { BACKUP_FREE, BACKUP_CONFIRMING, BACKUP_PREPARING, BACKUP_READY, BACKUP_FAILED };
 
 struct backup {
@@ -221,6 +227,7 @@ struct snapshotter {
     struct snapshot_quarantine quarantine;
     struct snapshot_scrub scrub;
     struct snapshot_history history;
+    struct snapshot_cache cache;
     struct backups backups;
     struct snapshot_extras aside; /* those that the newest snapshot lacks; the mark beside it has them */
     struct bytes chunk;           /* for a part of the newest snapshot that is being sent */

@@ -1,5 +1,6 @@
 /* Does the work on snapshot files, one bounded job at a time, on the thread that calls it. */
 #include "backup_file.h"
+#include "session_cache.h"
 #include "snapshotter_parts.h"
 
 static enum dgraft_status write_chunk(struct snapshotter *snapshotter)
@@ -110,6 +111,10 @@ static enum dgraft_status do_job(struct snapshotter *snapshotter)
         return dgraft_storage_scrub(storage, &job->why);
     case FILE_MARK:
         return save_fingerprint(snapshotter);
+    case FILE_CACHE:
+        dgraft_session_cache_write(snapshotter->base->options.fs, snapshotter->base->options.directory,
+                                   (struct iovec){snapshotter->cache.writer.bytes, snapshotter->cache.writer.size});
+        break;
     case FILE_DISCARD:
         dgraft_backup_file_discard(storage);
         break;

@@ -86,24 +86,12 @@ static enum dgraft_status not_loaded(const struct snapshotter *snapshotter, cons
     return DGRAFT_STATUS_UNSUPPORTED;
 }
 
-enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
-                                                  struct dgraft_why *why)
+static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const struct dgraft_found *found,
+                                        struct dgraft_why *why)
 {
     struct snapshot_loader loader;
     enum loader_step step = LOADER_MACHINE;
     enum dgraft_status status = DGRAFT_OK;
-    snapshotter->history.is_stale = found->snapshot.position.index != 0;
-    if (snapshotter->applier->state_lost && dgraft_applier_rebuilds(snapshotter->applier)) {
-        dgraft_applier_rewind(snapshotter->applier); /* the snapshot may be an older one now */
-        dgraft_applier_forget_cluster(snapshotter->applier);
-        dgraft_applier_reset(snapshotter->applier);
-    } else if (snapshotter->applier->state_lost) {
-        dgraft_applier_clear(snapshotter->applier);
-        snapshotter->making.tried = 0;
-    }
-    if (found->snapshot.position.index == 0 || found->snapshot.position.index <= snapshotter->applier->applied) {
-        return snapshotter->applier->applied == 0 ? dgraft_quarantine_load(snapshotter, why) : DGRAFT_OK;
-    }
     /* A lost state is replaced later, while the node takes part. */
     const bool has = dgraft_applier_has_applied(snapshotter->applier, found->snapshot.position.index) ||
                      snapshotter->applier->state_lost;
@@ -136,5 +124,29 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
         follow_quick_start(snapshotter, &loader);
     }
     dgraft_loader_end(&loader);
-    return status == DGRAFT_OK ? dgraft_quarantine_load(snapshotter, why) : status;
+    return status;
+}
+
+enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
+                                                  struct dgraft_why *why)
+{
+    snapshotter->history.is_stale = found->snapshot.position.index != 0;
+    if (snapshotter->applier->state_lost && dgraft_applier_rebuilds(snapshotter->applier)) {
+        dgraft_applier_rewind(snapshotter->applier); /* the snapshot may be an older one now */
+        dgraft_applier_forget_cluster(snapshotter->applier);
+        dgraft_applier_reset(snapshotter->applier);
+    } else if (snapshotter->applier->state_lost) {
+        dgraft_applier_clear(snapshotter->applier);
+        snapshotter->making.tried = 0;
+    }
+    const bool is_newer = found->snapshot.position.index > snapshotter->applier->applied;
+    const bool begins = is_newer || snapshotter->applier->applied == 0;
+    const enum dgraft_status status = is_newer ? load_snapshot(snapshotter, found, why) : DGRAFT_OK;
+    if (status != DGRAFT_OK || !begins) {
+        return status;
+    }
+    if (found->damage_count == 0) {
+        dgraft_snapshotter_load_cache(snapshotter);
+    }
+    return dgraft_quarantine_load(snapshotter, why);
 }

@@ -81,6 +81,13 @@ void dgraft_quarantine_tend(struct snapshotter *snapshotter);
 void dgraft_quarantine_begin_save(struct snapshotter *snapshotter);
 void dgraft_quarantine_end_save(struct snapshotter *snapshotter, dgraft_index replaced);
 
+/* snapshotter_cache.c */
+
+/* Returns whether to plan a FILE_CACHE, and prepares its bytes. */
+bool dgraft_snapshotter_prepare_cache(struct snapshotter *snapshotter);
+/* During a start, after the stored snapshot: advances to the cache, if that fits the log and the bookmark. */
+void dgraft_snapshotter_load_cache(struct snapshotter *snapshotter);
+
 /* snapshotter_history.c */
 
 /* Returns whether to plan a FILE_HISTORY, and sets its limits. */

@@ -140,3 +140,37 @@ Test(on_disk, a_start_is_quick_only_if_the_snapshot_has_the_marked_members)
     cr_assert_eq(dgraft_members_sum_save(fs, "node", stores[1].bookmark.store, 1, NULL), DGRAFT_OK);
     cr_assert_null(dgraft_quick_start(fs, "node", node->options.storage, &node->options.machine));
 }
+
+static bool keep_all(void *context, size_t which)
+{
+    (void)context, (void)which;
+    return true;
+}
+
+/* Returns how far node 1 has applied the log when it has just been opened. */
+static dgraft_index restart_with(struct rig_machine machine, struct dgraft_bookmark bookmark)
+{
+    struct dgraft_why why;
+    rig_kill(&cluster, 1, keep_all, NULL);
+    cluster.nodes[1].machine = machine;
+    cluster.nodes[1].options.machine.bookmark = bookmark;
+    cr_assert_eq(rig_start(&cluster, 1, &why), DGRAFT_OK, "%s", why.text);
+    const dgraft_index applied = cluster.nodes[1].driver->applier.applied;
+    cr_assert(rig_settled(&cluster, 2000));
+    return applied;
+}
+
+Test(on_disk, a_start_begins_at_the_cached_sessions_unless_the_state_is_older)
+{
+    open_cluster(1, 0);
+    cluster.payload_bytes = 1000;
+    rig_commit(&cluster, 5);
+    const struct rig_machine older = cluster.nodes[1].machine;
+    const struct dgraft_bookmark older_bookmark = stores[1].bookmark;
+    for (unsigned i = 0; i < 10; i++) {
+        rig_commit(&cluster, 10);
+    }
+    rig_run(&cluster, 10);
+    cr_assert_gt(restart_with(cluster.nodes[1].machine, stores[1].bookmark), 50);
+    cr_assert_eq(restart_with(older, older_bookmark), 0);
+}
