@@ -37,8 +37,9 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
             (void)pthread_cond_wait(&save->changed, &save->lock);
         }
     }
+    const bool wanted = !save->unwanted;
     (void)pthread_mutex_unlock(&save->lock);
-    return size == 0;
+    return wanted;
 }
 
 static void set_stage(struct frozen_save *save, enum frozen_stage stage)

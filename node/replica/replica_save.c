@@ -11,7 +11,6 @@ struct dgraft_replica_reader {
     struct snapshot_loader *loader; /* NULL: the bytes are in memory */
     const uint8_t *bytes;
     size_t size;
-    bool cancelled;
 };
 
 bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
@@ -31,14 +30,12 @@ bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
 
 void dgraft_replica_write(struct dgraft_replica_writer *writer, const void *bytes, size_t size)
 {
-    if (size > 0 && !dgraft_snapshot_write(writer->to, bytes, size)) {
-        writer->is_discarded = true;
-    }
+    (void)dgraft_snapshot_write(writer->to, bytes, size); /* after a failure the node discards the snapshot */
 }
 
 bool dgraft_replica_save_is_wanted(const struct dgraft_replica_writer *writer)
 {
-    return !writer->is_discarded;
+    return writer->to->pass_on != NULL ? dgraft_snapshot_write(writer->to, "", 0) : !writer->to->failed;
 }
 
 unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer)
@@ -62,7 +59,7 @@ static bool call_load(struct dgraft_replica_reader *reader)
     const bool loaded = program->load != NULL ? program->load(program->state, reader->bytes, reader->size)
                                               : program->load_from(program->state, reader);
     dgraft_replica_return(replica);
-    return loaded && !reader->cancelled && !atomic_load(&replica->lost);
+    return loaded && !atomic_load(&replica->lost);
 }
 
 bool dgraft_replica_call_load(void *context, const uint8_t *bytes, size_t size)
@@ -75,6 +72,17 @@ static bool call_load_from(void *context, struct snapshot_loader *loader)
     return call_load(&(struct dgraft_replica_reader){.replica = context, .loader = loader});
 }
 
+/* The first cause is kept, because later ones may follow from it. */
+static void note_loss(struct dgraft_replica *replica, const char *why)
+{
+    (void)pthread_mutex_lock(&replica->lock);
+    if (!atomic_exchange(&replica->lost, true)) {
+        free(replica->lost_why);
+        replica->lost_why = why != NULL ? strndup(why, DGRAFT_WHY_BYTES) : NULL;
+    }
+    (void)pthread_mutex_unlock(&replica->lock);
+}
+
 /* Only the thread that opens the replica may read `cancel_start`, and only until then. */
 static bool is_cancelled(struct dgraft_replica *replica)
 {
@@ -84,8 +92,8 @@ static bool is_cancelled(struct dgraft_replica *replica)
 
 size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, size_t size)
 {
-    reader->cancelled = reader->cancelled || is_cancelled(reader->replica);
-    if (reader->cancelled || size == 0) {
+    if (atomic_load(&reader->replica->closing) || is_cancelled(reader->replica)) {
+        note_loss(reader->replica, "the replica was closed, or its start cancelled, during `load_from`");
         return 0;
     }
     if (reader->loader != NULL) {
@@ -123,17 +131,6 @@ uint64_t dgraft_replica_call_digest(void *context, uint32_t version)
     const uint64_t digest = atomic_load(&replica->lost) ? 0 : replica->program.digest(replica->program.state, version);
     dgraft_replica_return(replica);
     return atomic_load(&replica->lost) ? DGRAFT_NO_DIGEST : digest;
-}
-
-/* The first cause is kept, because later ones may follow from it. */
-static void note_loss(struct dgraft_replica *replica, const char *why)
-{
-    (void)pthread_mutex_lock(&replica->lock);
-    if (!atomic_exchange(&replica->lost, true)) {
-        free(replica->lost_why);
-        replica->lost_why = why != NULL ? strndup(why, DGRAFT_WHY_BYTES) : NULL;
-    }
-    (void)pthread_mutex_unlock(&replica->lock);
 }
 
 void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why)

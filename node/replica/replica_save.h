@@ -6,7 +6,6 @@
 
 struct dgraft_replica_writer {
     struct dgraft_snapshot_writer *to;
-    bool is_discarded;
 };
 
 /* replica_save.c */

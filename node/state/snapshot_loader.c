@@ -7,6 +7,7 @@
 #include <string.h>
 
 #define SLICE_BYTES ((size_t)1024 * 1024)
+#define FRONT_BYTES ((size_t)64 * 1024) /* usually enough for the members and sessions */
 
 static size_t at_most(uint64_t bytes, size_t most)
 {
@@ -16,7 +17,7 @@ static size_t at_most(uint64_t bytes, size_t most)
 bool dgraft_loader_begin(struct snapshot_loader *loader, const struct dgraft_state_machine *machine,
                          const struct dgraft_snapshot *snapshot)
 {
-    const size_t size = at_most(snapshot->size, SLICE_BYTES);
+    const size_t size = at_most(snapshot->size, machine != NULL ? SLICE_BYTES : FRONT_BYTES);
     *loader = (struct snapshot_loader){.machine = machine,
                                        .snapshot = *snapshot,
                                        .bytes = malloc(size + 1),

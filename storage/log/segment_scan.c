@@ -201,8 +201,11 @@ int dgraft_scan_header(struct dgraft_scan *scan, uint64_t older, enum dgraft_seg
     *behind = false;
     for (int look = 0; look < 2; look++) {
         int error = 0;
+        const size_t read_ahead = scan->window.read_ahead;
         scan->window.size = 0;
+        scan->window.read_ahead = DGRAFT_BLOCK_BYTES; /* a start reads all headers first */
         const uint8_t *bytes = dgraft_window_view(&scan->window, 0, size, &error);
+        scan->window.read_ahead = read_ahead;
         if (error != 0) {
             return error;
         }

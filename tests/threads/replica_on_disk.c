@@ -91,7 +91,6 @@ static bool save(void *frozen, struct dgraft_replica_writer *writer)
         }
     }
     while (view->program->saves_for_ever && dgraft_replica_save_is_wanted(writer)) {
-        dgraft_replica_write(writer, words, 1);
         sleep_ms(1);
     }
     dgraft_replica_write(writer, &view->count, sizeof view->count);

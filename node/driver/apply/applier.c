@@ -132,6 +132,7 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
     } else if (step == LOADER_DONE && newer) {
         applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
         dgraft_applier_note_replaced(applier);
+        dgraft_applier_machine_returned(applier);
         dgraft_applier_save_bookmark(applier, loader->snapshot.position);
     }
     dgraft_applier_resume(applier);

@@ -98,6 +98,7 @@ struct applier {
     struct bytes scratch;
     uint64_t disk_id;                /* the disk id when the directory was made, for bookmarks */
     struct dgraft_bookmark bookmark; /* the newest one of a machine that is durable by itself; otherwise all zero */
+    struct dgraft_position doubted;  /* the machine may have applied up to here before the start; index 0: it has not */
     dgraft_time_ns again_at_ns;      /* entries could not be read: do not try before this time */
     struct apply_backpressure backpressure;
     struct apply_watchdog watchdog;
@@ -185,6 +186,8 @@ void dgraft_applier_rebuild_empty(struct applier *applier);
 bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index);
 /* Returns whether the state machine is ahead of the node, which must still read sessions and members from the log. */
 bool dgraft_applier_machine_ahead(const struct applier *applier);
+/* The same, or the machine may have stored an older bookmark than its state's, and be applying commands a second time. */
+bool dgraft_applier_may_be_ahead(const struct applier *applier);
 /* Makes the state machine store a bookmark after it took the state of a snapshot that ends here. */
 void dgraft_applier_set_bookmark(struct applier *applier, struct dgraft_position position);
 struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier, struct dgraft_position position,

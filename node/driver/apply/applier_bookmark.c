@@ -26,6 +26,14 @@ bool dgraft_applier_machine_ahead(const struct applier *applier)
     return applier->bookmark.position.index > applier->applied;
 }
 
+/* An entry of a later term shows that the rest of that log was never committed. */
+bool dgraft_applier_may_be_ahead(const struct applier *applier)
+{
+    return dgraft_applier_machine_ahead(applier) ||
+           (applier->applied < applier->doubted.index &&
+            dgraft_log_term_at(applier->log, applier->applied) <= applier->doubted.term);
+}
+
 struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier, struct dgraft_position position,
                                                   uint64_t log_time_ns)
 {
@@ -115,6 +123,9 @@ enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const 
     const dgraft_index index = bookmark->position.index;
     const char *directory = applier->base->options.directory;
     applier->disk_id = found->made_store;
+    if (applier->base->turns == 0 && dgraft_machine_starts_quickly(&applier->base->options.machine)) {
+        applier->doubted = found->last;
+    }
     if (!dgraft_applier_machine_ahead(applier)) {
         return DGRAFT_OK;
     }

@@ -33,7 +33,7 @@ static bool lacks_state(const struct applier *applier)
 static bool can_digest(const struct applier *applier)
 {
     return applier->base->options.machine.digest != NULL && !lacks_state(applier) &&
-           !dgraft_applier_machine_ahead(applier) && applier->again_at_ns != UINT64_MAX;
+           !dgraft_applier_may_be_ahead(applier) && applier->again_at_ns != UINT64_MAX;
 }
 
 /* Calls the state machine. Another thread may run brief turns meanwhile. */

@@ -210,6 +210,9 @@ static void finish_in_sessions(struct applier *applier, size_t commands)
             dgraft_sessions_remember(&applier->sessions, &head, applied->remembered);
             applier->checkpoints.results += hash_answer(applied);
         }
+        if (applied->position.index <= applier->doubted.index) {
+            dgraft_applier_omit_results(applier, applied->position.index);
+        }
         if (applied->session != 0 && applier->awaiting[i] != NULL) {
             reply.position = applied->position;
             reply.remembered = remembered(applied);

@@ -65,6 +65,7 @@ void dgraft_applier_watch_loss(struct applier *applier)
 
 void dgraft_applier_note_replaced(struct applier *applier)
 {
+    applier->doubted.index = 0;
     if (dgraft_applier_rebuilds(applier)) {
         applier->rebuild.stage = REBUILD_REPLAYS;
         applier->state_lost = false;

@@ -33,7 +33,7 @@ static bool too_early(const struct snapshotter *snapshotter)
         any |= members->items[i].store;
     }
     return (snapshotter->peers->members.applied_index != 0 && any == 0) ||
-           dgraft_applier_machine_ahead(snapshotter->applier) || snapshotter->applier->state_lost ||
+           dgraft_applier_may_be_ahead(snapshotter->applier) || snapshotter->applier->state_lost ||
            dgraft_applier_rebuilds(snapshotter->applier);
 }
 
@@ -43,7 +43,7 @@ static enum dgraft_status may_begin(const struct snapshotter *snapshotter)
     if (snapshotter->base->closing || snapshotter->base->health.poisoned) {
         return DGRAFT_STATUS_CLOSED;
     }
-    if (dgraft_quarantine_holds(snapshotter)) {
+    if (dgraft_quarantine_holds(snapshotter) || dgraft_applier_rebuilds(snapshotter->applier)) {
         return DGRAFT_STATUS_DAMAGED;
     }
     if (snapshotter->making.wanted || (snapshotter->making.next != FILE_NONE && !snapshotter->making.for_backup) ||

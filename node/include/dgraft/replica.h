@@ -200,7 +200,8 @@ struct dgraft_replica_options {
     /* For a state that is on a disk. It follows each run of up to 256 calls of `apply`, and each `load`. Store their
      * effects and the DGRAFT_REPLICA_BOOKMARK_BYTES at `bookmark`, together or not at all; no sync is needed. Calls end,
      * and your other functions run, only after it. If commands can be applied twice, you may store an older bookmark
-     * than the state's. If it fails, call dgraft_replica_state_lost. NULL: each start builds the state anew. */
+     * than the state's: a retry may then get the second result, and a local read see the state in between. If it fails,
+     * call dgraft_replica_state_lost. NULL: each start builds the state anew. */
     void (*commit)(void *state, const void *bookmark);
 
     /* The bookmark that was stored last: commands up to it are not applied again. It is needed only until
@@ -455,8 +456,8 @@ void dgraft_replica_reply(const void *bytes, size_t size);
  * state is to be replaced. A long `save` should then return, because the replica may be waiting for that. */
 bool dgraft_replica_save_is_wanted(const struct dgraft_replica_writer *writer);
 
-/* For `load_from` only: copies the next saved bytes, and returns how many. That is less than `size` only at their end, or
- * after a failure. The second function returns how many are left, so it is 0 only if all were read. */
+/* For `load_from` only: copies the next saved bytes, and returns how many. That is less than `size` only at their end,
+ * after a failure, or if the replica closes. The second function returns how many are left. */
 size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, size_t size);
 uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
 

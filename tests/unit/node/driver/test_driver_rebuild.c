@@ -174,3 +174,27 @@ Test(on_disk, a_start_begins_at_the_cached_sessions_unless_the_state_is_older)
     cr_assert_gt(restart_with(cluster.nodes[1].machine, stores[1].bookmark), 50);
     cr_assert_eq(restart_with(older, older_bookmark), 0);
 }
+
+static uint64_t digest(void *context, uint32_t version)
+{
+    (void)version;
+    cr_assert_eq(((struct rig_machine *)context)->count, cluster.proposed, "a program's state may be further");
+    stores[1].attempts++;
+    return 1;
+}
+
+Test(on_disk, a_state_is_not_digested_while_its_bookmark_may_be_older)
+{
+    open_cluster(3, 0);
+    rig_commit(&cluster, 5);
+    const struct rig_machine older = cluster.nodes[1].machine;
+    const struct dgraft_bookmark older_bookmark = stores[1].bookmark;
+    for (unsigned i = 0; i < 3; i++) {
+        rig_commit(&cluster, 5);
+        rig_run(&cluster, 1200);
+    }
+    cluster.nodes[1].options.machine.digest = digest;
+    (void)restart_with(older, older_bookmark);
+    rig_run(&cluster, 3000);
+    cr_assert_gt(stores[1].attempts, 0);
+}
