@@ -44,7 +44,8 @@ node_folder(client kv_address.c kv_calls.c kv_client.c kv_client_answer.c kv_cli
     kv_threads.c name_lookup.c)
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
     node_machine.c)
-node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_unsettled.c)
+node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
+    replica_unsettled.c)
 node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c
     replica_call_apply.c replica_call_wait.c replica_replies.c replica_submit.c)
 node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)

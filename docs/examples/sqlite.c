@@ -77,8 +77,8 @@ static void *freeze(void *state)
 {
     const struct notes *notes = state;
     sqlite3 *view = NULL;
-    if (sqlite3_open_v2(notes->path, &view, SQLITE_OPEN_READWRITE, NULL) != SQLITE_OK ||
-        !run(view, "BEGIN; SELECT * FROM bookmark")) {
+    const bool opened = sqlite3_open_v2(notes->path, &view, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK;
+    if (!check(view, opened && run(view, "BEGIN; SELECT * FROM bookmark"))) {
         (void)sqlite3_close(view);
         return NULL;
     }

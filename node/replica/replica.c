@@ -214,13 +214,14 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
         return false;
     }
+    dgraft_replica_recall_loss(replica, &options.machine.bookmark);
     enum dgraft_status opened = dgraft_node_open_replica(&options, &replica->node, why);
     if (opened == DGRAFT_STATUS_NOT_FOUND && may_make_directory(replica, &options.machine.bookmark, why) &&
         dgraft_replica_bootstrap(replica, keys, why)) {
         opened = dgraft_node_open_replica(&options, &replica->node, why);
     }
     if (opened != DGRAFT_OK) {
-        (void)dgraft_replica_explain_loss(replica, why);
+        dgraft_replica_explain_loss(replica, why);
         return false;
     }
     replica->place = realpath(replica->program.directory, NULL);
@@ -261,6 +262,7 @@ static void free_parts(struct dgraft_replica *replica)
     free((void *)(uintptr_t)replica->program.listen);
     free((void *)(uintptr_t)replica->program.flight_path);
     free(replica->place);
+    free(replica->lost_path);
     free(replica->list);
 }
 

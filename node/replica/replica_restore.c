@@ -108,7 +108,7 @@ bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     dgraft_remedy_use_replica();
     const bool restored = fault == NULL && dgraft_calls_open(&replica) && restore_directory(&replica, source, &cause);
-    (void)dgraft_replica_explain_loss(&replica, &cause);
+    dgraft_replica_explain_loss(&replica, &cause);
     dgraft_calls_close(&replica);
     (void)pthread_setcancelstate(cancel_state, NULL);
     if (why != NULL) {

@@ -4,8 +4,6 @@
 #include "replica_call.h"
 #include "snapshot_loader.h"
 
-#include <stdlib.h>
-
 struct dgraft_replica_reader {
     struct dgraft_replica *replica;
     struct snapshot_loader *loader; /* NULL: the bytes are in memory */
@@ -72,17 +70,6 @@ static bool call_load_from(void *context, struct snapshot_loader *loader)
     return call_load(&(struct dgraft_replica_reader){.replica = context, .loader = loader});
 }
 
-/* The first cause is kept, because later ones may follow from it. */
-static void note_loss(struct dgraft_replica *replica, const char *why)
-{
-    (void)pthread_mutex_lock(&replica->lock);
-    if (!atomic_exchange(&replica->lost, true)) {
-        free(replica->lost_why);
-        replica->lost_why = why != NULL ? strndup(why, DGRAFT_WHY_BYTES) : NULL;
-    }
-    (void)pthread_mutex_unlock(&replica->lock);
-}
-
 /* Only the thread that opens the replica may read `cancel_start`, and only until then. */
 static bool is_cancelled(struct dgraft_replica *replica)
 {
@@ -93,7 +80,7 @@ static bool is_cancelled(struct dgraft_replica *replica)
 size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, size_t size)
 {
     if (atomic_load(&reader->replica->closing) || is_cancelled(reader->replica)) {
-        note_loss(reader->replica, "the replica was closed, or its start cancelled, during `load_from`");
+        dgraft_replica_note_loss(reader->replica, "the replica was closed, or its start cancelled, during `load_from`");
         return 0;
     }
     if (reader->loader != NULL) {
@@ -138,35 +125,12 @@ void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why)
     struct dgraft_replica *running = dgraft_replica_running();
     const char *refusal;
     if (running != NULL && (replica == NULL || replica == running)) {
-        note_loss(running, why);
+        dgraft_replica_note_loss(running, why);
     } else if (dgraft_replica_begin(replica, &refusal) == DGRAFT_REPLICA_STARTED) {
-        note_loss(replica, why);
+        dgraft_replica_note_loss(replica, why);
         dgraft_replica_wake(replica);
         dgraft_replica_leave(replica);
     }
-}
-
-static bool is_lost(void *context, struct dgraft_why *why)
-{
-    struct dgraft_replica *replica = context;
-    if (!atomic_load(&replica->lost)) {
-        return false;
-    }
-    (void)pthread_mutex_lock(&replica->lock);
-    (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.400s",
-                         replica->lost_why != NULL ? replica->lost_why : "the program has not said why");
-    (void)pthread_mutex_unlock(&replica->lock);
-    return true;
-}
-
-bool dgraft_replica_explain_loss(struct dgraft_replica *replica, struct dgraft_why *why)
-{
-    struct dgraft_why cause;
-    if (!is_lost(replica, &cause)) {
-        return false;
-    }
-    (void)dgraft_why_set(why, cause.code, "the program could not build its state: %.400s", cause.text);
-    return true;
 }
 
 struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replica)
@@ -174,7 +138,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
     const struct dgraft_replica_options *program = &replica->program;
     replica->extension =
         (struct dgraft_machine_extension){.restore_from = program->load_from != NULL ? call_load_from : NULL,
-                                          .is_lost = is_lost,
+                                          .is_lost = dgraft_replica_is_lost,
                                           .clear = program->clear != NULL ? call_clear : NULL};
     if (program->freeze != NULL) {
         dgraft_replica_use_freeze(replica);

@@ -13,9 +13,6 @@ struct dgraft_replica_writer {
 /* Returns the state machine for the replica's options, without a bookmark. */
 struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replica);
 
-/* Returns whether the state is lost, and then writes a sentence for a start or a restore that fails for that. */
-bool dgraft_replica_explain_loss(struct dgraft_replica *replica, struct dgraft_why *why);
-
 /* These run on the caller's thread, also with `freeze` or `load_from`. */
 bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to);
 bool dgraft_replica_call_load(void *context, const uint8_t *bytes, size_t size);

@@ -19,6 +19,7 @@
 #define DGRAFT_ORIGIN_FILE        "origin.mark"
 #define DGRAFT_MEMBERS_FILE       "members.mark"
 #define DGRAFT_SESSIONS_FILE      "sessions.cache"
+#define DGRAFT_LOST_FILE          "lost.mark"
 #define DGRAFT_CLUSTER_FILE       "cluster.mark"
 #define DGRAFT_APPLY_FILE         "apply.mark"
 #define DGRAFT_EXTRAS_FILE        "extras.mark"

@@ -353,6 +353,12 @@ static void a_sole_member_rebuilds_its_state(void)
         expect_reply(program, result, 10 * round);
         MUST(save, program->replica);
     }
+    program->is_full = true;
+    dgraft_replica_state_lost(program->replica, "a wrong checksum");
+    stop(program);
+    program->is_full = false;
+    program->stored = 7;
+    CHECK(count_at(restart(program)) == 20 && restart(program)->loads == 0, "the loss is forgotten, or for ever");
     stop(program);
     make(1, "unclear", NULL)->options.clear = NULL;
     dgraft_replica_state_lost(restart(program)->replica, "a wrong checksum");

@@ -405,8 +405,9 @@ void status_judge_member(struct status_check *check, const json_t *member)
     judge_keys(check, row);
     const bool understands = status_judge_version(check, row);
     good = understands && status_judge_disk(check, row) && known && placed && good;
-    good = good && (!status_row_blames(row, "state_lost") || status_judge_own_health(check, row));
-    if (led) {
+    if (status_row_blames(row, "state_lost")) { /* it still votes and stores */
+        (void)status_judge_own_health(check, row);
+    } else if (led) {
         good = good && judge_following(check, row) && judge_log(check, row, member) && judge_data(check, row) &&
                (status_doubts_own_state(row) || status_row_blames(row, "nothing_committed") ||
                 status_judge_own_health(check, row));

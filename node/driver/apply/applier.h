@@ -59,6 +59,7 @@ enum rebuild_stage {
 struct apply_rebuild {
     enum rebuild_stage stage;
     dgraft_index until;
+    uint32_t version; /* the highest of any state that was lost */
     dgraft_time_ns at_ns;
     dgraft_time_ns pause_ns; /* before the attempt after the next */
     dgraft_time_ns ended_ns;
@@ -172,6 +173,8 @@ static inline bool dgraft_applier_rebuilds(const struct applier *applier)
 
 /* Asks the state machine whether it has lost its state, and returns `state_lost`. It may be called within a batch. */
 bool dgraft_applier_notice_loss(struct applier *applier);
+/* Returns the version of the cluster's commands, which does not fall during a rebuild. */
+uint32_t dgraft_applier_known_version(const struct applier *applier);
 /* Outside of a batch: forgets what was applied to a lost state, and ends a rebuild that has caught up. */
 void dgraft_applier_watch_loss(struct applier *applier);
 /* Notes that the state was replaced by one at `applied`, or that an attempt at that has failed. */

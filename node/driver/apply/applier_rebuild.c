@@ -31,12 +31,19 @@ bool dgraft_applier_notice_loss(struct applier *applier)
     return applier->state_lost;
 }
 
+uint32_t dgraft_applier_known_version(const struct applier *applier)
+{
+    const uint32_t version = dgraft_sessions_version(&applier->sessions);
+    return version > applier->rebuild.version ? version : applier->rebuild.version;
+}
+
 /* A state counts as rebuilt only beyond the entries at which it was lost, because they may fail again. */
 static void await_attempt(struct applier *applier)
 {
     struct apply_rebuild *rebuild = &applier->rebuild;
     rebuild->stage = REBUILD_WAITS;
     rebuild->until = applier->to;
+    rebuild->version = dgraft_applier_known_version(applier);
     rebuild->at_ns = applier->base->now_ns + 1 + rebuild->pause_ns; /* a turn for handing over comes first */
     rebuild->pause_ns = rebuild->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * rebuild->pause_ns;
     rebuild->pause_ns = rebuild->pause_ns < PAUSE_MAX_NS ? rebuild->pause_ns : PAUSE_MAX_NS;
@@ -85,10 +92,9 @@ void dgraft_applier_rebuild_empty(struct applier *applier)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
     if (machine->extension->clear == NULL) {
-        (void)dgraft_why_set(
-            &applier->rebuild.why, DGRAFT_STATUS_UNSUPPORTED,
-            "there is no saved state yet, and the program has no `clear`: start it again with an empty "
-            "state and no `bookmark`");
+        dgraft_why_remedy(&applier->rebuild.why, "; ",
+                          "there is no saved state yet, and the program has no `clear`: start it again with an empty "
+                          "state and no `bookmark`");
         await_attempt(applier);
         applier->rebuild.at_ns = UINT64_MAX;
         return;

@@ -201,7 +201,7 @@ static void not_made(struct snapshotter *snapshotter)
 {
     dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "no snapshot was made at index %llu: %s",
                     (unsigned long long)snapshotter->making.snapshot.position.index,
-                    snapshotter->making.made.failed ? "out of memory" : "the state machine could not");
+                    snapshotter->making.made.failed ? "out of memory" : "the state machine could not save its state");
     snapshotter->stats.failed++;
     snapshotter->failed = true;
     dgraft_snapshotter_drop_made(snapshotter);

@@ -468,7 +468,7 @@ uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
  *
  * The member is then not healthy, hands over the leadership, and saves nothing, but still votes and stores commands. It
  * rebuilds the state with `load` or `clear`, and applies the commands after that again. If that fails, it tries again
- * after growing pauses of up to 30 s. Its calls wait meanwhile. */
+ * after growing pauses of up to 30 s. Its calls wait meanwhile, and a start ignores the `bookmark`. */
 void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why);
 
 /* ---- Changes of members, upgrades, and backups. `raftctl` does the same from outside. ----

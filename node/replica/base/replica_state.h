@@ -57,7 +57,9 @@ struct dgraft_replica {
     struct frozen_save *frozen; /* the newest save of a view, until its thread is joined; for the node's threads */
     _Atomic uintptr_t opener;   /* the thread that is in dgraft_replica_open; 0: none */
     atomic_bool lost;           /* from dgraft_replica_state_lost until the state is replaced */
-    char *lost_why;             /* protected by the lock; NULL: unknown */
+    char *lost_why;             /* protected by the lock; NULL: not reported since the start */
+    char *lost_path;            /* of the marker file; NULL: the program stores no state */
+    atomic_bool marked_lost;    /* that file may exist */
 
     /* These belong to replica_leader.c. */
     struct replica_leader noted_leader;
@@ -113,6 +115,16 @@ bool dgraft_replica_entered_any(void);
 void dgraft_replica_enter_apart(struct dgraft_replica *replica);
 /* Returns the replica whose function runs on this thread in either way; NULL: none. */
 struct dgraft_replica *dgraft_replica_running(void);
+
+/* Before the node opens: if the stored state was lost and not rebuilt, clears its bookmark. */
+void dgraft_replica_recall_loss(struct dgraft_replica *replica, struct dgraft_bookmark *bookmark);
+void dgraft_replica_note_loss(struct dgraft_replica *replica, const char *why);
+/* After `commit`. */
+void dgraft_replica_note_stored(struct dgraft_replica *replica);
+/* The `is_lost` of the replica's extension. */
+bool dgraft_replica_is_lost(void *context, struct dgraft_why *why);
+/* Replaces the sentence of a start or a restore that has failed, if the program has reported a loss meanwhile. */
+void dgraft_replica_explain_loss(struct dgraft_replica *replica, struct dgraft_why *why);
 
 /* Translate between a bookmark and the bytes that the program stores. All zero is no bookmark in both. The second returns
  * false if the bytes are damaged, or of a newer version. */

@@ -143,6 +143,7 @@ void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entr
         dgraft_replica_enter(replica, "commit");
         replica->program.commit(replica->program.state, bytes);
         dgraft_replica_return(replica);
+        dgraft_replica_note_stored(replica);
     }
     if (is_lost(replica)) {
         forget_results(replica->pool, entries, count);
