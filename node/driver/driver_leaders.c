@@ -68,11 +68,13 @@ static void note_leadership(struct dgraft_driver *driver, const struct dgraft_co
     leaders->since_ns = driver->base.now_ns;
 }
 
-/* Under load every follower is some entries behind. It keeps up if it has what was committed a moment ago. */
+/* Under load every follower is some entries behind. It keeps up if it has what was committed a moment ago, or three
+ * of its program's own commits ago. */
 static void mark_commit(struct dgraft_driver *driver, const struct dgraft_core_status *core)
 {
     struct driver_leaders *leaders = &driver->leaders;
-    if (driver->base.now_ns - leaders->marked_at_ns >= moment_ns(driver)) {
+    const dgraft_time_ns commits_ns = driver->base.leads ? 0 : 3 * driver->applier.cost.fixed_ns;
+    if (driver->base.now_ns - leaders->marked_at_ns >= moment_ns(driver) + commits_ns) {
         leaders->due = leaders->next_due;
         leaders->next_due = driver->base.leads ? core->commit : driver->progress.leader_commit;
         leaders->marked_at_ns = driver->base.now_ns;

@@ -351,7 +351,11 @@ static void a_sole_member_rebuilds_its_state(void)
         program->is_full = false;
         CHECK(count_at(program) == 10 * round && (program->loads > 0) == (round == 2), "another state");
         expect_reply(program, result, 10 * round);
+        stop(program);
+        memset(program->bookmark, 0, sizeof program->bookmark);
+        CHECK(count_at(restart(program)) == 10 * round, "commands are applied on top of their effects");
         MUST(save, program->replica);
+        program->loads = 0;
     }
     program->is_full = true;
     dgraft_replica_state_lost(program->replica, "a wrong checksum");

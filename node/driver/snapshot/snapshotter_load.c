@@ -127,6 +127,19 @@ static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const s
     return status;
 }
 
+/* A stored state without a bookmark may have anything in it, and no snapshot replaces it. */
+static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, const struct dgraft_found *found,
+                                            struct dgraft_why *why)
+{
+    const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
+    if (snapshotter->base->turns != 0 || !dgraft_machine_starts_quickly(machine) || machine->extension->clear == NULL ||
+        machine->bookmark.position.index != 0 || found->last.index <= 1 ||
+        machine->extension->clear(machine->context)) {
+        return DGRAFT_OK;
+    }
+    return dgraft_why_set(why, DGRAFT_STATUS_IO, "the state has no `bookmark`, and the program's `clear` has failed");
+}
+
 enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                   struct dgraft_why *why)
 {
@@ -141,7 +154,8 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     }
     const bool is_newer = found->snapshot.position.index > snapshotter->applier->applied;
     const bool begins = is_newer || snapshotter->applier->applied == 0;
-    const enum dgraft_status status = is_newer ? load_snapshot(snapshotter, found, why) : DGRAFT_OK;
+    const enum dgraft_status status =
+        is_newer ? load_snapshot(snapshotter, found, why) : clear_if_unmarked(snapshotter, found, why);
     if (status != DGRAFT_OK || !begins) {
         return status;
     }

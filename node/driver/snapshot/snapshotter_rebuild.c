@@ -22,13 +22,16 @@ static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_s
     dgraft_loader_end(&loader);
 }
 
-/* A snapshot that was received may be ahead of the entries that the core has handed out. */
+/* A snapshot that was received may be ahead of the entries that the core has handed out. While entries are missing, the
+ * program's state may be the best copy of them. */
 static bool must_wait(const struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot)
 {
     const struct base *base = snapshotter->base;
-    return base->now_ns < snapshotter->applier->rebuild.at_ns || base->health.poisoned || base->health.damage.noticed ||
-           base->health.damage.reported || atomic_load(&snapshotter->making.stopped) || snapshotter->unverified ||
-           snapshot->position.index > snapshotter->applier->to;
+    struct dgraft_core_status core;
+    dgraft_core_status(base->core, &core);
+    return core.repairing || base->now_ns < snapshotter->applier->rebuild.at_ns || base->health.poisoned ||
+           base->health.damage.noticed || base->health.damage.reported || atomic_load(&snapshotter->making.stopped) ||
+           snapshotter->unverified || snapshot->position.index > snapshotter->applier->to;
 }
 
 void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
@@ -49,6 +52,7 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
         return;
     }
     snapshotter->making.tried = snapshot.position.index;
+    snapshotter->failed = false;
     if (snapshot.position.index == 0) {
         dgraft_applier_rebuild_empty(applier);
     } else if (!snapshotter->rebuild_verified) {

@@ -205,8 +205,8 @@ struct dgraft_replica_options {
     void (*commit)(void *state, const void *bookmark);
 
     /* The bookmark that was stored last: commands up to it are not applied again. It is needed only until
-     * dgraft_replica_open returns. NULL, or all zero: there is none, and the state is replaced by the saved one, if there
-     * is one. So a `load` that is not atomic must remove the stored bookmark first, and must not bring another's. */
+     * dgraft_replica_open returns. NULL, or all zero: there is none, and the state must be empty, unless `load` or `clear`
+     * replaces it. If these are not atomic, they must remove the stored bookmark first, and not bring another's. */
     const void *bookmark;
 
     /* Returns a view of the state that later commands do not change; NULL: the state is not saved this time. `save` then
@@ -217,8 +217,8 @@ struct dgraft_replica_options {
     /* Instead of `load`, for a state that does not fit in memory: reads the saved bytes with dgraft_replica_take. */
     bool (*load_from)(void *state, struct dgraft_replica_reader *reader);
 
-    /* Makes the state as it was before the first command, without a bookmark. Only for dgraft_replica_state_lost, on a
-     * member that has not saved its state yet. Returns false if it fails. */
+    /* Makes the state as it was before the first command, without a bookmark. It stands in for `load` while
+     * there is no saved state: after dgraft_replica_state_lost, or at a restart without a `bookmark`. False: it failed. */
     bool (*clear)(void *state);
 
     /* The members that should lead, the best first: "1,2". Give all members the same list. Another voter leads only until

@@ -8,6 +8,7 @@ import faulthandler
 import io
 import os
 import pickle
+import random
 import runpy
 import signal
 import sys
@@ -62,8 +63,12 @@ class Recorder(Machine):
         super().__init__(state, None)
         self.calls, self.saves = Journal(folder / 'calls'), Journal(folder / 'saves')
         self.index = 0
+        self.process = os.getpid()
 
     def apply(self, command: bytes) -> bytes:
+        if self.process != os.getpid():  # Python does not notice the library's fork
+            self.process = os.getpid()
+            random.seed()
         result, found = super().apply(command), context()
         self.index = found.index
         self.calls.add(self.index, 'apply', (command, found), result)

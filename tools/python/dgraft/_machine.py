@@ -262,6 +262,8 @@ def _save(key: int, writer: int) -> bool:
         current.save_version = c.save_version(writer)
         for piece in machine.save(machine.state if view is None else view):
             c.write(writer, piece, len(piece))
+            if not c.save_is_wanted(writer):
+                return False
         return True
     except StateLost as error:
         report_lost(error)
@@ -281,6 +283,8 @@ def _replace_state(key: int, name: str, replace: Callable[[Machine], object]) ->
         return True
     except BaseException as error:
         machine.load_error = error
+        if isinstance(error, StateLost):
+            report_lost(error)
         _report(f'{name} failed, so this member cannot use its state')
         return False
 

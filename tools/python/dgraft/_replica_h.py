@@ -107,6 +107,7 @@ def _sized(name: str, result: Any, *arguments: Any) -> Any:
 open = _sized('open', c_void_p, POINTER(Options), c_char_p, c_size_t)
 close = function(PREFIX + 'close', None, c_void_p)
 write = function(PREFIX + 'write', None, c_void_p, c_char_p, c_size_t)
+save_is_wanted = function(PREFIX + 'save_is_wanted', c_bool, c_void_p)
 save_version = function(PREFIX + 'save_version', c_uint, c_void_p)
 take = function(PREFIX + 'take', c_size_t, c_void_p, c_void_p, c_size_t)
 bytes_left = function(PREFIX + 'bytes_left', c_uint64, c_void_p)
