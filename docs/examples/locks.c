@@ -5,6 +5,7 @@
  *     acquire NAME MS        takes a lock for MS milliseconds, and prints its fencing number
  *     release NAME FENCE     gives it back
  *     renew NAME FENCE MS    keeps it for longer; this is new in version 2
+ *     list                   names the locks that are held; also new in version 2
  *     upgrade, save, status  raise the cluster to version 2, save this member's state, describe this member
  *
  * A fencing number is the index of its command, so it only rises, even after `raftctl restore`. Send yours with each
@@ -131,12 +132,25 @@ static size_t apply_version_1(void *state, const void *command, size_t size, voi
     return strcmp(request.verb, "release") == 0 ? hold_for(&request, 0, result) : answer(result, "unknown command");
 }
 
+/* The list may be longer than a result, so it goes into the reply. Its order may differ between the members. */
+static size_t list_held(const struct locks *locks, void *result)
+{
+    for (const struct lock *each = locks->held; each != NULL; each = each->next) {
+        dgraft_replica_reply(" ", 1);
+        dgraft_replica_reply(each->lease.name, strlen(each->lease.name));
+    }
+    return answer(result, "held:");
+}
+
 /* Until the cluster has version 2, some members may run the old program. So this one must do exactly as they do. */
 static size_t apply(void *state, const void *command, size_t size, void *result)
 {
     const struct request request = read_request(state, command, size);
     if (request.version >= 2 && strcmp(request.verb, "renew") == 0) {
         return hold_for(&request, request.numbers[1], result);
+    }
+    if (strcmp(request.verb, "list") == 0 && request.version >= 2) {
+        return list_held(state, result);
     }
     return apply_version_1(state, command, size, result);
 }
@@ -228,7 +242,10 @@ static void serve(struct dgraft_replica *replica, const char *line)
                                             ? dgraft_replica_save(replica, &result, 0)
                                             : dgraft_replica_submit(replica, line, strlen(line), &result, 0);
     if (end == DGRAFT_REPLICA_DONE) {
-        (void)printf("%.*s\n", (int)result.size, (char *)result.bytes);
+        (void)printf("%.*s%.*s%s\n", (int)result.size, (char *)result.bytes, (int)result.reply_size,
+                     result.reply != NULL ? (char *)result.reply : "",
+                     result.reply_lost && strcmp(line, "list") == 0 ? " (unknown: ask again)" : "");
+        free(result.reply);
     } else {
         (void)printf("%s: %s\n", end == DGRAFT_REPLICA_NOT_DONE ? "not done" : "perhaps done", result.why);
     }

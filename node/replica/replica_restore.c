@@ -8,6 +8,7 @@
 #include <dgraft/restore.h>
 #include <remedies.h>
 #include <stdio.h>
+#include <string.h>
 
 #define COMMIT_EVERY 128u /* entries */
 
@@ -23,6 +24,11 @@ static const char *restore_fault(const struct dgraft_replica_options *options,
     }
     if (fault == NULL && source->skip != 0 && !source->continue_log) {
         return "`skip` counts from the end of the old log: set `continue_log`, too";
+    }
+    static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    if (fault == NULL && options->bookmark != NULL && memcmp(options->bookmark, none, sizeof none) != 0) {
+        return "the state has a `bookmark`, and may be the newest copy of the data: move it aside, and restore into an "
+               "empty state";
     }
     return fault;
 }

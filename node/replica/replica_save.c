@@ -4,6 +4,8 @@
 #include "replica_call.h"
 #include "snapshot_loader.h"
 
+#include <stdio.h>
+
 struct dgraft_replica_reader {
     struct dgraft_replica *replica;
     struct snapshot_loader *loader; /* NULL: the bytes are in memory */
@@ -126,6 +128,8 @@ void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why)
     const char *refusal;
     if (running != NULL && (replica == NULL || replica == running)) {
         dgraft_replica_note_loss(running, why);
+    } else if (replica == NULL) { /* there is no `log` to tell, and the damaged state is still served */
+        (void)fputs("dgraft_replica_state_lost was ignored: outside your functions, pass the replica\n", stderr);
     } else if (dgraft_replica_begin(replica, &refusal) == DGRAFT_REPLICA_STARTED) {
         dgraft_replica_note_loss(replica, why);
         dgraft_replica_wake(replica);

@@ -181,6 +181,7 @@ def test_restore(program: str) -> None:
             time.sleep(1)
             expect(cluster.ask(1, f"release {name} {fence}"), "^ok$")
             highest = max(cluster.acquire(1, f"{name}{n}") for n in range(20))
+            assert {f"{name}{n}" for n in range(20)} <= set(cluster.ask(2, "list").split())
             expect(cluster.ask(1, "save"), "^ok$")
             restore("--from", "old/1", "--to", f"@{second}", *(("--backup", "night") if name == "gate" else ()))
             expect(cluster.ask(2, f"renew {name} {fence} {HOUR_MS}"), "^ok$")

@@ -90,6 +90,10 @@ static bool save(void *frozen, struct dgraft_replica_writer *writer)
             dgraft_replica_write(writer, words, sizeof words);
         }
     }
+    struct dgraft_replica_result result;
+    CHECK(!view->program->saves_for_ever ||
+              dgraft_replica_submit(view->program->replica, "", 0, &result, 0) == DGRAFT_REPLICA_NOT_DONE,
+          "`save` may wait for a command");
     while (view->program->saves_for_ever && dgraft_replica_save_is_wanted(writer)) {
         sleep_ms(1);
     }
@@ -312,7 +316,11 @@ static void a_restored_state_is_committed(void)
     const struct dgraft_replica_source source = {.path = path, .continue_log = true};
     CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why) && program->stored == 3015, "%s", why);
     CHECK(program->saved_version == 2 && count_at(restart(program)) == 3015, "another state");
+    MUST(submit, program->replica, "", 0);
     stop(program);
+    CHECK(!dgraft_replica_restore(&program->options, &source, why, sizeof why) && program->stored == 3016 &&
+              strstr(why, "has a `bookmark`") != NULL,
+          "a state in use was replaced: %s", why);
 }
 
 static void a_retry_gets_its_reply_or_is_told(void)

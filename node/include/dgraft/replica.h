@@ -115,13 +115,13 @@ struct dgraft_replica_options {
      * clock, random numbers, files or the network. Put such values into the command. This function cannot refuse a
      * command, but its result can say that nothing was changed.
      *
-     * After a start it is called again for every command since the state was last saved; some of these calls come
-     * before dgraft_replica_open returns. */
+     * After a start it is called again for every command since the last save, or since the `bookmark`; some of these
+     * calls come before dgraft_replica_open returns. */
     size_t (*apply)(void *state, const void *command, size_t size, void *result);
 
     /* `save` writes all of the state with dgraft_replica_write. `load` replaces all of it by bytes that `save` wrote,
      * perhaps on another member or in an older version of your program. They return false if they fail: then the state
-     * is not saved this time, or this member does not start.
+     * is not saved this time, or this member does not start, or stops taking part.
      *
      * With these two the replica saves the state whenever the commands have taken `save_after_mib`, and deletes those
      * commands. Without them it keeps every command for ever, and each start applies them all. Set both or neither.
@@ -164,10 +164,10 @@ struct dgraft_replica_options {
      * `members`, at most 300 is used. */
     unsigned election_timeout_ms;
 
-    /* Is told when another member leads, or none (0). It may make calls that do not wait. If leaders change quickly, it
-     * is told only of the newest. It is told that this member leads only when all commands that were done before are
-     * applied here, and 0 until then; the status does not wait for that. It is told again for each new term of this
-     * member, perhaps without another call between. NULL: not needed. */
+    /* Is called when the leader changes; 0: there is none. It may make calls that do not wait. If leaders change
+     * quickly, it receives only the newest. When this member is elected, it receives 0 until all commands that were done
+     * before are applied here; the status does not wait for that. It is called again for each new term of this member,
+     * perhaps without another call between. NULL: not needed. */
     void (*leader_changed)(void *state, struct dgraft_replica *replica, unsigned leader);
 
     /* Whether this member answers raftctl: status, changes of the members, transfer, snapshot and backup. With a
@@ -197,16 +197,19 @@ struct dgraft_replica_options {
      * backup from within that time, dgraft_replica_restore then reaches every moment since. 0: they are not kept. */
     unsigned keep_log_seconds;
 
-    /* For a state that is on a disk. It follows each run of up to 256 calls of `apply`, and each `load`. Store their
-     * effects and the DGRAFT_REPLICA_BOOKMARK_BYTES at `bookmark`, together or not at all; no sync is needed. Calls end,
-     * and your other functions run, only after it. If commands can be applied twice, you may store an older bookmark
-     * than the state's: a retry may then get the second result, and a local read see the state in between. If it fails,
-     * call dgraft_replica_state_lost. NULL: each start builds the state anew. */
+    /* Ends a transaction of a state on a disk. It is called after up to 256 calls of `apply`, and after each `load`.
+     * Store their effects and the DGRAFT_REPLICA_BOOKMARK_BYTES at `bookmark`, together or not at all; no sync is needed.
+     * Until it returns, those commands do not end, and no function but `apply` receives the state. If it fails, call
+     * dgraft_replica_state_lost. NULL: each start builds the state anew.
+     *
+     * If commands can be applied twice, you may store an older bookmark than the state's. A retry may then get the second
+     * result, and a local read see the state in between. If it is older than the last save, a start loads that. */
     void (*commit)(void *state, const void *bookmark);
 
     /* The bookmark that was stored last: commands up to it are not applied again. It is needed only until
      * dgraft_replica_open returns. NULL, or all zero: there is none, and the state must be empty, unless `load` or `clear`
-     * replaces it. If these are not atomic, they must remove the stored bookmark first, and not bring another's. */
+     * replaces it. If these are not atomic, they must remove the stored bookmark first. `load` must not
+     * restore another member's bookmark. */
     const void *bookmark;
 
     /* Returns a view of the state that later commands do not change; NULL: the state is not saved this time. `save` then
@@ -317,7 +320,7 @@ unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer)
 
 struct dgraft_replica_member {
     unsigned id;
-    bool votes;  /* false while a new member catches up */
+    bool votes;  /* false for a learner, and while a new member catches up */
     bool silent; /* this member has not heard it for five seconds, or four election timeouts if that is longer */
     char address[DGRAFT_REPLICA_ADDRESS_BYTES];
     unsigned version; /* the newest that it understands; 0: unknown, because it is down or runs dgraft 0.1 */
@@ -463,8 +466,8 @@ uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
 
 /* Reports that the state is damaged, or cannot be stored. `why` is for the log and the status. Any thread may call it;
  * in your functions, `replica` may be NULL. The result of the `apply` or `look` that calls it does not count, nor do those
- * that still await `commit`. That is not called, so `load` or `clear` must undo an open transaction. The `look` is
- * called again later.
+ * that still await `commit`. No `commit` follows for them, so `load` or `clear` must undo an open transaction. The
+ * `look` is called again later. `log`, `leader_changed` and the `done` of a failed call may meet the damaged state.
  *
  * The member is then not healthy, hands over the leadership, and saves nothing, but still votes and stores commands. It
  * rebuilds the state with `load` or `clear`, and applies the commands after that again. If that fails, it tries again
@@ -547,8 +550,8 @@ struct dgraft_replica_source {
  * one's state. Do this for every member in `options->members`, from the same source, then open them as usual.
  *
  * It calls `load`, `digest`, `apply` and `save` on this thread, and refuses a state that differs from the saved one.
- * `options->state` must be as before the first command, and holds the restored state afterwards. Returns false on
- * failure, and writes a sentence to `why`, as dgraft_replica_open does. */
+ * `options->state` must be as before the first command, so a `bookmark` is refused. It holds the restored state
+ * afterwards, or a part of it after a failure. Returns false on failure, and writes a sentence to `why`, as dgraft_replica_open does. */
 bool dgraft_replica_restore(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
                             char *why, size_t why_bytes);
 

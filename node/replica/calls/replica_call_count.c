@@ -98,7 +98,8 @@ bool dgraft_replica_begin_waiting(struct dgraft_replica *replica, const char **w
 {
     *why = "called from within apply, look or another of your functions, this would wait for itself: call it from "
            "another thread, or use a call that does not wait";
-    return !dgraft_replica_entered(replica) && dgraft_replica_begin(replica, why) == DGRAFT_REPLICA_STARTED;
+    const bool inside = replica != NULL && dgraft_replica_running() == replica;
+    return !inside && dgraft_replica_begin(replica, why) == DGRAFT_REPLICA_STARTED;
 }
 
 void dgraft_replica_leave(struct dgraft_replica *replica)

@@ -26,7 +26,7 @@ class Durable(ABC):
         """Returns the bookmark that was stored last, or None. It is called once, when the replica opens.
 
         Without a bookmark, the state is replaced by the saved one, if there is one. So a `load` that is not atomic
-        must remove the stored bookmark first, and must not bring another member's."""
+        must remove the stored bookmark first, and must not restore another member's."""
 
 
 class View(Protocol):
