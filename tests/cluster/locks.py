@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""locks.py PART LOCKS RAFTCTL: tests docs/examples/locks.c. LOCKS_BUG is the same program with a bug of locks_plant.cmake.
+"""locks.py PART LOCKS RAFTCTL: tests docs/examples/locks.c. LOCKS_BUG is that program with a bug of locks_plant.cmake.
 
     upgrade  a cluster of three goes from version 1 to 2, and reports no difference
     restore  a restored cluster has the old fencing numbers, and gives out higher ones than any before

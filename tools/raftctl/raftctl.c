@@ -69,7 +69,8 @@ static const struct command commands[] = {
      CONFIRMS, BACKUPS},
     {"backup", "copy the state of a running cluster to a file", command_backup, &command_backup_argp, CONFIRMS,
      BACKUPS},
-    {"restore", "make a new cluster from a backup, or go back to an earlier state", command_restore, &command_restore_argp, CONFIRMS, BACKUPS},
+    {"restore", "make a new cluster from a backup, or go back to an earlier state", command_restore,
+     &command_restore_argp, CONFIRMS, BACKUPS},
 
     {"log", "print, search and follow the entries of a log", command_log, &command_log_argp, PRINTS, FILES},
     {"inspect", "show what a node's files hold, and check them for damage", command_inspect, &command_inspect_argp,

@@ -71,7 +71,7 @@ extern "C" {
 
 struct dgraft_replica;        /* one member, as its own program sees it */
 struct dgraft_replica_writer; /* receives the bytes that `save` writes */
-struct dgraft_replica_reader; /* yields them to `load_from` */
+struct dgraft_replica_reader; /* has those bytes for `load_from` */
 
 enum dgraft_replica_admin {
     DGRAFT_REPLICA_ADMIN_DEFAULT = 0, /* on if `members` is set */

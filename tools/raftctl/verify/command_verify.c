@@ -80,7 +80,7 @@ const struct argp command_verify_argp = {
     "another has lost. It changes nothing, and the nodes may be running. A backup among the arguments is compared with "
     "the state that each directory had at the backup's entry."
     "\v" INPUT_HELP " Exit code: 0 no findings, 1 findings, 2 misuse, an unreadable directory, directories of "
-                    "different clusters, or two directories of one node.\n\n"
+    "different clusters, or two directories of one node.\n\n"
     "Examples:\n"
     "  raftctl verify n1 n2 n3",
     NULL,
