@@ -132,7 +132,8 @@ char *dgraft_apply_marker_describe(const struct apply_interruption *interruption
         (void)snprintf(text, APPLY_MARKER_TEXT_BYTES,
                        "the process ended %u times in a row while it was applying entry %llu. Unless it was killed "
                        "each time, this command crashes `apply`: start a corrected program, or restore up to the "
-                       "entry before, %s, which drops all later commands",
+                       "entry before, %s, which drops all later commands. If no other member crashes, replace only "
+                       "this one's data",
                        interruption->times, first, restore);
     }
     return text;

@@ -19,6 +19,7 @@ dgraft_test_program(protocol FOLDER protocol LINKS dgraft::node
 dgraft_test_program(state FOLDER state LINKS dgraft::node)
 dgraft_test_program(flight FOLDER flight CASES flight_damage SOURCES flight/flight_pilot.c LINKS dgraft::node storage_rig)
 dgraft_test_program(directory FOLDER directory LINKS dgraft::node)
+target_compile_definitions(test_directory PRIVATE STORED="${CMAKE_CURRENT_SOURCE_DIR}/directory/stored")
 dgraft_test_program(driver FOLDER driver CASES placements LINKS driver_rig INCLUDES ${DGRAFT_CORE_FOLDERS})
 dgraft_test_program(restore FOLDER restore LINKS dgraft::node)
 dgraft_test_program(admin FOLDER admin LINKS dgraft::node PkgConfig::JANSSON)
