@@ -295,7 +295,7 @@ static void print_leaders(const struct status_view *view, FILE *stream)
     if (status_flag(leader->json, "stands_in")) {
         (void)fprintf(stream,
                       "node %" PRIu64 " stands in until a preferred voter is healthy and has caught up. After repeated "
-                                      "handovers it also pauses, unless you `transfer`\n",
+                      "handovers it also pauses, unless you `transfer`\n",
                       leader->node);
     }
     for (const struct status_row *row = view->rows; row < view->rows + view->count; row++) {

@@ -15,8 +15,7 @@ export DGRAFT_SERVERS
 expect 0 "$raftctl" put key value
 
 # A change that is done is no failure because nobody learns of it; a question whose answer is lost is one.
-exec 3> >(:)
-wait $!
+open_broken_pipe
 "$raftctl" put key value 2>err >&3 || die "put: exit code $?, when nobody reads"
 [ ! -s err ] || die "put complains that nobody reads"
 exec 3>&-

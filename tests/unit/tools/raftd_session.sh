@@ -65,9 +65,8 @@ expect 0 "$raftctl" list nowhere
 [ ! -s out ] || die "keys that there are not"
 
 # Every command ends silently if the reader of its output has ended.
+open_broken_pipe
 for command in list status 'inspect n1' 'verify n1 n1' 'get greeting' 'member list' --help; do
-    exec 3> >(:)
-    wait $!
     # shellcheck disable=SC2086 # they are several
     "$raftctl" $command 2>err >&3
     got=$?

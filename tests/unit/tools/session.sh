@@ -59,6 +59,15 @@ until_says() {
     done
 }
 
+# open_broken_pipe: opens descriptor 3 as a pipe without a reader. It avoids process substitution, because bash's `wait`
+# can hang on one that ends at once.
+open_broken_pipe() {
+    mkfifo unread || die "no pipe can be made"
+    exec 4<>unread
+    exec 3>unread 4<&-
+    rm unread
+}
+
 # delete_in_use DIRECTORY...: deletes the directories of nodes that run, and may just be making a file.
 delete_in_use() {
     rm -rf "$@" 2>/dev/null || rm -rf "$@" 2>/dev/null || rm -rf "$@" || die "$* cannot be deleted"
