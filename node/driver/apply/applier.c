@@ -141,7 +141,10 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
 
 void dgraft_applier_begin_snapshot_call(struct applier *applier)
 {
-    applier->in_snapshot_call = dgraft_base_begin_apply(applier->base);
+    applier->in_snapshot_call = true; /* while this thread still has the lock */
+    if (!dgraft_base_begin_apply(applier->base)) {
+        applier->in_snapshot_call = false;
+    }
 }
 
 void dgraft_applier_end_snapshot_call(struct applier *applier)
