@@ -402,6 +402,7 @@ static void a_leader_without_a_state_hands_over_and_still_votes(void)
     submit_many(&programs[2], TAIL_ENTRIES);
     programs[1].is_full = false;
     CHECK(count_at(&programs[1]) == 3 + TAIL_ENTRIES, "another state");
+    sleep_ms(1000); /* a leader keeps its log for a follower that has answered within an election timeout */
     MUST(save, programs[1].replica);
     MUST(save, programs[2].replica);
 
