@@ -19,7 +19,8 @@ enum { PART_BYTES_MAX = KV_PART_BYTES_MIN + 8 + KV_KEY_BYTES_MAX + KV_VALUE_BYTE
 struct file {
     struct dgraft_fs *fs;
     int number;
-    uint64_t end; /* where the snapshot ends, even if the file is shorter */
+    uint64_t end;  /* where the snapshot ends, even if the file is shorter */
+    uint64_t size; /* less than `end` if the file was truncated */
 };
 
 /* Where the store is in the file, according to its records. */
@@ -50,7 +51,8 @@ static bool find_parts(const struct file *file, struct parts *parts, struct form
 {
     const uint64_t most = file->end / ((uint64_t)KV_PARTS_EACH * KV_PART_BYTES_MIN) + 2;
     uint8_t record[KV_SNAPSHOT_CLIENT_BYTES];
-    for (uint64_t back = 1; back <= most && back * sizeof record < file->end; back++) {
+    const uint64_t cut_off = file->end > file->size ? (file->end - file->size) / sizeof record : 0;
+    for (uint64_t back = cut_off + 1; back <= most && back * sizeof record < file->end; back++) {
         const uint64_t offset = file->end - back * sizeof record;
         if (!read_record(file, offset, record)) {
             continue;
@@ -123,7 +125,7 @@ static bool read_items(const struct file *file, struct format_snapshot *out)
     uint8_t *bytes = malloc(PART_BYTES_MAX);
     out->items = kv_items_new();
     bool good = bytes != NULL && out->items != NULL;
-    for (uint64_t i = 0; i < parts.records && good; i++) {
+    for (uint64_t i = 0; i < parts.records && parts.first_record + i * sizeof record < file->size && good; i++) {
         good = !read_record(file, parts.first_record + i * sizeof record, record) ||
                take_record(file, &parts, record, bytes, out);
     }
@@ -172,7 +174,7 @@ static bool open_file(struct dgraft_fs *fs, const char *path, struct file *file,
     if (size < 0 || header.refusal == DGRAFT_REFUSAL_VERSION) {
         return false;
     }
-    file->end = (uint64_t)size;
+    file->end = file->size = (uint64_t)size;
     if (header.refusal == DGRAFT_ACCEPT) {
         file->end = SNAPSHOT_FILE_HEADER_BYTES + header.snapshot.size;
         out->position = header.snapshot.position;
