@@ -398,6 +398,9 @@ static void fetch(struct step *step)
         core->leader_asked_ns = core->now_ns;
     }
     if (proves) {
+        /* Entries that were committed meanwhile equal the leader's, and no write may replace them. */
+        const dgraft_index settled = dgraft_core_min(core->commit, core->damage[0].damage.first - 1);
+        core->conflict.first = dgraft_core_max(core->conflict.first, dgraft_core_min(settled + 1, core->conflict.last));
         dgraft_core_emit_send(step, dgraft_node_set_of(core->leader), DGRAFT_MESSAGE_FETCH)->message.u.fetch =
             core->conflict;
     }

@@ -214,3 +214,24 @@ Test(forgotten_terms, cost_a_leader_few_questions)
     cr_assert_leq(questions, 10u);
     rig_close(&rig);
 }
+
+Test(forgotten_terms, are_not_fetched_for_a_repair_once_they_are_committed)
+{
+    struct rig rig;
+    struct dgraft_config config;
+    struct dgraft_entry entry;
+    struct rig_start start = {
+        .self = 1, .voters = 3, .term = 21, .last = 14, .damage = {{13, 13, {14, 14}}}, .damage_count = 1};
+    dgraft_config_defaults(&config, 1);
+    config.runs_max = 8;
+    for (dgraft_index index = 1; index <= 14; index++) {
+        start.runs[start.run_count++] = (struct dgraft_term_run){index, index == 13 ? 0 : index};
+    }
+    rig_open_config(&rig, &start, &config);
+    struct dgraft_message message = rig_append(2, 21, AT(12, 12), &entry, 1, 21);
+    message.u.append.commit = 13;
+    rig_receive(&rig, message);
+    cr_assert_eq(rig_status(&rig).commit, 12);
+    cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_FETCH, 2)->message.u.fetch.first, 13);
+    rig_close(&rig);
+}
