@@ -146,6 +146,37 @@ static bool finish(struct dgraft_pool *pool)
     return added ? dgraft_pool_lacks(pool) : give_up(pool);
 }
 
+/* Fills `spare.new` up to `end`, durably. Returns false if it has given up. */
+static bool extend_draft(struct dgraft_pool *pool, uint64_t end)
+{
+    if (pool->draft < 0) {
+        pool->draft = dgraft_disk_open(pool->disk, DGRAFT_SPARE_DRAFT, DGRAFT_FS_CREATE);
+        pool->filled = 0;
+        if (pool->draft < 0) {
+            return give_up(pool);
+        }
+    }
+    end = end < pool->segment_bytes ? end : pool->segment_bytes;
+    if (end <= pool->filled) {
+        return true;
+    }
+    if (dgraft_disk_zero(pool->disk, pool->draft, pool->filled, end) != 0 ||
+        dgraft_disk_sync(pool->disk, pool->draft) != 0) {
+        return give_up(pool);
+    }
+    pool->filled = end;
+    return true;
+}
+
+/* Removes the draft of an earlier process. The file is never written again, so that is harmless even if a crash left it
+ * with a second name. Returns false if it has given up. */
+static bool remove_left_over(struct dgraft_pool *pool)
+{
+    const int removed = dgraft_disk_unlink(pool->disk, DGRAFT_SPARE_DRAFT);
+    pool->left_over = false;
+    return removed == 0 || removed == -ENOENT || give_up(pool);
+}
+
 /* Does one step of dgraft_pool_fill. */
 static bool fill(struct dgraft_pool *pool)
 {
@@ -154,30 +185,16 @@ static bool fill(struct dgraft_pool *pool)
         return false;
     }
     if (pool->left_over) {
-        /* The file is never written again, so removing it is harmless even if a crash left it with a second name. */
-        const int removed = dgraft_disk_unlink(pool->disk, DGRAFT_SPARE_DRAFT);
-        pool->left_over = false;
-        return removed != 0 && removed != -ENOENT ? give_up(pool) : dgraft_pool_lacks(pool);
+        return remove_left_over(pool) && dgraft_pool_lacks(pool);
     }
     const uint64_t surplus = pop(pool, pool->wanted);
     if (surplus != 0) {
         dgraft_spare_name(surplus, name);
         return dgraft_disk_unlink(pool->disk, name) != 0 ? give_up(pool) : dgraft_pool_lacks(pool);
     }
-    if (pool->draft < 0) {
-        pool->draft = dgraft_disk_open(pool->disk, DGRAFT_SPARE_DRAFT, DGRAFT_FS_CREATE);
-        pool->filled = 0;
-        if (pool->draft < 0) {
-            return give_up(pool);
-        }
+    if (!extend_draft(pool, (pool->draft >= 0 ? pool->filled : 0) + SLICE_BYTES)) {
+        return false;
     }
-    const uint64_t left = pool->segment_bytes - pool->filled;
-    const uint64_t end = pool->filled + (left < SLICE_BYTES ? left : SLICE_BYTES);
-    if (dgraft_disk_zero(pool->disk, pool->draft, pool->filled, end) != 0 ||
-        dgraft_disk_sync(pool->disk, pool->draft) != 0) {
-        return give_up(pool);
-    }
-    pool->filled = end;
     return pool->filled < pool->segment_bytes ? true : finish(pool);
 }
 
@@ -187,6 +204,30 @@ bool dgraft_pool_fill(struct dgraft_pool *pool)
     const bool more = fill(pool);
     (void)pthread_mutex_unlock(&pool->drafting);
     return more;
+}
+
+bool dgraft_pool_needs_draft(const struct dgraft_pool *pool)
+{
+    return dgraft_pool_count(pool) == 0 && !atomic_load(&pool->given_up);
+}
+
+void dgraft_pool_draft(struct dgraft_pool *pool, uint64_t bytes)
+{
+    (void)pthread_mutex_lock(&pool->drafting);
+    if (dgraft_pool_needs_draft(pool) && (!pool->left_over || remove_left_over(pool))) {
+        (void)extend_draft(pool, bytes);
+    }
+    (void)pthread_mutex_unlock(&pool->drafting);
+}
+
+/* Adds the segment that is being filled, if any, to the pool. */
+static void complete_draft(struct dgraft_pool *pool)
+{
+    (void)pthread_mutex_lock(&pool->drafting);
+    if (pool->draft >= 0 && extend_draft(pool, pool->segment_bytes)) {
+        (void)finish(pool);
+    }
+    (void)pthread_mutex_unlock(&pool->drafting);
 }
 
 /* Renames a segment to `spare.new`, which replaces a file that is being filled. Returns false if nothing changed. */
@@ -234,6 +275,9 @@ int dgraft_pool_probe(struct dgraft_pool *pool)
         dgraft_spare_name(number, name);
         (void)dgraft_disk_unlink(disk, name);
     }
+    (void)pthread_mutex_lock(&pool->drafting);
+    (void)give_up(pool);
+    (void)pthread_mutex_unlock(&pool->drafting);
     const int file = dgraft_disk_open(disk, DGRAFT_SPARE_DRAFT, DGRAFT_FS_CREATE);
     int result = file;
     if (result >= 0) {
@@ -243,7 +287,7 @@ int dgraft_pool_probe(struct dgraft_pool *pool)
         result = dgraft_disk_sync(disk, file);
     }
     dgraft_disk_close(disk, file);
-    if (file >= 0 || file == -EEXIST) { /* one that was being filled is left, and takes space */
+    if (file >= 0 || file == -EEXIST) { /* an earlier process has left one, which takes space */
         (void)dgraft_disk_unlink(disk, DGRAFT_SPARE_DRAFT);
     }
     return result < 0 ? result : 0;
@@ -275,6 +319,9 @@ int dgraft_pool_take(struct dgraft_pool *pool, const struct dgraft_segment_heade
     char spare[DGRAFT_SPARE_NAME_BYTES];
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     dgraft_segment_name(placeholder->sequence, name);
+    if (dgraft_pool_count(pool) == 0) {
+        complete_draft(pool);
+    }
     atomic_store(&pool->given_up, false);
     for (uint64_t number = pop(pool, 0); number != 0; number = pop(pool, 0)) {
         dgraft_spare_name(number, spare);

@@ -48,6 +48,10 @@ void dgraft_pool_close(struct dgraft_pool *pool);
  * whether there is more to do. */
 bool dgraft_pool_fill(struct dgraft_pool *pool);
 
+/* While the pool is empty, fills the first `bytes` of a segment, whatever `wanted` is. dgraft_pool_take fills the rest. */
+void dgraft_pool_draft(struct dgraft_pool *pool, uint64_t bytes);
+bool dgraft_pool_needs_draft(const struct dgraft_pool *pool);
+
 /* Takes the segment `name` from the log, durably, unless somebody else reads the file or `most` segments are ready.
  * Returns 1 if it is done, 0 if nothing changed, or a negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_reuse(struct dgraft_pool *pool, const char *name, size_t most);

@@ -11,6 +11,12 @@ enum { LOOK_EVERY = 16 };
 /* A batch counts as large if it takes this fraction of a segment: 8 KiB by default. */
 enum { LARGE_BATCH_PART = 1024 };
 
+/* The zeros for a new segment are written in multiples of this size, if the disk has space for so many segments. */
+enum { DRAFT_STEP_BYTES = 64 * 1024, DRAFT_FREE_SEGMENTS = 8 };
+
+/* Each step has a sync, which the log's syncs compete with. So there is at most one for so many small or large batches. */
+enum { DRAFT_SMALL_BATCHES = 16, DRAFT_LARGE_BATCHES = 128 };
+
 /* A placeholder's first batch is this far ahead of the log: further than the current segment can take it. Earlier
  * versions would report the batch as lost if the log had passed its number. */
 #define PLACEHOLDER_LEAD (UINT64_C(1) << 32)
@@ -130,6 +136,30 @@ static int next_segment(struct dgraft_writer *writer, const char *name, uint64_t
     return make_segment(writer, name, bytes, syncing);
 }
 
+/* Asks for the next step of zeros as the log grows: from one eighth of its segment to seven. A whole segment of them
+ * would hold up the log's next sync for many milliseconds. */
+static void pace_draft(struct dgraft_writer *writer, const struct dgraft_batch *batch)
+{
+    const bool large = batch->length >= DRAFT_STEP_BYTES / 8;
+    if (batch->number % (large ? DRAFT_LARGE_BATCHES : DRAFT_SMALL_BATCHES) != 0) {
+        return;
+    }
+    const uint64_t begin = writer->segment_bytes / 8;
+    const uint64_t share = writer->offset > begin ? (writer->offset - begin) / 3 * 4 : 0;
+    const uint64_t bytes =
+        (share < writer->segment_bytes ? share : writer->segment_bytes) / DRAFT_STEP_BYTES * DRAFT_STEP_BYTES;
+    if (atomic_exchange(&writer->draft_bytes, bytes) < bytes && dgraft_pool_needs_draft(&writer->pool)) {
+        atomic_store(&writer->spare_wanted, true);
+    }
+}
+
+static bool has_space_for_draft(const struct dgraft_writer *writer)
+{
+    struct dgraft_fs *fs = writer->disk->fs;
+    const int64_t free_bytes = fs->ops->free_bytes != NULL ? fs->ops->free_bytes(fs, writer->state_file) : -1;
+    return free_bytes < 0 || (uint64_t)free_bytes / DRAFT_FREE_SEGMENTS >= writer->segment_bytes;
+}
+
 void dgraft_writer_spare(struct dgraft_writer *writer)
 {
     char name[DGRAFT_SEGMENT_NAME_BYTES];
@@ -148,7 +178,11 @@ void dgraft_writer_spare(struct dgraft_writer *writer)
         }
         atomic_store(&writer->lacks_room, file == -ENOSPC || file == -EDQUOT);
     }
+    const uint64_t draft_bytes = writer->spare_file >= 0 ? atomic_load(&writer->draft_bytes) : 0;
     (void)pthread_mutex_unlock(&writer->spare_lock);
+    if (draft_bytes > 0 && !atomic_load(&writer->failed) && has_space_for_draft(writer)) {
+        dgraft_pool_draft(&writer->pool, draft_bytes);
+    }
 }
 
 /* Extends the prepared segment for a large batch. After a failure it has its old size again, because a full disk needs
@@ -196,6 +230,7 @@ static bool take_spare(struct dgraft_writer *writer, const struct dgraft_batch *
     writer->spare_file = -1;
     writer->sequence = writer->spare_sequence > writer->sequence ? writer->spare_sequence : writer->sequence + 1;
     writer->spare_sequence = 0;
+    atomic_store(&writer->draft_bytes, 0);
     atomic_store(&writer->spare_wanted, true);
     dgraft_disk_close(writer->disk, writer->file);
     writer->file = file;
@@ -375,6 +410,7 @@ bool dgraft_writer_append(struct dgraft_writer *writer, struct dgraft_batch *bat
     writer->next_number = batch->number + 1;
     writer->chain = batch->checksum;
     writer->offset += batch->length;
+    pace_draft(writer, batch);
     return true;
 }
 

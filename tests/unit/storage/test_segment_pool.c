@@ -684,3 +684,38 @@ Test(pool, a_spare_that_a_killed_process_left_gets_a_durable_name_before_it_is_u
     reopen(); /* writes the last batch again, to the spare */
     cr_assert_eq(memory_fs_uncertain(memory), 0u);
 }
+
+Test(pool, a_new_segment_is_filled_in_small_steps_as_the_log_grows)
+{
+    open_storage(0, SEGMENT_BYTES);
+    write_entries(1, 8);
+    dgraft_storage_spare(storage);
+    cr_assert_not(there("node/spare.new"));
+    for (unsigned i = 0; i < 900; i++) {
+        write_entries(1, 5900);
+        const uint64_t before = stats_now().bytes_written;
+        if (dgraft_storage_wants_spare(storage)) {
+            dgraft_storage_spare(storage);
+        }
+        cr_assert_leq(stats_now().bytes_written - before, 2 * 65536);
+        cr_assert_not(dgraft_storage_wants_fill(storage));
+    }
+    cr_assert_geq(stats_now().segments, 3);
+    cr_assert_leq(stats_now().spares_late, 1);
+}
+
+Test(pool, large_batches_do_not_each_bring_a_step)
+{
+    unsigned steps = 0;
+    open_storage(0, SEGMENT_BYTES);
+    for (unsigned i = 0; i < 140; i++) {
+        write_entries(1, 16000);
+        steps += dgraft_storage_wants_spare(storage);
+        dgraft_storage_spare(storage);
+    }
+    cr_assert_leq(steps, 2);
+    cr_assert(there("node/spare.new"));
+    dgraft_storage_abandon(storage);
+    storage = NULL;
+    cr_assert_not(there("node/spare.new"));
+}
