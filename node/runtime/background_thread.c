@@ -30,26 +30,31 @@ static bool wait_for(struct background_thread *background, pthread_cond_t *signa
 
 /* Waits until there is work, until a full disk must be checked again, or until the node is quiet and the pool lacks
  * segments. Returns with the lock held. */
-static void wait_for_work(struct background_thread *background, uint64_t *seen)
+static void wait_for_work(struct background_thread *background)
 {
     if (dgraft_driver_lacks_room(background->driver)) {
         if (wait_for(background, &background->wanted, SPACE_CHECK_NS)) {
             atomic_store(&background->woken, true);
         }
-    } else if (dgraft_driver_wants_fill(background->driver)) {
-        *seen = atomic_load(background->writes);
-        (void)wait_for(background, &background->wanted, QUIET_NS);
-    } else {
-        (void)pthread_cond_wait(&background->wanted, &background->lock);
+        return;
     }
+    if (dgraft_driver_wants_fill(background->driver)) {
+        if (atomic_load(&background->quiet)) { /* the last attempt was interrupted, or has failed */
+            (void)wait_for(background, &background->wanted, QUIET_NS);
+            return;
+        }
+        atomic_store(&background->awaits_quiet, true);
+        background->worked(background->worked_context);
+    }
+    (void)pthread_cond_wait(&background->wanted, &background->lock);
 }
 
 /* Fills the pool in slices, as long as there are no writes. */
-static void fill_pool(struct background_thread *background, uint64_t seen)
+static void fill_pool(struct background_thread *background)
 {
     bool more = true;
     while (more && !atomic_load(&background->woken) && !atomic_load(&background->stopping) &&
-           atomic_load(background->writes) == seen) {
+           atomic_load(&background->quiet)) {
         more = dgraft_driver_fill(background->driver);
     }
 }
@@ -68,7 +73,6 @@ static void measure_directory(struct background_thread *background)
 static void *background_main(void *context)
 {
     struct background_thread *background = context;
-    uint64_t seen = UINT64_MAX;
     (void)pthread_mutex_lock(&background->lock);
     while (!atomic_load(&background->stopping)) {
         bool wanted = atomic_load(&background->woken);
@@ -83,11 +87,11 @@ static void *background_main(void *context)
                 background->worked(background->worked_context);
             }
         } else {
-            fill_pool(background, seen);
+            fill_pool(background);
         }
         (void)pthread_mutex_lock(&background->lock);
         if (!atomic_load(&background->woken) && !atomic_load(&background->stopping)) {
-            wait_for_work(background, &seen);
+            wait_for_work(background);
         }
     }
     (void)pthread_mutex_unlock(&background->lock);
@@ -113,11 +117,10 @@ void dgraft_background_free(struct background_thread *background)
     (void)pthread_mutex_destroy(&background->lock);
 }
 
-bool dgraft_background_start(struct background_thread *background, struct dgraft_driver *driver,
-                             const _Atomic uint64_t *writes)
+bool dgraft_background_start(struct background_thread *background, struct dgraft_driver *driver, dgraft_time_ns now_ns)
 {
     background->driver = driver;
-    background->writes = writes;
+    dgraft_background_note_write(background, now_ns);
     return dgraft_thread_create(&background->thread, NULL, background_main, background) == 0;
 }
 
@@ -127,6 +130,24 @@ static void set_and_signal(struct background_thread *background, atomic_bool *wh
     atomic_store(what, true);
     (void)pthread_cond_signal(&background->wanted);
     (void)pthread_mutex_unlock(&background->lock);
+}
+
+void dgraft_background_note_write(struct background_thread *background, dgraft_time_ns now_ns)
+{
+    atomic_store(&background->wrote_at_ns, now_ns);
+    atomic_store(&background->quiet, false);
+}
+
+dgraft_time_ns dgraft_background_watch_writes(struct background_thread *background, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns quiet_at_ns =
+        atomic_load(&background->awaits_quiet) ? atomic_load(&background->wrote_at_ns) + QUIET_NS : UINT64_MAX;
+    if (now_ns < quiet_at_ns) {
+        return quiet_at_ns;
+    }
+    atomic_store(&background->awaits_quiet, false);
+    set_and_signal(background, &background->quiet);
+    return UINT64_MAX;
 }
 
 void dgraft_background_stop(struct background_thread *background)

@@ -515,7 +515,6 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     }
     claim_directory(options, node->loop.driver);
     watch_apply(options, node);
-    node->loop.heartbeat_interval_ns = driver.core.heartbeat_interval_ns;
     node->loop.records = options->flight_path != NULL;
     status = dgraft_loop_start(&node->loop);
     if (status != DGRAFT_OK) {

@@ -16,19 +16,6 @@
 
 #define NS_PER_S UINT64_C(1000000000)
 
-/* How long the loop thread's sync may last before the standby thread takes over. The standby thread notices after one
- * to two times this. */
-#define STANDBY_TIMEOUT_NS UINT64_C(4000000)
-
-/* Each check wakes the standby thread, which is a noticeable share of a light load's CPU time. So once this many checks
- * in a row have found no long sync, it pauses after each one that finds no sync at all: for a third of the heartbeat
- * interval, and this long at most. A stall is then noticed after that pause and one STANDBY_TIMEOUT_NS. */
-#define STANDBY_CALM_LOOKS   50u
-#define STANDBY_PAUSE_MAX_NS UINT64_C(16000000)
-
-/* How many checks without a new sync the standby thread makes before it sleeps without a limit. */
-#define STANDBY_IDLE_LOOKS 50u
-
 /* How often the flight record is written. The recorder has enough memory for the events in between. */
 #define RECORD_EVERY_NS UINT64_C(50000000)
 
@@ -166,7 +153,8 @@ static bool await_peers(void *context, dgraft_time_ns until)
 }
 
 /* Waits for work. Under load, sleeping and waking cost more than many waits last, so the loop thread polls first. */
-static void wait_for_work(struct pollfd *files, nfds_t count, dgraft_time_ns busy_until, dgraft_time_ns until)
+static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t count, dgraft_time_ns busy_until,
+                          dgraft_time_ns until)
 {
     static _Thread_local uint32_t short_waits; /* in a row, up to SHORT_WAITS_MIN */
     dgraft_time_ns now = dgraft_loop_now_ns();
@@ -184,6 +172,7 @@ static void wait_for_work(struct pollfd *files, nfds_t count, dgraft_time_ns bus
         left = NS_PER_S;
     }
     struct timespec wait = {.tv_sec = (time_t)(left / NS_PER_S), .tv_nsec = (long)(left % NS_PER_S)};
+    dgraft_stall_timer_stop(&loop->stall);
     (void)ppoll(files, count, &wait, NULL);
     if (dgraft_loop_now_ns() - now >= LONG_SLEEP_NS) {
         short_waits = 0;
@@ -198,7 +187,7 @@ static void sleep_until(struct node_loop *loop, dgraft_time_ns busy_until, dgraf
     if (loop->clients != NULL) {
         files[2].fd = loop->clients->ops->descriptor(loop->clients);
     }
-    wait_for_work(files, loop->clients != NULL ? 3 : 2, busy_until, at);
+    wait_for_work(loop, files, loop->clients != NULL ? 3 : 2, busy_until, at);
     if ((files[0].revents & POLLIN) != 0) {
         uint64_t count;
         ssize_t got = read(loop->wake_fd, &count, sizeof count);
@@ -206,20 +195,10 @@ static void sleep_until(struct node_loop *loop, dgraft_time_ns busy_until, dgraf
     }
 }
 
-/* Makes sure that the standby thread watches this thread's syncs. */
-static void be_watched(struct node_loop *loop)
-{
-    if (atomic_load(&loop->dozing)) {
-        (void)pthread_mutex_lock(&loop->standby_lock);
-        (void)pthread_cond_signal(&loop->standby_wanted);
-        (void)pthread_mutex_unlock(&loop->standby_lock);
-    }
-}
-
 static void perform_write(struct node_loop *loop)
 {
     dgraft_driver_perform(loop->driver);
-    atomic_fetch_add_explicit(&loop->writes, 1, memory_order_relaxed);
+    dgraft_background_note_write(&loop->background, dgraft_loop_now_ns());
     if (dgraft_driver_wants_spare(loop->driver)) {
         dgraft_background_wake(&loop->background);
     }
@@ -228,9 +207,8 @@ static void perform_write(struct node_loop *loop)
 /* Syncs on the loop thread itself. Returns whether it still owns the loop afterwards. */
 static bool sync_here(struct node_loop *loop, uint32_t self)
 {
-    atomic_fetch_add(&loop->sync_count, 1);
     atomic_store(&loop->role, SYNCS(self));
-    be_watched(loop);
+    dgraft_stall_timer_start(&loop->stall);
     perform_write(loop);
     uint32_t expected = SYNCS(self);
     if (atomic_compare_exchange_strong(&loop->role, &expected, OWNS(self))) {
@@ -246,9 +224,8 @@ static void leave_loop(void *context)
 {
     struct node_loop *loop = context;
     uint32_t expected = OWNS(this_thread);
-    atomic_fetch_add(&loop->sync_count, 1);
     if (atomic_compare_exchange_strong(&loop->role, &expected, SYNCS(this_thread))) {
-        be_watched(loop);
+        dgraft_stall_timer_start(&loop->stall);
     }
     (void)pthread_mutex_unlock(&loop->turn);
 }
@@ -347,7 +324,8 @@ static void run_loop(struct node_loop *loop, uint32_t self)
         return;
     }
     if (at > 0) {
-        sleep_until(loop, busy_until, at);
+        const dgraft_time_ns quiet_at = dgraft_background_watch_writes(&loop->background, now_ns);
+        sleep_until(loop, busy_until, at < quiet_at ? at : quiet_at);
     }
     atomic_store(&loop->asleep, false);
 }
@@ -359,67 +337,12 @@ static void wait_for(pthread_cond_t *wanted, pthread_mutex_t *lock, uint64_t dur
     (void)pthread_cond_timedwait(wanted, lock, &until);
 }
 
-/* Sleeps until it is time to check the loop thread again. If the standby thread has seen no sync for long, it sleeps
- * without a limit. The loop thread stores its role before it checks whether the standby thread dozes, and the standby
- * thread stores that it dozes before it checks the role. So at least one of them notices the other. */
-static void wait_as_standby(struct node_loop *loop, bool doze, uint32_t idle_role, uint64_t pause_ns)
-{
-    atomic_store(&loop->dozing, doze);
-    if (atomic_load(&loop->role) != idle_role) {
-        wait_for(&loop->standby_wanted, &loop->standby_lock, STANDBY_TIMEOUT_NS);
-    } else if (doze) {
-        (void)pthread_cond_wait(&loop->standby_wanted, &loop->standby_lock);
-    } else {
-        wait_for(&loop->standby_wanted, &loop->standby_lock, pause_ns);
-    }
-    atomic_store(&loop->dozing, false);
-}
-
-/* Returns the time until the standby thread's next check, if the loop thread is not syncing. */
-static uint64_t standby_pause_ns(const struct node_loop *loop, uint64_t looks)
-{
-    const uint64_t third_ns = loop->heartbeat_interval_ns / 3;
-    if (looks < STANDBY_CALM_LOOKS || third_ns < STANDBY_TIMEOUT_NS) {
-        return STANDBY_TIMEOUT_NS;
-    }
-    return third_ns < STANDBY_PAUSE_MAX_NS ? third_ns : STANDBY_PAUSE_MAX_NS;
-}
-
-/* Waits until there is no other standby thread. */
-static void become_standby(struct node_loop *loop)
-{
-    while (loop->has_standby && !atomic_load(&loop->stopping)) {
-        (void)pthread_cond_wait(&loop->standby_leaves, &loop->standby_lock);
-    }
-    loop->has_standby = true;
-}
-
-/* Watches the loop thread until it syncs for too long. Returns when this thread owns the loop, or all threads must
- * end. */
+/* Waits for the timer, and takes over the loop if its thread is syncing. */
 static void stand_by(struct node_loop *loop, uint32_t self)
 {
-    uint32_t idle_looks = 0;
-    (void)pthread_mutex_lock(&loop->standby_lock);
-    become_standby(loop);
-    const uint32_t other = atomic_load(&loop->role) / 2; /* only the standby thread can change this */
-    uint64_t seen = atomic_load(&loop->sync_count);
-    for (uint64_t looks = 0; !atomic_load(&loop->stopping); looks++) {
-        bool doze = idle_looks >= STANDBY_IDLE_LOOKS;
-        wait_as_standby(loop, doze, OWNS(other), standby_pause_ns(loop, looks));
-        uint64_t count = atomic_load(&loop->sync_count);
-        uint32_t syncing = SYNCS(other);
-        if (count != seen) {
-            seen = count;
-            idle_looks = 0;
-        } else if (atomic_compare_exchange_strong(&loop->role, &syncing, OWNS(self))) {
-            break; /* the same sync as at the last check */
-        } else {
-            idle_looks = doze ? 0 : idle_looks + 1;
-        }
-    }
-    loop->has_standby = false;
-    (void)pthread_cond_signal(&loop->standby_leaves);
-    (void)pthread_mutex_unlock(&loop->standby_lock);
+    dgraft_stall_timer_wait(&loop->stall);
+    uint32_t syncing = SYNCS(atomic_load(&loop->role) / 2);
+    (void)atomic_compare_exchange_strong(&loop->role, &syncing, OWNS(self));
 }
 
 static void *loop_main(void *context)
@@ -441,14 +364,14 @@ static void *loop_main(void *context)
 static void *recorder_main(void *context)
 {
     struct node_loop *loop = context;
-    (void)pthread_mutex_lock(&loop->standby_lock);
+    (void)pthread_mutex_lock(&loop->recorder_lock);
     while (!atomic_load(&loop->stopping)) {
-        wait_for(&loop->recorder_ends, &loop->standby_lock, RECORD_EVERY_NS);
-        (void)pthread_mutex_unlock(&loop->standby_lock);
+        wait_for(&loop->recorder_ends, &loop->recorder_lock, RECORD_EVERY_NS);
+        (void)pthread_mutex_unlock(&loop->recorder_lock);
         dgraft_driver_flight_write(loop->driver);
-        (void)pthread_mutex_lock(&loop->standby_lock);
+        (void)pthread_mutex_lock(&loop->recorder_lock);
     }
-    (void)pthread_mutex_unlock(&loop->standby_lock);
+    (void)pthread_mutex_unlock(&loop->recorder_lock);
     return NULL;
 }
 
@@ -460,17 +383,19 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop)
     if (loop->wake_fd < 0) {
         return DGRAFT_STATUS_IO;
     }
+    if (!dgraft_stall_timer_open(&loop->stall)) {
+        (void)close(loop->wake_fd);
+        return DGRAFT_STATUS_IO;
+    }
     /* With these attributes they can fail only for lack of memory, which Linux does not need for them. */
     (void)pthread_mutexattr_init(&recursive);
     (void)pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
     (void)pthread_mutex_init(&loop->turn, &recursive);
     (void)pthread_mutexattr_destroy(&recursive);
-    (void)pthread_mutex_init(&loop->standby_lock, NULL);
+    (void)pthread_mutex_init(&loop->recorder_lock, NULL);
     (void)pthread_mutex_init(&loop->published_lock, NULL);
     (void)pthread_condattr_init(&monotonic);
     (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&loop->standby_wanted, &monotonic);
-    (void)pthread_cond_init(&loop->standby_leaves, &monotonic);
     (void)pthread_cond_init(&loop->recorder_ends, &monotonic);
     (void)pthread_condattr_destroy(&monotonic);
     dgraft_background_init(&loop->background);
@@ -482,11 +407,10 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop)
 static void end_threads(struct node_loop *loop, uint32_t count)
 {
     atomic_store(&loop->stopping, true);
-    (void)pthread_mutex_lock(&loop->standby_lock);
-    (void)pthread_cond_broadcast(&loop->standby_wanted);
-    (void)pthread_cond_broadcast(&loop->standby_leaves);
+    dgraft_stall_timer_end(&loop->stall);
+    (void)pthread_mutex_lock(&loop->recorder_lock);
     (void)pthread_cond_broadcast(&loop->recorder_ends);
-    (void)pthread_mutex_unlock(&loop->standby_lock);
+    (void)pthread_mutex_unlock(&loop->recorder_lock);
     for (uint32_t i = 0; i < count; i++) {
         (void)pthread_join(loop->threads[LOOP_THREADS - 1 - i].id, NULL);
     }
@@ -515,7 +439,7 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
     publish_status(loop);
     loop->background.worked = note_file_work;
     loop->background.worked_context = loop;
-    if (!dgraft_background_start(&loop->background, loop->driver, &loop->writes)) {
+    if (!dgraft_background_start(&loop->background, loop->driver, dgraft_loop_now_ns())) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
     if (loop->records && dgraft_thread_create(&loop->recorder, NULL, recorder_main, loop) != 0) {
@@ -548,12 +472,11 @@ void dgraft_loop_close(struct node_loop *loop)
 {
     inside = NULL;
     explicit_bzero(loop->new_keys, sizeof loop->new_keys);
+    dgraft_stall_timer_close(&loop->stall);
     dgraft_background_free(&loop->background);
     (void)close(loop->wake_fd);
     (void)pthread_cond_destroy(&loop->recorder_ends);
-    (void)pthread_cond_destroy(&loop->standby_leaves);
-    (void)pthread_cond_destroy(&loop->standby_wanted);
-    (void)pthread_mutex_destroy(&loop->standby_lock);
+    (void)pthread_mutex_destroy(&loop->recorder_lock);
     (void)pthread_mutex_destroy(&loop->published_lock);
     (void)pthread_mutex_destroy(&loop->turn);
 }

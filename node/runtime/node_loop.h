@@ -1,4 +1,4 @@
-/* A node has three threads that can run the driver's loop. One of them is the loop thread, another the standby thread,
+/* A node has three threads that can run the driver's loop. One of them is the loop thread, the others stand by,
  * and only one sync runs at a time. (A fourth thread prepares segments: background_thread.h; a fifth writes the flight
  * record, if there is one.)
  *
@@ -6,10 +6,9 @@
  *                                      \-- nothing: sleep until there is ---/
  *
  * Everything that arrives during a sync becomes one batch afterwards: passing writes to another thread would cost more
- * than this wait. The standby thread watches the loop thread's syncs, and its calls of the state machine. If one lasts
- * longer than STANDBY_TIMEOUT_NS, the standby thread takes over the loop, so that heartbeats are sent while a disk
- * stalls or a database works. The third thread, which slept until then, becomes the new standby thread, and the old
- * loop thread sleeps when it returns. Three threads suffice: one may be syncing and one may be in the state machine, as
+ * than this wait. A timer watches the loop thread's syncs, and its calls of the state machine. If one lasts too long,
+ * a standby thread takes over the loop, so that heartbeats are sent while a disk stalls or a database works. The old
+ * loop thread stands by when it returns. Three threads suffice: one may be syncing and one may be in the state machine, as
  * when both use the same disk, and the driver never does more than one of each. The roles change by one
  * compare-and-swap of `role`:
  *
@@ -21,6 +20,7 @@
 #include "background_thread.h"
 #include "driver_private.h"
 #include "node_machine.h"
+#include "stall_timer.h"
 
 #include <dgraft/node.h>
 
@@ -59,23 +59,15 @@ struct node_loop {
                            wakes it */
     struct loop_thread threads[LOOP_THREADS];
 
-    _Atomic uint32_t role;       /* which thread owns the loop, and whether it is syncing */
-    _Atomic uint64_t sync_count; /* grows with every sync of a loop thread, so that the standby thread can tell a long
-                                    one from the next */
-    dgraft_time_ns heartbeat_interval_ns; /* limits the standby thread's pauses */
-    pthread_mutex_t standby_lock;
-    pthread_cond_t standby_wanted;
-    atomic_bool dozing;            /* the standby thread sleeps without a limit */
-    bool has_standby;              /* protected by standby_lock */
-    pthread_cond_t standby_leaves; /* it has taken over the loop: the next thread is the standby thread */
-
-    _Atomic uint64_t writes; /* number of writes, by any thread */
+    _Atomic uint32_t role; /* which thread owns the loop, and whether it is syncing */
+    struct stall_timer stall;
     struct background_thread background;
 
     /* For the thread that writes the flight record, if there is one. */
     bool records;
     pthread_t recorder;
-    pthread_cond_t recorder_ends; /* protected by standby_lock */
+    pthread_mutex_t recorder_lock;
+    pthread_cond_t recorder_ends;
 
     struct node_loop *next_open; /* this and the next field belong to forks.c */
     bool in_child;               /* this process is a child of the one that opened the node */

@@ -10,7 +10,7 @@
 enum {
     UNDER_WAY = 64,
     LOAD_MS = 4000,
-    BEHIND_MAX = 10000 /* commands: some are committed before it shows how slow they are */
+    COMMITS_MAX = LOAD_MS /* in the second half; until it shows how slow they are, only the machine limits them */
 };
 
 static atomic_int leads = -1;
@@ -59,14 +59,17 @@ int main(void)
         atomic_fetch_add(&under_way, 1);
         CHECK(dgraft_node_propose(leader, &proposals[i]) == DGRAFT_OK, "propose");
     }
-    nap_ms(LOAD_MS);
+    nap_ms(LOAD_MS / 2);
+    const dgraft_index halfway = three_nodes_status(&three, at).core.commit;
+    nap_ms(LOAD_MS / 2);
     const struct dgraft_driver_status status = three_nodes_status(&three, at);
     for (int i = 0; i < NODES; i++) {
         const dgraft_index applied = three_nodes_status(&three, i).core.applied;
         printf("node %d of %llu: %llu applied\n", i + 1, (unsigned long long)status.core.commit,
                (unsigned long long)applied);
-        CHECK(applied + BEHIND_MAX >= status.core.commit, "node %d is too far behind", i + 1);
     }
+    CHECK(status.core.commit <= halfway + COMMITS_MAX, "the backlog grows from commit %llu on",
+          (unsigned long long)halfway);
     CHECK(status.core.commit > LOAD_MS / 4, "hardly anything was committed");
     CHECK(status.core.role == DGRAFT_ROLE_LEADER && status.core.term == term, "it cost the leadership");
     atomic_store(&stopping, true);

@@ -1,0 +1,68 @@
+/* The standby threads' timer, a timerfd (stall_timer.h). */
+#include "stall_timer.h"
+
+#include <errno.h>
+#include <sys/timerfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#define STALL_NS        4000000L
+#define ENDING_EVERY_NS 100000L
+
+bool dgraft_stall_timer_open(struct stall_timer *timer)
+{
+    *timer = (struct stall_timer){.descriptor = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC),
+                                  .lock = PTHREAD_MUTEX_INITIALIZER};
+    return timer->descriptor >= 0;
+}
+
+void dgraft_stall_timer_close(struct stall_timer *timer)
+{
+    (void)close(timer->descriptor);
+    (void)pthread_mutex_destroy(&timer->lock);
+}
+
+static void set_timer(const struct stall_timer *timer, long in_ns)
+{
+    const struct itimerspec once = {.it_value.tv_nsec = in_ns};
+    const struct itimerspec ending = {.it_value.tv_nsec = 1, .it_interval.tv_nsec = ENDING_EVERY_NS};
+    (void)timerfd_settime(timer->descriptor, 0, timer->ended ? &ending : &once, NULL);
+}
+
+void dgraft_stall_timer_start(struct stall_timer *timer)
+{
+    struct timespec now;
+    (void)pthread_mutex_lock(&timer->lock);
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    const dgraft_time_ns least_ns = (uint64_t)now.tv_sec * UINT64_C(1000000000) + (uint64_t)(now.tv_nsec + STALL_NS);
+    if (timer->due_ns < least_ns) {
+        timer->due_ns = least_ns + STALL_NS;
+        set_timer(timer, 2 * STALL_NS);
+    }
+    (void)pthread_mutex_unlock(&timer->lock);
+}
+
+void dgraft_stall_timer_stop(struct stall_timer *timer)
+{
+    (void)pthread_mutex_lock(&timer->lock);
+    if (timer->due_ns != 0) {
+        timer->due_ns = 0;
+        set_timer(timer, 0);
+    }
+    (void)pthread_mutex_unlock(&timer->lock);
+}
+
+void dgraft_stall_timer_wait(const struct stall_timer *timer)
+{
+    uint64_t expiries;
+    while (read(timer->descriptor, &expiries, sizeof expiries) < 0 && errno == EINTR) {
+    }
+}
+
+void dgraft_stall_timer_end(struct stall_timer *timer)
+{
+    (void)pthread_mutex_lock(&timer->lock);
+    timer->ended = true;
+    set_timer(timer, 0);
+    (void)pthread_mutex_unlock(&timer->lock);
+}
