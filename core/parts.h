@@ -237,6 +237,7 @@ void dgraft_core_term_found(struct step *step);
 /* replicate.c */
 bool dgraft_core_peer_prev(const struct dgraft_core *core, const struct peer *peer, struct dgraft_position *prev);
 void dgraft_core_replicate(struct step *step);
+void dgraft_core_heartbeat_postpone(struct dgraft_core *core);
 
 /* snapshot_send.c: sends a leader's snapshot to peers that need compacted entries. */
 bool dgraft_core_needs_snapshot(const struct dgraft_core *core, const struct peer *peer);
@@ -311,6 +312,8 @@ const char *dgraft_core_check_chunk(const struct dgraft_core *after, const struc
 /* commit.c */
 /* Lets idle followers learn the commit index soon. */
 void dgraft_core_notify_commit(struct dgraft_core *core);
+/* Call it before a leader appends proposed entries. */
+void dgraft_core_note_command(struct dgraft_core *core);
 void dgraft_core_commit_advance(struct step *step);
 
 #endif

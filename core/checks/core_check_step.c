@@ -139,8 +139,13 @@ static const char *check_commit_event(const struct dgraft_core *before, const st
                    ? NULL
                    : "a snapshot commits what it holds, and no more";
     }
+    if (event->kind == DGRAFT_EVENT_RECEIVE && event->u.receive.type == DGRAFT_MESSAGE_READ_ANSWER) {
+        return after->commit <= event->u.receive.u.read_answer.index && after->commit <= after->verified
+                   ? NULL
+                   : "the answer to a read commits only verified entries up to its index";
+    }
     if (event->kind != DGRAFT_EVENT_RECEIVE || event->u.receive.type != DGRAFT_MESSAGE_APPEND) {
-        return "a follower learns of a commit from an append or a snapshot only";
+        return "a follower learns of a commit from an append, a read or a snapshot only";
     }
     const struct dgraft_append *append = &event->u.receive.u.append;
     if (after->commit > append->commit || after->commit > append->prev.index + append->count) {
@@ -209,6 +214,25 @@ static const char *check_send(const struct dgraft_core *after, const struct dgra
 
 /* A follower may find in the same step that it has not heard its leader for too long. A leader may answer under its
  * lease, and then find that it must step down. */
+/* Checks an answer to a follower in the step of its request, which no round of heartbeats can have confirmed. */
+static const char *check_quick_answer(const struct dgraft_core *after, const struct dgraft_event *event,
+                                      const struct dgraft_action *action)
+{
+    const struct dgraft_message *request = &event->u.receive;
+    const struct dgraft_action_send *send = &action->u.send;
+    if (event->kind != DGRAFT_EVENT_RECEIVE || request->type != DGRAFT_MESSAGE_READ_REQUEST ||
+        action->kind != DGRAFT_ACTION_SEND || send->message.type != DGRAFT_MESSAGE_READ_ANSWER ||
+        dgraft_node_set_first(send->receivers) != request->from) {
+        return NULL;
+    }
+    const struct peer *peer = &after->peers[after->slot_of[request->from] - 1];
+    const bool own_disk = request->store == 0 || peer->disk_id == 0 || request->store == peer->disk_id;
+    const bool counts = request->term == after->term && peer->acked_round != 0 && own_disk;
+    return dgraft_core_decides(after, dgraft_node_set_of(after->config.self) | (counts ? send->receivers : 0))
+               ? NULL
+               : "a read is answered at once only if the leader and the known disk that asks are a quorum";
+}
+
 static const char *check_read(const struct dgraft_core *before, const struct dgraft_core *after,
                               const struct dgraft_action_read_ready *ready)
 {
@@ -291,6 +315,7 @@ const char *dgraft_core_check_step(const struct dgraft_core *before, const struc
     }
     for (uint32_t i = 0; broken == NULL && before->started && i < actions->count; i++) {
         broken = check_action(before, after, event, &actions->items[i]);
+        broken = broken != NULL ? broken : check_quick_answer(after, event, &actions->items[i]);
     }
     return broken;
 }

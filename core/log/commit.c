@@ -3,14 +3,22 @@
 
 /* Followers learn the new commit index from the next append. Without one, the leader sends the index after this
  * fraction of the heartbeat interval. A client that continues at once then causes no extra message and no extra
- * replies. */
+ * replies. If commands are rare, waiting would only cost a wake-up: the index is then sent as soon as time has moved
+ * on, so that the host answers its client first. */
 #define NOTIFY_PART 32u
 
 void dgraft_core_notify_commit(struct dgraft_core *core)
 {
     if (core->peer_count > 0 && core->notify_due_ns == DGRAFT_CORE_NEVER) {
-        core->notify_due_ns = dgraft_core_after(core, core->config.heartbeat_interval_ns / NOTIFY_PART);
+        const dgraft_time_ns wait_ns = core->commands_are_rare ? 1 : core->config.heartbeat_interval_ns / NOTIFY_PART;
+        core->notify_due_ns = dgraft_core_after(core, wait_ns);
     }
+}
+
+void dgraft_core_note_command(struct dgraft_core *core)
+{
+    core->commands_are_rare = core->commit == core->last.index &&
+                              core->now_ns - core->committed_ns > core->config.heartbeat_interval_ns / NOTIFY_PART;
 }
 
 /* An entry is committed when a majority has it on disk and it is of this leader's own term. Older entries are committed
@@ -25,6 +33,7 @@ void dgraft_core_commit_advance(struct step *step)
     }
     DGRAFT_CORE_ASSERT(match <= core->last.index);
     core->commit = match;
+    core->committed_ns = core->now_ns;
     dgraft_core_bytes_release(core);
     dgraft_core_notify_commit(core);
     step->consider_reads = true;

@@ -1,5 +1,5 @@
 /* Reads at a follower [§6.4]. The follower asks its leader for the index that the reads must wait for. The leader
- * confirms its leadership first, as for its own reads. One request is under way at a time, and the reads that arrive
+ * confirms its leadership first, by the request itself or by a round. One request is under way at a time, and the reads that arrive
  * meanwhile share the next one. A read must be answered by a request that was sent after the read arrived: each request
  * therefore has a token, which is never used twice. */
 #include "parts.h"
@@ -41,6 +41,20 @@ void dgraft_core_follower_reads_progress(struct step *step)
     }
 }
 
+/* Returns whether a request needs no round of heartbeats. A round proves that each node of a quorum was still in this
+ * term at some time after the read began. A leader elected before the read would have had the vote of one of them. The
+ * request proves the same of its sender, which sent it after its reads arrived, and the leader knows it of itself. So
+ * the request counts as an answer to a round, under the same conditions:
+ *   - It has this term, and comes from the member's own disk (receive.c). A replaced disk has forgotten its votes.
+ *   - That disk has answered this leader since the member was added or reset, so its id is known.
+ *   - The two are a quorum. A learner adds nothing, and a joint membership needs a majority of both sets.
+ * The answer still waits until an entry of this term is committed (reads.c). */
+static bool confirms_leadership(const struct dgraft_core *core, const struct peer *peer)
+{
+    const dgraft_node_set both = dgraft_node_set_of(core->config.self) | dgraft_node_set_of(peer->id);
+    return peer->acked_round != 0 && dgraft_core_decides(core, both);
+}
+
 /* READ_REQUEST, at the leader. A newer request of the same follower replaces the earlier one, which the follower has
  * given up. */
 void dgraft_core_recv_read_request(struct step *step, struct peer *peer, const struct dgraft_message *message)
@@ -59,9 +73,14 @@ void dgraft_core_recv_read_request(struct step *step, struct peer *peer, const s
     peer->read_index = dgraft_core_max(core->commit, core->term_start);
     peer->read_round = core->round + 1;
     step->consider_reads = true;
+    if (confirms_leadership(core, peer)) {
+        peer->read_round = 0;
+        peer->awaited = dgraft_core_max(peer->awaited, core->commit); /* older versions learn it only from an append */
+        step->consider_awaited = true;
+    }
 }
 
-/* READ_ANSWER, at the follower. */
+/* READ_ANSWER, at the follower. Its index is committed. */
 void dgraft_core_recv_read_answer(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
@@ -72,5 +91,8 @@ void dgraft_core_recv_read_answer(struct step *step, const struct dgraft_message
         return;
     }
     core->read_asked = false;
+    if (!core->repairing) {
+        core->commit = dgraft_core_max(core->commit, dgraft_core_min(answer->index, core->verified));
+    }
     dgraft_core_reads_answer(step, answer->token, answer->index);
 }

@@ -28,6 +28,7 @@ static void accept(struct step *step, uint32_t count, uint64_t bytes)
         .first = {.index = core->last.index + 1, .term = core->term},
         .count = count,
     };
+    dgraft_core_note_command(core);
     step->write_entries = true;
     step->keep = core->last.index;
     step->count = count;

@@ -216,6 +216,15 @@ static void refuse_old_leader(struct step *step, const struct dgraft_message *me
         .prev = message->u.append.prev.index, .round = message->u.append.round, .reason = DGRAFT_REFUSE_TERM};
 }
 
+/* Returns whether an append only reports a new commit index. Its answer would repeat the last one. */
+static bool is_commit_notice(const struct dgraft_core *core, const struct dgraft_message *message)
+{
+    const struct dgraft_append *append = &message->u.append;
+    const bool answered = message->term == core->term && append->round == core->leader_round && !core->ack_due &&
+                          append->prev.index == core->acked && core->verified == core->acked;
+    return answered && append->count == 0 && dgraft_core_min(append->commit, append->prev.index) > core->commit;
+}
+
 void dgraft_core_recv_append(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
@@ -228,8 +237,10 @@ void dgraft_core_recv_append(struct step *step, const struct dgraft_message *mes
         core->ignored++;
         return;
     }
+    const bool notice = is_commit_notice(core, message);
     dgraft_core_hear_leader(step, message, message->u.append.round);
     append_take(step, &message->u.append);
+    core->ack_due = core->ack_due && !notice;
     core->lacks = dgraft_core_max(core->lacks, message->u.append.commit);
     if (core->lacks <= core->last.index) {
         core->lacks = 0;

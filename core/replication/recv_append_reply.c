@@ -24,6 +24,7 @@ bool dgraft_core_answer_counts(struct step *step, struct peer *peer, const struc
     if (round > peer->acked_round) {
         peer->acked_round = round;
         step->consider_reads = true;
+        dgraft_core_heartbeat_postpone(core);
     }
     return true;
 }

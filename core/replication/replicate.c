@@ -16,6 +16,9 @@
  * Peers at the same position share one SEND (rule C9). */
 #include "parts.h"
 
+/* One round in so many is always a heartbeat. Its answer waits for no disk, so the host can time the network by it. */
+#define PLAIN_ROUND_EVERY 16u
+
 /* Finds the position before peer->next. Returns false if neither the core nor a LOOKUP knows its term. Such a position
  * is never sent, because an unknown term would look like a real one. */
 bool dgraft_core_peer_prev(const struct dgraft_core *core, const struct peer *peer, struct dgraft_position *prev)
@@ -158,6 +161,37 @@ static bool wants_entries(const struct dgraft_core *core, const struct peer *pee
            !dgraft_core_needs_snapshot(core, peer) && dgraft_core_inflight_has_space(core, peer);
 }
 
+/* Lets the entries that all peers are about to get begin the next round, if its heartbeat is due soon. */
+static void round_begin_by_entries(struct step *step)
+{
+    struct dgraft_core *core = step->core;
+    if (dgraft_core_after(core, core->config.heartbeat_interval_ns / 2) <= core->heartbeat_due_ns ||
+        (core->round + 1) % PLAIN_ROUND_EVERY == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        const struct peer *peer = &core->peers[i];
+        if (!wants_entries(core, peer) || peer->acked_round != core->round) {
+            return;
+        }
+    }
+    dgraft_core_round_begin(core);
+    dgraft_core_peer_lag_tell(step);
+}
+
+/* A round replaces the heartbeat only when all peers have answered it. Entries may be lost, or wait for a slow link or
+ * disk: then the heartbeat is sent on time. */
+void dgraft_core_heartbeat_postpone(struct dgraft_core *core)
+{
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        if (core->peers[i].acked_round != core->round || core->peers[i].recover_round == core->round) {
+            return;
+        }
+    }
+    const dgraft_time_ns sent_ns = core->round_sent_ns[core->round % DGRAFT_CORE_ROUNDS];
+    core->heartbeat_due_ns = dgraft_core_max(core->heartbeat_due_ns, sent_ns + core->config.heartbeat_interval_ns);
+}
+
 static void entries_send(struct step *step)
 {
     struct dgraft_core *core = step->core;
@@ -198,9 +232,13 @@ void dgraft_core_replicate(struct step *step)
         notifications_send(step);
     }
     if (step->broadcast || step->consider_sends) {
+        round_begin_by_entries(step);
         entries_send(step);
         if (step->core->compacted.index != 0) {
             dgraft_core_snapshots_send(step);
         }
+    }
+    if (step->core->commit < step->core->last.index) {
+        step->core->notify_due_ns = DGRAFT_CORE_NEVER; /* it would send nothing, and the next commit sets it again */
     }
 }

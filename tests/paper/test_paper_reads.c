@@ -159,11 +159,12 @@ Test(section_6_4, a_leader_confirms_itself_before_it_tells_a_follower)
 {
     struct rig rig;
     struct dgraft_message request = {.type = DGRAFT_MESSAGE_READ_REQUEST, .from = 2, .term = 3};
-    open_leader(&rig, 3, 0);
+    open_leader(&rig, 5, 0);
     request.u.read_request.token = 8;
     rig_receive(&rig, request);
     cr_assert_null(rig_sent(&rig, DGRAFT_MESSAGE_READ_ANSWER, 2));
     ack(&rig, 3, 1);
+    ack(&rig, 4, 1);
     cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_READ_ANSWER, 2)->message.u.read_answer.index, 1u);
     rig_close(&rig);
 }

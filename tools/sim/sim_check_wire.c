@@ -295,7 +295,8 @@ static bool check_message(struct sim_check *check, const struct dgraft_frame *fr
         return true;
     case DGRAFT_MESSAGE_READ_ANSWER:
         check->counts->of[SIM_COUNT_READ_ANSWER]++;
-        return true;
+        return message->u.read_answer.index <= check->committed_last ||
+               sim_check_commit(check, header->from, header->term, true, message->u.read_answer.index);
     }
     return true;
 }
@@ -315,7 +316,7 @@ static void note_forward(struct sim_check *check, const struct dgraft_frame *fra
     term->stream[from] = frame->forward.stream;
 }
 
-/* Checks the frames in a message. Returns the size of their records and chunks. */
+/* Checks the frames in a message. Returns the size of their records, items and chunks. */
 static size_t check_frames(struct sim_check *check, dgraft_node_id from, dgraft_node_id to, const uint8_t *bytes,
                            size_t size)
 {
@@ -337,7 +338,8 @@ static size_t check_frames(struct sim_check *check, dgraft_node_id from, dgraft_
         if (frame.header.type == DGRAFT_FRAME_REPORT) {
             sim_check_reported(check, from, frame.report.version);
         }
-        payload_bytes += frame.records_bytes;
+        payload_bytes +=
+            frame.records_bytes + (frame.header.type == DGRAFT_FRAME_FORWARD ? frame.forward.items_bytes : 0);
         if (check->trace->out != NULL) {
             char text[300];
             dgraft_frame_print(&frame, text, sizeof text);

@@ -145,7 +145,7 @@ Test(rules_of_a_step, each_can_be_broken)
     BREAK_CHANGE(after->membership.index = 9;
                  after->membership.voters = 3, "majorities of one membership and the next meet");
     BREAK_CHANGE(after->role = before->role = DGRAFT_ROLE_FOLLOWER;
-                 after->commit++, "a follower learns of a commit from an append or a snapshot only");
+                 after->commit++, "a follower learns of a commit from an append, a read or a snapshot only");
     BREAK_CHANGE(after->role = before->role = DGRAFT_ROLE_FOLLOWER; after->commit++; event.kind = DGRAFT_EVENT_RECEIVE;
                  event.u.receive.type = DGRAFT_MESSAGE_APPEND; event.u.receive.u.append.commit = 8;
                  event.u.receive.u.append.prev.index = 7, "a follower commits no further than leader and append say");

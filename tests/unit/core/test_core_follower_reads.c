@@ -130,10 +130,10 @@ Test(follower_reads, use_other_tokens_after_a_restart)
     rig_close(&first);
 }
 
-/* Node 1 of three leads in term 3, entry 1 is committed. */
+/* Node 1 of four leads in term 3, entry 1 is committed. */
 static void open_leader(struct rig *rig)
 {
-    rig_open(rig, &(struct rig_start){.self = 1, .voters = 3, .term = 2});
+    rig_open(rig, &(struct rig_start){.self = 1, .voters = 4, .term = 2});
     rig_lead_and_commit(rig);
 }
 
@@ -145,8 +145,10 @@ Test(read_requests, are_confirmed_by_a_round_that_began_after_them) /* bug 88 */
     rig_receive(&rig, request(2, 3, 41));
     cr_assert_null(rig_sent(&rig, DGRAFT_MESSAGE_READ_ANSWER, 0));
     cr_assert_eq(rig_status(&rig).round, round + 1);
+    rig_receive(&rig, rig_ack(4, 3, 1, round));
     rig_receive(&rig, rig_ack(3, 3, 1, round));
     cr_assert_null(rig_sent(&rig, DGRAFT_MESSAGE_READ_ANSWER, 0));
+    rig_receive(&rig, rig_ack(4, 3, 1, round + 1));
     rig_receive(&rig, rig_ack(3, 3, 1, round + 1));
     const struct dgraft_action_send *send = rig_sent(&rig, DGRAFT_MESSAGE_READ_ANSWER, 2);
     cr_assert_not_null(send);
@@ -178,9 +180,100 @@ Test(read_requests, of_a_follower_replace_its_older_one)
     const uint64_t round = rig_status(&rig).round;
     rig_receive(&rig, request(2, 3, 41));
     rig_receive(&rig, request(2, 3, 42));
+    rig_receive(&rig, rig_ack(4, 3, 1, round));
     rig_receive(&rig, rig_ack(3, 3, 1, round));
     cr_assert_null(rig_sent(&rig, DGRAFT_MESSAGE_READ_ANSWER, 0), "the newer one came after this round began");
+    rig_receive(&rig, rig_ack(4, 3, 1, rig_status(&rig).round));
     rig_receive(&rig, rig_ack(3, 3, 1, rig_status(&rig).round));
     cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_READ_ANSWER, 2)->message.u.read_answer.token, 42u);
+    rig_close(&rig);
+}
+
+static bool answers_at_once(struct rig *rig, struct dgraft_message message)
+{
+    const uint64_t round = rig_status(rig).round;
+    rig_receive(rig, message);
+    return rig_sent(rig, DGRAFT_MESSAGE_READ_ANSWER, message.from) != NULL && rig_status(rig).round == round;
+}
+
+static void open_with(struct rig *rig, struct dgraft_membership membership)
+{
+    rig_open(rig, &(struct rig_start){.self = 1, .term = 2, .membership = membership});
+    rig_lead(rig);
+    rig_durable(rig);
+}
+
+static void acknowledge(struct rig *rig, dgraft_node_id from, dgraft_index match)
+{
+    rig_receive(rig, rig_ack(from, 3, match, rig_status(rig).round));
+    rig_sent_all(rig);
+}
+
+Test(quick_reads, need_a_commit_and_an_answer_in_this_term)
+{
+    struct rig rig;
+    open_with(&rig, (struct dgraft_membership){.voters = 7});
+    acknowledge(&rig, 2, 0);
+    cr_assert_not(answers_at_once(&rig, request(2, 3, 1)));
+    acknowledge(&rig, 2, 1);
+    cr_assert(answers_at_once(&rig, request(2, 3, 2)));
+    cr_assert_not(answers_at_once(&rig, request(2, 2, 3)));
+    cr_assert_not(answers_at_once(&rig, request(3, 3, 4)));
+    rig_close(&rig);
+}
+
+Test(quick_reads, need_a_majority_of_voters)
+{
+    struct rig rig;
+    open_with(&rig, (struct dgraft_membership){.voters = 7, .learners = 8});
+    acknowledge(&rig, 2, 1);
+    acknowledge(&rig, 4, 1);
+    cr_assert_not(answers_at_once(&rig, request(4, 3, 1)));
+    rig_close(&rig);
+    open_leader(&rig);
+    cr_assert_not(answers_at_once(&rig, request(2, 3, 1)));
+    rig_close(&rig);
+}
+
+Test(quick_reads, need_both_majorities_of_a_joint_membership)
+{
+    struct rig rig;
+    open_with(&rig, (struct dgraft_membership){.voters = 7, .learners = 8});
+    for (dgraft_node_id id = 2; id <= 4; id++) {
+        acknowledge(&rig, id, 1);
+    }
+    cr_assert_eq(rig_change(&rig, (struct dgraft_membership){.voters = 11}), 0);
+    cr_assert_eq(rig_status(&rig).membership.outgoing, 7);
+    cr_assert(answers_at_once(&rig, request(2, 3, 1)));
+    cr_assert_not(answers_at_once(&rig, request(3, 3, 1)));
+    cr_assert_not(answers_at_once(&rig, request(4, 3, 1)));
+    rig_close(&rig);
+}
+
+Test(quick_reads, need_the_disk_of_the_member)
+{
+    struct rig rig;
+    open_with(&rig, (struct dgraft_membership){.voters = 7});
+    struct dgraft_message message = rig_ack(2, 3, 1, rig_status(&rig).round);
+    message.store = 20;
+    rig_receive(&rig, message);
+    message = request(2, 3, 1);
+    message.store = 21;
+    cr_assert_not(answers_at_once(&rig, message));
+    message.store = 20;
+    cr_assert(answers_at_once(&rig, message));
+    rig_close(&rig);
+}
+
+Test(quick_reads, commit_only_what_the_follower_has_verified)
+{
+    struct rig rig;
+    rig_open(&rig,
+             &(struct rig_start){
+                 .self = 1, .voters = 3, .term = 2, .last = 5, .runs = {{.first = 1, .term = 1}}, .run_count = 1});
+    rig_receive(&rig, rig_append(3, 2, AT(3, 1), NULL, 0, 0));
+    read_id(&rig, 1);
+    rig_receive(&rig, answer(3, 2, asked(&rig), 4));
+    cr_assert_eq(rig_status(&rig).commit, 3);
     rig_close(&rig);
 }

@@ -442,7 +442,7 @@ Test(followers, learn_a_commit_with_the_next_append_when_there_is_one)
     const struct dgraft_action_send *send = rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2);
     cr_assert_eq(send->message.u.append.commit, last + 1);
     rig_sent_all(&rig);
-    rig_wake_at(&rig, rig.actions->wake_at_ns);
+    rig_wake_at(&rig, rig.now + rig.config.heartbeat_interval_ns / 4);
     cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_SEND), 0u, "no message of its own");
     rig_close(&rig);
 }
