@@ -16,7 +16,7 @@ node_folder(flight flight_codec.c flight_describe.c flight_fields.c flight_finge
     flight_open.c flight_reader.c flight_recorder.c flight_replay.c flight_values.c flight_write.c)
 node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c quick_start.c session_cache.c)
 node_folder(driver/private)
-node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c base_lines.c)
+node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c base_lines.c early_frames.c)
 node_folder(driver/log log.c log_append.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c
     record_arena.c)
 node_folder(driver/peers peers_admission.c peers_configured.c peers_fingerprint.c peers_leader.c peers_members.c
@@ -35,7 +35,7 @@ node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early
     snapshotter_receive.c snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_flight.c driver_forward.c driver_health.c
     driver_leave.c driver_receive.c driver_reopen.c driver_stalls.c driver_standing.c driver_start.c driver_status.c
-    driver_step.c driver_stop.c driver_turn.c driver_watch.c driver_leaders.c options_check.c)
+    driver_step.c driver_stop.c driver_turn.c driver_watch.c driver_leaders.c driver_reorder.c options_check.c)
 node_folder(restore node_format.c restore.c restore_source.c restore_state.c stored_base.c stored_state.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c
     admin_upgrade.c admin_verdicts.c)

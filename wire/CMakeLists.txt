@@ -22,7 +22,8 @@ else()
     set(DGRAFT_DIGEST_SOURCES digest.c)
 endif()
 dgraft_component(wire INCLUDE include SOURCES aes.c buffer.c ${DGRAFT_DIGEST_SOURCES} fragment.c fragment_flow.c fragment_format.c fragment_lane.c fragment_path.c fragment_receiver.c fragment_sender.c frame_decode.c frame_encode.c frame_print.c frame_table.c key_file.c ${DGRAFT_LIBCRYPTO_SOURCES} leaders_text.c members_text.c membership.c message_fields.c replays.c seal_ciphers.c sealer.c
-    flow/delivery.c threads/library_thread.c transport/address.c ${DGRAFT_BUS_SOURCES} transport/ipv4_text.c transport/memory.c transport/pieces.c transport/seal_peers.c transport/sealed.c transport/udp.c transport/udp_errors.c transport/udp_group.c transport/udp_lookup.c transport/udp_names.c transport/udp_path.c transport/udp_receive.c transport/udp_send.c transport/udp_socket.c SEES core record LINKS PkgConfig::DGRAFT_XXHASH PkgConfig::DGRAFT_SODIUM ${DGRAFT_LIBCRYPTO_LINKS} ${DGRAFT_BUS_LINKS})
+    flow/delivery.c threads/library_thread.c transport/address.c ${DGRAFT_BUS_SOURCES} transport/ipv4_text.c transport/memory.c transport/pieces.c transport/seal_peers.c transport/sealed.c transport/udp.c transport/udp_errors.c transport/udp_group.c transport/udp_lookup.c transport/udp_names.c transport/udp_path.c transport/udp_receive.c transport/udp_send.c transport/udp_socket.c
+    transport/udp_watch.c SEES core record LINKS PkgConfig::DGRAFT_XXHASH PkgConfig::DGRAFT_SODIUM ${DGRAFT_LIBCRYPTO_LINKS} ${DGRAFT_BUS_LINKS})
 if(DGRAFT_LIBCRYPTO)
     # Programs refer to it weakly (aes.h): this takes it out of the archive.
     target_link_options(dgraft_wire PUBLIC ${DGRAFT_LIBCRYPTO_OPTIONS})

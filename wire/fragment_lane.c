@@ -54,6 +54,12 @@ bool dgraft_fragments_under_way(struct dgraft_fragments *fragments, const struct
     return lane != NULL && lane->first != NULL;
 }
 
+bool dgraft_fragments_would_queue(struct dgraft_fragments *fragments, const struct dgraft_address *address)
+{
+    const struct dgraft_lane *lane = dgraft_lane_to(fragments, address);
+    return lane != NULL && lane->message_count >= fragments->options.incoming_per_source;
+}
+
 dgraft_time_ns dgraft_fragments_advanced_at(struct dgraft_fragments *fragments, const struct dgraft_address *address)
 {
     const struct dgraft_lane *lane = dgraft_lane_to(fragments, address);

@@ -5,7 +5,8 @@
  * A piece is unsent, in flight, lost (to be sent again), or acknowledged. It is regarded as lost if one later datagram
  * was acknowledged and the piece is late, if three later ones of the same message were (RFC 9002 §6.1), or if nothing
  * was acknowledged for long. Each message is acknowledged by itself, and their acknowledgements overtake each other.
- * Once a piece has arrived that three later ones had overtaken, only late pieces are regarded as lost (RFC 8985). */
+ * Only late pieces are regarded as lost (RFC 8985) once a piece has arrived that three later ones had overtaken, and on
+ * every path that is long enough to be timed. */
 #include "fragment_lane.h"
 
 #include <assert.h>
@@ -17,6 +18,7 @@
 #define TURN_BYTES        (16u * 1024)      /* sent of one message before another one of the same lane gets its turn */
 #define ROUND_BYTES       (8u * TURN_BYTES) /* in each round of this size, one turn does not go to the oldest message */
 #define REORDER_TOLERANCE 3u
+#define SHORT_TRIP_NS     (UINT64_C(1000) * 1000)
 #define PROBES            2u
 #define SILENCES_NARROW   3u
 #define SILENCES_LAST     16u /* timeouts in a row after which a client's messages are dropped: 6 to 10 seconds */
@@ -407,6 +409,7 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
 struct newly_acked {
     size_t bytes;           /* that were in flight */
     uint32_t pieces;        /* that were not acknowledged before */
+    uint32_t reordered;     /* those of them that were wrongly regarded as lost */
     uint64_t newest;        /* number of the newest of these */
     uint64_t measured;      /* number of the newest one that was sent only once; 0: none */
     dgraft_time_ns trip_ns; /* how long its round trip took */
@@ -429,6 +432,7 @@ static void acknowledge(struct dgraft_lane *lane, struct outgoing *message, uint
     const uint32_t bytes = datagram_bytes(message, number);
     const bool first_sending = !piece->again || !of_last_sending(lane, piece, now_ns);
     if (piece->overtaken && first_sending) {
+        newly_acked->reordered++;
         dgraft_flow_reordered(&lane->flow, &lane->bounds, piece->first_order, now_ns - piece->first_at_ns);
     }
     if (piece->probed && !first_sending) {
@@ -467,7 +471,7 @@ static void lose(struct dgraft_lane *lane, struct outgoing *message, uint32_t nu
 static void find_lost(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns late = dgraft_flow_late(&lane->flow);
-    const bool in_order = lane->flow.reorder_ns == 0;
+    const bool in_order = lane->flow.reorder_ns == 0 && lane->flow.smoothed_ns < SHORT_TRIP_NS;
     lane->late_ns = DGRAFT_FRAGMENT_NEVER;
     for (struct outgoing *message = lane->first; message != NULL; message = message->next) {
         for (uint32_t i = message->base; i < message->unsent; i++) {
@@ -575,6 +579,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     while (message->base < message->count && message->pieces[message->base].state == ACKNOWLEDGED) {
         message->base++;
     }
+    fragments->stats.pieces_reordered += newly_acked.reordered;
     dgraft_flow_acknowledged(&lane->flow, &lane->bounds, newly_acked.bytes);
     dgraft_delivery_add(&lane->path.delivery, now_ns, newly_acked.bytes);
     lane->advanced_ns = now_ns;

@@ -84,6 +84,7 @@ void dgraft_driver_abandon(struct dgraft_driver *driver)
     if (driver == NULL) {
         return;
     }
+    dgraft_driver_drop_early(driver, UINT64_MAX);
     dgraft_snapshotter_close(&driver->snapshotter);
     dgraft_applier_close(&driver->applier);
     dgraft_forwarder_close(&driver->forwarder);

@@ -32,9 +32,33 @@ void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget)
     }
 }
 
+static void append_gathered(struct dgraft_driver *driver, dgraft_node_id from)
+{
+    struct dgraft_forward gathered;
+    if (dgraft_forwarder_take_gathered(&driver->forwarder, from, &gathered)) {
+        append_items(driver, from, &gathered);
+    }
+}
+
+void dgraft_driver_gather_forward(struct dgraft_driver *driver, const struct dgraft_frame *frame)
+{
+    if (!dgraft_forwarder_gather(&driver->forwarder, frame->header.from, &frame->forward)) {
+        append_gathered(driver, frame->header.from);
+        append_items(driver, frame->header.from, &frame->forward);
+    }
+}
+
+void dgraft_driver_append_forwarded(struct dgraft_driver *driver)
+{
+    while (driver->forwarder.intake.gathering != 0) {
+        append_gathered(driver, dgraft_node_set_first(driver->forwarder.intake.gathering));
+    }
+    dgraft_forwarder_acknowledge(&driver->forwarder);
+}
+
 /* The sender must belong to this cluster, as that of a request for a read must. */
 void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraft_frame *frame,
-                                const struct dgraft_address *source)
+                                const struct dgraft_datagram *datagram)
 {
     const struct dgraft_frame_header *header = &frame->header;
     const struct dgraft_message sender = {.type = DGRAFT_MESSAGE_READ_REQUEST,
@@ -44,11 +68,14 @@ void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraf
                                           .generation = header->generation};
     if (header->term != driver->forwarder.term ||
         dgraft_members_find(&driver->peers.members.now, header->from) == NULL ||
-        dgraft_peers_admit(&driver->peers, &sender, source) != ADMISSION_GRANTED) {
+        dgraft_peers_admit(&driver->peers, &sender, &datagram->source) != ADMISSION_GRANTED) {
         return;
     }
     if (header->type == DGRAFT_FRAME_FORWARD && driver->base.leads) {
-        append_items(driver, header->from, &frame->forward);
+        if (dgraft_forwarder_follow_stream(&driver->forwarder, header->from, frame->forward.stream)) {
+            dgraft_driver_drop_early(driver, dgraft_node_set_of(header->from));
+        }
+        dgraft_driver_take_in_order(driver, frame, datagram);
     } else if (header->type == DGRAFT_FRAME_FORWARD_ACK && header->from == driver->forwarder.leader) {
         dgraft_forwarder_take_ack(&driver->forwarder, &frame->forward);
     }

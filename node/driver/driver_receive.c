@@ -70,16 +70,48 @@ static void step_early_chunks(struct dgraft_driver *driver)
     }
 }
 
-static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_frame *frame,
+enum dgraft_refusal dgraft_driver_prepare_message(struct dgraft_driver *driver, struct dgraft_frame *frame)
+{
+    if (!dgraft_log_reserve_entry(&driver->log)) {
+        return DGRAFT_REFUSAL_MEMORY;
+    }
+    return frame->header.type == DGRAFT_MESSAGE_APPEND
+               ? dgraft_peers_read_memberships(frame, driver->scratch.named, &frame->message)
+               : DGRAFT_ACCEPT;
+}
+
+void dgraft_driver_step_message(struct dgraft_driver *driver, const struct dgraft_frame *frame,
+                                struct dgraft_buffer *buffer)
+{
+    struct dgraft_event event = {.kind = DGRAFT_EVENT_RECEIVE, .u.receive = frame->message};
+    const bool append = frame->message.type == DGRAFT_MESSAGE_APPEND;
+    const bool entries = append && frame->message.u.append.count > 0;
+    if (entries && !reserve_slots(driver, &frame->message.u.append)) {
+        const struct dgraft_transport *transport = driver->base.options.transport;
+        struct dgraft_address leader = {.size = 0};
+        (void)transport->ops->peer_address(transport, frame->header.from, &leader);
+        refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &leader);
+        leave_entries(&event.u.receive.u.append);
+    } else if (entries) {
+        event.u.receive.u.append.count = dgraft_applier_entries_to_take(&driver->applier, &event.u.receive.u.append);
+        dgraft_log_note_append(&driver->log, frame);
+    }
+    const struct driver_frame taken = {
+        .records = {.bytes = frame->records, .entries = driver->scratch.entries, .buffer = buffer},
+        .named = append ? driver->scratch.named : NULL};
+    dgraft_driver_step_frame(driver, &event, &taken);
+    if (frame->message.type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK) {
+        step_early_chunks(driver);
+        dgraft_snapshotter_keep_early(&driver->snapshotter, &frame->message, &taken.records);
+    }
+    dgraft_driver_note_message(driver, &frame->message);
+}
+
+static void take_peer_frame(struct dgraft_driver *driver, struct dgraft_frame *frame,
                             const struct dgraft_datagram *datagram)
 {
-    struct dgraft_event event = {.kind = DGRAFT_EVENT_RECEIVE};
-    enum dgraft_refusal refusal = dgraft_log_reserve_entry(&driver->log) ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_MEMORY;
+    const enum dgraft_refusal refusal = dgraft_driver_prepare_message(driver, frame);
     const bool append = frame->message.type == DGRAFT_MESSAGE_APPEND;
-    event.u.receive = frame->message;
-    if (refusal == DGRAFT_ACCEPT && append) {
-        refusal = dgraft_peers_read_memberships(frame, driver->scratch.named, &event.u.receive);
-    }
     if (refusal != DGRAFT_ACCEPT) {
         refuse_frame(driver, refusal, &datagram->source);
         return;
@@ -103,14 +135,6 @@ static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_fr
         driver->counts.frames_received++;
         return;
     }
-    const bool entries = append && frame->message.u.append.count > 0;
-    if (entries && !reserve_slots(driver, &frame->message.u.append)) {
-        refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
-        leave_entries(&event.u.receive.u.append);
-    } else if (entries) {
-        event.u.receive.u.append.count = dgraft_applier_entries_to_take(&driver->applier, &event.u.receive.u.append);
-        dgraft_log_note_append(&driver->log, frame);
-    }
     if (frame->message.type == DGRAFT_MESSAGE_FETCH_ANSWER &&
         !dgraft_log_cache_reserve_beyond(&driver->log.cache, (size_t)frame->message.u.fetch_answer.count + 1)) {
         refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
@@ -118,15 +142,11 @@ static void take_peer_frame(struct dgraft_driver *driver, const struct dgraft_fr
     }
     dgraft_sender_note_message(&driver->sender, &frame->message, datagram->token);
     driver->counts.frames_received++;
-    const struct driver_frame taken = {
-        .records = {.bytes = frame->records, .entries = driver->scratch.entries, .buffer = datagram->buffer},
-        .named = append ? driver->scratch.named : NULL};
-    dgraft_driver_step_frame(driver, &event, &taken);
-    if (frame->message.type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK) {
-        step_early_chunks(driver);
-        dgraft_snapshotter_keep_early(&driver->snapshotter, &frame->message, &taken.records);
+    if (append) {
+        dgraft_driver_take_in_order(driver, frame, datagram);
+    } else {
+        dgraft_driver_step_message(driver, frame, datagram->buffer);
     }
-    dgraft_driver_note_message(driver, &frame->message);
     dgraft_peers_watch_message(&driver->peers, &frame->message);
 }
 
@@ -172,7 +192,7 @@ static void take_request(struct dgraft_driver *driver, const struct dgraft_reque
     dgraft_base_call_request(&driver->base, request);
 }
 
-static void take_frame(struct dgraft_driver *driver, const struct endpoint *endpoint, const struct dgraft_frame *frame,
+static void take_frame(struct dgraft_driver *driver, const struct endpoint *endpoint, struct dgraft_frame *frame,
                        const struct dgraft_datagram *datagram)
 {
     const bool answer = frame->header.type == DGRAFT_FRAME_CLIENT_ANSWER;
@@ -215,7 +235,7 @@ static void take_frame(struct dgraft_driver *driver, const struct endpoint *endp
         refuse_frame(driver, DGRAFT_REFUSAL_RECEIVER, &datagram->source);
     } else if (frame->header.type == DGRAFT_FRAME_FORWARD || frame->header.type == DGRAFT_FRAME_FORWARD_ACK) {
         driver->counts.frames_received++;
-        dgraft_driver_take_forward(driver, frame, &datagram->source);
+        dgraft_driver_take_forward(driver, frame, datagram);
     } else if (frame->header.type == DGRAFT_FRAME_ABOUT) {
         driver->counts.frames_received++;
         dgraft_driver_take_about(driver, frame, &datagram->source);
@@ -249,20 +269,21 @@ static bool reserve_entries(struct dgraft_driver *driver, size_t bytes)
 static void take_frames(struct dgraft_driver *driver, const struct endpoint *endpoint,
                         const struct dgraft_datagram *datagram)
 {
-    size_t offset = 0;
+    struct dgraft_datagram rest = *datagram;
     if (!reserve_entries(driver, datagram->size)) {
         return; /* as if it were lost */
     }
-    while (offset < datagram->size) {
+    while (rest.size > 0) {
         struct dgraft_frame frame;
-        enum dgraft_refusal refusal = dgraft_frame_decode(datagram->bytes + offset, datagram->size - offset,
-                                                          driver->scratch.entries, driver->scratch.entries_max, &frame);
+        enum dgraft_refusal refusal =
+            dgraft_frame_decode(rest.bytes, rest.size, driver->scratch.entries, driver->scratch.entries_max, &frame);
         if (refusal != DGRAFT_ACCEPT) {
             refuse_frame(driver, refusal, &datagram->source);
             return;
         }
-        take_frame(driver, endpoint, &frame, datagram);
-        offset += frame.frame_bytes;
+        take_frame(driver, endpoint, &frame, &rest);
+        rest.bytes += frame.frame_bytes;
+        rest.size -= frame.frame_bytes;
     }
 }
 
@@ -326,7 +347,8 @@ void dgraft_driver_receive(struct dgraft_driver *driver)
     if (apart) {
         receive_by(driver, &second);
     }
-    dgraft_forwarder_acknowledge(&driver->forwarder);
+    dgraft_driver_report_gaps(driver);
+    dgraft_driver_append_forwarded(driver);
     struct dgraft_event event;
     if (dgraft_peers_leader_event(&driver->peers, &event)) {
         dgraft_driver_step(driver, &event);

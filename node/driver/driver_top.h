@@ -6,6 +6,7 @@
  *   driver_calls.c    the functions of driver.h that one module answers
  *   driver_turn.c     the order of a turn, and when the next one is due
  *   driver_receive.c  turns datagrams into events and clients' requests
+ *   driver_reorder.c  keeps appends and forwarded commands that come early
  *   driver_forward.c  steps forwarded commands, and serves the layer above the node
  *   driver_start.c    starts the core with the contents of the storage
  *   driver_reopen.c   opens the storage again, after damage or when a full disk has free space
@@ -23,6 +24,7 @@
 #ifndef DGRAFT_NODE_DRIVER_TOP_H
 #define DGRAFT_NODE_DRIVER_TOP_H
 
+#include "early_frames.h"
 #include "health_cause.h"
 #include "snapshotter.h"
 
@@ -43,6 +45,14 @@ struct driver_scratch {
     struct dgraft_entry *entries;
     size_t entries_max;
     struct frame_memberships *named;
+};
+
+struct driver_reorder {
+    dgraft_term term; /* this and the leader are those that the frames were kept for */
+    dgraft_node_id leader;
+    dgraft_node_set senders; /* those whose frames may hold memory */
+    struct early_frames from[DGRAFT_NODE_ID_MAX + 1];
+    dgraft_time_ns reorders_until_ns[DGRAFT_NODE_ID_MAX + 1];
 };
 
 struct driver_event_queue {
@@ -158,6 +168,7 @@ struct dgraft_driver {
     struct driver_event_queue events;
     struct driver_recorder recorder;
     struct driver_scratch scratch;
+    struct driver_reorder reorder;
     struct driver_reopening reopening;
     struct driver_stop stop;
     struct driver_counts counts;
@@ -208,12 +219,32 @@ void dgraft_driver_apply(struct dgraft_driver *driver);
 void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget);
 /* Handles a FORWARD or FORWARD_ACK. */
 void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraft_frame *frame,
-                                const struct dgraft_address *source);
+                                const struct dgraft_datagram *datagram);
+/* Adds a FORWARD to those of this turn. One that is early makes the leader report the gap. */
+void dgraft_driver_gather_forward(struct dgraft_driver *driver, const struct dgraft_frame *frame);
+/* Appends the commands that members have forwarded in this turn, and answers them. */
+void dgraft_driver_append_forwarded(struct dgraft_driver *driver);
 /* Lets the layer above the node call the program. */
 void dgraft_driver_serve_caller(struct dgraft_driver *driver);
 
 /* driver_receive.c */
+
 void dgraft_driver_receive(struct dgraft_driver *driver);
+/* Reserves memory for a step, and adds to an append the memberships in its records. */
+enum dgraft_refusal dgraft_driver_prepare_message(struct dgraft_driver *driver, struct dgraft_frame *frame);
+/* Steps the message that was prepared last. Its records are in `buffer`. */
+void dgraft_driver_step_message(struct dgraft_driver *driver, const struct dgraft_frame *frame,
+                                struct dgraft_buffer *buffer);
+
+/* driver_reorder.c */
+
+/* Keeps an admitted APPEND or FORWARD, or steps it and those that have waited for it. `datagram` begins with it. */
+void dgraft_driver_take_in_order(struct dgraft_driver *driver, const struct dgraft_frame *frame,
+                                 const struct dgraft_datagram *datagram);
+/* Once a turn, after receiving: reports the gaps that have stayed open. */
+void dgraft_driver_report_gaps(struct dgraft_driver *driver);
+dgraft_time_ns dgraft_driver_gaps_due_at(const struct dgraft_driver *driver);
+void dgraft_driver_drop_early(struct dgraft_driver *driver, dgraft_node_set senders);
 
 /* driver_start.c */
 

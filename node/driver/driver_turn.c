@@ -260,6 +260,7 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
 {
     dgraft_time_ns at = earlier(driver->actions->wake_at_ns, driver->sender.fragments_at_ns);
     at = earlier(at, dgraft_peers_probe_at(&driver->peers));
+    at = earlier(at, dgraft_driver_gaps_due_at(driver));
     at = earlier(at, dgraft_driver_watch_at(driver));
     if (driver->base.calls.machine_runs) {
         return at;

@@ -207,6 +207,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
                                           .program = replica->program.program,
                                           .addresses = replica->program.members,
                                           .leaders = replica->program.leaders,
+                                          .no_early_election = replica->program.no_early_election,
                                           .admin = answers_raftctl(&replica->program),
                                           .keep_log_ns = 1000 * REPLICA_MS * replica->program.keep_log_seconds,
                                           .forward = true};

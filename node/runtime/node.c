@@ -508,6 +508,7 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     dgraft_node_machine_open(&node->machine, &options->machine, &found);
     driver.opened = storage;
     driver.leaders = options->leaders;
+    driver.no_early_election = options->no_early_election;
     driver.addresses = options->addresses != NULL ? &given : NULL;
     status = dgraft_driver_open(&driver, dgraft_loop_now_ns(), &node->loop.driver, why);
     if (status != DGRAFT_OK) {

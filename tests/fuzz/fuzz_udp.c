@@ -121,6 +121,24 @@ static void send_report(uint8_t first, struct input *input)
     receive_all(0);
     fake_sockets.reports = 0;
     require(dgraft_udp_port_report(&udp->transport, id) != DGRAFT_PORT_CLOSED || (first >= 128 && quoted.left >= 16));
+    require(dgraft_udp_port_watch(&udp->transport, udp->watch.id, 1) == 0 || quoted.left >= UDP_PROBE_BYTES);
+}
+
+/* Probes the port, and sends enough datagrams for a marker, and a sealed one. */
+static void watch_port(dgraft_node_id id)
+{
+    uint8_t bytes[UDP_QUOTED_BYTES] = {0};
+    uint8_t marker[UDP_PROBE_BYTES];
+    const struct iovec piece = {bytes, sizeof bytes};
+    const struct dgraft_outgoing outgoing = {.to = UINT64_MAX, .pieces = &piece, .piece_count = 1};
+    (void)dgraft_udp_port_watch(&udp->transport, id, 1);
+    dgraft_udp_port_probe(&udp->transport, id);
+    for (unsigned i = 0; i <= UDP_PLAIN_MAX; i++) {
+        (void)dgraft_udp_watch_sending(udp, &outgoing, marker);
+    }
+    memset(bytes, 1, sizeof bytes);
+    dgraft_put_u32(bytes, DGRAFT_SEAL_MAGIC);
+    require(!dgraft_udp_watch_sending(udp, &outgoing, marker));
 }
 
 static void step(struct input *input)
@@ -140,7 +158,7 @@ static void step(struct input *input)
         dgraft_udp_paths_probe(udp);
         break;
     case 4:
-        dgraft_udp_port_probe(&udp->transport, (dgraft_node_id)input_number(input));
+        watch_port((dgraft_node_id)input_number(input));
         break;
     case 5:
         release_kept();

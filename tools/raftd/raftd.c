@@ -199,6 +199,7 @@ static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct 
         .write_stall_ns = arguments->write_stall_ns,
         .keep_log_ns = arguments->keep_log_ns,
         .leaders = arguments->leaders,
+        .no_early_election = arguments->no_early_election,
         .spares = arguments->spares,
         .snapshot_every = arguments->snapshot_every,
         .snapshot_log_bytes = arguments->snapshot_log_bytes,

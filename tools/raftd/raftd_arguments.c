@@ -30,6 +30,7 @@ enum option_key {
     OPTION_STALL,
     OPTION_SPARES,
     OPTION_KEEP_LOG,
+    OPTION_NO_EARLY_ELECTION,
     OPTION_SNAPSHOT_EVERY,
     OPTION_SNAPSHOT_TAIL,
     OPTION_RECORD,
@@ -71,6 +72,8 @@ static const struct argp_option options[] = {
      "Campaign after one to two times this long without a leader (10ms to 1m; 300ms)", 0},
     {"heartbeat", OPTION_HEARTBEAT, "MS", 0,
      "Longest time between a leader's messages (less than half of the election timeout; default: a sixth of it)", 0},
+    {"no-early-election", OPTION_NO_EARLY_ELECTION, NULL, 0,
+     "Ignore reports that the leader's port is closed, as from a firewall that rejects datagrams while it reloads", 0},
     {"leaders", OPTION_LEADERS, "ID,...", 0,
      "Nodes that should lead, the best first. Another leads only until one of these is healthy and has caught up; the "
      "same on every node (any voter)",
@@ -259,6 +262,9 @@ static error_t parse_option(int key, char *argument, struct argp_state *state)
         return 0;
     case OPTION_STALL:
         arguments->write_stall_ns = duration_or_misuse(state, "--write-stall", argument, 10, 86400000);
+        return 0;
+    case OPTION_NO_EARLY_ELECTION:
+        arguments->no_early_election = true;
         return 0;
     case OPTION_CHECK:
         arguments->check_invariants = true;

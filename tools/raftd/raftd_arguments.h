@@ -16,6 +16,7 @@ struct raftd_arguments {
     enum dgraft_carrier carrier;
     const char *multicast;
     const char *leaders;
+    bool no_early_election;
     uint64_t election_ns;
     uint64_t heartbeat_ns;
     uint64_t datagram_bytes;

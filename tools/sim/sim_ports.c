@@ -1,4 +1,4 @@
-/* Probes of the leader's port, and the ICMP reports about them, which may be lost, late or forged.
+/* Probes of the leader's port, and the ICMP reports about them and about other datagrams, which may be lost, late or forged.
  *
  * The forger listens on the network, so its reports quote the probe. During the faults it deceives any node, which may
  * cost elections, but must break no other rule. Afterwards it deceives only node 1, which must cost none (L-QUIET). */
@@ -6,10 +6,11 @@
 
 #include <stddef.h>
 
-#define LOST    200000u /* per million probes */
-#define LATE    100000u
-#define FORGED  300000u
-#define SUSPECT 20000u /* per million turns: a forged report that quotes nothing */
+#define LOST   200000u /* per million probes */
+#define LATE   100000u
+#define FORGED 300000u
+#define SUSPECT                                                                                                        \
+    20000u /* per million turns: a forged report that quotes nothing; per million datagrams: one that quotes it */
 
 static struct sim_node *node_of(const struct dgraft_transport *transport)
 {
@@ -37,7 +38,8 @@ static void send_report(struct sim_node *node, enum sim_plan_kind kind, uint64_t
         run->counts.of[SIM_COUNT_ICMP_LATE] += kind == SIM_PLAN_PORT_CLOSED;
         delay_ns += sim_random_below(random, 3 * run->election_timeout_ns);
     }
-    sim_later(run, after_ns + delay_ns, kind, node->id, node->port.token, NULL);
+    sim_later(run, after_ns + delay_ns, kind, node->id,
+              kind == SIM_PLAN_PORT_REFUSED ? node->port.now_ns : node->port.token, NULL);
 }
 
 static void port_probe(struct dgraft_transport *transport, dgraft_node_id id)
@@ -80,19 +82,64 @@ static enum dgraft_port_report port_report(struct dgraft_transport *transport, d
     return report;
 }
 
+static dgraft_time_ns port_watch(struct dgraft_transport *transport, dgraft_node_id id, dgraft_time_ns now_ns)
+{
+    struct sim_port *port = &node_of(transport)->port;
+    const dgraft_time_ns refused_ns = id == port->watched ? port->refused_ns : 0;
+    port->watched = id;
+    port->now_ns = now_ns;
+    port->refused_ns = 0;
+    return refused_ns;
+}
+
+static dgraft_time_ns peer_trip_ns(const struct dgraft_transport *transport, dgraft_node_id id)
+{
+    const struct sim_network_rates *rates = &node_of(transport)->run->network.rates;
+    (void)id;
+    return rates->delay_min_ns + rates->delay_max_ns;
+}
+
 void sim_ports_open(struct sim_node *node)
 {
-    if (!sim_does(node->run, SIM_ACT_ICMP)) {
-        return;
-    }
     node->port = (struct sim_port){.ops = *node->transport->ops, .token = node->port.token + 1};
-    node->port.ops.port_probe = port_probe;
-    node->port.ops.port_report = port_report;
+    node->port.ops.peer_trip_ns = peer_trip_ns;
+    if (sim_does(node->run, SIM_ACT_ICMP)) {
+        node->port.ops.port_probe = port_probe;
+        node->port.ops.port_report = port_report;
+        node->port.ops.port_watch = port_watch;
+    }
     node->transport->ops = &node->port.ops;
 }
 
-void sim_ports_arrive(struct sim_node *node, uint64_t token, enum dgraft_port_report report)
+void sim_ports_sent(struct sim_node *node, dgraft_node_id to)
 {
+    struct sim_run *run = node->run;
+    if (to != node->port.watched) {
+        return;
+    }
+    const bool refused =
+        run->nodes[to].driver == NULL && !run->network.blocked[node->id][to] && !run->network.blocked[to][node->id];
+    if (refused || (is_deceived(node) && sim_random_chance(&run->acts_random, SUSPECT))) {
+        send_report(node, SIM_PLAN_PORT_REFUSED, 0);
+    }
+}
+
+static void note_refusal(struct sim_node *node, dgraft_time_ns sent_ns)
+{
+    if (node->driver != NULL && sent_ns <= node->port.now_ns) {
+        sim_trace_line(&node->run->trace, node->id, "is told that node %u refused a datagram", node->port.watched);
+        node->port.refused_ns = sent_ns;
+        sim_node_plan_turn(node, node->run->now_ns);
+    }
+}
+
+void sim_ports_arrive(struct sim_node *node, enum sim_plan_kind kind, uint64_t token)
+{
+    const enum dgraft_port_report report = kind == SIM_PLAN_PORT_OPEN ? DGRAFT_PORT_OPEN : DGRAFT_PORT_CLOSED;
+    if (kind == SIM_PLAN_PORT_REFUSED) {
+        note_refusal(node, token);
+        return;
+    }
     if (node->driver == NULL || token != node->port.token || node->port.report == DGRAFT_PORT_OPEN) {
         return;
     }

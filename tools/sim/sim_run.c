@@ -51,6 +51,7 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
     sim_check_sent(run->nodes[sender].check, sender, address, bytes, size);
     if (receiver != 0) {
         run->chunks_to_nodes += run->counts.of[SIM_COUNT_SNAPSHOT_CHUNK] - chunks;
+        sim_ports_sent(&run->nodes[sender], receiver);
         run->nat.port = sim_nat_port(run, sender, receiver, to);
         const uint64_t busy_ns = run->nodes[sender].busy_until_ns;
         sim_network_send(&run->network, busy_ns > run->now_ns ? busy_ns : run->now_ns, sender, receiver, bytes, size);
@@ -155,10 +156,9 @@ static void happen(struct sim_run *run, const struct sim_planned *planned)
         heal_network(run);
         break;
     case SIM_PLAN_PORT_CLOSED:
-        sim_ports_arrive(node, planned->number, DGRAFT_PORT_CLOSED);
-        break;
+    case SIM_PLAN_PORT_REFUSED:
     case SIM_PLAN_PORT_OPEN:
-        sim_ports_arrive(node, planned->number, DGRAFT_PORT_OPEN);
+        sim_ports_arrive(node, (enum sim_plan_kind)planned->kind, planned->number);
         break;
     case SIM_PLAN_SESSION:
         sim_session_client(run);

@@ -182,6 +182,9 @@ struct sim_port {
     dgraft_node_id probed;           /* 0: none */
     uint64_t token;
     enum dgraft_port_report report;
+    dgraft_node_id watched; /* this and the times are those of port_watch */
+    dgraft_time_ns now_ns;
+    dgraft_time_ns refused_ns;
 };
 
 /* What goes wrong next on one node. */
@@ -392,6 +395,7 @@ enum sim_plan_kind {
     SIM_PLAN_STORM,
     SIM_PLAN_HEAL,
     SIM_PLAN_PORT_CLOSED,
+    SIM_PLAN_PORT_REFUSED,
     SIM_PLAN_PORT_OPEN,
     SIM_PLAN_SESSION,
     SIM_PLAN_CLIENT
@@ -519,7 +523,9 @@ void sim_nat_source(const struct sim_node *sender, uint32_t port, struct dgraft_
 /* sim_ports.c */
 /* Lets the node's new transport probe ports, if the run has that act. */
 void sim_ports_open(struct sim_node *node);
-void sim_ports_arrive(struct sim_node *node, uint64_t token, enum dgraft_port_report report);
+/* Notes a datagram that a node sends, and the arrival of a report about one. */
+void sim_ports_sent(struct sim_node *node, dgraft_node_id to);
+void sim_ports_arrive(struct sim_node *node, enum sim_plan_kind kind, uint64_t token);
 
 /* sim_program.c */
 /* Simulates what the program does with a command in addition to applying it. Returns false if the command kills it. */

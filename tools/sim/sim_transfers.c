@@ -1,6 +1,10 @@
 /* At the end of a run, a healthy cluster moves bulk data over slow links that lose only what their queues cannot hold:
  * large commands to all followers, a backlog of small ones to a follower that was away, and a snapshot. L-LINK: no
- * transfer costs an election, or sends more than 1.1 times its bytes, and the link does not stand idle for long. */
+ * transfer costs an election, or sends more than 1.1 times its bytes, and the link does not stand idle for long.
+ *
+ * It also takes commands over fast links that reorder and lose nothing. L-REORDER: if the delays differ by less than a
+ * quarter of a round trip, no append is refused, and the commands take at most 1.5 times as long as on the same links
+ * with the longest delay. They may send no more bytes than a transfer. */
 #include "sim_run.h"
 #include "sim_stage.h"
 
@@ -17,11 +21,13 @@ struct transfer {
     struct sim_run *run;
     struct sim_node *leader;
     struct sim_node *follower; /* the one that falls behind */
+    struct sim_node *proposer;
+    const char *rule;
     dgraft_node_set members;
     dgraft_term term;
     struct sim_link link;
     const char *name;
-    uint64_t bytes;      /* that must cross the leader's link */
+    uint64_t bytes;      /* that must cross the links */
     uint64_t sent_bytes; /* the count of payload when it began */
     uint64_t began_ns;
     uint64_t until_ns;
@@ -59,10 +65,11 @@ static bool go_on(struct transfer *transfer)
     }
     const struct dgraft_core_status status = sim_stage_status(transfer->leader).core;
     if (status.role != DGRAFT_ROLE_LEADER || status.term != transfer->term) {
-        return sim_check_fail(&run->check, "L-LINK: node %u loses the leadership during %s", transfer->leader->id,
-                              transfer->name);
+        return sim_check_fail(&run->check, "%s: node %u loses the leadership during %s", transfer->rule,
+                              transfer->leader->id, transfer->name);
     }
-    return run->now_ns < transfer->until_ns || sim_check_fail(&run->check, "L-LINK: %s takes too long", transfer->name);
+    return run->now_ns < transfer->until_ns ||
+           sim_check_fail(&run->check, "%s: %s takes too long", transfer->rule, transfer->name);
 }
 
 /* Proposes commands of one size, as fast as the leader answers them, and another one for each that it refuses. */
@@ -76,7 +83,7 @@ static bool propose(struct transfer *transfer, uint32_t command_bytes)
             end += !run->operations[oldest]->counts;
         }
         for (uint64_t next = run->operation_count; next < end && next < oldest + outstanding_max; next++) {
-            (void)sim_propose(run, transfer->leader, command_bytes);
+            (void)sim_propose(run, transfer->proposer, command_bytes);
         }
         if (!go_on(transfer)) {
             return false;
@@ -120,7 +127,7 @@ static bool finish(struct transfer *transfer)
                    (unsigned long long)((run->now_ns - transfer->began_ns) / SIM_MS), (unsigned long long)sent,
                    (unsigned long long)transfer->bytes);
     if (sent * 10 > transfer->bytes * 11) {
-        return sim_check_fail(&run->check, "L-LINK: %s sends %llu bytes for %llu", transfer->name,
+        return sim_check_fail(&run->check, "%s: %s sends %llu bytes for %llu", transfer->rule, transfer->name,
                               (unsigned long long)sent, (unsigned long long)transfer->bytes);
     }
     run->counts.of[SIM_COUNT_ACT_LINK]++;
@@ -154,8 +161,8 @@ static bool wait_a_while(struct transfer *transfer)
 
 static bool send_commands(struct transfer *transfer, uint32_t command_bytes)
 {
-    begin(transfer, "a series of commands",
-          (dgraft_node_set_count(transfer->members) - 1) * log_bytes(transfer, command_bytes));
+    const uint32_t copies = dgraft_node_set_count(transfer->members) - (transfer->proposer == transfer->leader ? 1 : 0);
+    begin(transfer, "a series of commands", copies * log_bytes(transfer, command_bytes));
     return propose(transfer, command_bytes) && finish(transfer);
 }
 
@@ -180,11 +187,40 @@ static bool send_snapshot(struct transfer *transfer)
     }
     const struct dgraft_core_status status = sim_stage_status(transfer->leader).core;
     if (status.compacted.index != status.last.index) {
-        return true; /* the leader would send entries, too */
+        return false; /* the leader would send entries, too */
     }
     transfer->follower->installs_healed = 0;
     begin(transfer, "a snapshot", status.snapshot.size);
     return finish(transfer);
+}
+
+/* Returns how long a series of commands takes after a pause; 0: the transfers end here. */
+static uint64_t time_commands(struct transfer *transfer, uint32_t command_bytes)
+{
+    return wait_a_while(transfer) && send_commands(transfer, command_bytes) ? transfer->run->now_ns - transfer->began_ns
+                                                                            : 0;
+}
+
+static void send_reordered(struct transfer *transfer, uint32_t command_bytes)
+{
+    struct sim_run *run = transfer->run;
+    struct sim_network_rates *rates = &run->network.rates;
+    const struct sim_network_rates before = *rates;
+    transfer->rule = "L-REORDER";
+    transfer->link = (struct sim_link){.bytes_per_s = 1250000000, .queue_bytes = 15000000};
+    transfer->until_ns = run->now_ns + SETTLE_NS;
+    rates->delay_min_ns = rates->delay_max_ns = sim_random_between(&run->acts_random, 5, 20) * SIM_MS;
+    const uint64_t ordered_ns = time_commands(transfer, command_bytes);
+    const uint64_t refusals = run->counts.of[SIM_COUNT_APPEND_REFUSE];
+    rates->delay_min_ns -= rates->delay_max_ns / sim_random_between(&run->acts_random, 5, 100);
+    const uint64_t reordered_ns = ordered_ns != 0 ? time_commands(transfer, command_bytes) : 0;
+    if (reordered_ns != 0 && run->counts.of[SIM_COUNT_APPEND_REFUSE] != refusals) {
+        (void)sim_check_fail(&run->check, "L-REORDER: an append is refused, although none was lost");
+    } else if (2 * reordered_ns > 3 * ordered_ns) {
+        (void)sim_check_fail(&run->check, "L-REORDER: commands of %u bytes take %llu ms instead of %llu", command_bytes,
+                             (unsigned long long)(reordered_ns / SIM_MS), (unsigned long long)(ordered_ns / SIM_MS));
+    }
+    *rates = before;
 }
 
 /* Starts all nodes again with raftd's timeout and limits, and waits for a leader. */
@@ -210,6 +246,7 @@ static bool restart(struct transfer *transfer)
     const struct dgraft_membership membership = sim_stage_status(transfer->leader).core.membership;
     const dgraft_node_set others = membership.voters & ~dgraft_node_set_of(transfer->leader->id);
     transfer->term = sim_stage_status(transfer->leader).core.term;
+    transfer->proposer = transfer->leader;
     transfer->members = dgraft_membership_all(&membership);
     transfer->follower = others != 0 ? &run->nodes[dgraft_node_set_first(others)] : NULL;
     return dgraft_node_set_count(others) >= 2 && all_applied(transfer, transfer->members);
@@ -219,7 +256,7 @@ bool sim_transfers(struct sim_run *run)
 {
     static const uint32_t sizes[4] = {400, 1000, 5000, 60000};
     struct sim_random *random = &run->acts_random;
-    struct transfer transfer = {.run = run};
+    struct transfer transfer = {.run = run, .rule = "L-LINK"};
     if (!sim_does(run, SIM_ACT_LINK)) {
         return true;
     }
@@ -232,8 +269,10 @@ bool sim_transfers(struct sim_run *run)
                    (unsigned long long)transfer.link.burst_bytes,
                    (unsigned long long)run->network.rates.delay_min_ns / 1000);
     if (restart(&transfer) && send_commands(&transfer, sizes[sim_random_below(random, 4)]) &&
-        send_backlog(&transfer, sizes[sim_random_below(random, 4)]) && run->plan.snapshots.every != 0) {
-        (void)send_snapshot(&transfer);
+        send_backlog(&transfer, sizes[sim_random_below(random, 4)]) &&
+        (run->plan.snapshots.every == 0 || send_snapshot(&transfer))) {
+        transfer.proposer = sim_forwards(run) ? transfer.follower : transfer.leader;
+        send_reordered(&transfer, sizes[sim_random_below(random, 4)]);
     }
     sim_network_heal(&run->network);
     run->network.link = (struct sim_link){.bytes_per_s = 0};

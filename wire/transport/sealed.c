@@ -277,6 +277,18 @@ static void sealed_peer_heard(struct dgraft_transport *transport, dgraft_node_id
     }
 }
 
+static dgraft_time_ns sealed_peer_trip_ns(const struct dgraft_transport *transport, dgraft_node_id id)
+{
+    const struct dgraft_transport *inner = end_of_const(transport)->sealed->inner;
+    return inner->ops->peer_trip_ns != NULL ? inner->ops->peer_trip_ns(inner, id) : 0;
+}
+
+static dgraft_time_ns sealed_port_watch(struct dgraft_transport *transport, dgraft_node_id id, dgraft_time_ns now_ns)
+{
+    struct dgraft_transport *inner = end_of(transport)->sealed->inner;
+    return inner->ops->port_watch != NULL ? inner->ops->port_watch(inner, id, now_ns) : 0;
+}
+
 static void sealed_port_probe(struct dgraft_transport *transport, dgraft_node_id id)
 {
     struct dgraft_transport *inner = end_of(transport)->sealed->inner;
@@ -420,6 +432,8 @@ static enum dgraft_status end_open(struct sealed *sealed, struct end *end, const
                                                     .peer_heard = sealed_peer_heard,
                                                     .port_probe = sealed_port_probe,
                                                     .port_report = sealed_port_report,
+                                                    .port_watch = sealed_port_watch,
+                                                    .peer_trip_ns = sealed_peer_trip_ns,
                                                     .peer_divert = sealed_peer_divert};
     end->transport = *sealed->inner;
     const enum dgraft_status status = end_take_keys(end, options);

@@ -209,7 +209,9 @@ static const struct dgraft_transport_ops udp_ops = {.name = "udp",
                                                     .peer_heard = udp_frame_heard,
                                                     .port_probe = dgraft_udp_port_probe,
                                                     .port_report = dgraft_udp_port_report,
-                                                    .peer_divert = udp_peer_divert};
+                                                    .peer_divert = udp_peer_divert,
+                                                    .peer_trip_ns = dgraft_udp_peer_trip_ns,
+                                                    .port_watch = dgraft_udp_port_watch};
 
 static enum dgraft_status bind_failed(const char *listen, char *why, size_t why_bytes)
 {

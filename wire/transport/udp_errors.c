@@ -1,6 +1,7 @@
 /* Handles ICMP errors about datagrams that were sent: no process listens there, or there is no route. They do not make
  * a send fail. The peer is marked as unreachable until it is heard again, as information for people. Anybody
- * can forge such a message, so a port counts as closed only if the message quotes the random token of its probe. */
+ * can forge such a message, so a port counts as closed only if the message quotes the random token of its probe,
+ * or of another datagram (udp_watch.c). */
 #include "udp_parts.h"
 
 #include <errno.h>
@@ -9,7 +10,6 @@
 
 #define ERRORS_AT_ONCE      256u
 #define ERROR_CONTROL_BYTES 256u /* the error, its sender, and the control data that any message may have */
-#define QUOTED_BYTES        32u
 
 /* Returns the errno that a router, a host or this system reports about a datagram; 0: none. */
 static uint32_t error_of(struct msghdr *message)
@@ -30,6 +30,7 @@ static void note_refusal(struct dgraft_udp *udp, dgraft_node_id id, const uint8_
 {
     struct dgraft_udp_port_probe *port = &udp->port_probe;
     port->refused |= dgraft_node_set_of(id);
+    dgraft_udp_watch_refused(udp, id, quoted, size);
     if (port->report != DGRAFT_PORT_OPEN && dgraft_udp_port_probe_quoted(udp, id, quoted, size)) {
         port->report = DGRAFT_PORT_CLOSED;
     }
@@ -54,7 +55,7 @@ void dgraft_udp_errors_take(struct dgraft_udp *udp)
         struct sockaddr_in6 to = {0};
         struct dgraft_address address;
         _Alignas(struct cmsghdr) uint8_t control[ERROR_CONTROL_BYTES];
-        uint8_t quoted[QUOTED_BYTES];
+        uint8_t quoted[UDP_QUOTED_BYTES];
         struct iovec piece = {.iov_base = quoted, .iov_len = sizeof quoted};
         struct msghdr message = {.msg_name = &to, /* the destination of the datagram */
                                  .msg_namelen = sizeof to,

@@ -125,6 +125,28 @@ struct dgraft_udp_port_probe {
     dgraft_node_set refused; /* peers to which the network refused any datagram */
 };
 
+#define UDP_PROBE_BYTES  32u
+#define UDP_QUOTED_BYTES 40u   /* of a refused datagram: the header of a seal, and 64 encrypted bits */
+#define UDP_WATCHED_MAX  4096u /* a whole window of forwarded commands */
+#define UDP_PLAIN_MAX    3u    /* datagrams in a round trip that need no marker */
+
+struct dgraft_udp_token {
+    uint64_t bits;
+    dgraft_time_ns at_ns;
+};
+
+/* The newest datagrams to the peer of port_watch. Times are the caller's. */
+struct dgraft_udp_watch {
+    dgraft_node_id id; /* 0: none */
+    dgraft_time_ns now_ns;
+    dgraft_time_ns refused_ns;
+    unsigned markers;                             /* queued since the last flush */
+    dgraft_time_ns plain_until_ns[UDP_PLAIN_MAX]; /* a ring: when the round trips of those without a token end */
+    uint64_t plain_count;
+    uint64_t sent_count;
+    struct dgraft_udp_token sent[UDP_WATCHED_MAX]; /* a ring */
+};
+
 struct dgraft_udp {
     struct dgraft_transport transport;
     int descriptor;
@@ -155,6 +177,7 @@ struct dgraft_udp {
     struct dgraft_transport_stats stats;
     struct dgraft_udp_outbox out;
     struct dgraft_udp_inbox in;
+    struct dgraft_udp_watch watch;
 };
 
 static inline struct dgraft_udp *dgraft_udp_of(struct dgraft_transport *transport)
@@ -207,6 +230,14 @@ void dgraft_udp_errors_take(struct dgraft_udp *udp);
 void dgraft_udp_heard(struct dgraft_udp *udp, const struct dgraft_address *source);
 enum dgraft_port_report dgraft_udp_port_report(struct dgraft_transport *transport, dgraft_node_id id);
 
+/* udp_watch.c: notes a probe's token; notes a datagram, and returns true and a marker that must be sent before it; notes
+ * a report of a closed port. */
+void dgraft_udp_watch_remember(struct dgraft_udp *udp, dgraft_node_id id, uint64_t token);
+bool dgraft_udp_watch_sending(struct dgraft_udp *udp, const struct dgraft_outgoing *outgoing,
+                              uint8_t marker[UDP_PROBE_BYTES]);
+void dgraft_udp_watch_refused(struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *quoted, size_t size);
+dgraft_time_ns dgraft_udp_port_watch(struct dgraft_transport *transport, dgraft_node_id id, dgraft_time_ns now_ns);
+
 /* Where a datagram may be fragmented that is too large for a link. */
 enum dgraft_udp_cutting { DGRAFT_UDP_CUT_ANYWHERE = 1, DGRAFT_UDP_CUT_NOWHERE = 2 };
 void dgraft_udp_cutting_set(struct dgraft_udp *udp, enum dgraft_udp_cutting cutting);
@@ -243,6 +274,9 @@ void dgraft_udp_path_begin(struct dgraft_udp *udp, dgraft_node_id id);
 void dgraft_udp_path_end(struct dgraft_udp *udp);
 void dgraft_udp_paths_probe(struct dgraft_udp *udp);
 void dgraft_udp_port_probe(struct dgraft_transport *transport, dgraft_node_id id);
+/* Writes an answer to no probe, with a random token. Returns false if there are no random bytes. */
+bool dgraft_udp_marker_make(const struct dgraft_udp *udp, uint8_t marker[UDP_PROBE_BYTES]);
+dgraft_time_ns dgraft_udp_peer_trip_ns(const struct dgraft_transport *transport, dgraft_node_id id);
 /* Returns whether these bytes, of which there may be any number, repeat the token of the probe of this peer's port. */
 bool dgraft_udp_port_probe_quoted(const struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *bytes, size_t size);
 /* Returns the time within which enough peers answer to form a majority with this node; 0: unknown. */

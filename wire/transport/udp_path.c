@@ -36,7 +36,6 @@
 #define PROBE_MAGIC     0x70706764u /* "dgpp" */
 #define ANSWER_MAGIC    0x61706764u /* "dgpa" */
 #define MARKED_BYTES    24u
-#define PROBE_BYTES     32u
 #define ROUND_NS        (UINT64_C(500) * 1000 * 1000)
 #define MISSES_MAX      3u
 #define FOUR_HEAD_BYTES 28u /* headers of IPv4 and UDP */
@@ -165,16 +164,29 @@ void dgraft_udp_port_probe(struct dgraft_transport *transport, dgraft_node_id id
 {
     struct dgraft_udp *udp = dgraft_udp_of(transport);
     struct dgraft_udp_port_probe *port = &udp->port_probe;
-    uint8_t datagram[PROBE_BYTES];
+    uint8_t datagram[UDP_PROBE_BYTES];
     if (id != port->id) {
         const bool drawn = dgraft_node_id_valid(id) &&
                            getrandom(&port->token, sizeof port->token, GRND_NONBLOCK) == sizeof port->token;
         port->id = drawn ? id : 0;
         port->report = DGRAFT_PORT_NO_NEWS;
+        if (drawn) { /* the peer's last messages may end the probe before its report arrives */
+            dgraft_udp_watch_remember(udp, id, port->token);
+        }
     }
     if (port->id != 0 && udp->peers[id - 1].size != 0) {
         send_probe(udp, id, port->token, datagram, sizeof datagram);
     }
+}
+
+bool dgraft_udp_marker_make(const struct dgraft_udp *udp, uint8_t marker[UDP_PROBE_BYTES])
+{
+    memset(marker, 0, UDP_PROBE_BYTES);
+    dgraft_put_u32(marker, ANSWER_MAGIC);
+    dgraft_put_u32(marker + 4, UDP_PROBE_BYTES);
+    dgraft_put_u32(marker + 16, udp->self);
+    dgraft_put_u32(marker + 20, udp->self);
+    return getrandom(marker + 8, 8, GRND_NONBLOCK) == 8;
 }
 
 bool dgraft_udp_port_probe_quoted(const struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *bytes, size_t size)
@@ -237,7 +249,7 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
         path->asked = here && udp->follows_paths ? route : 0;
         if (route != 0) {
             path->bytes = route < path->bytes ? route : path->bytes;
-            probe(udp, id, PROBE_BYTES);
+            probe(udp, id, UDP_PROBE_BYTES);
         }
         if (path->asked != 0) {
             probe(udp, id, path->asked);
@@ -260,6 +272,11 @@ static void measure(struct dgraft_udp_path *path, dgraft_time_ns trip_ns)
 {
     const bool less = path->trip_ns == 0 || trip_ns < path->trip_ns;
     path->trip_ns = less ? trip_ns + 1 : (7 * path->trip_ns + trip_ns) / 8;
+}
+
+dgraft_time_ns dgraft_udp_peer_trip_ns(const struct dgraft_transport *transport, dgraft_node_id id)
+{
+    return dgraft_node_id_valid(id) ? dgraft_udp_of_const(transport)->paths[id - 1].trip_ns : 0;
 }
 
 static int by_time(const void *a, const void *b)
@@ -317,7 +334,7 @@ static bool comes_from_peer(const struct dgraft_udp *udp, const struct dgraft_da
 static void answer(struct dgraft_udp *udp, const struct dgraft_datagram *asked, const struct dgraft_sealer *sealer,
                    bool to_group)
 {
-    uint8_t bytes[PROBE_BYTES];
+    uint8_t bytes[UDP_PROBE_BYTES];
     const bool asks_group = dgraft_get_u32(asked->bytes + 16) == 0;
     if (comes_from_peer(udp, asked) && dgraft_get_u32(asked->bytes + 4) == asked->size && asks_group == to_group) {
         memcpy(bytes, asked->bytes, sizeof bytes);
@@ -330,7 +347,7 @@ static void answer(struct dgraft_udp *udp, const struct dgraft_datagram *asked, 
 
 bool dgraft_udp_probe_claims(const uint8_t *bytes, size_t size)
 {
-    const uint32_t magic = size >= PROBE_BYTES ? dgraft_get_u32(bytes) : 0;
+    const uint32_t magic = size >= UDP_PROBE_BYTES ? dgraft_get_u32(bytes) : 0;
     return magic == PROBE_MAGIC || magic == ANSWER_MAGIC;
 }
 
@@ -370,7 +387,7 @@ bool dgraft_udp_path_take(struct dgraft_udp *udp, const struct dgraft_datagram *
                dgraft_node_set_has(speaker(datagram->bytes), id)) {
         struct dgraft_udp_path *path = &udp->paths[id - 1];
         udp->stats.probes_heard[id - 1]++;
-        path->small_came = path->small_came || bytes == PROBE_BYTES;
+        path->small_came = path->small_came || bytes == UDP_PROBE_BYTES;
         measure(path, clock_now() - udp->path_sent_ns[round]);
         if (bytes == path->asked) { /* 0 if a size is configured */
             path->large_came = true;

@@ -250,6 +250,7 @@ void dgraft_udp_flush(struct dgraft_transport *transport)
 {
     struct dgraft_udp *udp = dgraft_udp_of(transport);
     hand_over_all(udp);
+    udp->watch.markers = 0;
     dgraft_udp_names_take(udp);
     dgraft_udp_paths_probe(udp);
 }
@@ -369,6 +370,17 @@ static void queue(struct dgraft_udp *udp, struct dgraft_pieces *pieces, size_t s
     }
 }
 
+static void watch_datagram(struct dgraft_udp *udp, const struct dgraft_outgoing *outgoing)
+{
+    uint8_t marker[UDP_PROBE_BYTES];
+    if (dgraft_udp_watch_sending(udp, outgoing, marker)) {
+        const struct iovec piece = {.iov_base = marker, .iov_len = sizeof marker};
+        struct receivers list = {.count = 0};
+        receivers_add(udp, &list, &udp->peers[udp->watch.id - 1]);
+        queue(udp, &(struct dgraft_pieces){.items = &piece, .count = 1}, sizeof marker, true, &list);
+    }
+}
+
 enum dgraft_status dgraft_udp_send(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
 {
     struct dgraft_udp *udp = dgraft_udp_of(transport);
@@ -383,6 +395,7 @@ enum dgraft_status dgraft_udp_send(struct dgraft_transport *transport, const str
     if (list.count == 0) {
         return DGRAFT_OK;
     }
+    watch_datagram(udp, outgoing);
     const bool retained = outgoing->life == DGRAFT_PIECES_UNTIL_FLUSH;
     const bool copies = !retained && left < UDP_DIRECT_BYTES;
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};

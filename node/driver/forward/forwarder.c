@@ -27,6 +27,9 @@ void dgraft_forwarder_close(struct forwarder *forwarder)
     free(forwarder->sessions.all);
     free(forwarder->proposals.all);
     free(forwarder->stream.frames.bytes);
+    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
+        free(forwarder->intake.sources[id].memory.bytes);
+    }
 }
 
 void dgraft_forwarder_start(struct forwarder *forwarder, dgraft_term term)
@@ -77,6 +80,7 @@ void dgraft_forwarder_link(struct forwarder *forwarder, struct driver_command *c
     struct forward_stream *stream = &forwarder->stream;
     command->offset = stream->end;
     command->requested_at_ns = 0;
+    command->in_fragments = false;
     command->next = NULL;
     command->previous = forwarder->last;
     *(forwarder->last != NULL ? &forwarder->last->next : &forwarder->first) = command;

@@ -60,6 +60,7 @@ struct forward_stream {
     dgraft_time_ns due_at_ns; /* when the leader is overdue; 0: the wait has not begun */
     uint32_t timeouts;        /* in a row */
     bool paused;              /* the leader is busy */
+    bool pipelines;           /* the leader keeps early frames, so frames may follow fragments */
     bool legacy;              /* the leader runs version 0.1 */
     struct bytes frames;      /* those sent since the last flush */
 };
@@ -68,6 +69,8 @@ struct forward_stream {
 struct forward_source {
     dgraft_term term;
     struct dgraft_forward ack;
+    struct dgraft_forward gathered; /* the frames of this turn as one, with its items in `memory` */
+    struct bytes memory;
 };
 
 /* The FORWARD that the leader is appending. */
@@ -80,6 +83,7 @@ struct forward_intake {
     uint32_t count;              /* of its entries that are not appended; 0: none is being stepped */
     struct dgraft_buffer *large; /* for its only record, if that does not fit the record arena */
     struct dgraft_entry entries[PROPOSAL_GROUP_MAX];
+    dgraft_node_set gathering; /* sources with gathered frames */
     dgraft_node_set to_acknowledge;
     struct forward_source sources[DGRAFT_NODE_ID_MAX + 1];
 };
@@ -185,6 +189,14 @@ void dgraft_forwarder_take_ack(struct forwarder *forwarder, const struct dgraft_
 
 /* forwarder_intake.c */
 
+/* Notes which stream a member sends. Returns true if it is a new one in this term. */
+bool dgraft_forwarder_follow_stream(struct forwarder *forwarder, dgraft_node_id from, uint64_t stream);
+/* Returns up to which offset a member's stream is appended or gathered. */
+uint64_t dgraft_forwarder_received(const struct forwarder *forwarder, dgraft_node_id from);
+/* Copies a FORWARD, so that all of one turn make one append. Returns false if it does not continue them, or not fit. */
+bool dgraft_forwarder_gather(struct forwarder *forwarder, dgraft_node_id from, const struct dgraft_forward *forward);
+/* Removes a member's gathered frames. Returns true, and a view of them, if they are to be appended. */
+bool dgraft_forwarder_take_gathered(struct forwarder *forwarder, dgraft_node_id from, struct dgraft_forward *gathered);
 /* Begins to append a member's FORWARD, which is retained until dgraft_forwarder_next_event returns false. */
 void dgraft_forwarder_begin_intake(struct forwarder *forwarder, dgraft_node_id from,
                                    const struct dgraft_forward *forward);

@@ -2,6 +2,11 @@
  * command: the member learns the result by applying the entry. */
 #include "forwarder_parts.h"
 
+#include <string.h>
+
+/* How much of a member's stream is gathered before it is appended. */
+#define GATHERED_BYTES_MAX ((size_t)1024 * 1024)
+
 /* Passes the next item. */
 static void advance(struct forward_intake *intake, uint32_t payload_bytes)
 {
@@ -13,18 +18,68 @@ static void advance(struct forward_intake *intake, uint32_t payload_bytes)
 
 /* A late frame of the member's earlier process resets the source, too. The items that were appended are then requested
  * and stored again, which their sessions make harmless. */
+bool dgraft_forwarder_follow_stream(struct forwarder *forwarder, dgraft_node_id from, uint64_t stream)
+{
+    struct forward_source *source = &forwarder->intake.sources[from];
+    if (source->term == forwarder->term && source->ack.stream == stream) {
+        return false;
+    }
+    *source = (struct forward_source){.term = forwarder->term, .ack = {.stream = stream}, .memory = source->memory};
+    forwarder->intake.to_acknowledge &= ~dgraft_node_set_of(from);
+    return true;
+}
+
+uint64_t dgraft_forwarder_received(const struct forwarder *forwarder, dgraft_node_id from)
+{
+    const struct forward_source *source = &forwarder->intake.sources[from];
+    const uint64_t end = source->gathered.offset + source->gathered.items_bytes;
+    return end > source->ack.offset ? end : source->ack.offset;
+}
+
+bool dgraft_forwarder_gather(struct forwarder *forwarder, dgraft_node_id from, const struct dgraft_forward *forward)
+{
+    struct forward_source *source = &forwarder->intake.sources[from];
+    struct dgraft_forward *gathered = &source->gathered;
+    const uint32_t used = gathered->items_bytes;
+    const bool continues =
+        used == 0 ? forward->after <= source->ack.offset : forward->offset == gathered->offset + used;
+    if (!continues || forward->items_bytes == 0 || forward->items_bytes > GATHERED_BYTES_MAX - used ||
+        !dgraft_bytes_reserve(&source->memory, (size_t)used + forward->items_bytes)) {
+        return false;
+    }
+    memcpy(source->memory.bytes + used, forward->items, forward->items_bytes);
+    if (used == 0) {
+        *gathered = *forward;
+    }
+    gathered->items = source->memory.bytes;
+    gathered->items_bytes = used + forward->items_bytes;
+    gathered->sent_at_ns = forward->sent_at_ns > gathered->sent_at_ns ? forward->sent_at_ns : gathered->sent_at_ns;
+    forwarder->intake.gathering |= dgraft_node_set_of(from);
+    return true;
+}
+
+bool dgraft_forwarder_take_gathered(struct forwarder *forwarder, dgraft_node_id from, struct dgraft_forward *gathered)
+{
+    struct forward_source *source = &forwarder->intake.sources[from];
+    *gathered = source->gathered;
+    source->gathered = (struct dgraft_forward){.items = NULL};
+    forwarder->intake.gathering &= ~dgraft_node_set_of(from);
+    return gathered->items_bytes > 0 && forwarder->base->leads && source->term == forwarder->term;
+}
+
 void dgraft_forwarder_begin_intake(struct forwarder *forwarder, dgraft_node_id from,
                                    const struct dgraft_forward *forward)
 {
     struct forward_intake *intake = &forwarder->intake;
     struct forward_source *source = &intake->sources[from];
-    if (source->term != forwarder->term || source->ack.stream != forward->stream) {
-        *source = (struct forward_source){.term = forwarder->term, .ack = {.stream = forward->stream}};
-    }
+    (void)dgraft_forwarder_follow_stream(forwarder, from, forward->stream);
     const bool busy = dgraft_node_set_has(intake->to_acknowledge, from) && source->ack.state == DGRAFT_FORWARD_BUSY;
     const bool gap = forward->after > source->ack.offset;
     source->ack.state = !gap ? DGRAFT_FORWARD_APPENDED : busy ? DGRAFT_FORWARD_BUSY : DGRAFT_FORWARD_GAP;
-    source->ack.sent_at_ns = forward->sent_at_ns;
+    if (gap || forward->sent_at_ns > source->ack.sent_at_ns) { /* a frame that was kept does not time the path */
+        source->ack.sent_at_ns = forward->sent_at_ns;
+    }
+    source->ack.keeps_early = (forward->sent_at_ns & DGRAFT_FORWARD_ASKS) != 0;
     intake->to_acknowledge |= dgraft_node_set_of(from);
     intake->from = from;
     intake->items = forward->items;
@@ -133,7 +188,7 @@ void dgraft_forwarder_acknowledge(struct forwarder *forwarder)
         if (id == forwarder->base->identity.node) {
             dgraft_forwarder_take_ack(forwarder, &source->ack);
         } else {
-            dgraft_forwarder_send_frame(forwarder, &header, &source->ack, head);
+            (void)dgraft_forwarder_send_frame(forwarder, &header, &source->ack, head);
         }
     }
 }

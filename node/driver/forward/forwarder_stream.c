@@ -1,7 +1,8 @@
 /* Sends the stream to the leader, many items in a datagram, and goes back to the first unacknowledged one after a gap
  * or a timeout. A window keeps the queues of a slow link short, because this node's replies to appends share them: it
- * grows while the round trip stays short, and is halved when it does not, or when datagrams are lost. An item that is
- * larger than a datagram travels in fragments, which have flow control of their own. */
+ * grows while the round trip stays short, and shrinks when it does not, or when datagrams are lost. An item that is
+ * larger than a datagram travels in fragments, which have flow control of their own, and repeat what is lost. Frames
+ * follow them at once only if the leader keeps those that come early. */
 #include "forwarder_parts.h"
 
 #include <string.h>
@@ -10,9 +11,12 @@
 #define WINDOW_MIN_BYTES   UINT64_C(1024)
 #define WINDOW_MAX_BYTES   (UINT64_C(4) * 1024 * 1024)
 
-/* The size of a frame with several items that is not sent as one datagram, and of all frames between two flushes. */
+/* A frame in fragments may always have the first size. All frames between two flushes have at most the second. */
 #define BATCH_BYTES  ((size_t)64 * 1024)
 #define FRAMES_BYTES ((size_t)256 * 1024)
+
+/* How many tenths of the window remain. A loss costs less if the leader keeps what follows it (as in RFC 9438). */
+enum { HALF = 5, AFTER_ONE_LOSS = 7 };
 
 /* The leader may be syncing when a frame arrives. */
 #define TIMEOUT_MIN_NS UINT64_C(10000000)
@@ -28,6 +32,7 @@ void dgraft_forwarder_restart(struct forwarder *forwarder)
                                       .frames = stream->frames};
     for (struct driver_command *command = forwarder->first; command != NULL; command = command->next) {
         command->requested_at_ns = 0;
+        command->in_fragments = false;
     }
 }
 
@@ -50,9 +55,10 @@ static uint64_t unacknowledged(const struct forwarder *forwarder)
     return sent > acked ? sent - acked : 0;
 }
 
-static void skip_acknowledged(struct forward_stream *stream)
+/* Passes the items that the leader has, or will get. */
+static void skip_delivered(struct forward_stream *stream)
 {
-    while (stream->cursor != NULL && stream->cursor->offset < stream->acked) {
+    while (stream->cursor != NULL && (stream->cursor->offset < stream->acked || stream->cursor->in_fragments)) {
         stream->cursor = stream->cursor->next;
     }
 }
@@ -61,13 +67,34 @@ static void rewind_stream(struct forwarder *forwarder)
 {
     forwarder->stream.cursor = forwarder->first;
     forwarder->stream.rewound_at_ns = forwarder->base->now_ns;
-    skip_acknowledged(&forwarder->stream);
+    skip_delivered(&forwarder->stream);
 }
 
-static void halve_window(struct forwarder *forwarder)
+/* Also repeats the items that went in fragments, because the leader may have dropped them: one frame at first. */
+static void rewind_fragments(struct forwarder *forwarder)
+{
+    for (struct driver_command *command = forwarder->first; command != NULL; command = command->next) {
+        command->in_fragments = false;
+    }
+    forwarder->stream.pipelines = false;
+    rewind_stream(forwarder);
+}
+
+/* Returns whether the item that the leader misses at this offset went in fragments. Then it is late, not lost. */
+static bool is_in_fragments(const struct forwarder *forwarder, uint64_t offset)
+{
+    const struct driver_command *command = forwarder->first;
+    while (command != NULL && command->offset < offset) {
+        command = command->next;
+    }
+    return command != NULL && command->in_fragments;
+}
+
+static void shrink_window(struct forwarder *forwarder, uint64_t tenths)
 {
     struct forward_stream *stream = &forwarder->stream;
-    stream->window = stream->window / 2 > WINDOW_MIN_BYTES ? stream->window / 2 : WINDOW_MIN_BYTES;
+    const uint64_t window = stream->window * tenths / 10;
+    stream->window = window > WINDOW_MIN_BYTES ? window : WINDOW_MIN_BYTES;
     stream->threshold = stream->window;
     stream->reduced_at_ns = forwarder->base->now_ns;
 }
@@ -81,7 +108,7 @@ static void adapt_window(struct forwarder *forwarder, uint64_t bytes, dgraft_tim
     stream->base_trip_ns = stream->base_trip_ns == 0 || trip_ns < stream->base_trip_ns ? trip_ns : stream->base_trip_ns;
     if (trip_ns > stream->base_trip_ns + forwarder->base->options.core.heartbeat_interval_ns) {
         if (sent_at_ns > stream->reduced_at_ns) {
-            halve_window(forwarder);
+            shrink_window(forwarder, HALF);
             stream->base_trip_ns = stream->window == WINDOW_MIN_BYTES ? trip_ns : stream->base_trip_ns; /* new path */
         }
     } else if (2 * unacknowledged(forwarder) >= stream->window && stream->window < WINDOW_MAX_BYTES) {
@@ -92,29 +119,33 @@ static void adapt_window(struct forwarder *forwarder, uint64_t bytes, dgraft_tim
 void dgraft_forwarder_take_ack(struct forwarder *forwarder, const struct dgraft_forward *ack)
 {
     struct forward_stream *stream = &forwarder->stream;
+    const dgraft_time_ns sent_at_ns = ack->sent_at_ns & ~DGRAFT_FORWARD_ASKS;
     if (ack->stream != forwarder->base->options.fragment_seed || ack->offset > stream->end ||
-        ack->sent_at_ns > forwarder->base->now_ns) {
+        sent_at_ns > forwarder->base->now_ns) {
         return;
     }
     if (ack->offset > stream->acked) {
         const uint64_t bytes = ack->offset - stream->acked;
-        adapt_window(forwarder, bytes < stream->window ? bytes : stream->window, ack->sent_at_ns);
+        adapt_window(forwarder, bytes < stream->window ? bytes : stream->window, sent_at_ns);
         dgraft_forwarder_note_progress(forwarder);
         stream->acked = ack->offset;
-        skip_acknowledged(stream);
+        stream->pipelines = ack->keeps_early;
+        skip_delivered(stream);
     }
     /* All frames after a lost one report the same gap: only those sent since the last rewind count. */
-    if (ack->state != DGRAFT_FORWARD_APPENDED && ack->sent_at_ns >= stream->rewound_at_ns) {
-        stream->acked = ack->offset;
-        stream->paused = ack->state == DGRAFT_FORWARD_BUSY;
+    if (ack->state == DGRAFT_FORWARD_APPENDED || sent_at_ns < stream->rewound_at_ns) {
+        return;
+    }
+    stream->acked = ack->offset;
+    stream->paused = ack->state == DGRAFT_FORWARD_BUSY;
+    if (stream->paused) {
+        rewind_fragments(forwarder);
+    } else if (!is_in_fragments(forwarder, ack->offset)) {
         rewind_stream(forwarder);
-        if (!stream->paused) {
-            halve_window(forwarder);
-        }
+        shrink_window(forwarder, ack->keeps_early ? AFTER_ONE_LOSS : HALF);
     }
 }
 
-/* Returns whether fragments are on their way to the leader. Later frames must not overtake them. */
 static bool fragments_under_way(const struct forwarder *forwarder)
 {
     const struct dgraft_transport *transport = forwarder->base->options.transport;
@@ -147,8 +178,8 @@ static void time_out(struct forwarder *forwarder)
     dgraft_peers_leader_overdue(forwarder->peers);
     if (unacknowledged(forwarder) > 0 && !fragments_under_way(forwarder)) {
         dgraft_peers_ask_about(forwarder->peers, forwarder->leader);
-        rewind_stream(forwarder);
-        halve_window(forwarder);
+        rewind_fragments(forwarder);
+        shrink_window(forwarder, HALF);
     }
 }
 
@@ -176,6 +207,7 @@ static void put_item(const struct driver_command *command, uint8_t *at)
 
 static bool has_next(struct forwarder *forwarder)
 {
+    skip_delivered(&forwarder->stream);
     return forwarder->stream.cursor != NULL || dgraft_forwarder_extend(forwarder);
 }
 
@@ -190,7 +222,7 @@ static struct dgraft_forward pack(struct forwarder *forwarder, uint8_t *items, s
     struct forward_stream *stream = &forwarder->stream;
     const struct driver_command *previous = stream->cursor->previous;
     struct dgraft_forward forward = {.stream = forwarder->base->options.fragment_seed,
-                                     .sent_at_ns = forwarder->base->now_ns,
+                                     .sent_at_ns = forwarder->base->now_ns | DGRAFT_FORWARD_ASKS,
                                      .offset = stream->cursor->offset,
                                      .after = previous != NULL ? end_of(previous) : 0,
                                      .items = items};
@@ -203,8 +235,8 @@ static struct dgraft_forward pack(struct forwarder *forwarder, uint8_t *items, s
     return forward;
 }
 
-void dgraft_forwarder_send_frame(struct forwarder *forwarder, const struct dgraft_frame_header *header,
-                                 const struct dgraft_forward *forward, uint8_t *bytes)
+struct frame_sent dgraft_forwarder_send_frame(struct forwarder *forwarder, const struct dgraft_frame_header *header,
+                                              const struct dgraft_forward *forward, uint8_t *bytes)
 {
     const size_t head_bytes = dgraft_frame_encode_forward(header, forward, bytes);
     assert(head_bytes == FORWARD_HEAD_BYTES);
@@ -215,7 +247,7 @@ void dgraft_forwarder_send_frame(struct forwarder *forwarder, const struct dgraf
                                           .piece_count = 1,
                                           .life = forward->items_bytes > 0 ? DGRAFT_PIECES_UNTIL_FLUSH
                                                                            : DGRAFT_PIECES_FOR_CALL};
-    (void)dgraft_sender_send_frame(forwarder->sender, &frame, 0);
+    return dgraft_sender_send_frame(forwarder->sender, &frame, 0);
 }
 
 /* Makes space for the frames up to the next flush, or for the next item if that is larger. */
@@ -233,6 +265,34 @@ static void spend(struct forwarder *forwarder, size_t *budget, size_t bytes)
     }
 }
 
+/* Returns the space for items in the next frame; 0: it must wait. Only a few messages travel in fragments at once, so
+ * further items wait here, where they can share a frame. */
+static size_t next_frame_room(const struct forwarder *forwarder, size_t fitting)
+{
+    const struct forward_stream *stream = &forwarder->stream;
+    const struct dgraft_driver_options *options = &forwarder->base->options;
+    const size_t open = (size_t)(stream->window - unacknowledged(forwarder));
+    struct dgraft_address address;
+    if (next_bytes(stream) <= fitting) {
+        return open < fitting ? open : fitting;
+    }
+    if (options->transport->ops->peer_address(options->transport, forwarder->leader, &address) &&
+        dgraft_fragments_would_queue(forwarder->sender->fragments, &address)) {
+        return 0;
+    }
+    const size_t largest = FRAMES_BYTES - FORWARD_HEAD_BYTES;
+    const size_t most = options->core.entry_bytes_max >= largest ? largest : BATCH_BYTES;
+    return open < BATCH_BYTES ? BATCH_BYTES : open < most ? open : most;
+}
+
+static bool may_send(struct forwarder *forwarder)
+{
+    struct forward_stream *stream = &forwarder->stream;
+    skip_delivered(stream);
+    return (stream->pipelines || !fragments_under_way(forwarder)) && unacknowledged(forwarder) < stream->window &&
+           has_next(forwarder);
+}
+
 static void send_frames(struct forwarder *forwarder, size_t *budget)
 {
     struct forward_stream *stream = &forwarder->stream;
@@ -243,21 +303,23 @@ static void send_frames(struct forwarder *forwarder, size_t *budget)
     header.type = DGRAFT_FRAME_FORWARD;
     header.term = forwarder->term;
     size_t used = 0;
-    bool fragmented = fragments_under_way(forwarder);
-    while (*budget > 0 && !fragmented && unacknowledged(forwarder) < stream->window && has_next(forwarder)) {
-        const size_t open = (size_t)(stream->window - unacknowledged(forwarder));
-        fragmented = next_bytes(stream) > fitting;
-        const size_t room = fragmented ? BATCH_BYTES : open < fitting ? open : fitting;
+    while (*budget > 0 && may_send(forwarder)) {
+        const size_t room = next_frame_room(forwarder, fitting);
+        const bool fragmented = next_bytes(stream) > fitting;
         if (used > 0 && (fragmented || used + FORWARD_HEAD_BYTES + fitting > FRAMES_BYTES)) {
             dgraft_sender_flush(forwarder->sender);
             used = 0;
         }
-        if (!reserve_frames(stream)) {
-            break; /* until the timeout */
+        if (room == 0 || !reserve_frames(stream)) {
+            break; /* until an acknowledgement or the timeout */
         }
         uint8_t *bytes = stream->frames.bytes + used;
+        struct driver_command *command = stream->cursor;
         const struct dgraft_forward forward = pack(forwarder, bytes + FORWARD_HEAD_BYTES, room);
-        dgraft_forwarder_send_frame(forwarder, &header, &forward, bytes);
+        const struct frame_sent sent = dgraft_forwarder_send_frame(forwarder, &header, &forward, bytes);
+        for (; sent.fragmented && sent.taken != 0 && command != stream->cursor; command = command->next) {
+            command->in_fragments = command->in_fragments || stream->pipelines;
+        }
         used += FORWARD_HEAD_BYTES + forward.items_bytes;
         spend(forwarder, budget, forward.items_bytes);
     }

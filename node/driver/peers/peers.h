@@ -169,7 +169,8 @@ struct leader_watch {
     dgraft_time_ns heard_at_ns;
     dgraft_time_ns due_ns; /* from then on it is probed, unless it is heard before */
     dgraft_time_ns probed_at_ns;
-    dgraft_time_ns asked_at_ns; /* when commands were last forwarded to it */
+    dgraft_time_ns asked_at_ns;   /* when commands were last forwarded to it */
+    dgraft_time_ns refused_at_ns; /* when another datagram was reported as refused; 0: not since it was heard */
 };
 
 struct peers {
@@ -280,6 +281,8 @@ void dgraft_peers_report_addresses(const struct peers *peers, struct dgraft_memb
 void dgraft_peers_leader_overdue(struct peers *peers);
 /* Called before commands are forwarded: probes the leader if none were for a heartbeat interval. */
 void dgraft_peers_probe_ahead(struct peers *peers);
+/* Returns the round trip time to a peer, or a guess if the transport does not know it. */
+dgraft_time_ns dgraft_peers_trip_ns(const struct peers *peers, dgraft_node_id id);
 /* Notes the leader that the core follows; 0: none. */
 void dgraft_peers_follow_leader(struct peers *peers, dgraft_node_id leader);
 /* Notes a message that the core has stepped. */

@@ -6,7 +6,9 @@
  *   - The network refused some other datagram to the leader. Anybody can forge that, so it proves nothing.
  *
  * Hosts limit their reports, Linux to six in a row and then one a second. A host whose process ended a few seconds ago
- * may have only one left, so a probe also goes ahead of the first command that is forwarded after a pause.
+ * may have only one left, so a probe also goes ahead of the first command that is forwarded after a pause. On a busy
+ * node, the datagrams that are under way use up all six. So a report about one of them counts, too, if it quotes its
+ * unguessable bytes, and the leader then stays silent for a moment.
  *
  * A probe is repeated until it has a result, because a dying process may still receive it. A leader that is slow or
  * paused has an open port, and keeps its whole election timeout. core/election/leader_crash.c acts on the results. */
@@ -37,7 +39,16 @@ static dgraft_time_ns moment_ns(const struct peers *peers)
 static bool can_probe(const struct peers *peers)
 {
     const struct dgraft_driver_options *options = &peers->base->options;
-    return options->transport->ops->port_probe != NULL && options->core.lease_drift_ppm == 0;
+    return options->transport->ops->port_probe != NULL && options->core.lease_drift_ppm == 0 &&
+           !options->no_early_election;
+}
+
+dgraft_time_ns dgraft_peers_trip_ns(const struct peers *peers, dgraft_node_id id)
+{
+    const struct dgraft_transport *transport = peers->base->options.transport;
+    const dgraft_time_ns trip_ns =
+        transport->ops->peer_trip_ns != NULL ? transport->ops->peer_trip_ns(transport, id) : 0;
+    return trip_ns != 0 ? trip_ns : moment_ns(peers);
 }
 
 /* Ends the probe under way, because the leader lives. Its late reports no longer count. */
@@ -51,6 +62,7 @@ static void end_probe(struct peers *peers)
     watch->false_reports += watch->closed && watch->false_reports < FALSE_REPORTS_MAX;
     watch->closed = false;
     watch->probes = 0;
+    watch->refused_at_ns = 0;
 }
 
 void dgraft_peers_follow_leader(struct peers *peers, dgraft_node_id leader)
@@ -64,6 +76,14 @@ void dgraft_peers_follow_leader(struct peers *peers, dgraft_node_id leader)
                                        .round_ns = peers->base->options.core.heartbeat_interval_ns,
                                        .round_at_ns = peers->base->now_ns};
     }
+}
+
+/* Returns whether a report may have overtaken the leader's message that has just arrived. */
+static bool was_overtaken(const struct peers *peers)
+{
+    const struct leader_watch *watch = &peers->watch;
+    return watch->refused_at_ns != 0 && !watch->closed &&
+           peers->base->now_ns - watch->refused_at_ns < dgraft_peers_trip_ns(peers, watch->leader) / 2;
 }
 
 /* A leader begins a round at least once in its heartbeat interval. That interval may be longer than this node's, so it
@@ -80,7 +100,9 @@ static void hear_leader(struct peers *peers, uint64_t round)
         watch->round_at_ns = now_ns;
         watch->round = round;
     }
-    end_probe(peers);
+    if (!was_overtaken(peers)) {
+        end_probe(peers);
+    }
     watch->heard_at_ns = now_ns;
     watch->due_ns = later(watch->round_at_ns + watch->round_ns, now_ns) + slack_ns;
 }
@@ -124,7 +146,7 @@ void dgraft_peers_probe_ahead(struct peers *peers)
 
 /* Each false report makes probes rarer, so that a firewall that rejects them does not cause a pre-vote with every
  * heartbeat. After two election timeouts a voter has campaigned anyway, and a learner has nothing to gain. */
-dgraft_time_ns dgraft_peers_probe_at(const struct peers *peers)
+static dgraft_time_ns next_probe_at(const struct peers *peers)
 {
     const struct leader_watch *watch = &peers->watch;
     if (!watch->follows || watch->closed) {
@@ -135,6 +157,38 @@ dgraft_time_ns dgraft_peers_probe_at(const struct peers *peers)
         later(watch->due_ns, watch->probed_at_ns == 0 ? 0 : watch->probed_at_ns + (moment_ns(peers) << doublings));
     const dgraft_time_ns end_ns = watch->heard_at_ns + 2 * peers->base->options.core.election_timeout_ns;
     return later(at_ns, peers->base->now_ns) < end_ns ? at_ns : UINT64_MAX;
+}
+
+/* Returns when a refused datagram proves that the port is closed, unless the leader is heard before. */
+static dgraft_time_ns refusal_counts_at(const struct peers *peers)
+{
+    const struct leader_watch *watch = &peers->watch;
+    const bool waits = watch->follows && !watch->closed && watch->refused_at_ns != 0;
+    const dgraft_time_ns since_ns = later(watch->refused_at_ns, watch->heard_at_ns);
+    return waits ? since_ns + (moment_ns(peers) << 2 * watch->false_reports) : UINT64_MAX;
+}
+
+dgraft_time_ns dgraft_peers_probe_at(const struct peers *peers)
+{
+    return earlier(next_probe_at(peers), refusal_counts_at(peers));
+}
+
+/* A refused datagram must have reached the leader's host after the leader sent its last message. The two have then
+ * crossed on their way, or the datagram was sent after the leader was heard. */
+static void watch_datagrams(struct peers *peers)
+{
+    struct leader_watch *watch = &peers->watch;
+    struct dgraft_transport *transport = peers->base->options.transport;
+    const dgraft_time_ns now_ns = peers->base->now_ns;
+    if (transport->ops->port_watch == NULL) {
+        return;
+    }
+    const dgraft_time_ns sent_ns = transport->ops->port_watch(transport, watch->follows ? watch->leader : 0, now_ns);
+    if (sent_ns != 0 && watch->refused_at_ns == 0 &&
+        sent_ns + dgraft_peers_trip_ns(peers, watch->leader) / 4 * 5 + SLACK_MIN_NS >= watch->heard_at_ns) {
+        watch->refused_at_ns = now_ns;
+        watch->due_ns = 0;
+    }
 }
 
 bool dgraft_peers_leader_event(struct peers *peers, struct dgraft_event *event)
@@ -154,9 +208,11 @@ bool dgraft_peers_leader_event(struct peers *peers, struct dgraft_event *event)
         end_probe(peers);
         watch->due_ns = later(watch->round_at_ns + watch->round_ns, peers->base->now_ns) + SLACK_MIN_NS;
     }
-    if (peers->base->now_ns >= dgraft_peers_probe_at(peers)) {
+    watch_datagrams(peers);
+    if (peers->base->now_ns >= next_probe_at(peers)) {
         send_probe(peers);
     }
+    watch->closed = watch->closed || peers->base->now_ns >= refusal_counts_at(peers);
     if (watch->closed == was_closed) {
         return false;
     }

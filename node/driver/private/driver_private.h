@@ -96,6 +96,7 @@ struct driver_command {
     uint64_t offset;                 /* of its item in the stream */
     dgraft_time_ns requested_at_ns;  /* when it was last sent to a leader of version 0.1.1; 0: not to this one */
     bool unchecked;                  /* it names a session that was not applied here when it was sent */
+    bool in_fragments;               /* it was sent in fragments, to a leader that keeps early frames */
 };
 
 /* The layer above a node with the option `forward`, which keeps calls of its own. A driver that has one also forwards

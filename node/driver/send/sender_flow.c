@@ -20,6 +20,12 @@ static struct dgraft_fragments_stats fragments_stats(const struct sender *sender
     return stats;
 }
 
+static uint64_t fragments_lost(const struct sender *sender)
+{
+    const struct dgraft_fragments_stats stats = fragments_stats(sender);
+    return stats.pieces_overtaken - stats.pieces_reordered;
+}
+
 static bool fragments_under_way(const struct sender *sender, dgraft_node_id id)
 {
     const struct dgraft_transport *transport = sender->base->options.transport;
@@ -169,7 +175,7 @@ struct flow_choice dgraft_sender_flow_choose(struct sender *sender, const struct
 
 void dgraft_sender_flow_sent(struct sender *sender, dgraft_node_set receivers, const struct flow_sent *sent)
 {
-    const uint64_t overtaken = sent->fragmented ? fragments_stats(sender).pieces_overtaken : 0;
+    const uint64_t overtaken = sent->fragmented ? fragments_lost(sender) : 0;
     sender->flow.busy |= receivers;
     for (dgraft_node_set left = receivers; left != 0; left &= left - 1) {
         struct peer_flow *peer = &sender->flow.peers[dgraft_node_set_first(left)];
@@ -226,7 +232,7 @@ void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_
     if (peer->count == 0) {
         forget_flights(&sender->flow, message->from);
         /* A link that lost fragments would lose a burst of datagrams, too. */
-        if (peer->newest.fragmented && fragments_stats(sender).pieces_overtaken != peer->overtaken) {
+        if (peer->newest.fragmented && fragments_lost(sender) > peer->overtaken) {
             be_cautious(peer, bytes);
         }
     }

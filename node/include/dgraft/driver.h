@@ -372,6 +372,7 @@ struct dgraft_driver_options {
     struct dgraft_own_metrics metrics; /* optional */
     /* The members that should lead: see `leaders` in struct dgraft_node_options. Borrowed for the call. */
     const char *leaders;
+    bool no_early_election; /* see struct dgraft_node_options */
 };
 
 /* Opens directory and core. Returns CONFIG if the options cannot work, or what dgraft_storage_open, dgraft_config_check

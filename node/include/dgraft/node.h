@@ -118,6 +118,9 @@ struct dgraft_node_options {
      * with each attempt, until the member has led for a minute. The lists of both must agree, so give all members the
      * same. A leader that closes prefers the list, too. NULL: any voter. */
     const char *leaders;
+    /* Ignores reports that the leader's port is closed, so a crashed leader is replaced only after the election timeout.
+     * Set it on all members if a firewall rejects datagrams while it reloads. */
+    bool no_early_election;
 };
 
 /* Makes a directory for node `id` of a new cluster: parses `members` ("1=HOST:PORT,2=HOST:PORT,..."), draws a random

@@ -236,6 +236,10 @@ struct dgraft_replica_options {
     /* The state is saved when the commands take this many MiB on the disk, and at least as much as the last saved state.
      * 0: 64. */
     unsigned save_after_mib;
+
+    /* Ignores reports that the leader's port is closed, so a crashed leader is replaced only after the election timeout.
+     * Set it on all members if a firewall rejects datagrams while it reloads. */
+    bool no_early_election;
 };
 
 /* Opens this member, and creates its directory at the first start. Returns NULL on failure, and writes a sentence with

@@ -22,7 +22,7 @@ struct dgraft_replica_sizes {
 
 /* clang-format off */
 static const struct dgraft_replica_sizes dgraft_replica_header_sizes = {
-    offsetof(struct dgraft_replica_options, save_after_mib) + sizeof(unsigned),
+    offsetof(struct dgraft_replica_options, no_early_election) + sizeof(bool),
     offsetof(struct dgraft_replica_result, reply_size) + sizeof(size_t),
     offsetof(struct dgraft_replica_status, stands_in) + sizeof(bool),
     offsetof(struct dgraft_replica_call, local) + sizeof(bool),

@@ -1,5 +1,6 @@
 /* Probes of a peer's port, with the kernel's own reports over loopback. */
 #include "udp_ends.h"
+#include "udp_parts.h"
 
 #include <dgraft/sealing.h>
 
@@ -76,5 +77,65 @@ Test(udp_port, is_only_suspect_if_the_report_does_not_quote_the_current_probe)
     one->ops->port_probe(one, 0);
     cr_assert_eq(send_bytes(one, 2, probe, sizeof probe, 0), DGRAFT_OK);
     cr_assert_eq(next_report(one), DGRAFT_PORT_SUSPECT, "the probe has ended");
+    one->ops->close(one);
+}
+
+/* Returns a transport that watches its peer 2 from time 100 on. That port is closed. */
+static struct dgraft_transport *open_watching(const char *listen, const struct dgraft_key *key)
+{
+    struct dgraft_transport *one = open_end(listen, key);
+    struct dgraft_transport *two = open_end(listen, key);
+    add_peer(one, 2, two);
+    one->ops->flush(one);
+    two->ops->close(two);
+    cr_assert_eq(one->ops->port_watch(one, 2, 100), 0);
+    return one;
+}
+
+static dgraft_time_ns send_refused(struct dgraft_transport *transport, dgraft_time_ns next_ns)
+{
+    uint8_t frame[80] = "dgrf and what anybody can guess";
+    cr_assert_eq(send_bytes(transport, 2, frame, sizeof frame, 0), DGRAFT_OK);
+    receive_something(transport);
+    return transport->ops->port_watch(transport, 2, next_ns);
+}
+
+Test(udp_port, a_report_about_any_sealed_datagram_counts)
+{
+    const struct dgraft_key key = {.kind = DGRAFT_KEY_CLUSTER, .bytes = "of this test"};
+    struct dgraft_transport *one = open_watching("[::1]:0", &key);
+    cr_assert_eq(send_refused(one, 200), 100);
+    cr_assert_eq(send_refused(one, 300), 200);
+    cr_assert_eq(one->ops->port_watch(one, 2, 400), 0);
+    one->ops->close(one);
+}
+
+Test(udp_port, without_a_key_only_a_marker_counts_and_only_a_busy_node_sends_one)
+{
+    struct dgraft_transport *one = open_watching("127.0.0.1:0", NULL);
+    for (dgraft_time_ns next_ns = 200; next_ns <= 1000; next_ns += 100) {
+        cr_assert_eq(send_refused(one, next_ns), 0);
+    }
+    for (unsigned i = 0; i < 12; i++) {
+        cr_assert_eq(send_refused(one, 1000), i > 0 && i % 3 == 0 ? 1000 : 0, "datagram %u", i);
+    }
+    one->ops->close(one);
+}
+
+Test(udp_port, a_report_must_quote_the_encrypted_bytes_and_counts_once)
+{
+    uint8_t sealed[UDP_QUOTED_BYTES] = "dgsl, then 28 predictable bytes:secret";
+    struct dgraft_transport *one = open_watching("127.0.0.1:0", NULL);
+    struct dgraft_udp *udp = dgraft_udp_of(one);
+    cr_assert_eq(send_bytes(one, 2, sealed, sizeof sealed, 0), DGRAFT_OK);
+    dgraft_udp_watch_refused(udp, 2, sealed, sizeof sealed - 1);
+    dgraft_udp_watch_refused(udp, 3, sealed, sizeof sealed);
+    sealed[39] ^= 1;
+    dgraft_udp_watch_refused(udp, 2, sealed, sizeof sealed);
+    sealed[39] ^= 1;
+    for (unsigned i = 0; i < 3; i++) {
+        cr_assert_eq(one->ops->port_watch(one, 2, 200), i == 1 ? 100 : 0);
+        dgraft_udp_watch_refused(udp, 2, sealed, sizeof sealed);
+    }
     one->ops->close(one);
 }

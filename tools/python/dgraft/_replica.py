@@ -65,7 +65,7 @@ class Replica(Generic[S]):
                  directory_lost: bool = False, admin: bool | None = None,
                  leader_changed: Callable[[int], object] | None = None, first_start_ms: int = 60000,
                  election_timeout_ms: int = 300, flight_path: Path | None = None, keep_log_seconds: int = 0,
-                 leaders: str | None = None, save_after_mib: int = 64) -> None:
+                 leaders: str | None = None, save_after_mib: int = 64, no_early_election: bool = False) -> None:
         self._machine = Machine(state, leader_changed)
         self._options = c.Options(
             directory=string('directory', directory), members=string('members', members), id=unsigned('id', id),
@@ -74,7 +74,7 @@ class Replica(Generic[S]):
             first_start_ms=unsigned('first_start_ms', first_start_ms), flight_path=string('flight_path', flight_path),
             election_timeout_ms=unsigned('election_timeout_ms', election_timeout_ms),
             keep_log_seconds=unsigned('keep_log_seconds', keep_log_seconds), leaders=string('leaders', leaders),
-            save_after_mib=unsigned('save_after_mib', save_after_mib))
+            save_after_mib=unsigned('save_after_mib', save_after_mib), no_early_election=no_early_election)
         self._cancel_start = ctypes.c_int(0)
         self._unused = threading.Lock()
         self._handle: int | None = None  # stays valid after closing: the library then refuses calls

@@ -40,7 +40,8 @@ class Options(Structure):
                 ('election_timeout_ms', c_uint), ('leader_changed', LeaderChanged), ('admin', c_int),
                 ('flight_path', c_char_p), ('digest', Digest), ('version', c_uint), ('keep_log_seconds', c_uint),
                 ('commit', Commit), ('bookmark', c_char_p), ('freeze', Freeze), ('load_from', LoadFrom),
-                ('clear', Clear), ('leaders', c_char_p), ('cancel_start', POINTER(c_int)), ('save_after_mib', c_uint)]
+                ('clear', Clear), ('leaders', c_char_p), ('cancel_start', POINTER(c_int)), ('save_after_mib', c_uint),
+                ('no_early_election', c_bool)]
 
 
 class Result(Structure):

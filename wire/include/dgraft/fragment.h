@@ -83,6 +83,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_fragments_send(struct dgraft_fragments
  * overtake them. */
 bool dgraft_fragments_under_way(struct dgraft_fragments *fragments, const struct dgraft_address *address);
 
+/* Returns whether another message to this address would have to wait until an earlier one has arrived. */
+bool dgraft_fragments_would_queue(struct dgraft_fragments *fragments, const struct dgraft_address *address);
+
 /* Returns when this address last acknowledged a piece; 0 if no messages to it are under way. */
 dgraft_time_ns dgraft_fragments_advanced_at(struct dgraft_fragments *fragments, const struct dgraft_address *address);
 
@@ -114,6 +117,7 @@ struct dgraft_fragments_stats {
     size_t incoming_bytes;
     size_t outgoing_bytes;
     uint64_t pieces_overtaken; /* regarded as lost because later ones arrived; timeouts do not count */
+    uint64_t pieces_reordered; /* those of them that arrived after all */
 };
 void dgraft_fragments_stats(const struct dgraft_fragments *fragments, struct dgraft_fragments_stats *stats);
 

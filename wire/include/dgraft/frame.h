@@ -98,7 +98,7 @@ struct dgraft_extras {
 
 enum dgraft_forward_state {
     DGRAFT_FORWARD_APPENDED = 1,
-    DGRAFT_FORWARD_GAP = 2, /* later items were dropped, because those at `offset` are missing: send them again */
+    DGRAFT_FORWARD_GAP = 2, /* later items have arrived, but those at `offset` are missing: send them again */
     DGRAFT_FORWARD_BUSY = 3 /* the leader cannot append the item at `offset` now */
 };
 
@@ -111,8 +111,12 @@ struct dgraft_forward {
     uint64_t after;       /* FORWARD: the end of the item that must be appended before the first; 0: none */
     const uint8_t *items; /* FORWARD: view */
     uint32_t items_bytes;
-    uint32_t state; /* FORWARD_ACK: enum dgraft_forward_state */
+    uint32_t state;   /* FORWARD_ACK: enum dgraft_forward_state */
+    bool keeps_early; /* FORWARD_ACK: the leader keeps frames that come early; false unless the member has asked */
 };
+
+/* A member sets this bit in `sent_at_ns` to ask for `keeps_early`. A leader of version 0.2 only repeats it. */
+#define DGRAFT_FORWARD_ASKS (UINT64_C(1) << 63)
 
 /* An item begins with 4 bytes for the payload's size, 2 for the kind and 2 for the tag. The payload follows, padded to
  * 8: that of a SESSION entry, or a command with the head of its session (session_entry.h). */

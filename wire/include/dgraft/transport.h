@@ -151,6 +151,12 @@ struct dgraft_transport_ops {
     /* As peer_add, for an address that stands in for the peer's own: its name is still looked up, for `unresolved`.
      * NULL: peer_add is used. */
     enum dgraft_status (*peer_divert)(struct dgraft_transport *transport, dgraft_node_id id, const char *text);
+    /* Returns the round trip time to a peer; 0: unknown. May be NULL. */
+    dgraft_time_ns (*peer_trip_ns)(const struct dgraft_transport *transport, dgraft_node_id id);
+    /* Watches for reports of a closed port about any datagram to this peer; id 0: to none. Datagrams count as sent at
+     * `now_ns` until the next call. Returns that time for the newest one whose unguessable bytes a report has quoted
+     * since the last call; 0: none. NULL: only reports about probes count. */
+    dgraft_time_ns (*port_watch)(struct dgraft_transport *transport, dgraft_node_id id, dgraft_time_ns now_ns);
 };
 
 /* Writes an address as text, for messages to people. */

@@ -16,6 +16,7 @@ static struct port {
     unsigned lost;                   /* so many further probes have no result */
     enum dgraft_port_report outcome; /* of the others; NO_NEWS: CLOSED if the peer is down */
     enum dgraft_port_report report;
+    dgraft_time_ns refused_ns;
 } ports[RIG_NODES + 1];
 
 static struct port *port_of(const struct dgraft_transport *transport)
@@ -48,12 +49,21 @@ static enum dgraft_port_report port_report(struct dgraft_transport *transport, d
     return report;
 }
 
+static dgraft_time_ns port_watch(struct dgraft_transport *transport, dgraft_node_id id, dgraft_time_ns now_ns)
+{
+    (void)id, (void)now_ns;
+    const dgraft_time_ns refused_ns = port_of(transport)->refused_ns;
+    port_of(transport)->refused_ns = 0;
+    return refused_ns;
+}
+
 static void start(void)
 {
     rig_start_all(&cluster);
     ops = *cluster.nodes[1].transport->ops;
     ops.port_probe = port_probe;
     ops.port_report = port_report;
+    ops.port_watch = port_watch;
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
         cluster.nodes[id].transport->ops = &ops;
     }
@@ -210,6 +220,58 @@ Test(leader_crash, nothing_is_probed_with_leases)
     }
     start();
     rig_kill(&cluster, leader, NULL, NULL);
+    cr_assert_not(replaced_within(100));
+    cr_assert_eq(ports[first].probes, 0u);
+}
+
+/* Reports a datagram of this age to both followers. The host has no report left for their probes. */
+static void refuse_datagrams(uint64_t age_ms)
+{
+    ports[first].lost = ports[second].lost = 1000;
+    ports[first].refused_ns = ports[second].refused_ns = cluster.now_ns - age_ms * RIG_MS;
+}
+
+Test(leader_crash, a_report_about_a_recent_datagram_is_enough)
+{
+    start();
+    rig_kill(&cluster, leader, NULL, NULL);
+    rig_run(&cluster, 1);
+    refuse_datagrams(60);
+    cr_assert_not(replaced_within(30), "the leader was heard since");
+    refuse_datagrams(31);
+    cr_assert(replaced_within(20));
+}
+
+Test(leader_crash, a_message_that_the_report_has_overtaken_does_not_cancel_it)
+{
+    start();
+    rig_kill(&cluster, leader, NULL, NULL);
+    refuse_datagrams(0);
+    rig_run(&cluster, 2);
+    const struct dgraft_message last = {.type = DGRAFT_MESSAGE_APPEND, .from = leader, .term = term};
+    dgraft_peers_watch_message(&cluster.nodes[first].driver->peers, &last);
+    cr_assert(replaced_within(20));
+}
+
+Test(leader_crash, an_answer_cancels_a_report_about_a_datagram)
+{
+    start();
+    ports[first].outcome = DGRAFT_PORT_OPEN;
+    ports[first].refused_ns = cluster.now_ns;
+    for (unsigned ms = 0; ms < 100; ms++) {
+        rig_run(&cluster, 1);
+        cr_assert_eq(rig_status(&cluster, first).core.leader, leader);
+    }
+}
+
+Test(leader_crash, an_option_turns_the_early_election_off)
+{
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        cluster.nodes[id].options.no_early_election = true;
+    }
+    start();
+    rig_kill(&cluster, leader, NULL, NULL);
+    refuse_datagrams(0);
     cr_assert_not(replaced_within(100));
     cr_assert_eq(ports[first].probes, 0u);
 }
