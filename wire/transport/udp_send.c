@@ -377,6 +377,7 @@ static void watch_datagram(struct dgraft_udp *udp, const struct dgraft_outgoing 
         const struct iovec piece = {.iov_base = marker, .iov_len = sizeof marker};
         struct receivers list = {.count = 0};
         receivers_add(udp, &list, &udp->peers[udp->watch.id - 1]);
+        udp->out.open_count = 0; /* in a capture on this host, segments of one message look like one datagram */
         queue(udp, &(struct dgraft_pieces){.items = &piece, .count = 1}, sizeof marker, true, &list);
     }
 }
