@@ -286,7 +286,8 @@ Test(scrub, finds_nothing_where_nothing_is_damaged)
         static uint8_t bytes[RIG_PAYLOAD];
         static struct iovec piece = {bytes, 500};
         rig_commit(&cluster, 3);
-        if (i % 5 == 4) { /* what a leader writes alone is overwritten later */
+        if (i % 5 == 4) {          /* what a leader writes alone is overwritten later */
+            cluster.lose_of_8 = 0; /* its successor has one follower, and steps down if that is not heard */
             cluster.cut = dgraft_node_set_of(leader);
             lost[i] = (struct dgraft_proposal){
                 .pieces = &piece, .piece_count = 1, .answered = on_answered, .released = on_released};
