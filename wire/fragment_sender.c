@@ -73,6 +73,7 @@ static struct outgoing *active_message(const struct dgraft_lane *lane, uint32_t 
 {
     struct outgoing *message = lane->first;
     for (uint32_t i = 0; i < place; i++) {
+        assert(message != NULL);
         message = message->next;
     }
     return message;
@@ -210,6 +211,7 @@ static void send_window(struct dgraft_fragments *fragments, struct dgraft_lane *
         struct outgoing *message = active_message(lane, first);
         more = false;
         for (uint32_t i = 0; i < active && !more; i++) {
+            assert(message != NULL); /* the lane has at least `active` messages */
             size_t space = sendable_now(fragments, lane, now_ns);
             if (active > 1 && space > turn) {
                 space = turn;
