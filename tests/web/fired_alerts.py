@@ -5,7 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from web_cluster import get
+from web_cluster import get, until
 
 RULES = Path(__file__).resolve().parents[2] / "tools/prometheus/dgraft.rules.yml"
 OF_THE_MACHINE = {"DiskFilling", "SlowSyncs", "SlowCommits"}  # true or not, whatever a test stages
@@ -26,6 +26,21 @@ def scrape(targets):
         for name, labels, value in re.findall(r"^(\w+)(?:\{(.*)\})? (\S+)$", text, re.M):
             samples[f"{name}{{{own}{',' if labels else ''}{labels}}}"] = float(value)
     return samples
+
+
+def scrape_settled(targets):
+    """As scrape, but counts the entries that are on their way as arrived, once they have. `fired` would take them for
+    a lag that lasts."""
+    first = scrape(targets)
+    for series in first:
+        if series.startswith("dgraft_applied_index{"):
+            committed = first[series.replace("applied", "commit")]
+            until(f"{series} to catch up", lambda: scrape(targets)[series] >= committed)
+            first[series] = committed
+        elif series.startswith("dgraft_peer_lag_entries{") and first[series] > 0:
+            until(f"{series} to fall", lambda: scrape(targets).get(series, 0) < first[series])
+            first[series] = 0
+    return first
 
 
 def values_of(series, scrapes):

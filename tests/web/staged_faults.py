@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 
-from fired_alerts import fired, scrape
+from fired_alerts import fired, scrape, scrape_settled
 from web_cluster import HOST, RAFTCTL, RAFTD, Cluster, get, state, until
 
 
@@ -53,10 +53,10 @@ class Stage(Cluster):
             (self.directory / f"n{n}.{fault}").touch()
         self.run("put", "a", "b", "-t", "1")
 
-    def alerts(self, scrapes=(), between=lambda: None, cluster="demo"):
-        first = scrape(self.http)
+    def alerts(self, scrapes=(), between=lambda: None, cluster="demo", sample=scrape_settled):
+        first = sample(self.http)
         between()
-        alerts = fired([*scrapes, first, scrape(self.http)], self.directory / "rules.yml")
+        alerts = fired([*scrapes, first, sample(self.http)], self.directory / "rules.yml")
         assert all(named == cluster for _, named in alerts), alerts
         return {name for name, _ in alerts}
 
@@ -70,7 +70,7 @@ class Stage(Cluster):
               lambda: re.findall(r'cause="(\w+)"} 1', get(self.at[n], "/metrics").text) == [cause])
         assert (get(self.at[n], "/health").status, get(self.at[n], "/live").status) == (503, live)
         assert self.run("status", "--node", str(n)).returncode == 1
-        found = until(f"the alerts {alerts}", lambda: (found := self.alerts()) >= alerts and found)
+        found = until(f"the alerts {alerts}", lambda: (found := self.alerts(sample=scrape)) >= alerts and found)
         assert writes != "work" or not found & {"NoLeader", "NoCommits", "WritesStopped"}, found
         return f"{n}: 503", live, status, words, cause, found
 
