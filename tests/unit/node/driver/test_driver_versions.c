@@ -99,6 +99,12 @@ Test(versions, rise_only_as_far_as_every_member_understands_and_never_fall)
 {
     start(0, 2);
     cr_assert_eq(applied_version[3], 1);
+    while (rig_lead(&cluster) == 3) { /* it would refuse without asking the others */
+        rig_kill(&cluster, 3, NULL, NULL);
+        rig_run(&cluster, 2000);
+        cr_assert_eq(start_third(2), DGRAFT_OK);
+        rig_run(&cluster, 2000);
+    }
     cr_assert_eq(rig_status(&cluster, 1).versions[2], 2);
     cr_assert_eq(upgrade(3).reason, DGRAFT_OUTCOME_INVALID);
     cr_assert_eq(upgrade(2).fate, DGRAFT_PROPOSAL_COMMITTED);
