@@ -23,7 +23,7 @@ struct early_frames {
     struct early_frame *items; /* in ascending order of `after` */
     uint32_t count;
     size_t bytes;
-    dgraft_time_ns due_ns; /* no deadline is earlier; 0: there is none */
+    dgraft_time_ns due_ns; /* at most the earliest deadline, or 0 */
 };
 
 /* Keeps a copy of a frame, in place of any with the same `after`. Returns false if there is no space. */

@@ -164,7 +164,7 @@ struct dgraft_replica_options {
      * `members`, at most 300 is used. */
     unsigned election_timeout_ms;
 
-    /* Is called when the leader changes; 0: there is none. It may make calls that do not wait. If leaders change
+    /* Receives the new leader, or 0 if there is none. It may make calls that do not wait. If leaders change
      * quickly, it receives only the newest. When this member is elected, it receives 0 until all commands that were done
      * before are applied here; the status does not wait for that. It is called again for each new term of this member,
      * perhaps without another call between. NULL: not needed. */
@@ -200,7 +200,7 @@ struct dgraft_replica_options {
     /* Ends a transaction of a state on a disk. It is called after up to 256 calls of `apply`, and after each `load`.
      * Store their effects and the DGRAFT_REPLICA_BOOKMARK_BYTES at `bookmark`, together or not at all; no sync is needed.
      * Until it returns, those commands do not end, and no function but `apply` receives the state. If it fails, call
-     * dgraft_replica_state_lost. NULL: each start builds the state anew.
+     * dgraft_replica_state_lost. NULL: each start rebuilds the state.
      *
      * If commands can be applied twice, you may store an older bookmark than the state's. A retry may then get the second
      * result, and a local read see the state in between. If it is older than the last save, a start loads that. */
