@@ -365,7 +365,8 @@ static struct dgraft_flow lose_the_only_one(dgraft_time_ns trip_ns, struct dgraf
     for (int i = 0; i < 30; i++) {
         dgraft_flow_measured(&flow, &bounds, flow.next_order++, trip_ns);
     }
-    while (flow.window_bytes >= 2 * UNIT) {
+    for (int losses = 0; flow.window_bytes >= 2 * UNIT; losses++) {
+        cr_assert_lt(losses, 1000, "the window does not shrink");
         dgraft_flow_lost(&flow, &bounds, flow.next_order++);
     }
     dgraft_flow_lost(&flow, &bounds, flow.next_order++);
