@@ -19,6 +19,12 @@ static const char *restore_fault(const struct dgraft_replica_options *options,
     if (fault == NULL && options->save == NULL) {
         return "a restored member begins with a saved state, and the program has no `save` and `load`: set both";
     }
+    if (fault == NULL && source != NULL && source->from_state) {
+        return source->path != NULL || source->state_only
+                   ? "`from_state` takes no other field of the source: clear them"
+               : options->digest == NULL ? "`from_state` needs `digest`, to compare the members: set it"
+                                         : NULL;
+    }
     if (fault == NULL && (source == NULL || source->path == NULL || source->path[0] == 0)) {
         return "there is nothing to restore from: set the source's `path` to a backup or a member's directory";
     }
@@ -55,22 +61,18 @@ static uint64_t compute_digest(void *replica, uint32_t version)
     return dgraft_replica_call_digest(replica, version);
 }
 
-static bool restore_directory(struct dgraft_replica *replica, const struct dgraft_replica_source *source,
-                              struct dgraft_why *why)
+/* Fills the program's state, and the fields of `what` that say where it comes from. */
+static bool load_source(struct dgraft_replica *replica, const struct dgraft_replica_source *source,
+                        struct dgraft_restore *what, struct dgraft_why *why)
 {
-    const struct dgraft_replica_options *options = &replica->program;
-    struct dgraft_state_machine machine = dgraft_replica_machine(replica);
-    machine.apply = apply_command;
-    machine.apply_durably = NULL;
-    machine.digest = options->digest != NULL ? compute_digest : NULL;
     struct dgraft_fs *fs = dgraft_fs_posix();
     const struct dgraft_stored_source files = {.path = source->path,
                                                .backup = source->backup,
                                                .last_index = source->last_index,
                                                .last_time_ns = source->last_time_ns};
     struct dgraft_stored_state state;
-    if (dgraft_program_admit(fs, source->path, options->program, why) != DGRAFT_OK ||
-        dgraft_stored_state_load_to(fs, &files, &machine, &state, why) != DGRAFT_OK) {
+    if (dgraft_program_admit(fs, source->path, what->program, why) != DGRAFT_OK ||
+        dgraft_stored_state_load_to(fs, &files, what->machine, &state, why) != DGRAFT_OK) {
         return false;
     }
     commit(replica);
@@ -83,21 +85,36 @@ static bool restore_directory(struct dgraft_replica *replica, const struct dgraf
             return false;
         }
     }
-    const struct dgraft_restore what = {.directory = options->directory,
-                                        .cluster = REPLICA_CLUSTER,
-                                        .members = options->members != NULL ? options->members : "1=" REPLICA_NOWHERE,
-                                        .node = replica->id,
-                                        .machine = &machine,
-                                        .origin = dgraft_restore_origin(&state.summary, &state.applied),
-                                        .program = options->program,
-                                        .version = state.version,
-                                        .continues =
-                                            source->continue_log ? state.end : (struct dgraft_log_point){{0, 0}, 0},
-                                        .skip = source->skip};
-    if (dgraft_restore(&what, why) != DGRAFT_OK) {
+    what->origin = dgraft_restore_origin(&state.summary, &state.applied);
+    what->version = state.version;
+    what->continues = source->continue_log ? state.end : (struct dgraft_log_point){{0, 0}, 0};
+    what->skip = source->skip;
+    return !atomic_load(&replica->lost);
+}
+
+static bool restore_directory(struct dgraft_replica *replica, const struct dgraft_replica_source *source,
+                              struct dgraft_why *why)
+{
+    const struct dgraft_replica_options *options = &replica->program;
+    struct dgraft_state_machine machine = dgraft_replica_machine(replica);
+    machine.apply = apply_command;
+    machine.apply_durably = NULL;
+    machine.digest = options->digest != NULL ? compute_digest : NULL;
+    struct dgraft_restore what = {.directory = options->directory,
+                                  .cluster = REPLICA_CLUSTER,
+                                  .members = options->members != NULL ? options->members : "1=" REPLICA_NOWHERE,
+                                  .node = replica->id,
+                                  .machine = &machine,
+                                  .program = options->program};
+    if (source->from_state) {
+        what.fingerprint = compute_digest(replica, 1);
+        what.origin = what.fingerprint << 1 | 1;
+        return dgraft_restore(&what, why) == DGRAFT_OK;
+    }
+    if (!load_source(replica, source, &what, why) || (!source->state_only && dgraft_restore(&what, why) != DGRAFT_OK)) {
         return false;
     }
-    if (!source->continue_log) {
+    if (!source->continue_log && !source->state_only) {
         dgraft_replica_log(replica, RESTORE_RENUMBERS_TEXT "set `continue_log`");
     }
     return true;

@@ -548,6 +548,10 @@ struct dgraft_replica_source {
     /* Set this: the new cluster then continues the indexes, terms and log time after the last entry in the files, even
      * if it goes back to an earlier state. Otherwise it counts from the beginning, and `log` gets a warning. */
     bool continue_log;
+    /* Instead of all the above: the cluster begins with `options->state` as it is, for data that was never replicated.
+     * It needs `digest`, by which members with different states refuse each other. */
+    bool from_state;
+    bool state_only; /* fills `options->state`, and makes no directory: for an export */
 };
 
 /* Makes `options->directory`, which must be missing or empty, for a member of a new cluster that begins with an old

@@ -27,7 +27,7 @@ static const struct dgraft_replica_sizes dgraft_replica_header_sizes = {
     offsetof(struct dgraft_replica_status, stands_in) + sizeof(bool),
     offsetof(struct dgraft_replica_call, local) + sizeof(bool),
     offsetof(struct dgraft_replica_context, version) + sizeof(unsigned),
-    offsetof(struct dgraft_replica_source, continue_log) + sizeof(bool),
+    offsetof(struct dgraft_replica_source, state_only) + sizeof(bool),
     offsetof(struct dgraft_replica_command, version) + sizeof(unsigned),
     offsetof(struct dgraft_replica_check_options, same_rounding) + sizeof(bool),
     offsetof(struct dgraft_replica_check_report, why) + DGRAFT_REPLICA_WHY_BYTES};

@@ -74,7 +74,8 @@ class Context(Structure):
 
 class Source(Structure):
     _fields_ = [('path', c_char_p), ('accept_loss', c_bool), ('last_index', c_uint64), ('last_time_ns', c_uint64),
-                ('backup', c_char_p), ('skip', c_uint64), ('continue_log', c_bool)]
+                ('backup', c_char_p), ('skip', c_uint64), ('continue_log', c_bool), ('from_state', c_bool),
+                ('state_only', c_bool)]
 
 
 class Command(Structure):
