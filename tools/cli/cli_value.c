@@ -3,6 +3,8 @@
 
 #include "cli_escape.h"
 #include "cli_nearest.h"
+#include "cli_number.h"
+#include "cli_when.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -93,4 +95,24 @@ size_t cli_value_choice(const struct argp_state *state, const char *name, const 
     cli_misuse(state, "%s wants %s, not '%s'%s", name, all, cli_escape_text(text, escaped, sizeof escaped),
                cli_nearest(text, choices, count, "", nearest));
     return 0;
+}
+
+void cli_value_point(const struct argp_state *state, const char *text, uint64_t *index, uint64_t *time_ns)
+{
+    struct cli_when when;
+    char escaped[80];
+    if (*index != 0 || *time_ns != 0) {
+        argp_error(state, "give --to only once");
+    }
+    if (cli_number(text, 1, INT64_MAX, index)) {
+        return;
+    }
+    if (!cli_when_parse(text, cli_when_now_ns(), &when)) {
+        argp_error(state, "--to wants an index from 1 on, or a time such as " CLI_WHEN_FORMS "; not '%s'",
+                   cli_escape_text(text, escaped, sizeof escaped));
+        return;
+    }
+    /* A mistake "at 10:02" must be left out. A time with a fraction was copied from an entry, which is to be kept. */
+    const uint64_t last_ns = when.last_ns - when.first_ns < 500 * CLI_MILLISECOND_NS ? when.last_ns : when.first_ns;
+    *time_ns = last_ns != 0 ? last_ns : 1;
 }

@@ -1,14 +1,11 @@
 #include "point_options.h"
 
-#include <cli_escape.h>
-#include <cli_number.h>
 #include <cli_rfc3339.h>
+#include <cli_value.h>
 #include <cli_when.h>
 #include <input_files.h>
 #include <inttypes.h>
 #include <stdio.h>
-
-#define SECOND_NS UINT64_C(1000000000)
 
 enum { OPTION_TO = 512, OPTION_BACKUP };
 
@@ -21,32 +18,12 @@ static const struct argp_option options[] = {
     {0},
 };
 
-static void parse_limit(const char *argument, struct dgraft_stored_source *source, const struct argp_state *state)
-{
-    struct cli_when when;
-    char escaped[80];
-    if (source->last_index != 0 || source->last_time_ns != 0) {
-        argp_error(state, "give --to only once");
-    }
-    if (cli_number(argument, 1, INT64_MAX, &source->last_index)) {
-        return;
-    }
-    if (!cli_when_parse(argument, cli_when_now_ns(), &when)) {
-        argp_error(state, "--to wants an index from 1 on, or a time such as " CLI_WHEN_FORMS "; not '%s'",
-                   cli_escape_text(argument, escaped, sizeof escaped));
-        return;
-    }
-    /* A mistake "at 10:02" must be left out. A time with a fraction was copied from an entry, which is to be kept. */
-    const uint64_t time_ns = when.last_ns - when.first_ns < SECOND_NS / 2 ? when.last_ns : when.first_ns;
-    source->last_time_ns = time_ns != 0 ? time_ns : 1;
-}
-
 static error_t parse(int key, char *argument, struct argp_state *state)
 {
     struct dgraft_stored_source *source = state->input;
     switch (key) {
     case OPTION_TO:
-        parse_limit(argument, source, state);
+        cli_value_point(state, argument, &source->last_index, &source->last_time_ns);
         return 0;
     case OPTION_BACKUP:
         source->backup = argument;
