@@ -3,16 +3,16 @@
 
 # To build library and tools.
 DGRAFT_BUILD_PACKAGES=(gcc libc6-dev make cmake pkg-config libxxhash-dev libisal-dev libsodium-dev libssl-dev libjansson-dev libpcap-dev libnng-dev uthash-dev
-    libmicrohttpd-dev libarchive-dev zlib1g-dev)
+    libmicrohttpd-dev libarchive-dev zlib1g-dev libsqlite3-dev)
 
 # To make Debian packages, besides.
 DGRAFT_PACKAGING_PACKAGES=(dpkg-dev file python3)
 
 # To test, besides: Criterion, a C++ compiler for the headers, clang with libFuzzer, the formatter, linters, nm and size,
-# Python and pip; Wireshark without its windows, ip, nft, jq, xz, bzip2 and zstd; SQLite and libuv for examples.
+# Python and pip; Wireshark without its windows, ip, nft, jq, xz, bzip2 and zstd; SQLite's shell; libuv for an example.
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_TEST_PACKAGES=("${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev g++ clang libclang-rt-dev clang-format-19 clang-tidy cppcheck binutils python3 ccache
-    ninja-build shellcheck flake8 mypy tshark iproute2 nftables jq xz-utils bzip2 zstd libsqlite3-dev libuv1-dev
+    ninja-build shellcheck flake8 mypy tshark iproute2 nftables jq xz-utils bzip2 zstd sqlite3 libuv1-dev
     python3-venv python3-pip python3-setuptools python3-wheel)
 
 # To fuzz: clang with libFuzzer in place of gcc, which comes first above, and llvm for the names in stack traces.
@@ -26,6 +26,10 @@ command -v cargo >/dev/null || DGRAFT_LIBRARY_PACKAGES+=(cargo)
 # Only for `tests/run web`, one of the slower kinds.
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_WEB_PACKAGES=(chromium prometheus)
+
+# Only for `tests/run sqlite-long`.
+# shellcheck disable=SC2034 # used by tests/run
+DGRAFT_SQLITE_PACKAGES=(python3-django gunicorn subversion)
 
 # Only for `tests/run packages`, and for `tests/run debian`.
 # shellcheck disable=SC2034 # used by tests/run

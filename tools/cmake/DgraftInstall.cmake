@@ -1,6 +1,6 @@
 # What `cmake --install` puts where: headers, libraries, raftd and raftctl, and what CMake and pkg-config need to find
 # them. Each library has its own set of targets, so that a user of the core or the shared library needs none of the
-# archive's dependencies. The components `library`, `dev` and `tools` become packages.
+# archive's dependencies. The components `library`, `dev`, `tools` and `sqlite` become packages.
 #
 # The archives carry no flags of ours: warnings are the objects' own affair, and sanitizers stay in the build tree.
 include(CMakePackageConfigHelpers)
@@ -38,6 +38,11 @@ if(TARGET raftd AND TARGET raftctl AND (DGRAFT_TOOLS OR DGRAFT_TESTS)) # fuzzing
     install(TARGETS raftd raftctl RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}" COMPONENT tools)
     install(FILES "${PROJECT_SOURCE_DIR}/tools/prometheus/dgraft.rules.yml" DESTINATION "${CMAKE_INSTALL_DATADIR}/dgraft"
             COMPONENT tools)
+    if(TARGET dgraft_sqlite)
+        install(TARGETS dgraft-sqlite dgraft_sqlite dgraft_sqlite_preload COMPONENT sqlite)
+        install(DIRECTORY "${PROJECT_SOURCE_DIR}/tools/sqlite/include/dgraft" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
+                COMPONENT sqlite)
+    endif()
 endif()
 
 set(config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/dgraft")

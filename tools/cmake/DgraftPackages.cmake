@@ -57,4 +57,16 @@ ${about}
 This package has raftd, a key-value server, with a systemd unit; and raftctl,
 which operates any dgraft cluster and reads its files.")
 
+if(TARGET dgraft_sqlite)
+    list(APPEND CPACK_COMPONENTS_ALL sqlite)
+endif()
+set(CPACK_DEBIAN_SQLITE_PACKAGE_NAME dgraft-sqlite)
+set(CPACK_DEBIAN_SQLITE_PACKAGE_SECTION database)
+set(CPACK_DEBIAN_SQLITE_PACKAGE_RECOMMENDS "dgraft-tools, sqlite3")
+set(CPACK_DEBIAN_SQLITE_PACKAGE_CONTROL_EXTRA "${packaging}/scripts/triggers")
+set(CPACK_DEBIAN_SQLITE_DESCRIPTION "replicated SQLite behind SQLite's own interface
+${about}
+This package has an extension for SQLite, a library for LD_PRELOAD, and
+dgraft-sqlite, which imports, exports and restores replicated databases.")
+
 include(CPack)

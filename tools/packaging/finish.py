@@ -13,7 +13,7 @@ from email.utils import formatdate
 from pathlib import Path
 
 from manual_headers import write_header
-from manual_tools import write_tools
+from manual_tools import write_command, write_tools
 from roff import Manual
 
 HERE = Path(__file__).resolve().parent
@@ -62,6 +62,9 @@ def main() -> None:
         manual = Manual(root / "usr/share/man", version.split("-")[0], time.strftime("%F", time.gmtime(NOW)))
         if component == "tools":
             add_to_tools(root, manual)
+        elif component == "sqlite":
+            write_command(manual, root / "usr/bin", ["dgraft-sqlite"], "")
+            put(root / "usr/share/doc" / package / "sqlite.md", (ROOT / "docs/sqlite.md").read_text())
         elif component == "dev":
             for header in "replica.h", "kv.h":
                 write_header(manual, root / "usr/include/dgraft" / header)

@@ -1,4 +1,4 @@
-"""Makes the manual pages of raftd, raftctl and its commands from their --help."""
+"""Makes the manual pages of the programs and their commands from their --help."""
 
 import os
 import re
@@ -86,7 +86,8 @@ def write_command(manual: Manual, programs: Path, words: list[str], summary: str
     commands = {found[1]: found[2] for line in lines if (found := COMMAND.fullmatch(line))}
     above = ["-".join(words[:count]) + ".1" for count in range(1, len(words))]
     below = [f"{name}-{command}.1" for command in commands]
-    write_page(manual, name, lines, summary, {"SEE ALSO": [see_also([*above, "raftd.1", *below])]})
+    beside = "raftd.1" if words[0] == "raftctl" else "raftctl.1"
+    write_page(manual, name, lines, summary, {"SEE ALSO": [see_also([*above, beside, *below])]})
     for command, text in commands.items():
         write_command(manual, programs, [*words, command], text)
 

@@ -1,0 +1,24 @@
+# Replicated SQLite. tests/sqlite/long runs the tests that take minutes.
+if(CMAKE_CROSSCOMPILING)
+    return()
+endif()
+find_package(SQLite3 REQUIRED)
+
+dgraft_test_helper(sqlite_threads LINKS dgraft_sqlite SQLite::SQLite3 temp_directory Threads::Threads)
+target_include_directories(sqlite_threads PRIVATE "${PROJECT_SOURCE_DIR}/tests/threads" "${PROJECT_SOURCE_DIR}/node/include")
+target_compile_definitions(sqlite_threads PRIVATE $<$<BOOL:${DGRAFT_SHARED}>:HAS_REPLICA_H>)
+add_dependencies(threads_programs sqlite_threads)
+add_test(NAME threads/sqlite COMMAND sqlite_threads)
+set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT 300
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
+
+# Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
+if(NOT DGRAFT_SANITIZE)
+    find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
+    foreach(name bank members disks tool scripts processes pager cards)
+        add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
+                 WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
+        set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT 400
+                             ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
+    endforeach()
+endif()

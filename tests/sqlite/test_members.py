@@ -1,0 +1,116 @@
+"""Three members: the turn, and commits without a majority."""
+
+import os
+import signal
+import time
+
+from sql_rig import NOT_DONE, UNKNOWN, Case, Failure, until
+
+
+class Members(Case):
+    def test_any_member_writes_without_a_busy_handler(self):
+        members = self.cluster()
+        members[0].sql("CREATE VIRTUAL TABLE f USING fts5(x)",
+                       "CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO f VALUES ('word ' || random()); END")
+        for n in range(12):
+            members[n % 3].open(f"m{n % 3 + 1}", timeout=0).sql("INSERT INTO t VALUES (random())")
+            self.assertEqual(members[(n + 1) % 3].sql("SELECT count(*) FROM f('word')"), [n + 1])
+        self.assert_equal_files(members)
+        members[2].crash()  # with the turn
+        members[0].sql("DELETE FROM t")
+
+    def test_a_long_transaction_is_not_overtaken(self):
+        first, second, third = self.cluster(election_timeout_ms=1000)
+        first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)")
+        third.open("m3", timeout=0)
+        for pause in 0, 2.5:
+            time.sleep(pause)
+            with self.fails("SQLITE_BUSY"):
+                third.sql("BEGIN IMMEDIATE")
+        second.send("db.execute('INSERT INTO t VALUES (2)').rowcount")
+        third.crash()
+        third = self.worker().open("m3")
+        self.assertEqual(third.sql("SELECT x FROM t"), [])
+        time.sleep(2.5)
+        first.sql("COMMIT")
+        second.receive()
+        self.assertEqual(third.sql("SELECT x FROM t"), [1, 2])
+
+    def test_a_steady_writer_starves_nobody(self):
+        first, second, _ = self.cluster()
+        first.send("while True: db.execute('INSERT INTO t VALUES (0)')")
+        second.sql(*["INSERT INTO t VALUES (1)"] * 20)
+        second.open("m2", timeout=0)
+
+        def try_once():
+            try:
+                return second.sql("BEGIN", "SELECT count(*) FROM t", "INSERT INTO t VALUES (1)", "COMMIT") == []
+            except Failure:
+                second("db.rollback()")
+        for _ in range(3):
+            until("a program that sleeps by itself", try_once)
+
+    def test_a_paused_writer_loses_the_turn_and_its_commit(self):
+        members = first, second, _ = self.cluster()
+        first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)")
+        first.send_signal(signal.SIGSTOP)
+        second.sql("INSERT INTO t VALUES (2)")
+        first.send_signal(signal.SIGCONT)
+        with self.fails(NOT_DONE):
+            first.sql("COMMIT")
+        self.assertEqual(first.sql("INSERT INTO t VALUES (3)", "SELECT x FROM t"), [2, 3])
+        self.assert_equal_files(members)
+
+    def test_calls_without_a_majority_fail_in_time_and_are_settled(self):
+        members = first, *others = self.cluster(election_timeout_ms=1500)
+        first.open(db="local", local=1, wait_ms=300).open(db="hasty", wait_ms=300, timeout=100)
+        first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)", db="local")
+        for other in others:
+            other.send_signal(signal.SIGSTOP)
+            os.waitpid(other.pid, os.WUNTRACED)
+        begun = time.monotonic()
+        with self.fails(UNKNOWN):
+            first.sql("COMMIT", db="local")
+        for db, statement in ("hasty", "SELECT x FROM t"), ("local", "DELETE FROM t"):
+            with self.fails(NOT_DONE):
+                first.sql(statement, db=db)
+        self.assertLess(time.monotonic() - begun, 10)
+        self.assertIn("member", first.sql("PRAGMA dgraft_error", db="hasty")[0])
+        self.assertEqual(first.sql("SELECT x FROM t", db="local"), [])
+        for other in others:
+            other.send_signal(signal.SIGCONT)
+        settled = first.sql("SELECT x FROM t")
+        self.assertEqual(others[0].sql("INSERT INTO t VALUES (2)", "SELECT x FROM t"), settled + [2])
+        self.assert_equal_files(members)
+
+    def test_a_commit_that_is_still_on_its_way_is_fenced(self):
+        self.start_relay()
+        first, second, _ = self.cluster(election_timeout_ms=2000, leaders=1)
+        until("member 1 to lead", lambda: second.status()["leader"] == 1)
+        second.sql("INSERT INTO t VALUES (1)")
+        second.open("m2", db="hasty", local=1, wait_ms=200).sql("BEGIN", "INSERT INTO t VALUES (2)", db="hasty")
+        self.network("2 1 delay=2500")
+        with self.fails(UNKNOWN):
+            second.sql("COMMIT", db="hasty")
+        second.crash()
+        self.network("2 1 delay=0")
+        settled = self.worker().open("m2").sql("SELECT x FROM t")
+        time.sleep(3)
+        self.assertEqual(first.sql("SELECT x FROM t"), settled)
+
+    def test_local_reads_need_a_majority_only_after_a_crash(self):
+        first, second, third = self.cluster()
+        first.sql("INSERT INTO t VALUES (1)")
+        second.crash()
+        third.crash()
+        first.end()
+        first = self.worker().open(local=1)
+        self.assertEqual(first.sql("SELECT x FROM t"), [1])
+        first.crash()
+        for _ in range(2):
+            first = self.worker().open(local=1, wait_ms=200)
+            with self.fails(NOT_DONE):
+                first.sql("SELECT x FROM t")
+            first.end()
+        self.worker().open("m2")
+        self.assertEqual(self.worker().open(local=1).sql("SELECT x FROM t"), [1])

@@ -1,0 +1,84 @@
+"""dgraft-sqlite and raftctl."""
+
+import re
+import shutil
+import sqlite3
+import time
+from pathlib import Path
+
+from sql_rig import HERE, MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, data, rows, run
+
+
+def values_in(path):
+    return run("sqlite3", path, "PRAGMA integrity_check; SELECT x FROM t").split()
+
+
+class Tool(Case):
+    def test_import_takes_a_database_that_is_in_use(self):
+        plain = sqlite3.connect("plain")
+        self.addCleanup(plain.close)
+        plain.executescript("PRAGMA page_size = 1024; PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT 1 x")
+        Path("plain").chmod(0o600)
+        for n in 1, 2, 3:
+            run(TOOL, "import", "plain", f"m{n}", "--id", n, "--members", MEMBERS)
+        self.assertEqual(Path("m1").stat().st_mode & 0o777, 0o600)
+        members = [self.worker().open(f"m{n}") for n in (1, 2, 3)]
+        self.assertEqual(members[1].sql("INSERT INTO t VALUES (2)", "SELECT x FROM t"), [1, 2])
+        self.assert_equal_files(members)
+
+    def test_members_of_different_imports_refuse_each_other(self):
+        for n in 1, 2, 3:
+            run("sqlite3", f"plain{n}", f"CREATE TABLE t AS SELECT {n} x")
+            run(TOOL, "import", f"plain{n}", f"m{n}", "--id", n, "--members", MEMBERS)
+        members = [self.worker().open(f"m{n}", wait_ms=2000) for n in (1, 2, 3)]
+        with self.fails(NOT_DONE):
+            members[0].sql("SELECT x FROM t")
+
+    def test_a_failure_leaves_nothing_and_replaces_nothing(self):
+        run("sqlite3", "plain", f"CREATE TABLE t AS {rows(50, 1000)}")
+        good = Path("plain").read_bytes()
+        Path("damaged").write_bytes(good[:8192] + bytes(4096) + good[12288:])
+        Path("text").write_text("text\n" * 99)
+        for arguments in [("import", "damaged", "new"), ("import", "text", "new"), ("import", "missing", "new"),
+                          ("import", "plain", "text"), ("import", "plain", "new", "--id", 4, "--members", MEMBERS),
+                          ("export", "plain", "new"), ("restore", "text", "new"), ("serve", "plain"), ("serve", "new")]:
+            run(TOOL, *arguments, code=1)
+        for arguments in (), ("imprt",), ("import", "plain"), ("serve", "new", "--id", 0), ("decode", "new"):
+            run(TOOL, *arguments, code=2)
+        self.assertEqual(sorted(map(str, Path().iterdir())), ["damaged", "plain", "text"])
+
+    def test_backup_export_and_going_back(self):
+        members = first, second, _ = self.cluster(keep_log="1h")
+        first.sql("INSERT INTO t VALUES (1)")
+        self.raftctl("status", "--wait")
+        self.raftctl("backup", "backup")
+        second.sql("INSERT INTO t VALUES (2)")
+        time.sleep(0.3)
+        moment = f"@{time.time():.3f}"
+        time.sleep(0.3)
+        first.sql("DELETE FROM t", "INSERT INTO t VALUES (3)")
+        run(TOOL, "export", "m3", "running")
+        self.assertEqual(Path("running").read_bytes(), data("m1").read_bytes())
+        for member in members:
+            member.end()
+        log = run(RAFTCTL, "log", "m1.dgraft/raft", "--decoder", f"{TOOL} decode")
+        index = re.search(r"^ *(\d+) .*COMMIT member=2", log, re.M)[1]
+        self.assertIn("accept", run(TOOL, "export", "m1", "stopped", code=1))
+        for n, (source, values) in enumerate([(["backup"], "1"), (["m1", "--accept-loss"], "3"),
+                                              (["m1", "--to", index], "12"),
+                                              (["m1.dgraft", "--to", moment, "--backup", "backup"], "12")]):
+            run(TOOL, "export", *source, f"plain{n}")
+            self.assertEqual(values_in(f"plain{n}"), ["ok", *values])
+            run(TOOL, "restore", *source, f"new{n}")
+            self.assertEqual(self.worker().open(f"new{n}").sql("INSERT INTO t VALUES (9)", "SELECT x FROM t"),
+                             [*map(int, values), 9])
+
+    def test_the_stored_example_of_format_1_opens(self):
+        """It has a card, a checkpoint, a snapshot, and commands after both."""
+        shutil.unpack_archive(HERE / "format1.tar.xz")
+        run(TOOL, "export", "m1", "plain")
+        self.assertEqual(values_in("plain"), ["ok", "saved", "logged"])
+        Path("same").hardlink_to(data("m1"))
+        member = self.worker().open(members=MEMBERS.split(",")[0])
+        self.assertEqual(member.sql("SELECT x FROM t"), ["saved", "logged"])
+        self.assertTrue(data("m1").samefile("same"))

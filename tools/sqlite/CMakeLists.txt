@@ -1,0 +1,51 @@
+# Replicated SQLite (docs/sqlite.md). Each folder sees only those before it:
+#
+#   state    the replicated file and its commands; knows nothing of SQLite
+#   member   connections, the turn, guests and cards; uses only SQLite's result codes
+#   vfs      the extension, and the library for LD_PRELOAD
+#   program  dgraft-sqlite
+find_package(SQLite3 3.32 QUIET)
+if(NOT SQLite3_FOUND)
+    message(STATUS "The SQLite extension is left out: it needs the headers of SQLite 3.32 or later (libsqlite3-dev)")
+    return()
+endif()
+
+add_library(sql_state STATIC state/sql_block.c state/sql_command.c state/sql_directory.c state/sql_image.c
+    state/sql_machine.c state/sql_map.c state/sql_rules.c state/sql_spool.c state/sql_state.c)
+target_include_directories(sql_state PUBLIC state)
+target_include_directories(sql_state SYSTEM PUBLIC "${DGRAFT_UTHASH}")
+target_link_libraries(sql_state PUBLIC dgraft::dgraft)
+
+add_library(sql_member STATIC member/sql_card.c member/sql_cluster.c member/sql_connection.c member/sql_guest.c
+    member/sql_host.c member/sql_link.c member/sql_member.c member/sql_process.c member/sql_queue.c member/sql_report.c
+    member/sql_socket.c member/sql_transaction.c)
+target_include_directories(sql_member PUBLIC member)
+target_include_directories(sql_member SYSTEM PUBLIC ${SQLite3_INCLUDE_DIRS})
+target_link_libraries(sql_member PUBLIC sql_state dgraft_cli)
+
+# The extension has its own copy of libdgraft, so it is one file to load. It exports replica.h for
+# dgraft_sqlite_replica, and keeps to its own copy if the program has another one.
+add_library(dgraft_sqlite SHARED vfs/sql_extension.c vfs/sql_file.c vfs/sql_journal.c vfs/sql_vfs.c)
+set(exports "${CMAKE_CURRENT_SOURCE_DIR}/vfs/exports.map")
+if(DGRAFT_SHARED)
+    target_sources(dgraft_sqlite PRIVATE $<TARGET_OBJECTS:dgraft_replica_exported>)
+endif()
+set_target_properties(dgraft_sqlite PROPERTIES SOVERSION 0 LINK_DEPENDS "${exports}")
+target_include_directories(dgraft_sqlite PUBLIC include)
+target_link_libraries(dgraft_sqlite PRIVATE sql_member)
+target_link_options(dgraft_sqlite PRIVATE "LINKER:--version-script=${exports}" LINKER:--as-needed,-Bsymbolic,-z,nodelete)
+
+add_library(dgraft_sqlite_preload SHARED vfs/sql_preload.c)
+set_target_properties(dgraft_sqlite_preload PROPERTIES SOVERSION 0)
+if(NOT CMAKE_INSTALL_PREFIX STREQUAL "/usr")
+    set_target_properties(dgraft_sqlite_preload PROPERTIES INSTALL_RPATH "$ORIGIN")
+endif()
+target_link_libraries(dgraft_sqlite_preload PRIVATE dgraft_sqlite SQLite::SQLite3 ${CMAKE_DL_LIBS})
+
+add_executable(dgraft-sqlite program/sql_convert.c program/sql_decode.c program/sql_program.c program/sql_serve.c)
+target_link_libraries(dgraft-sqlite PRIVATE sql_member SQLite::SQLite3)
+
+foreach(target sql_state sql_member dgraft_sqlite dgraft_sqlite_preload dgraft-sqlite)
+    dgraft_compile_options(${target})
+    target_compile_definitions(${target} PRIVATE _GNU_SOURCE)
+endforeach()

@@ -1,0 +1,224 @@
+/* Parses and writes cards (sql_card.h). */
+#include "sql_card.h"
+
+#include "cli_nearest.h"
+#include "cli_setting.h"
+#include "sql_machine.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define VALUE_BYTES_MAX 960u /* so that the line has at most CLI_TEXT_LINE_MAX */
+#define DAY_MS          86400000u
+
+const struct sql_setting_kind sql_setting_kinds[SQL_SETTINGS] = {
+    [SQL_SETTING_ID] = {"id", "id", CLI_COUNT, 1, SQL_MEMBERS_MAX, 1},
+    [SQL_SETTING_MEMBERS] = {.name = "members", .option = "members"},
+    [SQL_SETTING_LISTEN] = {.name = "listen", .option = "listen"},
+    [SQL_SETTING_KEY] = {.name = "key", .option = "key"},
+    [SQL_SETTING_LEADERS] = {.name = "leaders", .option = "leaders"},
+    [SQL_SETTING_KEEP_LOG] = {"keep_log", "keep-log", CLI_SECONDS, 0, 3650 * 86400, 0},
+    [SQL_SETTING_WAIT] = {"wait_ms", "wait-ms", CLI_MILLISECONDS, 1, DAY_MS, 5000},
+    [SQL_SETTING_ELECTION_TIMEOUT] = {"election_timeout_ms", "election-timeout-ms", CLI_MILLISECONDS, 10, 60000, 0},
+    [SQL_SETTING_FIRST_START] = {"first_start_ms", "first-start-ms", CLI_MILLISECONDS, 1, DAY_MS, 60000},
+    [SQL_SETTING_SAVE_AFTER] = {"save_after_mib", "save-after-mib", CLI_MIB, 1, 1 << 20, 0},
+    [SQL_SETTING_NO_EARLY_ELECTION] = {"no_early_election", "no-early-election", CLI_COUNT, 0, 1, 0},
+    [SQL_SETTING_STARTED] = {"started_as", "started-as", CLI_COUNT, 1, SQL_MEMBERS_MAX, 0}};
+
+/* Returns NULL at the end of the text, and "" if the line is valid. */
+static const char *parse_line(struct cli_text *text, struct cli_setting *setting)
+{
+    struct cli_line line;
+    if (!cli_text_line(text, &line)) {
+        return NULL;
+    }
+    const char *fault = cli_setting_parse(&line, setting);
+    return fault != NULL ? fault : "";
+}
+
+static size_t print_line(const char *name, const char *value, char *line)
+{
+    const char *quote = strpbrk(value, " \t#") != NULL ? "\"" : "";
+    return (size_t)snprintf(line, CLI_TEXT_LINE_MAX, "%s = %s%.*s%s\n", name, quote, (int)VALUE_BYTES_MAX, value,
+                            quote);
+}
+
+static bool reads_back(const char *value)
+{
+    char line[CLI_TEXT_LINE_MAX];
+    struct cli_setting setting;
+    const size_t size = print_line("id", value, line);
+    struct cli_text text = cli_text_open((const uint8_t *)line, size);
+    const char *fault = parse_line(&text, &setting);
+    return fault != NULL && fault[0] == '\0' && strcmp(setting.value, value) == 0;
+}
+
+bool sql_card_set(struct sql_card *card, enum sql_setting setting, const char *value, const char *folder,
+                  struct sql_why *why)
+{
+    const struct sql_setting_kind *kind = &sql_setting_kinds[setting];
+    char here[PATH_MAX];
+    char path[PATH_MAX + CLI_TEXT_LINE_MAX];
+    uint64_t number;
+    if (value[0] != '\0' && kind->max != 0 &&
+        cli_amount(value, kind->unit, kind->min, kind->max, &number) != CLI_AMOUNT_OK) {
+        return SQL_FAIL(why, false, "`%s` wants %s from %u to %u, not '%.80s'", kind->name,
+                        cli_amount_wanted(kind->unit, here, sizeof here), kind->min, kind->max, value);
+    }
+    if (setting == SQL_SETTING_KEY && value[0] != '\0' && value[0] != '/') {
+        if (folder == NULL && (folder = getcwd(here, sizeof here)) == NULL) {
+            return SQL_FAIL(why, false, "the working directory is unknown: give `key` an absolute path");
+        }
+        (void)snprintf(path, sizeof path, "%s/%.*s", folder, (int)VALUE_BYTES_MAX, value);
+        value = path;
+    }
+    if (!reads_back(value)) {
+        return SQL_FAIL(why, false, "`%s` must be one line of at most %u bytes of UTF-8, without quotes", kind->name,
+                        VALUE_BYTES_MAX);
+    }
+    free(card->values[setting]);
+    return (card->values[setting] = strdup(value)) != NULL || SQL_FAIL(why, false, "out of memory");
+}
+
+const char *sql_card_text(const struct sql_card *card, enum sql_setting setting)
+{
+    const char *value = card->values[setting];
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+unsigned sql_card_number(const struct sql_card *card, enum sql_setting setting)
+{
+    const struct sql_setting_kind *kind = &sql_setting_kinds[setting];
+    uint64_t number = kind->standard;
+    if (sql_card_text(card, setting) != NULL) {
+        (void)cli_amount(card->values[setting], kind->unit, kind->min, kind->max, &number);
+    }
+    return (unsigned)number;
+}
+
+bool sql_card_differs(const struct sql_card *card, const struct sql_card *corrections, enum sql_setting setting)
+{
+    const char *value = card->values[setting];
+    if (corrections->values[setting] == NULL) {
+        return false;
+    }
+    return sql_setting_kinds[setting].max != 0 ? sql_card_number(card, setting) != sql_card_number(corrections, setting)
+                                               : strcmp(value != NULL ? value : "", corrections->values[setting]) != 0;
+}
+
+bool sql_card_is_recognized(const uint8_t *bytes, size_t size)
+{
+    struct cli_text text = cli_text_open(bytes, size);
+    struct cli_setting setting;
+    for (const char *fault; (fault = parse_line(&text, &setting)) != NULL && fault[0] == '\0';) {
+        if (setting.name[0] != '\0') {
+            return strcmp(setting.name, SQL_PROGRAM) == 0;
+        }
+    }
+    return false;
+}
+
+static bool take_setting(const struct cli_setting *found, const char *folder, struct sql_card *card,
+                         struct sql_why *why)
+{
+    const char *names[SQL_SETTINGS];
+    char nearest[CLI_NEAREST_BYTES];
+    if (strcmp(found->name, SQL_PROGRAM) == 0) {
+        return strcmp(found->value, "1") == 0 || SQL_FAIL(why, false, "this format needs a newer version of dgraft");
+    }
+    for (enum sql_setting setting = 0; setting < SQL_SETTINGS; setting++) {
+        names[setting] = sql_setting_kinds[setting].name;
+        if (strcmp(found->name, sql_setting_kinds[setting].option) != 0) {
+            continue;
+        }
+        if (card->values[setting] != NULL || !found->has_value) {
+            return SQL_FAIL(why, false, "`%s` must be given once, and with a value", names[setting]);
+        }
+        return sql_card_set(card, setting, found->value, folder, why);
+    }
+    return SQL_FAIL(why, false, "no setting is called `%.80s`%s", found->name,
+                    cli_nearest(found->name, names, SQL_SETTINGS, "", nearest));
+}
+
+bool sql_card_parse(const uint8_t *bytes, size_t size, const char *folder, struct sql_card *card, struct sql_why *why)
+{
+    struct cli_text text = cli_text_open(bytes, size);
+    struct cli_setting setting;
+    struct sql_why cause;
+    const char *fault;
+    if (!sql_card_is_recognized(bytes, size)) {
+        return SQL_FAIL(why, false,
+                        "this is not the card of a replicated database; `dgraft-sqlite import` makes one of a plain "
+                        "database");
+    }
+    if (size > SQL_CARD_BYTES_MAX) {
+        return SQL_FAIL(why, false, "the card has more than %u bytes: shorten it", SQL_CARD_BYTES_MAX);
+    }
+    for (unsigned line = 1; (fault = parse_line(&text, &setting)) != NULL; line++) {
+        if (fault[0] != '\0' || (setting.name[0] != '\0' && !take_setting(&setting, folder, card, &cause))) {
+            return SQL_FAIL(why, false, "line %u: %s", line, fault[0] != '\0' ? fault : cause.text);
+        }
+    }
+    return true;
+}
+
+static const char *folder_of(const char *path, char copy[PATH_MAX])
+{
+    (void)snprintf(copy, PATH_MAX, "%s", path);
+    return dirname(copy);
+}
+
+bool sql_card_read(const char *path, struct sql_card *card, struct sql_why *why)
+{
+    uint8_t bytes[SQL_CARD_BYTES_MAX + 1];
+    char copy[PATH_MAX];
+    const int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    const ssize_t size = file >= 0 ? read(file, bytes, sizeof bytes) : -1;
+    if (size < 0) {
+        sql_explain(why, "cannot read it: %s", strerror(errno));
+    }
+    if (file >= 0) {
+        (void)close(file);
+    }
+    return size >= 0 && sql_card_parse(bytes, (size_t)size, folder_of(path, copy), card, why);
+}
+
+/* The text is padded to the old size, so that the card is valid before it is truncated, too. */
+bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card, struct sql_why *why)
+{
+    char text[SQL_CARD_BYTES_MAX] = "# A replicated database. Its data is in the directory beside this file, so a copy "
+                                    "of this file is no backup.\n" SQL_PROGRAM " = 1\n";
+    char copy[PATH_MAX];
+    size_t size = strlen(text);
+    for (enum sql_setting setting = 0; setting < SQL_SETTINGS; setting++) {
+        if (sql_card_text(card, setting) != NULL) {
+            size += print_line(sql_setting_kinds[setting].name, card->values[setting], text + size);
+        }
+    }
+    memset(text + size, '\n', sizeof text - size);
+    const int file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, mode);
+    if (file < 0) {
+        return SQL_FAIL(why, false, "cannot write it: %s", strerror(errno));
+    }
+    const size_t old_size = sql_min((uint64_t)lseek(file, 0, SEEK_END), sizeof text);
+    int error = sql_write_at(file, 0, (const uint8_t *)text, old_size > size ? old_size : size);
+    if (error == 0 && (fsync(file) != 0 || (old_size > size && ftruncate(file, (off_t)size) != 0))) {
+        error = errno;
+    }
+    (void)close(file);
+    (void)sql_directory_sync(folder_of(path, copy));
+    return sql_fail_io(why, error, "cannot write it") == SQLITE_OK;
+}
+
+void sql_card_clear(struct sql_card *card)
+{
+    for (size_t i = 0; i < SQL_SETTINGS; i++) {
+        free(card->values[i]);
+        card->values[i] = NULL;
+    }
+}

@@ -1,0 +1,50 @@
+/* The cluster, as the connections of one member use it: views that are up to date, and commits with a true outcome. */
+#ifndef SQL_CLUSTER_H
+#define SQL_CLUSTER_H
+
+#include "sql_machine.h"
+#include "sql_report.h"
+
+#include <stdatomic.h>
+
+struct sql_cluster {
+    struct sql_machine machine; /* first, because the replica passes it to `log` */
+    const char *path;           /* of the card */
+    unsigned id;
+    struct dgraft_replica *replica;
+    atomic_bool closed;
+    /* Under the machine's lock. A commit of an epoch below this one may still be under way: one that ended as unknown,
+     * or one of the member's last process. 0 until the member has caught up. */
+    uint64_t settled_epoch;
+};
+
+enum sql_freshness {
+    SQL_FRESHNESS_STORED, /* any version that is at hand, without waiting */
+    SQL_FRESHNESS_LOCAL,  /* the newest that this member has */
+    SQL_FRESHNESS_NEWEST  /* one with every commit that has ended, anywhere and in any way */
+};
+
+/* Waits until this member has all that a majority has committed. */
+int sql_cluster_catch_up(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why);
+
+/* Waits until no earlier commit of this member can still take effect. */
+int sql_cluster_settle(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why);
+
+int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,
+                          struct sql_view *view, struct sql_why *why);
+
+/* Explains an errno of a view, and has damage repaired. */
+int sql_cluster_fail_read(struct sql_cluster *cluster, const struct sql_view *view, int error, struct sql_why *why);
+
+/* Submits a command that has no changes, and waits until it is applied. */
+int sql_cluster_tell(struct sql_cluster *cluster, struct sql_command command, unsigned wait_ms, struct sql_why *why);
+
+/* Submits a PART or COMMIT. `bytes` has space for its head, followed by its changes. A commit moves `view` to the new
+ * version. */
+int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *command, uint8_t *bytes,
+                       struct sql_view *view, unsigned wait_ms, struct sql_why *why);
+
+/* Writes the answer to PRAGMA dgraft_status. */
+void sql_cluster_describe(struct sql_cluster *cluster, char *text, size_t text_bytes);
+
+#endif

@@ -1,0 +1,121 @@
+/* Sends a connection's calls to the member (sql_guest.h). */
+#include "sql_guest.h"
+
+#include "sql_process.h"
+#include "sql_socket.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PROBE_MS 500
+
+struct sql_guest {
+    const char *directory;
+    int socket;
+    size_t unsent; /* writes wait in the buffer for the next call of another kind */
+    uint8_t buffer[sizeof(struct sql_call) + SQL_CALL_BYTES_MAX];
+};
+
+/* Tells a busy member from a stopped process: a running one closes a connection that brings no hello. */
+static bool member_runs(const struct sql_guest *guest)
+{
+    struct pollfd probe = {.fd = sql_socket_connect(guest->directory), .events = POLLIN};
+    const bool runs = probe.fd >= 0 && shutdown(probe.fd, SHUT_WR) == 0 && poll(&probe, 1, PROBE_MS) != 0;
+    sql_process_close(probe.fd);
+    return runs;
+}
+
+/* A commit is awaited even from a stopped process: that could go on with it after the guest has read again. */
+static int receive_answer(struct sql_guest *guest, const struct sql_call *call, uint64_t *file_bytes,
+                          struct sql_why *why)
+{
+    struct sql_answer answer = {.code = SQLITE_OK};
+    for (size_t got = 0; got < sizeof answer + (answer.code == SQLITE_OK ? call->size : sizeof *why);) {
+        const ssize_t part = recv(guest->socket, guest->buffer + got, sizeof guest->buffer - got, 0);
+        if (part == 0 || (part < 0 && errno != EINTR && errno != EAGAIN)) {
+            return call->kind == SQL_CALL_SYNC
+                       ? SQL_FAIL(why, SQL_UNKNOWN,
+                                  "the commit's outcome is unknown, and the next read here shows it: the member's "
+                                  "process has ended")
+                       : SQL_FAIL(why, SQL_MEMBER_GONE, "the member's process has ended");
+        }
+        if (part < 0 && errno == EAGAIN && call->kind != SQL_CALL_SYNC && !member_runs(guest)) {
+            return SQL_FAIL(why, SQL_MEMBER_GONE, "the member's process does not answer: continue or end it");
+        }
+        got += part > 0 ? (size_t)part : 0;
+        if (got >= sizeof answer) {
+            memcpy(&answer, guest->buffer, sizeof answer);
+        }
+    }
+    if (answer.code != SQLITE_OK) {
+        sql_explain(why, "%.*s", (int)sizeof *why, (const char *)guest->buffer + sizeof answer);
+    }
+    *file_bytes = answer.file_bytes;
+    return (int)answer.code;
+}
+
+int sql_guest_open(const char *directory, int card, struct sql_access access, struct sql_guest **guest,
+                   struct sql_why *why)
+{
+    struct sql_guest *made = malloc(sizeof *made);
+    uint64_t unused;
+    if (made == NULL || (made->socket = sql_socket_connect(directory)) < 0) {
+        const int code = errno == EMFILE || errno == ENOMEM ? SQLITE_CANTOPEN : SQL_MEMBER_GONE;
+        sql_explain(why, "cannot reach the member's process: %s", strerror(errno));
+        free(made);
+        return code;
+    }
+    made->directory = directory;
+    made->unsent = 0;
+    sql_socket_limit(made->socket, access.wait_ms);
+    if (!sql_socket_send_hello(made->socket, (struct sql_hello){SQL_SOCKET_FORMAT, access.local, access.wait_ms},
+                               card)) {
+        (void)shutdown(made->socket, SHUT_RDWR); /* a refusal may have come already */
+    }
+    const int code = receive_answer(made, &(struct sql_call){.size = 0}, &unused, why);
+    if (code == SQLITE_OK) {
+        *guest = made;
+    } else {
+        sql_guest_close(made);
+    }
+    return code;
+}
+
+static bool flush_calls(struct sql_guest *guest, struct sql_why *why)
+{
+    const size_t size = guest->unsent;
+    guest->unsent = 0;
+    return sql_socket_send(guest->socket, guest->buffer, size) ||
+           SQL_FAIL(why, false, "the member's process has ended");
+}
+
+int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes, uint64_t *file_bytes,
+                   struct sql_why *why)
+{
+    const size_t taken = call->kind == SQL_CALL_WRITE ? call->size : 0;
+    if (guest->unsent + sizeof *call + taken > sizeof guest->buffer && !flush_calls(guest, why)) {
+        return SQL_MEMBER_GONE;
+    }
+    uint8_t *end = mempcpy(guest->buffer + guest->unsent, call, sizeof *call);
+    guest->unsent += sizeof *call + taken;
+    if (call->kind == SQL_CALL_WRITE) {
+        memcpy(end, bytes, taken);
+        return SQLITE_OK;
+    }
+    if (!flush_calls(guest, why)) {
+        return SQL_MEMBER_GONE;
+    }
+    const int code = sql_call_is_answered(call) ? receive_answer(guest, call, file_bytes, why) : SQLITE_OK;
+    if (code == SQLITE_OK && call->size > 0) {
+        memcpy(bytes, guest->buffer + sizeof(struct sql_answer), call->size);
+    }
+    return code;
+}
+
+void sql_guest_close(struct sql_guest *guest)
+{
+    sql_process_close(guest->socket);
+    free(guest);
+}

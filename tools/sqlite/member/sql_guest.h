@@ -1,0 +1,22 @@
+/* A guest's side of one open database file: it sends its calls to the member's process. */
+#ifndef SQL_GUEST_H
+#define SQL_GUEST_H
+
+#include "sql_connection.h"
+
+#define SQL_MEMBER_GONE (-1) /* instead of a result code: the call had no effect, and the guest must be closed */
+
+struct sql_guest;
+
+/* `card` is a descriptor of the card. `directory` is retained. */
+int sql_guest_open(const char *directory, int card, struct sql_access access, struct sql_guest **guest,
+                   struct sql_why *why);
+
+/* As sql_connection_call. A failure of WRITE is returned by a later call. */
+int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes, uint64_t *file_bytes,
+                   struct sql_why *why);
+
+/* In a child of fork, use free instead. */
+void sql_guest_close(struct sql_guest *guest);
+
+#endif

@@ -1,0 +1,172 @@
+/* Finds the member, again and again (sql_link.h). */
+#include "sql_link.h"
+
+#include "sql_process.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* A killed member may release its lock a moment before its port, so a start that fails this early is tried again. */
+#define EARLY_NS (200 * SQL_MS)
+
+/* In a child of fork, the connection belongs to threads and locks that are gone. */
+static void drop_member(struct sql_link *link)
+{
+    const bool inherited = link->generation != sql_process_generation();
+    if (link->guest != NULL && !inherited) {
+        sql_guest_close(link->guest);
+        link->guest = NULL;
+    } else if (link->connection != NULL && !inherited) {
+        sql_connection_close(link->connection);
+    }
+    free(link->guest);
+    free(link->connection);
+    link->guest = NULL;
+    link->connection = NULL;
+    link->generation = sql_process_generation();
+}
+
+static int open_card(struct sql_link *link)
+{
+    const int card = link->access.may_write ? open(link->path, O_RDWR | O_CLOEXEC) : -1;
+    if (link->access.may_write && (card >= 0 || (errno != EACCES && errno != EPERM && errno != EROFS))) {
+        return card;
+    }
+    link->access.may_write = false;
+    return open(link->path, O_RDONLY | O_CLOEXEC);
+}
+
+/* Returns SQLITE_BUSY while another process starts, and SQL_MEMBER_GONE if this one cannot. */
+static int try_member(struct sql_link *link, const struct sql_start *start, int card)
+{
+    struct sql_queue *queue = NULL;
+    struct sql_why as_member = {"start a program that opens the database, or `dgraft-sqlite serve`"};
+    struct sql_why as_guest;
+    const int found = link->guest_only ? SQLITE_PERM : sql_member_find(start, &queue, &as_member);
+    if (found == SQLITE_OK) {
+        if ((link->connection = malloc(sizeof *link->connection)) == NULL) {
+            return SQL_FAIL(&link->why, SQLITE_NOMEM, "out of memory");
+        }
+        sql_connection_open(link->connection, queue, link->access);
+        return SQLITE_OK;
+    }
+    if (found != SQLITE_BUSY && found != SQLITE_PERM) {
+        return SQL_FAIL(&link->why, found, "%s", as_member.text);
+    }
+    const int code = sql_guest_open(link->directory, card, link->access, &link->guest, &as_guest);
+    if (code == SQL_MEMBER_GONE) {
+        return SQL_FAIL(&link->why, found == SQLITE_BUSY ? found : code, "%s; %s", as_guest.text, as_member.text);
+    }
+    return code == SQLITE_OK ? code : SQL_FAIL(&link->why, code, "%s", as_guest.text);
+}
+
+/* Waits for a member until `end_ns`, or for one that is starting until `start_end_ns`. */
+static int find_member(struct sql_link *link, const struct sql_start *start, uint64_t end_ns, uint64_t start_end_ns)
+{
+    const int card = open_card(link);
+    if (card < 0) {
+        return SQL_FAIL(&link->why, SQLITE_CANTOPEN, "cannot open it: %s", strerror(errno));
+    }
+    int code;
+    for (uint64_t waited_ns = sql_now_ns(); (code = try_member(link, start, card)) != SQLITE_OK;) {
+        const bool waits = code == SQLITE_BUSY || code == SQL_MEMBER_GONE;
+        if (sql_now_ns() >= (!waits ? waited_ns + EARLY_NS : code == SQLITE_BUSY ? start_end_ns : end_ns)) {
+            break;
+        }
+        waited_ns = waits ? sql_now_ns() : waited_ns;
+        sql_pause_ms(waits ? 5 : 50);
+    }
+    (void)close(card);
+    return code == SQLITE_OK ? code : SQLITE_CANTOPEN;
+}
+
+/* If the member has started with the corrections, the card has them by now. */
+static int check_corrections(struct sql_link *link, const struct sql_card *corrections)
+{
+    struct sql_card card = {{NULL}};
+    int code = sql_card_read(link->path, &card, &link->why) ? SQLITE_OK : SQLITE_CANTOPEN;
+    for (enum sql_setting setting = 0; code == SQLITE_OK && setting < SQL_SETTING_STARTED; setting++) {
+        if (setting == SQL_SETTING_WAIT || !sql_card_differs(&card, corrections, setting)) {
+            continue;
+        }
+        sql_explain(&link->why, "the new `%s` is ignored, because the member is running: end all its processes first",
+                    sql_setting_kinds[setting].name);
+        sql_log(SQLITE_WARNING, link->path, link->why.text);
+    }
+    sql_card_clear(&card);
+    return code;
+}
+
+int sql_link_open(struct sql_link *link, const struct sql_start *start)
+{
+    const struct sql_card *given = start->corrections;
+    struct sql_card card = {{NULL}};
+    char directory[PATH_MAX];
+    const bool valid = sql_card_read(link->path, &card, &link->why);
+    const unsigned id = sql_card_number(&card, SQL_SETTING_ID);
+    const bool other_id = sql_card_differs(&card, given, SQL_SETTING_ID);
+    link->access.wait_ms = sql_card_number(given->values[SQL_SETTING_WAIT] != NULL ? given : &card, SQL_SETTING_WAIT);
+    const bool has_started = sql_card_text(&card, SQL_SETTING_STARTED) != NULL;
+    const uint64_t start_ns = has_started ? 0 : sql_card_number(&card, SQL_SETTING_FIRST_START) * SQL_MS;
+    const uint64_t end_ns = sql_now_ns() + link->access.wait_ms * SQL_MS;
+    sql_card_clear(&card);
+    link->generation = sql_process_generation();
+    if (!valid) {
+        return SQLITE_CANTOPEN;
+    }
+    if ((link->directory = strdup(sql_member_directory(link->path, directory))) == NULL) {
+        return SQL_FAIL(&link->why, SQLITE_NOMEM, "out of memory");
+    }
+    /* Three shells in one folder must not become one member and two guests. */
+    if (other_id && (has_started ? access(directory, F_OK) == 0 : sql_member_is_locked(directory))) {
+        return SQL_FAIL(&link->why, SQLITE_CANTOPEN,
+                        "this is the database of member %u: correct `id`, or give each member a file of its own", id);
+    }
+    const int code = find_member(link, start, end_ns, end_ns + start_ns);
+    return code == SQLITE_OK ? check_corrections(link, given) : code;
+}
+
+static int call_member(struct sql_link *link, const struct sql_call *call, uint8_t *bytes)
+{
+    if (link->generation != sql_process_generation()) {
+        return SQL_FAIL(&link->why, SQL_MEMBER_GONE, "the transaction belongs to the parent process");
+    }
+    if (link->guest != NULL) {
+        return sql_guest_call(link->guest, call, bytes, &link->file_bytes, &link->why);
+    }
+    if (link->connection == NULL) {
+        return SQL_FAIL(&link->why, SQL_MEMBER_GONE, "the member's process has ended");
+    }
+    const int code = sql_connection_call(link->connection, call, bytes);
+    link->file_bytes = link->connection->transaction.view.size;
+    if (code != SQLITE_OK && code != SQLITE_BUSY) {
+        link->why = link->connection->why;
+    }
+    return code;
+}
+
+int sql_link_call(struct sql_link *link, const struct sql_call *call, uint8_t *bytes)
+{
+    static const struct sql_card no_corrections;
+    const struct sql_start start = {.path = link->path, .corrections = &no_corrections};
+    const bool begins =
+        call->kind == SQL_CALL_BEGIN_READ || call->kind == SQL_CALL_PEEK || call->kind == SQL_CALL_STATUS;
+    const uint64_t end_ns = begins ? sql_now_ns() + link->access.wait_ms * SQL_MS : 0;
+    int code;
+    while ((code = call_member(link, call, bytes)) == SQL_MEMBER_GONE) {
+        drop_member(link);
+        if (sql_now_ns() >= end_ns || find_member(link, &start, end_ns, end_ns) != SQLITE_OK) {
+            return SQL_NOT_DONE;
+        }
+    }
+    return code;
+}
+
+void sql_link_close(struct sql_link *link)
+{
+    drop_member(link);
+    free(link->directory);
+}

@@ -1,0 +1,290 @@
+/* Starts and closes members (sql_member.h). */
+#include "sql_member.h"
+
+#include "sql_process.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define GIVE_MS 200u /* at the end */
+
+struct sql_member {
+    struct sql_cluster cluster;
+    struct sql_queue queue;
+    struct sql_host host;
+    struct sql_member *next;
+    unsigned generation; /* of its process */
+    bool runs;           /* under the process's lock */
+    int lock;
+    struct stat identity; /* of the directory */
+    char path[PATH_MAX];
+    char directory[PATH_MAX];
+};
+
+static struct sql_member *members; /* closed ones stay, because connections point to them */
+static atomic_bool exiting;
+
+const char *sql_member_directory(const char *path, char directory[PATH_MAX])
+{
+    (void)snprintf(directory, PATH_MAX, "%s" SQL_DIRECTORY_SUFFIX, path);
+    return directory;
+}
+
+int sql_member_make_directory(const char *directory)
+{
+    char parent[PATH_MAX];
+    if (mkdir(directory, 0711) != 0 || chmod(directory, 0711) != 0) {
+        return errno;
+    }
+    (void)sql_directory_sync(sql_directory_path(directory, "..", parent));
+    return 0;
+}
+
+static int open_lock(const char *directory)
+{
+    sql_process_lock();
+    return sql_process_adopt(open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+}
+
+bool sql_member_is_locked(const char *directory)
+{
+    const int lock = open_lock(directory);
+    const bool locked = lock >= 0 ? flock(lock, LOCK_SH | LOCK_NB) != 0 : errno == EACCES;
+    sql_process_close(lock);
+    return locked;
+}
+
+static void close_cluster(struct sql_cluster *cluster)
+{
+    cluster->closed = true;
+    dgraft_replica_close(cluster->replica);
+    sql_machine_close(&cluster->machine);
+}
+
+/* Giving the turn back spares the next writer a wait of two seconds. */
+static void close_member(struct sql_member *member)
+{
+    struct sql_cluster *cluster = &member->cluster;
+    struct sql_why ignored;
+    sql_host_stop(&member->host);
+    (void)pthread_mutex_lock(&cluster->machine.lock);
+    const bool holds_turn = cluster->machine.state.ledger.holder == cluster->id;
+    (void)pthread_mutex_unlock(&cluster->machine.lock);
+    if (holds_turn) {
+        (void)sql_cluster_tell(cluster, (struct sql_command){.kind = SQL_COMMAND_GIVE}, GIVE_MS, &ignored);
+    }
+    close_cluster(cluster);
+    sql_process_close(member->lock);
+}
+
+static bool runs_here(const struct sql_member *member)
+{
+    return member->runs && member->generation == sql_process_generation();
+}
+
+static bool is_same_file(const struct stat *a, const struct stat *b)
+{
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+static bool was_removed(const struct sql_member *member)
+{
+    struct stat found;
+    return stat(member->directory, &found) == 0 ? !is_same_file(&found, &member->identity) : errno == ENOENT;
+}
+
+/* A member whose directory was removed still has its port, which the next one may need. */
+static void close_unwanted(void)
+{
+    sql_process_lock();
+    for (struct sql_member *member = members; member != NULL; member = member->next) {
+        const bool removed = runs_here(member) && was_removed(member);
+        if (removed || (exiting && runs_here(member))) {
+            member->runs = false;
+            sql_process_unlock();
+            (void)pthread_mutex_lock(&member->cluster.machine.lock);
+            member->cluster.machine.fault = removed ? ENOENT : member->cluster.machine.fault; /* no checkpoint */
+            (void)pthread_mutex_unlock(&member->cluster.machine.lock);
+            close_member(member);
+            sql_process_lock();
+        }
+    }
+    sql_process_unlock();
+}
+
+void sql_member_close_all(void)
+{
+    exiting = true;
+    close_unwanted();
+}
+
+static void log_line(void *cluster, const char *line)
+{
+    sql_log(SQLITE_NOTICE, ((const struct sql_cluster *)cluster)->path, line);
+}
+
+static bool open_cluster(struct sql_member *member, const struct sql_start *start, const struct sql_card *card,
+                         struct sql_why *why)
+{
+    struct sql_cluster *cluster = &member->cluster;
+    char directory[PATH_MAX];
+    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    struct dgraft_replica_options options = sql_machine_options(&cluster->machine);
+    options.directory = sql_directory_path(member->directory, SQL_REPLICA_NAME, directory);
+    options.id = cluster->id = sql_card_number(card, SQL_SETTING_ID);
+    options.members = sql_card_text(card, SQL_SETTING_MEMBERS);
+    options.listen = sql_card_text(card, SQL_SETTING_LISTEN);
+    options.key_file = sql_card_text(card, SQL_SETTING_KEY);
+    options.leaders = sql_card_text(card, SQL_SETTING_LEADERS);
+    options.keep_log_seconds = sql_card_number(card, SQL_SETTING_KEEP_LOG);
+    options.election_timeout_ms = sql_card_number(card, SQL_SETTING_ELECTION_TIMEOUT);
+    options.first_start_ms = sql_card_number(card, SQL_SETTING_FIRST_START);
+    options.save_after_mib = sql_card_number(card, SQL_SETTING_SAVE_AFTER);
+    options.no_early_election = sql_card_number(card, SQL_SETTING_NO_EARLY_ELECTION) != 0;
+    options.directory_lost = start->directory_lost;
+    options.cancel_start = start->cancel;
+    options.log = log_line;
+    cluster->path = member->path;
+    if (access(directory, F_OK) != 0) {
+        if (sql_card_number(card, SQL_SETTING_STARTED) == cluster->id && !start->directory_lost) {
+            return SQL_FAIL(why, false,
+                            "this file has only settings, and the data in %s is missing: put it back. If it is lost "
+                            "and other members have the data, open the database once with `directory_lost`",
+                            member->directory);
+        }
+        (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
+    }
+    if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
+        options.bookmark = memcpy(bookmark, cluster->machine.bookmark, sizeof bookmark);
+        cluster->replica = dgraft_replica_open(&options, why->text, sizeof why->text);
+    }
+    (void)chmod(directory, 0700); /* only the card says who may read */
+    if (cluster->replica == NULL) {
+        sql_machine_close(&cluster->machine);
+    } else if (options.members != NULL && options.key_file == NULL) {
+        sql_log(SQLITE_WARNING, member->path,
+                "there is no key, so anybody who reaches this member's port can read and change the database: give all "
+                "members one (`raftctl key new FILE`, and the setting `key`)");
+    }
+    return cluster->replica != NULL;
+}
+
+static bool open_with_card(struct sql_member *member, const struct sql_start *start, struct sql_why *why)
+{
+    struct sql_card stored = {{NULL}};
+    const bool valid = sql_card_read(member->path, &stored, why);
+    struct sql_card card = stored; /* borrows its values */
+    bool changed = false;
+    char id[12];
+    for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
+        if (sql_card_differs(&stored, start->corrections, setting)) {
+            card.values[setting] = start->corrections->values[setting];
+            changed = true;
+        }
+    }
+    const bool opened = valid && open_cluster(member, start, &card, why);
+    (void)snprintf(id, sizeof id, "%u", member->cluster.id);
+    card.values[SQL_SETTING_STARTED] = id;
+    if (opened && (changed || sql_card_differs(&stored, &card, SQL_SETTING_STARTED)) &&
+        !sql_card_write(member->path, 0600, &card, why)) {
+        sql_log(SQLITE_WARNING, member->path, why->text);
+    }
+    sql_card_clear(&stored);
+    return opened;
+}
+
+/* A member that no connection uses must catch up, too, or it could not save. */
+static void *catch_up(void *argument)
+{
+    struct sql_cluster *cluster = argument;
+    struct sql_why ignored;
+    while (!cluster->closed) {
+        if (sql_cluster_catch_up(cluster, 0, &ignored) == SQLITE_OK) {
+            (void)sql_directory_remove(cluster->machine.directory, SQL_OLD_DATA_NAME);
+            break;
+        }
+        sql_pause_ms(100);
+    }
+    return NULL;
+}
+
+static int start_member(const struct sql_start *start, int lock, struct sql_queue **queue, struct sql_why *why)
+{
+    struct sql_member *member = calloc(1, sizeof *member);
+    if (member == NULL) {
+        return SQL_FAIL(why, SQLITE_NOMEM, "out of memory");
+    }
+    member->lock = lock;
+    member->generation = sql_process_generation();
+    (void)fstat(lock, &member->identity);
+    (void)snprintf(member->path, sizeof member->path, "%s", start->path);
+    (void)sql_member_directory(start->path, member->directory);
+    close_unwanted();
+    if (!open_with_card(member, start, why)) {
+        free(member);
+        return SQLITE_CANTOPEN;
+    }
+    sql_explain(why, "cannot start a thread");
+    const bool runs = sql_queue_start(&member->queue, &member->cluster) &&
+                      sql_thread_start(catch_up, &member->cluster) &&
+                      sql_host_start(&member->host, &member->queue, why);
+    if (!runs) {
+        close_cluster(&member->cluster);
+    }
+    sql_process_lock();
+    member->runs = runs;
+    member->next = members;
+    members = member;
+    sql_process_unlock();
+    *queue = &member->queue;
+    return runs ? SQLITE_OK : SQLITE_CANTOPEN;
+}
+
+static struct sql_queue *find_running(const struct stat *directory)
+{
+    sql_process_lock();
+    struct sql_member *member = members;
+    while (member != NULL && !(runs_here(member) && is_same_file(directory, &member->identity))) {
+        member = member->next;
+    }
+    sql_process_unlock();
+    return member != NULL ? &member->queue : NULL;
+}
+
+/* Root does not make the directory for another user's card, because that user could then never be the member. */
+int sql_member_find(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why)
+{
+    char directory[PATH_MAX];
+    struct stat found;
+    const bool exists = stat(sql_member_directory(start->path, directory), &found) == 0;
+    if (exists && (*queue = find_running(&found)) != NULL) {
+        return SQLITE_OK;
+    }
+    if (exiting) {
+        return SQL_FAIL(why, SQLITE_CANTOPEN, "this process is ending");
+    }
+    if (exists ? found.st_uid != geteuid() : geteuid() == 0 && stat(start->path, &found) == 0 && found.st_uid != 0) {
+        return SQL_FAIL(why, SQLITE_PERM, "only user %u can be the member: start its program, or `dgraft-sqlite serve`",
+                        (unsigned)found.st_uid);
+    }
+    const int error = exists ? 0 : sql_member_make_directory(directory);
+    const int lock = open_lock(directory);
+    int code;
+    if (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0) {
+        code = start_member(start, lock, queue, why);
+    } else if (errno == EWOULDBLOCK) {
+        code = SQL_FAIL(why, SQLITE_BUSY, "another process is the member, and may still be starting");
+    } else {
+        code = SQL_FAIL(why, SQLITE_CANTOPEN, "cannot lock %s: %s", directory, strerror(error != 0 ? error : errno));
+    }
+    if (code != SQLITE_OK) {
+        sql_process_close(lock);
+    }
+    return code;
+}

@@ -1,0 +1,98 @@
+#include "sql_process.h"
+
+#include "sql_map.h"
+
+#include <signal.h>
+#include <time.h>
+#include <unistd.h>
+
+static pthread_mutex_t process_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct sql_map adopted; /* 1 for each descriptor */
+static unsigned generation;
+
+static struct timespec timespec_of(uint64_t ns)
+{
+    return (struct timespec){(time_t)(ns / (1000 * SQL_MS)), (long)(ns % (1000 * SQL_MS))};
+}
+
+uint64_t sql_now_ns(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000 * SQL_MS + (uint64_t)now.tv_nsec;
+}
+
+void sql_pause_ms(unsigned ms)
+{
+    const struct timespec pause = timespec_of(ms * SQL_MS);
+    (void)nanosleep(&pause, NULL);
+}
+
+void sql_wait_until(pthread_cond_t *condition, pthread_mutex_t *lock, uint64_t end_ns)
+{
+    const struct timespec end = timespec_of(end_ns);
+    (void)pthread_cond_clockwait(condition, lock, CLOCK_MONOTONIC, &end);
+}
+
+bool sql_thread_start(void *(*run)(void *), void *argument)
+{
+    sigset_t all;
+    sigset_t before;
+    pthread_t thread;
+    (void)sigfillset(&all);
+    (void)sigdelset(&all, SIGSEGV);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    const bool started = pthread_create(&thread, NULL, run, argument) == 0 && pthread_detach(thread) == 0;
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return started;
+}
+
+unsigned sql_process_generation(void)
+{
+    return generation;
+}
+
+void sql_process_lock(void)
+{
+    (void)pthread_mutex_lock(&process_lock);
+}
+
+void sql_process_unlock(void)
+{
+    (void)pthread_mutex_unlock(&process_lock);
+}
+
+static void forget_in_child(void)
+{
+    for (uint32_t descriptor = 0; sql_map_find(&adopted, &descriptor);) {
+        (void)close((int)descriptor);
+        (void)sql_map_set(&adopted, descriptor, 0);
+    }
+    generation++;
+    sql_process_unlock();
+}
+
+__attribute__((constructor)) static void watch_forks(void)
+{
+    (void)pthread_atfork(sql_process_lock, sql_process_unlock, forget_in_child);
+}
+
+int sql_process_adopt(int descriptor)
+{
+    if (descriptor >= 0 && sql_map_set(&adopted, (uint32_t)descriptor, 1) != 0) {
+        (void)close(descriptor);
+        descriptor = -1;
+    }
+    sql_process_unlock();
+    return descriptor;
+}
+
+void sql_process_close(int descriptor)
+{
+    if (descriptor >= 0) {
+        sql_process_lock();
+        (void)sql_map_set(&adopted, (uint32_t)descriptor, 0);
+        (void)close(descriptor);
+        sql_process_unlock();
+    }
+}

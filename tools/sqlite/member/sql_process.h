@@ -1,0 +1,32 @@
+/* What the extension needs to live in another program's process: a clock, threads that take no signals, and descriptors
+ * that a child of fork does not keep. Otherwise a worker would keep a dead member's lock, or a dead guest's turn. */
+#ifndef SQL_PROCESS_H
+#define SQL_PROCESS_H
+
+#include <pthread.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define SQL_MS UINT64_C(1000000) /* in nanoseconds */
+
+uint64_t sql_now_ns(void);
+void sql_pause_ms(unsigned ms);
+void sql_wait_until(pthread_cond_t *condition, pthread_mutex_t *lock, uint64_t end_ns);
+
+/* Starts a detached thread. */
+bool sql_thread_start(void *(*run)(void *), void *argument);
+
+/* Returns a number that differs from that of this process's ancestors. */
+unsigned sql_process_generation(void);
+
+/* Guards the lists that the whole process shares. A fork waits for it, so hold it briefly. */
+void sql_process_lock(void);
+void sql_process_unlock(void);
+
+/* Takes a descriptor that was opened under that lock, and releases the lock. Returns the descriptor, or -1 and errno. */
+int sql_process_adopt(int descriptor);
+
+/* Closes an adopted descriptor; -1 is ignored. */
+void sql_process_close(int descriptor);
+
+#endif

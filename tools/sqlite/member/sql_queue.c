@@ -1,0 +1,251 @@
+/* Queues a member's writers, and asks for, keeps and gives the turn (sql_queue.h). */
+#include "sql_queue.h"
+
+#include "sql_process.h"
+
+#include <utlist.h>
+
+#define STREAK_MAX   4u
+#define TICK_NS      (10 * SQL_MS)
+#define ASK_EVERY_NS (250 * SQL_MS)
+#define PLACE_NS     (5 * SQL_MS)   /* how long a place is kept for a program that sleeps elsewhere */
+#define STARVED_NS   (250 * SQL_MS) /* after so long, it is kept for twice that program's pause */
+#define PLACE_MAX_NS (1000 * SQL_MS)
+
+static const struct sql_ledger *ledger_of(const struct sql_queue *queue)
+{
+    return &queue->cluster->machine.state.ledger;
+}
+
+static pthread_mutex_t *lock_of(const struct sql_queue *queue)
+{
+    return &queue->cluster->machine.lock;
+}
+
+static bool holds_turn(const struct sql_queue *queue)
+{
+    return ledger_of(queue)->holder == queue->cluster->id;
+}
+
+static bool owes_turn(const struct sql_queue *queue)
+{
+    return holds_turn(queue) && ledger_of(queue)->waiting != 0;
+}
+
+static bool must_ask(const struct sql_queue *queue)
+{
+    return !holds_turn(queue) && !queue->taking &&
+           (!sql_rules_is_waiting(ledger_of(queue), queue->cluster->id) ||
+            sql_now_ns() > queue->asked_ns + ASK_EVERY_NS);
+}
+
+static bool may_write(const struct sql_queue *queue)
+{
+    return holds_turn(queue) && queue->writer == NULL && !queue->giving && queue->streak < STREAK_MAX;
+}
+
+static void remove_waiter(struct sql_queue *queue, struct sql_waiter *waiter)
+{
+    if (waiter->queued) {
+        LL_DELETE(queue->waiters, waiter);
+        waiter->queued = false;
+    }
+}
+
+static struct sql_waiter *first_waiter(struct sql_queue *queue)
+{
+    while (queue->waiters != NULL && sql_now_ns() > queue->waiters->place_until_ns) {
+        remove_waiter(queue, queue->waiters);
+    }
+    return queue->waiters;
+}
+
+/* What is still to do after a failure is left to the timer, so that a removed member does not spin. */
+static void end_answer(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    struct sql_queue *queue = argument;
+    (void)end, (void)result;
+    (void)pthread_mutex_lock(lock_of(queue));
+    queue->giving = queue->keeping = false;
+    if (queue->waiters != NULL) {
+        (void)pthread_cond_signal(&queue->waiters->woken);
+    }
+    (void)pthread_mutex_unlock(lock_of(queue));
+}
+
+static void answer_others(struct sql_queue *queue, enum sql_command_kind kind)
+{
+    const struct sql_cluster *cluster = queue->cluster;
+    const struct sql_command command = {
+        .kind = kind, .member = cluster->id, .flags = queue->waiters != NULL ? SQL_WANTS_AGAIN : 0};
+    const struct dgraft_replica_call call = {.done = end_answer, .argument = queue};
+    uint8_t bytes[SQL_COMMAND_HEAD_BYTES];
+    if (!queue->giving && !queue->keeping && !cluster->closed &&
+        dgraft_replica_submit_async(cluster->replica, bytes, sql_command_encode(&command, bytes), &call) ==
+            DGRAFT_REPLICA_STARTED) {
+        *(kind == SQL_COMMAND_GIVE ? &queue->giving : &queue->keeping) = true;
+    }
+}
+
+/* Acts on any change of the ledger or the queue. */
+static void advance_queue(void *context)
+{
+    struct sql_queue *queue = context;
+    struct sql_waiter *first = first_waiter(queue);
+    if (!owes_turn(queue)) {
+        queue->streak = 0;
+    } else if (queue->writer == NULL && (first == NULL || queue->streak >= STREAK_MAX)) {
+        answer_others(queue, SQL_COMMAND_GIVE);
+    }
+    if (first != NULL && queue->writer == NULL) {
+        (void)pthread_cond_signal(&first->woken);
+    }
+    if (queue->timer_sleeps && owes_turn(queue)) {
+        queue->timer_sleeps = false;
+        (void)pthread_cond_signal(&queue->timer_woken);
+    }
+}
+
+/* Short transactions answer with their COMMIT, so KEEP waits for a tick. */
+static void *run_timer(void *argument)
+{
+    struct sql_queue *queue = argument;
+    (void)pthread_mutex_lock(lock_of(queue));
+    while (!queue->cluster->closed) {
+        const uint64_t answer_by_ns = ledger_of(queue)->answer_by_ns;
+        queue->timer_sleeps = !owes_turn(queue);
+        if (queue->timer_sleeps) {
+            (void)pthread_cond_wait(&queue->timer_woken, lock_of(queue));
+            continue;
+        }
+        sql_wait_until(&queue->timer_woken, lock_of(queue), sql_now_ns() + TICK_NS);
+        advance_queue(queue);
+        if (owes_turn(queue) && answer_by_ns != 0 && ledger_of(queue)->answer_by_ns == answer_by_ns &&
+            queue->writer != NULL) {
+            answer_others(queue, SQL_COMMAND_KEEP);
+        }
+    }
+    (void)pthread_mutex_unlock(lock_of(queue));
+    return NULL;
+}
+
+bool sql_queue_start(struct sql_queue *queue, struct sql_cluster *cluster)
+{
+    *queue = (struct sql_queue){.cluster = cluster, .timer_woken = PTHREAD_COND_INITIALIZER};
+    (void)pthread_mutex_lock(lock_of(queue));
+    cluster->machine.changed = advance_queue;
+    cluster->machine.context = queue;
+    (void)pthread_mutex_unlock(lock_of(queue));
+    return sql_thread_start(run_timer, queue);
+}
+
+static int ask_for_turn(struct sql_queue *queue, unsigned wait_ms, struct sql_why *why)
+{
+    queue->taking = true;
+    (void)pthread_mutex_unlock(lock_of(queue));
+    const int code = sql_cluster_tell(queue->cluster, (struct sql_command){.kind = SQL_COMMAND_TAKE}, wait_ms, why);
+    (void)pthread_mutex_lock(lock_of(queue));
+    queue->taking = false;
+    queue->asked_ns = code == SQLITE_OK ? sql_now_ns() : 0;
+    return code;
+}
+
+/* A program without a busy handler must not fail unless somebody really writes. So this waits for a holder that is idle
+ * or dead, and for a waiter that may have given up. */
+static int await_turn(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t version, unsigned wait_ms,
+                      struct sql_why *why)
+{
+    const uint64_t end_ns = sql_now_ns() + wait_ms * SQL_MS;
+    for (;;) {
+        const struct sql_waiter *first = first_waiter(queue);
+        if (queue->writer != NULL || (first != NULL && first != waiter && first->insists) || sql_now_ns() > end_ns) {
+            return SQLITE_BUSY;
+        }
+        const int code = must_ask(queue) ? ask_for_turn(queue, wait_ms, why) : SQLITE_OK;
+        const struct sql_ledger *ledger = ledger_of(queue);
+        const bool is_kept = sql_rules_is_waiting(ledger, queue->cluster->id) && ledger->answer_by_ns == 0;
+        if (code != SQLITE_OK || ledger->version != version || is_kept) {
+            return code != SQLITE_OK ? code : SQLITE_BUSY;
+        }
+        if (may_write(queue) && first_waiter(queue) == waiter) {
+            return SQLITE_OK;
+        }
+        sql_wait_until(&waiter->woken, lock_of(queue), sql_now_ns() + PLACE_NS);
+    }
+}
+
+static void join_queue(struct sql_queue *queue, struct sql_waiter *waiter)
+{
+    if (!waiter->queued) {
+        LL_APPEND(queue->waiters, waiter);
+    }
+    waiter->queued = waiter->insists = true;
+    waiter->place_until_ns = UINT64_MAX;
+}
+
+static void keep_place(struct sql_waiter *waiter)
+{
+    const uint64_t now_ns = sql_now_ns();
+    const uint64_t pause_ns = now_ns - waiter->refused_ns;
+    if (waiter->first_refused_ns == 0 || 2 * pause_ns > PLACE_MAX_NS) {
+        waiter->first_refused_ns = now_ns;
+    }
+    waiter->refused_ns = now_ns;
+    waiter->place_until_ns = now_ns + PLACE_NS + (now_ns - waiter->first_refused_ns > STARVED_NS ? 2 * pause_ns : 0);
+}
+
+int sql_queue_acquire(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t version, unsigned wait_ms,
+                      struct sql_why *why)
+{
+    (void)pthread_mutex_lock(lock_of(queue));
+    join_queue(queue, waiter);
+    const int code = await_turn(queue, waiter, version, wait_ms, why);
+    waiter->insists = false;
+    if (code == SQLITE_BUSY) {
+        keep_place(waiter);
+    } else {
+        remove_waiter(queue, waiter);
+        waiter->first_refused_ns = 0;
+    }
+    if (code == SQLITE_OK) {
+        queue->writer = waiter;
+        queue->streak += owes_turn(queue);
+    }
+    (void)pthread_mutex_unlock(lock_of(queue));
+    return code;
+}
+
+void sql_queue_sleep(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t duration_ns)
+{
+    const uint64_t end_ns = sql_now_ns() + duration_ns;
+    (void)pthread_mutex_lock(lock_of(queue));
+    join_queue(queue, waiter);
+    while (sql_now_ns() < end_ns &&
+           !(first_waiter(queue) == waiter && queue->writer == NULL && (may_write(queue) || must_ask(queue)))) {
+        sql_wait_until(&waiter->woken, lock_of(queue), end_ns);
+    }
+    waiter->place_until_ns = sql_now_ns() + PLACE_MAX_NS;
+    waiter->first_refused_ns = 0;
+    (void)pthread_mutex_unlock(lock_of(queue));
+}
+
+void sql_queue_stamp(struct sql_queue *queue, struct sql_command *command)
+{
+    (void)pthread_mutex_lock(lock_of(queue));
+    command->member = queue->cluster->id;
+    command->epoch = (uint32_t)queue->cluster->settled_epoch;
+    command->flags = first_waiter(queue) == NULL ? 0 : queue->streak < STREAK_MAX ? SQL_KEEPS_TURN : SQL_WANTS_AGAIN;
+    (void)pthread_mutex_unlock(lock_of(queue));
+}
+
+void sql_queue_leave(struct sql_queue *queue, struct sql_waiter *waiter)
+{
+    (void)pthread_mutex_lock(lock_of(queue));
+    remove_waiter(queue, waiter);
+    waiter->insists = false;
+    if (queue->writer == waiter) {
+        queue->writer = NULL;
+    }
+    advance_queue(queue);
+    (void)pthread_mutex_unlock(lock_of(queue));
+}

@@ -1,0 +1,49 @@
+/* Lets one connection of a member write at a time, while the member has the turn (sql_rules.h).
+ *
+ * SQLite waits for a lock by trying again and again, with a new view each time. A connection keeps its place in the
+ * queue between these tries, so that a steady writer cannot starve it. All fields are under the machine's lock. */
+#ifndef SQL_QUEUE_H
+#define SQL_QUEUE_H
+
+#include "sql_cluster.h"
+
+struct sql_waiter {
+    struct sql_waiter *next;
+    pthread_cond_t woken;
+    bool queued;
+    bool insists; /* it waits here, or has slept here and is about to try again */
+    uint64_t place_until_ns;
+    uint64_t first_refused_ns; /* in this series of tries; 0: there is none */
+    uint64_t refused_ns;
+};
+
+struct sql_queue {
+    struct sql_cluster *cluster;
+    struct sql_waiter *waiters;
+    struct sql_waiter *writer;
+    unsigned streak;   /* transactions in this turn while another member waited */
+    uint64_t asked_ns; /* of the last TAKE */
+    bool taking;       /* these commands are under way */
+    bool giving;
+    bool keeping;
+    bool timer_sleeps;
+    pthread_cond_t timer_woken;
+};
+
+/* Starts the queue's thread. The replica must be open, and the queue is never freed. */
+bool sql_queue_start(struct sql_queue *queue, struct sql_cluster *cluster);
+
+/* Makes the waiter the writer. SQLITE_BUSY: another transaction writes, or has committed since `version`. */
+int sql_queue_acquire(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t version, unsigned wait_ms,
+                      struct sql_why *why);
+
+/* Sleeps for the busy handler, but only until another try is worthwhile. */
+void sql_queue_sleep(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t duration_ns);
+
+/* Sets the member, epoch and flags of the writer's next command. */
+void sql_queue_stamp(struct sql_queue *queue, struct sql_command *command);
+
+/* Ends the waiter's writing or waiting. */
+void sql_queue_leave(struct sql_queue *queue, struct sql_waiter *waiter);
+
+#endif

@@ -1,0 +1,32 @@
+/* A transaction: a view, and the blocks that SQLite has written over it. Nothing else sees them until they are
+ * committed. Set `queue`, `wait_ms` and the spool's directory in a zeroed struct to begin. */
+#ifndef SQL_TRANSACTION_H
+#define SQL_TRANSACTION_H
+
+#include "sql_queue.h"
+#include "sql_spool.h"
+
+struct sql_transaction {
+    struct sql_queue *queue;
+    unsigned wait_ms;
+    struct sql_view view;
+    struct sql_spool written;
+    struct sql_map places; /* for each written block, 1 + its place in the spool */
+};
+
+int sql_transaction_read(struct sql_transaction *transaction, uint64_t offset, uint8_t *bytes, size_t size,
+                         struct sql_why *why);
+int sql_transaction_write(struct sql_transaction *transaction, uint64_t offset, const uint8_t *bytes, size_t size,
+                          struct sql_why *why);
+
+/* Commits the written blocks; the connection must be the queue's writer. SQLITE_EMPTY: they are those of a rollback,
+ * after which SQLite syncs, too. */
+int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *why);
+
+/* Forgets the written blocks. */
+void sql_transaction_discard(struct sql_transaction *transaction);
+
+/* Gives a header this change counter, and takes it out of WAL mode, in which no member could open the file. */
+void sql_header_rewrite(uint8_t header[SQL_HEADER_BYTES], uint32_t counter);
+
+#endif

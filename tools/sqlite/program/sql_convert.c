@@ -1,0 +1,258 @@
+/* `dgraft-sqlite import`, `restore` and `export`. Each works in a temporary directory beside its target, so that a
+ * failure leaves no half of a database, and none replaces a file. */
+#include "sql_link.h"
+#include "sql_program.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define AT_LIBRARY_VERSION 96u /* in SQLite's header */
+#define BUSY_MS            5000
+
+struct conversion {
+    struct sql_machine machine; /* first, because the replica passes it to `log` */
+    const struct sql_arguments *arguments;
+    const char *from;
+    const char *to;
+    unsigned mode; /* of the new file: those who could not read the source cannot read it */
+    char work[PATH_MAX + 16];
+    char data[PATH_MAX];
+    struct sql_why *why;
+};
+
+static bool check_io(const struct conversion *job, int error, const char *what)
+{
+    return sql_fail_io(job->why, error, what) == SQLITE_OK;
+}
+
+static int remove_entry(const char *path, const struct stat *facts, int kind, struct FTW *place)
+{
+    (void)facts, (void)kind, (void)place;
+    return remove(path);
+}
+
+static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct conversion *), struct sql_why *why)
+{
+    struct conversion job = {
+        .arguments = arguments, .from = arguments->paths[0], .to = arguments->paths[1], .why = why};
+    char directory[PATH_MAX];
+    struct stat found;
+    if (lstat(job.to, &found) == 0 || lstat(sql_member_directory(job.to, directory), &found) == 0) {
+        return SQL_FAIL(why, false, "%s exists: move it away, or choose another name",
+                        lstat(job.to, &found) == 0 ? job.to : directory);
+    }
+    if (stat(job.from, &found) != 0) {
+        return SQL_FAIL(why, false, "cannot read it: %s", strerror(errno));
+    }
+    job.mode = (found.st_mode & 0666) | 0600;
+    (void)snprintf(job.work, sizeof job.work, "%s.part.XXXXXX", job.to);
+    if (mkdtemp(job.work) == NULL) {
+        return SQL_FAIL(why, false, "cannot write %s: %s", job.to, strerror(errno));
+    }
+    (void)sql_directory_path(job.work, SQL_DATA_NAME, job.data);
+    const bool opened = check_io(&job, sql_machine_open(&job.machine, job.work), job.work);
+    job.machine.unconfirmed = false;
+    const bool done = opened && steps(&job);
+    sql_machine_close(&job.machine);
+    (void)nftw(job.work, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    return done;
+}
+
+static void log_line(void *job, const char *line)
+{
+    sql_log(SQLITE_NOTICE, ((const struct conversion *)job)->from, line);
+}
+
+static bool run_restore(struct conversion *job, const struct dgraft_replica_source *source)
+{
+    char directory[PATH_MAX];
+    struct dgraft_replica_options options = sql_machine_options(&job->machine);
+    options.directory = sql_directory_path(job->work, SQL_REPLICA_NAME, directory);
+    options.id = sql_card_number(&job->arguments->card, SQL_SETTING_ID);
+    options.members = sql_card_text(&job->arguments->card, SQL_SETTING_MEMBERS);
+    options.log = log_line;
+    return dgraft_replica_restore(&options, source, job->why->text, sizeof job->why->text);
+}
+
+/* The source may be a backup, a card, its directory, or the replica's directory in that. */
+static struct dgraft_replica_source source_of(const struct conversion *job, char path[PATH_MAX])
+{
+    struct dgraft_replica_source source = job->arguments->source;
+    char directory[PATH_MAX];
+    const char *member = access(sql_member_directory(job->from, directory), F_OK) == 0 ? directory : job->from;
+    source.path = access(sql_directory_path(member, SQL_REPLICA_NAME, path), F_OK) == 0 ? path : job->from;
+    source.continue_log = true;
+    return source;
+}
+
+static bool make_member(struct conversion *job, const struct dgraft_replica_source *source)
+{
+    char directory[PATH_MAX];
+    char id[12];
+    struct sql_card card = job->arguments->card; /* borrows its values */
+    (void)snprintf(id, sizeof id, "%u", sql_card_number(&card, SQL_SETTING_ID));
+    card.values[SQL_SETTING_STARTED] = id;
+    if (!run_restore(job, source)) {
+        return false;
+    }
+    if (unlink(job->data) != 0 || chmod(sql_directory_path(job->work, SQL_REPLICA_NAME, directory), 0700) != 0 ||
+        chmod(job->work, 0711) != 0 || rename(job->work, sql_member_directory(job->to, directory)) != 0) {
+        return SQL_FAIL(job->why, false, "cannot write %s: %s", job->to, strerror(errno));
+    }
+    if (!sql_card_write(job->to, job->mode, &card, job->why)) {
+        return false;
+    }
+    (void)printf("member %s is set up with %" PRIu64 " bytes; all members must have the digest %016" PRIx64 "\n", id,
+                 job->machine.state.ledger.file_bytes, sql_state_digest(&job->machine.state));
+    return true;
+}
+
+static int note_check(void *verdict, int count, char **values, char **names)
+{
+    (void)count, (void)names;
+    sql_explain(verdict, "%s", values[0]);
+    return 0;
+}
+
+/* SQLite makes the copy, because the source may be in use, or have a WAL file. */
+static bool copy_plain(struct conversion *job, const char *path)
+{
+    sqlite3 *from = NULL;
+    sqlite3 *to = NULL;
+    struct sql_why verdict = {""};
+    int code = sqlite3_open_v2(job->from, &from, SQLITE_OPEN_READWRITE, NULL);
+    if (code == SQLITE_OK && (code = sqlite3_open(path, &to)) == SQLITE_OK) {
+        (void)sqlite3_busy_timeout(from, BUSY_MS);
+        sqlite3_backup *backup = sqlite3_backup_init(to, "main", from, "main");
+        code = backup != NULL ? sqlite3_backup_step(backup, -1) : sqlite3_errcode(to);
+        (void)sqlite3_backup_finish(backup);
+    }
+    /* The check cannot run on a schema that needs the program's own functions, and then finds nothing. */
+    if (code == SQLITE_DONE &&
+        sqlite3_exec(to, "PRAGMA quick_check(1)", note_check, &verdict, NULL) == SQLITE_CORRUPT) {
+        code = SQLITE_CORRUPT;
+    }
+    (void)sqlite3_close(from);
+    (void)sqlite3_close(to);
+    if (code != SQLITE_DONE || strncmp(verdict.text, "***", 3) == 0) {
+        return SQL_FAIL(job->why, false, "cannot import it: %s",
+                        sqlite3_errstr(code != SQLITE_DONE ? code : SQLITE_CORRUPT));
+    }
+    return true;
+}
+
+/* The header must not depend on the version of SQLite that has made the copy. */
+static int load_plain(struct sql_state *state, int file)
+{
+    const uint64_t size = state->ledger.file_bytes = (uint64_t)lseek(file, 0, SEEK_END);
+    int error = size <= SQL_FILE_BYTES_MAX ? 0 : EFBIG;
+    for (uint32_t block = 0; error == 0 && block < sql_block_count(size); block++) {
+        uint8_t bytes[SQL_BLOCK_BYTES];
+        if ((error = sql_block_read(file, block, bytes)) != 0) {
+            break;
+        }
+        if (block == 0) {
+            sql_header_rewrite(bytes, 1);
+            memset(bytes + AT_LIBRARY_VERSION, 0, 4);
+        }
+        error =
+            sql_image_change(state->image, &(struct sql_change){block, sql_block_checksum(bytes), UINT64_MAX, bytes});
+    }
+    return error != 0 ? error : sql_image_resize(state->image, size);
+}
+
+static bool import_plain(struct conversion *job)
+{
+    char path[PATH_MAX];
+    if (!copy_plain(job, sql_directory_path(job->work, "copy", path))) {
+        return false;
+    }
+    const int file = open(path, O_RDONLY | O_CLOEXEC);
+    const int error = file >= 0 && unlink(path) == 0 ? load_plain(&job->machine.state, file) : errno;
+    if (file >= 0) {
+        (void)close(file);
+    }
+    return check_io(job, error, "cannot import it") &&
+           make_member(job, &(struct dgraft_replica_source){.from_state = true});
+}
+
+static bool restore_member(struct conversion *job)
+{
+    char path[PATH_MAX];
+    const struct dgraft_replica_source source = source_of(job, path);
+    return make_member(job, &source);
+}
+
+static bool fetch_from_member(struct conversion *job)
+{
+    struct sql_link link = {.path = job->from, .access.local = job->arguments->local, .guest_only = true};
+    struct sql_image *image = job->machine.state.image;
+    uint8_t bytes[SQL_CALL_BYTES_MAX];
+    int code = sql_link_open(&link, &(struct sql_start){.path = job->from, .corrections = &job->arguments->card});
+    if (code == SQLITE_OK) {
+        code = sql_link_call(&link, &(struct sql_call){.kind = SQL_CALL_BEGIN_READ, .size = SQL_HEADER_BYTES}, bytes);
+    }
+    for (uint64_t at = 0; code == SQLITE_OK && at < link.file_bytes; at += SQL_BLOCK_BYTES) {
+        const uint8_t *block = bytes + at % sizeof bytes;
+        code = block == bytes ? sql_link_call(&link, &(struct sql_call){SQL_CALL_READ, sizeof bytes, at}, bytes) : code;
+        if (code == SQLITE_OK) {
+            const struct sql_change change = {sql_block_count(at), sql_block_checksum(block), UINT64_MAX, block};
+            code = sql_fail_io(&link.why, sql_image_change(image, &change), job->to);
+        }
+    }
+    *job->why = link.why;
+    sql_link_close(&link);
+    return code == SQLITE_OK && check_io(job, sql_image_resize(image, link.file_bytes), job->to);
+}
+
+/* Checks every block, and gives the file its name. */
+static bool publish_plain(struct conversion *job)
+{
+    struct sql_view view;
+    char parent[PATH_MAX];
+    const mode_t mask = umask(0077);
+    sql_view_open(&view, job->machine.state.image, 0);
+    int error = sql_view_sync(&view);
+    for (uint32_t block = 0; error == 0 && block < sql_block_count(view.size); block++) {
+        uint8_t bytes[SQL_BLOCK_BYTES];
+        error = sql_view_read(&view, block, bytes);
+    }
+    sql_view_close(&view);
+    if (error == 0 && (chmod(job->data, job->mode & ~mask) != 0 || rename(job->data, job->to) != 0)) {
+        error = errno;
+    }
+    return check_io(job, error != 0 ? error : sql_directory_sync(sql_directory_path(job->work, "..", parent)), job->to);
+}
+
+static bool export_plain(struct conversion *job)
+{
+    char path[PATH_MAX];
+    char directory[PATH_MAX];
+    struct dgraft_replica_source source = source_of(job, path);
+    const bool wants_files = source.last_index != 0 || source.last_time_ns != 0 || source.accept_loss;
+    source.state_only = true;
+    const bool asks_member = !wants_files && sql_member_is_locked(sql_member_directory(job->from, directory));
+    return (asks_member ? fetch_from_member(job) : run_restore(job, &source)) && publish_plain(job);
+}
+
+bool sql_program_import(const struct sql_arguments *arguments, struct sql_why *why)
+{
+    return convert(arguments, import_plain, why);
+}
+
+bool sql_program_restore(const struct sql_arguments *arguments, struct sql_why *why)
+{
+    return convert(arguments, restore_member, why);
+}
+
+bool sql_program_export(const struct sql_arguments *arguments, struct sql_why *why)
+{
+    return convert(arguments, export_plain, why);
+}

@@ -1,0 +1,24 @@
+/* The commands of dgraft-sqlite. Each returns false and a sentence if it fails. */
+#ifndef SQL_PROGRAM_H
+#define SQL_PROGRAM_H
+
+#include "sql_member.h"
+
+struct sql_arguments {
+    char paths[2][PATH_MAX]; /* absolute, and without symbolic links */
+    struct sql_card card;
+    struct dgraft_replica_source source;
+    bool directory_lost;
+    bool local;
+};
+
+bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *why);
+bool sql_program_import(const struct sql_arguments *arguments, struct sql_why *why);
+bool sql_program_restore(const struct sql_arguments *arguments, struct sql_why *why);
+bool sql_program_export(const struct sql_arguments *arguments, struct sql_why *why);
+bool sql_program_decode(const struct sql_arguments *arguments, struct sql_why *why);
+
+/* Turns a line "INDEX TAG HEX" of `raftctl log` into text. It overwrites the line. */
+void sql_program_decode_line(char *line, char *text, size_t text_bytes);
+
+#endif

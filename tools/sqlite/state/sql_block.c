@@ -1,0 +1,59 @@
+#include "sql_block.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#define HASH_OF_ZEROS 0x48c689bau
+
+uint32_t sql_block_checksum(const uint8_t bytes[SQL_BLOCK_BYTES])
+{
+    return (uint32_t)XXH3_64bits(bytes, SQL_BLOCK_BYTES) ^ HASH_OF_ZEROS;
+}
+
+int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
+{
+    size_t done = 0;
+    while (done < SQL_BLOCK_BYTES) {
+        const ssize_t got = pread(file, bytes + done, SQL_BLOCK_BYTES - done, (off_t)(sql_block_offset(block) + done));
+        if (got == 0) {
+            break;
+        }
+        if (got < 0 && errno != EINTR) {
+            return EIO;
+        }
+        done += got > 0 ? (size_t)got : 0;
+    }
+    memset(bytes + done, 0, SQL_BLOCK_BYTES - done);
+    return 0;
+}
+
+int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size)
+{
+    for (size_t done = 0; done < size;) {
+        const ssize_t written = pwrite(file, bytes + done, size - done, (off_t)(offset + done));
+        if (written < 0 && errno != EINTR) {
+            return errno;
+        }
+        done += written > 0 ? (size_t)written : 0;
+    }
+    return 0;
+}
+
+void sql_put(uint8_t **at, size_t width, uint64_t number)
+{
+    for (size_t i = 0; i < width; i++) {
+        *(*at)++ = (uint8_t)(number >> (8 * i));
+    }
+}
+
+uint64_t sql_get(const uint8_t **at, size_t width)
+{
+    uint64_t number = 0;
+    for (size_t i = 0; i < width; i++) {
+        number |= (uint64_t)(*at)[i] << (8 * i);
+    }
+    *at += width;
+    return number;
+}

@@ -1,0 +1,153 @@
+#include "sql_directory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+/* It does not use stdio, whose buffer a child of fork would write again at its exit. */
+struct checkpoint_file {
+    int descriptor;
+    XXH3_state_t *hash;
+    uint64_t offset;
+    uint64_t size; /* when it was opened */
+    uint8_t block[SQL_BLOCK_BYTES];
+};
+
+const char *sql_directory_path(const char *directory, const char *name, char path[PATH_MAX])
+{
+    if (snprintf(path, PATH_MAX, "%s/%s", directory, name) >= PATH_MAX) {
+        path[0] = '\0';
+    }
+    return path;
+}
+
+int sql_directory_sync(const char *directory)
+{
+    const int file = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (file < 0) {
+        return errno;
+    }
+    const int error = fsync(file) == 0 ? 0 : errno;
+    (void)close(file);
+    return error;
+}
+
+int sql_directory_remove(const char *directory, const char *name)
+{
+    char path[PATH_MAX];
+    return unlink(sql_directory_path(directory, name, path)) == 0 ? sql_directory_sync(directory) : errno;
+}
+
+int sql_directory_renew(struct sql_state *state)
+{
+    char path[PATH_MAX];
+    const int error = sql_directory_remove(state->directory, SQL_CHECKPOINT_NAME);
+    if (error != 0 && error != ENOENT) {
+        return error;
+    }
+    (void)unlink(sql_directory_path(state->directory, SQL_DATA_NAME, path));
+    state->image = sql_image_open(path, O_CREAT | O_EXCL, state->directory);
+    return state->image != NULL ? 0 : errno;
+}
+
+static bool open_checkpoint(struct checkpoint_file *file, const char *path, int flags)
+{
+    *file = (struct checkpoint_file){.hash = XXH3_createState()};
+    if (file->hash == NULL || (file->descriptor = open(path, flags | O_CLOEXEC, 0600)) < 0) {
+        (void)XXH3_freeState(file->hash);
+        return false;
+    }
+    (void)XXH3_64bits_reset(file->hash);
+    file->size = (uint64_t)lseek(file->descriptor, 0, SEEK_END);
+    return true;
+}
+
+static void close_checkpoint(const struct checkpoint_file *file)
+{
+    (void)close(file->descriptor);
+    (void)XXH3_freeState(file->hash);
+}
+
+static int flush_block(const struct checkpoint_file *file, size_t size)
+{
+    return sql_write_at(file->descriptor, file->offset - size, file->block, size);
+}
+
+static int write_bytes(void *context, uint8_t *bytes, size_t size)
+{
+    struct checkpoint_file *file = context;
+    int error = 0;
+    (void)XXH3_64bits_update(file->hash, bytes, size);
+    for (size_t done = 0, part; error == 0 && done < size; done += part) {
+        part = sql_block_part(file->offset, size - done);
+        memcpy(file->block + file->offset % SQL_BLOCK_BYTES, bytes + done, part);
+        file->offset += part;
+        error = file->offset % SQL_BLOCK_BYTES == 0 ? flush_block(file, SQL_BLOCK_BYTES) : 0;
+    }
+    return error;
+}
+
+static int read_bytes(void *context, uint8_t *bytes, size_t size)
+{
+    struct checkpoint_file *file = context;
+    int error = size <= file->size - file->offset ? 0 : EBADMSG;
+    for (size_t done = 0, part; error == 0 && done < size; done += part, file->offset += part) {
+        part = sql_block_part(file->offset, size - done);
+        if (file->offset % SQL_BLOCK_BYTES == 0) {
+            error = sql_block_read(file->descriptor, sql_block_count(file->offset), file->block);
+        }
+        memcpy(bytes + done, file->block + file->offset % SQL_BLOCK_BYTES, part);
+        (void)XXH3_64bits_update(file->hash, bytes + done, part);
+    }
+    return error;
+}
+
+int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
+                         uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES])
+{
+    char draft[PATH_MAX];
+    char path[PATH_MAX];
+    struct checkpoint_file file;
+    uint8_t hash[8];
+    if (!open_checkpoint(&file, sql_directory_path(directory, SQL_CHECKPOINT_NAME ".new", draft),
+                         O_WRONLY | O_CREAT | O_TRUNC)) {
+        return errno;
+    }
+    int error = write_bytes(&file, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
+    error =
+        error != 0 ? error : sql_frozen_save(frozen, SQL_CONTENTS_CHECKSUMS, (struct sql_stream){write_bytes, &file});
+    sql_put(&(uint8_t *){hash}, sizeof hash, XXH3_64bits_digest(file.hash));
+    error = error != 0 ? error : write_bytes(&file, hash, sizeof hash);
+    error = error != 0 ? error : flush_block(&file, file.offset % SQL_BLOCK_BYTES);
+    if (error == 0 && (fdatasync(file.descriptor) != 0 ||
+                       rename(draft, sql_directory_path(directory, SQL_CHECKPOINT_NAME, path)) != 0)) {
+        error = errno;
+    }
+    close_checkpoint(&file);
+    (void)unlink(draft);
+    return error != 0 ? error : sql_directory_sync(directory);
+}
+
+int sql_checkpoint_read(struct sql_state *state, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES])
+{
+    char path[PATH_MAX];
+    struct checkpoint_file file;
+    uint8_t hash[8] = {0};
+    state->image = sql_image_open(sql_directory_path(state->directory, SQL_DATA_NAME, path), 0, state->directory);
+    if (state->image == NULL ||
+        !open_checkpoint(&file, sql_directory_path(state->directory, SQL_CHECKPOINT_NAME, path), O_RDONLY)) {
+        return errno;
+    }
+    int error = read_bytes(&file, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
+    error = error != 0 ? error : sql_state_load(state, SQL_CONTENTS_CHECKSUMS, (struct sql_stream){read_bytes, &file});
+    const uint64_t expected = XXH3_64bits_digest(file.hash);
+    error = error != 0 ? error : read_bytes(&file, hash, sizeof hash);
+    close_checkpoint(&file);
+    if (error == 0 && sql_get(&(const uint8_t *){hash}, sizeof hash) != expected) {
+        return EBADMSG;
+    }
+    return error != 0 ? error : sql_image_resize(state->image, state->ledger.file_bytes);
+}

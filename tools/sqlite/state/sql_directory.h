@@ -1,0 +1,43 @@
+/* The files in a member's directory, DATABASE.dgraft:
+ *
+ *   data        the database file. Commits do not sync it, because the log has them
+ *   checkpoint  a bookmark, the state at that bookmark (sql_state.h), and the XXH3 of both (8 bytes)
+ *   closed      empty; says that `data` is not ahead of the checkpoint
+ *   data.old    a file that had no checkpoint, until the member has rebuilt it
+ *   raft/       the replica's directory
+ *   socket      for guests; the member's process also holds a flock on the directory */
+#ifndef SQL_DIRECTORY_H
+#define SQL_DIRECTORY_H
+
+#include "sql_state.h"
+
+#include <dgraft/replica.h>
+#include <limits.h>
+
+#define SQL_DIRECTORY_SUFFIX ".dgraft"
+#define SQL_DATA_NAME        "data"
+#define SQL_OLD_DATA_NAME    "data.old"
+#define SQL_CHECKPOINT_NAME  "checkpoint"
+#define SQL_CLOSED_NAME      "closed"
+#define SQL_REPLICA_NAME     "raft"
+#define SQL_SOCKET_NAME      "socket"
+
+/* Returns `path`, which is empty if the names are too long. */
+const char *sql_directory_path(const char *directory, const char *name, char path[PATH_MAX]);
+
+int sql_directory_sync(const char *directory);
+
+/* Removes a file durably. ENOENT: there was none. */
+int sql_directory_remove(const char *directory, const char *name);
+
+/* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
+int sql_directory_renew(struct sql_state *state);
+
+/* The file must have been synced since the state was frozen. */
+int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
+                         uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]);
+
+/* Fills a cleared state, and gives the file the size that it had then. */
+int sql_checkpoint_read(struct sql_state *state, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]);
+
+#endif

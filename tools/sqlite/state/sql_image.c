@@ -1,0 +1,269 @@
+/* The database file and its views (sql_image.h). */
+#include "sql_image.h"
+
+#include "sql_spool.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <utlist.h>
+#include <xxhash.h>
+
+/* The old contents of blocks. They are numbered from 1. */
+struct copies {
+    struct sql_spool bytes;
+    struct sql_map checksums;
+    struct sql_map users; /* the number of views; for a free copy, the next free one */
+    uint32_t first_free;
+    uint32_t count;
+    uint32_t in_use;
+};
+
+struct sql_image {
+    int file;
+    uint64_t size;
+    uint64_t digest;
+    pthread_mutex_t lock; /* for the rest, and for the views' copies */
+    bool closed;
+    struct sql_map checksums;
+    struct sql_view *views;
+    struct copies copies;
+    bool has_header;
+    uint64_t header_version;
+    uint8_t header[SQL_HEADER_BYTES];
+};
+
+struct sql_image *sql_image_open(const char *path, int flags, const char *directory)
+{
+    struct sql_image *image = calloc(1, sizeof *image);
+    if (image == NULL || (image->file = open(path, O_RDWR | O_CLOEXEC | flags, 0600)) < 0) {
+        free(image);
+        return NULL;
+    }
+    image->size = (uint64_t)lseek(image->file, 0, SEEK_END);
+    image->copies.bytes.directory = directory;
+    (void)pthread_mutex_init(&image->lock, NULL);
+    return image;
+}
+
+static void unlock_and_free_unused(struct sql_image *image)
+{
+    const bool unused = image->closed && image->views == NULL;
+    struct copies *copies = &image->copies;
+    if (copies->in_use == 0) {
+        sql_spool_clear(&copies->bytes);
+        sql_map_clear(&copies->checksums);
+        sql_map_clear(&copies->users);
+        copies->first_free = copies->count = 0;
+    }
+    (void)pthread_mutex_unlock(&image->lock);
+    if (unused) {
+        (void)pthread_mutex_destroy(&image->lock);
+        (void)close(image->file);
+        sql_map_clear(&image->checksums);
+        free(image);
+    }
+}
+
+void sql_image_close(struct sql_image *image)
+{
+    if (image != NULL) {
+        (void)pthread_mutex_lock(&image->lock);
+        image->closed = true;
+        unlock_and_free_unused(image);
+    }
+}
+
+/* The copy begins with one user. */
+static int make_copy(struct sql_image *image, uint32_t block, uint32_t *made)
+{
+    struct copies *copies = &image->copies;
+    uint8_t bytes[SQL_BLOCK_BYTES];
+    const uint32_t copy = copies->first_free != 0 ? copies->first_free : copies->count + 1;
+    const uint32_t next_free = sql_map_get(&copies->users, copy);
+    int error = sql_block_read(image->file, block, bytes);
+    if (error != 0 || (error = sql_spool_write(&copies->bytes, sql_block_offset(copy - 1), bytes, sizeof bytes)) != 0 ||
+        (error = sql_map_set(&copies->checksums, copy, sql_map_get(&image->checksums, block))) != 0 ||
+        (error = sql_map_set(&copies->users, copy, 1)) != 0) {
+        return error;
+    }
+    copies->count += copies->first_free == 0;
+    copies->first_free = next_free;
+    copies->in_use++;
+    *made = copy;
+    return 0;
+}
+
+static void release_copy(struct copies *copies, uint32_t copy)
+{
+    const uint32_t users = sql_map_get(&copies->users, copy) - 1;
+    (void)sql_map_set(&copies->users, copy, users > 0 ? users : copies->first_free);
+    if (users == 0) {
+        copies->first_free = copy;
+        copies->in_use--;
+    }
+}
+
+/* A failure concerns only the views. */
+static void keep_for_views(struct sql_image *image, uint32_t block)
+{
+    uint32_t copy = 0;
+    for (struct sql_view *view = image->views; view != NULL; view = view->next) {
+        if (view->error != 0 || block >= sql_block_count(view->size) || sql_map_get(&view->copies, block) != 0) {
+            continue;
+        }
+        view->error = copy == 0 ? make_copy(image, block, &copy) : 0;
+        if (view->error == 0 && (view->error = sql_map_set(&view->copies, block, copy)) == 0) {
+            (void)sql_map_set(&image->copies.users, copy, sql_map_get(&image->copies.users, copy) + 1);
+        }
+    }
+    if (copy != 0) {
+        release_copy(&image->copies, copy);
+    }
+}
+
+static uint64_t hash_of(uint32_t block, uint32_t checksum)
+{
+    return checksum != 0 ? XXH3_64bits_withSeed("", 0, (uint64_t)block << 32 | checksum) : 0;
+}
+
+/* From here on, no open view reads the block in the file. */
+int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum)
+{
+    (void)pthread_mutex_lock(&image->lock);
+    keep_for_views(image, block);
+    image->digest += hash_of(block, checksum) - hash_of(block, sql_map_get(&image->checksums, block));
+    const int error = sql_map_set(&image->checksums, block, checksum);
+    (void)pthread_mutex_unlock(&image->lock);
+    return error;
+}
+
+/* The lines between the changed ones are not checked here: after a crash they may be ahead of the commands. */
+int sql_image_change(struct sql_image *image, const struct sql_change *change)
+{
+    uint8_t block[SQL_BLOCK_BYTES];
+    const size_t begin = SQL_LINE_BYTES * (size_t)__builtin_ctzll(change->lines);
+    const size_t end = SQL_BLOCK_BYTES - SQL_LINE_BYTES * (size_t)__builtin_clzll(change->lines);
+    const bool has_gaps = end - begin > SQL_LINE_BYTES * (size_t)__builtin_popcountll(change->lines);
+    const uint64_t offset = sql_block_offset(change->block);
+    int error = sql_image_expect(image, change->block, change->checksum);
+    if (error != 0 || (has_gaps && (error = sql_block_read(image->file, change->block, block)) != 0)) {
+        return error;
+    }
+    const uint8_t *line = change->bytes;
+    for (uint64_t lines = change->lines; has_gaps && lines != 0; lines &= lines - 1, line += SQL_LINE_BYTES) {
+        memcpy(block + SQL_LINE_BYTES * (size_t)__builtin_ctzll(lines), line, SQL_LINE_BYTES);
+    }
+    image->size = offset + end > image->size ? offset + end : image->size;
+    return sql_write_at(image->file, offset + begin, has_gaps ? block + begin : change->bytes, end - begin);
+}
+
+int sql_image_resize(struct sql_image *image, uint64_t size)
+{
+    const uint32_t old_count = sql_block_count(sql_min(image->size, SQL_FILE_BYTES_MAX));
+    if (size == image->size) {
+        return 0;
+    }
+    for (uint32_t block = (uint32_t)(size / SQL_BLOCK_BYTES); block < old_count; block++) {
+        const uint32_t checksum = block < sql_block_count(size) ? sql_map_get(&image->checksums, block) : 0;
+        const int error = sql_image_expect(image, block, checksum);
+        if (error != 0) {
+            return error;
+        }
+    }
+    image->size = size;
+    return ftruncate(image->file, (off_t)size) == 0 ? 0 : errno;
+}
+
+uint64_t sql_image_digest(const struct sql_image *image)
+{
+    return image->digest;
+}
+
+void sql_view_open(struct sql_view *view, struct sql_image *image, uint64_t version)
+{
+    *view = (struct sql_view){.image = image, .version = version, .size = image->size};
+    (void)pthread_mutex_lock(&image->lock);
+    LL_PREPEND(image->views, view);
+    (void)pthread_mutex_unlock(&image->lock);
+}
+
+void sql_view_close(struct sql_view *view)
+{
+    struct sql_image *image = view->image;
+    if (image == NULL) {
+        return;
+    }
+    (void)pthread_mutex_lock(&image->lock);
+    LL_DELETE(image->views, view);
+    for (uint32_t block = 0; sql_map_find(&view->copies, &block); block++) {
+        release_copy(&image->copies, sql_map_get(&view->copies, block));
+    }
+    unlock_and_free_unused(image);
+    sql_map_clear(&view->copies);
+    view->image = NULL;
+}
+
+static uint32_t checksum_of(const struct sql_view *view, uint32_t block)
+{
+    const uint32_t copy = sql_map_get(&view->copies, block);
+    return copy != 0 ? sql_map_get(&view->image->copies.checksums, copy) : sql_map_get(&view->image->checksums, block);
+}
+
+/* The file is read without the lock. If the block has changed before or meanwhile, there is a copy afterwards. */
+int sql_view_read(struct sql_view *view, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
+{
+    struct sql_image *image = view->image;
+    if (image == NULL || block >= sql_block_count(view->size)) {
+        memset(bytes, 0, SQL_BLOCK_BYTES);
+        return image == NULL ? ESTALE : 0;
+    }
+    int error = sql_block_read(image->file, block, bytes);
+    (void)pthread_mutex_lock(&image->lock);
+    const uint32_t copy = sql_map_get(&view->copies, block);
+    const uint32_t checksum = checksum_of(view, block);
+    if (view->error != 0) {
+        error = view->error;
+    } else if (copy != 0) {
+        error = sql_spool_read(&image->copies.bytes, sql_block_offset(copy - 1), bytes, SQL_BLOCK_BYTES);
+    }
+    (void)pthread_mutex_unlock(&image->lock);
+    return error == 0 && sql_block_checksum(bytes) != checksum ? EBADMSG : error;
+}
+
+int sql_view_read_header(struct sql_view *view, uint8_t bytes[SQL_HEADER_BYTES])
+{
+    struct sql_image *image = view->image;
+    uint8_t block[SQL_BLOCK_BYTES];
+    (void)pthread_mutex_lock(&image->lock);
+    const bool known = image->has_header && image->header_version == view->version;
+    memcpy(bytes, image->header, SQL_HEADER_BYTES);
+    (void)pthread_mutex_unlock(&image->lock);
+    const int error = known ? 0 : sql_view_read(view, 0, block);
+    if (!known && error == 0) {
+        memcpy(bytes, block, SQL_HEADER_BYTES);
+        (void)pthread_mutex_lock(&image->lock);
+        memcpy(image->header, block, SQL_HEADER_BYTES);
+        image->has_header = true;
+        image->header_version = view->version;
+        (void)pthread_mutex_unlock(&image->lock);
+    }
+    return error;
+}
+
+int sql_view_checksum(struct sql_view *view, uint32_t block, uint32_t *checksum)
+{
+    (void)pthread_mutex_lock(&view->image->lock);
+    *checksum = checksum_of(view, block);
+    const int error = view->error;
+    (void)pthread_mutex_unlock(&view->image->lock);
+    return error;
+}
+
+int sql_view_sync(const struct sql_view *view)
+{
+    return fdatasync(view->image->file) == 0 ? 0 : errno;
+}

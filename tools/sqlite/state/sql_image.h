@@ -1,0 +1,53 @@
+/* A member's copy of the database file, with the checksum of each block.
+ *
+ * A view reads the file as it was when the view was opened: before a block is changed, one copy of it is kept for all
+ * views that need it. Any thread may read and close its own view at any time. All other calls for one image must come
+ * one at a time. */
+#ifndef SQL_IMAGE_H
+#define SQL_IMAGE_H
+
+#include "sql_command.h"
+#include "sql_map.h"
+
+#define SQL_HEADER_BYTES 100u /* SQLite's header, at the start of the file */
+
+struct sql_view {
+    struct sql_image *image; /* NULL: it is closed */
+    uint64_t version;
+    uint64_t size;
+    struct sql_view *next;
+    struct sql_map copies; /* for each block that has changed, the number of its copy */
+    int error;             /* a copy could not be kept */
+};
+
+/* Opens the file, with `flags` besides O_RDWR. Its checksums are all 0. `directory` is for temporary files, and is
+ * retained. Returns NULL and errno on failure. */
+struct sql_image *sql_image_open(const char *path, int flags, const char *directory);
+
+/* The image lasts until its views are closed, too. NULL is ignored. */
+void sql_image_close(struct sql_image *image);
+
+/* Sets the checksum of a block that is in the file already. */
+int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum);
+
+int sql_image_change(struct sql_image *image, const struct sql_change *change);
+int sql_image_resize(struct sql_image *image, uint64_t size);
+
+/* Returns a hash of the checksums, in constant time. */
+uint64_t sql_image_digest(const struct sql_image *image);
+
+void sql_view_open(struct sql_view *view, struct sql_image *image, uint64_t version);
+void sql_view_close(struct sql_view *view);
+
+/* Reads and checks a block. Beyond the view's size it is zero. ESTALE: the view is closed. */
+int sql_view_read(struct sql_view *view, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES]);
+
+/* The same for the header, which needs no system call while it does not change. */
+int sql_view_read_header(struct sql_view *view, uint8_t bytes[SQL_HEADER_BYTES]);
+
+int sql_view_checksum(struct sql_view *view, uint32_t block, uint32_t *checksum);
+
+/* Syncs the file. */
+int sql_view_sync(const struct sql_view *view);
+
+#endif

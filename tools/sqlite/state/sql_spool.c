@@ -1,0 +1,142 @@
+#include "sql_spool.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define MEMORY_BYTES_MAX ((size_t)2 << 20)
+
+struct spool_file {
+    int descriptor;
+    struct sql_map checksums;
+    uint32_t open_block; /* was written last, and is not in the file yet */
+    uint8_t open_bytes[SQL_BLOCK_BYTES];
+};
+
+static int open_temporary(const char *directory)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/spool.XXXXXX", directory != NULL ? directory : "/var/tmp");
+    const int descriptor = mkostemp(path, O_CLOEXEC);
+    if (descriptor >= 0) {
+        (void)unlink(path);
+    }
+    return descriptor;
+}
+
+static struct spool_file *open_file(const char *directory)
+{
+    int descriptor = open_temporary(directory);
+    if (descriptor < 0 && (errno == EACCES || errno == EROFS)) {
+        descriptor = open_temporary(secure_getenv("TMPDIR"));
+    }
+    struct spool_file *file = descriptor >= 0 ? calloc(1, sizeof *file) : NULL;
+    if (file != NULL) {
+        file->descriptor = descriptor;
+    } else if (descriptor >= 0) {
+        (void)close(descriptor);
+    }
+    return file;
+}
+
+static int read_block(const struct spool_file *file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
+{
+    if (block == file->open_block) {
+        memcpy(bytes, file->open_bytes, SQL_BLOCK_BYTES);
+        return 0;
+    }
+    const int error = sql_block_read(file->descriptor, block, bytes);
+    return error == 0 && sql_block_checksum(bytes) != sql_map_get(&file->checksums, block) ? EBADMSG : error;
+}
+
+/* The bytes are within one block. */
+static int write_to_file(struct spool_file *file, uint64_t offset, const uint8_t *bytes, size_t size)
+{
+    const uint32_t block = (uint32_t)(offset / SQL_BLOCK_BYTES);
+    if (block != file->open_block) {
+        uint8_t next[SQL_BLOCK_BYTES] = {0};
+        const uint64_t at = sql_block_offset(file->open_block);
+        int error = size < SQL_BLOCK_BYTES ? read_block(file, block, next) : 0;
+        if (error != 0 || (error = sql_write_at(file->descriptor, at, file->open_bytes, SQL_BLOCK_BYTES)) != 0 ||
+            (error = sql_map_set(&file->checksums, file->open_block, sql_block_checksum(file->open_bytes))) != 0) {
+            return error;
+        }
+        memcpy(file->open_bytes, next, sizeof next);
+        file->open_block = block;
+    }
+    memcpy(file->open_bytes + offset % SQL_BLOCK_BYTES, bytes, size);
+    return 0;
+}
+
+static bool grow_memory(struct sql_spool *spool, uint64_t size)
+{
+    if (sql_min(size, MEMORY_BYTES_MAX) > spool->memory_bytes) {
+        const size_t bytes = sql_min(2 * size + 2 * SQL_BLOCK_BYTES, MEMORY_BYTES_MAX);
+        uint8_t *memory = realloc(spool->memory, bytes);
+        if (memory == NULL) {
+            return false;
+        }
+        spool->memory = memory;
+        spool->memory_bytes = bytes;
+    }
+    return true;
+}
+
+int sql_spool_write(struct sql_spool *spool, uint64_t offset, const uint8_t *bytes, size_t size)
+{
+    if (!grow_memory(spool, offset + size)) {
+        return ENOMEM;
+    }
+    if (spool->size < sql_min(offset, MEMORY_BYTES_MAX)) {
+        memset(spool->memory + spool->size, 0, sql_min(offset, MEMORY_BYTES_MAX) - spool->size);
+    }
+    for (size_t part; size > 0; offset += part, bytes += part, size -= part) {
+        part = sql_block_part(offset, size);
+        if (offset < MEMORY_BYTES_MAX) {
+            memcpy(spool->memory + offset, bytes, part);
+            continue;
+        }
+        if (spool->file == NULL && (spool->file = open_file(spool->directory)) == NULL) {
+            return errno;
+        }
+        const int error = write_to_file(spool->file, offset - MEMORY_BYTES_MAX, bytes, part);
+        if (error != 0) {
+            return error;
+        }
+    }
+    spool->size = offset > spool->size ? offset : spool->size;
+    return 0;
+}
+
+int sql_spool_read(const struct sql_spool *spool, uint64_t offset, uint8_t *bytes, size_t size)
+{
+    for (size_t part; size > 0; offset += part, bytes += part, size -= part) {
+        uint8_t block[SQL_BLOCK_BYTES];
+        part = sql_block_part(offset, size);
+        if (offset < MEMORY_BYTES_MAX) {
+            memcpy(bytes, spool->memory + offset, part);
+            continue;
+        }
+        const int error = read_block(spool->file, (uint32_t)((offset - MEMORY_BYTES_MAX) / SQL_BLOCK_BYTES), block);
+        if (error != 0) {
+            return error;
+        }
+        memcpy(bytes, block + offset % SQL_BLOCK_BYTES, part);
+    }
+    return 0;
+}
+
+void sql_spool_clear(struct sql_spool *spool)
+{
+    if (spool->file != NULL) {
+        (void)close(spool->file->descriptor);
+        sql_map_clear(&spool->file->checksums);
+    }
+    free(spool->file);
+    free(spool->memory);
+    *spool = (struct sql_spool){.directory = spool->directory};
+}

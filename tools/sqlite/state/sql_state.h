@@ -1,0 +1,47 @@
+/* The whole replicated state: the ledger, the staged changes and the file.
+ *
+ * A saved state, format 1, has "dgsq", the format (4 bytes), the ledger, the staged changes, and for each block of the
+ * file its checksum (4) and its bytes. A checkpoint leaves out those bytes, because the file has them. */
+#ifndef SQL_STATE_H
+#define SQL_STATE_H
+
+#include "sql_image.h"
+#include "sql_rules.h"
+
+struct sql_state {
+    const char *directory; /* for temporary files */
+    struct sql_ledger ledger;
+    struct sql_staged *staged; /* NULL: nothing is staged */
+    struct sql_image *image;
+};
+
+/* A state that later commands do not change. Any thread may save and free it. */
+struct sql_frozen {
+    struct sql_ledger ledger;
+    struct sql_staged *staged;
+    struct sql_view view;
+};
+
+enum sql_contents { SQL_CONTENTS_ALL, SQL_CONTENTS_CHECKSUMS };
+
+/* Writes or reads exactly `size` bytes. */
+struct sql_stream {
+    int (*transfer)(void *context, uint8_t *bytes, size_t size);
+    void *context;
+};
+
+/* Stores the changes of a command that sql_rules_apply has accepted. After a failure the state must be replaced. */
+int sql_state_store(struct sql_state *state, const struct sql_command *command);
+
+uint64_t sql_state_digest(const struct sql_state *state);
+
+/* Fills a state that has only its directory and a new image. ENOTSUP: the format is newer. */
+int sql_state_load(struct sql_state *state, enum sql_contents contents, struct sql_stream stream);
+
+void sql_state_clear(struct sql_state *state);
+
+void sql_state_freeze(const struct sql_state *state, struct sql_frozen *frozen);
+int sql_frozen_save(struct sql_frozen *frozen, enum sql_contents contents, struct sql_stream stream);
+void sql_frozen_free(struct sql_frozen *frozen);
+
+#endif

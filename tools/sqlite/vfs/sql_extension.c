@@ -1,0 +1,118 @@
+/* The entry points (dgraft/sqlite.h). The library does not link SQLite, because many programs bring their own copy. It
+ * gets SQLite's functions from the loader of extensions, or else from the program, by weak symbols. */
+#define SQLITE_CORE /* the names of those functions are not macros here */
+#include "sql_process.h"
+#include "sql_vfs.h"
+
+#include <dgraft/sqlite.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#pragma weak sqlite3_database_file_object
+#pragma weak sqlite3_file_control
+#pragma weak sqlite3_libversion_number
+#pragma weak sqlite3_log
+#pragma weak sqlite3_mprintf
+#pragma weak sqlite3_uri_boolean
+#pragma weak sqlite3_uri_key
+#pragma weak sqlite3_uri_parameter
+#pragma weak sqlite3_vfs_find
+#pragma weak sqlite3_vfs_register
+
+#define OLDEST_SQLITE  3032000
+#define LINE_BYTES_MAX 195u /* sqlite3_log truncates at 210 */
+
+const sqlite3_api_routines *sqlite3_api;
+
+int sqlite3_dgraftsqlite_init(sqlite3 *db, char **error, const sqlite3_api_routines *api);
+
+/* Few programs set up SQLite's log, and after a failed open there is no connection to ask. */
+static void log_line(int code, const char *line)
+{
+    if (code == SQLITE_CANTOPEN || code == SQLITE_WARNING) {
+        (void)fprintf(stderr, "dgraft: %s\n", line);
+    }
+    for (size_t left = strlen(line), part; left > 0; line += part, left -= part) {
+        const char *space = left > LINE_BYTES_MAX ? memrchr(line + 1, ' ', LINE_BYTES_MAX) : NULL;
+        part = space != NULL ? (size_t)(space - line) : sql_min(left, LINE_BYTES_MAX);
+        sqlite3_api->log(code, "dgraft: %.*s", (int)part, line);
+    }
+}
+
+/* The argument of the program's logger may have been a variable of main. */
+static void stop_logging(void)
+{
+    sql_log_to(NULL);
+}
+
+/* This runs after the program's exit handlers, which may still use the database. */
+__attribute__((destructor)) static void close_members(void)
+{
+    if (!sql_file_in_call()) {
+        sql_member_close_all();
+    }
+}
+
+/* Returns NULL, or why it failed. */
+static const char *register_vfs(const sqlite3_api_routines *api, int make_default)
+{
+    sqlite3_vfs *system = api->libversion_number() >= OLDEST_SQLITE ? api->vfs_find("unix") : NULL;
+    if (system == NULL) {
+        return "dgraft needs SQLite 3.32 or later, with its VFS for Unix";
+    }
+    sql_process_lock();
+    sqlite3_vfs *vfs = sql_vfs_over(system);
+    if (sqlite3_api == NULL) {
+        sqlite3_api = api;
+        sql_log_to(log_line);
+        (void)atexit(stop_logging);
+    }
+    sql_process_unlock();
+    if (vfs == NULL) {
+        return "dgraft is loaded into another copy of SQLite in this process";
+    }
+    return api->vfs_register(vfs, make_default || api->vfs_find(NULL) == vfs) == SQLITE_OK ? NULL : "out of memory";
+}
+
+int sqlite3_dgraftsqlite_init(sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    const char *fault = register_vfs(api, 0);
+    (void)db;
+    if (fault != NULL) {
+        *error = api->mprintf("%s", fault);
+    }
+    return fault == NULL ? SQLITE_OK_LOAD_PERMANENTLY : SQLITE_ERROR;
+}
+
+int dgraft_sqlite_register(int make_default)
+{
+    static const sqlite3_api_routines linked = {.database_file_object = sqlite3_database_file_object,
+                                                .file_control = sqlite3_file_control,
+                                                .libversion_number = sqlite3_libversion_number,
+                                                .log = sqlite3_log,
+                                                .mprintf = sqlite3_mprintf,
+                                                .uri_boolean = sqlite3_uri_boolean,
+                                                .uri_key = sqlite3_uri_key,
+                                                .uri_parameter = sqlite3_uri_parameter,
+                                                .vfs_find = sqlite3_vfs_find,
+                                                .vfs_register = sqlite3_vfs_register};
+    sql_process_lock();
+    const sqlite3_api_routines *api = sqlite3_api != NULL ? sqlite3_api : &linked;
+    sql_process_unlock();
+    const char *fault = api->vfs_find != NULL ? register_vfs(api, make_default)
+                                              : "the program does not export SQLite's functions: load the extension";
+    if (fault != NULL) {
+        (void)fprintf(stderr, "dgraft: %s\n", fault);
+    }
+    return fault == NULL ? SQLITE_OK : SQLITE_ERROR;
+}
+
+struct dgraft_replica *dgraft_sqlite_replica(struct sqlite3 *db)
+{
+    struct dgraft_replica *replica = NULL;
+    if (sqlite3_api != NULL && db != NULL) {
+        (void)sqlite3_api->file_control(db, "main", SQL_FCNTL_REPLICA, &replica);
+    }
+    return replica;
+}

@@ -1,0 +1,21 @@
+/* The rollback journal of a replicated file. It serves only ROLLBACK and savepoints, so it need not survive a crash. */
+#ifndef SQL_JOURNAL_H
+#define SQL_JOURNAL_H
+
+#include "sql_report.h"
+#include "sql_spool.h"
+
+struct sql_journal {
+    sqlite3_file base;
+    struct sql_spool spool;
+};
+
+/* `directory` is retained. */
+void sql_journal_open(struct sql_journal *journal, const char *directory);
+
+/* Methods that it shares with the database file. */
+int sql_io_ignore(sqlite3_file *base, int flags);
+int sql_io_not_reserved(sqlite3_file *base, int *reserved);
+int sql_io_characteristics(sqlite3_file *base);
+
+#endif

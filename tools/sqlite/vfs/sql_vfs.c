@@ -1,0 +1,208 @@
+/* Decides which files are replicated, and reads their URIs (sql_vfs.h). */
+#include "sql_vfs.h"
+
+#include "cli_nearest.h"
+#include "sql_journal.h"
+
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum file_kind { KIND_MISSING, KIND_EMPTY, KIND_CARD, KIND_OTHER };
+
+static sqlite3_vfs *system_vfs;
+
+/* The system's VFS reads the file: closing a descriptor here would drop this process's locks on a plain database. */
+static enum file_kind find_kind(const char *name, sqlite3_file *scratch)
+{
+    uint8_t bytes[SQL_BLOCK_BYTES];
+    struct stat found;
+    if (stat(name, &found) != 0) {
+        return KIND_MISSING;
+    }
+    if (!S_ISREG(found.st_mode) || found.st_size == 0) {
+        return S_ISREG(found.st_mode) ? KIND_EMPTY : KIND_OTHER;
+    }
+    const size_t size = sql_min((uint64_t)found.st_size, sizeof bytes);
+    int code = system_vfs->xOpen(system_vfs, name, scratch, SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY, NULL);
+    if (code == SQLITE_OK) {
+        code = scratch->pMethods->xRead(scratch, bytes, (int)size, 0);
+        (void)scratch->pMethods->xClose(scratch);
+    }
+    scratch->pMethods = NULL;
+    return (code == SQLITE_OK || code == SQLITE_IOERR_SHORT_READ) && sql_card_is_recognized(bytes, size) ? KIND_CARD
+                                                                                                         : KIND_OTHER;
+}
+
+/* Drivers add parameters of their own, so only one that looks like a mistyped setting is refused. */
+static bool check_names(const char *name, struct sql_why *why)
+{
+    static const char *const others[] = {"local", "guest", "directory_lost", "vfs",       "mode",    "modeof",
+                                         "cache", "psow",  "nolock",         "immutable", "timeout", "uri"};
+    const size_t count = SQL_SETTING_STARTED + sizeof others / sizeof *others;
+    const char *known[SQL_SETTING_STARTED + sizeof others / sizeof *others];
+    char nearest[CLI_NEAREST_BYTES];
+    const char *key;
+    for (size_t i = 0; i < count; i++) {
+        known[i] = i < SQL_SETTING_STARTED ? sql_setting_kinds[i].name : others[i - SQL_SETTING_STARTED];
+    }
+    for (int number = 0; (key = sqlite3_uri_key(name, number)) != NULL; number++) {
+        size_t i = 0;
+        while (i < count && strcmp(key, known[i]) != 0) {
+            i++;
+        }
+        if (i == count && key[0] != '_' && cli_nearest(key, known, SQL_SETTING_STARTED + 3, "", nearest)[0] != '\0') {
+            return SQL_FAIL(why, false, "no setting is called `%.80s`%s", key, nearest);
+        }
+    }
+    return true;
+}
+
+static bool read_uri(const char *name, struct sql_card *given, struct sql_why *why)
+{
+    if (sqlite3_uri_boolean(name, "nolock", 0) || sqlite3_uri_boolean(name, "immutable", 0)) {
+        return SQL_FAIL(why, false, "`nolock` and `immutable` cannot work, because other members write: use local=1");
+    }
+    for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
+        const char *value = sqlite3_uri_parameter(name, sql_setting_kinds[setting].name);
+        if (value != NULL && !sql_card_set(given, setting, value, NULL, why)) {
+            return false;
+        }
+    }
+    return check_names(name, why);
+}
+
+static bool names_member(const char *name)
+{
+    return sqlite3_uri_parameter(name, "id") != NULL || sqlite3_uri_parameter(name, "members") != NULL;
+}
+
+/* As the default VFS, it also sees parameters that are meant for others, such as the `key` of an encrypted file. */
+static bool asks_for_replication(const char *name)
+{
+    struct sql_why unused;
+    bool has_setting = sqlite3_uri_boolean(name, "guest", 0) || sqlite3_uri_boolean(name, "directory_lost", 0) ||
+                       sqlite3_uri_boolean(name, "local", 0) || !check_names(name, &unused);
+    for (size_t i = 0; i < SQL_SETTING_STARTED; i++) {
+        has_setting = has_setting || sqlite3_uri_parameter(name, sql_setting_kinds[i].name) != NULL;
+    }
+    return names_member(name) || (has_setting && sqlite3_uri_parameter(name, "vfs") != NULL);
+}
+
+static bool make_card(const char *name, int flags, enum file_kind kind, const struct sql_card *given,
+                      struct sql_why *why)
+{
+    if (kind == KIND_OTHER) {
+        return SQL_FAIL(why, false, "this is a plain file; to replicate a database, use `dgraft-sqlite import`");
+    }
+    if (!names_member(name)) {
+        return SQL_FAIL(why, false, "there is no such database; to make one, give `id` and `members`");
+    }
+    if ((flags & (kind == KIND_MISSING ? SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE)) == 0) {
+        return SQL_FAIL(why, false, "there is no such database, and this connection may not create it");
+    }
+    return sql_card_write(name, 0644, given, why);
+}
+
+/* The directory is looked for first, because a first open beside this one makes it after the card. */
+static int open_database(const char *name, sqlite3_file *file, int flags, int *out_flags)
+{
+    char directory[PATH_MAX];
+    const bool has_directory = access(sql_member_directory(name, directory), F_OK) == 0;
+    const enum file_kind kind = find_kind(name, file);
+    if (kind != KIND_CARD && !has_directory && !asks_for_replication(name)) {
+        if (sqlite3_uri_parameter(name, "vfs") != NULL) {
+            sql_log(SQLITE_WARNING, name, "this file is not replicated: it has no card, and the URI no `members`");
+        }
+        return system_vfs->xOpen(system_vfs, name, file, flags, out_flags);
+    }
+    struct sql_card given = {{NULL}};
+    const struct sql_start start = {name, &given, sqlite3_uri_boolean(name, "directory_lost", 0), NULL};
+    struct sql_link link = {
+        .path = name,
+        .access = {.may_write = (flags & SQLITE_OPEN_READWRITE) != 0, .local = sqlite3_uri_boolean(name, "local", 0)},
+        .guest_only = sqlite3_uri_boolean(name, "guest", 0)};
+    int code = SQLITE_CANTOPEN;
+    if (kind == KIND_OTHER && eaccess(name, R_OK) != 0) {
+        sql_explain(&link.why, "this user may not read it");
+    } else if (kind != KIND_CARD && has_directory) {
+        sql_explain(&link.why, SQL_NO_CARD_TEXT, directory);
+    } else if (read_uri(name, &given, &link.why) &&
+               (kind == KIND_CARD || make_card(name, flags, kind, &given, &link.why))) {
+        code = sql_file_open((struct sql_handle *)file, &link, &start);
+    }
+    sql_card_clear(&given);
+    if (code != SQLITE_OK) {
+        sql_log(SQLITE_CANTOPEN, name, link.why.text);
+    } else if (out_flags != NULL) {
+        const int read_only = (flags & ~(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)) | SQLITE_OPEN_READONLY;
+        *out_flags = link.access.may_write ? flags : read_only;
+    }
+    return code;
+}
+
+static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
+{
+    (void)vfs;
+    file->pMethods = NULL;
+    if (name != NULL && (flags & SQLITE_OPEN_MAIN_DB) != 0) {
+        return open_database(name, file, flags, out_flags);
+    }
+    const bool is_journal = name != NULL && (flags & (SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_WAL)) != 0;
+    const char *directory = is_journal ? sql_file_directory(sqlite3_database_file_object(name)) : NULL;
+    if (directory == NULL) {
+        return system_vfs->xOpen(system_vfs, name, file, flags, out_flags);
+    }
+    if ((flags & SQLITE_OPEN_WAL) != 0) { /* with locking_mode=EXCLUSIVE, that needs no shared memory */
+        sql_log(SQLITE_CANTOPEN, name, "a replicated database cannot use WAL mode: open the connection again");
+        return SQLITE_CANTOPEN;
+    }
+    sql_journal_open((struct sql_journal *)file, directory);
+    if (out_flags != NULL) {
+        *out_flags = flags;
+    }
+    return SQLITE_OK;
+}
+
+/* Such a file was left by a plain database of the same name, and must not be played back. */
+static bool is_hidden(const char *name)
+{
+    return sql_file_is_beside(name, "-journal") || sql_file_is_beside(name, "-wal");
+}
+
+static int delete_file(sqlite3_vfs *vfs, const char *name, int syncs)
+{
+    (void)vfs;
+    return is_hidden(name) ? SQLITE_OK : system_vfs->xDelete(system_vfs, name, syncs);
+}
+
+static int access_file(sqlite3_vfs *vfs, const char *name, int flags, int *result)
+{
+    (void)vfs;
+    *result = 0;
+    return is_hidden(name) ? SQLITE_OK : system_vfs->xAccess(system_vfs, name, flags, result);
+}
+
+static int sleep_thread(sqlite3_vfs *vfs, int microseconds)
+{
+    (void)vfs;
+    return sql_file_sleep(microseconds) ? microseconds : system_vfs->xSleep(system_vfs, microseconds);
+}
+
+sqlite3_vfs *sql_vfs_over(sqlite3_vfs *system)
+{
+    _Static_assert(sizeof(struct sql_journal) >= sizeof(struct sql_handle), "the journal is the larger file");
+    static sqlite3_vfs vfs;
+    if (system_vfs == NULL) {
+        system_vfs = system;
+        vfs = *system;
+        vfs.iVersion = (int)sql_min((uint64_t)vfs.iVersion, 3);
+        vfs.szOsFile = vfs.szOsFile > (int)sizeof(struct sql_journal) ? vfs.szOsFile : (int)sizeof(struct sql_journal);
+        vfs.zName = "dgraft";
+        vfs.xOpen = open_file;
+        vfs.xDelete = delete_file;
+        vfs.xAccess = access_file;
+        vfs.xSleep = sleep_thread;
+    }
+    return system_vfs == system ? &vfs : NULL;
+}
