@@ -14,8 +14,9 @@ enum { LARGE_BATCH_PART = 1024 };
 /* The zeros for a new segment are written in multiples of this size, if the disk has space for so many segments. */
 enum { DRAFT_STEP_BYTES = 64 * 1024, DRAFT_FREE_SEGMENTS = 8 };
 
-/* Each step has a sync, which the log's syncs compete with. So there is at most one for so many small or large batches. */
-enum { DRAFT_SMALL_BATCHES = 16, DRAFT_LARGE_BATCHES = 128 };
+/* Each step has a sync, which the log's syncs compete with. So there is one for so many small or large batches, or
+ * after a pause if batches are rare. */
+enum { DRAFT_SMALL_BATCHES = 16, DRAFT_LARGE_BATCHES = 128, DRAFT_PAUSE_NS = 100000000 };
 
 /* A placeholder's first batch is this far ahead of the log: further than the current segment can take it. Earlier
  * versions would report the batch as lost if the log had passed its number. */
@@ -141,9 +142,11 @@ static int next_segment(struct dgraft_writer *writer, const char *name, uint64_t
 static void pace_draft(struct dgraft_writer *writer, const struct dgraft_batch *batch)
 {
     const bool large = batch->length >= DRAFT_STEP_BYTES / 8;
-    if (batch->number % (large ? DRAFT_LARGE_BATCHES : DRAFT_SMALL_BATCHES) != 0) {
+    if (batch->number % (large ? DRAFT_LARGE_BATCHES : DRAFT_SMALL_BATCHES) != 0 &&
+        batch->wall_clock_ns - writer->drafted_at_ns < DRAFT_PAUSE_NS) {
         return;
     }
+    writer->drafted_at_ns = batch->wall_clock_ns;
     const uint64_t begin = writer->segment_bytes / 8;
     const uint64_t share = writer->offset > begin ? (writer->offset - begin) / 3 * 4 : 0;
     const uint64_t bytes =

@@ -39,6 +39,7 @@ struct dgraft_writer {
     bool spare_named;             /* its name is durable */
     atomic_bool spare_wanted;     /* dgraft_writer_spare has work */
     _Atomic uint64_t draft_bytes; /* how much of the segment after that one should be filled by now */
+    uint64_t drafted_at_ns;       /* the time of the batch that last set it */
     atomic_bool lacks_room;       /* the last attempt to make one found the disk full */
     struct dgraft_pool pool;      /* supplies the next segments, as long as it has any */
     _Atomic uint64_t spares_late;

@@ -199,7 +199,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_storage_complete(struct dgraft_storage
 
 /* Prepares the next segment (zero-filled, synced, named) outside of the commit path, from a spare one if possible. Any
  * thread, also during perform. If it fails, perform makes the segment itself. While there is no spare one, further
- * calls fill the segment after that in small steps, as the log grows. */
+ * calls fill the segment after that in steps, as the log grows. */
 void dgraft_storage_spare(struct dgraft_storage *storage);
 
 /* Returns whether dgraft_storage_spare should be called, because the log has begun a new segment. Any thread. */

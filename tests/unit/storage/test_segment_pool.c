@@ -704,6 +704,27 @@ Test(pool, a_new_segment_is_filled_in_small_steps_as_the_log_grows)
     cr_assert_leq(stats_now().spares_late, 1);
 }
 
+Test(pool, rare_batches_each_bring_a_step)
+{
+    open_storage(0, SEGMENT_BYTES);
+    write_entries(1, 8);
+    dgraft_storage_spare(storage);
+    for (uint64_t i = 1; i < 60; i++) {
+        const struct rig_write write = {.log = true,
+                                        .keep = wanted->last,
+                                        .count = 1,
+                                        .entry_term = 1,
+                                        .payload_bytes = 16000,
+                                        .later_ns = i * 100000000};
+        cr_assert_eq(rig_do(storage, wanted, &write), DGRAFT_OK);
+        rig_apply(wanted, &write);
+        dgraft_storage_spare(storage);
+    }
+    cr_assert(there("node/spare.new"));
+    dgraft_storage_abandon(storage);
+    storage = NULL;
+}
+
 Test(pool, large_batches_do_not_each_bring_a_step)
 {
     unsigned steps = 0;
