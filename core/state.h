@@ -265,7 +265,7 @@ struct dgraft_core {
     dgraft_time_ns heartbeat_due_ns;
     dgraft_time_ns notify_due_ns; /* when to tell idle followers the commit index; NEVER: they know it */
     dgraft_time_ns committed_ns;  /* when it last committed */
-    bool commands_are_rare;       /* the newest came too late to carry the commit index of the one before */
+    bool commands_are_rare;       /* the newest command came too late to carry the last commit index */
     dgraft_time_ns quorum_check_ns;
     uint64_t bytes_proposed;
     uint64_t bytes_committed;

@@ -212,8 +212,6 @@ static const char *check_send(const struct dgraft_core *after, const struct dgra
     return "a message has a type";
 }
 
-/* A follower may find in the same step that it has not heard its leader for too long. A leader may answer under its
- * lease, and then find that it must step down. */
 /* Checks an answer to a follower in the step of its request, which no round of heartbeats can have confirmed. */
 static const char *check_quick_answer(const struct dgraft_core *after, const struct dgraft_event *event,
                                       const struct dgraft_action *action)
@@ -233,6 +231,8 @@ static const char *check_quick_answer(const struct dgraft_core *after, const str
                : "a read is answered at once only if the leader and the known disk that asks are a quorum";
 }
 
+/* A follower may find in the same step that it has not heard its leader for too long. A leader may answer under its
+ * lease, and then find that it must step down. */
 static const char *check_read(const struct dgraft_core *before, const struct dgraft_core *after,
                               const struct dgraft_action_read_ready *ready)
 {

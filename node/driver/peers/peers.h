@@ -163,6 +163,7 @@ struct leader_watch {
     bool closed;           /* the core was told that its port is closed */
     uint32_t probes;       /* sent since it last showed that it lives */
     uint32_t false_reports;
+    dgraft_time_ns forgive_at_ns; /* when one of them is forgotten */
     uint64_t round; /* its newest round of heartbeats, when that was first seen, and how long rounds take */
     dgraft_time_ns round_at_ns;
     dgraft_time_ns round_ns;

@@ -19,6 +19,7 @@
 
 #define REPEAT_DOUBLINGS_MAX 2u
 #define FALSE_REPORTS_MAX    6u
+#define FORGIVE_TIMEOUTS     10u /* election timeouts after which one false report is forgotten */
 
 static dgraft_time_ns later(dgraft_time_ns a, dgraft_time_ns b)
 {
@@ -51,6 +52,20 @@ dgraft_time_ns dgraft_peers_trip_ns(const struct peers *peers, dgraft_node_id id
     return trip_ns != 0 ? trip_ns : moment_ns(peers);
 }
 
+/* The leader has just proved to be alive. */
+static void count_false_reports(struct peers *peers)
+{
+    struct leader_watch *watch = &peers->watch;
+    if (watch->closed) {
+        watch->false_reports += watch->false_reports < FALSE_REPORTS_MAX;
+    } else if (watch->false_reports > 0 && peers->base->now_ns >= watch->forgive_at_ns) {
+        watch->false_reports--;
+    } else {
+        return;
+    }
+    watch->forgive_at_ns = peers->base->now_ns + FORGIVE_TIMEOUTS * peers->base->options.core.election_timeout_ns;
+}
+
 /* Ends the probe under way, because the leader lives. Its late reports no longer count. */
 static void end_probe(struct peers *peers)
 {
@@ -59,7 +74,7 @@ static void end_probe(struct peers *peers)
     if (watch->probes != 0) {
         transport->ops->port_probe(transport, 0);
     }
-    watch->false_reports += watch->closed && watch->false_reports < FALSE_REPORTS_MAX;
+    count_false_reports(peers);
     watch->closed = false;
     watch->probes = 0;
     watch->refused_at_ns = 0;
@@ -159,7 +174,7 @@ static dgraft_time_ns next_probe_at(const struct peers *peers)
     return later(at_ns, peers->base->now_ns) < end_ns ? at_ns : UINT64_MAX;
 }
 
-/* Returns when a refused datagram proves that the port is closed, unless the leader is heard before. */
+/* Returns when a refused datagram proves that the port is closed, if the leader stays silent until then. */
 static dgraft_time_ns refusal_counts_at(const struct peers *peers)
 {
     const struct leader_watch *watch = &peers->watch;

@@ -242,6 +242,22 @@ Test(leader_crash, a_report_about_a_recent_datagram_is_enough)
     cr_assert(replaced_within(20));
 }
 
+Test(leader_crash, false_reports_are_forgotten)
+{
+    start();
+    ports[first].outcome = DGRAFT_PORT_CLOSED;
+    ports[second].outcome = DGRAFT_PORT_OPEN;
+    for (unsigned i = 0; i < 500; i++) {
+        dgraft_peers_leader_overdue(&cluster.nodes[first].driver->peers);
+        rig_run(&cluster, 1);
+    }
+    ports[first].outcome = DGRAFT_PORT_OPEN;
+    rig_run(&cluster, 15000);
+    rig_kill(&cluster, leader, NULL, NULL);
+    refuse_datagrams(0);
+    cr_assert(replaced_within(20));
+}
+
 Test(leader_crash, a_message_that_the_report_has_overtaken_does_not_cancel_it)
 {
     start();
