@@ -198,6 +198,7 @@ int sql_queue_acquire(struct sql_queue *queue, struct sql_waiter *waiter, uint64
                       struct sql_why *why)
 {
     (void)pthread_mutex_lock(lock_of(queue));
+    const bool has_slept = waiter->insists;
     join_queue(queue, waiter);
     const int code = await_turn(queue, waiter, version, wait_ms, why);
     waiter->insists = false;
@@ -209,6 +210,7 @@ int sql_queue_acquire(struct sql_queue *queue, struct sql_waiter *waiter, uint64
     }
     if (code == SQLITE_OK) {
         queue->writer = waiter;
+        queue->writer_slept = has_slept;
         queue->streak += owes_turn(queue);
     }
     (void)pthread_mutex_unlock(lock_of(queue));
@@ -234,7 +236,11 @@ void sql_queue_stamp(struct sql_queue *queue, struct sql_command *command)
     (void)pthread_mutex_lock(lock_of(queue));
     command->member = queue->cluster->id;
     command->epoch = (uint32_t)queue->cluster->settled_epoch;
-    command->flags = first_waiter(queue) == NULL ? 0 : queue->streak < STREAK_MAX ? SQL_KEEPS_TURN : SQL_WANTS_AGAIN;
+    if (first_waiter(queue) != NULL) {
+        command->flags = queue->streak < STREAK_MAX ? SQL_KEEPS_TURN : SQL_WANTS_AGAIN;
+    } else {
+        command->flags = queue->writer_slept ? SQL_WANTS_AGAIN : 0;
+    }
     (void)pthread_mutex_unlock(lock_of(queue));
 }
 

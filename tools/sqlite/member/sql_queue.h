@@ -21,6 +21,7 @@ struct sql_queue {
     struct sql_cluster *cluster;
     struct sql_waiter *waiters;
     struct sql_waiter *writer;
+    bool writer_slept; /* the database is busy, so this member will probably write again, and can save that TAKE */
     unsigned streak;   /* transactions in this turn while another member waited */
     uint64_t asked_ns; /* of the last TAKE */
     bool taking;       /* these commands are under way */
