@@ -81,7 +81,8 @@ Test(transfers, end_with_the_election_timeout_and_proposals_go_on)
     open_leader(&rig, 3);
     const dgraft_time_ns begun = rig.now;
     transfer(&rig, 7, 2);
-    while (outcome_of(&rig, 7) == 0) {
+    for (unsigned wakes = 0; outcome_of(&rig, 7) == 0; wakes++) {
+        cr_assert_lt(wakes, 1000, "the transfer does not end");
         cr_assert_lt(rig.now, begun + rig.config.election_timeout_ns, "the transfer has not ended in time");
         cr_assert_leq(rig.actions->wake_at_ns, begun + rig.config.election_timeout_ns);
         rig_wake_at(&rig, rig.actions->wake_at_ns);
@@ -208,7 +209,8 @@ static dgraft_node_id told(const struct rig *rig)
 static uint64_t let_expire(struct rig *rig, dgraft_node_set answering)
 {
     uint64_t order = 0;
-    while (outcome_of(rig, 7) == 0) {
+    for (unsigned wakes = 0; outcome_of(rig, 7) == 0; wakes++) {
+        cr_assert_lt(wakes, 1000, "the transfer does not end");
         for (dgraft_node_set left = answering; left != 0; left &= left - 1) {
             ack(rig, dgraft_node_set_first(left), 1);
             order = told(rig) != 0 && told(rig) != order % 10 ? 10 * order + told(rig) : order;

@@ -194,6 +194,27 @@ Test(forwarder, learns_of_the_commit_at_once)
     rig_close(&cluster);
 }
 
+Test(forwarder, sends_its_commands_to_a_new_leader_at_once)
+{
+    prepare(0);
+    const dgraft_node_id follower = start();
+    const dgraft_node_id other = follower % 3 + 1;
+    (void)propose(follower, 0);
+    (void)propose(other, 0);
+    check_all();
+    rig_kill(&cluster, rig_lead(&cluster), NULL, NULL);
+    const struct command *waiting[] = {propose(follower, 0), propose(other, 0)};
+    for (unsigned ms = 0;
+         rig_status(&cluster, follower).core.leader != follower && rig_status(&cluster, other).core.leader != other;
+         ms++) {
+        cr_assert_lt(ms, 5000);
+        rig_run(&cluster, 1);
+    }
+    rig_run(&cluster, 9);
+    cr_assert(waiting[0]->answers == 1 && waiting[1]->answers == 1);
+    rig_close(&cluster);
+}
+
 Test(forwarder, stores_each_command_once_although_frames_are_lost_and_repeated)
 {
     prepare(0);
