@@ -16,7 +16,7 @@ from setuptools.command.build_py import build_py
 
 TOP = Path(__file__).resolve().parents[2]
 LIBRARY = 'libdgraft_shared.so.0'
-PACKAGES = 'gcc libc6-dev make cmake pkg-config libxxhash-dev libisal-dev libsodium-dev libssl-dev'
+PACKAGES = 'gcc libc6-dev make cmake pkg-config libxxhash-dev libsodium-dev libssl-dev'
 
 
 def read_version() -> str:

@@ -13,7 +13,7 @@
         def load(self, saved: bytes) -> None:
             self.value = int(saved)
 
-    members = '1=10.0.0.1:7001,2=10.0.0.2:7001,3=10.0.0.3:7001'
+    members = {1: '10.0.0.1:7001', 2: '10.0.0.2:7001', 3: '10.0.0.3:7001'}
     with dgraft.Replica(Counter(), 'data', members=members, id=1) as replica:
         print(replica.submit(b'5'))
         print(replica.read(lambda counter: counter.value))
@@ -22,7 +22,7 @@ Every member calls `apply` with the same commands in the same order. A command i
 have it on disk; from then on it is never lost and never done twice. An exception in `apply` ends the process.
 
     State     the methods that your class needs
-    Replica   a member: commands, reads, status and operating, blocking or for asyncio
+    Replica   a member: commands, reads, status and operating, blocking, with futures or for asyncio
     check     finds what would make members differ, for your unit tests
     Client    a client for raftd, the key-value server that comes with dgraft
 

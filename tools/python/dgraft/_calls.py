@@ -1,22 +1,24 @@
-"""Commands and reads that are under way, and the two ways to wait for them.
+"""Commands and reads that are under way, and the three ways to wait for them.
 
 All use the library's calls that do not wait. The library knows a call only by its number in `under_way`, which keeps it
 until `done`. So a caller may leave at any moment, by KeyboardInterrupt or cancellation, and nothing points at it."""
 
 import asyncio
 import itertools
-import threading
 import time
 from collections import deque
 from collections.abc import Callable
+from concurrent.futures import Future
 from ctypes import pointer
 from typing import Any
 
 from . import _replica_h as c
+from ._arguments import milliseconds
 from ._errors import Error, GivenUp, NotDone, ResultLost, StateLost, Unknown
-from ._library import bytes_at, milliseconds, sentence
+from ._library import bytes_at, sentence
 from ._machine import report_lost
-from ._threads import check_may_wait, enter_callback, immortal
+from ._threads import calls_back, check_may_wait, enter_callback, immortal
+from ._waiting import Gate, courier
 
 BUSY_PAUSE = 0.002  # seconds between attempts while the library has too many calls
 SESSION_ENDED = 'submit it again'  # the end of the library's sentence; its other refusals would only come again
@@ -70,15 +72,31 @@ class Call:
             raise self.error
         return self.value
 
+    def begin(self, wake: Callable[[], object]) -> None:
+        """Starts the call when there is room. If it is refused, it ends at once."""
+        self.wake = wake
+        try:
+            while not self.start():
+                if calls_back():  # no call can end meanwhile
+                    raise self.refusal(c.BUSY)
+                time.sleep(BUSY_PAUSE)
+        except Error as refusal:
+            self.error = refusal
+            wake()
+
     def wait(self) -> Any:
         check_may_wait()
-        ended = threading.Lock()
-        ended.acquire()
-        self.wake = ended.release
-        while not self.start():
-            time.sleep(BUSY_PAUSE)
-        ended.acquire()
+        ended = Gate()
+        self.begin(ended.open)
+        ended.wait()
         return self.outcome()
+
+    def future(self) -> 'Future[Any]':
+        future: Future[Any] = Future()
+        future.set_running_or_notify_cancel()
+        self.begin(courier(
+            lambda: future.set_result(self.value) if self.error is None else future.set_exception(self.error)))
+        return future
 
 
 class Command(Call):

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ._library import Bytes, as_bytes, milliseconds, string, unsigned
+from ._arguments import Bytes, as_bytes, milliseconds, string, unsigned
 from ._machine import State
 
 OTHER_HASH_SEEDS = 5
@@ -76,7 +76,7 @@ def check(make_state: Callable[[], State], commands: Iterable[Bytes | Command] |
         report = dgraft.check(Counter, [b'1', b'2', b'3'])
         assert report, report.why
 
-    This is dgraft_replica_check, followed by runs in interpreters with five other hash seeds, which show a dependence
+    This is the library's check, followed by runs in interpreters with five other hash seeds, which show a dependence
     on hash() or the order of a set. The rounding mode is not varied, because Python never changes it. The state must
     be all in memory: a Durable one is NOT_CHECKED. The commands and some saved states go to a temporary directory.
 

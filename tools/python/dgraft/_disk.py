@@ -8,7 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable
 from typing import BinaryIO, Protocol
 
-from ._library import Bytes
+from ._arguments import Bytes
 
 
 class Durable(ABC):

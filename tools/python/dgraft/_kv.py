@@ -12,9 +12,11 @@ from collections.abc import Callable, Iterable
 from typing import Any, Self, TypeVar
 
 from . import _kv_h as c
+from ._arguments import Bytes, address_list, as_bytes, milliseconds, string, unsigned
 from ._errors import NotDone, OpenError, Unknown
-from ._library import Bytes, as_bytes, bytes_at, milliseconds, sentence, string, unsigned
+from ._library import bytes_at, sentence
 from ._threads import Workers, immortal
+from ._waiting import is_patched
 
 T = TypeVar('T')
 Data = str | Bytes
@@ -134,8 +136,7 @@ class Client:
     def __init__(self, servers: str | Iterable[str], *, key_file: str | os.PathLike[str] | None = None,
                  timeout: float = 10) -> None:
         why = ctypes.create_string_buffer(c.WHY_BYTES)
-        handle = c.open(string('servers', servers if isinstance(servers, str) else ','.join(servers)),
-                        string('key_file', key_file), milliseconds(timeout), why)
+        handle = c.open(address_list(servers), string('key_file', key_file), milliseconds(timeout), why)
         if handle is None:
             raise OpenError(sentence(why.value))
         self._connection: _Connection | None = _Connection(handle)
@@ -223,7 +224,7 @@ class Client:
 
     def _wait(self, request: Request[T]) -> T:
         connection = self._usable()
-        if threading.current_thread() is not threading.main_thread():
+        if threading.current_thread() is not threading.main_thread() and not is_patched():
             return request(connection)
         return connection.main_workers.submit(lambda: request(connection)).result()
 

@@ -1,14 +1,20 @@
 """Finds and loads the shared library, and has what all calls into it need."""
 
 import ctypes
-import math
 import os
 import re
 from pathlib import Path
 from typing import Any
 
 NAME = 'libdgraft_shared.so.0'
-UNSIGNED_MAX = 2**32 - 1
+
+# What the library's messages say, and what that is in Python.
+WORDS = [(r'dgraft_replica_check', 'dgraft.check'), (r' or dgraft_restore\b', ''),
+         (r'dgraft_replica_(?=[a-z])', 'Replica.'), (r'`timeout_ms`', '`timeout`'),
+         (r"`version` in the program's options", "`version` in the state's class"),
+         (r'That is harmless if `apply` returns unset bytes, such as the padding of a struct\. Otherwise t', 'T'),
+         (r'That byte is unset, like the padding of a struct: .*', 'That byte is uninitialized'),
+         (r'this is unset padding, or ', ''), (r'\bUNKNOWN\b', 'Unknown')]
 
 
 def _load() -> ctypes.CDLL:
@@ -42,41 +48,11 @@ def function(name: str, result: Any, *arguments: Any) -> Any:
 
 
 def sentence(text: bytes) -> str:
-    """Returns a message of the library, with the names that its functions have here."""
-    renamed = re.sub(rb'dgraft_replica_(?=[a-z])', b'Replica.', text).replace(b'`timeout_ms`', b'`timeout`')
-    return renamed.decode(errors='backslashreplace')
-
-
-def string(name: str, value: str | os.PathLike[str] | None) -> bytes | None:
-    """Returns a C string. A zero byte would silently end it."""
-    encoded = None if value is None else os.fsencode(value)
-    if encoded is not None and b'\0' in encoded:
-        raise ValueError(f'`{name}` contains a zero byte')
-    return encoded
-
-
-def unsigned(name: str, value: int, most: int = UNSIGNED_MAX) -> int:
-    """Checks a number, which ctypes would silently truncate."""
-    if not 0 <= value <= most:
-        raise ValueError(f'`{name}` is {value}, and must be from 0 to {most}')
-    return value
-
-
-def milliseconds(timeout: float) -> int:
-    """Converts a timeout in seconds. It never gives 0, which the library takes for its default."""
-    if not 0 < timeout <= UNSIGNED_MAX // 1000:
-        raise ValueError(f'`timeout` is {timeout}: give seconds, more than 0 and at most {UNSIGNED_MAX // 1000}')
-    return math.ceil(timeout * 1000)
-
-
-Bytes = bytes | bytearray | memoryview
-
-
-def as_bytes(name: str, value: object) -> bytes:
-    """Returns bytes that no other thread can change."""
-    if not isinstance(value, (bytes, bytearray, memoryview)):
-        raise TypeError(f'{name} must be bytes, not {type(value).__name__}: encode it')
-    return bytes(value)
+    """Returns a message of the library, in the terms of this package."""
+    message = text.decode(errors='backslashreplace')
+    for theirs, ours in WORDS if ' ' in message else []:
+        message = re.sub(theirs, ours, message)
+    return message
 
 
 def bytes_at(address: int | None, size: int) -> bytes:

@@ -17,13 +17,18 @@ from dataclasses import dataclass
 from typing import Any, BinaryIO, NoReturn, Protocol
 
 from . import _replica_h as c
+from ._arguments import Bytes, as_bytes, check_function, check_takes_one, unsigned
 from ._disk import Clearable, Durable, Freezable, Streaming, View
 from ._errors import StateLost
-from ._library import Bytes, as_bytes, bytes_at, sentence, unsigned
+from ._library import bytes_at, sentence
 from ._reader import Reader
 from ._threads import enter_callback, enter_only_callback, immortal, in_thread
 
 log = logging.getLogger('dgraft')
+
+METHODS: list[tuple[type, str]] = [
+    (object, 'save'), (object, 'load'), (object, 'digest'), (Durable, 'commit'), (Durable, 'bookmark'),
+    (Freezable, 'freeze'), (Streaming, 'load_from'), (Clearable, 'clear')]
 
 
 class State(Protocol):
@@ -109,6 +114,12 @@ class Machine:
             raise TypeError(f'the state must be an object, not a class: pass {state.__name__}()')
         if missing:
             raise TypeError(f'{type(state).__name__} cannot be replicated: give it the method {" and ".join(missing)}')
+        check_takes_one('apply', state.apply, 'the command')
+        for kind, name in METHODS:
+            if isinstance(state, kind) and callable(getattr(state, name, None)):
+                check_function(name, getattr(state, name))
+        if leader_changed is not None:
+            check_takes_one('leader_changed', leader_changed, "the leader's number")
         self.state = state
         self.version = unsigned('version', getattr(state, 'version', 0))
         self.leader_changed = leader_changed

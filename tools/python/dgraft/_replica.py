@@ -5,20 +5,21 @@ import asyncio
 import atexit
 import ctypes
 import os
-import queue
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
 from . import _replica_h as c
+from ._arguments import (Address, Bytes, Members, address_of, as_bytes, check_function, flag, leader_list, member_list,
+                         milliseconds, required_string, string, unsigned)
 from ._calls import ERRORS, Call, Command, Lane, Read
 from ._errors import NotDone, OpenError, Unknown
-from ._library import Bytes, as_bytes, milliseconds, sentence, string, unsigned
+from ._library import sentence
 from ._machine import Machine, State
 from ._status import Status, status_of
-from ._threads import check_may_wait, in_thread, running_future
+from ._threads import check_may_wait, in_thread, new_queue, running_future
 
 S = TypeVar('S', bound=State)
 T = TypeVar('T')
@@ -42,7 +43,8 @@ class Replica(Generic[S]):
     state           a new object, as before the first command: opening loads it and applies the commands since.
                     A Durable one is as it was stored
     directory       this member's data. The first start creates it
-    members         "1=HOST:PORT,2=HOST:PORT,3=HOST:PORT", the same on all members. None: this is the only one
+    members         {1: "HOST:PORT", 2: ...}, a list of addresses that is numbered from 1, or "1=HOST:PORT,2=...";
+                    the same on all members. None: this is the only one
     id              this member's number in that list
     key_file        the members' secret, made by `raftctl key new FILE`. None: no key, for networks that you trust
     listen          "HOST:PORT" to receive at, if this computer does not have the address in `members`
@@ -51,8 +53,10 @@ class Replica(Generic[S]):
     admin           whether this member answers raftctl. None: if `members` is set
     leader_changed  is called with the new leader's number, or 0, on a thread of the replica. A member is told that
                     it leads only when it has applied all that was done before
-    leaders         "1,2": the members that should lead, the best first; the same on all members. None: any voter
+    leaders         [1, 2]: the members that should lead, the best first; the same on all members. None: any voter
     save_after_mib  the state is saved when the commands take this much disk, and as much as the last saved state
+
+    Under gevent, a call lets other greenlets run. The methods of `state` still run on real threads.
 
     The threads of the replica block signals, and a process that they start inherits this: it would ignore terminate().
     Start processes from a thread that was made outside of them.
@@ -60,26 +64,29 @@ class Replica(Generic[S]):
     dgraft/replica.h describes these and the other options in full, under the same names.
     """
 
-    def __init__(self, state: S, directory: Path, *, members: str | None = None, id: int = 1,
+    def __init__(self, state: S, directory: Path, *, members: Members | None = None, id: int = 1,
                  key_file: Path | None = None, listen: str | None = None, program: str | None = None,
                  directory_lost: bool = False, admin: bool | None = None,
                  leader_changed: Callable[[int], object] | None = None, first_start_ms: int = 60000,
                  election_timeout_ms: int = 300, flight_path: Path | None = None, keep_log_seconds: int = 0,
-                 leaders: str | None = None, save_after_mib: int = 64, no_early_election: bool = False) -> None:
+                 leaders: str | Sequence[int] | None = None, save_after_mib: int = 64,
+                 no_early_election: bool = False) -> None:
         self._machine = Machine(state, leader_changed)
         self._options = c.Options(
-            directory=string('directory', directory), members=string('members', members), id=unsigned('id', id),
+            directory=required_string('directory', directory), members=member_list(members), id=unsigned('id', id),
             key_file=string('key_file', key_file), listen=string('listen', listen), program=string('program', program),
-            directory_lost=directory_lost, admin={None: c.ADMIN_DEFAULT, True: c.ADMIN_ON, False: c.ADMIN_OFF}[admin],
+            directory_lost=flag('directory_lost', directory_lost),
+            admin=c.ADMIN_DEFAULT if admin is None else c.ADMIN_ON if flag('admin', admin) else c.ADMIN_OFF,
             first_start_ms=unsigned('first_start_ms', first_start_ms), flight_path=string('flight_path', flight_path),
             election_timeout_ms=unsigned('election_timeout_ms', election_timeout_ms),
-            keep_log_seconds=unsigned('keep_log_seconds', keep_log_seconds), leaders=string('leaders', leaders),
-            save_after_mib=unsigned('save_after_mib', save_after_mib), no_early_election=no_early_election)
+            keep_log_seconds=unsigned('keep_log_seconds', keep_log_seconds), leaders=leader_list(leaders),
+            save_after_mib=unsigned('save_after_mib', save_after_mib),
+            no_early_election=flag('no_early_election', no_early_election))
         self._cancel_start = ctypes.c_int(0)
         self._unused = threading.Lock()
         self._handle: int | None = None  # stays valid after closing: the library then refuses calls
         self._process = os.getpid()
-        self._stop: queue.SimpleQueue[None] = queue.SimpleQueue()  # unlike an Event, safe in signal handlers
+        self._stop = new_queue()
         self._closed: Future[None] | None = None
         self._lanes = threading.local()
 
@@ -187,6 +194,13 @@ class Replica(Generic[S]):
         result: bytes = await self._lane().wait(Command(self._replica(), timeout, as_bytes('a command', command)))
         return result
 
+    def submit_future(self, command: Bytes, *, timeout: float = 10) -> 'Future[bytes]':
+        """As `submit`, but returns a concurrent.futures.Future at once, unless it must wait for room.
+
+        The commands of one thread that are done took effect in the order of their calls. The functions that the replica
+        runs may call this, too. Neither they nor the future's callbacks may wait for a future of this replica."""
+        return Command(self._replica(), timeout, as_bytes('a command', command)).future()
+
     def retry(self, unknown: Unknown, *, timeout: float = 10) -> bytes:
         """Continues the command that raised `unknown`, and returns its result. It is applied once in all.
 
@@ -199,6 +213,10 @@ class Replica(Generic[S]):
         """As `retry`, for asyncio."""
         result: bytes = await self._lane().wait(self._retry(unknown, timeout))
         return result
+
+    def retry_future(self, unknown: Unknown, *, timeout: float = 10) -> 'Future[bytes]':
+        """As `retry`, in the manner of `submit_future`."""
+        return self._retry(unknown, timeout).future()
 
     def read(self, look: Callable[[S], T], *, local: bool = False, timeout: float = 10) -> T:
         """Returns look(state), once the state includes every command that was done, on any member, before this call.
@@ -214,6 +232,10 @@ class Replica(Generic[S]):
         result: T = await self._lane().wait(self._read(look, local, timeout))
         return result
 
+    def read_future(self, look: Callable[[S], T], *, local: bool = False, timeout: float = 10) -> 'Future[T]':
+        """As `read`, in the manner of `submit_future`."""
+        return self._read(look, local, timeout).future()
+
     def _retry(self, unknown: Unknown, timeout: float) -> Call:
         match getattr(unknown, '_retry', None):
             case (bytes(command), bytes(result)):
@@ -226,7 +248,8 @@ class Replica(Generic[S]):
                 raise NotDone('load failed, so the state is incomplete: correct it, and start this member again')
             return look(self._machine.state)
 
-        return Read(self._replica(), timeout, look_at_whole_state, local)
+        check_function('look', look)
+        return Read(self._replica(), timeout, look_at_whole_state, flag('local', local))
 
     def _lane(self) -> Lane:
         loop = asyncio.get_running_loop()
@@ -247,15 +270,15 @@ class Replica(Generic[S]):
 
     def state_lost(self, why: str) -> None:
         """Reports that the state is damaged or cannot be stored, from any thread: see StateLost. It does not wait."""
-        c.state_lost(self._replica(), why.encode(errors='backslashreplace'))
+        c.state_lost(self._replica(), str(why).encode(errors='backslashreplace'))
 
     # Operating. These calls work on any member and raise NotDone or Unknown. In asyncio, use asyncio.to_thread.
 
-    def add_member(self, id: int, address: str, *, timeout: float = 10) -> None:
+    def add_member(self, id: int, address: Address, *, timeout: float = 10) -> None:
         """Adds a member at "HOST:PORT". Start it before or after this call, with a list that includes it.
 
         With "HOST:PORT/learner", here or in `members`, it has the state and takes calls, but does not vote."""
-        self._operate(c.add_member, timeout, unsigned('id', id), string('address', address))
+        self._operate(c.add_member, timeout, unsigned('id', id), string('address', address_of('address', address)))
 
     def remove_member(self, id: int, *, timeout: float = 10) -> None:
         """Removes a member, which may be down, the leader, or this one."""
@@ -263,7 +286,7 @@ class Replica(Generic[S]):
 
     def set_votes(self, id: int, votes: bool, *, timeout: float = 10) -> None:
         """Makes a member a voter or a learner. A new voter votes once it has caught up, which may be later."""
-        self._operate(c.set_votes, timeout, unsigned('id', id), votes)
+        self._operate(c.set_votes, timeout, unsigned('id', id), flag('votes', votes))
 
     def transfer(self, id: int = 0, *, timeout: float = 10) -> None:
         """Makes a member the leader; 0: any other than the present one."""
@@ -279,18 +302,23 @@ class Replica(Generic[S]):
 
     def backup(self, file: Path, *, timeout: float = 10) -> None:
         """Writes a backup that includes every command that was done before this call."""
-        self._operate(c.backup, timeout, string('file', file))
+        self._operate(c.backup, timeout, required_string('file', file))
 
     def restore(self, path: Path, *, accept_loss: bool = False, last_index: int = 0, last_time_ns: int = 0,
                 backup: Path | None = None, continue_log: bool = False, skip: int = 0) -> None:
         """Instead of opening, makes the directory for a member of a new cluster, from a backup or an old directory.
 
-        Do this for every member, from the same source. Then open each with a new Replica and a new object. The options
-        are those of dgraft_replica_source. Set `continue_log`, so that no index is used twice; `last_index` goes back
-        to before a mistake. Raises OpenError."""
-        source = c.Source(string('path', path), accept_loss, unsigned('last_index', last_index, 2**64 - 1),
+        Do this for every member, from the same source. Then open each with a new Replica and a new object. Raises
+        OpenError.
+
+        continue_log    set it, so that no index is used twice; `skip` leaves out so many more
+        last_index      the last command to keep, to go back to before a mistake; or `last_time_ns`, its latest time
+        backup          an older backup, which the directory at `path` continues
+        accept_loss     accepts a directory that may lack commands which other members had"""
+        source = c.Source(required_string('path', path), flag('accept_loss', accept_loss),
+                          unsigned('last_index', last_index, 2**64 - 1),
                           unsigned('last_time_ns', last_time_ns, 2**64 - 1), string('backup', backup),
-                          unsigned('skip', skip, 2**64 - 1), continue_log)
+                          unsigned('skip', skip, 2**64 - 1), flag('continue_log', continue_log))
         why = ctypes.create_string_buffer(c.WHY_BYTES)
 
         def run() -> None:

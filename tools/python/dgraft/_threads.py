@@ -4,6 +4,7 @@ Python runs signal handlers only on the main thread, and only between its own in
 waits inside the library, where Ctrl-C would not reach it, and never runs a callback, where ctypes would swallow the
 KeyboardInterrupt."""
 
+import _thread
 import ctypes
 import queue
 import threading
@@ -11,31 +12,30 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
+from ._waiting import Gate, is_patched, original, this_thread
+
 T = TypeVar('T')
 
 
-class _Thread(threading.local):
-    calls_back = False
-
-
-_thread = _Thread()
+def calls_back() -> bool:
+    return hasattr(this_thread, 'calls_back')
 
 
 def enter_callback() -> None:
     """Marks a thread of the library. It keeps its interpreter state from now on: ctypes would make and free one for
     every callback, which takes longer than the callback."""
-    if not _thread.calls_back:
+    if not calls_back():
         ctypes.pythonapi.PyGILState_Ensure()
-        _thread.calls_back = True
+        this_thread.calls_back = True
 
 
 def enter_only_callback() -> None:
     """Marks a thread of the library that may end after this callback, so its interpreter state must not be kept."""
-    _thread.calls_back = True
+    this_thread.calls_back = True
 
 
 def check_may_wait() -> None:
-    if _thread.calls_back:
+    if calls_back():
         raise RuntimeError('called from apply, a read or another function that a replica runs, this would wait for '
                            'itself: call it from another thread')
 
@@ -46,9 +46,45 @@ def immortal(callback: T) -> T:
     return callback
 
 
+class SharedFuture(Future[T]):
+    """A future between real threads, also under gevent."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._condition = threading.Condition(original(_thread, 'RLock')())
+
+    def result(self, timeout: float | None = None) -> T:
+        gate = Gate()
+        self.add_done_callback(lambda _: gate.open())
+        gate.wait(-1 if timeout is None else timeout)
+        return super().result(0)
+
+
+def new_queue() -> 'queue.SimpleQueue[Any]':
+    """Returns a queue for real threads. Unlike an Event, it is safe in signal handlers."""
+    made: queue.SimpleQueue[Any] = original(queue, 'SimpleQueue')()
+    return made
+
+
+def _start_thread(run: Callable[..., object], *arguments: object) -> None:
+    if is_patched():
+        original(_thread, 'start_new_thread')(run, arguments)
+    else:
+        threading.Thread(target=run, args=arguments, name='dgraft', daemon=True).start()
+
+
+def _take_one(tokens: list[None]) -> bool:
+    """Acts as a semaphore that needs no lock."""
+    try:
+        tokens.pop()
+    except IndexError:
+        return False
+    return True
+
+
 def running_future() -> 'Future[T]':
     """Returns a future that a caller who leaves cannot cancel."""
-    future: Future[T] = Future()
+    future: Future[T] = SharedFuture()
     future.set_running_or_notify_cancel()
     return future
 
@@ -63,7 +99,7 @@ def _complete(future: 'Future[T]', work: Callable[[], T]) -> None:
 def in_thread(work: Callable[[], T]) -> 'Future[T]':
     """Runs `work` on a new thread, for which the interpreter does not wait at its end."""
     future: Future[T] = running_future()
-    threading.Thread(target=_complete, args=(future, work), name='dgraft', daemon=True).start()
+    _start_thread(_complete, future, work)
     return future
 
 
@@ -71,14 +107,14 @@ class Workers:
     """A pool of threads. Unlike with ThreadPoolExecutor, the interpreter does not wait for them at its end."""
 
     def __init__(self, most: int) -> None:
-        self.jobs: queue.SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = queue.SimpleQueue()
-        self.idle = threading.Semaphore(0)
-        self.room = threading.Semaphore(most)
+        self.jobs: queue.SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = new_queue()
+        self.idle: list[None] = []
+        self.room = [None] * most
 
     def submit(self, work: Callable[[], T]) -> 'Future[T]':
-        future: Future[T] = Future()
-        if not self.idle.acquire(blocking=False) and self.room.acquire(blocking=False):
-            threading.Thread(target=self.serve, name='dgraft', daemon=True).start()
+        future: Future[T] = SharedFuture()
+        if not _take_one(self.idle) and _take_one(self.room):
+            _start_thread(self.serve)
         self.jobs.put((future, work))
         return future
 
@@ -87,7 +123,7 @@ class Workers:
             if job[0].set_running_or_notify_cancel():
                 _complete(*job)
             del job  # it keeps its owner alive
-            self.idle.release()
+            self.idle.append(None)
         self.end()
 
     def end(self) -> None:

@@ -1,0 +1,78 @@
+"""Futures, gevent, and arguments as Python's users write them."""
+
+import concurrent.futures
+
+import dgraft
+from support import HOST, PATIENCE, Case, Notes, alone, notes_of
+
+PATCH = "import sys; sys.path.append('/usr/lib/python3/dist-packages'); from gevent import monkey; monkey.patch_all()"
+
+GREENLETS = """
+    import concurrent.futures, gevent
+    ticks = []
+
+    def tick():
+        while True:
+            ticks.append(gevent.sleep(0.01))
+
+    with alone(Notes(), 'quiet') as replica:  # the hub has nothing else to wait for
+        replica.submit(b'', timeout=PATIENCE)
+    ticker = gevent.spawn(tick)
+    replicas = [job.get() for job in [gevent.spawn(member(Notes(), id, 2).open) for id in (1, 2)]]
+    jobs = [gevent.spawn(replicas[n % 2].submit, b'%d' % n, timeout=PATIENCE) for n in range(200)]
+    assert [int(job.get()) for job in jobs] == list(range(200))
+    futures = [replicas[0].submit_future(b'x', timeout=PATIENCE) for _ in range(50)]
+    assert [future.result() for future in concurrent.futures.as_completed(futures)] == [b'x'] * 50
+    replicas[1].backup('backup', timeout=PATIENCE)
+    replicas[1].close()
+    for call in (lambda: replicas[0].read(notes_of, timeout=1),
+                 lambda: dgraft.Client(f'{HOST}:7009', timeout=1).get('key')):
+        ticks.clear()
+        gevent.spawn(unittest.TestCase().assertRaises, dgraft.NotDone, call).get()
+        assert len(ticks) > 2, 'other greenlets run meanwhile'
+"""
+
+
+class Waiting(Case):
+    def test_futures_keep_their_order_beyond_the_limit_of_calls(self):
+        commands = [b'%d' % n for n in range(6000)]
+        with alone(Notes()) as replica:
+            futures = [replica.submit_future(command, timeout=PATIENCE) for command in commands]
+            self.assertIsInstance(futures[0], concurrent.futures.Future)
+            self.assertEqual([future.result() for future in futures], commands)
+            self.assertEqual(replica.read_future(notes_of).result(), commands)
+            self.assertIsInstance(replica.read_future(lambda _: 1 / 0).exception(), ZeroDivisionError)
+            self.assertEqual(replica.read(lambda _: replica.submit_future(b'inside')).result(), b'inside')
+        self.assertIsInstance(replica.submit_future(b'closed').exception(), dgraft.NotDone)
+
+    def test_calls_work_under_gevent(self):
+        self.ends(self.program(GREENLETS, PATCH), 0)
+
+    def test_calls_work_if_gevent_patches_after_the_import(self):
+        self.ends(self.program(GREENLETS, f'import dgraft; {PATCH}'), 0)
+
+
+class Arguments(Case):
+    def test_members_may_be_a_list_or_a_dict(self):
+        address = f'{HOST}:7001'
+        for members in [address], (f'1={address}',), {1: address}, {'1': (HOST, 7001)}:
+            with alone(Notes(), members=members, leaders=[1]) as replica:
+                self.assertEqual([(member.id, member.address) for member in replica.status().members], [(1, address)])
+
+    def test_a_wrong_argument_is_named(self):
+        for name, value in [('members', {'a:1'}), ('members', [7001]), ('members', []), ('id', '1'), ('id', 1.0),
+                            ('directory', None), ('key_file', 3), ('directory_lost', 'false'), ('admin', 'no'),
+                            ('leaders', 1), ('leader_changed', 1), ('leader_changed', lambda: None)]:
+            self.assertRaisesRegex((TypeError, ValueError), f'`{name}`', alone, Notes(), **{name: value})
+        self.assertRaisesRegex(TypeError, '`servers`', dgraft.Client, None)
+        with alone(Notes()) as replica:
+            self.assertRaisesRegex(TypeError, '`timeout`', replica.submit, b'', timeout=None)
+            self.assertRaisesRegex(TypeError, '`look`', replica.read, 'notes')
+
+    def test_a_method_that_cannot_work_is_named(self):
+        async def coroutine(self, argument=None):
+            pass
+
+        for name, method in [('apply', coroutine), ('save', coroutine), ('load', coroutine), ('digest', coroutine),
+                             ('apply', lambda self: b''), ('apply', lambda self, command: (yield))]:
+            self.assertRaisesRegex(TypeError, f'`{name}`', alone, type('State', (Notes,), {name: method})())

@@ -1,0 +1,60 @@
+"""Lets a thread of the library wake a caller, who may be a greenlet.
+
+gevent replaces threads, locks and queues by ones that work only among the greenlets of one thread. So this package
+keeps the originals for its own threads, and wakes a greenlet through its hub. A program may patch before or after it
+imports this package."""
+
+import _thread
+import sys
+from collections.abc import Callable
+from typing import Any
+
+
+def original(module: Any, name: str) -> Any:
+    monkey = sys.modules.get('gevent.monkey')
+    return getattr(module, name) if monkey is None else monkey.get_original(module.__name__, name)
+
+
+_allocate_lock = original(_thread, 'allocate_lock')
+this_thread = original(_thread, '_local')()  # has `calls_back` on a thread of the library
+
+
+def is_patched() -> bool:
+    monkey = sys.modules.get('gevent.monkey')
+    return monkey is not None and bool(monkey.is_module_patched('threading'))
+
+
+def _gevent() -> Any:
+    """Returns gevent if the caller is a greenlet that can wait. A signal handler may run in the hub, which cannot."""
+    if not is_patched() or hasattr(this_thread, 'calls_back'):
+        return None
+    gevent = sys.modules['gevent']
+    return gevent if gevent.getcurrent() is not gevent.get_hub() else None
+
+
+def courier(action: Callable[[], object]) -> Callable[[], object]:
+    """Returns a function that any thread must call once, and that runs `action` where it can wake this caller."""
+    gevent = _gevent()
+    if gevent is None:
+        return action
+    watcher = gevent.get_hub().loop.async_()
+
+    def arrive() -> None:
+        watcher.close()
+        gevent.spawn(action)
+
+    watcher.start(arrive)
+    send: Callable[[], object] = watcher.send
+    return send
+
+
+class Gate:
+    """Its maker waits until any thread calls `open`."""
+
+    def __init__(self) -> None:
+        self._lock = _allocate_lock() if _gevent() is None else _thread.allocate_lock()
+        self._lock.acquire()
+        self.open = courier(self._lock.release)
+
+    def wait(self, timeout: float = -1) -> None:
+        self._lock.acquire(timeout=timeout)
