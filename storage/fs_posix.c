@@ -105,7 +105,7 @@ static int posix_hold(struct dgraft_fs *fs, const char *path, char *held, size_t
     return file;
 }
 
-static int posix_close(struct dgraft_fs *fs, int file)
+static int posix_close_file(struct dgraft_fs *fs, int file)
 {
     struct flock whole = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
     (void)fs;
@@ -197,13 +197,15 @@ static int posix_set_access(struct dgraft_fs *fs, int file, enum dgraft_fs_acces
  * records a fine-grained one, and so do writes to other files. Without a journal, their syncs must write the inode. */
 static int posix_deleted(struct dgraft_fs *fs, int file)
 {
-    struct statx names;
     struct stat facts;
     (void)fs;
+#ifdef STATX_NLINK /* musl has it from 1.2.5 on */
+    struct statx names;
     if (statx(file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_NLINK, &names) == 0 &&
         (names.stx_mask & STATX_NLINK) != 0) {
         return names.stx_nlink == 0;
     }
+#endif
     return fstat(file, &facts) == 0 && facts.st_nlink == 0; /* a sandbox may forbid statx */
 }
 
@@ -324,7 +326,7 @@ static int posix_list(struct dgraft_fs *fs, const char *path, int (*found)(void 
 
 static const struct dgraft_fs_ops posix_ops = {
     .open = posix_open,
-    .close = posix_close,
+    .close = posix_close_file,
     .pread = posix_pread,
     .pwritev = posix_pwritev,
     .sync = posix_sync,

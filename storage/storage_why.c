@@ -138,8 +138,12 @@ static const char *text_of(int error)
     if (error == EWOULDBLOCK) {
         return "it is open already, here or in another process";
     }
+#ifdef __GLIBC__ /* its strerror translates, and may use a buffer */
     const char *text = strerrordesc_np(error);
     return text != NULL ? text : "unknown error";
+#else
+    return strerror(error);
+#endif
 }
 
 static enum dgraft_status describe_error(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,

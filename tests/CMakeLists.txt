@@ -5,7 +5,7 @@ set(DGRAFT_SANITIZER_WORDS "LeakSanitizer|AddressSanitizer|runtime error:")
 set(DGRAFT_CRITERION_WORDS "${DGRAFT_SANITIZER_WORDS}|: Test is disabled|: Test was skipped")
 
 # Short names for the libraries, in this folder only.
-foreach(library XXHASH ISAL SODIUM CRYPTO JANSSON PCAP CRITERION)
+foreach(library XXHASH SODIUM CRYPTO JANSSON PCAP CRITERION)
     if(TARGET PkgConfig::DGRAFT_${library})
         add_library(PkgConfig::${library} ALIAS PkgConfig::DGRAFT_${library})
     endif()

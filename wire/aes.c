@@ -24,6 +24,8 @@ _Static_assert(AES_NONCE_BYTES == crypto_aead_aes256gcm_NPUBBYTES, "the same cip
 _Static_assert(AES_AUTHENTICATOR_BYTES == crypto_aead_aes256gcm_ABYTES, "the same cipher");
 _Static_assert(_Alignof(struct aes) <= _Alignof(max_align_t), "malloc aligns it");
 
+__attribute__((used)) static const char *const hook = &dgraft_libcrypto_hook;
+
 static bool has_libcrypto(void)
 {
     return &dgraft_libcrypto != NULL;

@@ -52,6 +52,10 @@ struct dgraft_libcrypto {
     dgraft_libcrypto_run *open;
 };
 
+/* CMake does that with --undefined, but no spelling of that option suits both Go and mold. So pkg-config gives
+ * --wrap=dgraft_libcrypto_hook, which turns the reference to this byte in aes.c into one to libcrypto.c. */
+extern const char dgraft_libcrypto_hook;
+
 #ifdef DGRAFT_LIBCRYPTO_HERE
 extern const struct dgraft_libcrypto dgraft_libcrypto;
 #else

@@ -194,3 +194,5 @@ const struct dgraft_libcrypto dgraft_libcrypto = {.begin = libcrypto_begin,
                                                   .take_key = libcrypto_take_key,
                                                   .seal = libcrypto_seal,
                                                   .open = libcrypto_open};
+
+const char dgraft_libcrypto_wrapped_hook __asm__("__wrap_dgraft_libcrypto_hook") = 0;

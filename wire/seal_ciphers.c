@@ -120,3 +120,5 @@ void dgraft_seal_senders_end(struct seal_senders *senders)
     }
     dgraft_seal_cipher_end(&senders->unknown);
 }
+
+const char dgraft_libcrypto_hook = 0; /* not in aes.c, because only references between files can be wrapped */

@@ -8,6 +8,6 @@ for archive in "$@"; do
     [ -n "$symbols" ] || { echo "$archive: defines nothing" && status=1; }
     while read -r symbol; do
         [ -z "$symbol" ] || { echo "$archive: $symbol does not start with dgraft_" && status=1; }
-    done < <(grep -v '^dgraft_' <<<"$symbols" || true)
+    done < <(grep -vE '^(__wrap_)?dgraft_' <<<"$symbols" || true)
 done
 exit $status

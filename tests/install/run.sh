@@ -110,6 +110,15 @@ if readelf -d "$work"/{pc,build}/c_node | grep libdgraft; then
     echo 'the names of the archive have linked the shared library' && exit 1
 fi
 
+if readelf -d "$prefix"/lib/libdgraft_{shared,sqlite}.so | grep -E 'libnng|libisal|libsqlite3'; then
+    echo 'a shared library loads what it does not need' && exit 1
+fi
+
+say 'statically, and with mold'
+gcc -static "$work/examples/readme_example.c" "${all[@]}" -o "$work/static_counter"
+gcc -fuse-ld=mold -Wl,--gc-sections "$work/examples/readme_example.c" "${plain[@]}" -o "$work/mold_counter"
+works "$work"/{static,mold}_counter
+
 say 'Go and Rust'
 cp -r docs/examples/{go,rust} "$work"
 (
@@ -122,7 +131,7 @@ cp -r docs/examples/{go,rust} "$work"
 RUSTFLAGS='-D warnings' cargo build --offline --manifest-path "$work/rust/Cargo.toml" --target-dir "$work/rust/target"
 mv "$work/rust/target/debug/counter" "$work/rust_counter"
 works "$work"/{go,rust}_counter
-for program in "$work"/{go_counter,pc/c_node,build/c_node} "$prefix/lib/libdgraft_shared.so.0"; do
+for program in "$work"/{go_counter,mold_counter,pc/c_node,build/c_node} "$prefix/lib/libdgraft_shared.so.0"; do
     grep -q ' U EVP_' < <(nm -D "$program") || { echo "$program does not use libcrypto" && exit 1; }
 done
 

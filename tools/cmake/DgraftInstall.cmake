@@ -65,10 +65,15 @@ file(RELATIVE_PATH DGRAFT_PC_INCLUDEDIR "${CMAKE_INSTALL_PREFIX}" "${CMAKE_INSTA
 set(DGRAFT_PC_LIBS "-pthread")
 if(DGRAFT_BUS)
     string(APPEND DGRAFT_PC_LIBS " -lnng") # nng has no .pc file
+    find_library(DGRAFT_MBEDTLS mbedtls) # Debian's libnng.a needs it
+    mark_as_advanced(DGRAFT_MBEDTLS)
+    if(DGRAFT_MBEDTLS)
+        set(DGRAFT_PC_PRIVATE " -lmbedtls -lmbedx509 -lmbedcrypto")
+    endif()
 endif()
 if(DGRAFT_LIBCRYPTO)
     set(DGRAFT_PC_REQUIRES " libcrypto")
-    set(DGRAFT_PC_OPTIONS "-Wl,-undefined=dgraft_libcrypto ") # Go accepts it only with one dash
+    set(DGRAFT_PC_OPTIONS "-Wl,--wrap=dgraft_libcrypto_hook ") # see wire/aes.h
 endif()
 foreach(pc IN LISTS pcs)
     configure_file("${CMAKE_CURRENT_LIST_DIR}/${pc}.pc.in" "${PROJECT_BINARY_DIR}/${pc}.pc" @ONLY)

@@ -32,7 +32,7 @@ set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA "${packaging}/scripts/triggers")
 
 # A program that links the archive also links the libraries that it uses. CMake finds them by pkg-config, too.
 set(needs "${CPACK_DEBIAN_LIBRARY_PACKAGE_NAME} (= ${PROJECT_VERSION}-${CPACK_DEBIAN_PACKAGE_RELEASE})"
-    "libc6-dev | libc-dev" pkgconf libxxhash-dev libisal-dev libsodium-dev)
+    "libc6-dev | libc-dev" pkgconf libxxhash-dev libsodium-dev)
 if(DGRAFT_LIBCRYPTO)
     list(APPEND needs libssl-dev)
 endif()

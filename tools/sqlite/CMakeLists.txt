@@ -32,7 +32,7 @@ if(DGRAFT_SHARED)
 endif()
 set_target_properties(dgraft_sqlite PROPERTIES SOVERSION 0 LINK_DEPENDS "${exports}")
 target_include_directories(dgraft_sqlite PUBLIC include)
-target_link_libraries(dgraft_sqlite PRIVATE sql_member)
+target_link_libraries(dgraft_sqlite PRIVATE dgraft_without_bus sql_member)
 target_link_options(dgraft_sqlite PRIVATE "LINKER:--version-script=${exports}" LINKER:--as-needed,-Bsymbolic,-z,nodelete)
 
 add_library(dgraft_sqlite_preload SHARED vfs/sql_preload.c)
@@ -43,7 +43,8 @@ endif()
 target_link_libraries(dgraft_sqlite_preload PRIVATE dgraft_sqlite SQLite::SQLite3 ${CMAKE_DL_LIBS})
 
 add_executable(dgraft-sqlite program/sql_convert.c program/sql_decode.c program/sql_program.c program/sql_serve.c)
-target_link_libraries(dgraft-sqlite PRIVATE sql_member SQLite::SQLite3)
+target_link_libraries(dgraft-sqlite PRIVATE dgraft_without_bus sql_member SQLite::SQLite3)
+target_link_options(dgraft-sqlite PRIVATE LINKER:--as-needed)
 
 foreach(target sql_state sql_member dgraft_sqlite dgraft_sqlite_preload dgraft-sqlite)
     dgraft_compile_options(${target})

@@ -1,2 +1,2 @@
-dgraft_component(record INCLUDE include SOURCES advice.c crc32c.c record.c refusal.c session_entry.c SEES core LINKS PkgConfig::DGRAFT_ISAL)
+dgraft_component(record INCLUDE include SOURCES advice.c crc32c.c crc32c_fallback.c record.c refusal.c session_entry.c SEES core LINKS Threads::Threads)
 dgraft_optimize(record)

@@ -2,7 +2,8 @@
  * itself, and with ISA-L for longer inputs and for processors without these instructions. */
 #include "crc32c_short.h"
 
-#include <isa-l/crc.h>
+/* Debian has no static ISA-L, so the reference is weak: the library uses it only if the program links it. */
+extern unsigned int crc32_iscsi(unsigned char *buffer, int size, unsigned int state) __attribute__((weak));
 
 /* crc32_iscsi takes an int. A multiple of 8 keeps the later chunks aligned. */
 #define CHUNK_BYTES (1u << 30)
@@ -22,7 +23,10 @@ static uint32_t sum_long(uint32_t state, const uint8_t *at, size_t size)
 
 uint32_t dgraft_crc32c(uint32_t crc, const void *bytes, size_t size)
 {
-    return crc32c_is_short(size) ? crc32c_short(crc, bytes, size) : ~sum_long(~crc, bytes, size);
+    if (crc32c_is_short(size)) {
+        return crc32c_short(crc, bytes, size);
+    }
+    return crc32_iscsi != NULL ? ~sum_long(~crc, bytes, size) : dgraft_crc32c_without_isal(crc, bytes, size);
 }
 
 uint32_t dgraft_record_header_checksum(const uint8_t header[DGRAFT_RECORD_HEADER_BYTES])

@@ -8,6 +8,10 @@
 
 #include <dgraft/record.h>
 
+/* These continue a checksum over any bytes (crc32c_fallback.c). */
+uint32_t dgraft_crc32c_without_isal(uint32_t crc, const uint8_t *at, size_t size);
+uint32_t dgraft_crc32c_by_tables(uint32_t crc, const uint8_t *at, size_t size);
+
 #if defined(__x86_64__)
 /* From this size on ISA-L is faster, in spite of its call and set-up. */
 #define CRC32C_SHORT_BYTES 256u

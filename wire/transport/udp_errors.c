@@ -5,8 +5,11 @@
 #include "udp_parts.h"
 
 #include <errno.h>
-#include <linux/errqueue.h>
 #include <string.h>
+#include <time.h>
+
+/* It needs time.h, and does not include it. */
+#include <linux/errqueue.h>
 
 #define ERRORS_AT_ONCE      256u
 #define ERROR_CONTROL_BYTES 256u /* the error, its sender, and the control data that any message may have */

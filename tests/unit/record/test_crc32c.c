@@ -1,5 +1,5 @@
 /* CRC32C against the slowest way to compute it, and the values that everyone's agree on. */
-#include <dgraft/record.h>
+#include "crc32c_short.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>
@@ -55,6 +55,17 @@ Test(crc32c, equals_the_slow_sum_at_every_length_and_alignment)
         }
     }
     cr_assert_eq(dgraft_crc32c(0, bytes, sizeof bytes), bit_by_bit(bytes, sizeof bytes));
+}
+
+Test(crc32c, is_the_same_without_isal_and_without_instructions)
+{
+    static uint8_t bytes[7000];
+    fill(bytes, sizeof bytes, 3);
+    for (size_t size = 0; size < sizeof bytes; size += 23) {
+        const uint32_t whole = bit_by_bit(bytes, 1 + size);
+        cr_assert_eq(dgraft_crc32c_without_isal(bit_by_bit(bytes, 1), bytes + 1, size), whole, "%zu bytes", size);
+        cr_assert_eq(dgraft_crc32c_by_tables(bit_by_bit(bytes, 1), bytes + 1, size), whole, "%zu bytes", size);
+    }
 }
 
 Test(crc32c, goes_on_where_it_was_left)
