@@ -65,8 +65,8 @@ if(DGRAFT_BUS)
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endif()
 
-# Programs with replica.h. forwarded_load belongs to tests/network.
-foreach(name history_member forwarded_load)
+# Programs with replica.h. forwarded_load and failover_member belong to tests/network.
+foreach(name history_member forwarded_load failover_member)
     add_executable(${name} ${name}.c)
     dgraft_compile_options(${name})
     target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
