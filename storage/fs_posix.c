@@ -1,12 +1,14 @@
 /* The operating system's files behind the interface of fs.h. */
 #include <dgraft/fs.h>
 
+#include "file_names.h"
 #include "lock_files.h"
 
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <linux/magic.h>
 #include <signal.h>
@@ -81,6 +83,22 @@ static int open_existing(const char *path, int flags)
     return file;
 }
 
+/* Gives what root has just made to the owner of its directory, who is the user that runs the node. */
+static int pass_to_owner(const char *path, int file)
+{
+    char parent[PATH_MAX];
+    struct stat facts;
+    if (file < 0 || geteuid() != 0) {
+        return file;
+    }
+    const int held = find_held(&path);
+    (void)snprintf(parent, sizeof parent, "%s", path);
+    if (fstatat(held, dirname(parent), &facts, 0) == 0 && facts.st_uid != 0 && (facts.st_mode & S_ISVTX) == 0) {
+        (void)!fchown(file, facts.st_uid, facts.st_gid); /* some file systems and containers refuse */
+    }
+    return file;
+}
+
 static int posix_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
 {
     (void)fs;
@@ -90,7 +108,7 @@ static int posix_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_ope
     case DGRAFT_FS_WRITE:
         return open_existing(path, O_RDWR);
     case DGRAFT_FS_CREATE:
-        return open_above(path, O_RDWR | O_CREAT | O_EXCL);
+        return pass_to_owner(path, open_above(path, O_RDWR | O_CREAT | O_EXCL));
     }
     return -EINVAL;
 }
@@ -271,11 +289,22 @@ static int posix_unlink(struct dgraft_fs *fs, const char *path)
     return or_errno(unlinkat(directory, path, 0));
 }
 
+/* A node's directory belongs to whoever makes it. Only the folders inside one are passed to its owner. */
 static int posix_make_directory(struct dgraft_fs *fs, const char *path)
 {
+    const char *slash = strrchr(path, '/');
+    const char *name = path;
     (void)fs;
-    const int directory = find_held(&path);
-    return or_errno(mkdirat(directory, path, 0750));
+    const int directory = find_held(&name);
+    const int made = or_errno(mkdirat(directory, name, 0750));
+    if (made == 0 && slash != NULL &&
+        (strcmp(slash + 1, DGRAFT_KEPT_FOLDER) == 0 || strcmp(slash + 1, DGRAFT_RESTORE_FOLDER) == 0)) {
+        const int folder = pass_to_owner(path, open_above(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
+        if (folder >= 0) {
+            (void)close(folder);
+        }
+    }
+    return made;
 }
 
 static int posix_sync_directory(struct dgraft_fs *fs, const char *path)

@@ -2,8 +2,11 @@
  * (only_voter.h). */
 #include "only_voter.h"
 
+#include "moved_members.h"
+
 #include "file_names.h"
 #include "snapshot_state.h"
+#include <dgraft/stored_state.h>
 
 #include <dgraft/log_walk.h>
 #include <errno.h>
@@ -99,4 +102,14 @@ enum dgraft_status dgraft_only_voter(struct dgraft_fs *fs, const char *directory
     *only_voter = dgraft_votes_alone(&summary, &members);
     *alone = *only_voter && members.count == 1;
     return DGRAFT_OK;
+}
+
+enum dgraft_status dgraft_stored_members(struct dgraft_fs *fs, const char *directory, struct dgraft_members *members,
+                                         struct dgraft_why *why)
+{
+    struct dgraft_inspect_summary summary;
+    dgraft_index index = 0;
+    bool moved;
+    const enum dgraft_status status = dgraft_directory_members(fs, directory, &summary, members, &index, why);
+    return members->count > 0 ? dgraft_moved_members(fs, directory, index, members, &moved, why) : status;
 }

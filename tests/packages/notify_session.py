@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""raftd tells a service manager when it serves clients and when it stops, and runs on if nobody listens.
+"""raftd tells a service manager when it serves clients, how it is and when it stops, and runs on if nobody listens.
 
     notify_session.py RAFTCTL RAFTD
 """
 
 import os
+import shutil
 import socket
 import subprocess
 import sys
@@ -50,6 +51,11 @@ def is_silent(manager: socket.socket) -> bool:
     return False
 
 
+def await_state(manager: socket.socket, beginning: bytes) -> None:
+    while not (state := manager.recv(4096)).startswith(beginning):
+        assert state.startswith(b"STATUS="), state
+
+
 def reports_to(room: str, name: str) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind("\0" + name[1:] if name[0] == "@" else name)
@@ -59,9 +65,13 @@ def reports_to(room: str, name: str) -> None:
         with raftd(f"{room}/n1", name) as process:
             assert manager.recv(100) == b"READY=1"
             serves()
-            assert is_silent(manager)
+            await_state(manager, b"STATUS=node 1 is healthy")
+            shutil.move(f"{room}/n1", f"{room}/away")
+            shutil.copytree(f"{room}/away", f"{room}/n1")
+            shutil.rmtree(f"{room}/away")
+            await_state(manager, b"STATUS=node 1 is not healthy: ")
             assert "NOTIFY_SOCKET" not in stop(process)
-            assert manager.recv(100) == b"STOPPING=1"
+            await_state(manager, b"STOPPING=1")
 
 
 def main() -> None:

@@ -7,6 +7,7 @@ the changelog. CPack runs it after it has installed each component into a folder
 
 import gzip
 import os
+import shutil
 import sys
 import time
 from email.utils import formatdate
@@ -36,6 +37,10 @@ def compress_pages(folder: Path) -> None:
 
 
 def add_documents(folder: Path, version: str, maintainer: str) -> None:
+    """Each package has the manual, because the library's messages name it."""
+    shutil.copytree(ROOT / "docs", folder / "docs", copy_function=shutil.copyfile,
+                    ignore=shutil.ignore_patterns(".*", "target", "__pycache__"))
+    put(folder / "README.md", (ROOT / "README.md").read_text())
     put(folder / "copyright", (ROOT / "LICENSE").read_text())
     put(folder / "changelog.gz", (ROOT / "CHANGELOG.md").read_text())
     put(folder / "changelog.Debian.gz",
@@ -64,7 +69,6 @@ def main() -> None:
             add_to_tools(root, manual)
         elif component == "sqlite":
             write_command(manual, root / "usr/bin", ["dgraft-sqlite"], "")
-            put(root / "usr/share/doc" / package / "sqlite.md", (ROOT / "docs/sqlite.md").read_text())
         elif component == "dev":
             for header in "replica.h", "kv.h":
                 write_header(manual, root / "usr/include/dgraft" / header)

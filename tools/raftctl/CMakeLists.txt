@@ -20,7 +20,7 @@ target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore dgraft::sim)
 raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE PkgConfig::DGRAFT_ZLIB
     SOURCES input_files.c input_store.c input_stream.c input_unpack.c)
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
-    SOURCES client_options.c field_names.c json_output.c point_options.c point_report.c)
+    SOURCES client_options.c field_names.c json_output.c local_instance.c point_options.c point_report.c)
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common

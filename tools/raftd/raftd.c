@@ -240,6 +240,16 @@ static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct 
     return started ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
+static void warn_of_ignored(const struct raftd_arguments *arguments, struct raftd_log *log)
+{
+    for (size_t i = 0; i < arguments->ignored_count; i++) {
+        char text[1024];
+        (void)snprintf(text, sizeof text, "line %u of %.800s is ignored, because the command line also sets `%s`",
+                       arguments->ignored[i].line, arguments->config_path, arguments->ignored[i].option);
+        raftd_log_line(log, DGRAFT_LOG_WARNING, text);
+    }
+}
+
 int main(int argc, char **argv)
 {
     struct raftd_arguments arguments;
@@ -266,6 +276,7 @@ int main(int argc, char **argv)
     }
     raftd_signals_block();
     raftd_log_begin(&log, arguments.directory, arguments.verbose);
+    warn_of_ignored(&arguments, &log);
     kv = kv_new();
     if (kv != NULL) {
         kv_limit(kv, arguments.memory_mib * MIB);

@@ -352,6 +352,11 @@ void raftd_arguments_parse_with(struct cli_config *config, int argc, char **argv
                                     .store_mib = RAFTD_STORE_UNSET};
     argp_program_version_hook = version;
     cli_parse(&argp, argc, argv, &parsing);
+    for (size_t i = 0; config != NULL && options[i].name != NULL; i++) {
+        if (config->lines[i] != 0 && parsing.typed[options[i].key]) {
+            out->ignored[out->ignored_count++] = (struct raftd_ignored){config->lines[i], options[i].name};
+        }
+    }
 }
 
 void raftd_arguments_parse(int argc, char **argv, struct raftd_arguments *out)

@@ -8,6 +8,12 @@
 
 #define RAFTD_STORE_UNSET UINT64_MAX /* store_mib without --store-mib */
 
+/* A line of the configuration file that the command line overrides. */
+struct raftd_ignored {
+    unsigned line;
+    const char *option;
+};
+
 struct raftd_arguments {
     const char *config_path;
     const char *directory;
@@ -36,6 +42,8 @@ struct raftd_arguments {
     struct http_address http;
     bool check_invariants;
     bool verbose;
+    size_t ignored_count;
+    struct raftd_ignored ignored[CLI_CONFIG_OPTIONS_MAX];
 };
 
 /* Parses the command line, and the file that --config names. Ends the process after a mistake, --help or --version. */

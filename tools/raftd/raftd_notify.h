@@ -4,7 +4,13 @@
 
 #include "raftd_log.h"
 
-/* Sends a state such as "READY=1" to the socket that NOTIFY_SOCKET names, if that is set. A failure is logged. */
-void raftd_notify(struct raftd_log *log, const char *state);
+#include <dgraft/node.h>
+
+/* Sends a state such as "READY=1" to the socket that NOTIFY_SOCKET names, if that is set. A failure is logged.
+ * Returns whether it was sent. */
+bool raftd_notify(struct raftd_log *log, const char *state);
+
+/* Sends the node's verdict for `systemctl status`, if it has changed. */
+void raftd_notify_verdict(struct dgraft_node *node);
 
 #endif

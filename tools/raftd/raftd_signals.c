@@ -89,13 +89,19 @@ static void hand_over(const struct raftd_life *life)
 void raftd_signals_wait(const struct raftd_life *life)
 {
     const sigset_t signals = taken();
-    int number = 0;
-    raftd_notify(life->log, "READY=1");
-    while (sigwait(&signals, &number) != 0 || number == SIGHUP) {
-        if (life->key_file != NULL) {
+    const struct timespec second = {.tv_sec = 1};
+    const bool managed = raftd_notify(life->log, "READY=1");
+    for (int number = 0; number != SIGTERM && number != SIGINT;) {
+        if (managed) {
+            raftd_notify_verdict(life->node);
+        }
+        number = managed ? sigtimedwait(&signals, NULL, &second) : sigwaitinfo(&signals, NULL);
+        if (number == SIGHUP && life->key_file != NULL) {
             reload_keys(life);
         }
     }
-    raftd_notify(life->log, "STOPPING=1");
+    if (raftd_notify(life->log, "STOPPING=1")) {
+        (void)raftd_notify(life->log, "STATUS=");
+    }
     hand_over(life);
 }

@@ -19,7 +19,8 @@ struct raftd_life {
 /* Call it before threads are started, which inherit this: only raftd_signals_wait receives these signals. */
 void raftd_signals_block(void);
 
-/* Returns when the node should be closed. Tells the service manager that raftd is ready, and later that it stops. */
+/* Returns when the node should be closed. Tells the service manager that raftd is ready, how the node is, and
+ * that it stops. */
 void raftd_signals_wait(const struct raftd_life *life);
 
 #endif

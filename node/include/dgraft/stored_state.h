@@ -70,6 +70,11 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_stored_state_load_to(struct dgraft_fs 
                                                                struct dgraft_stored_state *state,
                                                                struct dgraft_why *why);
 
+/* Reads the newest members in a directory, which may be in use, with the addresses that dgraft_node_move gave them. The
+ * count is 0 if the node has not joined yet. It reads the whole log, and fails as dgraft_inspect does. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_stored_members(struct dgraft_fs *fs, const char *directory,
+                                                         struct dgraft_members *members, struct dgraft_why *why);
+
 #ifdef __cplusplus
 }
 #endif

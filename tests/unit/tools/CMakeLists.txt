@@ -48,7 +48,7 @@ dgraft_test_helper(kv_user LINKS kv_client)
 foreach(script raftctl_misuse raftd_session memory_session member_session snapshot_session flight_session repair_session loss_session sealed_session status_session restore_session
         admin_session log_session owner_session origin_session undo_session failover_session backup_session manual_session help_session packed_session
         differ_session upgrade_session versions_session crash_session kv_session lasting_session handover_session
-        unread_log_session command_line_session history_session leaders_session)
+        unread_log_session command_line_session history_session leaders_session service_session)
     if(script STREQUAL snapshot_session)
         set(more $<TARGET_FILE:recorded_put>)
     elseif(script MATCHES "^(admin|log|versions|command_line)_session$")
@@ -70,6 +70,7 @@ foreach(script raftctl_misuse raftd_session memory_session member_session snapsh
     set_tests_properties(unit/${script} PROPERTIES LABELS unit TIMEOUT 120
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endforeach()
+set_tests_properties(unit/service_session PROPERTIES SKIP_RETURN_CODE 77)
 add_test(NAME unit/notify_session COMMAND "${PROJECT_SOURCE_DIR}/tests/packages/notify_session.py"
          $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
 set_tests_properties(unit/notify_session PROPERTIES LABELS unit TIMEOUT 120)

@@ -22,7 +22,7 @@ paste_examples() {
     examples=$(sed '1,/^Examples:$/d' out)
     grep -qE "^ +$* ?" <<<"$examples" || die "$* --help has no example"
     ! grep -vE '^  .{1,77}$' <<<"$examples" || die "$* --help has an example that is wrapped or too wide"
-    unset DGRAFT_SERVERS
+    export DGRAFT_SERVERS=''
     set -o pipefail
     trap 'die "exit code $? of the example $BASH_COMMAND" 2>&3' ERR
     eval "${examples//127.0.0.1/$host}" >out 2>err </dev/null

@@ -117,7 +117,7 @@ expect 2 'unknown argument' "$raftctl" sim 5
 expect 2 'wants a number' "$raftctl" sim --seed x
 
 # Whatever commands there are: without their arguments, and with an option that none has.
-unset DGRAFT_SERVERS
+export DGRAFT_SERVERS=''
 commands=$("$raftctl" --help | sed -n 's/^  \([a-z]*\)  *[a-z].*/\1/p')
 [ "$(echo "$commands" | wc -l)" -ge 7 ] || { echo "FAIL: --help lists too few commands: $commands" >&2; exit 1; }
 for command in $commands; do

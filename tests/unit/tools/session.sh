@@ -7,6 +7,7 @@
 # shellcheck shell=bash
 raftctl=$1
 raftd=$2
+export DGRAFT_SERVERS='' # or raftctl could ask a cluster that this machine runs
 options= # of every raftd, beside those that start is given
 host=127.$((1 + $$ / 62500)).$(($$ / 250 % 250)).$((1 + $$ % 250))
 room=$(mktemp -d) || exit 1

@@ -1,6 +1,8 @@
 /* The options of all commands that ask servers (client_options.h). */
 #include "client_options.h"
 
+#include "local_instance.h"
+
 #include <cli_escape.h>
 #include <cli_value.h>
 #include <dgraft/sealing.h>
@@ -10,7 +12,9 @@
 
 static const struct argp_option options[] = {
     {"servers", 's', "HOST:PORT,...", 0,
-     "Servers to ask; one is enough, because it names the others (default: $DGRAFT_SERVERS)", 1},
+     "Servers to ask; one is enough, because it names the others (default: $DGRAFT_SERVERS; if that is not set, the "
+     "only raftd@NAME of this machine, with its key)",
+     1},
     {"key", 'k', "FILE", 0, "The clients' or the cluster's key, if the cluster has one (default: $DGRAFT_KEY)", 1},
     {"timeout", 't', "SECONDS", 0,
      "Give up after this long, such as 5, 300ms or 2h (default: 10s; 1s for `status` and `serve`)", 1},
@@ -40,6 +44,23 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
     return text;
 }
 
+/* An empty list is a script's mistake, and must not lead to whatever cluster is at hand. */
+static void take_local_instance(struct client_options *client, const struct argp_state *state)
+{
+    static struct local_instance instance;
+    if (client->servers != NULL || !local_instance_find(INSTANCE_SETTINGS, INSTANCE_DATA, &instance)) {
+        argp_error(state, "which servers? %s%sgive --servers HOST:PORT,... or set DGRAFT_SERVERS", instance.why,
+                   instance.why[0] != '\0' ? ": " : "");
+        return;
+    }
+    client->servers = instance.servers;
+    if (client->key_file == NULL && instance.key_file[0] != '\0') {
+        client->key_file = instance.key_file;
+    }
+    (void)fprintf(stderr, "raftctl: asking the cluster of raftd@%s at %s, with %s\n", instance.name, client->servers,
+                  client->key_file != NULL ? client->key_file : "no key");
+}
+
 static error_t parse(int key, char *argument, struct argp_state *state)
 {
     struct client_options *client = state->input;
@@ -60,10 +81,10 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         if (client->servers == NULL) {
             client->servers = getenv("DGRAFT_SERVERS");
         }
-        if (client->servers == NULL || client->servers[0] == '\0') {
-            argp_error(state, "which servers? give --servers HOST:PORT,... or set DGRAFT_SERVERS");
-        }
         client->key_file = client_key_file(client->key_file);
+        if (client->servers == NULL || client->servers[0] == '\0') {
+            take_local_instance(client, state);
+        }
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;

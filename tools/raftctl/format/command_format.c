@@ -15,8 +15,10 @@
 #include <input_files.h>
 #include <inttypes.h>
 #include <kv_owner.h>
+#include <local_instance.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 static const struct argp_option options[] = {
     {"from", 'f', "PATH", 0,
@@ -55,6 +57,20 @@ static void print_next_for_other(const struct format_arguments *arguments, const
     }
 }
 
+/* The hints that follow are for a raftd that is started by hand. */
+static void print_unit(const char *directory)
+{
+    char path[PATH_MAX];
+    char name[256];
+    if (realpath(directory, path) != NULL && strncmp(path, INSTANCE_DATA "/", sizeof INSTANCE_DATA) == 0 &&
+        strchr(path + sizeof INSTANCE_DATA, '/') == NULL) {
+        (void)cli_escape_text(path + sizeof INSTANCE_DATA, name, sizeof name);
+        (void)printf("  unit        raftd@%s: start it with systemctl, and put raftd's options into " INSTANCE_SETTINGS
+                     "/%s.conf\n",
+                     name, name);
+    }
+}
+
 /* Reads the new directory, and prints what was made. */
 static int print_made(const struct format_arguments *arguments, const struct format_join *join)
 {
@@ -75,6 +91,7 @@ static int print_made(const struct format_arguments *arguments, const struct for
     (void)printf("made %s: node %u of cluster %s\n", escaped, summary.identity.node, summary.identity.cluster_name);
     (void)printf("  cluster id  %016" PRIx64 "\n", summary.identity.cluster);
     (void)printf("  store id    %016" PRIx64 "\n", summary.identity.store);
+    print_unit(arguments->directory);
     for (uint32_t i = 0; i < arguments->members.count; i++) {
         const struct dgraft_member *member = &arguments->members.items[i];
         (void)printf("  member %-4u %s%s%s\n", member->id, cli_escape_text(member->address, address, sizeof(address)),
