@@ -17,7 +17,8 @@ def history():
 
 class Bank(Case):
     def start_teller(self, n):
-        return self.spawn(sys.executable, "-B", HERE / "bank_teller.py", EXTENSION, uri(f"m{n}", wait_ms=700), "history")
+        return self.spawn(sys.executable, "-B", HERE / "bank_teller.py", EXTENSION, uri(f"m{n}", wait_ms=700),
+                          "history")
 
     def kill(self, members, count):
         places = [(n, place) for n in members for place in self.draw.sample([0, 1], count)]

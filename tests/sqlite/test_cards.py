@@ -4,7 +4,7 @@ import shutil
 import sqlite3
 from pathlib import Path
 
-from sql_rig import HOST, Case
+from sql_rig import HOST, MEMBERS, Case
 
 
 class Cards(Case):
@@ -37,7 +37,8 @@ class Cards(Case):
         for words, settings in [("members", {"id": 1, "member": "x"}), ("64", {"id": 65}), ("members", {"local": 1}),
                                 ("create", {"id": 1, "mode": "rw"}), ("create", {"id": 1, "mode": "ro"}),
                                 ("nolock", {"id": 1, "nolock": 1}), ("immutable", {"id": 1, "immutable": 1}),
-                                ("one line", {"members": "a%0Akey=b"})]:
+                                ("empty", {"id": 1, "members": ""}), ("`id`", {"members": MEMBERS}),
+                                ("key new", {"id": 1, "key": "missing"}), ("one line", {"members": "a%0Akey=b"})]:
             self.refused(words, **settings)
         self.assertEqual(list(Path().iterdir()), [])
 
@@ -49,7 +50,14 @@ class Cards(Case):
         self.alone().end()
         Path("m1").rename("copy")
         self.refused("card", id=1)
-        self.refused("directory_lost", "copy")
+        self.refused("missing", "copy")
+        self.assertFalse(Path("copy.dgraft").exists())
+
+    def test_the_last_copy_of_an_only_member_is_kept(self):
+        self.alone().end()
+        shutil.rmtree("m1.dgraft/raft")
+        self.refused("import", directory_lost=1)
+        self.assertEqual(sqlite3.connect("m1.dgraft/data").execute("SELECT x FROM t").fetchall(), [])
 
     def test_another_member_does_not_become_a_guest(self):
         self.alone()

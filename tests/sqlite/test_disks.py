@@ -31,7 +31,8 @@ class Disks(Case):
         second.sql("CREATE TABLE cold AS SELECT 'precious'")
         flip_bit(data("m2"), data("m2").read_bytes().rindex(b"precious"))
         Path("damaged").hardlink_to(data("m2"))
-        until("a new file", lambda: first.sql(f"INSERT INTO t {rows(50, 3000)}") or Path("damaged").stat().st_nlink == 1)
+        until("a new file",
+              lambda: first.sql(f"INSERT INTO t {rows(50, 3000)}") or Path("damaged").stat().st_nlink == 1)
         self.assert_equal_files(members)
 
     def test_a_member_is_unhealthy_and_shows_no_old_version_until_it_is_rebuilt(self):
@@ -73,6 +74,16 @@ class Disks(Case):
         second.open("m2")
         self.assert_equal_files(members)
 
+    def test_a_commit_that_cannot_be_stored_here_is_not_read_as_zeros(self):
+        member = self.alone()
+        member.sql(f"INSERT INTO t {rows(3000, 3000)}")
+        member.open(wait_ms=3000, local=1).sql("PRAGMA cache_size = 2")
+        member("import resource; resource.setrlimit(resource.RLIMIT_FSIZE, (12 << 20, -1))")
+        member("cursor = db.execute('SELECT x FROM t'); blob = b'x' * 600000")
+        member("db.execute('INSERT INTO t VALUES (?)', (blob,)).rowcount")
+        with self.fails("SQLITE_IOERR"):
+            member.sql("SELECT x FROM t WHERE rowid = 3001")
+
     def test_a_restart_keeps_the_file(self):
         self.alone(save_after_mib=1).end()
         Path("same").hardlink_to(data("m1"))
@@ -103,13 +114,14 @@ class Disks(Case):
         second.send_signal(signal.SIGSTOP)
         first.sql("DELETE FROM t", f"INSERT INTO t {rows(400, 3000)}")
         until("the log to be dropped", lambda: first.sql("UPDATE t SET x = randomblob(3000)") or all(
-            min(path.name for path in Path(f"m{n}.dgraft/raft").glob("log-*")) > "log-0000000000000002" for n in (1, 3)))
+            min(Path(f"m{n}.dgraft/raft").glob("log-*")).name > "log-0000000000000002" for n in (1, 3)))
         second.send_signal(signal.SIGCONT)
         self.assertEqual(second.open("m2", db="other").sql("SELECT count(*) FROM t", db="other"), [400])
         self.assertTrue(second.sql("SELECT x FROM t") == before and not data("m2").samefile("old"))
         second.sql("COMMIT")
         third.crash()
-        shutil.rmtree("m3.dgraft")
+        shutil.rmtree("m3.dgraft/raft")
         third = self.worker().open("m3", directory_lost=1)
         third.sql("INSERT INTO t VALUES (1)")
         self.assert_equal_files([first, second, third])
+        self.assertTrue(Path("m3.dgraft/data.lost").exists())

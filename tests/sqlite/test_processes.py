@@ -24,8 +24,9 @@ class Processes(Case):
         member, guest = self.alone(), self.worker().open()
         guest.sql("INSERT INTO t VALUES (1)", "BEGIN", "INSERT INTO t VALUES (2)")
         member.crash()
-        with self.fails(NOT_DONE):
-            guest.sql("COMMIT")
+        for statement in "PRAGMA dgraft_status", "COMMIT":
+            with self.fails(NOT_DONE):
+                guest.sql(statement)
         self.assertEqual(guest.sql("INSERT INTO t VALUES (3)", "SELECT x FROM t"), [1, 3])
         self.assertEqual(guest.status()["pid"], guest.pid)
 
@@ -52,10 +53,31 @@ class Processes(Case):
 
     def test_a_stopped_member_does_not_hang_its_guests(self):
         member, guest = self.alone(), self.worker().open(wait_ms=1000)
+        writer = self.worker().open(wait_ms=1000, local=1)
+        writer.sql("BEGIN", "INSERT INTO t VALUES (1)")
+        guest("import signal; signal.signal(signal.SIGALRM, lambda *_: 0); signal.setitimer(0, 0.1, 0.1)")
         member.send_signal(signal.SIGSTOP)
         os.waitpid(member.pid, os.WUNTRACED)
         with self.fails(NOT_DONE):
             guest.sql("SELECT x FROM t")
+        with self.fails(NOT_DONE):
+            writer.sql(f"INSERT INTO t {rows(3000, 3000)}")
+
+    def test_a_guest_does_not_take_its_cache_to_another_database(self):
+        member, guest = self.alone(), self.worker().open(guest=1)
+        guest.sql("INSERT INTO t VALUES ('old')")
+        member.end()
+        run("rm", "-r", "m1", "m1.dgraft")
+        self.alone().sql("INSERT INTO t VALUES ('new')")
+        with self.fails(NOT_DONE):
+            guest.sql("SELECT x FROM t")
+
+    def test_a_closed_standard_error_does_not_become_the_database(self):
+        member = self.worker()
+        member("import os; os.close(2)")
+        member.open(id=1)("os.path.exists('/dev/fd/2') and os.close(2)")
+        member.sql("CREATE TABLE t(x)", "BEGIN", f"INSERT INTO t {rows(2000, 3000)}")
+        self.assertNotIn(".dgraft", str(Path(f"/proc/{member.pid}/fd/2").resolve()))
 
     def test_connections_that_take_turns_need_no_busy_handler(self):
         self.alone()

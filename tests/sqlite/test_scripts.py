@@ -33,7 +33,8 @@ def change(draw):
     count, size, part = draw.choice([1, 9, 200]), draw.choice([5, 300, 9000]), draw.randint(2, 9)
     text = f"printf('%.*c', {size}, '{draw.choice('abcdef')}')"
     return draw.choice([
-        f"WITH n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < {count}) INSERT INTO t SELECT i || {text} FROM n",
+        f"WITH n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < {count}) "
+        f"INSERT INTO t SELECT i || {text} FROM n",
         f"UPDATE t SET x = rowid || {text} WHERE rowid % {part} = 1",
         f"DELETE FROM t WHERE rowid % {part} = 0 OR rowid > 500",
         "PRAGMA incremental_vacuum(20)", "SELECT count(*), sum(length(x)), max(x) FROM t"])
@@ -45,7 +46,8 @@ def script(draw, number):
              f"PRAGMA synchronous = {draw.choice(['OFF', 'OFF', 'FULL'])}",
              draw.choice(["CREATE INDEX IF NOT EXISTS i ON t(substr(x, 1, 20))", "DROP INDEX IF EXISTS i"])]
     size = PAGE_SIZES[number % len(PAGE_SIZES)]
-    steps += draw.choice([[size], [f"PRAGMA auto_vacuum = {draw.randrange(3)}", f"PRAGMA page_size = {size}", "VACUUM"]])
+    steps += draw.choice([[size],
+                          [f"PRAGMA auto_vacuum = {draw.randrange(3)}", f"PRAGMA page_size = {size}", "VACUUM"]])
     for _ in range(5):
         undoes = [mode != "OFF" and draw.random() < 0.4 for _ in range(2)]
         steps += ["cursor"] * (draw.random() < 0.2) + [

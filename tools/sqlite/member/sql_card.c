@@ -111,13 +111,36 @@ bool sql_card_differs(const struct sql_card *card, const struct sql_card *correc
                                                : strcmp(value != NULL ? value : "", corrections->values[setting]) != 0;
 }
 
+unsigned sql_card_member_count(const struct sql_card *card)
+{
+    unsigned count = 0;
+    for (const char *at = card->values[SQL_SETTING_MEMBERS]; at != NULL && (at = strchr(at, '=')) != NULL; at++) {
+        count++;
+    }
+    return count > 0 ? count : 1;
+}
+
+/* An empty value is usually an unset variable, and would make a database that is not replicated. */
+bool sql_card_check_new(const struct sql_card *card, struct sql_why *why)
+{
+    const char *key = sql_card_text(card, SQL_SETTING_KEY);
+    if (card->values[SQL_SETTING_MEMBERS] != NULL && sql_card_text(card, SQL_SETTING_MEMBERS) == NULL) {
+        return SQL_FAIL(why, false, "`members` is empty: list all members, or leave it out for a single one");
+    }
+    if (sql_card_member_count(card) > 1 && sql_card_text(card, SQL_SETTING_ID) == NULL) {
+        return SQL_FAIL(why, false, "which of the members is this? Give `id`");
+    }
+    return key == NULL || eaccess(key, R_OK) == 0 ||
+           SQL_FAIL(why, false, "cannot read the key %s: %s; `raftctl key new` makes one", key, strerror(errno));
+}
+
 bool sql_card_is_recognized(const uint8_t *bytes, size_t size)
 {
     struct cli_text text = cli_text_open(bytes, size);
     struct cli_setting setting;
     for (const char *fault; (fault = parse_line(&text, &setting)) != NULL && fault[0] == '\0';) {
-        if (setting.name[0] != '\0') {
-            return strcmp(setting.name, SQL_PROGRAM) == 0;
+        if (strcmp(setting.name, SQL_PROGRAM) == 0) {
+            return true;
         }
     }
     return false;
@@ -201,7 +224,7 @@ bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card
         }
     }
     memset(text + size, '\n', sizeof text - size);
-    const int file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, mode);
+    const int file = sql_above_stdio(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, mode));
     if (file < 0) {
         return SQL_FAIL(why, false, "cannot write it: %s", strerror(errno));
     }

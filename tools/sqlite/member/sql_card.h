@@ -1,5 +1,5 @@
 /* The card is the text file at the database's name. It has the member's settings, in the syntax of cli_setting.h, and
- * its permissions are those of the database. Its first setting, "dgraft-sqlite = 1", is the format. */
+ * its permissions are those of the database. The setting "dgraft-sqlite = 1" is the format. */
 #ifndef SQL_CARD_H
 #define SQL_CARD_H
 
@@ -52,6 +52,11 @@ unsigned sql_card_number(const struct sql_card *card, enum sql_setting setting);
 
 /* Returns whether `corrections` would change this setting. */
 bool sql_card_differs(const struct sql_card *card, const struct sql_card *corrections, enum sql_setting setting);
+
+unsigned sql_card_member_count(const struct sql_card *card);
+
+/* Checks the settings for a database that does not exist yet. */
+bool sql_card_check_new(const struct sql_card *card, struct sql_why *why);
 
 /* Returns whether a file that begins with these bytes is meant to be a card. */
 bool sql_card_is_recognized(const uint8_t *bytes, size_t size);

@@ -129,8 +129,9 @@ int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshn
     }
     while (code == SQLITE_OK && !try_open_view(&cluster->machine, view)) {
         if (freshness == SQL_FRESHNESS_STORED || sql_now_ns() >= end_ns) {
-            return SQL_FAIL(why, SQL_NOT_DONE,
-                            "this member is still rebuilding its file; after a crash, that needs a majority once");
+            return SQL_FAIL(
+                why, SQL_NOT_DONE,
+                "this member is still rebuilding its file; after a crash or a first start, that needs a majority once");
         }
         sql_pause_ms(2);
         code = check_usable(cluster, &unused, why);
@@ -180,8 +181,9 @@ int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *co
                         result.why);
     }
     (void)pthread_mutex_unlock(&machine->lock);
-    if (code == SQLITE_OK && commits && !awaited.committed) {
+    if (code == SQLITE_OK && commits && (!awaited.committed || view->image == NULL)) {
         sql_view_close(view);
+        view->size = command->file_bytes; /* so that reading a new page fails, instead of giving zeros */
     }
     return code;
 }

@@ -14,6 +14,8 @@
 struct sql_guest {
     const char *directory;
     int socket;
+    uint64_t wait_ns;
+    uint64_t probe_at_ns;
     size_t unsent; /* writes wait in the buffer for the next call of another kind */
     uint8_t buffer[sizeof(struct sql_call) + SQL_CALL_BYTES_MAX];
 };
@@ -22,9 +24,26 @@ struct sql_guest {
 static bool member_runs(const struct sql_guest *guest)
 {
     struct pollfd probe = {.fd = sql_socket_connect(guest->directory), .events = POLLIN};
-    const bool runs = probe.fd >= 0 && shutdown(probe.fd, SHUT_WR) == 0 && poll(&probe, 1, PROBE_MS) != 0;
+    const uint64_t end_ns = sql_now_ns() + PROBE_MS * SQL_MS;
+    bool runs = false;
+    while (!runs && probe.fd >= 0 && shutdown(probe.fd, SHUT_WR) == 0 && sql_now_ns() < end_ns) {
+        runs = poll(&probe, 1, PROBE_MS) > 0;
+    }
     sql_process_close(probe.fd);
     return runs;
+}
+
+/* Decides after a send or recv without progress. A signal restarts the socket's own limit, so the clock counts. */
+static bool keeps_waiting(struct sql_guest *guest, ssize_t result, struct sql_why *why)
+{
+    if (result == 0 || (errno != EINTR && errno != EAGAIN)) {
+        return SQL_FAIL(why, false, "the member's process has ended");
+    }
+    if (guest->probe_at_ns == UINT64_MAX || (errno == EINTR && sql_now_ns() < guest->probe_at_ns)) {
+        return true;
+    }
+    guest->probe_at_ns = sql_now_ns() + guest->wait_ns;
+    return member_runs(guest) || SQL_FAIL(why, false, "the member's process does not answer: continue or end it");
 }
 
 /* A commit is awaited even from a stopped process: that could go on with it after the guest has read again. */
@@ -32,17 +51,14 @@ static int receive_answer(struct sql_guest *guest, const struct sql_call *call, 
                           struct sql_why *why)
 {
     struct sql_answer answer = {.code = SQLITE_OK};
+    guest->probe_at_ns = call->kind == SQL_CALL_SYNC ? UINT64_MAX : sql_now_ns() + guest->wait_ns;
     for (size_t got = 0; got < sizeof answer + (answer.code == SQLITE_OK ? call->size : sizeof *why);) {
         const ssize_t part = recv(guest->socket, guest->buffer + got, sizeof guest->buffer - got, 0);
-        if (part == 0 || (part < 0 && errno != EINTR && errno != EAGAIN)) {
-            return call->kind == SQL_CALL_SYNC
-                       ? SQL_FAIL(why, SQL_UNKNOWN,
-                                  "the commit's outcome is unknown, and the next read here shows it: the member's "
-                                  "process has ended")
-                       : SQL_FAIL(why, SQL_MEMBER_GONE, "the member's process has ended");
-        }
-        if (part < 0 && errno == EAGAIN && call->kind != SQL_CALL_SYNC && !member_runs(guest)) {
-            return SQL_FAIL(why, SQL_MEMBER_GONE, "the member's process does not answer: continue or end it");
+        if (part <= 0 && !keeps_waiting(guest, part, why)) {
+            return call->kind != SQL_CALL_SYNC ? SQL_MEMBER_GONE
+                                               : SQL_FAIL(why, SQL_UNKNOWN,
+                                                          "the commit's outcome is unknown, and the next read here "
+                                                          "shows it: the member's process has ended");
         }
         got += part > 0 ? (size_t)part : 0;
         if (got >= sizeof answer) {
@@ -69,6 +85,7 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
     }
     made->directory = directory;
     made->unsent = 0;
+    made->wait_ns = access.wait_ms * SQL_MS;
     sql_socket_limit(made->socket, access.wait_ms);
     if (!sql_socket_send_hello(made->socket, (struct sql_hello){SQL_SOCKET_FORMAT, access.local, access.wait_ms},
                                card)) {
@@ -85,10 +102,16 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
 
 static bool flush_calls(struct sql_guest *guest, struct sql_why *why)
 {
-    const size_t size = guest->unsent;
+    guest->probe_at_ns = sql_now_ns() + guest->wait_ns;
+    for (size_t done = 0; done < guest->unsent;) {
+        const ssize_t sent = send(guest->socket, guest->buffer + done, guest->unsent - done, MSG_NOSIGNAL);
+        if (sent <= 0 && !keeps_waiting(guest, sent, why)) {
+            return false;
+        }
+        done += sent > 0 ? (size_t)sent : 0;
+    }
     guest->unsent = 0;
-    return sql_socket_send(guest->socket, guest->buffer, size) ||
-           SQL_FAIL(why, false, "the member's process has ended");
+    return true;
 }
 
 int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes, uint64_t *file_bytes,

@@ -9,7 +9,6 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define HELLO_MS 5000u
@@ -65,17 +64,14 @@ static bool refuse_guest(int socket, const char *text)
 static bool admit_guest(const struct sql_host *host, int socket, struct sql_access *access)
 {
     struct sql_hello hello;
-    struct stat shown;
-    struct stat card;
     sql_socket_limit(socket, HELLO_MS);
     const int file = sql_socket_receive_hello(socket, &hello);
     sql_socket_limit(socket, 0);
     if (file < 0) {
-        return false;
+        return refuse_guest(socket, "the member's process has too many open files: raise its limit");
     }
     const int mode = fcntl(file, F_GETFL) & (O_ACCMODE | O_PATH);
-    const bool is_card = fstat(file, &shown) == 0 && stat(host->queue->cluster->path, &card) == 0 &&
-                         shown.st_dev == card.st_dev && shown.st_ino == card.st_ino;
+    const bool is_card = sql_is_file_at(file, host->queue->cluster->path);
     (void)close(file);
     if (hello.format != SQL_SOCKET_FORMAT) {
         return refuse_guest(socket, "the member's process has another version of dgraft: restart it");

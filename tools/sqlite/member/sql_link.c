@@ -31,7 +31,7 @@ static void drop_member(struct sql_link *link)
 
 static int open_card(struct sql_link *link)
 {
-    const int card = link->access.may_write ? open(link->path, O_RDWR | O_CLOEXEC) : -1;
+    const int card = link->access.may_write ? sql_above_stdio(open(link->path, O_RDWR | O_CLOEXEC)) : -1;
     if (link->access.may_write && (card >= 0 || (errno != EACCES && errno != EPERM && errno != EROFS))) {
         return card;
     }
@@ -114,6 +114,7 @@ int sql_link_open(struct sql_link *link, const struct sql_start *start)
     const uint64_t end_ns = sql_now_ns() + link->access.wait_ms * SQL_MS;
     sql_card_clear(&card);
     link->generation = sql_process_generation();
+    link->log = -1;
     if (!valid) {
         return SQLITE_CANTOPEN;
     }
@@ -126,7 +127,28 @@ int sql_link_open(struct sql_link *link, const struct sql_start *start)
                         "this is the database of member %u: correct `id`, or give each member a file of its own", id);
     }
     const int code = find_member(link, start, end_ns, end_ns + start_ns);
-    return code == SQLITE_OK ? check_corrections(link, given) : code;
+    if (code != SQLITE_OK) {
+        return code;
+    }
+    link->log =
+        sql_above_stdio(open(sql_directory_path(link->directory, SQL_REPLICA_NAME, directory), O_PATH | O_CLOEXEC));
+    return check_corrections(link, given);
+}
+
+/* A restored database can have the same counters as the old one, and SQLite would then trust its cache. */
+static bool find_same_member(struct sql_link *link, uint64_t end_ns)
+{
+    static const struct sql_card no_corrections;
+    const struct sql_start start = {.path = link->path, .corrections = &no_corrections};
+    char path[PATH_MAX];
+    if (sql_now_ns() >= end_ns || find_member(link, &start, end_ns, end_ns) != SQLITE_OK) {
+        return false;
+    }
+    if (sql_is_file_at(link->log, sql_directory_path(link->directory, SQL_REPLICA_NAME, path))) {
+        return true;
+    }
+    drop_member(link);
+    return SQL_FAIL(&link->why, false, "the database was replaced: open the connection again");
 }
 
 static int call_member(struct sql_link *link, const struct sql_call *call, uint8_t *bytes)
@@ -150,18 +172,17 @@ static int call_member(struct sql_link *link, const struct sql_call *call, uint8
 
 int sql_link_call(struct sql_link *link, const struct sql_call *call, uint8_t *bytes)
 {
-    static const struct sql_card no_corrections;
-    const struct sql_start start = {.path = link->path, .corrections = &no_corrections};
-    const bool begins =
-        call->kind == SQL_CALL_BEGIN_READ || call->kind == SQL_CALL_PEEK || call->kind == SQL_CALL_STATUS;
-    const uint64_t end_ns = begins ? sql_now_ns() + link->access.wait_ms * SQL_MS : 0;
+    const bool may_reconnect = !link->in_transaction && call->kind != SQL_CALL_SLEEP;
+    const uint64_t end_ns = may_reconnect ? sql_now_ns() + link->access.wait_ms * SQL_MS : 0;
     int code;
+    link->in_transaction = link->in_transaction && call->kind != SQL_CALL_END_READ;
     while ((code = call_member(link, call, bytes)) == SQL_MEMBER_GONE) {
         drop_member(link);
-        if (sql_now_ns() >= end_ns || find_member(link, &start, end_ns, end_ns) != SQLITE_OK) {
+        if (!find_same_member(link, end_ns)) {
             return SQL_NOT_DONE;
         }
     }
+    link->in_transaction = link->in_transaction || (call->kind == SQL_CALL_BEGIN_READ && code == SQLITE_OK);
     return code;
 }
 
@@ -169,4 +190,7 @@ void sql_link_close(struct sql_link *link)
 {
     drop_member(link);
     free(link->directory);
+    if (link->log >= 0) {
+        (void)close(link->log);
+    }
 }

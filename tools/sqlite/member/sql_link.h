@@ -12,6 +12,8 @@ struct sql_link {
     struct sql_access access;
     bool guest_only;
     char *directory;
+    int log; /* the replica's directory at the open, which keeps its inode from being used again */
+    bool in_transaction;
     unsigned generation;
     struct sql_guest *guest; /* at most one of these two is set */
     struct sql_connection *connection;

@@ -5,14 +5,17 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
-#define GIVE_MS 200u /* at the end */
+#define GIVE_MS      200u /* at the end */
+#define EXIT_SECONDS 5
 
 struct sql_member {
     struct sql_cluster cluster;
@@ -29,6 +32,12 @@ struct sql_member {
 
 static struct sql_member *members; /* closed ones stay, because connections point to them */
 static atomic_bool exiting;
+
+static struct {
+    atomic_int process; /* in which its thread runs */
+    sem_t begin;
+    sem_t done;
+} closer;
 
 const char *sql_member_directory(const char *path, char directory[PATH_MAX])
 {
@@ -104,13 +113,9 @@ static void close_unwanted(void)
 {
     sql_process_lock();
     for (struct sql_member *member = members; member != NULL; member = member->next) {
-        const bool removed = runs_here(member) && was_removed(member);
-        if (removed || (exiting && runs_here(member))) {
+        if (runs_here(member) && (exiting || was_removed(member))) {
             member->runs = false;
             sql_process_unlock();
-            (void)pthread_mutex_lock(&member->cluster.machine.lock);
-            member->cluster.machine.fault = removed ? ENOENT : member->cluster.machine.fault; /* no checkpoint */
-            (void)pthread_mutex_unlock(&member->cluster.machine.lock);
             close_member(member);
             sql_process_lock();
         }
@@ -124,9 +129,53 @@ void sql_member_close_all(void)
     close_unwanted();
 }
 
+static void *run_closer(void *unused)
+{
+    while (sem_wait(&closer.begin) != 0) {
+    }
+    sql_member_close_all();
+    (void)sem_post(&closer.done);
+    return unused;
+}
+
+static void start_closer(void)
+{
+    if (atomic_exchange(&closer.process, getpid()) != getpid() &&
+        (sem_init(&closer.begin, 0, 0) != 0 || sem_init(&closer.done, 0, 0) != 0 ||
+         !sql_thread_start(run_closer, NULL))) {
+        closer.process = 0;
+    }
+}
+
+void sql_member_close_at_exit(void)
+{
+    struct timespec end;
+    if (closer.process != getpid() || sem_post(&closer.begin) != 0 || clock_gettime(CLOCK_REALTIME, &end) != 0) {
+        return;
+    }
+    end.tv_sec += EXIT_SECONDS;
+    while (sem_timedwait(&closer.done, &end) != 0 && errno == EINTR) {
+    }
+}
+
 static void log_line(void *cluster, const char *line)
 {
     sql_log(SQLITE_NOTICE, ((const struct sql_cluster *)cluster)->path, line);
+}
+
+static void warn_of_risks(const struct sql_member *member, const struct sql_card *card)
+{
+    struct dgraft_replica_status status;
+    dgraft_replica_get_status(member->cluster.replica, &status);
+    if (status.members == 1 && sql_card_member_count(card) > 1) {
+        sql_log(SQLITE_WARNING, member->path,
+                "the other listed members have not joined, so commits are on one disk only");
+    }
+    if (sql_card_text(card, SQL_SETTING_MEMBERS) != NULL && sql_card_text(card, SQL_SETTING_KEY) == NULL) {
+        sql_log(SQLITE_WARNING, member->path,
+                "there is no key, so anybody who reaches this member's port can read and change the database: give all "
+                "members one (`raftctl key new FILE`, and the setting `key`)");
+    }
 }
 
 static bool open_cluster(struct sql_member *member, const struct sql_start *start, const struct sql_card *card,
@@ -152,13 +201,8 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     options.log = log_line;
     cluster->path = member->path;
     if (access(directory, F_OK) != 0) {
-        if (sql_card_number(card, SQL_SETTING_STARTED) == cluster->id && !start->directory_lost) {
-            return SQL_FAIL(why, false,
-                            "this file has only settings, and the data in %s is missing: put it back. If it is lost "
-                            "and other members have the data, open the database once with `directory_lost`",
-                            member->directory);
-        }
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
+        sql_directory_set_aside(member->directory, SQL_LOST_DATA_NAME);
     }
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
         options.bookmark = memcpy(bookmark, cluster->machine.bookmark, sizeof bookmark);
@@ -167,12 +211,10 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     (void)chmod(directory, 0700); /* only the card says who may read */
     if (cluster->replica == NULL) {
         sql_machine_close(&cluster->machine);
-    } else if (options.members != NULL && options.key_file == NULL) {
-        sql_log(SQLITE_WARNING, member->path,
-                "there is no key, so anybody who reaches this member's port can read and change the database: give all "
-                "members one (`raftctl key new FILE`, and the setting `key`)");
+        return false;
     }
-    return cluster->replica != NULL;
+    warn_of_risks(member, card);
+    return true;
 }
 
 static bool open_with_card(struct sql_member *member, const struct sql_start *start, struct sql_why *why)
@@ -230,6 +272,7 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
         free(member);
         return SQLITE_CANTOPEN;
     }
+    start_closer();
     sql_explain(why, "cannot start a thread");
     const bool runs = sql_queue_start(&member->queue, &member->cluster) &&
                       sql_thread_start(catch_up, &member->cluster) &&
@@ -257,6 +300,25 @@ static struct sql_queue *find_running(const struct stat *directory)
     return member != NULL ? &member->queue : NULL;
 }
 
+/* Refuses to begin again with an empty database where a member has run. */
+static bool check_data(const struct sql_start *start, const char *directory, struct sql_why *why)
+{
+    struct sql_card card = {{NULL}};
+    char path[PATH_MAX];
+    const bool valid = sql_card_read(start->path, &card, why);
+    const bool has_run = sql_card_number(&card, SQL_SETTING_STARTED) == sql_card_number(&card, SQL_SETTING_ID) &&
+                         !sql_card_differs(&card, start->corrections, SQL_SETTING_ID);
+    const bool alone = sql_card_member_count(&card) == 1 && sql_card_member_count(start->corrections) == 1;
+    sql_card_clear(&card);
+    if (!valid || access(sql_directory_path(directory, SQL_REPLICA_NAME, path), F_OK) == 0 ||
+        (start->directory_lost ? !alone : !has_run)) {
+        return valid;
+    }
+    return SQL_FAIL(why, false, "this file has only settings, and %s is missing: put it back. If it is lost, %s", path,
+                    alone ? "restore a backup, or import the file `" SQL_DATA_NAME "` beside it, if that is left"
+                          : "open the database once with directory_lost=1 (--directory-lost)");
+}
+
 /* Root does not make the directory for another user's card, because that user could then never be the member. */
 int sql_member_find(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why)
 {
@@ -272,6 +334,9 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
     if (exists ? found.st_uid != geteuid() : geteuid() == 0 && stat(start->path, &found) == 0 && found.st_uid != 0) {
         return SQL_FAIL(why, SQLITE_PERM, "only user %u can be the member: start its program, or `dgraft-sqlite serve`",
                         (unsigned)found.st_uid);
+    }
+    if (!check_data(start, directory, why)) {
+        return SQLITE_CANTOPEN;
     }
     const int error = exists ? 0 : sql_member_make_directory(directory);
     const int lock = open_lock(directory);

@@ -79,6 +79,7 @@ __attribute__((constructor)) static void watch_forks(void)
 
 int sql_process_adopt(int descriptor)
 {
+    descriptor = sql_above_stdio(descriptor);
     if (descriptor >= 0 && sql_map_set(&adopted, (uint32_t)descriptor, 1) != 0) {
         (void)close(descriptor);
         descriptor = -1;

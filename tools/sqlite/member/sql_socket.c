@@ -57,6 +57,7 @@ void sql_socket_limit(int socket, unsigned ms)
 {
     const struct timeval limit = {ms / 1000, ms % 1000 * 1000};
     (void)setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+    (void)setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
 }
 
 bool sql_socket_send(int socket, const void *bytes, size_t size)

@@ -33,7 +33,7 @@ static inline bool sql_call_is_answered(const struct sql_call *call)
 int sql_socket_listen(const char *directory);
 int sql_socket_connect(const char *directory);
 
-/* Limits the time that receiving waits; 0: no limit. */
+/* Limits the time that sending and receiving wait; 0: no limit. */
 void sql_socket_limit(int socket, unsigned ms);
 
 bool sql_socket_send(int socket, const void *bytes, size_t size);

@@ -27,6 +27,8 @@ struct conversion {
     struct sql_why *why;
 };
 
+static struct stat source_facts; /* nftw passes no context */
+
 static bool check_io(const struct conversion *job, int error, const char *what)
 {
     return sql_fail_io(job->why, error, what) == SQLITE_OK;
@@ -36,6 +38,14 @@ static int remove_entry(const char *path, const struct stat *facts, int kind, st
 {
     (void)facts, (void)kind, (void)place;
     return remove(path);
+}
+
+/* Only the owner can be the member, so root must not keep it. Other users keep the source's group if they can. */
+static int copy_owner(const char *path, const struct stat *facts, int kind, struct FTW *place)
+{
+    (void)facts, (void)kind, (void)place;
+    (void)!lchown(path, geteuid() == 0 ? source_facts.st_uid : (uid_t)-1, source_facts.st_gid);
+    return 0;
 }
 
 static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct conversion *), struct sql_why *why)
@@ -48,10 +58,13 @@ static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct 
         return SQL_FAIL(why, false, "%s exists: move it away, or choose another name",
                         lstat(job.to, &found) == 0 ? job.to : directory);
     }
-    if (stat(job.from, &found) != 0) {
+    if (stat(job.from, &source_facts) != 0) {
         return SQL_FAIL(why, false, "cannot read it: %s", strerror(errno));
     }
-    job.mode = (found.st_mode & 0666) | 0600;
+    if (!sql_card_check_new(&arguments->card, why)) {
+        return false;
+    }
+    job.mode = (source_facts.st_mode & 0666) | 0600;
     (void)snprintf(job.work, sizeof job.work, "%s.part.XXXXXX", job.to);
     if (mkdtemp(job.work) == NULL) {
         return SQL_FAIL(why, false, "cannot write %s: %s", job.to, strerror(errno));
@@ -103,12 +116,14 @@ static bool make_member(struct conversion *job, const struct dgraft_replica_sour
         return false;
     }
     if (unlink(job->data) != 0 || chmod(sql_directory_path(job->work, SQL_REPLICA_NAME, directory), 0700) != 0 ||
-        chmod(job->work, 0711) != 0 || rename(job->work, sql_member_directory(job->to, directory)) != 0) {
+        chmod(job->work, 0711) != 0 || nftw(job->work, copy_owner, 8, FTW_DEPTH | FTW_PHYS) != 0 ||
+        rename(job->work, sql_member_directory(job->to, directory)) != 0) {
         return SQL_FAIL(job->why, false, "cannot write %s: %s", job->to, strerror(errno));
     }
     if (!sql_card_write(job->to, job->mode, &card, job->why)) {
         return false;
     }
+    (void)copy_owner(job->to, NULL, 0, NULL);
     (void)printf("member %s is set up with %" PRIu64 " bytes; all members must have the digest %016" PRIx64 "\n", id,
                  job->machine.state.ledger.file_bytes, sql_state_digest(&job->machine.state));
     return true;
@@ -238,6 +253,7 @@ static bool export_plain(struct conversion *job)
     struct dgraft_replica_source source = source_of(job, path);
     const bool wants_files = source.last_index != 0 || source.last_time_ns != 0 || source.accept_loss;
     source.state_only = true;
+    source.accept_loss = source.accept_loss || job->arguments->local;
     const bool asks_member = !wants_files && sql_member_is_locked(sql_member_directory(job->from, directory));
     return (asks_member ? fetch_from_member(job) : run_restore(job, &source)) && publish_plain(job);
 }

@@ -43,7 +43,7 @@ static const struct argp_option serve_options[] = {
     {"directory-lost", OPTION_LOST, NULL, 0, "This member's data is lost for good: fetch it from the others", 0}, {0}};
 
 static const struct argp_option export_options[] = {
-    {"local", OPTION_LOCAL, NULL, 0, "Take what a running member has, without asking a majority", 0}, {0}};
+    {"local", OPTION_LOCAL, NULL, 0, "Take what this member has, without asking a majority", 0}, {0}};
 
 static const struct command {
     const char *name;

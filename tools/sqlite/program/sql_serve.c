@@ -30,7 +30,7 @@ static bool ensure_card(const char *path, const struct sql_card *card, struct sq
     if (card->values[SQL_SETTING_ID] == NULL && card->values[SQL_SETTING_MEMBERS] == NULL) {
         return SQL_FAIL(why, false, "there is no such database; to make one, give --id and --members");
     }
-    return sql_card_write(path, 0644, card, why);
+    return sql_card_check_new(card, why) && sql_card_write(path, 0644, card, why);
 }
 
 bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *why)
@@ -39,6 +39,7 @@ bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *wh
     struct sql_queue *queue = NULL;
     (void)signal(SIGINT, note_signal);
     (void)signal(SIGTERM, note_signal);
+    (void)signal(SIGHUP, SIG_IGN); /* as raftd, it outlives its terminal */
     (void)signal(SIGPIPE, SIG_IGN);
     int code = ensure_card(start.path, start.corrections, why) ? sql_member_find(&start, &queue, why) : SQLITE_CANTOPEN;
     if (code == SQLITE_BUSY) {

@@ -1,6 +1,7 @@
 #include "sql_block.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -39,6 +40,16 @@ int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size)
         done += written > 0 ? (size_t)written : 0;
     }
     return 0;
+}
+
+int sql_above_stdio(int file)
+{
+    if (file < 0 || file > STDERR_FILENO) {
+        return file;
+    }
+    const int above = fcntl(file, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    (void)close(file);
+    return above;
 }
 
 void sql_put(uint8_t **at, size_t width, uint64_t number)

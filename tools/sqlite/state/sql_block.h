@@ -40,6 +40,9 @@ int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES]);
 
 int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size);
 
+/* Replaces a descriptor below 3, which would receive the output of a program that has closed its own. -1 stays. */
+int sql_above_stdio(int file);
+
 /* Write and read a little-endian number of `width` bytes, and advance *at. */
 void sql_put(uint8_t **at, size_t width, uint64_t number);
 uint64_t sql_get(const uint8_t **at, size_t width);

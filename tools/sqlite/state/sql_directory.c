@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
 
@@ -24,6 +25,14 @@ const char *sql_directory_path(const char *directory, const char *name, char pat
     return path;
 }
 
+bool sql_is_file_at(int file, const char *path)
+{
+    struct stat held;
+    struct stat named;
+    return fstat(file, &held) == 0 && stat(path, &named) == 0 && held.st_dev == named.st_dev &&
+           held.st_ino == named.st_ino;
+}
+
 int sql_directory_sync(const char *directory)
 {
     const int file = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -41,6 +50,17 @@ int sql_directory_remove(const char *directory, const char *name)
     return unlink(sql_directory_path(directory, name, path)) == 0 ? sql_directory_sync(directory) : errno;
 }
 
+void sql_directory_set_aside(const char *directory, const char *name)
+{
+    char path[PATH_MAX];
+    char aside[PATH_MAX];
+    struct stat facts;
+    if (stat(sql_directory_path(directory, SQL_DATA_NAME, path), &facts) == 0 && facts.st_size > 0 &&
+        access(sql_directory_path(directory, name, aside), F_OK) != 0) {
+        (void)rename(path, aside);
+    }
+}
+
 int sql_directory_renew(struct sql_state *state)
 {
     char path[PATH_MAX];
@@ -56,7 +76,7 @@ int sql_directory_renew(struct sql_state *state)
 static bool open_checkpoint(struct checkpoint_file *file, const char *path, int flags)
 {
     *file = (struct checkpoint_file){.hash = XXH3_createState()};
-    if (file->hash == NULL || (file->descriptor = open(path, flags | O_CLOEXEC, 0600)) < 0) {
+    if (file->hash == NULL || (file->descriptor = sql_above_stdio(open(path, flags | O_CLOEXEC, 0600))) < 0) {
         (void)XXH3_freeState(file->hash);
         return false;
     }

@@ -4,6 +4,7 @@
  *   checkpoint  a bookmark, the state at that bookmark (sql_state.h), and the XXH3 of both (8 bytes)
  *   closed      empty; says that `data` is not ahead of the checkpoint
  *   data.old    a file that had no checkpoint, until the member has rebuilt it
+ *   data.lost   a file whose log was lost; only the operator removes it
  *   raft/       the replica's directory
  *   socket      for guests; the member's process also holds a flock on the directory */
 #ifndef SQL_DIRECTORY_H
@@ -17,6 +18,7 @@
 #define SQL_DIRECTORY_SUFFIX ".dgraft"
 #define SQL_DATA_NAME        "data"
 #define SQL_OLD_DATA_NAME    "data.old"
+#define SQL_LOST_DATA_NAME   "data.lost"
 #define SQL_CHECKPOINT_NAME  "checkpoint"
 #define SQL_CLOSED_NAME      "closed"
 #define SQL_REPLICA_NAME     "raft"
@@ -25,10 +27,16 @@
 /* Returns `path`, which is empty if the names are too long. */
 const char *sql_directory_path(const char *directory, const char *name, char path[PATH_MAX]);
 
+/* Returns whether an open file or directory has this path. */
+bool sql_is_file_at(int file, const char *path);
+
 int sql_directory_sync(const char *directory);
 
 /* Removes a file durably. ENOENT: there was none. */
 int sql_directory_remove(const char *directory, const char *name);
+
+/* Renames a `data` that is not empty, because it may be the last copy. An older file of that name is kept instead. */
+void sql_directory_set_aside(const char *directory, const char *name);
 
 /* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
 int sql_directory_renew(struct sql_state *state);

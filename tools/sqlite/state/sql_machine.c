@@ -108,16 +108,17 @@ static void end_saving(struct saving *saving)
     free(saving);
 }
 
-static bool has_bookmark(const struct saving *saving)
+static bool may_checkpoint(const struct saving *saving)
 {
     static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
-    return memcmp(saving->bookmark, none, sizeof none) != 0;
+    return memcmp(saving->bookmark, none, sizeof none) != 0 &&
+           sql_is_file_at(saving->machine->held, saving->machine->directory);
 }
 
 /* A missing checkpoint only slows down the next start. But after a failed sync, the file's contents are unknown. */
 static void try_checkpoint(struct saving *saving)
 {
-    if (!has_bookmark(saving)) {
+    if (!may_checkpoint(saving)) {
         return;
     }
     const int error = sql_view_sync(&saving->frozen.view);
@@ -184,6 +185,10 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
 {
     struct sql_machine *machine = context;
     struct sql_state loaded = {.directory = machine->directory};
+    if (!sql_is_file_at(machine->held, machine->directory)) {
+        lose_state(machine, NULL, ENOENT);
+        return false;
+    }
     (void)pthread_mutex_lock(&machine->lock);
     if (machine->fault != 0) {
         sql_state_clear(&machine->state); /* the disk may not have space for both */
@@ -237,19 +242,16 @@ struct dgraft_replica_options sql_machine_options(struct sql_machine *machine)
 
 int sql_machine_open(struct sql_machine *machine, const char *directory)
 {
-    char path[PATH_MAX];
-    char old[PATH_MAX];
     *machine = (struct sql_machine){
         .directory = directory, .lock = PTHREAD_MUTEX_INITIALIZER, .state = {.directory = directory}};
+    machine->held = sql_above_stdio(open(directory, O_PATH | O_CLOEXEC));
     const int closed = sql_directory_remove(directory, SQL_CLOSED_NAME);
     int error = closed != 0 && closed != ENOENT ? closed : sql_checkpoint_read(&machine->state, machine->bookmark);
     machine->unconfirmed = closed != 0 || error != 0;
     if (error == ENOENT || error == EBADMSG || error == ENOTSUP || error == EIO) {
         sql_state_clear(&machine->state);
         memset(machine->bookmark, 0, sizeof machine->bookmark);
-        /* The file is the last copy of the data if the replica's directory turns out to be damaged, too. */
-        (void)renameat2(AT_FDCWD, sql_directory_path(directory, SQL_DATA_NAME, path), AT_FDCWD,
-                        sql_directory_path(directory, SQL_OLD_DATA_NAME, old), RENAME_NOREPLACE);
+        sql_directory_set_aside(directory, SQL_OLD_DATA_NAME);
         error = sql_directory_renew(&machine->state);
     }
     machine->newest_version = machine->state.ledger.version;
@@ -266,12 +268,12 @@ void sql_machine_close(struct sql_machine *machine)
     machine->fault = ESHUTDOWN;
     sql_state_clear(&machine->state);
     (void)pthread_mutex_unlock(&machine->lock);
-    if (saving == NULL) {
-        return;
-    }
-    if (has_bookmark(saving) && sql_view_sync(&saving->frozen.view) == 0 &&
+    if (saving != NULL && may_checkpoint(saving) && sql_view_sync(&saving->frozen.view) == 0 &&
         sql_checkpoint_write(machine->directory, &saving->frozen, saving->bookmark) == 0 && is_whole) {
         (void)mknod(sql_directory_path(machine->directory, SQL_CLOSED_NAME, path), S_IFREG | 0600, 0);
     }
-    end_saving(saving);
+    if (saving != NULL) {
+        end_saving(saving);
+    }
+    (void)close(machine->held);
 }

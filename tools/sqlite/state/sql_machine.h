@@ -23,6 +23,7 @@ struct sql_awaited {
 
 struct sql_machine {
     const char *directory;          /* retained */
+    int held;                       /* that directory. Once its name leads elsewhere, no file is written by name */
     void (*changed)(void *context); /* is called with the lock, after each batch of commands; may be NULL */
     void *context;
     pthread_mutex_t lock; /* for the rest */

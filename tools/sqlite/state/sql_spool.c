@@ -25,7 +25,7 @@ static int open_temporary(const char *directory)
     if (descriptor >= 0) {
         (void)unlink(path);
     }
-    return descriptor;
+    return sql_above_stdio(descriptor);
 }
 
 static struct spool_file *open_file(const char *directory)

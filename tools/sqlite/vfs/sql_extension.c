@@ -49,9 +49,7 @@ static void stop_logging(void)
 /* This runs after the program's exit handlers, which may still use the database. */
 __attribute__((destructor)) static void close_members(void)
 {
-    if (!sql_file_in_call()) {
-        sql_member_close_all();
-    }
+    sql_member_close_at_exit();
 }
 
 /* Returns NULL, or why it failed. */

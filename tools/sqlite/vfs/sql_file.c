@@ -44,7 +44,6 @@ static _Thread_local struct {
     uintptr_t refused; /* the file that was busy, which may be closed by now */
     uint64_t refused_ns;
     bool half_committed; /* another file of this transaction has committed */
-    bool in_call;
 } this_thread;
 
 static struct sql_file *file_of(const sqlite3_file *base)
@@ -61,11 +60,9 @@ static int fail(struct sql_file *file, int code, const char *text)
 
 static int call_quietly(struct sql_file *file, struct sql_call call, void *bytes)
 {
-    this_thread.in_call = true;
     (void)pthread_mutex_lock(&file->lock);
     const int code = sql_link_call(&file->link, &call, bytes);
     (void)pthread_mutex_unlock(&file->lock);
-    this_thread.in_call = false;
     return code;
 }
 
@@ -361,9 +358,4 @@ bool sql_file_sleep(int microseconds)
     const int code = sql_link_call(&file->link, &sleep, NULL);
     (void)pthread_mutex_unlock(&file->lock);
     return code == SQLITE_OK;
-}
-
-bool sql_file_in_call(void)
-{
-    return this_thread.in_call;
 }

@@ -28,7 +28,4 @@ const char *sql_file_directory(const sqlite3_file *base);
 /* If this thread has just been refused a lock, waits for that, and returns true. */
 bool sql_file_sleep(int microseconds);
 
-/* Returns whether this thread is inside a call, as it can be when a signal handler calls exit. */
-bool sql_file_in_call(void);
-
 #endif

@@ -63,6 +63,10 @@ static bool read_uri(const char *name, struct sql_card *given, struct sql_why *w
     if (sqlite3_uri_boolean(name, "nolock", 0) || sqlite3_uri_boolean(name, "immutable", 0)) {
         return SQL_FAIL(why, false, "`nolock` and `immutable` cannot work, because other members write: use local=1");
     }
+    const char *cache = sqlite3_uri_parameter(name, "cache");
+    if (cache != NULL && strcmp(cache, "shared") == 0 && sqlite3_uri_boolean(name, "local", 0)) {
+        return SQL_FAIL(why, false, "with cache=shared, local=1 would hold for other connections, too: drop one");
+    }
     for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
         const char *value = sqlite3_uri_parameter(name, sql_setting_kinds[setting].name);
         if (value != NULL && !sql_card_set(given, setting, value, NULL, why)) {
@@ -101,7 +105,7 @@ static bool make_card(const char *name, int flags, enum file_kind kind, const st
     if ((flags & (kind == KIND_MISSING ? SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE)) == 0) {
         return SQL_FAIL(why, false, "there is no such database, and this connection may not create it");
     }
-    return sql_card_write(name, 0644, given, why);
+    return sql_card_check_new(given, why) && sql_card_write(name, 0644, given, why);
 }
 
 /* The directory is looked for first, because a first open beside this one makes it after the card. */
