@@ -72,10 +72,6 @@ function percent(i) {
     return lines[i] > 0 ? int(100 * reached[i] / lines[i]) : 0
 }
 
-function cells(i) {
-    return i > count ? "| | | " : sprintf("| %s | %d | %d %% ", names[i], lines[i], percent(i))
-}
-
 # Prints a line for each folder, with its files that are linked but never entered (1), or not linked (0).
 function print_files(title, is_linked,    i, folder, name, folders, files, n) {
     for (i = 1; i <= source_count; i++) {
@@ -102,11 +98,6 @@ END {
         if (percent(i) < least) {
             faults = faults "\n" names[i] ": " percent(i) " % is less than " least " %; see --missed, and add inputs"
         }
-    }
-    half = int((count + 1) / 2)
-    print "| parser | lines | reached | parser | lines | reached |\n|---|--:|--:|---|--:|--:|" >table
-    for (i = 1; i <= half; i++) {
-        print cells(i) cells(i + half) "|" >table
     }
     if (least > 0) {
         print_files("Files that no target links:", 0)

@@ -135,9 +135,12 @@ for program in "$work"/{go_counter,mold_counter,pc/c_node,build/c_node} "$prefix
     grep -q ' U EVP_' < <(nm -D "$program") || { echo "$program does not use libcrypto" && exit 1; }
 done
 
-say 'by the commands in docs/embedding.md'
+say 'the tutorial'
+PATH=$prefix/bin:$PATH timeout 300 tests/install/tutorial
+
+say 'by the commands in the manual'
 # shellcheck disable=SC2016 # $work is for eval
-mapfile -t typed < <(sed -n 's,^    \(cc .* -o \)\([a-z_]*\)$,\1"$work/typed_\2",p' docs/embedding.md)
+mapfile -t typed < <(sed -n 's,^    \(cc .* -o \)\([a-z_]*\)$,\1"$work/typed_\2",p' docs/{embedding,node}.md)
 [ ${#typed[@]} -ge 3 ]
 for command in "${typed[@]}"; do eval "$command"; done
 

@@ -42,7 +42,7 @@ step_install() {
     raftd --version && raftctl --version || return 1
     get ./libdgraft-shared0_*.deb
     [[ $(ldconfig -p) == *libdgraft_shared.so.0* ]]
-    get ./libdgraft-dev_*.deb
+    get ./libdgraft-dev_*.deb ./dgraft-sqlite_*.deb
 }
 
 # shellcheck disable=SC2046 # pkg-config prints several words
@@ -50,6 +50,9 @@ step_link() {
     get gcc
     cc -std=gnu11 example.c $(pkg-config --cflags --libs libdgraft) -o static
     cc -std=gnu11 example.c $(pkg-config --cflags --libs libdgraft-shared) -o shared
+    get libzstd-dev zlib1g-dev
+    cc -static example.c $(pkg-config --static --cflags --libs libdgraft) -o alone
+    counts ./alone
     get cmake make
     build_project found 'find_package(dgraft 0.1 REQUIRED)' \
         'add_executable(static example.c)' 'target_link_libraries(static dgraft::dgraft)' \
@@ -70,6 +73,81 @@ step_python() {
     DGRAFT_LIBRARY=system venv/bin/python -m pip install --no-index --no-build-isolation clone/tools/python
     env -C clone/tests/python unshare --net sh -c 'ip link set lo up && exec "$@"' - /home/venv/bin/python -m unittest \
         test_processes.Processes.test_three_processes_keep_a_counter_while_one_is_killed
+}
+
+step_tutorial() {
+    clone/tests/install/tutorial
+}
+
+# The README's three shells. They stay open until each has seen all three rows.
+step_sqlite() {
+    local commands n
+    commands=$(sed -n '/^## Replicate SQLite/,/^## /s/^    //p' clone/README.md)
+    raftctl key new app.key
+    for n in 1 2 3; do
+        {
+            printf '%s\n' '.timeout 30000' 'CREATE TABLE IF NOT EXISTS t(x);' "INSERT INTO t VALUES ($n);"
+            for _ in {1..100}; do
+                [ "$(grep -slx 6 shell{1,2,3} | wc -l)" = 3 ] || { echo 'SELECT sum(x) FROM t;' && sleep 0.3; }
+            done
+        } | eval "$commands" >shell$n &
+    done
+    wait
+    [ "$(tail -qn 1 shell{1,2,3} | paste -sd ' ')" = '6 6 6' ]
+    [ "$(LD_PRELOAD=libdgraft_sqlite_preload.so sqlite3 'file:app1.db?local=1' 'SELECT sum(x) FROM t')" = 6 ]
+}
+
+remove_instances() {
+    systemctl disable --now raftd@n{1,2,3}
+    systemctl reset-failed
+    rm -r /var/lib/dgraft/* /etc/dgraft/*
+}
+
+# The recipes of the installed manual, as they are written. Then those that it has only in words.
+step_manual() {
+    unset DGRAFT_KEY DGRAFT_SERVERS
+    mkdir manual && cd manual
+    # shellcheck disable=SC2016 # the backquotes are Markdown's
+    eval "$(sed -n '/^```sh$/,/^```$/{/^```/!p}' /usr/share/doc/dgraft-tools/docs/operations.md)"
+    [ "$(raftctl get greeting)" = hello ]
+
+    systemctl stop raftd@n3
+    systemctl reset-failed
+    find /var/lib/dgraft/n3 -mindepth 1 -delete # as on a mount point, which the service still owns
+    raftctl format /var/lib/dgraft/n3 --node 3 --replace 127.0.0.1:7001
+    echo 'directory = elsewhere' >>/etc/dgraft/n3.conf
+    systemctl start raftd@n3
+    raftctl status --wait
+    timeout 30 bash -c 'until systemctl status raftd@n3 | grep "Status: .node 3 is healthy"; do sleep 0.2; done'
+    journalctl --unit raftd@n3 | grep 'n3.conf is ignored'
+
+    unset DGRAFT_KEY DGRAFT_SERVERS
+    fails raftctl status
+    rm /etc/dgraft/n{1,2,4}.conf
+    [[ $(raftctl get greeting 2>&1) == *raftd@n3*hello ]]
+    remove_instances
+}
+
+step_upgrade_from_release() {
+    dpkg --install release/dgraft-tools_*.deb
+    raftctl key new release.key
+    for n in 1 2 3; do
+        install -m 600 release.key /etc/dgraft/n$n.key && touch /etc/dgraft/n$n.conf
+        raftctl format /var/lib/dgraft/n$n --cluster old --node $n --members "${MEMBERS//localhost/127.0.0.1}"
+        systemctl enable --now raftd@n$n
+    done
+    DGRAFT_KEY=release.key DGRAFT_SERVERS=${DGRAFT_SERVERS//localhost/127.0.0.1}
+    raftctl put greeting old --timeout 60
+    dpkg --install dgraft-tools_*.deb
+    for n in 1 2 3; do
+        [[ $(raftctl status --json) == *'"0.2.0"'* ]]
+        systemctl restart raftd@n$n
+        raftctl status --wait
+    done
+    raftctl upgrade
+    raftctl put greeting new --if-value old
+    all_hold new
+    remove_instances
 }
 
 # property N NAME: of node N's unit.
@@ -130,7 +208,7 @@ step_upgrade() {
 }
 
 step_remove() {
-    dpkg --purge dgraft-tools libdgraft-dev libdgraft-shared0
+    dpkg --purge dgraft-sqlite dgraft-tools libdgraft-dev libdgraft-shared0
     for n in 1 2 3; do [ "$(property $n MainPID)" = 0 ]; done
     find /usr /etc/systemd -name '*dgraft*' -o -name 'raft[cd]*' | fails grep .
     [[ $(ldconfig -p) != *dgraft* ]]

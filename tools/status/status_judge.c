@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#define SESSIONS_MAX   4096u /* beyond it, a new one replaces another (docs/embedding.md) */
+#define SESSIONS_MAX   4096u /* beyond it, a new one replaces another (docs/node.md) */
 #define PAIR_BYTES_MAX (1024u * 1024 + 8192)
 
 /* A node checks once a second whether its files exist. If all directories are deleted together, a leader may therefore
