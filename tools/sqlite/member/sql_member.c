@@ -332,7 +332,8 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
         return SQL_FAIL(why, SQLITE_CANTOPEN, "this process is ending");
     }
     if (exists ? found.st_uid != geteuid() : geteuid() == 0 && stat(start->path, &found) == 0 && found.st_uid != 0) {
-        return SQL_FAIL(why, SQLITE_PERM, "only user %u can be the member: start its program, or `dgraft-sqlite serve`",
+        return SQL_FAIL(why, SQLITE_PERM,
+                        "only user %u can be the member: run the program or `dgraft-sqlite serve` as that user",
                         (unsigned)found.st_uid);
     }
     if (!check_data(start, directory, why)) {

@@ -222,7 +222,8 @@ static bool fetch_from_member(struct conversion *job)
             code = sql_fail_io(&link.why, sql_image_change(image, &change), job->to);
         }
     }
-    *job->why = link.why;
+    sql_explain(job->why, "%s%s", link.why.text,
+                code == SQL_NOT_DONE ? "; --accept-loss reads the member's log instead" : "");
     sql_link_close(&link);
     return code == SQLITE_OK && check_io(job, sql_image_resize(image, link.file_bytes), job->to);
 }
