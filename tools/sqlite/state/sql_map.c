@@ -22,7 +22,8 @@ int sql_map_set(struct sql_map *map, uint32_t key, uint32_t value)
             return ENOMEM;
         }
         memset(leaves + map->leaf_count, 0, (count - map->leaf_count) * sizeof *leaves);
-        *map = (struct sql_map){leaves, count};
+        map->leaves = leaves;
+        map->leaf_count = count;
     }
     if (map->leaves[leaf] == NULL && (map->leaves[leaf] = calloc(LEAF_KEYS, sizeof(uint32_t))) == NULL) {
         return ENOMEM;
