@@ -76,13 +76,15 @@ class Disks(Case):
 
     def test_a_commit_that_cannot_be_stored_here_is_not_read_as_zeros(self):
         member = self.alone()
-        member.sql(f"INSERT INTO t {rows(3000, 3000)}")
-        member.open(wait_ms=3000, local=1).sql("PRAGMA cache_size = 2")
+        member.sql(f"CREATE TABLE filler AS {rows(3000, 3000)}", "INSERT INTO t VALUES (1), (2)")
+        member.open(wait_ms=3000, local=1)
         member("import resource; resource.setrlimit(resource.RLIMIT_FSIZE, (12 << 20, -1))")
         member("cursor = db.execute('SELECT x FROM t'); blob = b'x' * 600000")
         member("db.execute('INSERT INTO t VALUES (?)', (blob,)).rowcount")
+        member("pinned = db.execute('SELECT rowid FROM t')")
+        member.sql("PRAGMA shrink_memory")
         with self.fails("SQLITE_IOERR"):
-            member.sql("SELECT x FROM t WHERE rowid = 3001")
+            member.sql("SELECT x FROM t WHERE rowid = 3")
 
     def test_a_restart_keeps_the_file(self):
         self.alone(save_after_mib=1).end()
