@@ -1,6 +1,7 @@
 /* Asks servers about the members and the leader (member_view.h). */
 #include "member_view.h"
 
+#include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,9 +58,9 @@ void member_view_parse(const json_t *json, struct member_view *view)
             view->stores[id - 1] = strtoull(status_string(member, "store", ""), NULL, 16);
         }
     }
-    (void)snprintf(view->cluster, sizeof(view->cluster), "%s", status_string(json, "cluster", ""));
-    (void)snprintf(view->cluster_id, sizeof(view->cluster_id), "%s", status_string(json, "cluster_id", ""));
-    (void)snprintf(view->store, sizeof(view->store), "%s", status_string(json, "store", ""));
+    (void)cli_escape_text(status_string(json, "cluster", ""), view->cluster, sizeof(view->cluster));
+    (void)cli_escape_text(status_string(json, "cluster_id", ""), view->cluster_id, sizeof(view->cluster_id));
+    (void)cli_escape_text(status_string(json, "store", ""), view->store, sizeof(view->store));
 }
 
 /* Parses a status and releases it. Returns false if no status arrived. */
