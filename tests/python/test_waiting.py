@@ -23,6 +23,17 @@ GREENLETS = """
     assert [int(job.get()) for job in jobs] == list(range(200))
     futures = [replicas[0].submit_future(b'x', timeout=PATIENCE) for _ in range(50)]
     assert [future.result() for future in concurrent.futures.as_completed(futures)] == [b'x'] * 50
+    for future in (replicas[0].read(lambda _: replicas[0].submit_future(b'y', timeout=PATIENCE)),
+                   gevent.get_hub().threadpool.apply(replicas[0].submit_future, (b'y',))):
+        assert future.result() == b'y'
+    told = []
+    logging.getLogger('dgraft').addFilter(lambda _: told.append(gevent.get_hub().main_hub))
+    with alone(type('Faulty', (Notes,), {'digest': lambda *_: 1 / 0})(), 'told',
+               leader_changed=lambda _: told.append(gevent.get_hub().main_hub)) as replica:
+        replica.submit(b'z', timeout=PATIENCE)
+        replica.save(timeout=PATIENCE)
+        until(lambda: len(told) >= 2)
+    assert all(told), 'log handlers and leader_changed run in greenlets'
     replicas[1].backup('backup', timeout=PATIENCE)
     replicas[1].close()
     for call in (lambda: replicas[0].read(notes_of, timeout=1),
@@ -74,5 +85,6 @@ class Arguments(Case):
             pass
 
         for name, method in [('apply', coroutine), ('save', coroutine), ('load', coroutine), ('digest', coroutine),
-                             ('apply', lambda self: b''), ('apply', lambda self, command: (yield))]:
+                             ('apply', lambda self: b''), ('apply', lambda self, command: (yield)),
+                             ('load', lambda self: None)]:
             self.assertRaisesRegex(TypeError, f'`{name}`', alone, type('State', (Notes,), {name: method})())

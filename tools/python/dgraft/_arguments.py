@@ -66,7 +66,7 @@ def as_bytes(name: str, value: object) -> bytes:
 def check_function(name: str, value: object) -> None:
     if not callable(value):
         raise _wrong_type(name, 'a function', value)
-    if inspect.iscoroutinefunction(value) or inspect.isasyncgenfunction(value):
+    if any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one) for one in (value, value.__call__)):
         raise TypeError(f'`{name}` runs on a thread of the replica, where nothing can be awaited: define it with '
                         '`def`, not `async def`')
 
@@ -89,13 +89,13 @@ def address_of(name: str, value: object) -> str:
             return os.fsdecode(value)
         case (str(host), int(port)):
             return f'[{host}]:{port}' if ':' in host and not host.startswith('[') else f'{host}:{port}'
-    raise TypeError(f'`{name}` has {value!r}, and an address is "HOST:PORT" or (host, port)')
+    raise TypeError(f'`{name}` has {value!r}, and an address is "HOST:PORT" or (str, int)')
 
 
 def address_list(servers: object) -> bytes:
     if not isinstance(servers, Iterable):
         raise _wrong_type('servers', 'a str or a list', servers)
-    addresses = [servers] if isinstance(servers, str) else servers
+    addresses = [servers] if isinstance(servers, (str, bytes)) else servers
     return required_string('servers', ','.join(address_of('servers', address) for address in addresses))
 
 
@@ -117,6 +117,8 @@ def member_list(members: object) -> bytes | None:
 
 
 def leader_list(leaders: object) -> bytes | None:
-    if isinstance(leaders, (list, tuple)):
-        leaders = ','.join(str(unsigned('leaders', number)) for number in leaders) or None
-    return string('leaders', leaders)
+    if leaders is None or isinstance(leaders, (str, bytes)):
+        return string('leaders', leaders)
+    if not isinstance(leaders, Sequence):
+        raise _wrong_type('leaders', 'a list of ids', leaders)
+    return string('leaders', ','.join(map(str, leaders)) or None)

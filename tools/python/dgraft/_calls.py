@@ -17,8 +17,8 @@ from ._arguments import milliseconds
 from ._errors import Error, GivenUp, NotDone, ResultLost, StateLost, Unknown
 from ._library import bytes_at, sentence
 from ._machine import report_lost
-from ._threads import calls_back, check_may_wait, enter_callback, immortal
-from ._waiting import Gate, courier
+from ._threads import SharedFuture, calls_back, check_may_wait, enter_callback, immortal
+from ._waiting import Gate, courier, in_main_hub
 
 BUSY_PAUSE = 0.002  # seconds between attempts while the library has too many calls
 SESSION_ENDED = 'submit it again'  # the end of the library's sentence; its other refusals would only come again
@@ -92,10 +92,15 @@ class Call:
         return self.outcome()
 
     def future(self) -> 'Future[Any]':
-        future: Future[Any] = Future()
+        def complete() -> None:
+            if self.error is None:
+                future.set_result(self.value)
+            else:
+                future.set_exception(self.error)
+
+        future: Future[Any] = SharedFuture()
         future.set_running_or_notify_cancel()
-        self.begin(courier(
-            lambda: future.set_result(self.value) if self.error is None else future.set_exception(self.error)))
+        self.begin(courier(complete) if in_main_hub() else complete)
         return future
 
 

@@ -22,6 +22,7 @@ T = TypeVar('T')
 Data = str | Bytes
 
 WORKERS_MAX = 64
+GREENLETS_MAX = 1024
 
 
 class _Listing:
@@ -50,7 +51,7 @@ class _Connection:
     def __init__(self, handle: int) -> None:
         self.handle = handle
         self.workers = Workers(WORKERS_MAX)
-        self.main_workers = Workers(WORKERS_MAX)  # calls of the main thread must not queue behind the `_async` ones
+        self.main_workers = Workers(GREENLETS_MAX)  # calls of the main thread must not queue behind the `_async` ones
         for finalizer in (weakref.finalize(self, c.close, handle), weakref.finalize(self, self.workers.end),
                           weakref.finalize(self, self.main_workers.end)):
             finalizer.atexit = False  # daemon threads may still begin calls
@@ -130,7 +131,8 @@ class Client:
     Keys have 1 to 4,096 bytes, and values up to 1 MiB. A str is encoded as UTF-8; results are always bytes.
 
     Threads and event loops may share a client. Of the `_async` calls 64 are under way at a time, in no certain order,
-    and the timeout of the others begins when their turn comes. A child made by fork needs a client of its own.
+    and the timeout of the others begins when their turn comes; so for greenlets beyond 1,024. A child made by fork
+    needs a client of its own.
     """
 
     def __init__(self, servers: str | Iterable[str], *, key_file: str | os.PathLike[str] | None = None,

@@ -14,7 +14,10 @@ WORDS = [(r'dgraft_replica_check', 'dgraft.check'), (r' or dgraft_restore\b', ''
          (r"`version` in the program's options", "`version` in the state's class"),
          (r'That is harmless if `apply` returns unset bytes, such as the padding of a struct\. Otherwise t', 'T'),
          (r'That byte is unset, like the padding of a struct: .*', 'That byte is uninitialized'),
-         (r'this is unset padding, or ', ''), (r'\bUNKNOWN\b', 'Unknown')]
+         (r'this is unset padding, or ', ''), (r'\bUNKNOWN\b', 'Unknown'),
+         (r'forked: open it again', 'forked: make a new Replica'),
+         (r'returned false', 'raised an exception'), (r'`log` has', 'the logger "dgraft" has'),
+         (r"the program's options, and either", 'either')]
 
 
 def _load() -> ctypes.CDLL:

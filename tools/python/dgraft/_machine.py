@@ -14,6 +14,7 @@ import traceback
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, BinaryIO, NoReturn, Protocol
 
 from . import _replica_h as c
@@ -23,6 +24,7 @@ from ._errors import StateLost
 from ._library import bytes_at, sentence
 from ._reader import Reader
 from ._threads import enter_callback, enter_only_callback, immortal, in_thread
+from ._waiting import tell_program
 
 log = logging.getLogger('dgraft')
 
@@ -118,6 +120,8 @@ class Machine:
         for kind, name in METHODS:
             if isinstance(state, kind) and callable(getattr(state, name, None)):
                 check_function(name, getattr(state, name))
+        if not isinstance(state, Streaming):
+            check_takes_one('load', state.load, 'the saved bytes')
         if leader_changed is not None:
             check_takes_one('leader_changed', leader_changed, "the leader's number")
         self.state = state
@@ -235,8 +239,9 @@ def _apply(key: int, command: int | None, size: int, result: int) -> int:
 
 def _report(text: str) -> None:
     """Logs the exception that is being handled."""
+    error = sys.exception()
     with suppress(BaseException):  # from a log handler
-        log.exception(text)
+        tell_program(lambda: log.error(text, exc_info=error))
 
 
 def _commit(key: int, bookmark: int) -> None:
@@ -337,7 +342,7 @@ def _digest(key: int, version: int) -> int:
 
 def _log(key: int, line: bytes) -> None:
     enter_callback()
-    log.warning('%s', sentence(line))
+    tell_program(lambda: log.warning('%s', sentence(line)))
 
 
 def _leader_changed(key: int, replica: int, leader: int) -> None:
@@ -345,7 +350,7 @@ def _leader_changed(key: int, replica: int, leader: int) -> None:
         enter_callback()
         tell = _machines[key].leader_changed
         if tell is not None:
-            tell(leader)
+            tell_program(partial(tell, leader))
     except BaseException:
         _report('leader_changed failed')
 

@@ -56,7 +56,9 @@ class Replica(Generic[S]):
     leaders         [1, 2]: the members that should lead, the best first; the same on all members. None: any voter
     save_after_mib  the state is saved when the commands take this much disk, and as much as the last saved state
 
-    Under gevent, a call lets other greenlets run. The methods of `state` still run on real threads.
+    Once gevent has patched `threading`, a call lets other greenlets run, and `leader_changed` runs in a greenlet. The
+    methods of `state` and reads still run on real threads: they must not use patched locks or queues, so they must not
+    log. A directory has one process, so give gunicorn one worker, and no --preload.
 
     The threads of the replica block signals, and a process that they start inherits this: it would ignore terminate().
     Start processes from a thread that was made outside of them.
@@ -65,13 +67,16 @@ class Replica(Generic[S]):
     """
 
     def __init__(self, state: S, directory: Path, *, members: Members | None = None, id: int = 1,
-                 key_file: Path | None = None, listen: str | None = None, program: str | None = None,
+                 key_file: Path | None = None, listen: Address | None = None, program: str | None = None,
                  directory_lost: bool = False, admin: bool | None = None,
                  leader_changed: Callable[[int], object] | None = None, first_start_ms: int = 60000,
                  election_timeout_ms: int = 300, flight_path: Path | None = None, keep_log_seconds: int = 0,
                  leaders: str | Sequence[int] | None = None, save_after_mib: int = 64,
                  no_early_election: bool = False) -> None:
         self._machine = Machine(state, leader_changed)
+        if id == 0 and not isinstance(members, str | bytes | None):
+            raise ValueError('`id` is 0, and members are numbered from 1')
+        listen = None if listen is None else address_of('listen', listen)
         self._options = c.Options(
             directory=required_string('directory', directory), members=member_list(members), id=unsigned('id', id),
             key_file=string('key_file', key_file), listen=string('listen', listen), program=string('program', program),

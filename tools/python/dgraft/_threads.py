@@ -53,11 +53,18 @@ class SharedFuture(Future[T]):
         super().__init__()
         self._condition = threading.Condition(original(_thread, 'RLock')())
 
-    def result(self, timeout: float | None = None) -> T:
+    def _wait(self, timeout: float | None) -> None:
         gate = Gate()
         self.add_done_callback(lambda _: gate.open())
-        gate.wait(-1 if timeout is None else timeout)
+        gate.wait(-1 if timeout is None else max(timeout, 0))
+
+    def result(self, timeout: float | None = None) -> T:
+        self._wait(timeout)
         return super().result(0)
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        self._wait(timeout)
+        return super().exception(0)
 
 
 def new_queue() -> 'queue.SimpleQueue[Any]':

@@ -17,6 +17,7 @@ def original(module: Any, name: str) -> Any:
 
 _allocate_lock = original(_thread, 'allocate_lock')
 this_thread = original(_thread, '_local')()  # has `calls_back` on a thread of the library
+_main_hub: Any = None
 
 
 def is_patched() -> bool:
@@ -26,10 +27,28 @@ def is_patched() -> bool:
 
 def _gevent() -> Any:
     """Returns gevent if the caller is a greenlet that can wait. A signal handler may run in the hub, which cannot."""
+    global _main_hub
     if not is_patched() or hasattr(this_thread, 'calls_back'):
         return None
     gevent = sys.modules['gevent']
-    return gevent if gevent.getcurrent() is not gevent.get_hub() else None
+    hub = gevent.get_hub()
+    _main_hub = hub if hub.main_hub else _main_hub
+    return gevent if gevent.getcurrent() is not hub else None
+
+
+def in_main_hub() -> bool:
+    """Returns whether the caller is a greenlet whose hub goes on running when it has left, unlike a pool thread's."""
+    gevent = _gevent()
+    return gevent is not None and bool(gevent.get_hub().main_hub)
+
+
+def tell_program(action: Callable[[], object]) -> None:
+    """Runs the program's code, such as log handlers. Under gevent that needs a greenlet, because its locks can hang
+    if a real thread uses them."""
+    if _main_hub is None:
+        action()
+    else:
+        _main_hub.loop.run_callback_threadsafe(sys.modules['gevent'].spawn, action)
 
 
 def courier(action: Callable[[], object]) -> Callable[[], object]:
