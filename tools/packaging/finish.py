@@ -40,7 +40,8 @@ def add_documents(folder: Path, version: str, maintainer: str) -> None:
     """Each package has the manual, because the library's messages name it."""
     shutil.copytree(ROOT / "docs", folder / "docs", copy_function=shutil.copyfile,
                     ignore=shutil.ignore_patterns(".*", "target", "__pycache__"))
-    put(folder / "README.md", (ROOT / "README.md").read_text())
+    for page in "README.md", "CHANGELOG.md":
+        put(folder / page, (ROOT / page).read_text())
     put(folder / "copyright", (ROOT / "LICENSE").read_text())
     put(folder / "changelog.gz", (ROOT / "CHANGELOG.md").read_text())
     put(folder / "changelog.Debian.gz",

@@ -9,13 +9,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#define READS_MAX 30u /* a running node may replace its snapshot during a read */
+
 /* Returns how many there are, and names one. */
 static unsigned count_instances(const char *settings, const char *data, char name[NAME_MAX + 1])
 {
     char path[PATH_MAX];
     glob_t found = {.gl_pathc = 0};
     unsigned count = 0;
-    (void)snprintf(path, sizeof path, "%s/*.conf", settings);
+    (void)snprintf(path, sizeof path, "%s/%s", settings, "*.conf");
     (void)glob(path, 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         const char *file = found.gl_pathv[i] + strlen(settings) + 1;
@@ -57,8 +59,11 @@ static bool take_members(const char *directory, struct local_instance *instance)
     static struct dgraft_members members;
     struct dgraft_why why = {.text = ""};
     size_t used = 0;
-    if (dgraft_stored_members(dgraft_fs_posix(), directory, &members, &why) != DGRAFT_OK) {
-        return false;
+    members.count = 0;
+    for (unsigned tries = 0; members.count == 0 && tries < READS_MAX; tries++) {
+        if (dgraft_stored_members(dgraft_fs_posix(), directory, &members, &why) != DGRAFT_OK) {
+            members.count = 0;
+        }
     }
     for (uint32_t i = 0; i < members.count; i++) {
         used += (size_t)snprintf(instance->servers + used, sizeof instance->servers - used, "%s%s", i > 0 ? "," : "",

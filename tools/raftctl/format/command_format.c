@@ -57,18 +57,26 @@ static void print_next_for_other(const struct format_arguments *arguments, const
     }
 }
 
-/* The hints that follow are for a raftd that is started by hand. */
-static void print_unit(const char *directory)
+/* Returns false if the packaged unit does not use this directory. */
+static bool print_next_for_unit(const struct format_arguments *arguments, const struct format_join *join)
 {
     char path[PATH_MAX];
     char name[256];
-    if (realpath(directory, path) != NULL && strncmp(path, INSTANCE_DATA "/", sizeof INSTANCE_DATA) == 0 &&
-        strchr(path + sizeof INSTANCE_DATA, '/') == NULL) {
-        (void)cli_escape_text(path + sizeof INSTANCE_DATA, name, sizeof name);
-        (void)printf("  unit        raftd@%s: start it with systemctl, and put raftd's options into " INSTANCE_SETTINGS
-                     "/%s.conf\n",
-                     name, name);
+    char address[DGRAFT_ADDRESS_TEXT_BYTES + 8];
+    if (realpath(arguments->directory, path) == NULL || strncmp(path, INSTANCE_DATA "/", sizeof INSTANCE_DATA) != 0 ||
+        strchr(path + sizeof INSTANCE_DATA, '/') != NULL) {
+        return false;
     }
+    (void)cli_escape_text(path + sizeof INSTANCE_DATA, name, sizeof name);
+    (void)printf("next: `systemctl start raftd@%s`, which needs " INSTANCE_SETTINGS "/%s.key and %s.conf", name, name,
+                 name);
+    if (arguments->replace) {
+        (void)printf(" with `listen = %s`\n", cli_escape_text(join->address, address, sizeof address));
+    } else {
+        (void)puts(arguments->join != NULL ? " with `listen = HOST:PORT`; then `raftctl member add`"
+                                           : "; make any other members alike");
+    }
+    return true;
 }
 
 /* Reads the new directory, and prints what was made. */
@@ -91,7 +99,6 @@ static int print_made(const struct format_arguments *arguments, const struct for
     (void)printf("made %s: node %u of cluster %s\n", escaped, summary.identity.node, summary.identity.cluster_name);
     (void)printf("  cluster id  %016" PRIx64 "\n", summary.identity.cluster);
     (void)printf("  store id    %016" PRIx64 "\n", summary.identity.store);
-    print_unit(arguments->directory);
     for (uint32_t i = 0; i < arguments->members.count; i++) {
         const struct dgraft_member *member = &arguments->members.items[i];
         (void)printf("  member %-4u %s%s%s\n", member->id, cli_escape_text(member->address, address, sizeof(address)),
@@ -100,6 +107,9 @@ static int print_made(const struct format_arguments *arguments, const struct for
     }
     if (arguments->other_program && !join->taken) {
         print_next_for_other(arguments, join);
+        return EXIT_SUCCESS;
+    }
+    if ((arguments->replace || !join->taken) && print_next_for_unit(arguments, join)) {
         return EXIT_SUCCESS;
     }
     if (arguments->replace) {

@@ -94,7 +94,7 @@ static void print_copied(const struct format_from *what, const struct spool *spo
 {
     char escaped[2 * DGRAFT_WHY_BYTES];
     char text[POINT_TEXT_BYTES];
-    (void)printf("another program's data: %" PRIu64 " bytes of state and %" PRIu64
+    (void)printf("the program's data: %" PRIu64 " bytes of state and %" PRIu64
                  " commands, as of %s of the old cluster\n",
                  spool->state_bytes, spool->commands,
                  point_text(state->applied.index, point_given(&what->source) ? state->log_time_ns : 0, text));
