@@ -25,7 +25,11 @@ target_link_libraries(sql_member PUBLIC sql_state dgraft_cli)
 
 # The extension has its own copy of libdgraft, so it is one file to load. It exports replica.h for
 # dgraft_sqlite_replica, and keeps to its own copy if the program has another one.
-add_library(dgraft_sqlite SHARED vfs/sql_extension.c vfs/sql_file.c vfs/sql_journal.c vfs/sql_vfs.c)
+set(kind SHARED)
+if(DGRAFT_SANITIZE) # the tests link the sanitizers statically
+    set(kind STATIC)
+endif()
+add_library(dgraft_sqlite ${kind} vfs/sql_extension.c vfs/sql_file.c vfs/sql_journal.c vfs/sql_vfs.c)
 set(exports "${CMAKE_CURRENT_SOURCE_DIR}/vfs/exports.map")
 if(DGRAFT_SHARED)
     target_sources(dgraft_sqlite PRIVATE $<TARGET_OBJECTS:dgraft_replica_exported>)

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define GIVE_MS      200u /* at the end */
-#define EXIT_SECONDS 5
+#define EXIT_SECONDS 10
 
 struct sql_member {
     struct sql_cluster cluster;

@@ -28,7 +28,7 @@ bool sql_member_is_locked(const char *directory);
 /* Closes all members, and lets no more start. */
 void sql_member_close_all(void);
 
-/* Lets another thread do that, and waits five seconds at most: a signal handler may have called exit while its thread
+/* Lets another thread do that, and waits ten seconds at most: a signal handler may have called exit while its thread
  * holds a lock, such as that of malloc. Giving up is as safe as a crash. */
 void sql_member_close_at_exit(void);
 
