@@ -355,7 +355,10 @@ static void lose_most(struct member members[MEMBERS], uint32_t name)
         }
     }
     const enum dgraft_replica_end how = dgraft_replica_submit(left->replica, &name, sizeof name, &result, 1200);
-    CHECK(how != DGRAFT_REPLICA_DONE && strstr(result.why, "most of the 3 members") != NULL, "%d: %s", how, result.why);
+    /* The second sentence comes while the last report of the replaced member still says that it cannot vote. */
+    const bool names_majority =
+        strstr(result.why, "most of the 3 members") != NULL || strstr(result.why, "most voters") != NULL;
+    CHECK(how != DGRAFT_REPLICA_DONE && names_majority, "%d: %s", how, result.why);
     (void)printf("%s: %s\n", how == DGRAFT_REPLICA_UNKNOWN ? "unknown" : "not done", result.why);
     CHECK(dgraft_replica_read(left->replica, look, &(uint32_t){0}, NULL, 100) == DGRAFT_REPLICA_NOT_DONE, "a read");
     CHECK(pthread_create(&thread, NULL, submit_and_wait, left->replica) == 0, "thread");
