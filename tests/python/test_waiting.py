@@ -1,6 +1,8 @@
 """Futures, gevent, and arguments as Python's users write them."""
 
 import concurrent.futures
+import threading
+import time
 
 import dgraft
 from support import HOST, PATIENCE, Case, Notes, alone, notes_of
@@ -34,6 +36,10 @@ GREENLETS = """
         replica.save(timeout=PATIENCE)
         until(lambda: len(told) >= 2)
     assert all(told), 'log handlers and leader_changed run in greenlets'
+    order = []
+    for pause in 0.1, 0:
+        dgraft._waiting.tell_program(lambda pause=pause: gevent.sleep(pause) or order.append(pause))
+    assert until(lambda: len(order) == 2 and order) == [0.1, 0]
     replicas[1].backup('backup', timeout=PATIENCE)
     replicas[1].close()
     for call in (lambda: replicas[0].read(notes_of, timeout=1),
@@ -54,6 +60,13 @@ class Waiting(Case):
             self.assertEqual(replica.read_future(notes_of).result(), commands)
             self.assertIsInstance(replica.read_future(lambda _: 1 / 0).exception(), ZeroDivisionError)
             self.assertEqual(replica.read(lambda _: replica.submit_future(b'inside')).result(), b'inside')
+            self.assertRaises(RuntimeError, replica.read, lambda _: replica.submit_future(b'').result())
+            added, returned = threading.Event(), threading.Event()
+            future = replica.read_future(lambda _: added.wait() and time.sleep(0.1))
+            future.add_done_callback(lambda _: returned.wait())
+            added.set()
+            future.result()  # does not wait for that callback
+            returned.set()
         self.assertIsInstance(replica.submit_future(b'closed').exception(), dgraft.NotDone)
 
     def test_calls_work_under_gevent(self):

@@ -98,7 +98,7 @@ class Call:
             else:
                 future.set_exception(self.error)
 
-        future: Future[Any] = SharedFuture()
+        future: Future[Any] = SharedFuture(check_may_wait)
         future.set_running_or_notify_cancel()
         self.begin(courier(complete) if in_main_hub() else complete)
         return future

@@ -51,14 +51,14 @@ class Replica(Generic[S]):
     program         a name that is stored in the directory, so that another program refuses it
     directory_lost  set it for one start after the directory was lost for good: the others fill a new one
     admin           whether this member answers raftctl. None: if `members` is set
-    leader_changed  is called with the new leader's number, or 0, on a thread of the replica. A member is told that
+    leader_changed  is called with the new leader's number, or 0, one call at a time. A member is told that
                     it leads only when it has applied all that was done before
     leaders         [1, 2]: the members that should lead, the best first; the same on all members. None: any voter
     save_after_mib  the state is saved when the commands take this much disk, and as much as the last saved state
 
     Once gevent has patched `threading`, a call lets other greenlets run, and `leader_changed` runs in a greenlet. The
     methods of `state` and reads still run on real threads: they must not use patched locks or queues, so they must not
-    log. A directory has one process, so give gunicorn one worker, and no --preload.
+    log. A directory has one process, so give gunicorn one worker and no --preload, and do not reload it.
 
     The threads of the replica block signals, and a process that they start inherits this: it would ignore terminate().
     Start processes from a thread that was made outside of them.

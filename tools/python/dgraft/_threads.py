@@ -49,14 +49,28 @@ def immortal(callback: T) -> T:
 class SharedFuture(Future[T]):
     """A future between real threads, also under gevent."""
 
-    def __init__(self) -> None:
+    def __init__(self, before_waiting: Callable[[], None] = lambda: None) -> None:
         super().__init__()
         self._condition = threading.Condition(original(_thread, 'RLock')())
+        self._before_waiting = before_waiting
+        self._gates: dict[Gate, bool] = {}
+        self.add_done_callback(_open_gates)  # before the program's callbacks, which may take long
+
+    def _open_once(self, gate: Gate) -> None:
+        if self._gates.pop(gate, False):
+            gate.open()
 
     def _wait(self, timeout: float | None) -> None:
+        if self.done():
+            return
+        self._before_waiting()
         gate = Gate()
-        self.add_done_callback(lambda _: gate.open())
-        gate.wait(-1 if timeout is None else max(timeout, 0))
+        self._gates[gate] = True
+        try:
+            if not self.done():
+                gate.wait(-1 if timeout is None else max(timeout, 0))
+        finally:
+            self._open_once(gate)
 
     def result(self, timeout: float | None = None) -> T:
         self._wait(timeout)
@@ -65,6 +79,11 @@ class SharedFuture(Future[T]):
     def exception(self, timeout: float | None = None) -> BaseException | None:
         self._wait(timeout)
         return super().exception(0)
+
+
+def _open_gates(future: Any) -> None:
+    for gate in list(future._gates):
+        future._open_once(gate)
 
 
 def new_queue() -> 'queue.SimpleQueue[Any]':
