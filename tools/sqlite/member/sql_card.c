@@ -125,7 +125,7 @@ bool sql_card_check_new(const struct sql_card *card, struct sql_why *why)
 {
     const char *key = sql_card_text(card, SQL_SETTING_KEY);
     if (card->values[SQL_SETTING_MEMBERS] != NULL && sql_card_text(card, SQL_SETTING_MEMBERS) == NULL) {
-        return SQL_FAIL(why, false, "`members` is empty: list all members, or leave it out for a single one");
+        return SQL_FAIL(why, false, "`members` is empty: list all members, or give only `id` for a single one");
     }
     if (sql_card_member_count(card) > 1 && sql_card_text(card, SQL_SETTING_ID) == NULL) {
         return SQL_FAIL(why, false, "which of the members is this? Give `id`");

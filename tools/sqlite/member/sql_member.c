@@ -315,7 +315,8 @@ static bool check_data(const struct sql_start *start, const char *directory, str
         return valid;
     }
     return SQL_FAIL(why, false, "this file has only settings, and %s is missing: put it back. If it is lost, %s", path,
-                    alone ? "restore a backup, or import the file `" SQL_DATA_NAME "` beside it, if that is left"
+                    alone ? "give `members` with the others, restore a backup, or import the file `" SQL_DATA_NAME
+                            "` beside it, if that is left"
                           : "open the database once with directory_lost=1 (--directory-lost)");
 }
 

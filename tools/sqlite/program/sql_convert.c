@@ -69,6 +69,10 @@ static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct 
     if (mkdtemp(job.work) == NULL) {
         return SQL_FAIL(why, false, "cannot write %s: %s", job.to, strerror(errno));
     }
+    if (source_facts.st_uid == 0 && stat(sql_directory_path(job.work, "..", directory), &found) == 0 &&
+        found.st_uid != 0) {
+        source_facts = found; /* root's backup is restored for the owner of the folder */
+    }
     (void)sql_directory_path(job.work, SQL_DATA_NAME, job.data);
     const bool opened = check_io(&job, sql_machine_open(&job.machine, job.work), job.work);
     job.machine.unconfirmed = false;
