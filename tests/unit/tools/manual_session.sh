@@ -35,4 +35,5 @@ eval "$commands" >out 2>err </dev/null
 trap - ERR
 says out '^hello'
 says out 'a whole snapshot'
+[ "$(grep -c '^healthy' out)" -ge 6 ] || die 'a loop has stopped early'
 until_says 'healthy' "$raftctl" status
