@@ -31,7 +31,8 @@ GREENLETS = """
     told = []
     logging.getLogger('dgraft').addFilter(lambda _: told.append(gevent.get_hub().main_hub))
     with alone(type('Faulty', (Notes,), {'digest': lambda *_: 1 / 0})(), 'told',
-               leader_changed=lambda _: told.append(gevent.get_hub().main_hub)) as replica:
+               leader_changed=lambda _: told.append(gevent.get_hub().main_hub) or gevent.sleep(3600)) as replica:
+        until(lambda: told)  # a long leader_changed holds back no log line
         replica.submit(b'z', timeout=PATIENCE)
         replica.save(timeout=PATIENCE)
         until(lambda: len(told) >= 2)

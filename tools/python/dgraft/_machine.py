@@ -350,7 +350,7 @@ def _leader_changed(key: int, replica: int, leader: int) -> None:
         enter_callback()
         tell = _machines[key].leader_changed
         if tell is not None:
-            tell_program(partial(tell, leader))
+            tell_program(partial(tell, leader), queue=key)
     except BaseException:
         _report('leader_changed failed')
 

@@ -19,7 +19,7 @@ def original(module: Any, name: str) -> Any:
 _allocate_lock = original(_thread, 'allocate_lock')
 this_thread = original(_thread, '_local')()  # has `calls_back` on a thread of the library
 _main_hub: Any = None
-_untold: deque[Callable[[], object]] = deque()  # the first one is running
+_queues: dict[object, deque[Callable[[], object]]] = {}  # the first action of each is running
 
 
 def is_patched() -> bool:
@@ -44,22 +44,24 @@ def in_main_hub() -> bool:
     return gevent is not None and bool(gevent.get_hub().main_hub)
 
 
-def _tell_in_turn(action: Callable[[], object]) -> None:
-    _untold.append(action)
-    if len(_untold) > 1:
+def _tell_in_turn(action: Callable[[], object], queue: object) -> None:
+    actions = _queues.setdefault(queue, deque())
+    actions.append(action)
+    if len(actions) > 1:
         return
-    while _untold:
-        sys.modules['gevent'].spawn(_untold[0]).join()
-        _untold.popleft()
+    while actions:
+        sys.modules['gevent'].spawn(actions[0]).join()
+        actions.popleft()
+    del _queues[queue]
 
 
-def tell_program(action: Callable[[], object]) -> None:
-    """Runs the program's code, such as log handlers, one call at a time. Under gevent that needs a greenlet, because
+def tell_program(action: Callable[[], object], queue: object = 'log') -> None:
+    """Runs the program's code, in order within each queue. Under gevent that needs a greenlet, because
     its locks can hang if a real thread uses them."""
     if _main_hub is None:
         action()
     else:
-        _main_hub.loop.run_callback_threadsafe(sys.modules['gevent'].spawn, _tell_in_turn, action)
+        _main_hub.loop.run_callback_threadsafe(sys.modules['gevent'].spawn, _tell_in_turn, action, queue)
 
 
 def courier(action: Callable[[], object]) -> Callable[[], object]:
