@@ -289,7 +289,7 @@ static int posix_unlink(struct dgraft_fs *fs, const char *path)
     return or_errno(unlinkat(directory, path, 0));
 }
 
-/* A node's directory belongs to whoever makes it. Only the folders inside one are passed to its owner. */
+/* A node's directory is owned by the user who creates it. Folders inside one get that directory's owner. */
 static int posix_make_directory(struct dgraft_fs *fs, const char *path)
 {
     const char *slash = strrchr(path, '/');

@@ -13,7 +13,7 @@ struct sql_waiter {
     bool queued;
     bool insists; /* it waits here, or has slept here and is about to try again */
     uint64_t place_until_ns;
-    uint64_t first_refused_ns; /* in this series of tries; 0: there is none */
+    uint64_t first_refused_ns; /* when this series of tries began, or 0 */
     uint64_t refused_ns;
 };
 
