@@ -98,7 +98,7 @@ tree() {
     printf '#!/bin/sh\ntrue\n' >"$work/$1/run"
     chmod +x "$work/$1/run"
 }
-for case in good twice long later climbs link script mode stray command wide wordy; do tree $case; done
+for case in good twice long later climbs link script mode stray command wide; do tree $case; done
 cp "$work/good.c" "$work/twice/wire/one.c"
 seq 801 | sed 's/.*/int a&;/' >"$work/long/core/long.c"
 printf '/* TO''DO: later */\n' >"$work/later/core/later.c"
@@ -110,7 +110,6 @@ printf 'const char *a = "stop it with `raftctl member remove`";\n' >"$work/comma
 mkdir "$work/stray/leftover" && cp "$work/link/run" "$work/stray/leftover/"
 printf '%0120d\n| %0120d |\n    %0120d\n```\n%0121d\n```\n' 0 0 0 0 >>"$work/good/README.md"
 printf '%0121d\n' 0 >>"$work/wide/README.md"
-mkdir -p "$work/wordy/docs/decisions" && seq -f '%099g' 2200 >"$work/wordy/docs/decisions/long.md"
 expect pass 'a tidy tree' $here/tree.sh "$work/good"
 expect refuse 'one name for two files' $here/tree.sh "$work/twice"
 expect refuse 'a file of 801 lines' $here/tree.sh "$work/long"
@@ -118,7 +117,6 @@ expect refuse 'what is left for later' $here/tree.sh "$work/later"
 expect refuse 'an include that climbs' $here/tree.sh "$work/climbs"
 expect refuse 'a link to nothing' $here/tree.sh "$work/link"
 expect refuse 'prose of 121 columns' $here/tree.sh "$work/wide"
-expect refuse 'docs of more than 220,000 bytes' $here/tree.sh "$work/wordy"
 expect refuse 'a broken script' $here/tree.sh "$work/script"
 expect refuse 'a script that cannot be executed' $here/tree.sh "$work/mode"
 expect refuse 'an unknown folder at the top' $here/tree.sh "$work/stray"

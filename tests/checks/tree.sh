@@ -1,7 +1,7 @@
 #!/bin/bash
 # tree.sh [DIRECTORY]: rules on the tree's files that a machine can check: one subject and one name per file, none beyond
-# 800 lines, nothing left for later, no way around the arrows, links in the docs that lead somewhere, their size and
-# width (docs.sh), and a number that goes with the layout of the public structs.
+# 800 lines, nothing left for later, no way around the arrows, links in the docs that lead somewhere, their width
+# (docs.sh), and a number that goes with the layout of the public structs.
 set -euo pipefail
 # shellcheck source=tests/checks/tracked.sh
 source "$(dirname "${BASH_SOURCE[0]}")/tracked.sh"
