@@ -15,10 +15,11 @@ set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT 300
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
-    foreach(name bank members disks tool scripts processes pager cards)
+    foreach(name bank members disks tool scripts processes pager cards readme)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
                  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
         set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT 400
                              ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
     endforeach()
+    set_tests_properties(sqlite/readme PROPERTIES LABELS unit) # short enough for the usual kinds
 endif()
