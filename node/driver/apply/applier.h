@@ -11,12 +11,14 @@
 
 /* How fast the state machine applies (applier_backpressure.c). */
 struct apply_backpressure {
-    dgraft_index from;    /* applied when the watch began */
-    dgraft_index to;      /* committed at that time */
-    dgraft_time_ns at_ns; /* that time */
-    bool lags;
-    dgraft_index taken;        /* applied when new entries were taken last, while it lagged */
-    dgraft_time_ns take_at_ns; /* the earliest time for the next ones */
+    dgraft_index from;         /* applied when the watch began */
+    dgraft_index to;           /* committed at that time */
+    dgraft_time_ns at_ns;      /* that time */
+    dgraft_time_ns cost_ns;    /* of an entry in the watch before; 0: the machine kept up */
+    dgraft_index limit;        /* while it lags, later entries are taken only if they are committed */
+    dgraft_index step_from;    /* the next limit counts from here */
+    dgraft_index step_applied; /* applied when the limit was set */
+    dgraft_time_ns step_at_ns; /* the earliest time for the next limit */
     dgraft_time_ns log_at_ns;
 };
 

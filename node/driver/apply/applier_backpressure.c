@@ -1,50 +1,88 @@
-/* Backpressure by a follower whose state machine is slow. If the machine needs more than LAG_NS for what is committed,
- * the follower takes new entries only as fast as it applies them, and treats the others as lost. If a majority needs
- * it, the leader commits no faster than that, and no successor begins with a backlog of minutes. Entries that are
- * committed without this node are always taken: their copies are worth more than the time. Nor does
- * a machine count as slow while it saves, loads or rebuilds its state: that pause ends by itself. */
+/* Backpressure by a follower whose state machine is slow. The follower takes the entries that the machine can apply
+ * within LAG_NS, and treats further ones as lost. If a majority needs it, the leader commits no faster than it applies,
+ * and no successor begins with a backlog of minutes. A backlog can still be longer: the machine has become slower, or
+ * the follower was not needed. Its log then grows half as fast as it applies, so commands go on while it catches up.
+ *
+ * Entries that are committed without this node are always taken: their copies are worth more than the time. But they
+ * count as growth, or two slow followers would take turns, and the leader would commit at the sum of their speeds. A
+ * machine does not count as slow while it saves, loads or rebuilds its state: that pause ends by itself. */
 #include "applier.h"
 
 /* How long the machine may need for its backlog. */
 #define LAG_NS UINT64_C(1000000000)
 
-/* How long its speed is watched at least; also the time between two appends with new entries while it lags. */
+/* How long its speed is watched at least; also the time between two steps by which the log grows while it lags. */
 #define WATCH_NS UINT64_C(50000000)
 
 #define LOG_EVERY_NS UINT64_C(10000000000)
 
-static void begin_watch(struct applier *applier)
+static void begin_watch(struct applier *applier, dgraft_time_ns cost_ns)
 {
     struct apply_backpressure *backpressure = &applier->backpressure;
     backpressure->from = applier->applied;
     backpressure->to = applier->to;
     backpressure->at_ns = applier->base->now_ns;
+    backpressure->cost_ns = cost_ns;
 }
 
-/* Finds out whether the machine needs too long. */
-static bool lags(struct applier *applier)
+/* Returns how long the machine needs for an entry at least; 0 if it keeps up. A watch that has not ended counts, too,
+ * as if the call under way were about to return: a quick leader commits thousands of entries within WATCH_NS. */
+static dgraft_time_ns watch_cost_ns(struct applier *applier)
 {
-    struct apply_backpressure *backpressure = &applier->backpressure;
+    const struct apply_backpressure *backpressure = &applier->backpressure;
+    if (applier->applied >= backpressure->to || applier->in_snapshot_call || dgraft_applier_rebuilds(applier)) {
+        begin_watch(applier, 0);
+        return 0;
+    }
     const dgraft_time_ns took_ns = applier->base->now_ns - backpressure->at_ns;
     const uint64_t done = applier->applied - backpressure->from;
-    if (applier->applied >= backpressure->to) {
-        backpressure->lags = false;
-        begin_watch(applier);
-    } else if (took_ns >= LAG_NS || (took_ns >= WATCH_NS && done > 0)) {
-        const uint64_t waiting = applier->to - applier->applied;
-        backpressure->lags = done == 0 || waiting > LAG_NS / (took_ns / done + 1);
-        begin_watch(applier);
+    const dgraft_time_ns cost_ns = took_ns / (done > applier->batch_max ? done : applier->batch_max);
+    if (took_ns >= WATCH_NS && done > 0) {
+        begin_watch(applier, cost_ns);
     }
-    return backpressure->lags;
+    return cost_ns > backpressure->cost_ns ? cost_ns : backpressure->cost_ns;
+}
+
+/* Lets the log end at `limit`, and measures the next step from there, or from its end if it is longer already. */
+static void set_limit(struct applier *applier, dgraft_index limit)
+{
+    struct apply_backpressure *backpressure = &applier->backpressure;
+    const dgraft_index last = applier->log->cache.end - 1;
+    backpressure->limit = limit;
+    backpressure->step_from = limit > last ? limit : last;
+    backpressure->step_applied = applier->applied;
+    backpressure->step_at_ns = applier->base->now_ns + WATCH_NS;
+}
+
+/* Raises the limit to `in_reach`, or by half of what was applied if that is more. A machine that has applied nothing
+ * for LAG_NS gets one entry a step: it slows the others down, but does not stop them. */
+static void raise_limit(struct applier *applier, dgraft_index in_reach)
+{
+    const struct apply_backpressure *backpressure = &applier->backpressure;
+    const dgraft_time_ns now_ns = applier->base->now_ns;
+    const bool stands_still = now_ns - backpressure->at_ns >= LAG_NS;
+    const dgraft_index stepped =
+        backpressure->step_from + (stands_still ? 1 : (applier->applied - backpressure->step_applied) / 2);
+    const dgraft_index limit = in_reach > stepped ? in_reach : stepped;
+    if (limit > backpressure->step_from && now_ns >= backpressure->step_at_ns) {
+        set_limit(applier, limit);
+    }
 }
 
 uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dgraft_append *append)
 {
     const struct base *base = applier->base;
     struct apply_backpressure *backpressure = &applier->backpressure;
-    const bool committed = append->prev.index + append->count <= append->commit;
-    if (committed || append->membership_count > 0 || applier->in_snapshot_call || dgraft_applier_rebuilds(applier) ||
-        !lags(applier)) {
+    const dgraft_time_ns cost_ns = watch_cost_ns(applier);
+    const dgraft_index in_reach = cost_ns != 0 ? applier->applied + LAG_NS / cost_ns : UINT64_MAX;
+    if (append->prev.index + append->count <= in_reach) {
+        set_limit(applier, 0);
+        return append->count;
+    }
+    raise_limit(applier, in_reach);
+    const dgraft_index last = backpressure->limit > append->commit ? backpressure->limit : append->commit;
+    const uint64_t room = last > append->prev.index ? last - append->prev.index : 0;
+    if (room >= append->count || append->membership_count > 0) {
         return append->count;
     }
     if (base->now_ns >= backpressure->log_at_ns) {
@@ -54,12 +92,5 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
             "the state machine has %llu entries to apply: this node takes new ones only as fast as it applies",
             (unsigned long long)(applier->to - applier->applied));
     }
-    if (base->now_ns < backpressure->take_at_ns) {
-        return 0;
-    }
-    /* At least one: a machine that stands still slows the others down, but does not stop them. */
-    const uint64_t room = applier->applied > backpressure->taken ? applier->applied - backpressure->taken : 1;
-    backpressure->taken = applier->applied;
-    backpressure->take_at_ns = base->now_ns + WATCH_NS;
-    return room < append->count ? (uint32_t)room : append->count;
+    return (uint32_t)room;
 }

@@ -242,7 +242,8 @@ void rig_run(struct rig_cluster *cluster, uint64_t ms)
         cluster->now_ns += RIG_MS;
         for (dgraft_node_id id = 1; id <= cluster->count; id++) {
             struct rig_node *node = &cluster->nodes[id];
-            if (node->driver != NULL && (node->crash_at == 0 || node->steps < node->crash_at)) {
+            if (node->driver != NULL && (node->crash_at == 0 || node->steps < node->crash_at) &&
+                cluster->now_ns >= node->busy_until_ns) {
                 dgraft_driver_turn(node->driver, cluster->now_ns, cluster->now_ns);
                 (void)work(node);
                 if (cluster->now_ns / RIG_MS % 1000 == 0 && dgraft_driver_lacks_room(node->driver)) {

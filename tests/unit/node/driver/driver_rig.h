@@ -37,6 +37,7 @@ struct rig_node {
     bool stalls;                          /* its log's writes do not end */
     bool files_stall;                     /* its work on other files does not begin */
     uint64_t crash_at;                    /* stops for good before this step; 0: never */
+    dgraft_time_ns busy_until_ns;         /* it has no turn before this time */
 };
 
 struct rig_cluster {

@@ -1,0 +1,212 @@
+/* Followers whose state machines are slower than the leader's, under a load that never lets up. */
+#include "driver_rig.h"
+
+#include <criterion/criterion.h>
+
+enum { UNDER_WAY = 64, LAG_MS = 1000 };
+
+static struct rig_cluster cluster;
+static dgraft_node_id leader;
+static dgraft_term term;
+static uint64_t command_ms[RIG_NODES + 1]; /* how long each node's machine takes for a command */
+static bool turns_beside;                  /* a node has brief turns meanwhile; only one may then be slow */
+static void (*meanwhile)(void);            /* what the first follower's machine does instead; NULL: nothing */
+static bool stopping;
+static uint64_t answered;
+static uint64_t backlog_max[RIG_NODES + 1];
+
+static dgraft_node_id follower(uint32_t which)
+{
+    return (leader + which) % RIG_NODES + 1;
+}
+
+static uint64_t backlog(dgraft_node_id id)
+{
+    return cluster.nodes[leader].driver->base.commit - cluster.nodes[id].driver->applier.applied;
+}
+
+static void run_ms(uint64_t ms)
+{
+    for (const dgraft_time_ns until_ns = cluster.now_ns + ms * RIG_MS; cluster.now_ns < until_ns && !stopping;) {
+        rig_run(&cluster, 1);
+        for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+            backlog_max[id] = backlog(id) > backlog_max[id] ? backlog(id) : backlog_max[id];
+        }
+    }
+}
+
+static dgraft_time_ns read_clock(void *context)
+{
+    const struct rig_node *node = context;
+    return node->busy_until_ns > cluster.now_ns ? node->busy_until_ns : cluster.now_ns;
+}
+
+static void apply(void *context, const struct dgraft_applied *entries, size_t count)
+{
+    struct rig_node *node = context;
+    (void)entries;
+    if (meanwhile != NULL && node->id == follower(0)) {
+        meanwhile();
+    } else if (turns_beside) {
+        run_ms(count * command_ms[node->id]);
+    } else {
+        node->busy_until_ns = read_clock(node) + count * command_ms[node->id] * RIG_MS;
+    }
+}
+
+static void propose(void *context, const struct dgraft_proposal_answer *answer)
+{
+    static const struct iovec piece = {.iov_base = "command", .iov_len = 8};
+    struct dgraft_proposal *proposal = context;
+    if (stopping) {
+        return;
+    }
+    cr_assert(answer == NULL || answer->fate == DGRAFT_PROPOSAL_COMMITTED);
+    answered += answer != NULL;
+    *proposal = (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .context = proposal, .answered = propose};
+    cr_assert_eq(dgraft_driver_propose(cluster.nodes[leader].driver, proposal), DGRAFT_OK);
+}
+
+static void begin(uint64_t first_ms, uint64_t second_ms)
+{
+    static struct dgraft_proposal proposals[UNDER_WAY];
+    rig_open(&cluster, RIG_NODES, 0, 0, 1000);
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        struct rig_node *node = &cluster.nodes[id];
+        node->options.machine = (struct dgraft_state_machine){.context = node, .apply = apply};
+        node->options.clock = read_clock;
+        node->options.clock_context = node;
+        node->options.storage.segment_bytes = 262144;
+    }
+    rig_start_all(&cluster);
+    leader = rig_lead(&cluster);
+    rig_run(&cluster, 200);
+    term = rig_status(&cluster, leader).core.term;
+    command_ms[follower(0)] = first_ms;
+    command_ms[follower(1)] = second_ms;
+    for (int i = 0; i < UNDER_WAY; i++) {
+        propose(&proposals[i], NULL);
+    }
+}
+
+static void pass(void *context)
+{
+    (void)context;
+}
+
+/* Makes the first follower slow and the only one, and lets it receive while it applies, as a node with threads does. */
+static void begin_with_brief_turns(uint64_t ms)
+{
+    begin(ms, 0);
+    cluster.cut = dgraft_node_set_of(follower(1));
+    turns_beside = true;
+    dgraft_driver_let_in(cluster.nodes[follower(0)].driver, &(struct driver_threads){.leave = pass, .reenter = pass});
+}
+
+static void end(void)
+{
+    const struct dgraft_core_status core = rig_status(&cluster, leader).core;
+    cr_assert(core.role == DGRAFT_ROLE_LEADER && core.term == term, "it cost the leadership");
+    stopping = true;
+    dgraft_driver_let_in(cluster.nodes[follower(0)].driver, &(struct driver_threads){0});
+    rig_close(&cluster);
+}
+
+static void assert_backlog_stayed_short(dgraft_node_id id)
+{
+    cr_assert_leq(backlog_max[id], LAG_MS * 5 / 4 / command_ms[id], "node %u: %llu", id,
+                  (unsigned long long)backlog_max[id]);
+}
+
+static uint64_t answered_within(uint64_t ms)
+{
+    const uint64_t before = answered;
+    run_ms(ms);
+    return answered - before;
+}
+
+Test(backpressure, two_slow_followers_do_not_add_their_speeds)
+{
+    begin(1, 1);
+    cr_assert_geq(answered_within(10000), 10000u, "their machines are kept busy");
+    assert_backlog_stayed_short(follower(0));
+    assert_backlog_stayed_short(follower(1));
+    command_ms[follower(0)] = 6; /* what was a backlog of one second is now one of six */
+    command_ms[follower(1)] = 7;
+    static struct dgraft_proposal more[1200];
+    for (size_t i = 0; i < sizeof more / sizeof *more; i++) { /* appends keep coming while nothing is committed */
+        propose(&more[i], NULL);
+        run_ms(10);
+    }
+    backlog_max[follower(0)] = 0;
+    run_ms(2000);
+    assert_backlog_stayed_short(follower(0));
+    end();
+}
+
+Test(backpressure, the_quicker_follower_sets_the_pace)
+{
+    begin(2, 20);
+    cr_assert_geq(answered_within(10000), 5000u);
+    assert_backlog_stayed_short(follower(0));
+    cr_assert_leq(rig_status(&cluster, leader).core.commit - rig_status(&cluster, follower(1)).core.last.index,
+                  UINT64_C(4) * UNDER_WAY, "the other one stores what is committed");
+    end();
+}
+
+Test(backpressure, one_slow_follower_delays_nothing)
+{
+    begin(0, 0);
+    run_ms(200);
+    const uint64_t usual = answered_within(500);
+    command_ms[follower(0)] = 1;
+    cr_assert_geq(answered_within(500), usual * 9 / 10);
+    end();
+}
+
+/* The first call must last for some rounds before it shows that the machine is slow, but not for a whole watch. */
+Test(backpressure, a_quick_leader_gets_only_a_short_head_start)
+{
+    begin_with_brief_turns(20);
+    cr_assert_geq(answered_within(10000), 500u);
+    cr_assert_leq(backlog_max[follower(0)], UINT64_C(4) * UNDER_WAY);
+    backlog_max[follower(0)] = 0;
+    run_ms(5000);
+    assert_backlog_stayed_short(follower(0));
+    end();
+}
+
+Test(backpressure, a_long_backlog_shrinks_while_commands_go_on)
+{
+    begin(2, 0);
+    while (backlog(follower(0)) < 3000) {
+        run_ms(1);
+    }
+    cluster.cut = dgraft_node_set_of(follower(1));
+    for (int second = 0; second < 10; second++) {
+        cr_assert_geq(answered_within(1000), 150u, "second %d", second);
+    }
+    backlog_max[follower(0)] = 0;
+    run_ms(2000);
+    assert_backlog_stayed_short(follower(0));
+    end();
+}
+
+static uint64_t answered_during_hang;
+
+static void hang(void)
+{
+    meanwhile = NULL;
+    run_ms(2000);
+    answered_during_hang = answered_within(2000);
+}
+
+Test(backpressure, a_machine_that_hangs_slows_the_leader_but_does_not_stop_it)
+{
+    begin_with_brief_turns(0);
+    meanwhile = hang;
+    run_ms(100);
+    cr_assert(answered_during_hang >= 10 && answered_during_hang <= 40, "%llu",
+              (unsigned long long)answered_during_hang);
+    end();
+}
