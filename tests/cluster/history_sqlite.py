@@ -6,12 +6,14 @@ import pathlib
 import random
 import signal
 import sqlite3
+import time
 
 MEMBERS = 1, 2, 3
 KILLS = 'kill-in-commit', 'kill-after-commit', 'kill-in-save'
 LOSSES = 'lose-in-apply', 'lose-in-commit', 'lose-in-save', 'lose-in-look', 'lose-in-thread'
 REQUIRED = *KILLS, *LOSSES, 'kill-in-load', 'loaded', 'kept-reply'  # kinds of lines in the history
 TAIL_ENTRIES = 1024  # that a log keeps before its snapshot
+HEARD_SECONDS = 0.3  # the election timeout: a leader keeps more entries for a member that it heard within that time
 
 
 def others(member):
@@ -68,6 +70,7 @@ def leave_behind(cluster, absent):
     """Waits until the others have deleted entries that a stopped member lacks, so that it needs a snapshot."""
     present = others(absent)
     goal = newest_index(cluster, cluster.progress(present)) + TAIL_ENTRIES + 200
+    time.sleep(HEARD_SECONDS)
     for member in present:
         cluster.wait_until(lambda: newest_index(cluster, member) > goal, 'the log grows')
         inflict(cluster, member, 'save-now')

@@ -5,6 +5,7 @@
     restore  a restored cluster has the old fencing numbers, and gives out higher ones than any before
     check    what dgraft_replica_check reports for the program, and for each bug
     bugs     what a cluster of three reports for each bug, and how soon"""
+import json
 import os
 import re
 import shutil
@@ -13,7 +14,7 @@ import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
-from typing import Callable
+from typing import Any, Callable
 
 MEMBERS = 1, 2, 3
 PATIENCE_SECONDS = 60
@@ -106,6 +107,19 @@ class Cluster:
 
     def catch_up(self, member: int) -> None:
         self.until_says(member, "nothing", "^unknown command$")
+
+    def status(self, member: int) -> dict[str, Any]:
+        address = self.members.split(",")[member - 1].partition("=")[2]
+
+        def has_answered() -> bool:
+            done = subprocess.run([sys.argv[3], "status", "--json", "--servers", address], stdout=subprocess.PIPE)
+            found.extend(server["status"] for server in json.loads(done.stdout)["servers"]
+                         if server["status"] and server["status"]["node"] == member)
+            return bool(found)
+
+        found: list[dict[str, Any]] = []
+        until(f"member {member} tells its status", has_answered)
+        return found[0]
 
 
 def test_upgrade(program: str) -> None:
@@ -204,6 +218,20 @@ def test_check(program: str) -> None:
         print(f"{bug}: {check(f'{program}_{bug}', pattern)} ({time.monotonic() - began:.2f} s)")
 
 
+def leave_behind(cluster: Cluster, door: int) -> None:
+    """Releases the lock, and makes members 1 and 2 drop entries that member 3 lacks, so that it needs a snapshot."""
+    expect(cluster.ask(1, f"release door {door}"), "^ok$")
+    lacked = cluster.status(1)["applied"]
+    for _ in range(TAIL_ENTRIES + 50):
+        cluster.ask(1, "nothing")
+    for member in 1, 2:
+        cluster.catch_up(member)
+        expect(cluster.ask(member, "save"), "^ok$")
+    for member in 1, 2:  # a leader keeps them until member 3 has been silent for an election timeout
+        until(f"member {member} drops entry {lacked}",
+              lambda: cluster.status(member)["snapshots"]["compacted"] >= lacked)
+
+
 def provoke(cluster: Cluster, bug: str) -> None:
     """Does what shows the bug. Where only one member is affected, it is member 3."""
     door = cluster.acquire(1, "door")
@@ -213,11 +241,8 @@ def provoke(cluster: Cluster, bug: str) -> None:
         cluster.catch_up(3)
         expect(cluster.ask(3, "save"), "^ok$")
         assert cluster.stop(3) == 0
-        for _ in range(TAIL_ENTRIES + 50 if bug == "load" else 0):
-            cluster.ask(1, f"release door {door}")
-        for member in (1, 2) if bug == "load" else ():
-            cluster.catch_up(member)
-            expect(cluster.ask(member, "save"), "^ok$")
+        if bug == "load":
+            leave_behind(cluster, door)
         cluster.start(3)
 
 
