@@ -9,5 +9,6 @@ add_test(NAME sim/seeds COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/replay_seeds" $<TAR
                                 "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
 set_tests_properties(sim/slice sim/icmp sim/forward sim/programs sim/seeds PROPERTIES LABELS sim TIMEOUT 300
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+set_tests_properties(sim/seeds PROPERTIES LABELS searches)
 
 dgraft_long_tests(30 sim/seeds)

@@ -3,10 +3,11 @@
 #   FOLDER name      a subfolder instead of the current folder; it is also a label
 #   FILES file...    only these: they replace functions that the folder's other tests need
 #   CASES file...    the sanitizers see fewer of their cases (EVERY), so they have to run without them as well
+#   SEARCHES file... long searches, which belong to that slower kind of tests/run
 #   SPLIT file word  the file's tests whose names begin with the word run apart, as the cases unit/FILE_WORD
 #   SOURCES, LINKS, INCLUDES, DEFINES: what the program needs besides
 function(dgraft_test_program name)
-    cmake_parse_arguments(TEST "" "FOLDER" "FILES;CASES;SPLIT;SOURCES;LINKS;INCLUDES;DEFINES" ${ARGN})
+    cmake_parse_arguments(TEST "" "FOLDER" "FILES;CASES;SEARCHES;SPLIT;SOURCES;LINKS;INCLUDES;DEFINES" ${ARGN})
     set(program test_${name})
     get_filename_component(folder "./${TEST_FOLDER}" ABSOLUTE)
     if(TEST_FILES)
@@ -36,6 +37,9 @@ function(dgraft_test_program name)
         elseif(file IN_LIST TEST_CASES)
             dgraft_test_entry(unit/${file} "${labels};cases" 600 ${run} --timeout 300)
             list(REMOVE_ITEM TEST_CASES ${file})
+        elseif(file IN_LIST TEST_SEARCHES)
+            dgraft_test_entry(unit/${file} "${labels};searches" 600 ${run} --timeout 300)
+            list(REMOVE_ITEM TEST_SEARCHES ${file})
         elseif(file STREQUAL "${split_file}")
             dgraft_test_entry(unit/${file} "${labels}" 600 ${run} --timeout 300 --filter "*/!(${word}*)")
             dgraft_test_entry(unit/${file}_${word} "${labels};cases" 240 ${run} --timeout 200 --filter "*/${word}*")
@@ -48,8 +52,8 @@ function(dgraft_test_program name)
             set_property(SOURCE "${path}" APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Debug>:-O0>)
         endif()
     endforeach()
-    if(TEST_CASES)
-        message(FATAL_ERROR "${program} has no file for the CASES ${TEST_CASES}")
+    if(TEST_CASES OR TEST_SEARCHES)
+        message(FATAL_ERROR "${program} has no file for ${TEST_CASES} ${TEST_SEARCHES}")
     endif()
 endfunction()
 

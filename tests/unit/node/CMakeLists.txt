@@ -21,7 +21,7 @@ dgraft_test_program(flight FOLDER flight CASES flight_damage SOURCES flight/flig
 dgraft_test_program(directory FOLDER directory LINKS dgraft::node)
 target_compile_definitions(test_directory PRIVATE STORED="${CMAKE_CURRENT_SOURCE_DIR}/directory/stored")
 dgraft_test_program(driver FOLDER driver CASES placements LINKS driver_rig INCLUDES ${DGRAFT_CORE_FOLDERS})
-dgraft_test_program(restore FOLDER restore LINKS dgraft::node)
+dgraft_test_program(restore FOLDER restore SEARCHES stored_model LINKS dgraft::node)
 dgraft_test_program(admin FOLDER admin LINKS dgraft::node PkgConfig::JANSSON)
 dgraft_test_program(client FOLDER client SOURCES client/client_world.c client/fake_servers.c LINKS dgraft::node)
 dgraft_test_program(runtime FOLDER runtime LINKS dgraft::node)

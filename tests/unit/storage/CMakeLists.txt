@@ -6,8 +6,9 @@ target_link_libraries(storage_rig PUBLIC dgraft::storage)
 
 dgraft_test_program(log_memory FILES log_memory LINKS dgraft::storage)
 target_link_options(test_log_memory PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free,--wrap=strdup)
-dgraft_test_program(storage CASES storage_damage storage_states SOURCES storage_history.c storage_operations.c
-                    LINKS storage_rig PkgConfig::XXHASH INCLUDES ${DGRAFT_STORAGE_FOLDERS}
+dgraft_test_program(storage CASES storage_damage storage_states SEARCHES storage_crash storage_failures
+                    SOURCES storage_history.c storage_operations.c LINKS storage_rig PkgConfig::XXHASH
+                    INCLUDES ${DGRAFT_STORAGE_FOLDERS}
                     DEFINES DGRAFT_LOG_FORMAT_PAGE="${PROJECT_SOURCE_DIR}/docs/log-format.md")
 
 # For docs/performance.md: a log of any size.
