@@ -8,7 +8,7 @@ dgraft_compile_options(relay_check)
 target_compile_definitions(relay_check PRIVATE _GNU_SOURCE)
 target_include_directories(relay_check PRIVATE ${PROJECT_SOURCE_DIR}/tests/threads)
 add_test(NAME cluster/relay COMMAND relay_check $<TARGET_FILE:dgraft_relay>)
-set_tests_properties(cluster/relay PROPERTIES LABELS cluster TIMEOUT 60
+set_tests_properties(cluster/relay PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # Datagrams follow what the links between carry.
@@ -18,7 +18,7 @@ target_compile_definitions(narrow_ways PRIVATE _GNU_SOURCE)
 target_include_directories(narrow_ways PRIVATE ${PROJECT_SOURCE_DIR}/tests/threads)
 target_link_libraries(narrow_ways PRIVATE dgraft::wire)
 add_test(NAME cluster/narrow_ways COMMAND narrow_ways)
-set_tests_properties(cluster/narrow_ways PROPERTIES LABELS cluster TIMEOUT 120 SKIP_RETURN_CODE 77
+set_tests_properties(cluster/narrow_ways PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 add_executable(large_command large_command.c)
@@ -32,18 +32,18 @@ add_executable(key_history_check key_history_check.c key_history.c)
 dgraft_compile_options(key_history_check)
 target_include_directories(key_history_check PRIVATE ${PROJECT_SOURCE_DIR}/tests/threads)
 add_test(NAME cluster/key_history COMMAND key_history_check)
-set_tests_properties(cluster/key_history PROPERTIES LABELS cluster TIMEOUT 300
+set_tests_properties(cluster/key_history PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 add_executable(cluster_history cluster_history.c key_history.c)
 dgraft_compile_options(cluster_history)
 target_include_directories(cluster_history PRIVATE ${PROJECT_SOURCE_DIR}/tests/threads)
 add_test(NAME cluster/stale_get COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/stale_get.txt)
-set_tests_properties(cluster/stale_get PROPERTIES LABELS cluster TIMEOUT 60
+set_tests_properties(cluster/stale_get PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 4000 to 5000 us  <- cannot be\n$"
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 add_test(NAME cluster/late_put COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/late_put.txt)
-set_tests_properties(cluster/late_put PROPERTIES LABELS cluster TIMEOUT 60
+set_tests_properties(cluster/late_put PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 5000 to 6000 us  <- cannot be\n$"
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
@@ -61,7 +61,7 @@ target_include_directories(elections PRIVATE ${PROJECT_SOURCE_DIR}/tests/threads
 target_link_libraries(elections PRIVATE dgraft::node temp_directory)
 if(DGRAFT_BUS)
     add_test(NAME cluster/elections COMMAND elections 2 1 WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-    set_tests_properties(cluster/elections PROPERTIES LABELS cluster TIMEOUT 100
+    set_tests_properties(cluster/elections PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endif()
 
@@ -76,7 +76,7 @@ endforeach()
 set(replica_history ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_member>)
 add_test(NAME cluster/replica_history COMMAND ${replica_history})
 add_test(NAME cluster/replica_history_lossy COMMAND ${replica_history} --relay $<TARGET_FILE:dgraft_relay> --key)
-set_tests_properties(cluster/replica_history cluster/replica_history_lossy PROPERTIES LABELS cluster TIMEOUT 300
+set_tests_properties(cluster/replica_history cluster/replica_history_lossy PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # The same with a state in SQLite. sqlite_member belongs to sqlite_figures.py. A build for another processor lacks SQLite.
@@ -94,7 +94,7 @@ if(NOT CMAKE_CROSSCOMPILING)
     endforeach()
     add_test(NAME cluster/replica_history_sqlite
              COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_sqlite> --sqlite)
-    set_tests_properties(cluster/replica_history_sqlite PROPERTIES LABELS cluster TIMEOUT 300
+    set_tests_properties(cluster/replica_history_sqlite PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endif()
 
@@ -102,7 +102,7 @@ endif()
 add_executable(drill_counter ${PROJECT_SOURCE_DIR}/docs/examples/counter.c)
 target_link_libraries(drill_counter PRIVATE dgraft::node)
 add_test(NAME cluster/drill COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/drill $<TARGET_FILE:drill_counter> $<TARGET_FILE:raftctl>)
-set_tests_properties(cluster/drill PROPERTIES LABELS cluster TIMEOUT 300
+set_tests_properties(cluster/drill PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # The example of locks, and copies of it with one bug each.
@@ -120,7 +120,7 @@ endforeach()
 foreach(part upgrade restore check bugs)
     add_test(NAME cluster/locks_${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/locks.py ${part} $<TARGET_FILE:locks>
              $<TARGET_FILE:raftctl>)
-    set_tests_properties(cluster/locks_${part} PROPERTIES LABELS cluster TIMEOUT 300
+    set_tests_properties(cluster/locks_${part} PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endforeach()
 

@@ -12,9 +12,9 @@ foreach(transcript ${transcripts})
     get_filename_component(name "${transcript}" NAME)
     string(REGEX REPLACE "[.]txt$" "" name "${name}")
     add_test(NAME script/${name} COMMAND dgraft_script "${transcript}")
-    set_tests_properties(script/${name} PROPERTIES LABELS script TIMEOUT 60
+    set_tests_properties(script/${name} PROPERTIES LABELS script TIMEOUT ${DGRAFT_HANG_SECONDS}
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endforeach()
 add_test(NAME script/table COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/table")
 add_test(NAME script/refuses COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/refuses" $<TARGET_FILE:dgraft_script>)
-set_tests_properties(script/table script/refuses PROPERTIES LABELS script TIMEOUT 60)
+set_tests_properties(script/table script/refuses PROPERTIES LABELS script TIMEOUT ${DGRAFT_HANG_SECONDS})

@@ -30,24 +30,24 @@ function(dgraft_test_program name)
     foreach(path IN LISTS paths)
         string(REGEX REPLACE ".*/test_(.+)\\.c$" "\\1" file "${path}")
         set_property(GLOBAL APPEND_STRING PROPERTY DGRAFT_TEST_PROGRAMS "${file} $<TARGET_FILE:${program}>\n")
-        set(run ${program} --file test_${file}.c --verbose)
+        set(run ${program} --file test_${file}.c --verbose --timeout ${DGRAFT_HANG_SECONDS})
         set(labels unit ${TEST_FOLDER})
         if(folder MATCHES "/tests/sim$")
-            dgraft_test_entry(sim/${file} sim 120 ${run} --timeout 100)
+            dgraft_test_entry(sim/${file} sim ${run})
         elseif(file IN_LIST TEST_CASES)
-            dgraft_test_entry(unit/${file} "${labels};cases" 600 ${run} --timeout 300)
+            dgraft_test_entry(unit/${file} "${labels};cases" ${run})
             list(REMOVE_ITEM TEST_CASES ${file})
         elseif(file IN_LIST TEST_SEARCHES)
-            dgraft_test_entry(unit/${file} "${labels};searches" 600 ${run} --timeout 300)
+            dgraft_test_entry(unit/${file} "${labels};searches" ${run})
             list(REMOVE_ITEM TEST_SEARCHES ${file})
         elseif(file STREQUAL "${split_file}")
-            dgraft_test_entry(unit/${file} "${labels}" 600 ${run} --timeout 300 --filter "*/!(${word}*)")
-            dgraft_test_entry(unit/${file}_${word} "${labels};cases" 240 ${run} --timeout 200 --filter "*/${word}*")
+            dgraft_test_entry(unit/${file} "${labels}" ${run} --filter "*/!(${word}*)")
+            dgraft_test_entry(unit/${file}_${word} "${labels};cases" ${run} --filter "*/${word}*")
             # Each reports the other's tests as disabled.
             set_tests_properties(unit/${file} unit/${file}_${word} PROPERTIES
                                  FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|: Test was skipped|Tested: 0 ")
         else()
-            dgraft_test_entry(unit/${file} "${labels}" 600 ${run} --timeout 300)
+            dgraft_test_entry(unit/${file} "${labels}" ${run})
             # Criterion's macros take twice as long to compile with optimization, and these tests spend their time elsewhere.
             set_property(SOURCE "${path}" APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Debug>:-O0>)
         endif()
@@ -57,9 +57,9 @@ function(dgraft_test_program name)
     endif()
 endfunction()
 
-function(dgraft_test_entry name labels timeout) # and the command
+function(dgraft_test_entry name labels) # and the command
     add_test(NAME ${name} COMMAND ${ARGN})
-    set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${timeout}
+    set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${DGRAFT_HANG_SECONDS}
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_CRITERION_WORDS}")
 endfunction()
 
