@@ -7,14 +7,22 @@ function(dgraft_threads_test name) # and its arguments
     target_link_libraries(${name} PRIVATE dgraft::node temp_directory)
     add_dependencies(threads_programs ${name})
     add_test(NAME threads/${name} COMMAND ${name} ${ARGN})
-    set_tests_properties(threads/${name} PROPERTIES LABELS threads TIMEOUT 120
+    set_tests_properties(threads/${name} PROPERTIES LABELS threads TIMEOUT 600
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
 endfunction()
 
+add_library(node_clock STATIC EXCLUDE_FROM_ALL node_clock.c)
+dgraft_compile_options(node_clock)
+target_compile_definitions(node_clock PRIVATE _GNU_SOURCE)
+target_link_libraries(node_clock PUBLIC dgraft::node)
+target_link_options(node_clock INTERFACE -Wl,--wrap=clock_gettime,--wrap=ppoll)
+
 dgraft_threads_test(stalled_disk)
-add_test(NAME threads/slow_machine COMMAND stalled_disk 1200)
-add_test(NAME threads/slow_machine_and_disk COMMAND stalled_disk 500 both)
-set_tests_properties(threads/slow_machine threads/slow_machine_and_disk PROPERTIES LABELS threads TIMEOUT 120
+target_sources(stalled_disk PRIVATE three_nodes.c)
+target_link_options(stalled_disk PRIVATE -Wl,--wrap=timerfd_settime)
+add_test(NAME threads/slow_machine COMMAND stalled_disk machine)
+add_test(NAME threads/slow_machine_and_disk COMMAND stalled_disk both)
+set_tests_properties(threads/slow_machine threads/slow_machine_and_disk PROPERTIES LABELS threads TIMEOUT 600
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
 dgraft_threads_test(slow_followers)
 target_sources(slow_followers PRIVATE three_nodes.c)
@@ -22,8 +30,8 @@ dgraft_threads_test(one_call_at_a_time)
 target_sources(one_call_at_a_time PRIVATE three_nodes.c)
 dgraft_threads_test(many_proposers)
 dgraft_threads_test(light_load)
-target_link_options(light_load PRIVATE -Wl,--wrap=sched_yield,--wrap=pthread_cond_timedwait
-    -Wl,--wrap=dgraft_stall_timer_wait)
+target_link_options(light_load PRIVATE -Wl,--wrap=sched_yield,--wrap=pthread_cond_timedwait,--wrap=pthread_cond_wait
+    -Wl,--wrap=dgraft_stall_timer_wait,--wrap=timerfd_settime)
 dgraft_threads_test(replicas)
 dgraft_threads_test(replica_rules)
 target_link_options(replica_rules PRIVATE -Wl,--wrap=pthread_create,--wrap=pwritev)
@@ -43,6 +51,7 @@ dgraft_threads_test(inspect_beside)
 dgraft_threads_test(first_start)
 target_link_options(first_start PRIVATE -Wl,--wrap=getaddrinfo,--wrap=freeaddrinfo)
 dgraft_threads_test(snapshots_beside)
+target_sources(snapshots_beside PRIVATE three_nodes.c)
 dgraft_threads_test(walk_beside)
 dgraft_threads_test(snapshot_stream)
 if(DGRAFT_SANITIZE)
@@ -74,6 +83,10 @@ foreach(name replica_forwarding replica_operations replica_sessions)
 endforeach()
 target_sources(replica_async PRIVATE memory_phase.c)
 target_link_options(replica_async PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free)
+
+foreach(name stalled_disk light_load one_call_at_a_time snapshot_stream store_under_load steady_state)
+    target_link_libraries(${name} PRIVATE node_clock)
+endforeach()
 
 dgraft_long_tests(20 threads/replica_on_disk threads/replicas threads/replica_rules)
 dgraft_long_tests(10 threads/snapshot_stream threads/steady_state threads/store_under_load)

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { THREADS = 80, ROUNDS = 8, PATIENCE_MS = 60000 }; /* more threads than a client has room for */
+enum { THREADS = 80, ROUNDS = 8 }; /* more threads than a client has room for */
 
 #define EXPECT(end, call) CHECK((call) == DGRAFT_KV_##end, "%s: %s", #call, why)
 
@@ -26,6 +26,20 @@ static struct dgraft_kv *kv;
 static atomic_uint numbers;
 static atomic_uint winners;
 
+static atomic_bool holds_apply;
+static atomic_bool in_apply;
+
+static void apply(void *store, const struct dgraft_applied *entries, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        while (holds_apply && memmem(entries[i].payload, entries[i].payload_bytes, "in vain", 7) != NULL) {
+            in_apply = true;
+            nap_ms(1);
+        }
+    }
+    kv_machine(store).apply(store, entries, count);
+}
+
 static void open_nodes(void)
 {
     three_nodes_format(&three, ".");
@@ -33,12 +47,13 @@ static void open_nodes(void)
         struct dgraft_why why;
         stores[i] = kv_new();
         services[i] = kv_service_new(&(struct kv_service_options){.kv = stores[i]});
-        const struct dgraft_node_options options = {.directory = three.directories[i],
-                                                    .machine = kv_machine(stores[i]),
-                                                    .requests = kv_service_handler(services[i]),
-                                                    .entry_bytes_max = KV_ENTRY_HEAD_BYTES + KV_KEY_HEAD_BYTES +
-                                                                       KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX,
-                                                    .admin = true};
+        struct dgraft_node_options options = {.directory = three.directories[i],
+                                              .machine = kv_machine(stores[i]),
+                                              .requests = kv_service_handler(services[i]),
+                                              .entry_bytes_max = KV_ENTRY_HEAD_BYTES + KV_KEY_HEAD_BYTES +
+                                                                 KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX,
+                                              .admin = true};
+        options.machine.apply = apply;
         CHECK(dgraft_node_open(&options, &three.nodes[i], &why) == DGRAFT_OK, "%s", why.text);
     }
     const struct dgraft_driver_status status = three_nodes_status(&three, three_nodes_leader(&three));
@@ -169,38 +184,42 @@ static void check_close_during_call(void)
 
 static void *put_in_vain(void *unknown)
 {
+    char why[DGRAFT_KV_WHY_BYTES] = "";
     numbers++;
-    const enum dgraft_kv_end end = dgraft_kv_put(kv, "a", 1, "b", 1, NULL);
-    CHECK(end == DGRAFT_KV_UNKNOWN || end == DGRAFT_KV_NOT_DONE, "it has ended with %d", end);
+    const enum dgraft_kv_end end = dgraft_kv_put(kv, "a", 1, "in vain", 7, why);
+    CHECK((end == DGRAFT_KV_UNKNOWN || end == DGRAFT_KV_NOT_DONE) && strstr(why, "stopped") != NULL, "%d: %s", end,
+          why);
     *(atomic_uint *)unknown += end == DGRAFT_KV_UNKNOWN ? 1 : 0;
     return NULL;
 }
 
-/* The nodes are closed. */
+/* The client is stopped when a put has arrived, which gets no answer. */
 static void check_stop(void)
 {
     pthread_t threads[THREADS];
     char why[DGRAFT_KV_WHY_BYTES] = "";
     atomic_uint unknown = 0;
-    struct dgraft_kv *hasty = dgraft_kv_open(servers, NULL, 20, why);
-    EXPECT(NOT_DONE, dgraft_kv_put(hasty, "a", 1, "b", 1, why)); /* it never had a session */
-    dgraft_kv_close(hasty);
+    holds_apply = true;
     numbers = 0;
     for (int i = 0; i < THREADS; i++) {
         CHECK(pthread_create(&threads[i], NULL, put_in_vain, &unknown) == 0, "no thread");
     }
-    while (numbers < THREADS) {
-        nap_ms(1);
-    }
-    nap_ms(100);
-    const dgraft_time_ns stopped_ns = dgraft_client_clock();
+    AWAIT(numbers == THREADS && in_apply);
     dgraft_kv_stop(kv);
     for (int i = 0; i < THREADS; i++) {
         (void)pthread_join(threads[i], NULL);
     }
-    CHECK(dgraft_client_clock() - stopped_ns < PATIENCE_MS * UINT64_C(1000000) / 2, "the calls went on");
+    holds_apply = false;
     CHECK(unknown > 0 && unknown < THREADS, "%u calls have sent their requests", unknown);
     EXPECT(NOT_DONE, dgraft_kv_get(kv, "a", 1, NULL, NULL, why));
+}
+
+static void check_without_nodes(void)
+{
+    char why[DGRAFT_KV_WHY_BYTES] = "";
+    struct dgraft_kv *hasty = dgraft_kv_open(servers, NULL, 20, why);
+    EXPECT(NOT_DONE, dgraft_kv_put(hasty, "a", 1, "b", 1, why)); /* it never had a session */
+    dgraft_kv_close(hasty);
 }
 
 int main(void)
@@ -214,8 +233,9 @@ int main(void)
     check_threads();
     check_fork();
     check_close_during_call();
-    three_nodes_close(&three);
     check_stop();
+    three_nodes_close(&three);
+    check_without_nodes();
     dgraft_kv_close(kv);
     for (int i = 0; i < NODES; i++) {
         kv_service_free(services[i]);

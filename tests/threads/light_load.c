@@ -1,7 +1,8 @@
 /* light_load: a node that gets a command every few milliseconds does not poll for the next one, and its other threads
- * sleep. The test counts calls and not time, so a busy machine does not disturb it. */
+ * sleep. The test counts calls, on a clock that it moves itself. The standby threads' timer runs in real time, so here it
+ * never expires: the test checks that the node has stopped it whenever it sleeps. */
+#include "node_clock.h"
 #include "own_address.h"
-#include "plain_check.h"
 #include "temp_directory.h"
 
 #include <dgraft/fs.h>
@@ -10,13 +11,14 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <time.h>
+#include <sys/timerfd.h>
 
-#define MS       INT64_C(1000000)
-#define COMMANDS 100u
+enum { COMMANDS = 100, PAUSE_MS = 20 };
 
 static atomic_uint yields; /* polling yields the processor in each round */
 static atomic_uint waits;  /* of the standby threads and the background thread */
+static atomic_uint timed_waits;
+static atomic_bool timer_runs;
 static sem_t was_answered;
 static enum dgraft_proposal_fate fate;
 
@@ -27,6 +29,10 @@ int __real_pthread_cond_timedwait(pthread_cond_t *wanted, pthread_mutex_t *lock,
 int __wrap_pthread_cond_timedwait(pthread_cond_t *wanted, pthread_mutex_t *lock, const struct timespec *until);
 void __real_dgraft_stall_timer_wait(const void *timer);
 void __wrap_dgraft_stall_timer_wait(const void *timer);
+int __real_pthread_cond_wait(pthread_cond_t *wanted, pthread_mutex_t *lock);
+int __wrap_pthread_cond_wait(pthread_cond_t *wanted, pthread_mutex_t *lock);
+int __real_timerfd_settime(int timer, int flags, const struct itimerspec *value, struct itimerspec *old);
+int __wrap_timerfd_settime(int timer, int flags, const struct itimerspec *value, struct itimerspec *old);
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */
 
 int __wrap_sched_yield(void)
@@ -37,8 +43,21 @@ int __wrap_sched_yield(void)
 
 int __wrap_pthread_cond_timedwait(pthread_cond_t *wanted, pthread_mutex_t *lock, const struct timespec *until)
 {
-    waits++;
+    timed_waits++;
     return __real_pthread_cond_timedwait(wanted, lock, until);
+}
+
+int __wrap_pthread_cond_wait(pthread_cond_t *wanted, pthread_mutex_t *lock)
+{
+    waits++;
+    return __real_pthread_cond_wait(wanted, lock);
+}
+
+int __wrap_timerfd_settime(int timer, int flags, const struct itimerspec *value, struct itimerspec *old)
+{
+    const bool ends_threads = value->it_interval.tv_nsec != 0;
+    timer_runs = value->it_value.tv_sec != 0 || value->it_value.tv_nsec != 0;
+    return ends_threads ? __real_timerfd_settime(timer, flags, value, old) : 0;
 }
 
 void __wrap_dgraft_stall_timer_wait(const void *timer)
@@ -68,11 +87,11 @@ static void answered(void *context, const struct dgraft_proposal_answer *answer)
 /* Proposes after a pause, until the node leads. */
 static void commit(struct dgraft_node *node)
 {
-    static const struct timespec pause = {.tv_nsec = 20 * MS};
     static struct iovec piece = {.iov_base = "x", .iov_len = 1};
     static struct dgraft_proposal proposal;
     do {
-        (void)nanosleep(&pause, NULL);
+        AWAIT(node_clock_sleepers() == 1 && !timer_runs);
+        node_clock_skip_ms(PAUSE_MS);
         proposal = (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .answered = answered};
         CHECK(dgraft_node_propose(node, &proposal) == DGRAFT_OK, "a proposal was refused");
         (void)sem_wait(&was_answered);
@@ -87,7 +106,8 @@ int main(void)
     struct dgraft_node *node = NULL;
     struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
     struct dgraft_fs fs = {.ops = &ops};
-    ops.sync = no_sync; /* a slow disk wakes a standby thread */
+    ops.sync = no_sync;
+    node_clock_stop();
     temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/node", base);
     const struct dgraft_node_options options = {
@@ -97,17 +117,16 @@ int main(void)
     CHECK(dgraft_node_open(&options, &node, &why) == DGRAFT_OK, "%s", why.text);
     commit(node);
     unsigned polled = 0;
-    unsigned woke = 0;
+    const unsigned waits_before = waits;
     for (unsigned i = 0; i < COMMANDS; i++) {
         const unsigned before = yields;
-        const unsigned waits_before = waits;
         commit(node);
-        woke += waits != waits_before ? 1 : 0;
         polled += yields != before ? 1 : 0;
     }
+    CHECK(polled < COMMANDS / 2, "it polled for %u of %u commands", polled, COMMANDS);
+    CHECK(waits - waits_before < COMMANDS / 4, "other threads woke %u times", waits - waits_before);
+    CHECK(timed_waits == 0, "another thread wakes by itself");
     dgraft_node_close(node);
     temp_directory_remove(base);
-    CHECK(polled < COMMANDS / 2, "it polled for %u of %u commands", polled, COMMANDS);
-    CHECK(woke < COMMANDS / 4, "another thread woke for %u of %u commands", woke, COMMANDS);
     return 0;
 }

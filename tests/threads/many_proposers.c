@@ -2,8 +2,8 @@
  * leader is closed under them and later all are. Everything that was taken is answered exactly once and released
  * exactly once, whatever the end; what is answered as committed is applied once, at one index, in one order.
  */
+#include "await.h"
 #include "own_address.h"
-#include "plain_check.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -11,7 +11,6 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define MS UINT64_C(1000000)
@@ -22,7 +21,7 @@ enum {
     WINDOW = 16,          /* of a thread: proposals and reads under way at once */
     PROPOSALS = 12000,    /* of a thread, at the most */
     PAYLOAD_LARGE = 3000, /* is not copied: read where it lies until it is released */
-    LOAD_MS = 800         /* before a leader is closed, and again before all are */
+    LOAD = 4000           /* commands to commit before a leader is closed, and again before all are */
 };
 
 /* One proposal and how often each of its callbacks came. */
@@ -67,14 +66,10 @@ static pthread_rwlock_t door[NODES] = {PTHREAD_RWLOCK_INITIALIZER, PTHREAD_RWLOC
 static struct machine machines[NODES];
 static struct worker workers[THREADS];
 static atomic_bool stopping;
+static atomic_uint allowed; /* how many proposals each thread may make in all */
+static atomic_uint commits;
 static char base[] = "many-proposers-XXXXXX";
 static char directories[NODES][64]; /* retained until close */
-
-static void nap_ms(uint64_t ms)
-{
-    struct timespec wait = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000 * MS)};
-    (void)nanosleep(&wait, NULL);
-}
 
 static void apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
@@ -104,6 +99,7 @@ static void on_answered(void *context, const struct dgraft_proposal_answer *answ
     memcpy(name, command->bytes, sizeof name);
     command->fate = answer->fate;
     command->index = answer->position.index;
+    atomic_fetch_add(&commits, answer->fate == DGRAFT_PROPOSAL_COMMITTED ? 1 : 0);
     atomic_fetch_add(&command->answered, 1);
     atomic_fetch_sub(&workers[name[0]].under_way, 1);
 }
@@ -169,7 +165,8 @@ static void *work(void *context)
         (void)pthread_rwlock_rdlock(&door[at]);
         /* Now and then one that does not lead is asked, too: it refuses. */
         for (bool once = worker->used % 64 == 0; nodes[at] != NULL && (once || leads(at)); once = false) {
-            if (atomic_load(&stopping) || worker->used == PROPOSALS || atomic_load(&worker->under_way) >= WINDOW) {
+            if (atomic_load(&stopping) || worker->used == atomic_load(&allowed) ||
+                atomic_load(&worker->under_way) >= WINDOW) {
                 break;
             }
             use(worker, at);
@@ -178,23 +175,6 @@ static void *work(void *context)
         nap_ms(1);
     }
     return NULL;
-}
-
-static void pick_addresses(char members[256])
-{
-    size_t used = 0;
-    struct dgraft_transport *sockets[NODES];
-    for (int i = 0; i < NODES; i++) {
-        char text[64];
-        char why[256] = "";
-        struct dgraft_udp_options options = {.listen = own_address()};
-        CHECK(dgraft_udp_open(&options, &sockets[i], why, sizeof why) == DGRAFT_OK, "%s", why);
-        sockets[i]->ops->local_address(sockets[i], text, sizeof text);
-        used += (size_t)snprintf(members + used, 256 - used, "%s%d=%s", i == 0 ? "" : ",", i + 1, text);
-    }
-    for (int i = 0; i < NODES; i++) {
-        sockets[i]->ops->close(sockets[i]);
-    }
 }
 
 static void flight_path(uint32_t node, char *path, size_t path_bytes)
@@ -223,7 +203,7 @@ static void start_nodes(void)
     char members[256];
     struct dgraft_why why = {.text = ""};
     temp_directory_make(base);
-    pick_addresses(members);
+    own_members(members);
     for (uint32_t i = 0; i < NODES; i++) {
         char *directory = directories[i];
         (void)snprintf(directory, sizeof directories[i], "%s/%u", base, i + 1);
@@ -241,18 +221,32 @@ static void start_nodes(void)
     }
 }
 
-static int wait_for_leader(void)
+static int find_leader(void)
 {
-    for (int tries = 0; tries < 4000; tries++) {
-        for (int i = 0; i < NODES; i++) {
-            if (nodes[i] != NULL && leads(i)) {
-                return i;
-            }
+    for (int i = 0; i < NODES; i++) {
+        if (nodes[i] != NULL && leads(i)) {
+            return i;
         }
-        nap_ms(5);
     }
-    CHECK(false, "no leader within 20 s");
     return -1;
+}
+
+static bool has_applied(int at, dgraft_index index)
+{
+    struct dgraft_driver_status status;
+    dgraft_node_status(nodes[at], &status);
+    return status.core.applied >= index && status.frames_received > 200; /* so that its flight record has events */
+}
+
+/* Lets the threads make half of their proposals, and returns while they are at it. */
+static void run_load(void)
+{
+    const unsigned until = atomic_load(&commits) + LOAD;
+    atomic_fetch_add(&allowed, PROPOSALS / 2);
+    AWAIT(atomic_load(&commits) >= until);
+    for (int i = 0; i < NODES; i++) {
+        AWAIT(nodes[i] == NULL || has_applied(i, LOAD));
+    }
 }
 
 /* Closes a node in the middle of what others ask of it. Everything it took has been answered when close returns. */
@@ -341,13 +335,13 @@ static void clean_up(void)
 int main(void)
 {
     uint64_t fates[4] = {0};
+    int leader;
     start_nodes();
-    (void)wait_for_leader();
     start_workers();
-    nap_ms(LOAD_MS);
-    close_node(wait_for_leader()); /* the load goes on at the next leader */
-    (void)wait_for_leader();
-    nap_ms(LOAD_MS);
+    run_load();
+    AWAIT((leader = find_leader()) >= 0);
+    close_node(leader); /* the load goes on at the next leader */
+    run_load();
     for (int i = 0; i < NODES; i++) {
         if (nodes[i] != NULL) {
             close_node(i);
@@ -363,7 +357,6 @@ int main(void)
     printf("%llu committed, %llu refused, %llu unknown, %llu not taken\n",
            (unsigned long long)fates[DGRAFT_PROPOSAL_COMMITTED], (unsigned long long)fates[DGRAFT_PROPOSAL_REFUSED],
            (unsigned long long)fates[DGRAFT_PROPOSAL_UNKNOWN], (unsigned long long)fates[0]);
-    CHECK(fates[DGRAFT_PROPOSAL_COMMITTED] >= 100, "hardly anything was committed");
     clean_up();
     return 0;
 }

@@ -1,7 +1,7 @@
 /* While a follower's state machine applies a command for long, another thread runs the node's loop. What the node logs
  * meanwhile must wait until the state machine has returned, and nothing may be lost: neither what a transport reports,
  * nor the warnings about dgraft_node_close, which the state machine calls here again and again. */
-#include "plain_check.h"
+#include "node_clock.h"
 #include "three_nodes.h"
 
 #include <stdatomic.h>
@@ -32,6 +32,8 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
             if (atomic_load(&program->closes) < CLOSES_MAX) {
                 dgraft_node_close(program->node);
                 atomic_fetch_add(&program->closes, 1);
+            } else {
+                nap_ms(1);
             }
         }
         atomic_store(&program->applying, false);
@@ -58,11 +60,11 @@ static void open_all(struct three_nodes *three)
 {
     struct dgraft_why why = {.text = ""};
     for (int i = 0; i < NODES; i++) {
-        const struct dgraft_node_options options = {.directory = three->directories[i],
-                                                    .machine = {.context = &programs[i], .apply = apply},
-                                                    .sink = {.context = &programs[i], .log = hear_line},
-                                                    .listener = {.context = &programs[i], .notice = hear_notice},
-                                                    .election_timeout_ns = 1000000000};
+        const struct dgraft_node_options options = node_clock_patient(
+            (struct dgraft_node_options){.directory = three->directories[i],
+                                         .machine = {.context = &programs[i], .apply = apply},
+                                         .sink = {.context = &programs[i], .log = hear_line},
+                                         .listener = {.context = &programs[i], .notice = hear_notice}});
         CHECK(dgraft_node_open(&options, &three->nodes[i], &why) == DGRAFT_OK, "%s", why.text);
         programs[i].node = three->nodes[i];
     }
@@ -104,7 +106,8 @@ int main(void)
         .kind = DGRAFT_CHANGE_ADD_LEARNER, .member = 9, .address = "[::1]:1", .answered = on_changed};
     three_nodes_format(&three, ".");
     open_all(&three);
-    const int leader = three_nodes_leader(&three);
+    const int leader = node_clock_stop_with_leader(three.nodes, PATIENCE_MS);
+    node_clock_run();
     const int slow = (leader + 1) % NODES;
     struct program *program = &programs[slow];
     atomic_store(&program->applies_long, true);
@@ -115,16 +118,10 @@ int main(void)
         commit(three.nodes[leader]);
     }
     CHECK(dgraft_node_change(three.nodes[leader], &change) == DGRAFT_OK, "change");
-    while (three_nodes_status(&three, slow).members.count <= NODES || !atomic_load(&changed)) {
-        nap_ms(1);
-    }
-    CHECK(atomic_load(&program->applying), "the state machine was too quick for this test");
+    AWAIT(three_nodes_status(&three, slow).members.count > NODES && atomic_load(&changed));
     atomic_store(&program->may_return, true);
-    for (int tries = 0; tries < 5000 && (atomic_load(&program->reports) == 0 ||
-                                         atomic_load(&program->warnings) < atomic_load(&program->closes));
-         tries++) {
-        nap_ms(1);
-    }
+    AWAIT(!atomic_load(&program->applying) && atomic_load(&program->reports) > 0 &&
+          atomic_load(&program->warnings) >= atomic_load(&program->closes));
     CHECK(atomic_load(&program->reports) == 1, "%u reports of the transport", atomic_load(&program->reports));
     three_nodes_close(&three);
     CHECK(atomic_load(&program->warnings) == atomic_load(&program->closes), "%u warnings about %u calls",

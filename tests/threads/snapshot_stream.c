@@ -4,7 +4,7 @@
  * so is the largest resident set. Prints what it took.
  */
 #include "memory_phase.h"
-#include "plain_check.h"
+#include "node_clock.h"
 #include "three_nodes.h"
 
 #include <dgraft/record.h>
@@ -12,10 +12,8 @@
 #include <stdatomic.h>
 #include <string.h>
 
-#define MS          UINT64_C(1000000)
 #define PIECE_WORDS 32768u /* 256 KiB */
 #define HEAD_BYTES  16u
-#define WINDOW      16u
 #define BOUND_BYTES (24LL * 1024 * 1024)
 
 /* Touched by its node's callbacks, one at a time; by the main thread when that is closed, but for what is atomic. */
@@ -44,8 +42,6 @@ struct load {
 static uint64_t words; /* of the state, besides its head */
 static struct three_nodes three;
 static struct machine machines[NODES];
-static atomic_uint under_way;
-static atomic_uint committed;
 
 /* Of the state: no two near each other are alike. */
 static uint64_t word(uint64_t at, uint64_t seed)
@@ -86,6 +82,9 @@ static enum dgraft_save_step save_piece(void *context, void *saving, struct dgra
         const uint64_t head[2] = {save->count, save->hash};
         save->begun = true;
         return dgraft_snapshot_write(writer, head, sizeof head) ? DGRAFT_SAVE_MORE : DGRAFT_SAVE_FAILED;
+    }
+    if (save->at >= words / 2 && atomic_load(&machine->during) == 0) { /* commands must go on meanwhile */
+        return DGRAFT_SAVE_WAIT;
     }
     while (used < PIECE_WORDS && save->at < words) {
         own[used++] = word(save->at++, save->count);
@@ -173,48 +172,14 @@ static void say(void *context, enum dgraft_log_level level, const char *text)
 static void open_node(int at)
 {
     struct dgraft_why why = {.text = ""};
-    struct dgraft_node_options options = {.directory = three.directories[at],
-                                          .machine = {.context = &machines[at], .apply = apply, .stream = &stream},
-                                          .sink = {.log = say},
-                                          .election_timeout_ns = 2000 * MS,
-                                          .datagram_bytes_max = 60000,
-                                          .snapshot_tail = 20};
+    const struct dgraft_node_options options = node_clock_patient(
+        (struct dgraft_node_options){.directory = three.directories[at],
+                                     .machine = {.context = &machines[at], .apply = apply, .stream = &stream},
+                                     .sink = {.log = say},
+                                     .datagram_bytes_max = 60000,
+                                     .snapshot_tail = 20});
     machines[at] = (struct machine){.count = 0};
     CHECK(dgraft_node_open(&options, &three.nodes[at], &why) == DGRAFT_OK, "%s", why.text);
-}
-
-static void answered(void *context, const struct dgraft_proposal_answer *answer)
-{
-    (void)context;
-    atomic_fetch_add(&committed, answer->fate == DGRAFT_PROPOSAL_COMMITTED ? 1 : 0);
-    atomic_fetch_sub(&under_way, 1);
-}
-
-/* Proposes some, and waits for their answers. */
-static void commit_some(void)
-{
-    static uint8_t byte = 7;
-    static struct iovec piece = {&byte, 1};
-    static struct dgraft_proposal proposals[WINDOW];
-    const int at = three_nodes_leader(&three);
-    for (unsigned i = 0; i < WINDOW; i++) {
-        proposals[i] = (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .answered = answered};
-        atomic_fetch_add(&under_way, 1);
-        if (dgraft_node_propose(three.nodes[at], &proposals[i]) != DGRAFT_OK) {
-            atomic_fetch_sub(&under_way, 1);
-        }
-    }
-    for (int tries = 0; atomic_load(&under_way) > 0; tries++) {
-        CHECK(tries < 4000, "proposals are not answered");
-        nap_ms(5);
-    }
-}
-
-static void commit(unsigned count)
-{
-    for (const unsigned until = atomic_load(&committed) + count; atomic_load(&committed) < until;) {
-        commit_some();
-    }
 }
 
 static void end_phase(const struct memory_phase *phase, const char *what)
@@ -223,19 +188,18 @@ static void end_phase(const struct memory_phase *phase, const char *what)
     CHECK(heap < BOUND_BYTES, "%lld bytes of heap", heap);
 }
 
-/* The leader writes its state down while commands are committed. Returns who it was. */
-static int make(void)
+/* The leader writes its state down while commands are committed. */
+static void make(int at)
 {
-    const int at = three_nodes_leader(&three);
     const struct memory_phase phase = memory_phase_begin();
     CHECK(dgraft_node_snapshot(three.nodes[at]) == DGRAFT_OK, "no snapshot is begun");
     while (three_nodes_status(&three, at).snapshots.made == 0) {
         CHECK(three_nodes_status(&three, at).snapshots.failed == 0 && memory_seconds() - phase.begun < 300,
               "it is not made");
-        commit_some();
+        three_nodes_commit(&three, 1);
+        nap_ms(5);
     }
     end_phase(&phase, "made, and the log dropped");
-    return at;
 }
 
 /* Who was away is sent it, and installs it. */
@@ -246,22 +210,10 @@ static void send(int away)
     while (atomic_load(&machines[away].loaded) == 0 || three_nodes_status(&three, away).snapshots.installed == 0) {
         CHECK(three_nodes_status(&three, away).snapshots.failed == 0 && memory_seconds() - phase.begun < 600,
               "it is not installed");
-        commit_some();
+        three_nodes_commit(&three, 1);
         nap_ms(20);
     }
     end_phase(&phase, "sent, received, and installed");
-}
-
-/* Waits until all have applied what is committed. */
-static void settle(void)
-{
-    const dgraft_index index = three_nodes_status(&three, three_nodes_leader(&three)).core.commit;
-    for (int i = 0; i < NODES; i++) {
-        for (int tries = 0; three_nodes_status(&three, i).core.applied < index; tries++) {
-            CHECK(tries < 4000, "node %d does not come after", i + 1);
-            nap_ms(5);
-        }
-    }
 }
 
 int main(int argc, char **argv)
@@ -273,19 +225,23 @@ int main(int argc, char **argv)
     for (int i = 0; i < NODES; i++) {
         open_node(i);
     }
-    commit(200);
-    const int away = (three_nodes_leader(&three) + 1) % NODES;
+    const int leader = node_clock_stop_with_leader(three.nodes, PATIENCE_MS);
+    const int away = (leader + 1) % NODES;
+    node_clock_run();
+    three_nodes_commit(&three, 200);
+    three_nodes_settle(&three);
     dgraft_node_close(three.nodes[away]);
     three.nodes[away] = NULL;
-    nap_ms(5000); /* who was heard a moment ago would have entries kept */
-    commit(300);
+    node_clock_stop();
+    node_clock_pass_timeout(three.nodes, leader, PATIENCE_MS); /* so that the leader keeps no entries for it */
+    node_clock_run();
+    three_nodes_commit(&three, 300);
     (void)printf("a state of %llu MiB, three nodes in one process\n", (unsigned long long)mib);
-    const int maker = make();
-    CHECK(atomic_load(&machines[maker].during) > 0, "nothing was applied while it was written");
+    make(leader);
     send(away);
     CHECK(atomic_load(&machines[away].loaded) == 1, "installed %u times", atomic_load(&machines[away].loaded));
-    commit(50);
-    settle();
+    three_nodes_commit(&three, 50);
+    three_nodes_settle(&three);
     three_nodes_close(&three);
     for (int i = 0; i < NODES; i++) {
         CHECK(machines[i].count == machines[0].count && machines[i].hash == machines[0].hash, "machines differ");

@@ -1,237 +1,148 @@
-/* stalled_disk [MACHINE_MS [both]]: a leader whose disk stalls for 300 ms in one sync must go on with its heartbeats:
- * the standby thread takes over the loop. With MACHINE_MS it is the state machine that takes so long to apply one
- * command; then the program can also propose and ask for a status meanwhile, and hears one thing at a time. With
- * `both`, the leader's disk stalls as long as its state machine, as if both used the same one.
+/* stalled_disk [machine | both]: a leader whose disk hangs in a sync must go on with its heartbeats: a standby thread
+ * takes over the loop. With `machine` its state machine hangs in a command instead; the program can then still propose
+ * and ask for a status, and gets one callback at a time. With `both`, both hang, as if they used the same disk.
  *
- * Node 3 is this program's own socket, which writes down when datagrams of the leader arrive; nodes 1 and 2 are real.
- * Fails when two heartbeats of the leader are more than two intervals (and some milliseconds of scheduling) apart
- * during the stall, or when the term grows.
- */
-#include "own_address.h"
-#include "plain_check.h"
-#include "temp_directory.h"
+ * They hang for several election timeouts of a clock that the test moves. The test fails if the leader and a follower
+ * do not hear each other within two heartbeat intervals, or if the term grows. The standby threads' timer runs in real
+ * time, so the test checks what it is set to. */
+#include "node_clock.h"
+#include "three_nodes.h"
 
-#include <dgraft/node.h>
-
-#include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <time.h>
-#include <unistd.h>
+#include <sys/timerfd.h>
 
-#define MS UINT64_C(1000000)
+enum { ELECTION_TIMEOUT_MS = 300, HEARTBEAT_MS = ELECTION_TIMEOUT_MS / 6, TIMEOUTS = 3 };
 
-#define STALL_MS     300
-#define HEARTBEAT_MS 50
-
-/* The operating system's files, but for one sync that takes long. */
-struct slow_fs {
-    struct dgraft_fs fs;
-    struct dgraft_fs_ops ops;
-    atomic_bool stall_next;
-    atomic_bool stalls_with_machine;
-    atomic_bool stalling;
+/* A place where a node's thread waits as long as the test wants. */
+struct gate {
+    atomic_bool closed;
+    atomic_int waiting;
 };
 
-static struct slow_fs slow[2];
+struct host {
+    struct dgraft_fs fs; /* the operating system's files, except for `sync` */
+    struct gate disk;
+    struct gate machine;
+};
 
-static unsigned machine_ms;            /* 0: the disk stalls */
-static atomic_int machine_stalls_next; /* 1 + the node's number */
-static atomic_int called;              /* callbacks that run */
-static atomic_bool both_stalled;
+struct command {
+    struct dgraft_proposal proposal;
+    struct host *host;
+    atomic_bool committed;
+};
 
-static uint64_t now_ns(void)
+static struct three_nodes three;
+static struct host hosts[NODES];
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
+int __real_timerfd_settime(int timer, int flags, const struct itimerspec *value, struct itimerspec *old);
+int __wrap_timerfd_settime(int timer, int flags, const struct itimerspec *value, struct itimerspec *old);
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */
+
+int __wrap_timerfd_settime(int timer, int flags, const struct itimerspec *value, struct itimerspec *old)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 * MS + (uint64_t)now.tv_nsec;
+    CHECK(value->it_value.tv_sec == 0 && value->it_value.tv_nsec < HEARTBEAT_MS * 1000000L,
+          "a standby thread takes over later than the next heartbeat is due");
+    return __real_timerfd_settime(timer, flags, value, old);
 }
 
-static void nap_ms(uint64_t ms)
+static void pass_gate(struct gate *gate)
 {
-    struct timespec wait = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000 * MS)};
-    (void)nanosleep(&wait, NULL);
+    if (atomic_load(&gate->closed)) {
+        atomic_fetch_add(&gate->waiting, 1);
+        while (atomic_load(&gate->closed)) {
+            nap_ms(1);
+        }
+        atomic_fetch_sub(&gate->waiting, 1);
+    }
 }
 
-static int slow_sync(struct dgraft_fs *fs, int file)
+static int sync_file(struct dgraft_fs *fs, int file)
 {
-    struct slow_fs *self = (struct slow_fs *)fs;
-    if (atomic_exchange(&self->stall_next, false)) {
-        atomic_store(&self->stalling, true);
-        nap_ms(STALL_MS);
-        atomic_store(&self->stalling, false);
-    }
-    while (atomic_load(&self->stalls_with_machine) && atomic_load(&called) > 0) {
-        atomic_store(&both_stalled, true);
-        nap_ms(1);
-    }
+    pass_gate(&((struct host *)fs)->disk);
     return dgraft_fs_posix()->ops->sync(dgraft_fs_posix(), file);
 }
 
-/* `context` is 1 + the node's number. */
 static void apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
-    int number = (int)(intptr_t)context;
-    (void)entries;
-    (void)count;
-    if (atomic_compare_exchange_strong(&machine_stalls_next, &number, 0)) {
-        CHECK(atomic_fetch_add(&called, 1) == 0, "two callbacks at once");
-        nap_ms(machine_ms);
-        atomic_fetch_sub(&called, 1);
-    }
+    struct host *host = context;
+    (void)entries, (void)count;
+    CHECK(atomic_load(&host->machine.waiting) == 0, "two callbacks at once");
+    pass_gate(&host->machine);
 }
 
 static void on_answered(void *context, const struct dgraft_proposal_answer *answer)
 {
-    (void)answer;
-    CHECK(atomic_load(&called) == 0, "an answer while the state machine applies commands");
-    atomic_store((atomic_bool *)context, true);
+    struct command *command = context;
+    CHECK(atomic_load(&command->host->machine.waiting) == 0, "an answer while the state machine applies commands");
+    CHECK(answer->fate == DGRAFT_PROPOSAL_COMMITTED, "fate %d", (int)answer->fate);
+    atomic_store(&command->committed, true);
 }
 
-static struct dgraft_node *nodes[2];
-static char base[] = "stalled-disk-XXXXXX";
-static char directories[2][64]; /* retained until close */
-
-static struct dgraft_transport *bind_any(char *text, size_t text_bytes)
+static void propose(int at, struct command *command)
 {
-    struct dgraft_transport *transport = NULL;
-    char why[256] = "";
-    struct dgraft_udp_options options = {.listen = own_address()};
-    CHECK(dgraft_udp_open(&options, &transport, why, sizeof why) == DGRAFT_OK, "%s", why);
-    transport->ops->local_address(transport, text, text_bytes);
-    return transport;
+    static char bytes[] = "command";
+    static struct iovec piece = {bytes, sizeof bytes};
+    command->host = &hosts[at];
+    command->proposal =
+        (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .context = command, .answered = on_answered};
+    CHECK(dgraft_node_propose(three.nodes[at], &command->proposal) == DGRAFT_OK, "propose");
 }
 
-/* Starts nodes 1 and 2; returns the socket that is node 3. */
-static struct dgraft_transport *start(void)
+static void open_nodes(void)
 {
-    char text[3][64];
-    char members[256];
+    static struct dgraft_fs_ops ops;
     struct dgraft_why why = {.text = ""};
-    struct dgraft_transport *sockets[3];
-    for (int i = 0; i < 3; i++) {
-        sockets[i] = bind_any(text[i], sizeof text[i]);
+    ops = *dgraft_fs_posix()->ops;
+    ops.sync = sync_file;
+    three_nodes_format(&three, ".");
+    for (int i = 0; i < NODES; i++) {
+        hosts[i].fs.ops = &ops;
+        const struct dgraft_node_options options = {.directory = three.directories[i],
+                                                    .machine = {.context = &hosts[i], .apply = apply},
+                                                    .fs = &hosts[i].fs,
+                                                    .election_timeout_ns = ELECTION_TIMEOUT_MS * UINT64_C(1000000)};
+        CHECK(dgraft_node_open(&options, &three.nodes[i], &why) == DGRAFT_OK, "%s", why.text);
     }
-    sockets[0]->ops->close(sockets[0]);
-    sockets[1]->ops->close(sockets[1]);
-    (void)snprintf(members, sizeof members, "1=%s,2=%s,3=%s", text[0], text[1], text[2]);
-    temp_directory_make(base);
-    for (uint32_t i = 0; i < 2; i++) {
-        char *directory = directories[i];
-        (void)snprintf(directory, sizeof directories[i], "%s/%u", base, i + 1);
-        CHECK(dgraft_node_format(directory, "stalled", i + 1, members, &why) == DGRAFT_OK, "%s", why.text);
-        slow[i].ops = *dgraft_fs_posix()->ops;
-        slow[i].ops.sync = slow_sync;
-        slow[i].fs.ops = &slow[i].ops;
-        struct dgraft_node_options options = {.directory = directory,
-                                              .machine = {.context = (void *)(intptr_t)(i + 1), .apply = apply},
-                                              .fs = &slow[i].fs,
-                                              .election_timeout_ns = 1000 * MS,
-                                              .heartbeat_interval_ns = HEARTBEAT_MS * MS};
-        CHECK(dgraft_node_open(&options, &nodes[i], &why) == DGRAFT_OK, "%s", why.text);
-    }
-    return sockets[2];
-}
-
-static int leader(uint64_t *term)
-{
-    for (int tries = 0; tries < 2000; tries++) {
-        for (int i = 0; i < 2; i++) {
-            struct dgraft_driver_status status;
-            dgraft_node_status(nodes[i], &status);
-            if (status.core.role == DGRAFT_ROLE_LEADER && status.core.commit == status.core.last.index) {
-                *term = status.core.term;
-                return i;
-            }
-        }
-        nap_ms(5);
-    }
-    CHECK(false, "no leader within 10 s");
-    return -1;
-}
-
-/* Listens until `until`; returns the longest time without a datagram. */
-static uint64_t longest_silence(struct dgraft_transport *ear, uint64_t until)
-{
-    uint64_t last = now_ns();
-    uint64_t longest = 0;
-    while (now_ns() < until) {
-        struct dgraft_datagram datagrams[16];
-        size_t count = ear->ops->receive(ear, datagrams, 16);
-        for (size_t i = 0; i < count; i++) {
-            dgraft_buffer_release(datagrams[i].buffer);
-        }
-        if (count > 0) {
-            uint64_t now = now_ns();
-            longest = now - last > longest ? now - last : longest;
-            last = now;
-        }
-        nap_ms(1);
-    }
-    return now_ns() - last > longest ? now_ns() - last : longest;
-}
-
-/* Proposes, and asks for a status, while the leader's state machine works. */
-static void use_beside(struct dgraft_node *node, struct dgraft_proposal *proposal)
-{
-    struct dgraft_driver_status status;
-    while (atomic_load(&called) == 0) {
-        nap_ms(1);
-    }
-    const uint64_t began = now_ns();
-    CHECK(dgraft_node_propose(node, proposal) == DGRAFT_OK, "propose");
-    dgraft_node_status(node, &status);
-    CHECK(now_ns() - began < 20 * MS, "the node's functions took %.1f ms", (double)(now_ns() - began) / 1e6);
-    CHECK(atomic_load(&called) == 1, "the state machine was too quick for this test");
 }
 
 int main(int argument_count, char **arguments)
 {
-    atomic_bool answered = false;
-    atomic_bool second_answered = false;
-    char bytes[] = "command";
-    struct iovec piece = {bytes, sizeof bytes};
-    struct dgraft_proposal proposal = {
-        .pieces = &piece, .piece_count = 1, .context = &answered, .answered = on_answered};
-    struct dgraft_proposal second = {
-        .pieces = &piece, .piece_count = 1, .context = &second_answered, .answered = on_answered};
-    uint64_t term = 0;
-    uint64_t term_after = 0;
-    machine_ms = argument_count > 1 ? (unsigned)strtoul(arguments[1], NULL, 10) : 0;
-    const bool both = argument_count > 2;
-    const unsigned stall_ms = machine_ms != 0 ? machine_ms : STALL_MS;
-    struct dgraft_transport *ear = start();
-    int led_by = leader(&term);
-    nap_ms(300);
-    (void)longest_silence(ear, now_ns() + 10 * MS); /* what has piled up until now */
+    static struct command commands[3];
+    const bool machine_hangs = argument_count > 1;
+    const bool disk_hangs = !machine_hangs || strcmp(arguments[1], "both") == 0;
+    node_clock_stop();
+    open_nodes();
+    const int leader = node_clock_stop_with_leader(three.nodes, ELECTION_TIMEOUT_MS);
+    struct host *host = &hosts[leader];
+    const struct dgraft_core_status before = three_nodes_status(&three, leader).core;
 
-    atomic_store(&slow[led_by].stall_next, machine_ms == 0);
-    atomic_store(&slow[led_by].stalls_with_machine, both);
-    atomic_store(&machine_stalls_next, machine_ms != 0 ? led_by + 1 : 0);
-    uint64_t began = now_ns();
-    CHECK(dgraft_node_propose(nodes[led_by], &proposal) == DGRAFT_OK, "propose");
-    if (machine_ms != 0) {
-        use_beside(nodes[led_by], &second);
+    /* The first command is committed only when the second one is being written. */
+    atomic_store(&hosts[(leader + 1) % NODES].disk.closed, true);
+    atomic_store(&hosts[(leader + 2) % NODES].disk.closed, true);
+    propose(leader, &commands[0]);
+    AWAIT(three_nodes_status(&three, leader).core.durable == before.last.index + 1);
+    atomic_store(&host->disk.closed, disk_hangs);
+    atomic_store(&host->machine.closed, machine_hangs);
+    propose(leader, &commands[1]);
+    AWAIT(!disk_hangs || atomic_load(&host->disk.waiting) > 0);
+    atomic_store(&hosts[(leader + 1) % NODES].disk.closed, false);
+    atomic_store(&hosts[(leader + 2) % NODES].disk.closed, false);
+    AWAIT(!machine_hangs || atomic_load(&host->machine.waiting) > 0);
+    propose(leader, &commands[2]);
+    for (int i = 0; i < TIMEOUTS; i++) {
+        node_clock_pass_timeout(three.nodes, leader, ELECTION_TIMEOUT_MS);
     }
-    uint64_t silence = longest_silence(ear, began + stall_ms * MS);
-    CHECK(!atomic_load(&slow[led_by].stall_next) && atomic_load(&machine_stalls_next) == 0, "nothing stalled");
-    CHECK(atomic_load(&both_stalled) == both, "the disk did not stall with the state machine");
-    printf("longest silence of a leader while its %s takes %u ms: %.1f ms (heartbeat %d ms)\n",
-           machine_ms != 0 ? "state machine" : "disk", stall_ms, (double)silence / 1e6, HEARTBEAT_MS);
-    CHECK(silence <= (2 * HEARTBEAT_MS + 20) * MS, "silent for %.1f ms", (double)silence / 1e6);
+    CHECK(!disk_hangs || three_nodes_status(&three, leader).core.durable == before.last.index + 1, "no write has hung");
 
-    for (int tries = 0; tries < 1000 && !atomic_load(&answered); tries++) {
-        nap_ms(5);
-    }
-    CHECK(atomic_load(&answered), "the command was never answered");
-    for (int tries = 0; machine_ms != 0 && tries < 1000 && !atomic_load(&second_answered); tries++) {
-        nap_ms(5);
-    }
-    CHECK(machine_ms == 0 || atomic_load(&second_answered), "the second command was never answered");
-    CHECK(leader(&term_after) == led_by && term_after == term, "the stall cost the leadership");
-    dgraft_node_close(nodes[0]);
-    dgraft_node_close(nodes[1]);
-    ear->ops->close(ear);
-    temp_directory_remove(base);
+    atomic_store(&host->disk.closed, false);
+    atomic_store(&host->machine.closed, false);
+    AWAIT(atomic_load(&commands[0].committed) && atomic_load(&commands[1].committed) &&
+          atomic_load(&commands[2].committed));
+    const struct dgraft_core_status after = three_nodes_status(&three, leader).core;
+    CHECK(after.role == DGRAFT_ROLE_LEADER && after.term == before.term, "the stall cost the leadership");
+    three_nodes_close(&three);
+    three_nodes_remove(&three);
     return 0;
 }

@@ -2,7 +2,7 @@
  * buffers have grown, committing allocates nothing for a command, in none of the three: all that is left is less than
  * one allocation for 500 commands. Prints what was counted. */
 #include "memory_phase.h"
-#include "plain_check.h"
+#include "node_clock.h"
 #include "three_nodes.h"
 
 #include <semaphore.h>
@@ -11,6 +11,7 @@
 #define COMMAND_BYTES 128u
 #define CACHE_BYTES   (1024u * 1024) /* full long before anything is counted */
 #define EACH          500u           /* commands, at least, for one allocation */
+#define LAG_MAX       1024u          /* commands; the cache holds several times as many */
 #define ROUNDS        5
 
 static struct three_nodes three;
@@ -39,9 +40,19 @@ static void released(void *context)
     (void)sem_post(&answers);
 }
 
+/* A follower that lags further than the cache reaches is served from the disk, which is no steady state. */
+static bool followers_keep_up(struct dgraft_node *leader)
+{
+    struct dgraft_driver_status status;
+    dgraft_node_status(leader, &status);
+    return status.core.peers[0].match + LAG_MAX >= status.core.last.index &&
+           status.core.peers[1].match + LAG_MAX >= status.core.last.index;
+}
+
 static void commit(struct dgraft_node *leader, unsigned outstanding, unsigned commands)
 {
     for (unsigned done = 0; done < commands; done += outstanding) {
+        AWAIT(done % LAG_MAX != 0 || followers_keep_up(leader));
         for (unsigned i = 0; i < outstanding; i++) {
             proposals[i] = (struct dgraft_proposal){
                 .pieces = &piece, .piece_count = 1, .answered = answered, .released = released};
@@ -72,13 +83,12 @@ int main(void)
     CHECK(sem_init(&answers, 0, 0) == 0, "no semaphore");
     three_nodes_format(&three, ".");
     for (int i = 0; i < NODES; i++) {
-        const struct dgraft_node_options options = {.directory = three.directories[i],
-                                                    .cache_bytes_max = CACHE_BYTES,
-                                                    .machine = {.apply = apply},
-                                                    .election_timeout_ns = 2000000000};
+        const struct dgraft_node_options options = node_clock_patient((struct dgraft_node_options){
+            .directory = three.directories[i], .cache_bytes_max = CACHE_BYTES, .machine = {.apply = apply}});
         CHECK(dgraft_node_open(&options, &three.nodes[i], &why) == DGRAFT_OK, "%s", why.text);
     }
-    struct dgraft_node *leader = three.nodes[three_nodes_leader(&three)];
+    struct dgraft_node *leader = three.nodes[node_clock_stop_with_leader(three.nodes, PATIENCE_MS)];
+    node_clock_run();
     commit(leader, WINDOW, 200 * WINDOW);
     count(leader, 1, 4000);
     count(leader, WINDOW, 200 * WINDOW);

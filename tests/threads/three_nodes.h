@@ -2,6 +2,8 @@
 #ifndef THREE_NODES_H
 #define THREE_NODES_H
 
+#include "await.h"
+
 #include <dgraft/node.h>
 
 #define NODES 3
@@ -21,11 +23,15 @@ struct dgraft_driver_status three_nodes_status(struct three_nodes *three, int at
 /* Returns who leads; waits for somebody to. */
 int three_nodes_leader(struct three_nodes *three);
 
+/* Proposes commands of one byte, a few at a time, until at least so many are committed, and all are answered. */
+void three_nodes_commit(struct three_nodes *three, unsigned count);
+
+/* Waits until all nodes have the same log, and have applied it. */
+void three_nodes_settle(struct three_nodes *three);
+
 /* Closes those that are open. */
 void three_nodes_close(struct three_nodes *three);
 
 void three_nodes_remove(struct three_nodes *three);
-
-void nap_ms(uint64_t ms);
 
 #endif
