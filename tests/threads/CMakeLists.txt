@@ -33,6 +33,7 @@ dgraft_threads_test(light_load)
 target_link_options(light_load PRIVATE -Wl,--wrap=sched_yield,--wrap=pthread_cond_timedwait,--wrap=pthread_cond_wait
     -Wl,--wrap=dgraft_stall_timer_wait,--wrap=timerfd_settime)
 dgraft_threads_test(replicas)
+target_include_directories(replicas PRIVATE ${DGRAFT_NODE_FOLDERS})
 dgraft_threads_test(replica_rules)
 target_link_options(replica_rules PRIVATE -Wl,--wrap=pthread_create,--wrap=pwritev)
 # AddressSanitizer takes the end of a cancelled thread for an overflow if it gives threads a stack for signals.
@@ -72,19 +73,20 @@ add_library(three_replicas STATIC EXCLUDE_FROM_ALL three_replicas.c ../cluster/r
 dgraft_compile_options(three_replicas)
 target_compile_definitions(three_replicas PRIVATE _GNU_SOURCE)
 target_include_directories(three_replicas PUBLIC ../cluster)
-target_link_libraries(three_replicas PUBLIC dgraft::node)
+target_include_directories(three_replicas PRIVATE ${DGRAFT_NODE_FOLDERS})
+target_link_libraries(three_replicas PUBLIC node_clock)
 foreach(name replica_guards replica_metrics replica_forwarding replica_async replica_operations replica_sessions
         replica_on_disk)
     dgraft_threads_test(${name})
     target_link_libraries(${name} PRIVATE three_replicas)
 endforeach()
-foreach(name replica_forwarding replica_operations replica_sessions)
+foreach(name replica_forwarding replica_operations replica_sessions replica_on_disk)
     target_include_directories(${name} PRIVATE ${DGRAFT_NODE_FOLDERS})
 endforeach()
 target_sources(replica_async PRIVATE memory_phase.c)
 target_link_options(replica_async PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free)
 
-foreach(name stalled_disk light_load one_call_at_a_time snapshot_stream store_under_load steady_state)
+foreach(name stalled_disk light_load one_call_at_a_time snapshot_stream store_under_load steady_state replicas)
     target_link_libraries(${name} PRIVATE node_clock)
 endforeach()
 

@@ -1,6 +1,7 @@
 /* Answers count only for the requests that they were given to: also in a cluster that was made again, and at the first
  * start. */
-#include "plain_check.h"
+#include "await.h"
+#include "own_address.h"
 #include "replica_top.h"
 #include "temp_directory.h"
 
@@ -9,15 +10,15 @@
 #include <poll.h>
 #include <stdalign.h>
 #include <string.h>
-#include <time.h>
 
-enum { PATIENCE_MS = 30000 };
+enum { WRONG_ANSWERS = 5 };
 
 struct member {
     struct dgraft_replica_options options;
     struct dgraft_replica *replica;
     atomic_uint applied[256]; /* how often each command, which is one byte */
     atomic_bool opened;       /* dgraft_replica_open has returned */
+    int cancel;
     char directory[64];
 };
 
@@ -29,7 +30,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
     struct member *member = state;
     CHECK((uintptr_t)result % alignof(max_align_t) == 0, "`result` is at %p", result);
     while (atomic_load(&apply_waits)) {
-        (void)nanosleep(&(struct timespec){.tv_nsec = REPLICA_MS}, NULL);
+        nap_ms(1);
     }
     atomic_fetch_add(&member->applied[*(const uint8_t *)command], 1);
     memcpy(result, command, size);
@@ -73,7 +74,10 @@ static void open_with_unknown(struct member *member, const char *name, struct dg
     (void)open_member(member);
     must_submit(member, "a");
     atomic_store(&apply_waits, true);
-    CHECK(dgraft_replica_submit(member->replica, "u", 1, result, 300) == DGRAFT_REPLICA_UNKNOWN, "%s", result->why);
+    for (unsigned ms = 30; dgraft_replica_submit(member->replica, "u", 1, result, ms) != DGRAFT_REPLICA_UNKNOWN;
+         ms *= 2) {
+        CHECK(ms < PATIENCE_MS, "%s", result->why); /* it was not sent in time */
+    }
     atomic_store(&apply_waits, false);
 }
 
@@ -82,9 +86,11 @@ static void retry_after_read(void)
     static struct member member;
     struct dgraft_replica_result result;
     open_with_unknown(&member, "read", &result);
-    CHECK(dgraft_replica_read(member.replica, NULL, NULL, &result, 0) == DGRAFT_REPLICA_DONE, "%s", result.why);
-    CHECK(dgraft_replica_retry(member.replica, "u", SIZE_MAX, &result, 0) == DGRAFT_REPLICA_GIVEN_UP, "%s", result.why);
-    CHECK(dgraft_replica_retry(member.replica, "u", 1, &result, 0) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_read(member.replica, NULL, NULL, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s",
+          result.why);
+    CHECK(dgraft_replica_retry(member.replica, "u", SIZE_MAX, &result, PATIENCE_MS) == DGRAFT_REPLICA_GIVEN_UP, "%s",
+          result.why);
+    CHECK(dgraft_replica_retry(member.replica, "u", 1, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     CHECK(applied(&member, 'u') == 1, "the retry applied it again");
     dgraft_replica_close(member.replica);
 }
@@ -100,25 +106,12 @@ static void retry_in_another_cluster(void)
     dgraft_replica_close(first.replica);
     open_with_unknown(&second, "new", &own);
     CHECK(own.session == old.session, "the sessions have different ids");
-    CHECK(dgraft_replica_retry(second.replica, "u", 1, &old, 0) == DGRAFT_REPLICA_GIVEN_UP, "%s", old.why);
+    CHECK(dgraft_replica_retry(second.replica, "u", 1, &old, PATIENCE_MS) == DGRAFT_REPLICA_GIVEN_UP, "%s", old.why);
     old.session += 1000; /* beyond this cluster's log */
-    CHECK(dgraft_replica_retry(second.replica, "u", 1, &old, 0) == DGRAFT_REPLICA_GIVEN_UP, "%s", old.why);
-    CHECK(dgraft_replica_retry(second.replica, "u", 1, &own, 0) == DGRAFT_REPLICA_DONE, "%s", own.why);
+    CHECK(dgraft_replica_retry(second.replica, "u", 1, &old, PATIENCE_MS) == DGRAFT_REPLICA_GIVEN_UP, "%s", old.why);
+    CHECK(dgraft_replica_retry(second.replica, "u", 1, &own, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", own.why);
     CHECK(applied(&second, 'u') == 1, "the old cluster's command was applied");
     dgraft_replica_close(second.replica);
-}
-
-/* Opens a socket at a free port, and adds it to a list of members. */
-static struct dgraft_transport *add_socket(char *list, size_t room, unsigned id)
-{
-    char text[64];
-    const size_t used = strlen(list);
-    struct dgraft_transport *socket = NULL;
-    CHECK(dgraft_udp_open(&(struct dgraft_udp_options){.listen = "127.0.0.1:0"}, &socket, NULL, 0) == DGRAFT_OK,
-          "socket");
-    socket->ops->local_address(socket, text, sizeof text);
-    (void)snprintf(list + used, room - used, "%s%u=%s", used == 0 ? "" : ",", id, text);
-    return socket;
 }
 
 /* Answers a WHO request in the name of a member that is new, too. `sequence` 0: that of the request, which is
@@ -155,16 +148,19 @@ static uint64_t answer_who(struct dgraft_transport *socket, dgraft_node_id from,
     return answer.sequence;
 }
 
-/* Runs a first start while answer_who answers for member 2. Returns the sequence of the last answer. */
+/* Runs a first start while answer_who answers for member 2, and sets `cancel` after some answers. Returns the
+ * sequence of the last answer. */
 static uint64_t start_with_answers(struct member *member, struct dgraft_transport *socket, dgraft_node_id from,
                                    uint64_t sequence)
 {
     pthread_t thread;
     uint64_t last = 0;
     CHECK(pthread_create(&thread, NULL, open_member, member) == 0, "thread");
-    while (!atomic_load(&member->opened)) {
+    for (unsigned answers = 0; !atomic_load(&member->opened);) {
         const uint64_t answered = answer_who(socket, from, sequence);
         last = answered != 0 ? answered : last;
+        answers += answered != 0;
+        __atomic_store_n(&member->cancel, answers >= WRONG_ANSWERS, __ATOMIC_RELAXED);
     }
     (void)pthread_join(thread, NULL);
     return last;
@@ -174,17 +170,19 @@ static uint64_t start_with_answers(struct member *member, struct dgraft_transpor
 static void first_start_with_wrong_answers(void)
 {
     static struct member member;
-    char list[256] = "";
-    struct dgraft_transport *own = add_socket(list, sizeof list, 1);
-    struct dgraft_transport *other = add_socket(list, sizeof list, 2);
-    own->ops->close(own);
+    char list[256];
+    struct dgraft_transport *other = NULL;
+    own_members(list);
+    *strrchr(list, ',') = 0;
+    CHECK(dgraft_udp_open(&(struct dgraft_udp_options){.listen = strrchr(list, '=') + 1}, &other, NULL, 0) == DGRAFT_OK,
+          "socket");
     prepare(&member, "founder", list, 1);
     const uint64_t recorded = start_with_answers(&member, other, 2, 0);
     CHECK(member.replica != NULL, "the right answer does not count");
     dgraft_replica_close(member.replica);
     for (dgraft_node_id from = 2; from <= 3; from++) {
         prepare(&member, "lost", list, 1);
-        member.options.first_start_ms = 300;
+        member.options.cancel_start = &member.cancel;
         (void)start_with_answers(&member, other, from, from == 2 ? recorded : 0);
         CHECK(member.replica == NULL, "%s counts", from == 2 ? "an old answer" : "another member's answer");
     }

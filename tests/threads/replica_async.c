@@ -7,7 +7,7 @@
 #include <pthread.h>
 #include <string.h>
 
-enum { TRIES = 3, CHAIN_LENGTH = 200, COMMAND_AT_NEW_LEADER = COMMANDS - 1 };
+enum { CHAIN_LENGTH = 200, COMMAND_AT_NEW_LEADER = COMMANDS - 1 };
 
 static struct member *const leader = &members[1];
 static struct member *const follower = &members[2];
@@ -90,7 +90,8 @@ static void callbacks_cannot_wait(void)
     static struct outcome ends[2];
     const struct dgraft_replica_call command = {
         .done = wait_in_callback, .argument = &ends[0], .timeout_ms = PATIENCE_MS};
-    const struct dgraft_replica_call read = {.done = wait_in_callback, .argument = &ends[1], .local = true};
+    const struct dgraft_replica_call read = {
+        .done = wait_in_callback, .argument = &ends[1], .timeout_ms = PATIENCE_MS, .local = true};
     CHECK(dgraft_replica_submit_async(follower->replica, large, 4, &command) == DGRAFT_REPLICA_STARTED, "submit");
     CHECK(dgraft_replica_read_async(follower->replica, NULL, &read) == DGRAFT_REPLICA_STARTED, "read");
     CHECK(outcome_await(&ends[0]) == DGRAFT_REPLICA_DONE && outcome_await(&ends[1]) == DGRAFT_REPLICA_DONE, "%s%s",
@@ -101,9 +102,9 @@ static void callbacks_cannot_wait(void)
  * A list doubles when a batch is longer than any before it, which a busy machine may cause late: hence some rounds. */
 static void commands_do_not_allocate(struct member *member)
 {
-    enum { UNDER_WAY = 256, LENGTH = 20, EACH = 100 };
+    enum { UNDER_WAY = 256, LENGTH = 20, EACH = 100, ROUNDS = 6 };
     unsigned long long made = UNDER_WAY * LENGTH;
-    for (int round = 0; round < 2 * TRIES && made * EACH > UNDER_WAY * LENGTH; round++) {
+    for (int round = 0; round < ROUNDS && made * EACH > UNDER_WAY * LENGTH; round++) {
         const unsigned long long before = memory_allocations();
         run_chains(member, UNDER_WAY, LENGTH);
         made = memory_allocations() - before;
@@ -114,8 +115,19 @@ static void commands_do_not_allocate(struct member *member)
 
 /* ---- Limits, and the close ---- */
 
+/* A blocking call may return just before its place is free. The next callback comes after that. */
+static void await_free_places(void)
+{
+    static struct outcome outcome;
+    const struct dgraft_replica_call call = {
+        .done = outcome_done, .argument = &outcome, .timeout_ms = PATIENCE_MS, .local = true};
+    CHECK(dgraft_replica_read_async(follower->replica, NULL, &call) == DGRAFT_REPLICA_STARTED, "read");
+    (void)outcome_await(&outcome);
+}
+
 static void calls_are_limited_in_number(void)
 {
+    await_free_places();
     network_isolate(2);
     for (uint32_t i = 0; i < DGRAFT_REPLICA_CALLS_MAX; i++) {
         member_start(follower, 1 + i, PATIENCE_MS, &outcomes[i]);
@@ -246,39 +258,46 @@ static void leader_is_lost_and_returns(void)
     AWAIT(all_were_told(1) && member_applied(follower, COMMAND_AT_NEW_LEADER) > before);
 }
 
+static atomic_uint slow_calls;         /* how many have begun */
+static atomic_uint slow_calls_allowed; /* how many may return */
+
 static void slow_look(void *state, void *argument)
 {
     (void)state, (void)argument;
-    sleep_ms(3 * ELECTION_TIMEOUT_MS);
+    const unsigned number = atomic_fetch_add(&slow_calls, 1);
+    AWAIT(number < atomic_load(&slow_calls_allowed));
 }
 
 static void slow_done(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
 {
-    sleep_ms(3 * ELECTION_TIMEOUT_MS);
+    slow_look(NULL, NULL);
     outcome_done(argument, end, result);
 }
 
-/* All members are slow at once, so that the leader needs the answers of slow followers, too. A busy machine may cost
- * an election, but not in each try. */
+/* All members are slow at once, so that the leader needs the answers of slow followers, too. */
 static void slow_functions_cost_no_leadership(void)
 {
-    uint64_t term = 0;
-    unsigned tries = 0;
-    do {
-        CHECK(++tries <= TRIES, "each try cost an election");
-        member_must_submit(leader, 0);
-        term = atomic_load(&leader->term);
-        for (int id = 1; id <= MEMBERS; id++) {
-            const struct dgraft_replica_call call = {
-                .done = slow_done, .argument = &outcomes[id], .timeout_ms = PATIENCE_MS};
-            atomic_store(&outcomes[id].callbacks, 0);
-            CHECK(dgraft_replica_read_async(members[id].replica, slow_look, &call) == DGRAFT_REPLICA_STARTED, "read");
-        }
-        for (int id = 1; id <= MEMBERS; id++) {
-            CHECK(outcome_await(&outcomes[id]) == DGRAFT_REPLICA_DONE, "%s", outcomes[id].result.why);
-        }
-        member_must_submit(leader, 0);
-    } while (atomic_load(&leader->term) != term);
+    const unsigned leader_id = three_replicas_stop_clock();
+    member_must_submit(leader, 0);
+    const uint64_t term = atomic_load(&leader->term);
+    for (int id = 1; id <= MEMBERS; id++) {
+        const struct dgraft_replica_call call = {
+            .done = slow_done, .argument = &outcomes[id], .timeout_ms = PATIENCE_MS, .local = true};
+        atomic_store(&outcomes[id].callbacks, 0);
+        CHECK(dgraft_replica_read_async(members[id].replica, slow_look, &call) == DGRAFT_REPLICA_STARTED, "read");
+    }
+    for (unsigned calls = MEMBERS; calls <= 2 * MEMBERS; calls += MEMBERS) { /* `look`, then `done` */
+        AWAIT(atomic_load(&slow_calls) == calls);
+        three_replicas_pass_timeout(leader_id);
+        three_replicas_pass_timeout(leader_id);
+        atomic_store(&slow_calls_allowed, calls);
+    }
+    for (int id = 1; id <= MEMBERS; id++) {
+        CHECK(outcome_await(&outcomes[id]) == DGRAFT_REPLICA_DONE, "%s", outcomes[id].result.why);
+    }
+    member_must_submit(leader, 0);
+    CHECK(atomic_load(&leader->term) == term, "it cost an election");
+    node_clock_run();
 }
 
 int main(void)

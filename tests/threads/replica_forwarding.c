@@ -1,17 +1,18 @@
 /* Commands that a follower forwards: DONE means applied once, and NOT_DONE means never, also if datagrams are lost,
  * arrive late, or are replayed to a later process. The test sees only replica.h and the datagrams, except that it closes
- * sessions through the leader's node instead of waiting for them to expire. */
+ * sessions through the leader's node instead of waiting for them to expire, and asks that node how much of its log is gone. */
 #include "replica_state.h"
 #include "temp_directory.h"
 #include "three_replicas.h"
 
 #include <dgraft/sealing.h>
 
-#include <glob.h>
 #include <pthread.h>
 #include <string.h>
 
-enum { KEPT_MAX = 64, TRIES = 5 };
+enum { KEPT_MAX = 64 };
+
+#define MARK "a marked command"
 
 static struct member *const leader = &members[1];
 static struct member *const follower = &members[2];
@@ -119,10 +120,8 @@ static void datagram_arrives_after_the_timeout(void)
  * 3. The same member leads again, and the duplicate arrives. */
 static void duplicate_arrives_when_the_member_leads_again(void)
 {
-    unsigned tries = 0;
-    do {
+    do { /* until the follower has forwarded its command before it knew */
         struct dgraft_replica_result result;
-        CHECK(++tries <= 4 * TRIES, "the follower never forwards to a leader that has stepped down");
         member_must_submit(follower, ++last_command);
         const uint32_t command = ++last_command;
         network_filter(cut_off_leader);
@@ -197,6 +196,7 @@ static void lose_command(uint32_t command, struct dgraft_replica_result *result)
         member_must_submit(follower, 0);
         begin_keeping(hold_forwards);
     } while (dgraft_replica_submit(follower->replica, &command, sizeof command, result, 50) != DGRAFT_REPLICA_UNKNOWN);
+    (void)member_applied(follower, 0); /* its earlier datagrams have reached the filter by then */
 }
 
 static void *submit_on_follower(void *command)
@@ -218,7 +218,7 @@ static void session_ends_under_way(void)
     lose_command(lost, &result);
     member_start(follower, async, PATIENCE_MS, &outcome);
     CHECK(pthread_create(&thread, NULL, submit_on_follower, &blocking) == 0, "no thread");
-    sleep_ms(20); /* usually enough to send both; if not, they get a new session, and pass, too */
+    nap_ms(20); /* usually enough to send both; if not, they get a new session, and pass, too */
     close_session(result.session);
     replay();
     network_heal();
@@ -245,42 +245,44 @@ static void retry_has_another_token(void)
     CHECK(member_applied(leader, command) == 0, "the other cluster's command was applied");
 }
 
-/* The log holds each command once. An election on a busy machine is a failure, so it is tried again. */
+/* The log holds each command once. Only an election, which a busy machine may cause, lets it be stored again. */
 static void commands_are_stored_once(struct member *member, struct relay_rule rule)
 {
     enum { COUNT = 300, OTHER_ENTRIES_MAX = 10 }; /* those that open sessions */
     static struct outcome outcomes[COUNT];
-    for (unsigned tries = 1;; tries++) {
-        CHECK(tries <= TRIES, "each try cost an election");
-        const uint32_t first = ++last_command;
-        member_must_submit(member, first);
-        const uint64_t term = atomic_load(&member->term);
-        network_rule(0, 0, rule);
-        for (unsigned i = 0; i < COUNT; i++) {
-            member_start(member, ++last_command, PATIENCE_MS, &outcomes[i]);
-            sleep_ms(i % 10 == 0);
-        }
-        for (unsigned i = 0; i < COUNT; i++) {
-            CHECK(outcome_await(&outcomes[i]) == DGRAFT_REPLICA_DONE, "%s", outcomes[i].result.why);
-        }
-        member_must_submit(member, ++last_command);
-        network_heal();
-        const uint64_t entries = atomic_load(&member->index[last_command]) - atomic_load(&member->index[first]) - 1;
-        if (atomic_load(&member->term) == term) {
-            CHECK(entries <= COUNT + OTHER_ENTRIES_MAX, "%llu entries", (unsigned long long)entries);
-            return;
-        }
+    const uint32_t first = ++last_command;
+    member_must_submit(member, first);
+    const uint64_t term = atomic_load(&member->term);
+    network_rule(0, 0, rule);
+    for (unsigned i = 0; i < COUNT; i++) {
+        member_start(member, ++last_command, PATIENCE_MS, &outcomes[i]);
+        nap_ms(i % 10 == 0);
     }
+    for (unsigned i = 0; i < COUNT; i++) {
+        CHECK(outcome_await(&outcomes[i]) == DGRAFT_REPLICA_DONE, "%s", outcomes[i].result.why);
+    }
+    member_must_submit(member, ++last_command);
+    network_heal();
+    const uint64_t entries = atomic_load(&member->index[last_command]) - atomic_load(&member->index[first]) - 1;
+    const uint64_t terms = atomic_load(&member->term) - term + 1;
+    CHECK(entries <= terms * (COUNT + OTHER_ENTRIES_MAX), "%llu entries in %llu terms", (unsigned long long)entries,
+          (unsigned long long)terms);
 }
 
-static bool has_snapshot(const struct member *member)
+static dgraft_index compacted_at(const struct member *member)
 {
-    char pattern[100];
-    glob_t found;
-    (void)snprintf(pattern, sizeof pattern, "%s/snapshot-*[0-9]", member->directory);
-    const bool has = glob(pattern, 0, NULL, &found) == 0;
-    globfree(&found);
-    return has;
+    struct dgraft_driver_status status;
+    dgraft_node_status(member->replica->node, &status);
+    return status.core.compacted.index;
+}
+
+/* The follower hears nothing from the moment when the leader has stored the marked command. */
+static bool cut_off_follower_at_mark(const struct datagram *datagram)
+{
+    static bool is_cut_off;
+    is_cut_off =
+        is_cut_off || (datagram->from == 1 && memmem(datagram->bytes, datagram->size, MARK, sizeof MARK) != NULL);
+    return !is_cut_off || datagram->to != 2;
 }
 
 /* The follower hears nothing of its command until a snapshot has replaced the entry. */
@@ -291,14 +293,21 @@ static void snapshot_covers_the_command(void)
     member_start(follower, ++last_command, PATIENCE_MS, &outcome);
     CHECK(outcome_await(&outcome) == DGRAFT_REPLICA_DONE && outcome.result.delivered, "%s", outcome.result.why);
     const uint32_t command = ++last_command;
-    network_rule(0, 2, (struct relay_rule){.cut = true});
-    member_start(follower, command, 10 * PATIENCE_MS, &outcome);
+    const struct dgraft_replica_call call = {
+        .done = outcome_done, .argument = &outcome, .timeout_ms = 10 * PATIENCE_MS};
+    uint8_t marked[sizeof command + sizeof MARK];
+    memcpy(marked, &command, sizeof command);
+    memcpy(marked + sizeof command, MARK, sizeof MARK);
+    atomic_store(&outcome.callbacks, 0);
+    network_filter(cut_off_follower_at_mark);
+    CHECK(dgraft_replica_submit_async(follower->replica, marked, sizeof marked, &call) == DGRAFT_REPLICA_STARTED,
+          "busy");
     AWAIT(atomic_load(&leader->applied[command]) == 1);
     while (atomic_load(&leader->saves) == 0) {
         CHECK(dgraft_replica_submit(leader->replica, large, sizeof large, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE,
               "a large command");
     }
-    AWAIT(has_snapshot(leader));
+    AWAIT(compacted_at(leader) >= atomic_load(&leader->index[command]));
     member_must_submit(leader, ++last_command);
     network_heal();
     CHECK(outcome_await(&outcome) == DGRAFT_REPLICA_DONE, "%s", outcome.result.why);
@@ -331,7 +340,7 @@ static void datagrams_are_replayed_to_a_restarted_follower(void)
     member_start(member, second, PATIENCE_MS, &outcome);
     while (atomic_load(&outcome.callbacks) == 0) {
         replay();
-        sleep_ms(5);
+        nap_ms(5);
     }
     network_heal();
     CHECK(outcome.end == DGRAFT_REPLICA_DONE, "%s", outcome.result.why);

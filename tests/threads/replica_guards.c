@@ -15,7 +15,7 @@ static void hang_in_log(void *state, const char *line)
     (void)state, (void)line;
     while (atomic_load(&log_hangs)) {
         atomic_store(&in_log, true);
-        sleep_ms(1);
+        nap_ms(1);
     }
 }
 
@@ -28,14 +28,17 @@ static void heartbeats_go_on_while_log_hangs(void)
     members[1].options.log = hang_in_log;
     member_open(&members[1]);
     member_must_submit(&members[1], 1);
-    member_close(&members[3]);
     atomic_store(&log_hangs, true);
+    member_close(&members[3]);
     AWAIT(atomic_load(&in_log));
-    sleep_ms(8 * ELECTION_TIMEOUT_MS);
-    AWAIT(member_leader(&members[2]) == 1);
+    CHECK(three_replicas_stop_clock() == 1, "another member leads");
+    for (int i = 0; i < 6; i++) {
+        three_replicas_pass_timeout(1);
+    }
     AWAIT(
         (dgraft_replica_get_status(members[1].replica, &status), strstr(status.why, "`log` has not returned") != NULL));
     atomic_store(&log_hangs, false);
+    node_clock_run();
     member_must_submit(&members[2], 2);
     three_replicas_close();
 }
@@ -105,7 +108,7 @@ static void signals_are_left_to_the_program(void)
     (void)sigaddset(&awaited, SIGUSR1);
     (void)pthread_sigmask(SIG_BLOCK, &awaited, NULL);
     (void)kill(getpid(), SIGUSR1);
-    sleep_ms(50);
+    nap_ms(50);
     CHECK(sigwait(&awaited, &number) == 0 && number == SIGUSR1, "signal %d", number);
     dgraft_replica_close(replica);
     CHECK(!sigismember(&stock.blocked, SIGSEGV) && !sigismember(&stock.blocked, SIGPROF), "%s", "too many are blocked");

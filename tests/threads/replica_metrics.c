@@ -47,7 +47,8 @@ int main(void)
     CHECK(proposals(follower, "committed") == 3, "%s", text);
     CHECK(proposals(leader, "committed") == 0, "%s", text);
 
-    const struct dgraft_replica_call call = {.done = outcome_done, .argument = &outcomes[0], .local = true};
+    const struct dgraft_replica_call call = {
+        .done = outcome_done, .argument = &outcomes[0], .timeout_ms = PATIENCE_MS, .local = true};
     CHECK(dgraft_replica_read_async(follower->replica, hang, &call) == DGRAFT_REPLICA_STARTED, "no read");
     AWAIT(atomic_load(&looking));
     CHECK(dgraft_replica_submit(follower->replica, &command, sizeof command, NULL, 1) == DGRAFT_REPLICA_NOT_DONE,

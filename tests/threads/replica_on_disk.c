@@ -1,6 +1,7 @@
 /* A program on replica.h whose state is on a disk: `commit`, `freeze`, `load_from`, replies, and a state that is lost. The
  * disk is a second copy of the state, which only `commit` changes. */
 #include "own_address.h"
+#include "replica_state.h"
 #include "temp_directory.h"
 #include "three_replicas.h"
 
@@ -8,7 +9,7 @@
 #include <glob.h>
 #include <string.h>
 
-enum { FILLER_WORDS = 800000, REPLY_BYTES = 3000000, TAIL_ENTRIES = 3000 };
+enum { FILLER_WORDS = 800000, REPLY_BYTES = 3000000, TAIL_ENTRIES = 3000, VERIFY_AFTER_MS = 10000 };
 
 struct program {
     struct dgraft_replica *replica;
@@ -62,7 +63,9 @@ static void commit(void *state, const void *bookmark)
 {
     struct program *program = state;
     AWAIT(!program->holds_commit);
-    sleep_ms(program->commit_ms);
+    if (program->commit_ms > 0) {
+        node_clock_skip_ms(program->commit_ms);
+    }
     if (can_store(program)) {
         memcpy(program->bookmark, bookmark, sizeof program->bookmark);
         program->stored = program->count;
@@ -95,7 +98,7 @@ static bool save(void *frozen, struct dgraft_replica_writer *writer)
               dgraft_replica_submit(view->program->replica, "", 0, &result, 0) == DGRAFT_REPLICA_NOT_DONE,
           "`save` may wait for a command");
     while (view->program->saves_for_ever && dgraft_replica_save_is_wanted(writer)) {
-        sleep_ms(1);
+        nap_ms(1);
     }
     dgraft_replica_write(writer, &view->count, sizeof view->count);
     view->program->saved_version = dgraft_replica_save_version(writer);
@@ -208,6 +211,13 @@ static struct dgraft_replica_status status_of(struct program *program)
     return status;
 }
 
+static dgraft_index compacted_at(const struct program *program)
+{
+    struct dgraft_driver_status status;
+    dgraft_node_status(program->replica->node, &status);
+    return status.core.compacted.index;
+}
+
 static bool status_says(struct program *program, const char *words)
 {
     const struct dgraft_replica_status status = status_of(program);
@@ -231,6 +241,7 @@ static void submit_many(struct program *program, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         CHECK(dgraft_replica_submit_async(program->replica, "", 0, &call) == DGRAFT_REPLICA_STARTED, "busy");
     }
+    program->holds_commit = false;
     AWAIT(under_way == 0);
 }
 
@@ -276,10 +287,14 @@ static void damage_snapshot(const struct program *program, off_t offset)
 static void commands_share_commits_and_go_on_during_a_save(void)
 {
     struct program *program = restart(make(1, "shared", NULL));
+    (void)count_at(program); /* it leads now */
+    node_clock_stop();
     program->commit_ms = 30;
+    program->holds_commit = true; /* until all are submitted */
     submit_many(program, 3000);
     CHECK(program->commits < 150, "%u commits", program->commits);
     program->commit_ms = 0;
+    node_clock_run();
     MUST(upgrade, program->replica, 2);
     program->holds_save = true;
     AWAIT(dgraft_replica_save(program->replica, NULL, 10) != DGRAFT_REPLICA_DONE && program->views == 1);
@@ -402,9 +417,9 @@ static void a_leader_without_a_state_hands_over_and_still_votes(void)
     submit_many(&programs[2], TAIL_ENTRIES);
     programs[1].is_full = false;
     CHECK(count_at(&programs[1]) == 3 + TAIL_ENTRIES, "another state");
-    sleep_ms(1000); /* a leader keeps its log for a follower that has answered within an election timeout */
     MUST(save, programs[1].replica);
     MUST(save, programs[2].replica);
+    AWAIT(compacted_at(&programs[1]) > TAIL_ENTRIES / 2 && compacted_at(&programs[2]) > TAIL_ENTRIES / 2);
 
     programs[3].is_full = true; /* so that the snapshot that it receives cannot be stored at first */
     restart(&programs[3]);
@@ -417,8 +432,10 @@ static void a_damaged_snapshot_is_never_used(void)
 {
     stop(&programs[1]);
     damage_snapshot(&programs[1], 2000000);
-    CHECK(count_at(restart(&programs[1])) == 3 + TAIL_ENTRIES && programs[1].replaced == 0, "the start has read it");
+    const dgraft_time_ns started_ns = node_clock_now_ns();
+    CHECK(count_at(restart(&programs[1])) == 3 + TAIL_ENTRIES, "another state");
     AWAIT(programs[1].replaced == 1);
+    CHECK(node_clock_now_ns() - started_ns >= VERIFY_AFTER_MS * REPLICA_MS, "the start has read it");
     damage_snapshot(&programs[2], 2000000);
     dgraft_replica_state_lost(programs[2].replica, "a wrong checksum");
     submit_many(&programs[2], 1);

@@ -28,9 +28,8 @@ static struct dgraft_replica_status status_of(const struct member *member)
 
 static void make_leader(const struct member *asked, unsigned id)
 {
-    AWAIT(dgraft_replica_transfer(asked->replica, id, &result, 0) ==
-          DGRAFT_REPLICA_DONE); /* it may expire under load */
-    AWAIT(member_leader(asked) == id);
+    /* A transfer may expire, or an election undo it. */
+    AWAIT(dgraft_replica_transfer(asked->replica, id, &result, 0) == DGRAFT_REPLICA_DONE && member_leader(asked) == id);
 }
 
 static void must_not_open(const struct member *member, const char *words)
@@ -62,11 +61,12 @@ static void bad_calls_are_refused(void)
 /* The request travels under the clients' key. A follower whose marks are wrong is like a client that has only that. */
 static void clients_cannot_change_members(void)
 {
-    struct member *follower = &members[three_replicas_leader() % MEMBERS + 1];
+    struct member *follower = &members[three_replicas_stop_clock() % MEMBERS + 1];
     follower->replica->operating->mac_sealers[0].mark_key[0] ^= 1;
     CHECK(dgraft_replica_add_member(follower->replica, 9, "127.0.0.1:9", &result, 300) != DGRAFT_REPLICA_DONE &&
               status_of(follower).members == MEMBERS,
           "a member was added");
+    node_clock_run();
     member_close(follower);
     member_open(follower);
 }

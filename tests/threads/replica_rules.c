@@ -1,6 +1,7 @@
 /* What dgraft/replica.h promises to programs with many threads: calls beside dgraft_replica_close, and crowds of
  * them. */
-#include "plain_check.h"
+#include "await.h"
+#include "own_address.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -11,6 +12,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <netdb.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -18,34 +20,18 @@
 #include <sys/resource.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
-enum {
-    ROUNDS = 4,
-    THREADS = 4,
-    MEMBERS = 3,
-    CROWD = 500,
-    CROWD_FILES = 300,
-    IDLE_FILES = 30,
-    HASTY = 100,
-    SLOW = 200,
-    NAMES_MS = 4000
-};
+enum { ROUNDS = 4, THREADS = 4, MEMBERS = 3, CROWD = 500, CROWD_FILES = 300, IDLE_FILES = 30, HASTY = 100, SLOW = 200 };
 
 static char base[] = "replica_rules-XXXXXX";
 
+static char own_host[32];
 static atomic_bool names_silent;
 static atomic_int unknown;
 static atomic_int inside; /* how many of the program's functions run */
 static atomic_int lines;
 static atomic_uint apply_ms; /* how long each command takes */
-
-static void nap_ms(unsigned ms)
-{
-    const struct timespec wait = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
-    (void)nanosleep(&wait, NULL);
-}
 
 static size_t apply(void *state, const void *command, size_t size, void *result)
 {
@@ -60,7 +46,7 @@ static struct dgraft_replica *must_open(struct dgraft_replica_options *options)
     char why[DGRAFT_REPLICA_WHY_BYTES] = "";
     struct dgraft_replica *replica = dgraft_replica_open(options, why, sizeof why);
     CHECK(replica != NULL, "%s", why);
-    CHECK(dgraft_replica_submit(replica, "", 0, NULL, 0) == DGRAFT_REPLICA_DONE, "the first command");
+    CHECK(dgraft_replica_submit(replica, "", 0, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "the first command");
     return replica;
 }
 
@@ -110,7 +96,7 @@ static void close_beside_calls(struct dgraft_replica_options *options)
 
 static void *submit_hastily(void *replica)
 {
-    for (int i = 0; i < HASTY; i++) {
+    while (atomic_load(&unknown) < 3 * HASTY) {
         if (dgraft_replica_submit(replica, "", 0, NULL, 2) == DGRAFT_REPLICA_UNKNOWN) {
             atomic_fetch_add(&unknown, 1);
         }
@@ -169,7 +155,6 @@ static void haste(struct dgraft_replica_options *options)
     dgraft_replica_close(replica);
     const uint64_t opened = sessions_opened(options->directory);
     (void)printf("%d calls of unknown end, %u sessions\n", atomic_load(&unknown), (unsigned)opened);
-    CHECK(atomic_load(&unknown) > 0, "no call was late");
     CHECK(opened < HASTY, "they took %u sessions", (unsigned)opened);
 }
 
@@ -186,43 +171,45 @@ static void cancel_calls(struct dgraft_replica_options *options)
         CHECK(pthread_cancel(thread) == 0 && pthread_join(thread, NULL) == 0, "thread");
     }
     atomic_store(&apply_ms, 0);
-    CHECK(dgraft_replica_submit(replica, "", 0, &result, 0) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_submit(replica, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     dgraft_replica_close(replica);
 }
 
 static struct dgraft_replica *interrupted;
 static struct dgraft_replica_status in_handler;
+static pthread_t caller;
+static atomic_bool interrupts;
 
 static void close_in_handler(int signal)
 {
     (void)signal;
-    dgraft_replica_close(interrupted);
-    dgraft_replica_get_status(interrupted, &in_handler);
+    if (atomic_load(&interrupts)) {
+        dgraft_replica_close(interrupted);
+        dgraft_replica_get_status(interrupted, &in_handler);
+        atomic_store(&interrupts, false);
+    }
 }
 
-static void *interrupt_soon(void *thread)
+/* The signal is repeated, because the thread sanitizer may put off a handler until the thread wakes. */
+static size_t interrupt_caller(void *state, const void *command, size_t size, void *result)
 {
-    nap_ms(20);
-    CHECK(pthread_kill(*(pthread_t *)thread, SIGUSR1) == 0, "signal");
-    return NULL;
+    AWAIT(!atomic_load(&interrupts) || pthread_kill(caller, SIGUSR1) != 0);
+    return apply(state, command, size, result);
 }
 
 /* A signal handler interrupts a call, and makes others that would wait for it. */
-static void call_in_handler(struct dgraft_replica_options *options)
+static void call_in_handler(struct dgraft_replica_options options)
 {
     const struct sigaction action = {.sa_handler = close_in_handler};
     struct dgraft_replica_result result;
-    pthread_t self = pthread_self();
-    pthread_t thread;
-    interrupted = must_open(options);
+    caller = pthread_self();
+    options.apply = interrupt_caller;
+    interrupted = must_open(&options);
     CHECK(sigaction(SIGUSR1, &action, NULL) == 0, "handler");
-    atomic_store(&apply_ms, 200);
-    CHECK(pthread_create(&thread, NULL, interrupt_soon, &self) == 0, "thread");
-    CHECK(dgraft_replica_submit(interrupted, "", 0, &result, 0) == DGRAFT_REPLICA_DONE, "%s", result.why);
-    (void)pthread_join(thread, NULL);
-    atomic_store(&apply_ms, 0);
+    atomic_store(&interrupts, true);
+    CHECK(dgraft_replica_submit(interrupted, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     CHECK(strstr(in_handler.why, "signal handler") != NULL, "'%s'", in_handler.why);
-    CHECK(dgraft_replica_submit(interrupted, "", 0, &result, 0) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_submit(interrupted, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     dgraft_replica_close(interrupted);
 }
 
@@ -269,7 +256,7 @@ static void use_none(void)
 static void wait_only(struct dgraft_replica_options *options)
 {
     struct dgraft_replica *replica = must_open(options);
-    CHECK(dgraft_replica_read(replica, NULL, NULL, NULL, 0) == DGRAFT_REPLICA_DONE, "a read without `look`");
+    CHECK(dgraft_replica_read(replica, NULL, NULL, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "a read without `look`");
     dgraft_replica_close(replica);
 }
 
@@ -279,29 +266,11 @@ static void retry_in_vain(struct dgraft_replica_options *options)
     struct dgraft_replica_result result = {.session = 1, .sequence = 1}; /* as if its session had ended */
     struct dgraft_replica *replica = must_open(options);
     for (int i = 0; i < 2; i++) {
-        CHECK(dgraft_replica_retry(replica, "", 0, &result, 0) == DGRAFT_REPLICA_GIVEN_UP, "%s", result.why);
+        CHECK(dgraft_replica_retry(replica, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_GIVEN_UP, "%s", result.why);
         CHECK(strstr(result.why, "look at the state") != NULL, "%s", result.why);
     }
     dgraft_replica_close(replica);
     CHECK(dgraft_replica_retry(replica, "", 0, &result, 0) == DGRAFT_REPLICA_GIVEN_UP, "%s", result.why);
-}
-
-/* Writes a list with free ports of this host. */
-static void pick_members(const char *host, char *list, size_t room)
-{
-    struct dgraft_transport *sockets[MEMBERS];
-    size_t used = 0;
-    for (int i = 0; i < MEMBERS; i++) {
-        char text[64];
-        const struct dgraft_udp_options options = {.listen = "127.0.0.1:0"};
-        CHECK(dgraft_udp_open(&options, &sockets[i], NULL, 0) == DGRAFT_OK, "socket");
-        sockets[i]->ops->local_address(sockets[i], text, sizeof text);
-        used +=
-            (size_t)snprintf(list + used, room - used, "%s%d=%s%s", i == 0 ? "" : ",", i + 1, host, strchr(text, ':'));
-    }
-    for (int i = 0; i < MEMBERS; i++) {
-        sockets[i]->ops->close(sockets[i]);
-    }
 }
 
 /* Returns the exit code of a child, which must end by itself. */
@@ -331,7 +300,7 @@ static void call_in_child(struct dgraft_replica_options *options)
         _exit(0);
     }
     CHECK(wait_for_child(child) == 0, "in a child");
-    CHECK(dgraft_replica_submit(replica, "", 0, &result, 0) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_submit(replica, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     dgraft_replica_close(replica);
 }
 
@@ -341,35 +310,49 @@ static void *open_in_vain(void *options)
     return NULL;
 }
 
+static struct dgraft_transport *must_listen(const char *address)
+{
+    char why[256] = "";
+    struct dgraft_transport *socket = NULL;
+    CHECK(dgraft_udp_open(&(struct dgraft_udp_options){.listen = address}, &socket, why, sizeof why) == DGRAFT_OK, "%s",
+          why);
+    return socket;
+}
+
 /* A child made during the first start, which waits for the other members, does not keep the member's port. */
 static void fork_at_first_start(void)
 {
     char list[256];
     char directory[64];
-    char why[256] = "";
-    char end = 0;
-    int pipes[2];
+    char byte = 0;
+    int cancel = 0;
+    int ends[2];
     pthread_t thread;
-    struct dgraft_transport *socket = NULL;
-    pick_members("127.0.0.1", list, sizeof list);
+    struct dgraft_members members;
+    own_members(list);
+    CHECK(dgraft_members_parse(list, &members, NULL, 0) == DGRAFT_OK, "%s", list);
+    struct dgraft_transport *second = must_listen(members.items[1].address);
     (void)snprintf(directory, sizeof directory, "%s/first", base);
     struct dgraft_replica_options options = {
-        .directory = directory, .members = list, .apply = apply, .first_start_ms = 600};
-    CHECK(pipe(pipes) == 0 && pthread_create(&thread, NULL, open_in_vain, &options) == 0, "thread");
-    nap_ms(300);
+        .directory = directory, .members = list, .apply = apply, .cancel_start = &cancel};
+    CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 && pthread_create(&thread, NULL, open_in_vain, &options) == 0,
+          "thread");
+    CHECK(poll(&(struct pollfd){.fd = second->ops->descriptor(second), .events = POLLIN}, 1, PATIENCE_MS) == 1,
+          "it does not ask the second member");
     const pid_t child = fork();
-    if (child == 0) { /* lives until the parent closes its end */
-        (void)close(pipes[1]);
-        _exit((int)read(pipes[0], &end, 1));
+    if (child == 0) { /* says that it runs, and lives until the parent closes its end */
+        (void)close(ends[1]);
+        _exit(write(ends[0], &byte, 1) != 1 || read(ends[0], &byte, 1) != 0);
     }
+    CHECK(read(ends[1], &byte, 1) == 1, "child");
+    __atomic_store_n(&cancel, 1, __ATOMIC_RELAXED);
     (void)pthread_join(thread, NULL);
-    *strchr(list, ',') = 0;
-    const struct dgraft_udp_options udp = {.listen = strchr(list, '=') + 1};
-    CHECK(dgraft_udp_open(&udp, &socket, why, sizeof why) == DGRAFT_OK, "%s", why);
-    socket->ops->close(socket);
-    (void)close(pipes[1]);
+    struct dgraft_transport *first = must_listen(members.items[0].address);
+    first->ops->close(first);
+    second->ops->close(second);
+    (void)close(ends[1]);
     CHECK(wait_for_child(child) == 0, "child");
-    (void)close(pipes[0]);
+    (void)close(ends[0]);
 }
 
 /* Three members in this process. */
@@ -388,14 +371,12 @@ static void *open_one(void *context)
     return NULL;
 }
 
-static void open_three(struct member members[MEMBERS], const char *name, const char *host)
+static void open_three(struct member members[MEMBERS], const char *name, const char list[256])
 {
     pthread_t threads[MEMBERS];
-    char list[256];
-    pick_members(host, list, sizeof list);
     for (int i = 0; i < MEMBERS; i++) {
         members[i] = (struct member){.count = 0};
-        memcpy(members[i].list, list, sizeof list);
+        memcpy(members[i].list, list, sizeof members[i].list);
         (void)snprintf(members[i].directory, sizeof members[i].directory, "%s/%s-%d", base, name, i + 1);
         members[i].options = (struct dgraft_replica_options){.directory = members[i].directory,
                                                              .members = members[i].list,
@@ -443,7 +424,7 @@ static atomic_int crowd_left;
 static void *submit_one(void *replica)
 {
     struct dgraft_replica_result result;
-    CHECK(dgraft_replica_submit(replica, "", 0, &result, 30000) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_submit(replica, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     atomic_fetch_sub(&crowd_left, 1);
     return NULL;
 }
@@ -453,7 +434,9 @@ static void crowd(void)
 {
     static struct member members[MEMBERS];
     static pthread_t threads[CROWD];
-    open_three(members, "crowd", "127.0.0.1");
+    char list[256];
+    own_members(list);
+    open_three(members, "crowd", list);
     struct dgraft_replica *replica = follower(members);
     const int before = files();
     int most = before;
@@ -480,6 +463,18 @@ static void crowd(void)
 
 static atomic_bool looking;
 
+static bool status_says(struct dgraft_replica *replica, const char *words)
+{
+    struct dgraft_replica_status status;
+    dgraft_replica_get_status(replica, &status);
+    return !status.healthy && strstr(status.why, words) != NULL;
+}
+
+static bool is_healthy(struct dgraft_replica *replica)
+{
+    return !status_says(replica, "");
+}
+
 static void look(void *state, void *argument)
 {
     (void)state, (void)argument;
@@ -490,7 +485,7 @@ static void look(void *state, void *argument)
 
 static void *look_long(void *replica)
 {
-    CHECK(dgraft_replica_read(replica, look, NULL, NULL, 0) == DGRAFT_REPLICA_DONE, "read");
+    CHECK(dgraft_replica_read(replica, look, NULL, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "read");
     return NULL;
 }
 
@@ -500,36 +495,28 @@ static void keep_waiting(struct dgraft_replica_options *options)
 {
     static pthread_t threads[SLOW];
     struct dgraft_replica_result result;
-    struct dgraft_replica_status status;
     struct dgraft_replica *replica = must_open(options);
-    dgraft_replica_get_status(replica, &status);
-    CHECK(status.healthy, "%s", status.why);
+    AWAIT(is_healthy(replica));
     atomic_store(&looking, true);
     CHECK(pthread_create(&threads[0], NULL, look_long, replica) == 0, "thread");
-    for (int tries = 0; status.healthy; tries++) {
-        CHECK(tries < 1000, "it was healthy while a function hung");
-        nap_ms(10);
-        dgraft_replica_get_status(replica, &status);
-    }
+    AWAIT(status_says(replica, "has been running"));
     atomic_store(&looking, false);
     (void)pthread_join(threads[0], NULL);
     atomic_store(&apply_ms, 100); /* of which 200 wait for seconds, however slowly the threads start */
-    CHECK(dgraft_replica_submit(replica, "", 0, &result, 0) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_submit(replica, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     atomic_store(&crowd_left, SLOW);
     for (int i = 0; i < SLOW; i++) {
         CHECK(pthread_create(&threads[i], NULL, submit_one, replica) == 0, "thread");
     }
-    do {
+    while (is_healthy(replica)) {
         CHECK(atomic_load(&crowd_left) > 0, "it was healthy all the time");
         nap_ms(10);
-        dgraft_replica_get_status(replica, &status);
-    } while (status.healthy);
+    }
     atomic_store(&apply_ms, 0);
     for (int i = 0; i < SLOW; i++) {
         (void)pthread_join(threads[i], NULL);
     }
-    dgraft_replica_get_status(replica, &status);
-    CHECK(status.healthy, "%s", status.why);
+    AWAIT(is_healthy(replica));
     dgraft_replica_close(replica);
 }
 
@@ -556,10 +543,12 @@ static void one_at_a_time(void)
 {
     static struct member members[MEMBERS];
     char shorter[256];
-    open_three(members, "one", "127.0.0.1");
+    char list[256];
+    own_members(list);
+    open_three(members, "one", list);
     dgraft_replica_close(members[0].replica);
     for (int i = 0; i < 200; i++) {
-        CHECK(dgraft_replica_submit(members[1].replica, "", 0, NULL, 0) == DGRAFT_REPLICA_DONE, "submit");
+        CHECK(dgraft_replica_submit(members[1].replica, "", 0, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "submit");
     }
     (void)snprintf(shorter, sizeof shorter, "%s", members[0].list);
     *strrchr(shorter, ',') = 0; /* member 3 is missing */
@@ -579,6 +568,7 @@ static atomic_bool disk_full;
 static atomic_bool disk_nearly_full; /* no room for another segment, which is first filled with zeros */
 static atomic_int ends;              /* how often the log said that the disk has room again */
 static atomic_int troubles;
+static atomic_long large_write_at; /* the offset of the last large batch in its segment */
 
 ssize_t __real_pwritev(int file, const struct iovec *pieces, int count, off_t offset);
 ssize_t __wrap_pwritev(int file, const struct iovec *pieces, int count, off_t offset);
@@ -589,6 +579,13 @@ ssize_t __wrap_pwritev(int file, const struct iovec *pieces, int count, off_t of
     if (atomic_load(&disk_full) || (fills && atomic_load(&disk_nearly_full))) {
         errno = ENOSPC;
         return -1;
+    }
+    size_t bytes = 0;
+    for (int i = 0; i < count; i++) {
+        bytes += pieces[i].iov_len;
+    }
+    if (!fills && bytes >= DGRAFT_REPLICA_COMMAND_BYTES_MAX) {
+        atomic_store(&large_write_at, offset);
     }
     return __real_pwritev(file, pieces, count, offset);
 }
@@ -601,68 +598,55 @@ static void hear_end(void *state, const char *line)
     atomic_fetch_add(&ends, strstr(line, "takes part again") != NULL || strstr(line, "has room") != NULL);
 }
 
-static void await(atomic_int *count, int wanted)
-{
-    for (int tries = 0; atomic_load(count) < wanted; tries++) {
-        CHECK(tries < 10000, "the log does not say it");
-        nap_ms(1);
-    }
-}
-
 /* An only member whose disk was full goes on when there is room. Its status names no other fault meanwhile. A program
  * that hears of the trouble hears of its end, too. */
 static void run_full(struct dgraft_replica_options *options)
 {
     static const char large[DGRAFT_REPLICA_COMMAND_BYTES_MAX];
-    struct dgraft_replica_status status;
     options->log = hear_end;
     struct dgraft_replica *replica = must_open(options);
     atomic_store(&disk_full, true);
-    CHECK(dgraft_replica_submit(replica, "", 0, NULL, 500) != DGRAFT_REPLICA_DONE, "done without a disk");
     do {
-        nap_ms(1);
-        dgraft_replica_get_status(replica, &status);
-    } while (strstr(status.why, "takes no part") == NULL);
-    nap_ms(1600); /* it has been open for longer than a start takes */
+        CHECK(dgraft_replica_submit(replica, "", 0, NULL, 100) != DGRAFT_REPLICA_DONE, "done without a disk");
+    } while (!status_says(replica, "takes no part"));
+    nap_ms(2000); /* it has been open for longer than a start takes */
     atomic_store(&disk_full, false);
-    for (int tries = 0; !status.healthy; tries++) {
-        CHECK(tries < 10000, "%s", status.why);
-        CHECK(strstr(status.why, "very slow") == NULL, "%s", status.why);
+    while (!is_healthy(replica)) {
+        CHECK(!status_says(replica, "very slow"), "it blames the disk's speed");
         nap_ms(1);
-        dgraft_replica_get_status(replica, &status);
     }
-    await(&ends, 1);
+    AWAIT(atomic_load(&ends) >= 1);
     atomic_store(&troubles, 0);
     atomic_store(&disk_nearly_full, true);
-    for (int i = 0; atomic_load(&troubles) == 0; i++) {
-        CHECK(i < 100, "a disk without room for another segment is no trouble");
-        CHECK(dgraft_replica_submit(replica, large, sizeof large, NULL, 0) == DGRAFT_REPLICA_DONE, "there is room yet");
-    }
+    long before;
+    do { /* until the log has begun the last segment that there was room for */
+        before = atomic_load(&large_write_at);
+        CHECK(dgraft_replica_submit(replica, large, sizeof large, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE,
+              "there is room yet");
+    } while (atomic_load(&large_write_at) > before && atomic_load(&troubles) == 0);
+    AWAIT(atomic_load(&troubles) > 0);
     atomic_store(&disk_nearly_full, false);
-    await(&ends, 2);
+    AWAIT(atomic_load(&ends) >= 2);
     dgraft_replica_close(replica);
     options->log = NULL;
 }
 
-/* The name server: a silent one answers after NAMES_MS that it has failed. Numbers need none. */
+/* The name server: "own" is this process's address. A silent one does not answer. Numbers need none. */
 int getaddrinfo(const char *restrict host, const char *restrict port, const struct addrinfo *restrict hints,
                 struct addrinfo **restrict found)
 {
-    const bool name = strcmp(host, "localhost") == 0;
+    const bool name = strcmp(host, "own") == 0;
     if (name && (hints->ai_flags & AI_NUMERICHOST) != 0) {
         return EAI_NONAME;
     }
-    for (int i = 0; name && atomic_load(&names_silent) && i < NAMES_MS; i++) {
+    while (name && atomic_load(&names_silent)) {
         nap_ms(1);
-    }
-    if (name && atomic_load(&names_silent)) {
-        return EAI_AGAIN;
     }
     struct sockaddr_in *address = calloc(1, sizeof *address);
     struct addrinfo *info = calloc(1, sizeof *info);
     CHECK(address != NULL && info != NULL, "memory");
     *address = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)strtoul(port, NULL, 10))};
-    CHECK(inet_pton(AF_INET, name ? "127.0.0.1" : host, &address->sin_addr) == 1, "%s is no number", host);
+    CHECK(inet_pton(AF_INET, name ? own_host : host, &address->sin_addr) == 1, "%s is no number", host);
     *info = (struct addrinfo){.ai_family = AF_INET, .ai_addrlen = sizeof *address, .ai_addr = (void *)address};
     *found = info;
     return 0;
@@ -679,13 +663,14 @@ static void names(void)
 {
     static struct member members[MEMBERS];
     struct dgraft_replica_result result;
-    open_three(members, "names", "localhost");
+    char list[256] = "1=own:7001,2=own:7002,3=own:7003";
+    open_three(members, "names", list);
     struct dgraft_replica *replica = follower(members);
-    CHECK(dgraft_replica_submit(replica, "", 0, &result, 0) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_submit(replica, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     atomic_store(&names_silent, true);
-    CHECK(dgraft_replica_submit(replica, "", 0, &result, NAMES_MS / 2) == DGRAFT_REPLICA_DONE, "%s", result.why);
-    close_three(members);
+    CHECK(dgraft_replica_submit(replica, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     atomic_store(&names_silent, false);
+    close_three(members);
 }
 
 int main(void)
@@ -693,11 +678,12 @@ int main(void)
     char directory[64];
     unsigned long count = 0;
     temp_directory_make(base);
+    (void)snprintf(own_host, sizeof own_host, "%.*s", (int)strcspn(own_address(), ":"), own_address());
     (void)snprintf(directory, sizeof directory, "%s/alone", base);
     struct dgraft_replica_options options = {.directory = directory, .state = &count, .apply = apply};
     close_beside_calls(&options);
     cancel_calls(&options);
-    call_in_handler(&options);
+    call_in_handler(options);
     reach_limits(&options);
     wait_only(&options);
     retry_in_vain(&options);

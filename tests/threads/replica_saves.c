@@ -1,9 +1,9 @@
 /* A slow `save` of replica.h, with the node's real threads: heartbeats go on, the program's functions run one at a
  * time, and the state is on the disk before `save` returns. The test wraps the call that opens the node, to request a
  * snapshot without 64 MiB of commands. */
+#include "await.h"
 #include "node_private.h"
 #include "own_address.h"
-#include "plain_check.h"
 #include "temp_directory.h"
 
 #include <dgraft/replica.h>
@@ -12,9 +12,8 @@
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
-enum { MEMBERS = 3, TIMEOUT_MS = 240, HEARTBEATS = 20, PATIENCE_MS = 30000, STATE_BYTES = 3 << 20 };
+enum { MEMBERS = 3, TIMEOUT_MS = 240, HEARTBEATS = 20, STATE_BYTES = 3 << 20 };
 
 struct member {
     struct dgraft_replica_options options;
@@ -48,16 +47,6 @@ enum dgraft_status __wrap_dgraft_node_open_replica(const struct dgraft_node_opti
     opening->node = *out;
     return status;
 }
-
-static void nap(void)
-{
-    (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
-}
-
-#define AWAIT(condition)                                                                                               \
-    for (int waited_ms = 0; !(condition); waited_ms++, nap()) {                                                        \
-        CHECK(waited_ms < PATIENCE_MS, "%s", #condition);                                                              \
-    }
 
 static size_t apply(void *context, const void *command, size_t size, void *result)
 {
@@ -177,7 +166,7 @@ static void close_with_calls_abandons_the_save(void)
                                                     .apply = apply,
                                                     .save = save_during_close,
                                                     .load = load,
-                                                    .election_timeout_ms = 2 * PATIENCE_MS};
+                                                    .election_timeout_ms = 60000};
     (void)open_member(&alone);
     CHECK(dgraft_replica_submit(alone.replica, "", 0, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "submit");
     AWAIT(dgraft_node_snapshot(alone.node) == DGRAFT_OK);

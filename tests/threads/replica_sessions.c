@@ -20,15 +20,15 @@ static struct dgraft_sessions_stats sessions_of(const struct member *member)
     return status.sessions;
 }
 
-/* Closing waits only an election timeout, which may be too short on a busy machine. So one success is enough. */
+/* Closing waits only an election timeout, so the clock stands still. */
 static void closing_ends_sessions(void)
 {
-    for (uint32_t command = 1; sessions_of(&members[1]).closed == 0; command++) {
-        CHECK(command < 20, "no session is closed");
-        member_must_submit(&members[2], command);
-        member_close(&members[2]);
-        member_open(&members[2]);
-    }
+    member_must_submit(&members[2], 1);
+    (void)three_replicas_stop_clock();
+    member_close(&members[2]);
+    node_clock_run();
+    AWAIT(sessions_of(&members[1]).closed > 0);
+    member_open(&members[2]);
 }
 
 static void count_answer(void *context, const struct dgraft_proposal_answer *answer)

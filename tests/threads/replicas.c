@@ -2,21 +2,21 @@
  * threads, members that fail, commands of every size, calls at the wrong time. Each command is applied once, whatever
  * happens to its call.
  */
-#include "plain_check.h"
+#include "node_clock.h"
+#include "own_address.h"
+#include "replica_state.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
 #include <dgraft/sealing.h>
-#include <dgraft/transport.h>
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
-enum { MEMBERS = 3, THREADS = 6, EACH = 40, ONCE_MAX = 4096 };
+enum { MEMBERS = 3, THREADS = 6, EACH = 40, ONCE_MAX = 4096, ELECTION_TIMEOUT_MS = 300 };
 
 /* The state: how often each command came, by the number that it begins with; and how many there were. */
 struct state {
@@ -25,22 +25,20 @@ struct state {
     uint32_t saved;              /* not part of it */
     struct dgraft_replica *self; /* not NULL: apply calls into it */
     char said[DGRAFT_REPLICA_WHY_BYTES];
-    atomic_uint nap_ms; /* of each apply */
+    atomic_bool holds_apply;
+    atomic_uint nap_ms;                   /* of each apply */
+    _Atomic dgraft_time_ns applied_at_ns; /* when the last apply began */
 };
 
 static char base[] = "replicas-XXXXXX";
 static char key_file[64];
 
-static void nap_ms(unsigned ms)
-{
-    const struct timespec wait = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
-    (void)nanosleep(&wait, NULL);
-}
-
 static size_t apply(void *context, const void *command, size_t size, void *result)
 {
     struct state *state = context;
     uint32_t name = 0;
+    atomic_store(&state->applied_at_ns, node_clock_now_ns());
+    AWAIT(!atomic_load(&state->holds_apply));
     nap_ms(atomic_load(&state->nap_ms));
     if (size >= sizeof name) {
         memcpy(&name, command, sizeof name);
@@ -90,7 +88,7 @@ static uint32_t total_at(struct dgraft_replica *replica)
 {
     struct dgraft_replica_result result;
     uint32_t total = 0;
-    CHECK(dgraft_replica_read(replica, look, &total, &result, 20000) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_read(replica, look, &total, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     return total;
 }
 
@@ -102,7 +100,7 @@ static uint32_t submit(struct dgraft_replica *replica, uint32_t name, size_t siz
     uint8_t *bytes = calloc(1, size + 1);
     CHECK(bytes != NULL, "memory");
     memcpy(bytes, &name, size < sizeof name ? size : sizeof name);
-    CHECK(dgraft_replica_submit(replica, bytes, size, &result, 20000) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    CHECK(dgraft_replica_submit(replica, bytes, size, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     CHECK(result.size == sizeof total, "apply returned %zu bytes", result.size);
     memcpy(&total, result.bytes, sizeof total);
     free(bytes);
@@ -127,9 +125,47 @@ static void must_refuse(const struct dgraft_replica_options *options, const char
     (void)printf("refused: %s\n", why);
 }
 
+/* The same for a first start that says so only when its time is up, and the others have answered by then. */
+static void must_give_up(struct dgraft_replica_options options, const char *words)
+{
+    char why[DGRAFT_REPLICA_WHY_BYTES] = "";
+    for (options.first_start_ms = 300; strstr(why, words) == NULL; options.first_start_ms *= 2) {
+        CHECK(options.first_start_ms < PATIENCE_MS, "'%s' does not say: %s", why, words);
+        CHECK(dgraft_replica_open(&options, why, sizeof why) == NULL, "opened, instead of saying: %s", words);
+    }
+    (void)printf("refused: %s\n", why);
+}
+
+/* Returns the status after it has become healthy. */
+static struct dgraft_replica_status healthy_status(struct dgraft_replica *replica)
+{
+    struct dgraft_replica_status status;
+    AWAIT((dgraft_replica_get_status(replica, &status), status.healthy));
+    return status;
+}
+
 static void path_of(char path[64], const char *name)
 {
     (void)snprintf(path, 64, "%s/%s", base, name);
+}
+
+/* A call with an argument does not end during its apply. That needs a timeout within which the apply begins. */
+static void outlast_timeout(struct dgraft_replica *replica, struct state *state)
+{
+    struct dgraft_replica_result result;
+    for (unsigned ms = 100;; ms *= 2) {
+        const struct dgraft_replica_call call = {.argument = state, .timeout_ms = ms};
+        const dgraft_time_ns began_ns = node_clock_now_ns();
+        atomic_store(&state->nap_ms, 2 * ms);
+        const enum dgraft_replica_end end = dgraft_replica_submit_with(replica, "", 0, &call, &result);
+        atomic_store(&state->nap_ms, 0);
+        (void)total_at(replica);
+        if (atomic_load(&state->applied_at_ns) - began_ns < ms * REPLICA_MS) {
+            CHECK(end == DGRAFT_REPLICA_DONE && result.delivered, "it ended during its apply: %s", result.why);
+            return;
+        }
+        CHECK(ms < PATIENCE_MS, "%s", result.why);
+    }
 }
 
 static void alone(void)
@@ -139,14 +175,15 @@ static void alone(void)
     static struct state other;
     char directory[64];
     struct dgraft_replica_result result;
-    struct dgraft_replica_status status;
     path_of(directory, "alone");
     struct dgraft_replica_options options = {
         .directory = directory, .state = &state, .apply = apply, .save = save, .load = load};
+    node_clock_stop();
     struct dgraft_replica *replica = must_open(&options);
     const enum dgraft_replica_end soon = dgraft_replica_submit(replica, "", 0, &result, 1); /* before anybody leads */
     CHECK(soon == DGRAFT_REPLICA_NOT_DONE && strstr(result.why, "only just started") != NULL, "%d: %s", soon,
           result.why);
+    node_clock_run();
     CHECK(submit(replica, 0, 0) == 1, "a command of 0 bytes");
     state.self = replica;
     CHECK(submit(replica, 1, 4) == 2 && strstr(state.said, "wait for itself") != NULL, "within apply: %s", state.said);
@@ -156,18 +193,18 @@ static void alone(void)
           "a command of 2 MB: %s", result.why);
     CHECK(dgraft_replica_retry(replica, "", 0, &result, 0) == DGRAFT_REPLICA_NOT_DONE, "nothing to retry");
     const uint32_t slow = 4000;
-    atomic_store(&state.nap_ms, 400);
-    CHECK(dgraft_replica_submit(replica, &slow, sizeof slow, &result, 100) == DGRAFT_REPLICA_UNKNOWN, "%s", result.why);
-    atomic_store(&state.nap_ms, 0);
-    CHECK(dgraft_replica_retry(replica, &slow, sizeof slow, &result, 0) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    atomic_store(&state.holds_apply, true);
+    for (unsigned ms = 30; dgraft_replica_submit(replica, &slow, sizeof slow, &result, ms) != DGRAFT_REPLICA_UNKNOWN;
+         ms *= 2) {
+        CHECK(ms < PATIENCE_MS, "%s", result.why); /* it was not sent in time */
+    }
+    atomic_store(&state.holds_apply, false);
+    CHECK(dgraft_replica_retry(replica, &slow, sizeof slow, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s",
+          result.why);
     CHECK(result.size == 4 && result.bytes[0] == 4 && total_at(replica) == 4, "a retry has another result");
-    atomic_store(&state.nap_ms, 400);
-    const struct dgraft_replica_call held = {.argument = &state, .timeout_ms = 200};
-    CHECK(dgraft_replica_submit_with(replica, "", 0, &held, &result) == DGRAFT_REPLICA_DONE && result.delivered,
-          "it ended during its apply: %s", result.why);
-    atomic_store(&state.nap_ms, 0);
-    dgraft_replica_get_status(replica, &status);
-    CHECK(status.healthy && status.leader == 1 && status.id == 1 && status.members == 1, "%s", status.why);
+    outlast_timeout(replica, &state);
+    const struct dgraft_replica_status status = healthy_status(replica);
+    CHECK(status.leader == 1 && status.id == 1 && status.members == 1, "member %u leads", status.leader);
     CHECK(status.member[0].id == 1 && status.member[0].votes && !status.member[0].silent &&
               strchr(status.member[0].address, ':') != NULL && status.member[1].id == 0,
           "the list of members");
@@ -176,10 +213,10 @@ static void alone(void)
     struct dgraft_replica_options twice = options;
     twice.state = &other;
     must_refuse(&twice, directory);
-    for (uint32_t i = 3; atomic_load(&state.saved) == 0 && i < 200; i++) {
+    for (uint32_t i = 3; atomic_load(&state.saved) == 0 && i < 80; i++) {
         (void)submit(replica, i, DGRAFT_REPLICA_COMMAND_BYTES_MAX);
     }
-    CHECK(atomic_load(&state.saved) > 0, "the state is never saved");
+    AWAIT(atomic_load(&state.saved) > 0);
     const uint32_t total = total_at(replica);
     dgraft_replica_close(replica);
 
@@ -198,23 +235,6 @@ static void alone(void)
     options.save = NULL;
     options.apply = NULL;
     must_refuse(&options, "`apply` is not set");
-}
-
-static void pick_members(char members[256])
-{
-    size_t used = 0;
-    struct dgraft_transport *sockets[MEMBERS];
-    for (int i = 0; i < MEMBERS; i++) {
-        char text[64];
-        char why[256] = "";
-        const struct dgraft_udp_options options = {.listen = "127.0.0.1:0"};
-        CHECK(dgraft_udp_open(&options, &sockets[i], why, sizeof why) == DGRAFT_OK, "%s", why);
-        sockets[i]->ops->local_address(sockets[i], text, sizeof text);
-        used += (size_t)snprintf(members + used, 256 - used, "%s%d=%s", i == 0 ? "" : ",", i + 1, text);
-    }
-    for (int i = 0; i < MEMBERS; i++) {
-        sockets[i]->ops->close(sockets[i]);
-    }
 }
 
 struct member {
@@ -263,7 +283,7 @@ static void prepare(struct member members[MEMBERS], const char *name, const char
                                                              .apply = apply,
                                                              .key_file = key_file,
                                                              .log = hear,
-                                                             .first_start_ms = 20000};
+                                                             .first_start_ms = PATIENCE_MS};
     }
 }
 
@@ -304,23 +324,18 @@ static void close_one(struct member *member)
     member->replica = NULL;
 }
 
-static unsigned leader_of(struct dgraft_replica *replica)
-{
-    struct dgraft_replica_status status = {.id = 0};
-    for (int tries = 0; tries < 2000 && !status.healthy; tries++) {
-        dgraft_replica_get_status(replica, &status);
-        nap_ms(10);
-    }
-    CHECK(status.healthy, "%s", status.why);
-    return status.leader;
-}
-
-/* A leader hands over before it closes: another one leads already. */
+/* A leader hands over before it closes: another one leads already. It gives that up after an election timeout, so the
+ * clock stands still. */
 static void close_leader(struct member members[MEMBERS])
 {
-    const unsigned leader = leader_of(members[0].replica);
+    struct dgraft_node *nodes[MEMBERS];
     struct dgraft_replica_status status;
     bool led = false;
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        nodes[i] = members[i].replica->node;
+        AWAIT(healthy_status(members[i].replica).member[2].votes); /* its disk is new */
+    }
+    const unsigned leader = 1 + (unsigned)node_clock_stop_with_leader(nodes, ELECTION_TIMEOUT_MS);
     close_one(&members[leader - 1]);
     for (unsigned i = 0; i < MEMBERS; i++) {
         if (members[i].replica != NULL) {
@@ -329,6 +344,7 @@ static void close_leader(struct member members[MEMBERS])
         }
     }
     CHECK(led, "member %u closed, and left the others without a leader", leader);
+    node_clock_run();
     (void)open_one(&members[leader - 1]);
 }
 
@@ -336,7 +352,7 @@ static void *submit_and_wait(void *context)
 {
     struct dgraft_replica_result result = {.size = 0};
     const uint32_t name = 3000;
-    const enum dgraft_replica_end how = dgraft_replica_submit(context, &name, sizeof name, &result, 60000);
+    const enum dgraft_replica_end how = dgraft_replica_submit(context, &name, sizeof name, &result, PATIENCE_MS);
     CHECK(how != DGRAFT_REPLICA_DONE && strstr(result.why, "closed") != NULL, "%s", result.why);
     return NULL;
 }
@@ -346,7 +362,9 @@ static void *submit_and_wait(void *context)
 static void lose_most(struct member members[MEMBERS], uint32_t name)
 {
     struct dgraft_replica_result result;
-    const unsigned leader = leader_of(members[0].replica);
+    struct dgraft_replica_result later;
+    struct dgraft_replica_status status;
+    const unsigned leader = healthy_status(members[0].replica).leader;
     struct member *left = &members[leader - 1];
     pthread_t thread;
     for (unsigned i = 0; i < MEMBERS; i++) {
@@ -354,12 +372,13 @@ static void lose_most(struct member members[MEMBERS], uint32_t name)
             close_one(&members[i]);
         }
     }
-    const enum dgraft_replica_end how = dgraft_replica_submit(left->replica, &name, sizeof name, &result, 1200);
+    const enum dgraft_replica_end how = dgraft_replica_submit(left->replica, &name, sizeof name, &result, 100);
+    CHECK(how != DGRAFT_REPLICA_DONE, "done without a majority");
+    AWAIT((dgraft_replica_get_status(left->replica, &status), status.leader == 0));
+    CHECK(dgraft_replica_submit(left->replica, "", 0, &later, 1) == DGRAFT_REPLICA_NOT_DONE, "%s", later.why);
     /* The second sentence comes while the last report of the replaced member still says that it cannot vote. */
-    const bool names_majority =
-        strstr(result.why, "most of the 3 members") != NULL || strstr(result.why, "most voters") != NULL;
-    CHECK(how != DGRAFT_REPLICA_DONE && names_majority, "%d: %s", how, result.why);
-    (void)printf("%s: %s\n", how == DGRAFT_REPLICA_UNKNOWN ? "unknown" : "not done", result.why);
+    CHECK(strstr(later.why, "most of the 3 members") != NULL || strstr(later.why, "most voters") != NULL, "%s",
+          later.why);
     CHECK(dgraft_replica_read(left->replica, look, &(uint32_t){0}, NULL, 100) == DGRAFT_REPLICA_NOT_DONE, "a read");
     CHECK(pthread_create(&thread, NULL, submit_and_wait, left->replica) == 0, "thread");
     nap_ms(100);
@@ -368,8 +387,9 @@ static void lose_most(struct member members[MEMBERS], uint32_t name)
 
     open_all(members, 0);
     CHECK((how == DGRAFT_REPLICA_UNKNOWN
-               ? dgraft_replica_retry(members[0].replica, &name, sizeof name, &result, 20000)
-               : dgraft_replica_submit(members[0].replica, &name, sizeof name, &result, 20000)) == DGRAFT_REPLICA_DONE,
+               ? dgraft_replica_retry(members[0].replica, &name, sizeof name, &result, PATIENCE_MS)
+               : dgraft_replica_submit(members[0].replica, &name, sizeof name, &result, PATIENCE_MS)) ==
+              DGRAFT_REPLICA_DONE,
           "%s", result.why);
     CHECK(dgraft_replica_retry(members[0].replica, &name, sizeof name, &result, 0) == DGRAFT_REPLICA_NOT_DONE,
           "retried what was done");
@@ -380,7 +400,7 @@ static void together(void)
     static struct member members[MEMBERS];
     char list[256];
     char other[300];
-    pick_members(list);
+    own_members(list);
     prepare(members, "three", list);
     open_all(members, 0);
     work_together(members, 0);
@@ -398,13 +418,12 @@ static void together(void)
     must_refuse(&wrong, "three-3"); /* twice */
     close_one(third);
     wrong.id = 2;
-    must_refuse(&wrong, "127.0.0.1");
+    must_refuse(&wrong, "127.");
     wrong.id = 3;
     wrong.directory = base;
     must_refuse(&wrong, base);
     path_of(other, "elsewhere");
     wrong.directory = other;
-    wrong.first_start_ms = 1000;
     must_refuse(&wrong, "has run before");
     wrong.members = "1=127.0.0.1:7001,2=127.0.0.1:7002";
     must_refuse(&wrong, "not in the list");
@@ -438,7 +457,7 @@ static void grow(const char *name, bool listed)
     char first[256];
     struct dgraft_replica_status status;
     CHECK(members != NULL, "memory");
-    pick_members(list);
+    own_members(list);
     (void)snprintf(first, sizeof first, "%.*s", (int)strcspn(list, ","), list);
     prepare(members, name, list);
     for (int i = 0; i < MEMBERS && !listed; i++) {
@@ -449,21 +468,13 @@ static void grow(const char *name, bool listed)
     for (uint32_t i = 0; i < 10; i++) {
         (void)submit(members[0].replica, i, 4);
     }
-    members[1].options.first_start_ms = 600; /* the first one has still the old list, or cannot be found */
-    must_refuse(&members[1].options, listed ? "another list" : "does not answer");
-    members[1].options.first_start_ms = 20000;
+    /* The first one still has the old list, or cannot be found. */
+    must_give_up(members[1].options, listed ? "another list" : "does not answer");
     close_one(&members[0]);
     members[0].options.members = list;
     open_all(members, 0);
     CHECK(submit(members[2].replica, 10, 4) == 11, "the new members began without the state");
-    for (int tries = 0; tries < 500; tries++) {
-        dgraft_replica_get_status(members[1].replica, &status);
-        if (status.members == MEMBERS) {
-            break;
-        }
-        nap_ms(10);
-    }
-    CHECK(status.members == MEMBERS, "%u members", status.members);
+    AWAIT((dgraft_replica_get_status(members[1].replica, &status), status.members == MEMBERS));
     CHECK(total_at(members[1].replica) == 11, "member 2 has %u", members[1].state.total);
     for (int i = 0; i < MEMBERS; i++) {
         close_one(&members[i]);
@@ -483,9 +494,8 @@ static void wait_for_second(struct member members[MEMBERS])
     struct dgraft_replica_status status;
     (void)open_one(&members[0]);
     (void)open_one(&members[2]);
-    nap_ms(2100);
-    dgraft_replica_get_status(members[2].replica, &status);
-    CHECK(!status.healthy && strstr(status.why, "not accepted this one yet") != NULL, "'%s'", status.why);
+    AWAIT((dgraft_replica_get_status(members[2].replica, &status),
+           !status.healthy && strstr(status.why, "not accepted this one yet") != NULL));
     (void)open_one(&members[1]);
 }
 
@@ -497,7 +507,7 @@ static void move(void)
     char replaced[512];
     char other[64];
     for (int i = 0; i < 3; i++) {
-        pick_members(lists[i]);
+        own_members(lists[i]);
     }
     (void)snprintf(replaced, sizeof replaced, "%.*s%s", (int)(strrchr(lists[1], ',') - lists[1]), lists[1],
                    strrchr(lists[2], ','));
@@ -543,14 +553,13 @@ static void correct_first_list(void)
     static struct member members[MEMBERS];
     char wrong[256];
     char right[256];
-    pick_members(wrong);
-    pick_members(right);
+    own_members(wrong);
+    own_members(right);
     prepare(members, "corrected", right);
     found(&members[0], wrong);
     (void)open_one(&members[0]);
-    members[2].options.first_start_ms = 600; /* member 2 may have entries, to which a lost disk of member 3 agreed */
-    must_refuse(&members[2].options, "member 2 does not answer");
-    members[2].options.first_start_ms = 20000;
+    /* Member 2 may have entries, to which a lost disk of member 3 agreed. */
+    must_give_up(members[2].options, "member 2 does not answer");
     open_all(members, 1);
     for (uint32_t i = 0; i < MEMBERS; i++) {
         CHECK(submit(members[i].replica, i, 4) == i + 1, "member %u", i + 1);
@@ -568,8 +577,8 @@ static void correct_and_add(void)
     char right[256];
     struct dgraft_members initial_members;
     struct dgraft_why why;
-    pick_members(wrong);
-    pick_members(right);
+    own_members(wrong);
+    own_members(right);
     *strrchr(wrong, ',') = 0;
     prepare(members, "added", right);
     found(&members[0], wrong);
@@ -589,7 +598,7 @@ static void correct_and_add(void)
 static void *join_in_vain(void *context)
 {
     const struct member *member = context;
-    must_refuse(&member->options, "directory away");
+    must_give_up(member->options, "directory away");
     return NULL;
 }
 
@@ -601,7 +610,7 @@ static void join_too_early(void)
     char others[MEMBERS][64];
     struct dgraft_members initial_members;
     struct dgraft_why why;
-    pick_members(list);
+    own_members(list);
     prepare(members, "early", list);
     found(&members[0], list);
     CHECK(dgraft_members_parse(list, &initial_members, NULL, 0) == DGRAFT_OK, "%s", list);
@@ -610,14 +619,12 @@ static void join_too_early(void)
     for (unsigned i = 1; i < MEMBERS; i++) {
         CHECK(dgraft_node_format_joiner(members[i].directory, "replica", cluster, i + 1, &why) == DGRAFT_OK, "%s",
               why.text);
-        members[i].options.first_start_ms = 1000;
         CHECK(pthread_create(&members[i].thread, NULL, join_in_vain, &members[i]) == 0, "thread");
     }
     for (int i = 1; i < MEMBERS; i++) {
         (void)pthread_join(members[i].thread, NULL);
         path_of(others[i], i == 1 ? "early-again-2" : "early-again-3");
         members[i].options.directory = others[i];
-        members[i].options.first_start_ms = 20000;
     }
     open_all(members, 1);
     CHECK(submit(members[1].replica, 0, 4) == 1, "all three");
@@ -634,8 +641,8 @@ static void correct_list_later(void)
     char wrong[256];
     char right[256];
     struct dgraft_replica_status status;
-    pick_members(wrong);
-    pick_members(right);
+    own_members(wrong);
+    own_members(right);
     prepare(members, "later", wrong);
     found(&members[0], wrong);
     found(&members[1], wrong);

@@ -3,6 +3,7 @@
 
 #include "own_address.h"
 #include "relay_doors.h"
+#include "replica_state.h"
 
 #include <poll.h>
 #include <pthread.h>
@@ -19,11 +20,6 @@ static struct {
     atomic_bool stop;
     atomic_int only_candidate; /* 0: any member may ask for votes */
 } network = {.lock = PTHREAD_MUTEX_INITIALIZER};
-
-void sleep_ms(unsigned ms)
-{
-    (void)nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L}, NULL);
-}
 
 bool datagram_has(const struct datagram *datagram, unsigned type)
 {
@@ -261,6 +257,23 @@ unsigned three_replicas_leader(void)
         }
     }
     return leader;
+}
+
+static struct dgraft_node *node_of(unsigned id)
+{
+    return members[id].replica != NULL ? members[id].replica->node : NULL;
+}
+
+unsigned three_replicas_stop_clock(void)
+{
+    struct dgraft_node *const nodes[] = {node_of(1), node_of(2), node_of(3)};
+    return 1 + (unsigned)node_clock_stop_with_leader(nodes, ELECTION_TIMEOUT_MS);
+}
+
+void three_replicas_pass_timeout(unsigned leader)
+{
+    struct dgraft_node *const nodes[] = {node_of(1), node_of(2), node_of(3)};
+    node_clock_pass_timeout(nodes, (int)leader - 1, ELECTION_TIMEOUT_MS);
 }
 
 void member_must_submit(const struct member *member, uint32_t command)

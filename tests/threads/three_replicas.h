@@ -3,14 +3,14 @@
 #ifndef TESTS_THREE_REPLICAS_H
 #define TESTS_THREE_REPLICAS_H
 
-#include "plain_check.h"
+#include "node_clock.h"
 #include "relay_ways.h"
 
 #include <dgraft/replica.h>
 
 #include <stdatomic.h>
 
-enum { MEMBERS = 3, COMMANDS = 8192, PATIENCE_MS = 60000, ELECTION_TIMEOUT_MS = 300 };
+enum { MEMBERS = 3, COMMANDS = 8192, ELECTION_TIMEOUT_MS = 300 };
 
 /* Frame types, as wire/messages.def numbers them. */
 enum { FRAME_PRE_VOTE_REQUEST = 1, FRAME_VOTE_REQUEST = 4, FRAME_FORWARD = 24, FRAME_FORWARD_ACK = 25 };
@@ -41,6 +41,11 @@ void member_close(struct member *member);
 
 /* Returns the leader once a read on each open member has succeeded. */
 unsigned three_replicas_leader(void);
+
+/* As node_clock_stop_with_leader and node_clock_pass_timeout, with the leader's id. */
+unsigned three_replicas_stop_clock(void);
+void three_replicas_pass_timeout(unsigned leader);
+
 unsigned member_leader(const struct member *member);
 void member_must_submit(const struct member *member, uint32_t command);
 
@@ -79,12 +84,5 @@ void network_inject(const struct datagram *datagram);
 void network_rule(int from, int to, struct relay_rule rule);
 void network_isolate(int id);
 void network_heal(void);
-
-void sleep_ms(unsigned ms);
-
-#define AWAIT(condition)                                                                                               \
-    for (unsigned waited_ms = 0; !(condition); waited_ms++, sleep_ms(1)) {                                             \
-        CHECK(waited_ms < PATIENCE_MS, "waited in vain for %s", #condition);                                           \
-    }
 
 #endif
