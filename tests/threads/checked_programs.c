@@ -5,6 +5,7 @@
 
 #include <dgraft/replica.h>
 
+#include <errno.h>
 #include <locale.h>
 #include <pthread.h>
 #include <signal.h>
@@ -12,6 +13,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -62,10 +64,31 @@ static struct table table;
 static struct dgraft_replica_command commands[COUNT];
 static uint32_t numbers[COUNT];
 static struct dgraft_replica_check_report report;
-static atomic_int *exit_handlers_run; /* shared with all children */
 static atomic_bool finished;
 
 static atomic_uint turns; /* of the other thread */
+
+/* Shared with all children. */
+static struct {
+    atomic_int exit_handlers_run;
+    atomic_int hanging; /* the last process that has begun to hang */
+} *shared;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
+int __real_sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct timespec *timeout);
+int __wrap_sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct timespec *timeout);
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */
+
+/* The check counts its time in these waits. They take none while a process hangs, so its timeout can be long. */
+int __wrap_sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct timespec *timeout)
+{
+    const pid_t hanging = atomic_load(&shared->hanging);
+    if (hanging != 0 && waitid(P_PID, (id_t)hanging, &(siginfo_t){0}, WEXITED | WNOHANG | WNOWAIT) == 0) {
+        errno = EAGAIN;
+        return -1;
+    }
+    return __real_sigtimedwait(signals, info, timeout);
+}
 
 static uint64_t local_minute(void)
 {
@@ -98,6 +121,9 @@ static uint64_t read_condition(enum bug bug, const struct dgraft_replica_context
 
 static uint64_t misbehave(enum bug bug)
 {
+    if (bug == HANG || bug == NEEDS_THREAD) {
+        atomic_store(&shared->hanging, getpid());
+    }
     for (const unsigned seen = atomic_load(&turns); bug == NEEDS_THREAD && atomic_load(&turns) == seen;) {
         (void)usleep(10000);
     }
@@ -257,8 +283,7 @@ static void blames_failures_without_other_threads(void)
     prepare(LOAD_CRASHES);
     expect(finding, 0, "`load` crashed with signal 6");
     prepare(HANG);
-    with.timeout_ms = 1000;
-    expect(finding, BAD, "`apply` did not return within 1000 ms at command 157");
+    expect(finding, BAD, "`apply` did not return within 60000 ms at command 157");
 }
 
 /* NULL unless the test has a sanitizer, or AddressSanitizer. */
@@ -274,7 +299,6 @@ static void does_not_blame_its_own_conditions(void)
 {
     static uint64_t answer;
     prepare(NEEDS_THREAD);
-    with.timeout_ms = 1000;
     expect(DGRAFT_REPLICA_NOT_CHECKED, BAD, "other threads");
     prepare(TIME_ZONE);
     table.answers = true;
@@ -464,7 +488,7 @@ static void reads_a_directory(void)
     (void)snprintf(directory, sizeof directory, "%s/member", base);
     prepare(NO_BUG);
     table.own_context = false;
-    with = (struct dgraft_replica_check_options){.path = directory};
+    with = (struct dgraft_replica_check_options){.path = directory, .timeout_ms = 60000};
     expect(DGRAFT_REPLICA_NOT_CHECKED, 0, directory);
     options.directory = directory;
     options.state = &live;
@@ -508,7 +532,7 @@ static void leaves_buffered_output_alone(void)
 
 static void count_exit_handler(void)
 {
-    (void)atomic_fetch_add(exit_handlers_run, 1);
+    (void)atomic_fetch_add(&shared->exit_handlers_run, 1);
 }
 
 static void *run_beside(void *argument)
@@ -527,9 +551,8 @@ int main(void)
         numbers[i] = i + 1;
         commands[i] = (struct dgraft_replica_command){.bytes = &numbers[i], .size = sizeof numbers[i]};
     }
-    exit_handlers_run =
-        mmap(NULL, sizeof *exit_handlers_run, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    CHECK(exit_handlers_run != MAP_FAILED && atexit(count_exit_handler) == 0, "no exit handler");
+    shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(shared != MAP_FAILED && atexit(count_exit_handler) == 0, "no exit handler");
     CHECK(setenv("TZ", "UTC0", 1) == 0, "no time zone");
     blames_failures_without_other_threads();
     CHECK(pthread_create(&thread, NULL, run_beside, NULL) == 0, "no thread");
@@ -547,6 +570,7 @@ int main(void)
     reads_a_directory();
     leaves_buffered_output_alone();
     atomic_store(&finished, true);
-    CHECK(pthread_join(thread, NULL) == 0 && atomic_load(exit_handlers_run) == 0, "a child ran the exit handler");
+    CHECK(pthread_join(thread, NULL) == 0 && atomic_load(&shared->exit_handlers_run) == 0,
+          "a child ran the exit handler");
     return 0;
 }

@@ -1,6 +1,6 @@
 /* The first start of replica.h on difficult networks. A relay stands for distance, loss, address translation and a
  * firewall, and a wrapped getaddrinfo for the name service. The cases mostly wait, so they run at the same time. */
-#include "plain_check.h"
+#include "await.h"
 #include "temp_directory.h"
 
 #include <dgraft/replica.h>
@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { MEMBERS = 3, PATIENCE_MS = 30000, MAPPINGS_MAX = 64, QUEUE_MAX = 1024, PORT = 7001 };
+enum { MEMBERS = 3, MAPPINGS_MAX = 64, QUEUE_MAX = 1024, PORT = 7001 };
 
 struct member {
     struct dgraft_replica_options options;
@@ -23,6 +23,7 @@ struct member {
     pthread_t thread;
     atomic_uint lines;                   /* how many it has logged */
     char line[DGRAFT_REPLICA_WHY_BYTES]; /* the first one */
+    atomic_bool blames_key;              /* in any of them */
     char directory[64];
     char listen[64];
     char why[DGRAFT_REPLICA_WHY_BYTES];
@@ -234,6 +235,9 @@ static void hear(void *state, const char *line)
     if (atomic_load(&member->lines) == 0) {
         (void)snprintf(member->line, sizeof member->line, "%s", line);
     }
+    if (strstr(line, "has another key") != NULL) {
+        atomic_store(&member->blames_key, true);
+    }
     atomic_fetch_add(&member->lines, 1);
 }
 
@@ -322,12 +326,9 @@ static void names_appear_later(struct cluster *cluster)
     cluster->members[1].options.listen = cluster->members[1].listen;
     cluster->members[2].options.listen = cluster->members[2].listen;
     start(cluster, MEMBERS);
-    const long until_ms = now_ms() + PATIENCE_MS;
     for (unsigned i = 0; i < MEMBERS; i++) {
         const struct member *member = &cluster->members[i];
-        while (atomic_load(&member->lines) == 0 && now_ms() < until_ms) {
-            (void)poll(NULL, 0, 10);
-        }
+        AWAIT(atomic_load(&member->lines) > 0);
         CHECK(strstr(member->line, "is unknown") != NULL, "member %u: '%s'", i + 1, member->line);
     }
     atomic_store(&published, true);
@@ -381,31 +382,34 @@ static void names_have_both_families(struct cluster *cluster)
     finish(cluster, MEMBERS, NULL);
 }
 
+/* The reason that a member logs while it waits is the one with which it would give up. */
 static void keys_differ(struct cluster *cluster)
 {
+    int cancel = 0;
     for (unsigned i = 0; i < 2; i++) {
         cluster->members[i].options.key_file = key_files[i];
-        cluster->members[i].options.first_start_ms = 3000;
+        cluster->members[i].options.cancel_start = &cancel;
     }
     start(cluster, 2);
-    finish(cluster, 2, "has another key");
+    AWAIT(atomic_load(&cluster->members[0].blames_key) && atomic_load(&cluster->members[1].blames_key));
+    __atomic_store_n(&cancel, 1, __ATOMIC_RELAXED);
+    finish(cluster, 2, "cancelled");
 }
 
 /* Starts a member that must wait, and cancels that. If `has_directory`, the wait is one that comes after making it. */
 static void start_and_cancel(struct member *member, bool has_directory)
 {
     int cancel = 0;
-    const long until_ms = now_ms() + PATIENCE_MS / 2;
+    member->options.first_start_ms = UINT32_MAX; /* nothing else ends the wait */
     member->options.cancel_start = &cancel;
     CHECK(pthread_create(&member->thread, NULL, open_member, member) == 0, "thread");
-    do {
-        (void)poll(NULL, 0, 300);
-    } while (has_directory && access(member->directory, F_OK) != 0 && now_ms() < until_ms);
+    AWAIT(!has_directory || access(member->directory, F_OK) == 0);
+    nap_ms(300); /* usually it waits by then; the outcome is the same if not */
     __atomic_store_n(&cancel, 1, __ATOMIC_RELAXED);
     (void)pthread_join(member->thread, NULL);
     member->options.cancel_start = NULL;
-    CHECK(member->replica == NULL && strstr(member->why, "cancelled") != NULL && now_ms() < until_ms, "%s",
-          member->why);
+    member->options.first_start_ms = PATIENCE_MS;
+    CHECK(member->replica == NULL && strstr(member->why, "cancelled") != NULL, "%s", member->why);
     CHECK((access(member->directory, F_OK) == 0) == has_directory, "%s", member->directory);
 }
 

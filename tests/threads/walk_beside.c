@@ -1,7 +1,7 @@
 /* Whoever inspects and walks a directory while its node writes, makes snapshots and drops the log before them finds no
  * fault in it, and does nothing to it: one thread writes, the other looks, through a file system that can only read.
  */
-#include "plain_check.h"
+#include "await.h"
 #include "temp_directory.h"
 
 #include <dgraft/log_walk.h>
@@ -17,6 +17,8 @@ enum { PAYLOAD_BYTES = 1000, BATCH = 8, SNAPSHOT_EVERY = 5, BATCHES = 600, LOOKS
 static char base[] = "walk-beside-XXXXXX";
 static char directory[64];
 static atomic_bool stopping;
+static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER;
+static atomic_bool doubts; /* the writer lets the other thread have that lock */
 static atomic_uint looks;
 static atomic_uint dropped_while_looking;
 
@@ -66,12 +68,15 @@ static bool look(void)
     return sure;
 }
 
-/* A doubt does not last: one of a few looks in a row is sure. */
+/* A doubt does not last: a look between two writes is sure. */
 static void look_until_sure(void)
 {
-    int looked = 1;
-    while (!look()) {
-        CHECK(looked++ < 5, "five looks in a row end in doubt");
+    if (!look()) {
+        atomic_store(&doubts, true);
+        (void)pthread_mutex_lock(&writing);
+        CHECK(look(), "a look ends in doubt although nothing changes");
+        (void)pthread_mutex_unlock(&writing);
+        atomic_store(&doubts, false);
     }
 }
 
@@ -151,11 +156,14 @@ int main(void)
     CHECK(pthread_create(&looker, NULL, look_often, NULL) == 0, "pthread_create");
     dgraft_index last = 1;
     for (unsigned batches = 1; batches < BATCHES || atomic_load(&looks) < LOOKS; batches++) {
+        AWAIT(!atomic_load(&doubts));
+        (void)pthread_mutex_lock(&writing);
         write_batch(storage, last);
         last += BATCH;
         if (batches % SNAPSHOT_EVERY == 0) {
             make_snapshot(storage, last - BATCH / 2);
         }
+        (void)pthread_mutex_unlock(&writing);
     }
     atomic_store(&stopping, true);
     CHECK(pthread_join(looker, NULL) == 0, "pthread_join");
