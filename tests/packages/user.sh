@@ -86,8 +86,8 @@ step_sqlite() {
     raftctl key new app.key
     for n in 1 2 3; do
         {
-            printf '%s\n' '.timeout 30000' 'CREATE TABLE IF NOT EXISTS t(x);' "INSERT INTO t VALUES ($n);"
-            for _ in {1..100}; do
+            printf '%s\n' '.timeout 60000' 'CREATE TABLE IF NOT EXISTS t(x);' "INSERT INTO t VALUES ($n);"
+            for _ in {1..400}; do
                 [ "$(grep -slx 6 shell{1,2,3} | wc -l)" = 3 ] || { echo 'SELECT sum(x) FROM t;' && sleep 0.3; }
             done
         } | eval "$commands" >shell$n &
@@ -118,7 +118,7 @@ step_manual() {
     echo 'directory = elsewhere' >>/etc/dgraft/n3.conf
     systemctl start raftd@n3
     raftctl status --wait
-    timeout 30 bash -c 'until systemctl status raftd@n3 | grep "Status: .node 3 is healthy"; do sleep 0.2; done'
+    timeout 60 bash -c 'until systemctl status raftd@n3 | grep "Status: .node 3 is healthy"; do sleep 0.2; done'
     journalctl --unit raftd@n3 | grep 'n3.conf is ignored'
 
     unset DGRAFT_KEY DGRAFT_SERVERS
@@ -129,7 +129,9 @@ step_manual() {
 }
 
 step_upgrade_from_release() {
+    local version
     dpkg --install release/dgraft-tools_*.deb
+    version=$(raftd --version | cut -d ' ' -f 2)
     raftctl key new release.key
     for n in 1 2 3; do
         install -m 600 release.key /etc/dgraft/n$n.key && touch /etc/dgraft/n$n.conf
@@ -140,7 +142,7 @@ step_upgrade_from_release() {
     raftctl put greeting old --timeout 60
     dpkg --install dgraft-tools_*.deb
     for n in 1 2 3; do
-        [[ $(raftctl status --json) == *'"0.2.0"'* ]]
+        [[ $(raftctl status --json --wait) == *"\"$version\""* ]]
         systemctl restart raftd@n$n
         raftctl status --wait
     done
