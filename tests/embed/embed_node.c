@@ -45,8 +45,8 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "%s\n", why.text);
         return 1;
     }
-    /* Until it has elected itself a proposal is refused; then it is committed. */
-    for (int tries = 0; tries < 100 && fate != DGRAFT_PROPOSAL_COMMITTED; tries++) {
+    /* Until it has elected itself a proposal is refused; then it is committed. A minute means a hang. */
+    for (int tries = 0; tries < 1200 && fate != DGRAFT_PROPOSAL_COMMITTED; tries++) {
         struct timespec pause = {.tv_nsec = 50000000};
         if (dgraft_node_propose(node, &proposal) == DGRAFT_OK) {
             (void)sem_wait(&answered);

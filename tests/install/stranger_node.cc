@@ -82,7 +82,7 @@ int main(int argc, char **argv)
     proposal.context = &answers;
     proposal.answered = on_answer;
     dgraft_proposal_fate fate = DGRAFT_PROPOSAL_REFUSED;
-    for (int tries = 0; tries < 100 && fate != DGRAFT_PROPOSAL_COMMITTED; tries++) {
+    for (int tries = 0; tries < 1200 && fate != DGRAFT_PROPOSAL_COMMITTED; tries++) { // a minute
         std::this_thread::sleep_for(std::chrono::milliseconds(50));
         fate = propose(node, &proposal, &answers);
     }

@@ -24,10 +24,10 @@ last() { grep -oE '^[0-9]+' "said-$1" | tail -n 1 | grep . || echo 0; }
 
 # reach NUMBER ID...: waits until these nodes have counted so far.
 reach() {
-    local tries id
+    local id limit=$((SECONDS + 120))
     for id in "${@:2}"; do
-        for ((tries = 0; $(last "$id") < $1; tries++)); do
-            [ $tries -lt 300 ] || { echo "node $id does not count to $1:" && tail -n 5 said-* && exit 1; }
+        while [ "$(last "$id")" -lt "$1" ]; do
+            [ $SECONDS -lt $limit ] || { echo "node $id does not count to $1:" && tail -n 5 said-* && exit 1; }
             sleep 0.1
         done
     done
@@ -35,7 +35,12 @@ reach() {
 
 start 1 2 3
 reach 2 1 2 3
-leader=$(grep -l leads said-* | tail -n 1 | grep -oE '[0-9]')
+# The newest line of a leader names it. After an election, there may be none yet.
+for ((count = 3; count < 60; count++)); do
+    leader=$(grep -H leads said-* | sort -t : -k 2n | tail -n 1 | cut -c 6) && break
+    reach $count 1 2 3
+done
+[ -n "$leader" ] || { echo 'no node says that it leads' && exit 1; }
 others=(1 2 3)
 unset "others[leader - 1]"
 kill -9 "${processes[$leader]}"

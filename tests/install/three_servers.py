@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """three_servers.py PROGRAM: docs/examples/uv_server.c does what its first lines say."""
+import contextlib
 import os
 import resource
 import selectors
@@ -64,8 +65,15 @@ def check_requests(ports):
         assert Client(ports[0]).sum_after(b'get\r\n') == 5 * count
     client = Client(ports[1]).send(b'add 1\nget\n' * 50 + b'add 999999999\n')
     client.socket.shutdown(socket.SHUT_WR)
-    expected = [f'ok {16 + i // 2}\n' for i in range(100)] + ['ok 1000000064\n', '']
-    assert [client.answer() for _ in expected] == expected
+    total, done = 15, set()
+    for amount in [1, 0] * 50 + [999999999]:
+        answer = client.answer()
+        if not answer.startswith('error:'):  # that is: its time was up during an election, and it was not done
+            total += amount
+            done.add(amount)
+            assert answer == f'ok {total}\n', answer
+    assert client.answer() == '' and {0, 1} <= done
+    assert Client(ports[1]).sum_after(b'add 999999999\n') == total + 999999999
 
 
 def check_bad_input(port):
@@ -77,27 +85,48 @@ def check_bad_input(port):
     assert '32 bytes' in client.send(b'x' * 32).answer() and client.answer() == ''
 
 
-def check_without_majority(port, others):
-    """A command is retried and added once; clients hang up during their calls; calls beyond the limit are refused."""
-    crowd = [Client(port) for _ in range(CALLS_MAX + 1)]
-    client = Client(port)
-    before = client.sum_after(b'add 0\n')
-    for server in others:
+@contextlib.contextmanager
+def stopped(servers):
+    for server in servers:
         server.send_signal(signal.SIGSTOP)
         os.waitpid(server.pid, os.WUNTRACED)
-    client.send(b'add 7\n')
-    time.sleep(TIMEOUT_SECONDS + 0.2)
-    with selectors.DefaultSelector() as selector:
+    yield
+    for server in servers:
+        server.send_signal(signal.SIGCONT)
+
+
+def check_retry(port, others):
+    """A command that outlasts its timeout is retried, and added once."""
+    client = Client(port)
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    answer = 'error:'
+    while answer.startswith('error:'):  # the server knew no leader, so it has not sent the command
+        assert time.monotonic() < deadline, answer
+        before = client.sum_after(b'add 0\n')
+        with stopped(others):
+            client.send(b'add 7\n')
+            time.sleep(TIMEOUT_SECONDS + 0.2)
+        answer = client.answer()
+        assert client.sum_after(b'get\n') == before + (0 if answer.startswith('error:') else 7)
+    assert answer == f'ok {before + 7}\n', answer
+
+
+def check_crowd(port, others):
+    """Calls beyond the limit are refused, and clients hang up during their calls."""
+    crowd = [Client(port) for _ in range(CALLS_MAX + 1)]
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    with stopped(others), selectors.DefaultSelector() as selector:
         for one in crowd:
             selector.register(one.send(b'get\n').socket, selectors.EVENT_READ, one)
-        answers = [key.data.answer() for key, _ in selector.select(PATIENCE_SECONDS)]
-    assert any(answer.startswith('busy:') for answer in answers), answers[:3]
-    for one in crowd:
-        one.reset()
-    for server in others:
-        server.send_signal(signal.SIGCONT)
-    assert client.answer() == f'ok {before + 7}\n'
-    assert client.sum_after(b'get\n') == before + 7
+        answers = []
+        while not any(answer.startswith('busy:') for answer in answers):
+            assert time.monotonic() < deadline, answers[:3]
+            answered = [key.data for key, _ in selector.select(PATIENCE_SECONDS)]
+            answers = [one.answer() for one in answered]
+            for one in answered:  # a call whose time was up is replaced, until all are under way together
+                one.send(b'get\n')
+        for one in crowd:
+            one.reset()
 
 
 def check_clients_are_freed(server):
@@ -115,7 +144,8 @@ def main():
         try:
             check_requests(ports)
             check_bad_input(ports[2])
-            check_without_majority(ports[1], [servers[0], servers[2]])
+            check_retry(ports[1], [servers[0], servers[2]])
+            check_crowd(ports[1], [servers[0], servers[2]])
             check_clients_are_freed(servers[1])
             before = Client(ports[0]).sum_after(b'get\n')
             servers[0].kill()

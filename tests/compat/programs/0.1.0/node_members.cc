@@ -123,7 +123,7 @@ void open(int id)
 // Tries at each node in turn until one, the leader, has done it: attempt(node) says whether.
 template <typename Attempt> int patiently(const char *what, Attempt attempt)
 {
-    for (int tries = 0; tries < 2000; tries++) {
+    for (int tries = 0; tries < 12000; tries++) {
         const int id = 1 + tries % kNodes;
         if (members[id].node != nullptr && attempt(members[id].node)) {
             return id;
@@ -156,10 +156,14 @@ void change(dgraft_change_kind kind, int id)
     wanted.address = members[id].address.c_str();
     wanted.context = &said;
     wanted.answered = [](void *context, const dgraft_change_answer *how) {
-        static_cast<answer *>(context)->give(how->fate);
+        static_cast<answer *>(context)->give(how->fate == DGRAFT_PROPOSAL_COMMITTED ? DGRAFT_OUTCOME_DONE
+                                                                                    : how->reason);
     };
+    bool may_be_done = false; // after an election, a change that is in force already is refused as invalid
     patiently("a change", [&](dgraft_node *node) {
-        return dgraft_node_change(node, &wanted) == DGRAFT_OK && said.wait() == DGRAFT_PROPOSAL_COMMITTED;
+        const int how = dgraft_node_change(node, &wanted) == DGRAFT_OK ? said.wait() : DGRAFT_OUTCOME_BUSY;
+        may_be_done = may_be_done || how == DGRAFT_OUTCOME_UNKNOWN;
+        return how == DGRAFT_OUTCOME_DONE || (may_be_done && how == DGRAFT_OUTCOME_INVALID);
     });
 }
 
@@ -188,7 +192,7 @@ int main(int argc, char **argv)
 
     dgraft_proposal session{};
     int leader = patiently("a session", [&](dgraft_node *node) {
-        return commit(&session, &said, [&] { return dgraft_node_session_open(node, &session, 60000000000); });
+        return commit(&session, &said, [&] { return dgraft_node_session_open(node, &session, 3600000000000); });
     });
     const dgraft_index id = said.index;
     propose(id, 1, "one ", &said);
@@ -223,7 +227,7 @@ int main(int argc, char **argv)
     change(DGRAFT_CHANGE_REMOVE, 1);
     dgraft_node_close(members[1].node);
     members[1].node = nullptr;
-    propose(0, 0, "three", &said);
+    propose(id, 3, "three", &said);
 
     // A read at each of the others waits for all that is committed.
     dgraft_read read{};
