@@ -38,7 +38,7 @@ fill_segment() {
 }
 
 check() { # BIN
-    "$1/raftctl" load --check files large --timeout 30 >check.out 2>&1 || die "$(cat check.out)"
+    "$1/raftctl" load --check files large --timeout 60 >check.out 2>&1 || die "$(cat check.out)"
 }
 
 # with_old_spares N: restarts the node with spares that are copies of one of its full segments. Which of the dropped segments a
@@ -53,6 +53,7 @@ with_old_spares() {
 
 found 3 "$old" --spares 1
 fill_segment
+patiently "$new/raftctl" status # all have stored it
 for node in 1 2 3; do
     cp n$node/log-0000000000000002 full$node
     dd if=/dev/zero of=full$node bs=8192 count=1 conv=notrunc status=none

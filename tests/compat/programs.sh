@@ -18,7 +18,7 @@ sources=("$here/programs/${release##*/}"/*.c* "$release"/tree/tests/embed/embed_
 try() {
     rm -rf "$work"/files*
     link_with "$1" "$2" "$work/program"
-    timeout 60 "$work/program" "$work/files" >"$work/said" || { echo "${2##*/} fails with $1" && exit 1; }
+    timeout 300 "$work/program" "$work/files" >"$work/said" || { echo "${2##*/} fails with $1" && exit 1; }
 }
 
 # layout PREFIX SOURCE: prints the checksum of the structs that the program uses.

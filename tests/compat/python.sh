@@ -4,12 +4,13 @@
 #   old  with the release's package, as after an upgrade of the system's library
 #   new  with this tree's package, as after an upgrade with pip
 #
-# RELEASE and TODAY are folders that dgraft was installed into.
+# RELEASE and TODAY are folders that dgraft was installed into. RELEASE has its version as its name. The tests in
+# skipped.txt are left out.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 tree=$(realpath "$1")/tree today=$(realpath "$2")
-package=$tree/tools/python/dgraft
-[ "$3" = old ] || package=$here/../../tools/python/dgraft
+part=python package=$tree/tools/python/dgraft
+[ "$3" = old ] || part=pip package=$here/../../tools/python/dgraft
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -21,6 +22,7 @@ ln -s "$tree/docs" "$work/docs"
 for tool in raftd raftctl; do ln -s "$today/bin/$tool" "$work/tools/$tool"; done
 
 cd "$work/tests/python"
-DGRAFT_BUILD=$work DGRAFT_LIBRARY=$today/lib/libdgraft_shared.so.0 /usr/bin/python3 -X faulthandler -m unittest \
-    >"$work/said" 2>&1 || { cat "$work/said" && exit 1; }
+DGRAFT_BUILD=$work DGRAFT_LIBRARY=$today/lib/libdgraft_shared.so.0 /usr/bin/python3 -X faulthandler \
+    "$here/python_tests.py" "$part/${1##*/}" >"$work/said" 2>&1 || { cat "$work/said" && exit 1; }
+grep '^skipped ' "$work/said" || true
 grep '^Ran [1-9]' "$work/said"

@@ -8,15 +8,12 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/cluster/nodes.sh
 source "$here/../cluster/nodes.sh"
+# shellcheck source=tests/compat/common.sh
+source "$here/common.sh"
 old=$(realpath "$1")/bin new=$(realpath "$2")/bin
 options=(--spares 0 --snapshot-tail 1)
 cd "$work"
 head -c 1000000 /dev/zero >large
-
-# holds N CONDITION: on the status of node N.
-holds() {
-    { raftctl status --json || true; } | jq -e "any(.servers[].status; .node == $1 and $2)"
-}
 
 # agree: after a condition that holds and one that fails, all members have compared themselves, and are equal.
 rounds=0
@@ -45,10 +42,7 @@ try_pair() {
 
     stop TERM 3
     for _ in {1..10}; do patiently raftctl put large @large; done # a segment holds 8 MiB
-    for node in 1 2; do
-        patiently raftctl snapshot --servers "$(address $node)"
-        patiently holds $node '.snapshots.segments_dropped > 0'
-    done
+    for node in 1 2; do patiently drops_segments $node; done
     start 3 "$2" "${options[@]}"
     patiently compgen -G 'n3/snapshot-*'
     agree

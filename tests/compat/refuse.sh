@@ -7,6 +7,8 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/cluster/nodes.sh
 source "$here/../cluster/nodes.sh"
+# shellcheck source=tests/compat/common.sh
+source "$here/common.sh"
 today=$(realpath "$1")/bin
 mapfile -t releases < <(realpath "${@:3}")
 PATH=$today:$PATH
@@ -26,11 +28,6 @@ refused() {
         grep -q 'state.* newer' said || die "$2: $release does not call it too new: $(cat said)"
         contents "$1" | diff before - || die "$2: $release has changed the directory"
     done
-}
-
-# holds N CONDITION: on the status of node N.
-holds() {
-    { raftctl status --json || true; } | jq -e "any(.servers[].status; .node == $1 and $2)"
 }
 
 # The only member.
@@ -63,15 +60,13 @@ cp -r n3 behind
 start 3 "$today" "${options[@]}"
 patiently raftctl upgrade
 patiently raftctl put key 2
+patiently holds 1 '.versions.cluster == 2'
 stop TERM 1 2 3
 refused n1 'closed after later entries'
 for node in 1 2; do start $node "$today" "${options[@]}"; done
 head -c 1000000 /dev/zero >large
 for _ in {1..10}; do patiently raftctl put large @large; done # a segment holds 8 MiB
-for node in 1 2; do
-    patiently raftctl snapshot --servers "$(address $node)"
-    patiently holds $node '.snapshots.segments_dropped > 0'
-done
+for node in 1 2; do patiently drops_segments $node; done
 rm -rf n3
 mv behind n3
 start 3 "$today" "${options[@]}"

@@ -32,8 +32,9 @@ run_with() {
 
 build sized "$release/tree/tests/shared/every_struct.c"
 build plain "$release/tree/tests/shared/every_struct.c" -DDGRAFT_REPLICA_PLAIN
-build client "$here/clients/${release##*/}/every_kv_call.c"
-compile "$today" "$here/clients/${release##*/}/every_kv_call.c" recompiled.o
+client=$here/clients/0.2.0/every_kv_call.c # later releases have added no call
+build client "$client"
+compile "$today" "$client" recompiled.o
 link_with "$today" recompiled.o recompiled
 for program in sized plain sized-static; do run_with "$today" $program "$(mktemp -dp .)"; done
 

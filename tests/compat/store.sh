@@ -19,6 +19,15 @@
 #   upgraded a cluster of one with an UPGRADE entry, a session table of version 2 with a digest, `state` of version 4, and
 #            an `apply.mark`
 #   conditions  a cluster of one with conditions that held and failed, before and after a snapshot
+# From 0.3.0:
+#   restored a backup, and node 1 of a cluster of three that was restored from it with `--skip`: `state` has version 5
+#   kept     a cluster of one with kept segments, the only ones that have the first value of the key `point`
+#   sqlite   a replicated database with a card, a snapshot and later commits, and a backup from between them
+# and of programs/0.3.0/disk_member.c, each with its state:
+#   bookmark a saved state, later commands, and a `sessions.cache`
+#   lost     the state is wrong, its bookmark is the newest, and there is a `lost.mark`
+#   crashed  `apply.mark` says that two starts have ended in `apply`
+#   suspect  three members; 3 has saved a wrong state, was outvoted, and has a `suspect.mark`
 #
 # Each also has the files that were loaded into it, as `files`.
 set -euo pipefail
@@ -39,11 +48,6 @@ offset() {
     raftctl inspect --json --records "n$1" | jq -r "select($2) | \"\(.path) \(.offset)\"" | tail -n 1
 }
 
-# holds CONDITION: on the status of node 1.
-holds() {
-    { raftctl status --json || true; } | jq -e ".servers[0].status | $1"
-}
-
 # alone [OPTION...]: starts a cluster of one, and loads the files.
 alone() {
     DGRAFT_SERVERS=$(servers 1)
@@ -55,7 +59,7 @@ make_one() {
     alone --snapshot-tail 1
     for _ in {1..10}; do raftctl load files/large; done # a segment holds 8 MiB
     raftctl snapshot
-    patiently holds '.snapshots.segments_dropped > 0'
+    patiently holds 1 '.snapshots.segments_dropped > 0'
     raftctl load files
     stop TERM 1
 }
@@ -87,7 +91,7 @@ make_copy() {
     alone --spares 0
     raftctl put deleted value
     raftctl snapshot
-    patiently holds '.snapshots.made > 0'
+    patiently holds 1 '.snapshots.made > 0'
     raftctl delete deleted
     stop TERM 1
     mv n1 stored-backup
@@ -101,7 +105,7 @@ make_joined() {
     raftctl format n4 --node 4 --join "$DGRAFT_SERVERS"
     start 4 "$prefix/bin"
     patiently raftctl member add 4=127.83.0.4:7001
-    patiently holds 'any(.members[]; .id == 4 and .role == "voter")'
+    patiently holds 1 'any(.members[]; .id == 4 and .role == "voter")'
     stop TERM 1 2 4
 }
 
@@ -109,7 +113,7 @@ make_moved() {
     alone
     patiently raftctl member move 1="$(printf '0%.0s' {1..60})177.0123.0.1:7001" # octal numbers: 127.83.0.1
     raftctl snapshot
-    patiently holds '.snapshots.made > 0'
+    patiently holds 1 '.snapshots.made > 0'
     stop TERM 1
     raftctl member move n1 1=127.83.0.1:7001
 }
@@ -156,7 +160,7 @@ make_upgraded() {
     alone
     patiently raftctl upgrade 2
     raftctl snapshot
-    patiently holds '.snapshots.made > 0'
+    patiently holds 1 '.snapshots.made > 0'
     raftctl load files
     stop TERM 1
 }
@@ -166,7 +170,7 @@ make_conditions() {
     patiently raftctl upgrade 2
     raftctl put lock first --if-absent
     raftctl snapshot
-    patiently holds '.snapshots.made > 0'
+    patiently holds 1 '.snapshots.made > 0'
     raftctl put lock second --if-value first
     raftctl put lock thief --if-absent || [ $? -eq 3 ]
     raftctl put gone soon --if-absent
@@ -175,11 +179,69 @@ make_conditions() {
     stop TERM 1
 }
 
+make_restored() {
+    alone
+    raftctl backup stored-backup
+    stop TERM 1
+    rm -rf n1
+    raftctl restore n1 --cluster restored --node 1 --members "$(members 3)" --from stored-backup --skip 1000000
+}
+
+make_kept() {
+    alone --keep-log 48h --snapshot-tail 1 --spares 0
+    raftctl put point early | sed 's/.*entry //' >stored-index
+    raftctl put point late
+    for _ in {1..10}; do raftctl load files/large; done # a segment holds 8 MiB
+    patiently drops_segments 1
+    patiently holds 1 ".snapshots.compacted > $(cat stored-index) and .snapshots.kept_segments > 0"
+    stop TERM 1
+}
+
+make_sqlite() {
+    DGRAFT_SERVERS=$(servers 1)
+    serve_sqlite 1 "$prefix" --id 1 --members "$(members 1)" --keep-log 1h --wait-ms 60000
+    patiently sql "$prefix" 'm1?vfs=dgraft&guest=1' "CREATE TABLE t AS SELECT 'saved' AS x"
+    raftctl snapshot
+    patiently compgen -G 'm1.dgraft/raft/snapshot-*'
+    raftctl backup stored-backup
+    sql "$prefix" m1 "INSERT INTO t VALUES ('logged')" 'INSERT INTO t VALUES (zeroblob(3000000))' 'DELETE FROM t WHERE rowid = 3' VACUUM
+    stop TERM 1
+}
+
+make_bookmark() {
+    build_disk_member "$prefix" member
+    ./member n1 add add save large large large add
+    ls n1/sessions.cache n1/members.mark
+}
+
+make_lost() {
+    build_disk_member "$prefix" member
+    ./member n1 add add save add lose
+    ls n1/lost.mark
+}
+
+make_crashed() {
+    build_disk_member "$prefix" member
+    ./member n1 add add crash
+    for _ in 1 2; do ./member n1 crash; done
+}
+
+# Member 3 must save before the members have compared themselves. If it is too late for that, run this again.
+make_suspect() {
+    build_disk_member "$prefix" member
+    for node in 1 2; do start_disk_member $node serve; done
+    start_disk_member 3 add flaw add save serve
+    patiently test -e n3/suspect.mark
+    stop TERM 3 2 1
+    ls n3/snapshot-*
+}
+
 shopt -s nullglob
 for name in "${@:3}"; do
     DGRAFT_SERVERS=$(servers 1 2 3)
     "make_$name"
     # Segments are mostly zeros, which take no room here.
-    tar --create --sparse --hole-detection=raw --sort=name --owner=0 --group=0 n? stored-* files | xz -9e >"$here/stored/$version-$name.tar.xz"
-    rm -rf n? stored-* flight?
+    tar --create --sparse --hole-detection=raw --sort=name --owner=0 --group=0 n? n?.db m? m?.dgraft stored-* files |
+        xz -9e >"$here/stored/$version-$name.tar.xz"
+    rm -rf n? n?.db m? m?.dgraft stored-* flight?
 done

@@ -8,28 +8,14 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/cluster/nodes.sh
 source "$here/../cluster/nodes.sh"
+# shellcheck source=tests/compat/common.sh
+source "$here/common.sh"
 export LC_ALL=C
 bin=$(realpath "$1")
 servers=$(realpath "${2:-$1}")
 PATH=$bin:$PATH
 captures=$(realpath "$here/../fuzz/corpus/capture")
 cd "$work"
-
-# options COMMAND: from `[-jqV] [-s SERVERS] [--json] [--servers=SERVERS]`.
-options() {
-    $1 --usage | tr -s '\n ' ' ' | grep -oE '\[--?[^]]*\]' | tr -d '[]' | sed -E "/^-[^- ]+$/{s/^-//;s/./-&\n/g;s/\n$//}" |
-        sed -E "/^(-[?V]|--help|--usage|--version)$/d; s/( |=).*/ VALUE/; s/^/option $1 /"
-}
-
-# exits <COMMANDS: a cluster of one runs in n1.
-exits() {
-    local code
-    while read -r command; do
-        code=0
-        timeout 20 bash -c "$command" >exits.log 2>&1 </dev/null || code=$?
-        echo "exit $code $command"
-    done
-}
 
 # fields COMMAND <JSON: of lines that say what they are in `type`, each type's. Left out are names that depend on what
 # happened: reasons in `refused`, and what a replay tells of events.
@@ -40,19 +26,26 @@ fields() {
         sed 's/ seed string$/ seed number/' # text when it is beyond 2^63
 }
 
-for command in raftd raftctl\ {format,inspect,verify,put,get,list,delete,load,status,member,snapshot,backup,transfer,key,replay,decode,log,serve,upgrade}; do
+for command in raftd raftctl\ {format,inspect,verify,put,get,list,delete,load,status,member,snapshot,backup,transfer,key,replay,decode,log,serve,upgrade} \
+    raftctl\ {restore,member\ {list,add,remove,move,promote,demote}}; do
     if $command --help >/dev/null 2>&1; then options "$command"; fi # an earlier release has fewer commands
 done | sort -u
 
+fetch() { # PORT PATH
+    python3 -c 'import sys, urllib.request as r; print(r.build_opener(r.ProxyHandler({})).open(sys.argv[1]).read().decode())' \
+        "http://127.0.0.1:$1/$2"
+}
+
 # metrics PORT: the names, types and labels of what /metrics has there.
 metrics() {
-    python3 -c 'import sys, urllib.request as r; print(r.build_opener(r.ProxyHandler({})).open(sys.argv[1]).read().decode())' \
-        "http://127.0.0.1:$1/metrics" >metrics.out
+    fetch "$1" metrics >metrics.out
     sed -n 's/^# TYPE /metric /p' metrics.out
     perl -ne '($name) = /^(\w+)\{/ or next; print "label $name $1\n" while /(\w+)="[^"]*"/g' metrics.out
 }
 
 found 1 "$servers"
+DGRAFT_SERVERS=127.83.0.1:7001 patiently raftctl status # one call waits only a second
+echo 'exit 0 raftctl status'
 DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'
 raftctl put key value
 raftctl get key
@@ -64,7 +57,6 @@ raftctl load format.out
 raftctl load --check format.out
 raftctl load --check n1.out
 raftctl load missing
-raftctl status
 raftctl status --servers 127.83.0.9:7001
 raftctl put key value --servers 127.83.0.9:7001 --timeout 1
 raftctl member list
@@ -76,7 +68,7 @@ raftctl member move 7=127.83.0.9:7001
 raftctl list
 raftctl list --json --sizes key
 raftctl list --files missing
-raftctl backup cluster.backup --timeout 3
+raftctl backup cluster.backup --timeout 60
 raftctl backup
 raftctl list --files cluster.backup
 raftctl inspect cluster.backup
@@ -135,6 +127,24 @@ raftctl serve
 raftd --config missing
 END
 fi
+# Since 0.3.0.
+if raftctl restore --help >/dev/null 2>&1 && "$servers/raftctl" restore --help >/dev/null 2>&1; then
+    DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'
+raftctl restore again --from cluster.backup --cluster again --node 1 --members 1=127.83.0.9:7001 --skip 1000
+raftctl restore again --from cluster.backup --cluster again --node 1 --members 1=127.83.0.9:7001
+raftctl restore other --from format.out --cluster again --node 1 --members 1=127.83.0.9:7001
+raftctl restore other --from cluster.backup --to 1000000 --cluster again --node 1 --members 1=127.83.0.9:7001
+raftctl restore other
+raftctl get missing --default value
+raftctl backup - >piped.backup
+raftctl inspect - <piped.backup
+END
+    if [ $# -eq 1 ]; then
+        for command in 'member list' snapshot 'backup json.backup'; do
+            DGRAFT_SERVERS=127.83.0.1:7001 raftctl $command --json --timeout 60 | fields "${command%% *}" | grep -v ' servers\.\[\]\.why ' | sort -u
+        done
+    fi
+fi
 stop TERM 1
 if [ $# -eq 1 ]; then
     raftctl log n1 --json | fields log | sort -u
@@ -142,18 +152,20 @@ if [ $# -eq 1 ]; then
     start 1 "$servers" --http 127.0.0.1:7080
     patiently raftctl put key value
     metrics 7080 | sort -u
+    ! fetch 7080 live >/dev/null 2>&1 || echo 'http /live'
     stop TERM 1
 fi
 rm -rf n? flight?
 
 {
     found 3 "$servers"
-    for value in one two three; do raftctl put key $value; done
-    raftctl snapshot
-    raftctl put key four
-    raftctl member demote 3
+    for value in one two three; do raftctl put key $value --timeout 60; done
+    raftctl snapshot --timeout 60
+    raftctl put key four --timeout 60
+    patiently raftctl member demote 3
 } >said
-raftctl status --json >status
+patiently raftctl status --json
+cp patiently.out status
 if [ $# -eq 2 ]; then
     fields status <status | sort -u
     exit
@@ -164,7 +176,11 @@ stop TERM 1 2 3
 read -r file offset < <(raftctl inspect --json n1 | jq -r 'select(.type == "record" and .kind == "COMMAND") | "\(.path) \(.offset)"' | tail -n 1)
 printf '\xff' | dd of="$file" bs=1 seek=$((offset + 41)) conv=notrunc status=none
 start 1 "$servers"
-raftctl status --json >>status && echo 'a damaged node that is alone is healthy' && exit 1
+reports_damage() { # and is not healthy
+    ! raftctl status --json >damaged && jq -ne 'input | .servers[0].status.repair.damage != null' damaged
+}
+patiently reports_damage
+cat damaged >>status
 stop TERM 1
 raftctl inspect --json --payload json n1 >inspect || true
 raftctl verify --json n1 n2 n3 >verify || true

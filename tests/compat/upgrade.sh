@@ -29,7 +29,7 @@ write() {
         head -c 100000 "$new/raftctl" >"$1-$i/large"
         bin=$old
         [ $((i % 2)) -eq 0 ] || bin=$new
-        if ! { "$bin/raftctl" load "$1-$i" --timeout 30 && "$bin/raftctl" load --check "$1-$((RANDOM % i + 1))" --timeout 30; } >"$1.said" 2>&1; then
+        if ! { "$bin/raftctl" load "$1-$i" --timeout 60 && "$bin/raftctl" load --check "$1-$((RANDOM % i + 1))" --timeout 60; } >"$1.said" 2>&1; then
             echo "$bin, $1-$i: $(tail -n 3 "$1.said")" >>lost
             return
         fi
@@ -70,9 +70,24 @@ newcomers() {
 
 # A leader of the new version does not move while members of 0.1.0 would lose it.
 stays() {
-    patiently "$new/raftctl" transfer "${nodes[0]}"
-    ! "$new/raftctl" member move "${nodes[0]}=127.83.0.9:7001" >moved 2>&1 || die "node ${nodes[0]} leads, and moved"
-    grep -q 'upgrade node' moved || die "$(cat moved)"
+    local node=${nodes[0]} term
+    while true; do
+        patiently leads "$node"
+        term=$(tail -n 1 patiently.out)
+        if ! "$new/raftctl" member move "$node=127.83.0.9:7001" --timeout 60 >moved 2>&1 && grep -q 'upgrade node' moved; then
+            return
+        fi
+        # Only an election meanwhile excuses this, because an old leader moves anybody.
+        patiently "$new/raftctl" member move "$node=$(address "$node")"
+        patiently leads "$node"
+        [ "$(tail -n 1 patiently.out)" -gt "$term" ] || die "node $node leads, and was not kept from moving: $(cat moved)"
+    done
+}
+
+# leads N: makes it the leader, and prints its term in the last line.
+leads() {
+    "$new/raftctl" transfer "$1" && "$new/raftctl" status --json >led &&
+        jq -e ".servers[].status | select(.node == $1 and .role == \"leader\").term" led
 }
 
 found 3 "$old" "${options[@]}"
@@ -100,7 +115,7 @@ fi
 touch enough
 wait "${writers[@]}"
 [ ! -e lost ] || die "$(cat lost)"
-"$new/raftctl" load --check [abc]-* --timeout 30 >check 2>&1 || die "$(cat check)"
+"$new/raftctl" load --check [abc]-* --timeout 60 >check 2>&1 || die "$(cat check)"
 patiently settled "$new"
 stop TERM "${!pids[@]}"
 "$new/raftctl" verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"

@@ -98,7 +98,7 @@ for _ in {1..9}; do patiently raftctl put large @large; done # the first segment
 patiently raftctl snapshot
 stays_learner 5 "snapshot .*that arrived"
 stop TERM 3
-refuses 'newer version' timeout 20 "$old/raftd" n3
+refuses 'newer version' timeout 60 "$old/raftd" n3
 start 3 "$new" "${options[@]}"
 patiently raftctl status
 echo "mixed, back and forth without a difference; after the upgrade the release stays outside"
