@@ -239,5 +239,9 @@ enum bench_verdict bench_cluster_measure(const struct bench_settings *settings, 
     const bool done = bench_cluster_start(&cluster, directory, why) &&
                       bench_cluster_load(&cluster, settings->measure_ns, sample, why);
     bench_cluster_end(&cluster);
+    if (done && sample->counts.commits == 0) {
+        (void)snprintf(why->text, sizeof why->text, "nothing was committed");
+        return BENCH_AGAIN;
+    }
     return done ? BENCH_DONE : *stop ? BENCH_STOPPED : BENCH_AGAIN;
 }

@@ -68,11 +68,7 @@ static bool measure(struct bench_report *report, enum bench_side side, const cha
     for (unsigned tries = 0; tries < BENCH_TRIES_MAX; tries++) {
         switch (bench_cluster_measure(report->settings, side, directory, point, &stop, sample, &why)) {
         case BENCH_DONE:
-            if (sample->counts.commits > 0) {
-                return true;
-            }
-            (void)snprintf(why.text, sizeof why.text, "nothing was committed");
-            break;
+            return true;
         case BENCH_STOPPED:
             return refused("stopped", "");
         case BENCH_AGAIN:

@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define CONNECT_TRIES   100 /* each takes up to a tenth of a second */
+#define CONNECT_NS      UINT64_C(10000000000)
 #define SETTLE_NS       50000000
 #define PATIENCE_NS     UINT64_C(20000000000)
 #define ACK_BYTES       8u
@@ -42,14 +42,14 @@ static void answer(struct bench_end *end, unsigned outstanding)
     }
 }
 
-/* Sends, with `outstanding` messages under way at once. Returns how many were answered in that time. If nothing arrives
- * for a while, the others count as lost. */
+/* Sends, with `outstanding` messages under way at once. Returns how many were answered in that time, which lasts
+ * until the first answer at least. If nothing arrives for a while, the others count as lost. */
 static uint64_t send_until(struct bench_end *end, unsigned outstanding, uint64_t until_ns)
 {
     const unsigned every = ack_every(outstanding);
     unsigned under_way = 0;
     uint64_t answered = 0;
-    while (bench_now_ns() < until_ns) {
+    while (answered == 0 || bench_now_ns() < until_ns) {
         for (; under_way < outstanding; under_way++) {
             end->ops->send(end, end->setup.bytes);
         }
@@ -67,7 +67,8 @@ static bool connect_ends(struct bench_end *end, unsigned outstanding)
     const struct timespec pause = {.tv_nsec = SETTLE_NS / 10};
     const struct timespec settle = {.tv_nsec = SETTLE_NS};
     unsigned came = 0;
-    for (int tries = 0; tries < CONNECT_TRIES && came == 0; tries++) {
+    const uint64_t until_ns = bench_now_ns() + CONNECT_NS;
+    while (came == 0 && bench_now_ns() < until_ns) {
         for (unsigned i = 0; i < ack_every(outstanding); i++) {
             end->ops->send(end, end->setup.bytes);
         }
