@@ -6,12 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #define TEXT_BYTES (256u * 1024)
+#define PATIENCE_S 120
 
 /* Runs the command and returns what it printed; NULL when it failed. */
-static char *output_of(char **arguments)
+static char *output_of(char **arguments, FILE *messages)
 {
     static char text[TEXT_BYTES];
     size_t used = 0;
@@ -23,6 +25,7 @@ static char *output_of(char **arguments)
     pid_t pid = fork();
     if (pid == 0) {
         (void)dup2(ends[1], STDOUT_FILENO);
+        (void)dup2(fileno(messages), STDERR_FILENO);
         (void)close(ends[0]);
         (void)close(ends[1]);
         (void)execv(arguments[0], arguments);
@@ -39,6 +42,29 @@ static char *output_of(char **arguments)
         return NULL;
     }
     return text;
+}
+
+/* A pause of the machine can cause an election. The bench then has no figures to check, and says so: only in that case
+ * it is asked for another measurement. */
+static char *measure(char **arguments)
+{
+    const time_t end = time(NULL) + PATIENCE_S;
+    for (;;) {
+        char line[1024] = "";
+        FILE *messages = tmpfile();
+        if (messages == NULL) {
+            return NULL;
+        }
+        char *text = output_of(arguments, messages);
+        rewind(messages);
+        while (fgets(line, sizeof line, messages) != NULL) {
+            (void)fputs(line, stderr);
+        }
+        (void)fclose(messages);
+        if (text != NULL || strstr(line, "the leader changed") == NULL || time(NULL) >= end) {
+            return text;
+        }
+    }
 }
 
 static int check_rate(const json_t *object, const char *what)
@@ -116,7 +142,8 @@ static int check_transports(const json_t *rows)
     return failures;
 }
 
-/* Two seconds of each point, and the floor before and after them. */
+/* Two seconds of each point, and the floor before and after them. A second in which the machine stands still has no
+ * commits, so only their sum must have some. */
 static int check_sustained(const json_t *points)
 {
     int failures = check(json_array_size(points) == 1, "one point");
@@ -125,14 +152,17 @@ static int check_sustained(const json_t *points)
     const json_t *floors = json_object_get(point, "floor");
     failures += check(json_array_size(seconds) == 2 && json_array_size(floors) == 2, "all seconds and both floors");
     failures += check_rate(json_object_get(point, "node"), "node");
+    const double mean =
+        (number(json_array_get(seconds, 0), "commits_per_s") + number(json_array_get(seconds, 1), "commits_per_s")) / 2;
+    const double whole = number(json_object_get(point, "node"), "commits_per_s");
+    failures += check(whole > 0.999 * mean && whole < 1.001 * mean, "the node's rate is the mean of its seconds");
     for (size_t i = 0; i < 2; i++) {
-        failures += check_rate(json_array_get(seconds, i), "second");
         failures += check_rate(json_array_get(floors, i), "floor");
         const json_t *round = json_array_get(json_object_get(point, "rounds"), i);
         const double rate = json_number_value(json_object_get(round, "commits_per_s"));
         const double second = json_number_value(json_object_get(json_array_get(seconds, i), "commits_per_s"));
         failures +=
-            check(rate > 0.999 * second && rate < 1.001 * second, "a round of one second has that second's rate");
+            check(rate >= 0.999 * second && rate <= 1.001 * second, "a round of one second has that second's rate");
         failures += check_rate(json_object_get(round, "floor_after"), "floor after a round");
     }
     return failures;
@@ -187,7 +217,7 @@ int main(int argc, char **argv)
         sustained = sustained || strcmp(argv[i], "--sustained") == 0;
         storage = storage || strcmp(argv[i], "--storage") == 0;
     }
-    const char *text = output_of(arguments);
+    const char *text = measure(arguments);
     json_error_t error;
     json_t *root = text != NULL ? json_loads(text, 0, &error) : NULL;
     if (root == NULL) {
