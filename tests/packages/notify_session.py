@@ -6,6 +6,7 @@
 
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -66,9 +67,12 @@ def reports_to(room: str, name: str) -> None:
             assert manager.recv(100) == b"READY=1"
             serves()
             await_state(manager, b"STATUS=node 1 is healthy")
+            process.send_signal(signal.SIGSTOP)  # or it could rename a file while that is copied
+            os.waitid(os.P_PID, process.pid, os.WSTOPPED)
             shutil.move(f"{room}/n1", f"{room}/away")
             shutil.copytree(f"{room}/away", f"{room}/n1")
             shutil.rmtree(f"{room}/away")
+            process.send_signal(signal.SIGCONT)
             await_state(manager, b"STATUS=node 1 is not healthy: ")
             assert "NOTIFY_SOCKET" not in stop(process)
             await_state(manager, b"STOPPING=1")

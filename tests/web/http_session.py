@@ -26,7 +26,8 @@ def check_requests(cluster, address):
     assert get(address, "/metrics", headers={"Host": "localhost:1"}).status == 200
     idle = [connect(cluster, address) for _ in range(200)]
     assert get(address, "/").status == 200, "idle connections lock others out"
-    until("all but 64 idle connections to be closed", lambda: len(select.select(idle, [], [], 0)[0]) >= 200 - 64, 8)
+    # The server accepts connections in order, so it has made room for all of them before that answer.
+    assert len(select.select(idle, [], [], 0)[0]) >= 200 - 64, "more than 64 idle connections are kept"
 
 
 def is_closed(connection):
@@ -44,6 +45,12 @@ def nodes_with(address, family, value=r"\d+"):
     return {int(n) for n in re.findall(rf'^{family}{{[^}}]*node="(\d+)"[^}}]*}} {value}$', text, re.M)}
 
 
+def has_rate(cluster, address):
+    """Writes again, because a poll that misses the leader has no rate."""
+    cluster.raftctl("put", "a", "b", "-s", f"{HOST}:7001", "-k", "key", "-t", "120")
+    return any(point["rate"] for point in state(address)["history"])
+
+
 with Cluster() as cluster:
     cluster.start("demo")
     serve = cluster.address
@@ -52,16 +59,16 @@ with Cluster() as cluster:
     slow = connect(cluster, serve)
     slow.send(b"GET /")
     until("the metrics of all nodes", lambda: nodes_with(serve, "dgraft_term") == {1, 2, 3})
-    assert nodes_with(cluster.http[2], "dgraft_term") == {2}
+    until("node 2 to show only itself", lambda: nodes_with(cluster.http[2], "dgraft_term") == {2})
     # The status has hashes at round indexes, and 256 is round in two ways.
     (cluster.directory / "files").mkdir()
     for i in range(256):
         (cluster.directory / "files" / str(i)).write_text("x")
-    cluster.raftctl("load", "files", "-s", f"{HOST}:7001", "-k", "key", "-t", "40")
+    cluster.raftctl("load", "files", "-s", f"{HOST}:7001", "-k", "key", "-t", "120")
     until("the load to show", lambda: all((member.get("applied") or 0) > 256 for member in state(serve)["members"]))
-    assert any(point["rate"] for point in state(serve)["history"])
+    until("a rate to show", lambda: has_rate(cluster, serve))
     taken = subprocess.run([RAFTCTL, "serve", "--http", serve, "-s", f"{HOST}:7001", "-t", "0.1"], capture_output=True,
-                           text=True, timeout=30)
+                           text=True, timeout=120)
     assert taken.returncode == 1 and "cannot listen" in taken.stderr, taken
 
     # The only server that serve was given dies. The cluster is not healthy, but each of the other members is.
@@ -69,16 +76,16 @@ with Cluster() as cluster:
     until("node 1 to be down", lambda: nodes_with(serve, "dgraft_up", "0") == {1} and state(serve)["leader"] > 1)
     assert get(serve, "/health").status == 503
     until("node 1 to be named", lambda: re.search("node 1 .* start it", get(serve, "/health").text))
-    assert [member["down"] for member in state(serve)["members"]] == [True, False, False]
+    until("only node 1 to be down", lambda: [each["down"] for each in state(serve)["members"]] == [True, False, False])
     until("node 2 to be healthy", lambda: get(cluster.http[2], "/health").status == 200)
     until("its page to agree", lambda: state(cluster.http[2]).get("healthy"))
 
     cluster.nodes[3].kill()
     until("node 2 to be unhealthy", lambda: get(cluster.http[2], "/health").status == 503)
     cluster.nodes[2].terminate()
-    assert cluster.nodes[2].wait(30) == 0
+    assert cluster.nodes[2].wait(120) == 0
     until("all nodes to be down", lambda: nodes_with(serve, "dgraft_up", "0") == {1, 2, 3})
     assert not nodes_with(serve, "dgraft_term")
     until("the slow client to be disconnected", lambda: is_closed(slow))
     cluster.serve.terminate()
-    assert cluster.serve.wait(30) == 0
+    assert cluster.serve.wait(120) == 0

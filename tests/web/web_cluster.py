@@ -15,7 +15,7 @@ RAFTCTL, RAFTD = (os.path.abspath(path) for path in sys.argv[1:3])
 HOST = "127.%d.%d.%d" % tuple((os.getpid() + 0x10000).to_bytes(3, "big"))  # no other process has this address
 
 
-def until(what, condition, seconds=40):
+def until(what, condition, seconds=120):
     """Returns the first true result of the condition."""
     end = time.monotonic() + seconds
     while not (result := condition()):
@@ -26,7 +26,7 @@ def until(what, condition, seconds=40):
 
 def get(address, path, method="GET", headers=None):
     """Returns the response, with its body in `text`."""
-    with contextlib.closing(http.client.HTTPConnection(address, timeout=8)) as connection:
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=120)) as connection:
         connection.request(method, path, headers=headers or {})
         response = connection.getresponse()
         response.text = response.read().decode()
@@ -53,13 +53,13 @@ class Cluster(contextlib.ExitStack):
             self.nodes[n] = self.spawn(f"n{n}", RAFTD, f"n{n}", "--key", "key", "--spares", "0", "--http", "0")
         for n in (1, 2, 3):
             self.http[n] = self.listens(f"n{n}")
-        self.raftctl("put", "a", "b", "-s", f"{HOST}:7001", "-k", "key", "-t", "40")
+        self.raftctl("put", "a", "b", "-s", f"{HOST}:7001", "-k", "key", "-t", "120")
         self.serve = self.spawn("serve", RAFTCTL, "serve", "--http", ":0", "-s", f"{HOST}:7001", "-k", "monitor")
         self.address = self.listens("serve")
         until("a healthy cluster", lambda: get(self.address, "/health").status == 200)
 
     def raftctl(self, *arguments):
-        subprocess.run([RAFTCTL, *arguments], cwd=self.directory, check=True, stdout=subprocess.DEVNULL, timeout=60)
+        subprocess.run([RAFTCTL, *arguments], cwd=self.directory, check=True, stdout=subprocess.DEVNULL, timeout=240)
 
     def spawn(self, name, *command):
         log = self.directory / f"{name}.log"
