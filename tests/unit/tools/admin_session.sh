@@ -36,7 +36,7 @@ cmp first/program.mark m1/program.mark || die "the program's mark was not kept"
 run 1 m1 "$one" c
 has 1 abc
 
-expect 0 "$raftctl" status
+healthy
 expect 1 "$raftctl" get key
 says err 'refused: .*replica.h'
 expect 0 "$raftctl" snapshot
@@ -75,11 +75,10 @@ done
 # A member that does not answer raftctl is not reported as absent.
 run 1 first "$one" '' off
 has 1 ab
-for command in status transfer 'format m3 --node 3 --join'; do
+for command in 'status' 'transfer --timeout 0.5' "format m3 --node 3 --join $(at 1)"; do
     # shellcheck disable=SC2086 # the command has several words
-    if [[ $command == format* ]]; then expect 1 "$raftctl" $command "$(at 1)"; else expect 1 "$raftctl" $command --timeout 0.5; fi
+    until_fails 'replica.h' "$raftctl" $command
     cat err >>out
-    says out 'replica.h'
     grep -q 'nobody answers\|there is no leader' out && die "$command calls a running member absent"
 done
 stop 1 KILL 137
@@ -95,14 +94,12 @@ for key in cluster client; do
 done
 expect 1 "$raftctl" key client monitor.key stolen.key
 expect 0 "$raftctl" format n1 --cluster keys --node 1 --members "$one"
-expect 1 timeout 20 "$raftd" n1 --key monitor.key
+expect 1 timeout "$patience" "$raftd" n1 --key monitor.key
 says err 'key of monitors'
 start 1 --key cluster.key
-until_says healthy "$raftctl" status --key monitor.key
+healthy --key monitor.key
 for command in 'put key value' 'get key' snapshot 'member remove 1' 'backup stolen'; do
     # shellcheck disable=SC2086 # the command has several words
-    expect 1 "$raftctl" $command --key monitor.key
-    cat out >>err
-    says err 'only status and metrics'
+    until_fails 'only status and metrics' "$raftctl" $command --key monitor.key
 done
 echo ok

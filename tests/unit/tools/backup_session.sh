@@ -21,7 +21,7 @@ expect 1 "$raftctl" backup --servers "$(at 1)" --timeout 1 copy
 
 # A backup that a signal ends, while no server answers, leaves nothing.
 for signal in TERM HUP; do
-    "$raftctl" backup --servers "$(at 1)" --timeout 30 copy >out 2>err &
+    "$raftctl" backup --servers "$(at 1)" --timeout "$patience" copy >out 2>err &
     await_part $!
     kill -$signal $!
     wait $! 2>/dev/null
@@ -40,14 +40,14 @@ done
 
 format_three backup
 for n in 1 2 3; do start $n; done
-until_says healthy "$raftctl" status
+healthy
 dd if=/dev/urandom of=large bs=1000 count=900 2>/dev/null
 for i in $(seq 20); do expect 0 "$raftctl" put "key$i" "value $i"; done
 expect 0 "$raftctl" put large @large
 
 # While writes go on, it has all that was confirmed, and of two keys that are written in turns never the later one alone.
 count=0
-while "$raftctl" put first "$((++count))" && "$raftctl" put second "$count"; do :; done >/dev/null 2>&1 &
+while unhurried put first "$((++count))" && unhurried put second "$count"; do :; done >/dev/null 2>&1 &
 writer=$!
 for i in 1 2 3; do
     expect 0 "$raftctl" put last "$i"
@@ -67,7 +67,7 @@ kill "$writer"
 # second one is made.
 ln -s copy link
 suspend_processes "$pid1" "$pid2" "$pid3"
-"$raftctl" backup --timeout 30 link >out.first 2>&1 &
+"$raftctl" backup --timeout "$patience" link >out.first 2>&1 &
 first=$!
 await_part $first
 suspend_processes $first
@@ -94,7 +94,7 @@ expect 0 "$raftctl" list --json --files copy
 says out '"key":"last","value":"4"'
 rmdir n{1,2,3}/snapshot.new
 suspend_processes "$pid1"
-expect 0 "$raftctl" backup copy --timeout 20
+expect 0 "$raftctl" backup copy
 kill -CONT "$pid1"
 
 # All directories are deleted. The memory of a node that stopped earlier does not replace a later backup.
@@ -104,8 +104,7 @@ expect 0 "$raftctl" put last 5
 expect 0 "$raftctl" backup copy
 [ ! -s err ] || die 'the last resort was used although a majority runs'
 suspend_processes "$pid1" "$pid2"
-expect 1 "$raftctl" backup copy --timeout 2
-says err 'is kept'
+until_fails 'is kept' "$raftctl" backup copy --timeout 2
 kill -CONT "$pid1" "$pid2"
 delete_in_use n1 n2
 for n in 1 2; do until_says 'last copy' cat log.$n; done
@@ -118,7 +117,7 @@ for n in 1 2 3; do
     expect 0 "$raftctl" format n$n --from copy --cluster again --node $n --members "1=$(at 1),2=$(at 2),3=$(at 3)"
     start $n
 done
-until_says healthy "$raftctl" status
+healthy
 expect 0 "$raftctl" get key20
 [ "$(cat out)" = 'value 20' ] || die 'a key has another value'
 expect 0 "$raftctl" get large

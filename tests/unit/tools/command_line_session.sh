@@ -72,23 +72,27 @@ holds '.value == "7"'
 expect 0 "$raftctl" member list --json
 holds ".leader == 1 and .members[0].address == \"$(at 1)\""
 expect 2 "$raftctl" member remove 1 --json
-expect 1 "$raftctl" snapshot --json --servers "$(at 1),$(at 2)" --timeout 2s
+head -c 1000000 /dev/zero >large
+snapshot_of_two() {
+    unhurried put large @large >/dev/null || return 2
+    "$raftctl" snapshot --json --servers "$(at 1),$(at 2)" --timeout 2s
+}
+until_fails begun snapshot_of_two
 holds '[.servers[].result] == ["begun", "no_answer"]'
 until_says not_needed "$raftctl" snapshot --json
-head -c 1000000 /dev/zero >large
 expect 0 "$raftctl" put large @large
 expect 0 "$raftctl" backup --json file
 holds ".file == \"file\" and .keys == 2 and .confirmed and .bytes == $(stat -c %s file)"
 
 mkdir spool
 export TMPDIR=$PWD/spool
-"$raftctl" backup - --json 2>err | cat >piped
+unhurried backup - --json 2>err | cat >piped
 holds ".bytes == $(stat -c %s piped)" err
 expect 0 "$raftctl" list --files piped
 says out large
-"$raftctl" backup - 2>err | head -c 1 >/dev/null
+unhurried backup - 2>err | head -c 1 >/dev/null
 [ "${PIPESTATUS[0]}" -ne 0 ] || die 'a backup that was not read succeeds'
-"$raftctl" backup - 2>err >/dev/full && die 'a backup to a full disk succeeds'
+unhurried backup - 2>err >/dev/full && die 'a backup to a full disk succeeds'
 expect 2 python3 -c 'import os, sys; os.set_inheritable((t := os.openpty())[0], True); os.dup2(t[1], 1)
 os.execv(sys.argv[1], sys.argv[1:])' "$raftctl" backup -
 TMPDIR=missing expect 1 "$raftctl" backup -

@@ -77,7 +77,7 @@ expect 0 "$raftctl" format n2 --cluster again --node 1 --members "1=$(at 2)" --f
 expect 0 "$raftctl" list --files n2
 [ "$(wc -l <out)" -eq 29 ] || die 'the restored directory does not have the 29 keys before the entry'
 start 1
-says log.1 "warning: .* 2 times .* entry $entry\\..*--to $((entry - 1))"
+logs 1 "warning: .* 2 times .* entry $entry\\..*--to $((entry - 1))"
 until_says 49 "$raftctl" get files/49
 stop 1
 names_nothing n1

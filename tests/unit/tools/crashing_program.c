@@ -61,7 +61,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
         (void)dgraft_replica_get_context(&context);
         (void)fprintf(stderr, "poisoned at %llu\n", (unsigned long long)context.index);
         if (strcmp(mode, "hang") == 0) {
-            (void)sleep(60);
+            (void)pause();
         }
         abort();
     }

@@ -29,25 +29,19 @@ for key in a b a; do
 done
 before=$(sed 's/.*entry //' out)
 until_says "^dgraft_compared_index{node=\"3\"} [1-9]" metrics
-expect 0 "$raftctl" status --wait
+healthy
 ! grep differ out log.? || die "equal members are reported"
 
 expect 0 "$raftctl" delete b
-began=${EPOCHREALTIME/./}
 for node in 1 2 3; do
     until_says 'state of node.*differs.*node 3 is in the minority' cat log.$node
 done
-echo "differ_session: in every log after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"
-expect 1 "$raftctl" status --timeout 10
-says out '^not healthy.*states differ, first in entries .*node 3 is in the minority.*When members differ'
+until_fails '^not healthy.*states differ, first in entries .*node 3 is in the minority.*When members differ' "$raftctl" status
 last=$(sed -n 's/.*first in entries [0-9]* to \([0-9]*\).*/\1/p' out)
 [ "$last" -gt "$before" ] || die "the range ends before the delete"
-expect 1 "$raftctl" status --json --timeout 10
-says out '"cause": "state_differs"'
-expect 1 "$raftctl" status --node 3 --timeout 10
-says out '^not healthy: node 3; the members. states differ'
-expect 0 "$raftctl" status --node 1 --wait
-says out '^healthy.*node 3 is in the minority'
+until_fails '"cause": "state_differs"' "$raftctl" status --json
+until_fails '^not healthy: node 3; the members. states differ' "$raftctl" status --node 3
+until_says '^healthy.*node 3 is in the minority' "$raftctl" status --node 1
 until_says '^dgraft_in_minority{node="3",of="state"} 1' metrics
 until_says '^dgraft_fault{node="1",fault="state_differs"} 1' metrics
 says out '^dgraft_in_minority{node="1",of="state"} 0'
@@ -67,18 +61,19 @@ stop 3 KILL 137
 mv n3 n3.old
 until_says 'made n3' "$raftctl" format n3 --node 3 --replace "$DGRAFT_SERVERS"
 start 3 --listen "$(at 3)"
-expect 0 "$raftctl" status --wait
+healthy
 expect 0 "$raftctl" put c 1
 entry=$(sed 's/.*entry //' out)
 compared() { metrics | awk -v entry="$entry" '/^dgraft_compared_index/ && $2 >= entry { n++ } END { print n " have" }'; }
 until_says '^3 have' compared
-expect 0 "$raftctl" status --wait
+healthy
 ! grep differ out || die "the difference has not ended"
 
 # A state that is loaded wrongly is found without another member.
+until_says '^snapshot-0' ls n2
 stop 1
 stop 3
 stop 2
 start_odd 2 forgets
 until_says 'the state that node 2 loaded differs from the one that was saved at entry' "$raftctl" status --node 2 --servers "$(at 2)"
-says log.2 'the state that node 2 loaded differs'
+logs 2 'the state that node 2 loaded differs'

@@ -5,17 +5,14 @@
 set -u
 # shellcheck source=tests/unit/tools/session.sh
 . "$(dirname "$0")/session.sh"
-options='--check-invariants --key cluster.key --heartbeat 50'
+options='--check-invariants --key cluster.key'
 export DGRAFT_KEY=cluster.key
 
 expect 0 "$raftctl" key new cluster.key
 format_three failover
-start 1 --election-timeout 1000
-start 2 --election-timeout 60000
-start 3 --election-timeout 60000
+start_steadily 1 2 3
 expect 0 "$raftctl" put before kill
-until_says '^0$' sh -c "'$raftctl' status >/dev/null; echo \$?"
 stop 1 KILL 137
-expect 0 "$raftctl" put after kill
-says log.2 'port of node 1, which led, is reported closed'
-says log.3 'port of node 1, which led, is reported closed'
+expect 0 "$raftctl" put after kill --timeout 50 # less than the election timeout
+logs 2 'port of node 1, which led, is reported closed'
+logs 3 'port of node 1, which led, is reported closed'

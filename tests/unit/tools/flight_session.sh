@@ -14,23 +14,26 @@ start 1
 DGRAFT_SERVERS=$(at 1)
 export DGRAFT_SERVERS
 expect 0 "$raftctl" put a 1
-expect 0 "$raftctl" status --json
+healthy --json
 says out '"flight": {'
 says out '"lost": 0'
 
 # It ends as by an assertion, at once after an event: the end is on record all the same.
 expect 0 "$raftctl" put b 2
+entry=$(sed 's/.*entry //' out)
+at_end="\($entry\|$((entry + 1))\)" # the end of its session may still arrive
 stop 1 ABRT 134
 expect 0 "$raftctl" replay n1/flight --print state
 says out '^start 1 of node 1, from event 1 on: 2'
 says out 'node 1: leader, term 2'
-says out 'last [78] of term 2, durable [78], commit [78], applied [78]' # the end of its session may still arrive
+says out "last $at_end of term 2, durable $at_end, commit $at_end, applied $at_end"
 tail -n 1 out | grep -q '^equal: [0-9]* events of 1 start of node 1 replayed' || die "the last line is no verdict"
 first=$(sed -n 's/^equal: \([0-9]*\) events.*/\1/p' out)
 
 start 1
 expect 0 "$raftctl" put c 3
-sleep 0.3
+entry=$(sed 's/.*entry //' out)
+until_says "applied \($entry\|$((entry + 1))\)" "$raftctl" replay n1/flight --print state
 stop 1 KILL 137
 start 1
 expect 0 "$raftctl" get c

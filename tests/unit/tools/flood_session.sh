@@ -1,55 +1,32 @@
 #!/bin/bash
-# A cluster of three whose leader is flooded with strange datagrams: it goes on leading the same term, does what clients
-# ask, and answers none of the unknown senders.
+# The leader of a sealed cluster is flooded with strange datagrams from before a load until after it. The load gets through,
+# so the members hear each other all the time, and nothing in the flood changes the term.
 #
-#   flood_session.sh RAFTCTL RAFTD FLOOD [PER_SECOND [SECONDS [sealed|plain [ELECTION_TIMEOUT_MS]]]]
+#   flood_session.sh RAFTCTL RAFTD FLOOD
 set -u
 # shellcheck source=tests/unit/tools/session.sh
 . "$(dirname "$0")/session.sh"
 flood=$3
-rate=${4:-50000}
-seconds=${5:-2}
-options="--election-timeout ${7:-1000}"
+options='--key key'
+export DGRAFT_KEY=key
 
-# field NAME: of the leader's status.
-field() {
-    "$raftctl" status --json --timeout 3 2>/dev/null | grep -oE "\"$1\": *[0-9]+" | grep -oE '[0-9]+$' | sort -n | tail -n 1
+terms() {
+    healthy --json
+    jq -c '[.servers[].status | [.leader, .term]] | unique' out
 }
 
-# writes N: stores N values, and leaves in `took` how many milliseconds that took.
-writes() {
-    begun=$(date +%s%N)
-    "$raftctl" load --timeout 30 values >out 2>err || die 'the load did not get through'
-    took=$((($(date +%s%N) - begun) / 1000000))
-}
-
-"$raftctl" key new key >/dev/null || exit 1
-key=$room/key
-[ "${6:-sealed}" = sealed ] || key=
+expect 0 "$raftctl" key new key
 mkdir values
-i=0
-while [ $i -lt 1000 ]; do
-    echo "value $i" >values/$i
-    i=$((i + 1))
-done
-
+for i in {1..1000}; do echo "value $i" >"values/$i"; done
 format_three flooded
-for node in 1 2 3; do
-    begin $node ${key:+--key "$key"}
-done
-DGRAFT_KEY=$key
-export DGRAFT_KEY
-writes
-writes
-quiet=$took
-term=$(field term)
-leader=$(field leader)
-"$flood" "$(at "$leader")" "$key" "$rate" "$seconds" >flood.out 2>&1 &
+start_steadily 1 2 3
+before=$(terms)
+
+"$flood" "$(at 1)" key 50000 $((3 * patience)) >log.flood 2>&1 &
 flooding=$!
-sleep 0.2
-writes
-wait $flooding || die "$(cat flood.out)"
-[ "$(field term)" = "$term" ] || die "term $term became $(field term): the leader did not keep its office"
-[ "$(field leader)" = "$leader" ] || die "node $leader does not lead any more"
-echo "node $leader still leads term $term after $(cat flood.out) for $seconds s; 1000 values took $quiet ms before, and $took ms meanwhile"
-"$raftctl" status
+until_says 'KEY, sealed with another key' "$raftctl" status
+expect 0 "$raftctl" load values
+kill $flooding
+wait $flooding
+[ $? -eq 143 ] || die 'the flood has ended before the load'
+[ "$(terms)" = "$before" ] || die "leader and term were $before, and are $(terms)"

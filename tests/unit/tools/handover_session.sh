@@ -6,21 +6,18 @@
 set -u
 # shellcheck source=tests/unit/tools/session.sh
 . "$(dirname "$0")/session.sh"
-options='--check-invariants --heartbeat 50'
+options='--check-invariants'
 
 members=1=$(at 1),2=$(at 2),3=$(at 3),4=$(at 4),5=$(at 5)
 for node in 1 2 3 4 5; do
     expect 0 "$raftctl" format "n$node" --cluster handover --node "$node" --members "$members"
 done
 export DGRAFT_SERVERS=${members//[1-5]=/}
-for node in 1 2 3 4; do start "$node" --election-timeout 60000; done
-start 5 --election-timeout 1000
-until_says '^0$' sh -c "'$raftctl' transfer 1 >/dev/null; echo \$?"
-until_says '^0$' sh -c "'$raftctl' status >/dev/null; echo \$?"
+start_steadily 1 2 3 4 5
 stop 2
 # shellcheck disable=SC2154 # set by start
 suspend_processes "$pid3" && kill -TERM "$pid1"
 DGRAFT_SERVERS=$(at 4),$(at 5)
-until_says leader sh -c "'$raftctl' status --json | jq -r '.servers[].status.role'"
+patience=50 until_says leader sh -c "'$raftctl' status --json | jq -r '.servers[].status.role'"
 expect 0 "$raftctl" put after stop
 stop 1 # the second signal ends the time in which it tells clients who leads

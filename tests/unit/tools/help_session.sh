@@ -44,12 +44,12 @@ raftctl() {
     case "$1 ${2:-}" in
     *' --help') command raftctl "$@" ;;
     serve\ *) serve_briefly raftctl "$@" ;;
-    member\ add) { [ "$3" = --help ] || { eval "pid${3%%=*}=$!" && ready "${3%%=*}"; }; } && command raftctl "$@" ;;
+    member\ add) { [ "$3" = --help ] || { eval "pid${3%%=*}=$!" && ready "${3%%=*}"; }; } && operate "$@" ;;
     sim\ --seed) command raftctl "$@" --steps 200 ;;
     sim\ *) command raftctl "$@" --seeds 1 --nodes 1 --slice ;;
     explore\ *) command raftctl "$@" --states 100 ;;
     bench\ *) command raftctl "$@" --usage ;;
-    *) command raftctl "$@" ;;
+    *) operate "$@" ;;
     esac
 }
 
@@ -59,7 +59,7 @@ raftd() {
 paste_examples raftd
 rm -r n1
 
-# From here on nodes run in the background, with enough patience for a transfer on a busy machine.
+# From here on nodes run in the background, with an election timeout that most pauses do not reach.
 raftd() {
     exec "$raftd" "$@" --election-timeout 1s --heartbeat 50ms >"ready.${1#n}"
 }
@@ -69,7 +69,7 @@ says out healthy
 eval "pid3=$!"
 cp "$captures/acknowledgements.pcap" capture.pcap
 for name in $(raftctl --help | sed -n 's/^  \([a-z][a-z]*\) .*/\1/p' | grep -vx format); do
-    expect 0 "$raftctl" status --wait --servers "$(at 1)"
+    healthy --servers "$(at 1)"
     paste_examples raftctl "$name"
     for subcommand in $(raftctl "$name" --help | sed -nE 's/^  ([a-z]+)  .*/\1/p'); do
         paste_examples raftctl "$name" "$subcommand"

@@ -14,8 +14,8 @@ members="1=$(at 1),2=$(at 2),3=$(at 3)"
 write_much() {
     awk 'BEGIN {while (length(value) < 5000) value = value "xxxxxxxxxx"
         for (i = 0; i < 2000; i++) printf "{\"key\":\"other/%d\",\"value\":\"%s\"}\n", i % 10, value}' >much
-    expect 0 "$raftctl" load --json much --timeout 60
-    expect 0 "$raftctl" status --wait
+    expect 0 "$raftctl" load --json much
+    healthy
 }
 
 # restore CODE DIR NODE OPTION...
@@ -24,18 +24,17 @@ restore() {
 }
 
 format_three first
-start 1 && start 2 && start 3
-expect 0 "$raftctl" transfer 1 --timeout 30
+start_steadily 1 2 3 # a follower that is sent a snapshot would have a gap in its history
 write_much
-expect 0 "$raftctl" backup night.backup --timeout 60
+expect 0 "$raftctl" backup night.backup
 write_much
 expect 0 "$raftctl" put price 20
 sleep 1
 expect 0 "$raftctl" delete price
 write_much && write_much && write_much
-expect 0 "$raftctl" backup later.backup --timeout 60
+expect 0 "$raftctl" backup later.backup
 until_says 'history of node 1 reaches back to entry 1; kept segments: [3-9]' "$raftctl" status
-stop 3 && stop 2 && stop 1
+stop 3 && stop 2 && stop 1 KILL 137
 mkdir old && mv n1 n2 n3 old
 expect 0 "$raftctl" inspect old/n1 --json
 last=$(jq 'select(.history_first == 1).last' out)
@@ -64,7 +63,7 @@ done
 says out 'last kept .*Z (local time .* -0500)'
 says out "first dropped .*${second%Z}"
 start 1 && start 2 && start 3
-expect 0 "$raftctl" get price --timeout 30
+expect 0 "$raftctl" get price
 says out '^20$'
 expect 0 "$raftctl" put price 21
 [ "$(grep -o 'entry [0-9]*' out | cut -d' ' -f2)" -gt "$last" ] || die "an index up to $last is used again"
@@ -74,12 +73,12 @@ says err 'from which this one was restored'
 # A node that joins knows the cluster by the same fingerprint.
 expect 0 "$raftctl" format n4 --node 4 --join "$(at 1)"
 start 4 --listen "$(at 4)"
-expect 0 "$raftctl" member add "4=$(at 4)" --timeout 30
-expect 0 "$raftctl" status --wait --json
+expect 0 "$raftctl" member add "4=$(at 4)"
+healthy --json
 [ "$(grep -o '"fingerprint": *"[0-9a-f]*"' out | uniq -c | awk '{print $1}')" = 4 ] || die 'the fingerprints differ'
 expect 0 "$raftctl" verify n1 n2 n3 n4
 
-"$raftctl" backup - | gzip -1 | "$raftctl" restore piped --from - --skip 1000000 --node 1 --cluster piped \
+unhurried backup - | gzip -1 | "$raftctl" restore piped --from - --skip 1000000 --node 1 --cluster piped \
     --members "1=$(at 5)" >out 2>err || die 'a backup is not restored from a pipe'
 says out 'from index 10[0-9]\{5\} on'
 
@@ -90,10 +89,9 @@ for node in 1 2; do
     restore 0 "n$node" "$node" --from old/n1 --backup night.backup --to "$second"
     start "$node"
 done
-expect 0 "$raftctl" put price 22 --timeout 30
+expect 0 "$raftctl" put price 22
 start 4 --listen "$(at 4)"
-expect 1 "$raftctl" member add "4=$(at 4)" --timeout 30
-says err 'has the data of another cluster'
+until_fails 'has the data of another cluster' "$raftctl" member add "4=$(at 4)"
 
 # The stored example of `state` 5, and of a kept segment. Its clock was a day ahead for a while.
 tar xf "$here/restored.tar.xz"

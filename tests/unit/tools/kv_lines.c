@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { TIMEOUT_MS = 40000 };
+enum { TIMEOUT_MS = 120000 };
 
 int main(int argc, char **argv)
 {

@@ -12,7 +12,7 @@ export DGRAFT_KEY=cluster.key
 
 # change CODE COMMAND...
 change() {
-    expect "$1" "$raftctl" "${@:2}" --timeout 60
+    expect "$1" "$raftctl" "${@:2}"
 }
 
 # counts_on: waits until the counter has risen by three.
@@ -44,7 +44,7 @@ find_leader
 stop "$leader" KILL 137
 counts_on
 start "$leader"
-until_says '^healthy' "$raftctl" status
+healthy
 change 0 snapshot # from here on, only snapshots have the first outcomes
 for node in 1 2 3; do stop $node KILL 137; done
 for node in 1 2 3; do start $node; done
@@ -73,7 +73,7 @@ change 3 put lock @large --if-value 1
 change 0 put other only-in-this-entry
 change 3 put other thief --if-absent
 change 0 put last 1
-until_says '^healthy' "$raftctl" status
+healthy
 find_leader
 for node in 1 2 3; do stop $node; done
 

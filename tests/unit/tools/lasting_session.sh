@@ -61,8 +61,8 @@ export DGRAFT_KEY=client.key
 options='--key cluster.key --election-timeout 1000'
 format_three orders
 for node in 1 2 3; do start "$node"; done
-expect 0 "$raftctl" put who orders --timeout 60
-expect 0 "$raftctl" transfer 1 --timeout 60
+expect 0 "$raftctl" put who orders
+expect 0 "$raftctl" transfer 1
 coproc "$kv_lines" "$(at 1)" client.key
 "$raftctl" serve --http "$host:7080" >ready.serve 2>log.serve </dev/null &
 ask who 'done orders'
@@ -82,10 +82,10 @@ until_says '^orders down:\.$' watched
 stop 1 KILL 137
 expect 0 "$raftctl" format n4 --cluster staging --node 1 --members "1=$(at 1)"
 start 4
-expect 0 "$raftctl" put who staging --servers "$(at 1)" --timeout 60
+expect 0 "$raftctl" put who staging --servers "$(at 1)"
 ask 'key 2' 'done'
 ask who 'done orders'
-expect 0 "$raftctl" get key --servers "$(at 2)" --timeout 60
+expect 0 "$raftctl" get key --servers "$(at 2)"
 says out '^2$'
 until_says '^orders down: 1\.$' watched
 until_says "^503 .*two clusters: $(at 1) is not" health

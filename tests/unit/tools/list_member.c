@@ -70,9 +70,9 @@ int main(int argc, char **argv)
     }
     bool done = replica != NULL;
     for (size_t i = 0; done && argv[4][i] != '\0'; i++) {
-        done = dgraft_replica_submit(replica, &argv[4][i], 1, &result, 30000) == DGRAFT_REPLICA_DONE;
+        done = dgraft_replica_submit(replica, &argv[4][i], 1, &result, 120000) == DGRAFT_REPLICA_DONE;
     }
-    if (done && dgraft_replica_read(replica, print, NULL, &result, 30000) == DGRAFT_REPLICA_DONE) {
+    if (done && dgraft_replica_read(replica, print, NULL, &result, 120000) == DGRAFT_REPLICA_DONE) {
         (void)pause();
     }
     (void)fprintf(stderr, "%s\n", result.why);

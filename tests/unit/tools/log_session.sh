@@ -10,6 +10,7 @@ page=$(realpath "$(dirname "$0")/../../../docs/inspect.md")
 mkdir bin
 ln -s "$raftctl" bin/raftctl
 PATH=$PWD/bin:$PATH
+raftctl() { operate "$@"; }
 
 # section HEADING: runs the commands under a heading of the page.
 section() {
@@ -29,11 +30,12 @@ export TZ
 
 "$3" ledger 1 "1=$(at 4)" abc >ready.4 2>log.4 &
 format_three story
-for node in 1 2 3; do begin $node --spares 0; done
-for node in 1 2 3 4; do until_says . cat ready.$node; done
-expect 0 raftctl put first value --timeout 30
+options='--spares 0'
+start_steadily 1 2 3 # after an election, a command could be in the log twice
+until_says . cat ready.4
+expect 0 raftctl put first value
 section 'Find out what happened'
-for node in 1 2 3; do until_says ' ok  *DELETE' raftctl log n$node; done
+for node in 1 2 3; do until_says ' ok  *PUT users/alice' raftctl log n$node; done
 
 section 'Who deleted this key'
 grep -Eq '^ *[0-9]+  [0-9]{4}-[0-9-]{5}T[0-9:.]+Z .* ok +DELETE config/port$' out || die 'the deletion is not shown'
@@ -46,7 +48,7 @@ for filter in --until=10:01 --since=10:06 --until=1h; do
     [ -s out ] && die "$filter shows entries"
     says err 'no entry matches'
 done
-expect 0 raftctl upgrade --timeout 30
+expect 0 raftctl upgrade
 expect 3 raftctl put config/port 6666 --if-value 1
 until_says ' failed  *IF EQUAL' raftctl log n1 --key config/port --last 1 --since yesterday
 section 'What was the value before'
@@ -63,7 +65,7 @@ grep -Eq 'COMMAND .* (ok|uncommitted) +b$' out || die "the program's own bytes a
 
 # decoder_fails WORDS COMMAND...: the entries are still shown, and the exit code says that something went wrong.
 decoder_fails() {
-    expect 1 raftctl log ledger --kind command --decoder "${@:2}"
+    expect 1 raftctl log ledger --kind command --decoder-timeout "$patience" --decoder "${@:2}"
     says err "$1"
     [ "$(wc -l <out)" = 3 ] || die "entries are missing with the decoder $2"
 }
@@ -88,9 +90,9 @@ done
 expect 2 raftctl log n1 --decoder "open 'quote"
 
 # A follower ends when its reader does, even if nothing more is written.
-(timeout 60 raftctl log n1 --follow --from 1 | head -n 1 >out; [ "${PIPESTATUS[0]}" != 124 ]) || die '--follow outlives its reader'
+(timeout "$patience" raftctl log n1 --follow --from 1 | head -n 1 >out; [ "${PIPESTATUS[0]}" != 124 ]) || die '--follow outlives its reader'
 says out MEMBERSHIP
-raftctl log n1 --follow >followed 2>log.follow &
+"$raftctl" log n1 --follow >followed 2>log.follow &
 follower=$!
 until_says 'following after' cat log.follow
 expect 0 raftctl put late value

@@ -60,6 +60,8 @@ for i in $(seq 4); do expect 0 "$raftctl" put "late$i" @large; done
 expect 0 "$raftctl" put precious 1
 
 # Neither a copy of the running node nor one after SIGKILL lacks anything.
+# shellcheck disable=SC2154 # set by start
+suspend_processes "$pid1" # cp would copy its files at different moments
 cp -r n1 running
 stop 1 KILL 137
 for whole in running n1; do
@@ -167,9 +169,9 @@ done
 fresh
 rm x/state
 mkfifo x/state
-expect 1 timeout 10 "$raftctl" inspect -q x
+expect 1 timeout "$patience" "$raftctl" inspect -q x
 says out 'not a regular file'
-expect 1 timeout 10 "$raftctl" list --files x
-expect 1 timeout 10 "$raftd" x
+expect 1 timeout "$patience" "$raftctl" list --files x
+expect 1 timeout "$patience" "$raftd" x
 says err 'not a regular file'
 echo "loss_session: nothing is lost without a word"

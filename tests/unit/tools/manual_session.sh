@@ -22,8 +22,11 @@ systemctl() {
     until [ -s "ready.$name" ]; do kill -0 $! && sleep 0.05 || return 1; done
 }
 
+raftctl() {
+    operate "$@"
+}
+
 mkdir bin data etc
-ln -s "$raftctl" bin/raftctl
 ln -s "$raftd" bin/raftd
 PATH=$PWD/bin:$PATH
 commands=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' "$docs/operations.md" "$docs/reference.md" | sed "s/127\.0\.0\.1/$host/g; s,/var/lib/dgraft,data,g; s,/etc/dgraft,etc,g")
@@ -36,4 +39,4 @@ trap - ERR
 says out '^hello'
 says out 'a whole snapshot'
 [ "$(grep -c '^healthy' out)" -ge 6 ] || die 'a loop has stopped early'
-until_says 'healthy' "$raftctl" status
+healthy

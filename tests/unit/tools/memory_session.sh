@@ -17,10 +17,10 @@ start 1
 start 2
 until_says 'leads' "$raftctl" status
 start 3 --scrub 100000
-expect 0 "$raftctl" load data --timeout 30
+expect 0 "$raftctl" load data
 until_says 'value 9\.' grep -rahom 1 'value 9\.' n3
-expect 0 "$raftctl" put key value --timeout 30
-until_says '^healthy' "$raftctl" status
+expect 0 "$raftctl" put key value
+healthy
 for node in 1 2; do
     expect 0 "$raftctl" snapshot --servers "$(at $node)"
     until_says 'snapshot.*is stored' cat "log.$node"
@@ -31,9 +31,9 @@ file=$(grep -al 'value 5\.' n3/log-* | head -n 1)
 offset=$(grep -abo 'value 5\.' "$file" | sed -n 50p | cut -d : -f 1)
 printf X | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
 until_says 'rebuilding its state' cat log.3
-expect 0 "$raftctl" put another value --timeout 30
+expect 0 "$raftctl" put another value
 until_says 'node 3 leads' sh -c "'$raftctl' transfer 3; '$raftctl' status"
-expect 0 "$raftctl" load --check data --timeout 30
+expect 0 "$raftctl" load --check data
 for node in 1 2 3; do
     stop $node
 done
@@ -48,7 +48,7 @@ for limit in -v -d; do
     printf '#!/bin/bash\nulimit -s 8192; ulimit %s 110000; exec "%s" "$@"\n' "$limit" "$2" >limited
     chmod +x limited
     raftd=./limited start 4
-    "$raftctl" load large --servers "$(at 4)" --timeout 30 >out 2>err
+    capture "$raftctl" load large --servers "$(at 4)"
     says err 'the store is full'
     until_says 'leads' "$raftctl" status --servers "$(at 4)"
     grep -q MEMORY out && die "there is no room for the messages of one client"

@@ -60,9 +60,13 @@ stop 2
 
 # After a crash, damage in the last write looks like a write that never finished.
 expect 0 "$raftctl" format n3 --cluster old --node 3 --members "3=$(at 3)"
-start 3 --election-timeout 2000 --heartbeat 600 # a node that is idle for a heartbeat marks its log as complete
+start 3
+healthy --servers "$(at 3)"
+# shellcheck disable=SC2154 # set by start
+suspend_processes "$pid3" && cp n3/state earlier-state && kill -CONT "$pid3"
 expect 0 "$raftctl" put key "last value" --servers "$(at 3)"
 stop 3 KILL 137
+cp earlier-state n3/state # the crash comes before the node is idle for a heartbeat, and marks its log as complete
 found 0 whole 1 n3
 grep -q missing out && die "a crash alone loses nothing"
 segment=$(grep -al 'last value' n3/log-*)

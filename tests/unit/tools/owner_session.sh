@@ -19,7 +19,7 @@ make_as() {
 refused() {
     rm -rf before
     cp -r "$1" before
-    expect 1 timeout 20 "$raftd" "$1"
+    expect 1 timeout "$patience" "$raftd" "$1"
     says err 'another program'
     expect 1 "$raftctl" list --files "$1"
     says err 'another program'
@@ -27,7 +27,7 @@ refused() {
         expect 1 "$raftctl" format new --from "$1" --accept-loss --cluster again --node 1 --members "$alone"
     else
         expect 0 "$raftctl" format new --from "$1" --accept-loss --cluster again --node 1 --members "$alone"
-        expect 1 timeout 20 "$raftd" new
+        expect 1 timeout "$patience" "$raftd" new
         rm -r new
     fi
     says err 'another program'
@@ -82,6 +82,6 @@ for n in 1 2; do
     expect 0 "$raftctl" format "n$n" --cluster mixed --node "$n" --members "$alone,2=$(at 2)/learner"
 done
 "$other" n1 "$(at 1)" serve &
-expect 1 timeout 60 "$raftd" n2 --spares 0 --snapshot-every 1000
+expect 1 timeout "$patience" "$raftd" n2 --spares 0 --snapshot-every 1000
 says err 'another program'
 echo ok

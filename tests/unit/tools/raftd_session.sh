@@ -15,7 +15,7 @@ says out "$(at 1)"
 says out 'raftd n1'
 start 1
 [ "$(cat ready.1)" = "raftd: node 1 of cluster session ready on $(at 1)" ] || die "not the line it is to print"
-says log.1 '^20..-..-..T..:..:..\....Z node 1 raftd: warning: there is no key'
+logs 1 '^20..-..-..T..:..:..\....Z node 1 raftd: warning: there is no key'
 
 DGRAFT_SERVERS=$(at 1)
 export DGRAFT_SERVERS
@@ -47,8 +47,8 @@ expect 0 "$raftctl" get greeting --default 'another text'
 [ "$(cat out)" != 'another text' ] || die 'the default was written, although there is a value'
 expect 1 "$raftctl" get gone --default 'another text' --servers "$(at 9)" --timeout 0.3
 [ ! -s out ] || die 'the default was written, although no server answered'
-expect 0 "$raftctl" status
-expect 0 "$raftctl" status --json
+healthy
+healthy --json
 
 # Keys are listed in order, printed safely, and come back as they were.
 expect 0 "$raftctl" list
@@ -68,7 +68,7 @@ expect 0 "$raftctl" list nowhere
 open_broken_pipe
 for command in list status 'inspect n1' 'verify n1 n1' 'get greeting' 'member list' --help; do
     # shellcheck disable=SC2086 # they are several
-    "$raftctl" $command 2>err >&3
+    unhurried $command 2>err >&3
     got=$?
     [ $got -eq 141 ] && [ ! -s err ] || die "$command: exit code $got, or a message, when nobody reads"
 done
@@ -109,21 +109,13 @@ says out 'PUT odd\\x1b\[2Jkey (1 bytes)'
 says out "1=$(at 1)"
 [ -z "$(LC_ALL=C tr -d '\n\040-\176' <out)" ] || die "inspect prints control bytes"
 tail -n 1 out | grep -q '^n1: healthy: ' || die "the last line is no verdict"
-"$raftctl" inspect --follow --records --seconds 20 n1 >followed 2>err &
+"$raftctl" inspect --follow --records --seconds 1h n1 >followed 2>log.follow &
 follower=$!
-for _ in 1 2 3 4 5 6 7 8 9 10; do
-    grep -q keep followed && break
-    sleep 0.1
-done
-grep -q keep followed || die "--follow does not begin"
-"$raftctl" put followed yes >out 2>&1 || die "put, while its directory is followed"
-for _ in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do
-    grep -q 'PUT followed (3 bytes)' followed && break
-    sleep 0.1
-done
+await grep -q keep followed
+expect 0 "$raftctl" put followed yes
+await grep -q 'PUT followed (3 bytes)' followed
 kill -INT $follower
 wait $follower || die "--follow does not end well at SIGINT"
-grep -q 'PUT followed (3 bytes)' followed || die "--follow does not show what is written"
 grep -q greeting followed && die "--follow shows what was written before"
 tail -n 1 followed | grep -q '^n1: followed; [0-9]* batch' || die "the last line of --follow says nothing"
 expect 1 "$raftctl" inspect --follow --seconds 1 nowhere

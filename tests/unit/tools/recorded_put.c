@@ -21,7 +21,7 @@ int main(int argc, char **argv)
     uint8_t payload[1024];
     char why[KV_WHY_BYTES];
     require(argc == 5 && strlen(argv[3]) + strlen(argv[4]) < sizeof payload - 8, "SERVERS FILE KEY VALUE");
-    require(dgraft_client_open(argv[1], NULL, UINT64_C(10000000000), &client, why, sizeof why) == DGRAFT_OK, why);
+    require(dgraft_client_open(argv[1], NULL, UINT64_C(120000000000), &client, why, sizeof why) == DGRAFT_OK, why);
     size_t bytes = dgraft_client_payload_begin(payload, argv[3], (uint32_t)strlen(argv[3]));
     memcpy(payload + bytes, argv[4], strlen(argv[4]));
     bytes += strlen(argv[4]);

@@ -9,23 +9,14 @@ set -u
 . "$(dirname "$0")/session.sh"
 options='--check-invariants --election-timeout 200'
 
-# settled: waits until all three have applied everything and nothing is damaged.
-settled() {
-    tries=0
-    until "$raftctl" get first >out 2>err && "$raftctl" status >out 2>err && grep -q '3 of 3 reachable' out &&
-        grep -q healthy out; do
-        tries=$((tries + 1))
-        [ $tries -lt 100 ] || die "the cluster does not settle"
-        sleep 0.2
-    done
-}
-
 # same: every key is there, whoever is asked; and the three directories say the same.
 same() {
-    settled
+    expect 0 "$raftctl" get first
+    healthy
+    says out '3 of 3 reachable'
     for node in 1 2 3; do
         for number in 1 57 120; do
-            DGRAFT_SERVERS=$(at $node) "$raftctl" get "files/$number" >out 2>err || die "node $node: get files/$number"
+            DGRAFT_SERVERS=$(at $node) expect 0 "$raftctl" get "files/$number"
             grep -q "value $number" out || die "node $node has another value of $number"
         done
     done
@@ -44,8 +35,8 @@ damage() {
 
 # repaired N: its log says what was damaged, and that it is not any more.
 repaired() {
-    grep -q 'are damaged: the other members are asked' "log.$1" || die "node $1 says nothing of damage"
-    grep -q 'opened again: nothing is damaged' "log.$1" || die "node $1 does not say that it is repaired"
+    logs "$1" 'are damaged: the other members are asked'
+    logs "$1" 'opened again: nothing is damaged'
     : >"log.$1"
 }
 
@@ -57,13 +48,8 @@ mkdir files || exit 1
 for number in $(seq 120); do
     { echo "value $number" && head -c 3000 /dev/zero | tr '\0' x; } >"files/$number"
 done
-settled_once=0
-until "$raftctl" put first x >out 2>err; do
-    settled_once=$((settled_once + 1))
-    [ $settled_once -lt 50 ] || die "nobody leads"
-    sleep 0.2
-done
-"$raftctl" load files >out 2>err || die load
+expect 0 "$raftctl" put first x
+expect 0 "$raftctl" load files
 same
 
 # Two nodes at once, at places that the third and each other still hold: the members' entry on one of them.
@@ -97,17 +83,12 @@ same
 for node in 1 2 3; do
     repaired $node
 done
-"$raftctl" put last y >out 2>err || die "put after repair"
+expect 0 "$raftctl" put last y
 
 # A snapshot rots whose log is compacted: the leader's takes its place.
-"$raftctl" snapshot >out 2>err || die snapshot
-tries=0
-until ls n3/snapshot-0* >/dev/null 2>&1; do
-    tries=$((tries + 1))
-    [ $tries -lt 100 ] || die "node 3 makes no snapshot"
-    sleep 0.1
-done
-"$raftctl" put newest z >out 2>err || die "put behind the snapshot"
+expect 0 "$raftctl" snapshot
+until_says '^snapshot-0' ls n3
+expect 0 "$raftctl" put newest z
 stop 3
 for file in n3/snapshot-0*; do
     printf 'rot' | dd of="$file" bs=1 seek=9000 conv=notrunc 2>/dev/null
@@ -115,7 +96,7 @@ done
 begin 3
 ready 3
 same
-grep -q 'the snapshot is damaged' log.3 || die "node 3 says nothing of its snapshot"
+logs 3 'the snapshot is damaged'
 
 # A node loses `state`, and with it what it had promised. While nobody can be elected without it, it is recovering; then the
 # leader adds it again.
@@ -126,16 +107,11 @@ rm n3/state
 grep -q 'recovering: what this node had promised is lost' out || die "inspect does not say that node 3 is recovering"
 begin 3
 ready 3
-tries=0
-until ! "$raftctl" status >out 2>err && grep -q 'no leader: 2 of 3 reachable; start node 2 (.*; node 3 is recovering' out; do
-    tries=$((tries + 1))
-    [ $tries -lt 100 ] || die "status does not say that node 3 is recovering"
-    sleep 0.1
-done
+until_fails 'no leader: 2 of 3 reachable; start node 2 (.*; node 3 is recovering' "$raftctl" status
 begin 2
 ready 2
 same
-grep -q 'this node has forgotten what it had promised' log.3 || die "node 3 does not say that it forgot"
+logs 3 'this node has forgotten what it had promised'
 
 # The newest segment that node 2 writes loses its header: what was in it is forgotten, and had again.
 stop 2
@@ -144,7 +120,7 @@ printf 'rot' | dd of="$newest" bs=1 seek=20 conv=notrunc 2>/dev/null
 begin 2
 ready 2
 same
-grep -q 'this node has forgotten what it had promised' log.2 || die "node 2 does not say that it forgot"
+logs 2 'this node has forgotten what it had promised'
 
 # A cluster's only voter is refused in the same place, again and again, and nothing is changed.
 for node in 1 2 3; do
@@ -153,7 +129,7 @@ done
 "$raftctl" format n4 --cluster alone --node 4 --members "4=$(at 1)" >out || die "format 4"
 begin 4
 ready 4
-DGRAFT_SERVERS=$(at 1) "$raftctl" put first x >out 2>err || die "put 4"
+DGRAFT_SERVERS=$(at 1) expect 0 "$raftctl" put first x
 stop 4
 for what in state segment; do
     cp -r n4 sound

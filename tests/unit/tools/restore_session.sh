@@ -30,8 +30,9 @@ all_there() {
 dd if=/dev/urandom of=large bs=1000 count=900 2>/dev/null
 format_three drill
 for n in 1 2 3; do start $n; done
-until_says healthy "$raftctl" status
+healthy
 put_some first
+healthy
 
 # While writes go on, a node's directory is copied: of a cluster of three only when somebody accepts what that may miss.
 while "$raftctl" put busy "$RANDOM" >/dev/null 2>&1; do :; done &
@@ -41,7 +42,7 @@ says err 'accept-loss'
 [ ! -e copy ] || die "a directory was made all the same"
 expect 0 "$raftctl" format copy --from n1 --accept-loss --cluster again --node 1 --members "$alone"
 says out 'may be missing'
-kill -9 "$pid1" "$pid2" "$pid3"
+for n in 1 2 3; do stop $n KILL 137; done
 rm -rf n1 n2 n3
 
 mv copy n1
@@ -54,10 +55,10 @@ for n in 2 3; do
     until_says voter "$raftctl" member add "$n=$(at $n)"
 done
 put_some second
-until_says healthy "$raftctl" status
+healthy
 
 # Two of three are gone for good.
-kill -9 "$pid1" "$pid2"
+for n in 1 2; do stop $n KILL 137; done
 rm -rf n1 n2
 until_says 'raftctl restore' "$raftctl" status
 kill "$pid3"
@@ -90,7 +91,7 @@ says out 'healthy: a whole snapshot'
 expect 0 "$raftctl" format other --from n1 --accept-loss --cluster again --node 3 --members "$initial_members"
 grep 'cluster id' out | cmp -s - same && die 'two states, and one cluster'
 for n in 1 2 3; do start $n; done
-until_says healthy "$raftctl" status
+healthy
 all_there first
 all_there second
 put_some third

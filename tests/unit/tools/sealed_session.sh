@@ -44,12 +44,7 @@ says err 'no answer'
 DGRAFT_KEY=client.key
 expect 1 "$raftctl" get --key open.key greeting
 says err 'chmod 600'
-tries=0
-until "$raftctl" status >out 2>err; do # the last node may still be catching up
-    tries=$((tries + 1))
-    [ $tries -lt 100 ] || die 'it does not become healthy'
-    sleep 0.1
-done
+healthy
 says out 'UNSEALED, not sealed, and this cluster has a key'
 says out 'KEY, sealed with another key'
 ! grep -q 'no key protects' out || die 'status warns of a sealed cluster'
@@ -68,36 +63,25 @@ expect 0 "$raftctl" format n5 --node 5 --join "$(at 1)"
 says out "raftd n5 --listen HOST:PORT --key CLUSTERKEY"
 expect 0 "$raftctl" format n6 --node 6 --join "$(at 1)" --key cluster.key
 says out "raftd n6 --listen HOST:PORT --key cluster.key"
-expect 1 "$raftctl" member add "6=$(at 6)" --key cluster.key
-says err "raftd DIR --listen $(at 6) --key cluster.key"
+until_fails "raftd DIR --listen $(at 6) --key cluster.key" "$raftctl" member add "6=$(at 6)" --key cluster.key
 stop 3
 until_says 'made replaced' "$raftctl" format replaced --node 3 --replace "$(at 1)"
 says out "raftd replaced --listen $(at 3) --key CLUSTERKEY"
 start 3
-until_says '^healthy' "$raftctl" status
+healthy
 
 # The cluster gets another key under load, without an outage: nodes open with both, seal with the new one, and forget the
-# old one. The second step restarts them: the leader hands over first, or nothing would be written for an election timeout.
+# old one. The second step restarts them. No write fails, and writes get through after each node's turn.
 expect 0 "$raftctl" key client other.key next.key
 cp cluster.key old.key
 cat old.key other.key >both
 cat other.key old.key >swapped
 
-healthy() {
-    tries=0
-    until "$raftctl" status >out 2>err; do
-        tries=$((tries + 1))
-        [ $tries -lt 100 ] || die 'it does not become healthy'
-        sleep 0.1
-    done
-}
-
 # write KEY: writes until there is a file `enough`.
 write() {
     rm -f enough
     while [ ! -e enough ]; do
-        "$raftctl" put --key "$1" beat x >/dev/null 2>>failed || echo "a write failed" >>failed
-        date +%s%N >>beats
+        if unhurried put --key "$1" beat x >/dev/null 2>>failed; then echo >>beats; else echo "a write failed" >>failed; fi
     done
 }
 
@@ -112,6 +96,8 @@ give() {
             eval "kill -HUP \$pid$node"
         fi
         healthy
+        : >beats
+        await test -s beats
     done
 }
 
@@ -129,17 +115,16 @@ give other.key reload
 touch enough
 wait $writer
 [ ! -s failed ] || die "while the key was changed: $(head -n 1 failed)"
-# A restart costs an election at the most, which takes longer on a loaded machine.
-gap=$(awk 'NR > 1 && $1 - last > most { most = $1 - last } { last = $1 } END { printf "%d", most / 1000000 }' beats)
-[ "$gap" -lt 4000 ] || die "nothing was written for $gap ms"
 expect 0 "$raftctl" key show other.key
 name=$(cut -d ' ' -f 1 out)
-expect 0 "$raftctl" status --json
-[ "$(tr -d ' \n' <out | grep -o "\"keys\":\[\"$name\"\]" | wc -l)" = 3 ] || die 'not all have the new key alone'
+count_new_keys() {
+    "$raftctl" status --json | tr -d ' \n' | grep -o "\"keys\":\[\"$name\"\]" | wc -l
+}
+until_says '^3$' count_new_keys
 expect 1 "$raftctl" get --key client.key --timeout 1 greeting
 says err 'no answer'
 
 for node in 1 2 3; do
     stop $node
 done
-echo "a new key, and no more than $gap ms without a write"
+echo "a new key, and no write failed"

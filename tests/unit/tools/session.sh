@@ -2,6 +2,10 @@
 # and has an address on loopback that no other process has: it is made of its process's id, so that no port is ever taken.
 # Whatever a session began in the background ends with it.
 #
+# No verdict may depend on the machine's speed. Any process may stand still for seconds, so a leader may change at any time,
+# and one `raftctl status` may miss a node. Use `healthy`, `until_says` and `until_fails` for what status says, and `logs`
+# for a node's log, which another thread writes.
+#
 # Never send SIGCONT to a program that may be ending, as `timeout` does when its time is up: the signal cancels the stop
 # for which the leak sanitizer waits, and the program hangs for ever.
 # shellcheck shell=bash
@@ -9,6 +13,8 @@ raftctl=$1
 raftd=$2
 export DGRAFT_SERVERS='' # or raftctl could ask a cluster that this machine runs
 options= # of every raftd, beside those that start is given
+patience=120 # seconds after which a wait counts as a hang
+steady='--election-timeout 60000 --heartbeat 50' # options of a node that no pause makes campaign or step down
 host=127.$((1 + $$ / 62500)).$(($$ / 250 % 250)).$((1 + $$ % 250))
 room=$(mktemp -d) || exit 1
 cd "$room" || exit 1
@@ -34,12 +40,45 @@ at() {
     echo "$host:$((7000 + $1))"
 }
 
+# unhurried ARGUMENT...: raftctl, whose requests wait for $patience unless they are given a --timeout.
+unhurried() {
+    case ${1:-} in
+    put | get | delete | load | list | backup | snapshot | member | transfer | upgrade)
+        "$raftctl" "$1" --timeout "$patience" "${@:2}"
+        ;;
+    *) "$raftctl" "$@" ;;
+    esac
+}
+
+# operate ARGUMENT...: the same, for a command that must succeed. An operator's commands give up during an election, or if a
+# node is silent for a moment, whatever their --timeout. They are repeated for these reasons only.
+operate() {
+    local why outcome end=$((SECONDS + patience))
+    local passing='(try|ask) again|no leader|no (node )?answer|answered lately|within an election timeout'
+    passing+='|would be no majority|is running: check|is down, or runs'
+    [[ ${1:-} =~ ^(member|transfer|upgrade|format)$ ]] || { unhurried "$@"; return; }
+    while :; do
+        { why=$(unhurried "$@" 2>&1 >&9 9>&-); } 9>&1
+        outcome=$?
+        [[ $outcome -eq 1 && $why =~ $passing && $SECONDS -lt $end ]] || break
+        sleep 0.2
+    done
+    [ -z "$why" ] || echo "$why" >&2
+    return $outcome
+}
+
+# capture COMMAND...: leaves its output in the files out and err, and its exit code in $got.
+capture() {
+    [ "$1" != "$raftctl" ] || set -- unhurried "${@:2}"
+    "$@" >out 2>err </dev/null
+    got=$?
+}
+
 # expect CODE COMMAND...
 expect() {
     code=$1
     shift
-    "$@" >out 2>err </dev/null
-    got=$?
+    if [ "$code" -eq 0 ] && [ "$1" = "$raftctl" ]; then capture operate "${@:2}"; else capture "$@"; fi
     [ "$got" -eq "$code" ] || die "$*: exit code $got, not $code"
 }
 
@@ -48,16 +87,44 @@ says() {
     grep -q -- "$2" "$1" || die "$1 lacks '$2'"
 }
 
-# until_says WORD COMMAND...: repeats a command until it prints a word, for 20 s.
-until_says() {
-    word=$1
-    shift
-    tries=0
-    until "$@" >out 2>err </dev/null; grep -q -- "$word" out; do
-        tries=$((tries + 1))
-        [ $tries -lt 100 ] || die "$* does not say '$word'"
-        sleep 0.2
+# await COMMAND...: repeats a command until it succeeds.
+await() {
+    local end=$((SECONDS + patience)) pauses=(0.01 0.02 0.05 0.1 0.2) turn=0
+    until "$@"; do
+        [ $SECONDS -lt $end ] || die "waited $patience s for: $*"
+        sleep "${pauses[turn < 4 ? turn++ : 4]}"
     done
+}
+
+prints() {
+    capture "${@:2}"
+    grep -q -- "$1" out
+}
+
+# until_says WORD COMMAND...: repeats a command until it prints a word.
+until_says() {
+    await prints "$@"
+}
+
+fails_with() {
+    expect 1 "${@:2}"
+    grep -q -- "$1" out err
+}
+
+# until_fails WORD COMMAND...: the command must fail each time, and is repeated until it gives this reason.
+until_fails() {
+    await fails_with "$@"
+}
+
+# logs N WORD: waits until the log of node N has a word.
+logs() {
+    await grep -q -- "$2" "log.$1"
+}
+
+# healthy [OPTION...]: waits until `raftctl status` finds no fault.
+# shellcheck disable=SC2120 # only some sessions have options
+healthy() {
+    expect 0 "$raftctl" status --wait --timeout "$patience" "$@"
 }
 
 # open_broken_pipe: opens descriptor 3 as a pipe without a reader. It avoids process substitution, because bash's `wait`
@@ -93,22 +160,35 @@ begin() {
     eval "pid$node=$!"
 }
 
+is_ready() {
+    [ -s "ready.$1" ] && return
+    kill -0 "$pid" 2>/dev/null || die "node $1 ended before it was ready"
+    return 1
+}
+
 # ready N: waits for the line of node N.
 ready() {
     eval "pid=\$pid$1"
-    tries=0
-    until [ -s "ready.$1" ]; do
-        kill -0 "$pid" 2>/dev/null || die "node $1 ended before it was ready"
-        tries=$((tries + 1))
-        [ $tries -lt 400 ] || die "node $1 is not ready after 20 s"
-        sleep 0.05
-    done
+    await is_ready "$1"
 }
 
 # start N [OPTION...]: both.
 start() {
     begin "$@"
     ready "$1"
+}
+
+# start_steadily N...: starts the members, of which the first then leads until it is stopped. The last one begins with a
+# shorter election timeout, to be elected and hand over.
+start_steadily() {
+    local member last=${*: -1}
+    for member in "${@:1:$#-1}"; do options="$options $steady" begin "$member"; done
+    start "$last" --election-timeout 1000
+    for member; do ready "$member"; done
+    expect 0 "$raftctl" transfer "$1"
+    stop "$last"
+    options="$options $steady" start "$last"
+    healthy
 }
 
 # suspend_processes PID...: stops them, and waits for that. On a busy machine, other threads run on for milliseconds

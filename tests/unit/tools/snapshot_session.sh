@@ -26,19 +26,16 @@ put() {
     expect 0 "$raftctl" load files
 }
 
+send_recorded() {
+    for node in 1 2 3; do
+        cat recorded >"/dev/udp/$host/$((7000 + node))" || die "no datagram left"
+    done
+    "$raftctl" status --json
+}
+
 # put_again: what was recorded arrives at every node again, until the leader has counted it, and changes nothing.
 put_again() {
-    tries=0
-    while :; do
-        for node in 1 2 3; do
-            cat recorded >"/dev/udp/$host/$((7000 + node))" || die "no datagram left"
-        done
-        "$raftctl" status --json >out 2>&1 </dev/null
-        ! grep -qE '"repeated": *[1-9]' out || break
-        tries=$((tries + 1))
-        [ $tries -lt 50 ] || die "no leader says that a recorded put came again"
-        sleep 0.1
-    done
+    until_says '"repeated": *[1-9]' send_recorded
     expect 0 "$raftctl" get recorded
     [ "$(cat out)" = second ] || die "a recorded put took effect again: $(cat out)"
 }
@@ -51,26 +48,25 @@ put_again
 expect 0 "$raftctl" put before away
 stop 3 KILL 137
 put 300
-until_says 'holds a snapshot of all up to entry [23][0-9][0-9] ' "$raftctl" status
+for node in 1 2; do
+    until_says 'holds a snapshot of all up to entry [2-9][0-9][0-9] ' "$raftctl" status --node $node
+    await test ! -e n$node/log-0000000000000001
+done
 expect 0 "$raftctl" put after away
 
 # It comes back, is sent a snapshot, and has every key.
 start 3 --record n3/flight
 until_says '3 of 3 reachable' "$raftctl" status
-tries=0
-until grep -q 'installed the snapshot that arrived' log.3; do
-    tries=$((tries + 1))
-    [ $tries -lt 200 ] || die "node 3 took no snapshot up"
-    sleep 0.05
-done
-until_says 'healthy' "$raftctl" status
+logs 3 'installed the snapshot that arrived'
+until_says 'INSTALL seq=' "$raftctl" replay n3/flight --print actions # SIGKILL loses the newest events
+healthy
 
 # Their directories are compared while they run and write, several times.
 rm -rf files && mkdir files || die "no room for files"
 for number in $(seq 400); do
     echo "$number" >files/more$number
 done
-"$raftctl" load files >load.out 2>&1 </dev/null &
+unhurried load files >load.out 2>&1 </dev/null &
 load=$!
 for time in 1 2 3 4 5; do
     expect 0 "$raftctl" verify n1 n2 n3
@@ -81,7 +77,7 @@ expect 0 "$raftctl" verify --json n1 n2 n3
 [ "$(grep -c '"type":"replica"' out)" -eq 3 ] || die "not three replicas"
 tail -n 1 out | grep -q '"type":"summary","verdict":"sound"' || die "no summary"
 
-# A start begins with the snapshot, and what the log holds besides.
+# A start begins with the snapshot, and what the log holds besides. SIGKILL may come before an older one is deleted.
 for node in 1 2 3; do
     stop $node KILL 137
 done
@@ -101,7 +97,7 @@ says out 'findings: '
 [ -z "$(LC_ALL=C tr -d '\n\040-\176' <out)" ] || die "verify prints control bytes"
 for node in 1 2 3; do
     expect 0 "$raftctl" inspect n$node
-    says out 'snapshots (1)'
+    says out 'snapshots ([12])'
     start $node --record n$node/flight
 done
 put_again
@@ -111,38 +107,30 @@ expect 0 "$raftctl" get after
 says out away
 
 # Who joins is sent one, too: it has the keys that no log tells of any more.
-begun=$SECONDS
-expect 0 "$raftctl" format n4 --node 4 --join "$(at 6),$(at 7),$(at 8),$(at 1)"
-[ $((SECONDS - begun)) -lt 8 ] || die "format waited for silent servers one after the other"
+# Silent servers are waited for together: one after the other, these would take longer than $patience.
+silent=$(seq -s , -f "$host:%g" 7010 7071)
+until_says 'made n4' timeout "$patience" "$raftctl" format n4 --node 4 --join "$silent,$(at 1)"
 start 4 --listen "$(at 4)" --record n4/flight
 expect 0 "$raftctl" member add "4=$(at 4)"
 says out 'node 4 is a voter'
-says log.4 'installed the snapshot that arrived'
+logs 4 'installed the snapshot that arrived'
 
-# One may be asked for.
-expect 0 "$raftctl" snapshot --servers "$(at 1)"
-says out 'is begun'
+# One may be asked for, also among silent servers.
+snapshot_after_put() {
+    unhurried put newer value >/dev/null || return 2
+    timeout "$patience" "$raftctl" snapshot "$@"
+}
+until_says 'is begun' snapshot_after_put --timeout "$patience" --servers "$(at 1)"
+[ "$got" -eq 0 ] || die "snapshot ends with $got"
+until_fails 'is begun' snapshot_after_put --timeout 2 --servers "$silent,$(at 1)"
 expect 2 "$raftctl" snapshot nonsense
-
-# Silent servers are waited for together, not one after the other.
-expect 0 "$raftctl" put newer value
-begun=$SECONDS
-expect 1 "$raftctl" snapshot --timeout 2 --servers "$(at 5),$(at 6),$(at 7),$(at 8),$(at 9),$(at 1)"
-[ $((SECONDS - begun)) -lt 8 ] || die "silent servers were waited for one after the other"
-says out 'is begun'
-until_says 'healthy' "$raftctl" status
+healthy
 
 # All have the same keys.
-tries=0
-while :; do
-    "$raftctl" status --json >out 2>err </dev/null
-    hashes=$(grep -o '"hash": *"[0-9a-f]*"' out | sort -u | wc -l)
-    counted=$(grep -o '"hash": *"[0-9a-f]*"' out | wc -l)
-    [ "$hashes" -eq 1 ] && [ "$counted" -eq 4 ] && break
-    tries=$((tries + 1))
-    [ $tries -lt 50 ] || die "the nodes' keys differ"
-    sleep 0.2
-done
+count_hashes() {
+    "$raftctl" status --json | grep -o '"hash": *"[0-9a-f]*"' | sort | uniq -c
+}
+until_says '^ *4 ' count_hashes
 
 expect 0 "$raftctl" list --json
 mv out listed

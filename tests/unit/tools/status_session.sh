@@ -1,6 +1,6 @@
 #!/bin/bash
 # What `raftctl status` says of a cluster of three while an operator does things to it. One rule holds all the time: when it
-# says "healthy", every member has applied the next write within ten seconds.
+# says "healthy", every member applies the next write without anybody's help.
 #
 #   status_session.sh RAFTCTL RAFTD
 set -u
@@ -22,16 +22,16 @@ write() {
     entry=$(sed 's/.*entry //' out)
 }
 
-# well MEMBERS: waits for "healthy", for 20 s, and holds status to its word.
+# have_applied MEMBERS
+have_applied() {
+    [ "$(applied | awk -v entry="$entry" '$1 >= entry' | wc -l)" -ge "$1" ]
+}
+
+# well MEMBERS: waits for "healthy", and holds status to its word.
 well() {
     until_says '^healthy' "$raftctl" status
     write
-    tries=0
-    until [ "$(applied | awk -v entry="$entry" '$1 >= entry' | wc -l)" -ge "$1" ]; do
-        tries=$((tries + 1))
-        [ $tries -lt 100 ] || die "status said 'healthy', and entry $entry is not applied everywhere"
-        sleep 0.1
-    done
+    await have_applied "$1"
 }
 
 format_three demo
@@ -44,15 +44,14 @@ well 3
 suspend_processes "$pid3"
 until_says 'node 3 .*does not answer.*stop no other voter' "$raftctl" status
 expect 1 "$raftctl" status
-expect 0 "$raftctl" status --node 2 --wait --timeout 20
-expect 1 timeout 10 "$raftctl" status --node 3 --wait --timeout 0.3
-says out 'node 3 .*does not answer'
+healthy --node 2
+until_fails 'node 3 .*does not answer' timeout 50 "$raftctl" status --node 3 --wait --timeout 0.3 # its default is 60 s
 expect 2 "$raftctl" status --node 0
 until_says 'node 3 is silent' "$raftctl" status --node 1
 until_says 'node 3 is silent' "$raftctl" status --node 2
-says log.2 'node 3 at .* has been silent'
+logs 2 'node 3 at .* has been silent'
 (sleep 1.2 && kill -CONT "$pid3") &
-expect 0 "$raftctl" status --wait --timeout 20
+healthy
 well 3
 stop 3
 for _ in $(seq 30); do
@@ -64,7 +63,7 @@ well 3
 # A member that was removed and runs on is no fault.
 expect 0 "$raftctl" member remove 3
 well 2
-expect 0 "$raftctl" status
+healthy
 says out 'node 3 is not a member'
 expect 0 "$raftctl" member add "3=$(at 3)"
 well 3
@@ -79,12 +78,7 @@ stop 3
 rm -r n3
 mv copy n3
 start 3
-tries=0
-until "$raftctl" status >out 2>err || grep -q 'older copy.*--replace' out; do
-    tries=$((tries + 1))
-    [ $tries -lt 100 ] || die "status does not say what is wrong with node 3"
-    sleep 0.1
-done
+until_says '^healthy\|older copy.*--replace' "$raftctl" status
 if ! grep -q '^healthy' out; then
     stop 3
     rm -r n3

@@ -22,7 +22,7 @@ cat >good.json <<'END'
 {"key":"price","value":"good"}
 {"key_hex":"ff00","value_hex":"00ff"}
 END
-{ seq -f '{"key":"price","value":"%g"}' 20 && cat good.json; } | "$raftctl" load --json - >out 2>err || die 'no import'
+{ seq -f '{"key":"price","value":"%g"}' 20 && cat good.json; } | unhurried load --json - >out 2>err || die 'no import'
 expect 0 "$raftctl" backup nightly
 expect 0 "$raftctl" put price good
 index=$(grep -o 'entry [0-9]*' out | cut -d ' ' -f 2)
@@ -67,7 +67,7 @@ says out 'a backup could not be compared'
 mv n1 first
 expect 0 "$raftctl" format n1 --cluster old --node 1 --members "1=$(at 1)"
 start 1
-seq -f '{"key":"%g","value":""}' 40 | "$raftctl" load --json - >out 2>err || die 'no import'
+seq -f '{"key":"%g","value":""}' 40 | unhurried load --json - >out 2>err || die 'no import'
 stop 1
 expect 1 "$raftctl" verify --json nightly n1
 says out backup_differs

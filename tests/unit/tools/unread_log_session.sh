@@ -31,7 +31,7 @@ exec 7<>pipe
 fill_pipe
 "$raftd" n1 --key key --spares 0 --http "$(at 1)" >pipe 2>&1 &
 server=$!
-expect 0 "$raftctl" put a 1 --timeout 30
+expect 0 "$raftctl" put a 1
 until_says '^dgraft_log_lines_dropped_total{node="1"} [1-9]' log_much
 says out '^process_resident_memory_bytes [1-9]'
 
@@ -44,6 +44,6 @@ wait $reader 2>/dev/null
 
 fill_pipe
 expect 0 log_much
-expect 0 "$raftctl" put a 2 --timeout 30
+expect 0 "$raftctl" put a 2
 kill $server
 wait $server || die "raftd ends with $?"

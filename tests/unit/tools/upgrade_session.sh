@@ -20,8 +20,7 @@ start_old() { # N
 stays_learner() {
     expect 0 "$raftctl" format "n$1" --node "$1" --join "$(at 1)"
     start_old "$1"
-    expect 1 "$raftctl" member add "$1=$(at "$1")"
-    says err "node $1 at .* is too old: it understands version 1 .* uses version 2"
+    until_fails "node $1 at .* is too old: it understands version 1 .* uses version 2" "$raftctl" member add "$1=$(at "$1")"
     stop "$1" KILL 137
     start "$1" --listen "$(at "$1")"
     expect 0 "$raftctl" member add "$1=$(at "$1")" --learner
@@ -32,8 +31,7 @@ stays_learner() {
     until_says 'too old' cat "log.$1"
     until_says 'becomes a voter when' "$raftctl" member promote "$1" --no-wait
     expect 0 "$raftctl" put "after$1" 1
-    expect 1 "$raftctl" status --timeout 10
-    says out "node $1 is too old: it understands version 1 of the commands, and the cluster uses version 2"
+    until_fails "node $1 is too old: it understands version 1 of the commands, and the cluster uses version 2" "$raftctl" status
     expect 0 "$raftctl" member list
     says out "^ *$1 .* learner"
 }
@@ -43,7 +41,7 @@ restored() {
     rm -rf n7
     expect 0 "$raftctl" format n7 --cluster again --node 1 --members "1=$(at 7)" --accept-loss --from "${@:2}"
     options='--spares 0 --election-timeout 50 --heartbeat 10' start 7
-    expect 0 "$raftctl" status --wait --servers "$(at 7)"
+    healthy --servers "$(at 7)"
     says out "uses version $1 of"
     stop 7
 }
@@ -83,7 +81,7 @@ until_says 'and the log from entry [1-9][0-9]' "$raftctl" status
 stays_learner 4 # by a snapshot
 stop 4 KILL 137
 start 4 --listen "$(at 4)"
-until_says '^ *4 .* voter' "$raftctl" member list
+until_says '^ *4 .*:[0-9]*  *voter' "$raftctl" member list
 
 expect 0 "$raftctl" backup backup
 stop 4
