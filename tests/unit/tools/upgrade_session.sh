@@ -20,6 +20,7 @@ start_old() { # N
 stays_learner() {
     expect 0 "$raftctl" format "n$1" --node "$1" --join "$(at 1)"
     start_old "$1"
+    stop 1 && start 1 # it is also refused if the command comes before the election
     until_fails "node $1 at .* is too old: it understands version 1 .* uses version 2" "$raftctl" member add "$1=$(at "$1")"
     stop "$1" KILL 137
     start "$1" --listen "$(at "$1")"

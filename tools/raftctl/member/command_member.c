@@ -144,8 +144,8 @@ static int change(const char *program, struct kv_client *client, const struct ar
         (void)fprintf(stderr, "%s: an address has at most %u characters\n", program, DGRAFT_ADDRESS_TEXT_BYTES - 1);
         return EXIT_MISUSE;
     }
-    if (change.address[0] != '\0' &&
-        !member_change_check_address(program, client, arguments->client.key_file, &change)) {
+    if (change.address[0] != '\0' && !member_change_check_address(program, client, arguments->client.key_file,
+                                                                  arguments->client.timeout_seconds, &change)) {
         return EXIT_FAILURE;
     }
     bool already = false;

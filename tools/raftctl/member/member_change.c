@@ -53,7 +53,7 @@ static bool is_stranger(const struct member_view *node, const struct member_view
 }
 
 bool member_change_check_address(const char *program, struct kv_client *client, const char *key_file,
-                                 struct member_change *change)
+                                 double timeout_seconds, struct member_change *change)
 {
     char shown[DGRAFT_ADDRESS_TEXT_BYTES];
     struct member_view cluster;
@@ -79,30 +79,32 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
     if (change->answers && moves) { /* the leader itself may have moved there, where the other members do not know it */
         (void)dgraft_client_server_add(client, change->address);
     }
-    const bool led = member_view_of_leader(client, 0, &cluster);
+    const dgraft_time_ns deadline_ns = dgraft_client_clock() + (dgraft_time_ns)(timeout_seconds * 1e9);
     if (there.node != node) {
         (void)fprintf(stderr, "%s: at %s is node %" PRIu64 ", not node %" PRIu64 "\n", program, shown, there.node,
                       node);
     } else if (!moves && change->answers && there.clients_apart) {
         (void)fprintf(stderr, "%s: at %s node %" PRIu64 " serves only clients: give the address of its --listen\n",
                       program, shown, node);
-    } else if (led && strcmp(there.cluster_id, cluster.cluster_id) != 0) {
+    } else if (!member_view_of_leader(client, deadline_ns, &cluster)) {
+        (void)member_view_no_leader(program, client);
+    } else if (strcmp(there.cluster_id, cluster.cluster_id) != 0) {
         (void)fprintf(stderr, "%s: node %" PRIu64 " at %s belongs to another cluster, %s%s\n", program, node, shown,
                       there.cluster_id,
                       moves ? "" : "; keep its directory, and make a new one with `raftctl format --join`");
-    } else if (led && !moves && is_stranger(&there, &cluster)) {
+    } else if (!moves && is_stranger(&there, &cluster)) {
         (void)fprintf(stderr,
                       "%s: node %" PRIu64
                       " at %s has the data of another cluster with the same name, or left this one long "
                       "ago; keep its directory, and make a new one with `raftctl format --join`\n",
                       program, node, shown);
-    } else if (led && !moves && there.understands < cluster.version) {
+    } else if (!moves && there.understands < cluster.version) {
         (void)fprintf(stderr,
                       "%s: node %" PRIu64 " at %s is too old: it understands version %" PRIu64
                       " of the commands, and the cluster uses version %" PRIu64
                       "; start a newer program with the same directory\n",
                       program, node, shown, there.understands, cluster.version);
-    } else if (led && moves && there.generation == 0 && cluster.stores[node - 1] != 0 &&
+    } else if (moves && there.generation == 0 && cluster.stores[node - 1] != 0 &&
                cluster.stores[node - 1] != strtoull(there.store, NULL, 16)) {
         (void)fprintf(stderr,
                       "%s: the disk at %s is not that of node %" PRIu64
@@ -110,7 +112,7 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
                       "directory there, or one made with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`\n",
                       program, shown, node, node);
     } else {
-        change->store = moves || (!led && knows_disks(&there)) ? 0 : strtoull(there.store, NULL, 16);
+        change->store = moves ? 0 : strtoull(there.store, NULL, 16);
         return true;
     }
     return false;
