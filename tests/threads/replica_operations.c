@@ -15,9 +15,15 @@ static char base[] = "replica_operations-XXXXXX";
 static char backup[64];
 static struct dgraft_replica_result result;
 
-#define MUST(call) CHECK((call) == DGRAFT_REPLICA_DONE, "%s: %s", #call, result.why)
-#define MUST_REFUSE(call, words)                                                                                       \
-    CHECK((call) == DGRAFT_REPLICA_NOT_DONE && strstr(result.why, words) != NULL, "%s: %s", #call, result.why)
+/* A call that an election has made UNKNOWN is continued, as replica.h says. */
+#define MUST_END(call, wanted, words)                                                                                  \
+    do {                                                                                                               \
+        enum dgraft_replica_end end;                                                                                   \
+        AWAIT((end = (call)) != DGRAFT_REPLICA_UNKNOWN || strstr(result.why, "an earlier leader") == NULL);            \
+        CHECK(end == (wanted) && strstr(result.why, words) != NULL, "%s: %s", #call, result.why);                      \
+    } while (0)
+#define MUST(call)               MUST_END(call, DGRAFT_REPLICA_DONE, "")
+#define MUST_REFUSE(call, words) MUST_END(call, DGRAFT_REPLICA_NOT_DONE, words)
 
 static struct dgraft_replica_status status_of(const struct member *member)
 {
@@ -116,6 +122,7 @@ static void removed_member_returns_only_when_added(void)
     address[strlen(address) - 1] = '3';
     MUST(dgraft_replica_add_member(fourth.replica, 3, address, &result, PATIENCE_MS));
     member_open(third);
+    AWAIT(status_of(third).healthy); /* until it has caught up, it may take its old removal for the last word */
     CHECK(member_applied(third, 1) == 1, "member 3 lacks a command");
     make_leader(third, 3);
     make_leader(third, 4);
@@ -145,9 +152,9 @@ static void learner_stays_one(void)
         }
         third->options.directory_lost = start == 2;
         member_open(third);
+        AWAIT(status_of(third).healthy);
         member_must_submit(third, 10 + start);
         CHECK(member_applied(third, 10) == 1, "the learner lacks a command");
-        AWAIT(status_of(third).healthy);
         MUST_REFUSE(dgraft_replica_transfer(third->replica, 3, &result, PATIENCE_MS), "not a voter");
         member_close(third);
     }
