@@ -304,8 +304,8 @@ static void snapshot_covers_the_command(void)
           "busy");
     AWAIT(atomic_load(&leader->applied[command]) == 1);
     while (atomic_load(&leader->saves) == 0) {
-        CHECK(dgraft_replica_submit(leader->replica, large, sizeof large, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE,
-              "a large command");
+        struct dgraft_replica_result result;
+        CHECK(dgraft_replica_submit(leader->replica, large, sizeof large, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
     }
     AWAIT(compacted_at(leader) >= atomic_load(&leader->index[command]));
     member_must_submit(leader, ++last_command);
