@@ -15,6 +15,7 @@ static _Atomic dgraft_time_ns offset_ns; /* of the running clock from the real o
 static _Atomic dgraft_time_ns latest_ns; /* the highest reading of any thread */
 static atomic_uint sleepers;
 
+static _Thread_local bool has_stopped_clock;
 static _Thread_local dgraft_time_ns own_reading_ns; /* the last one; a timeout for ppoll was computed from it */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
@@ -45,7 +46,8 @@ dgraft_time_ns node_clock_now_ns(void)
 {
     const dgraft_time_ns real_now_ns = real_ns();
     if (is_stopped()) {
-        return atomic_fetch_add_explicit(&latest_ns, TICK_NS, memory_order_relaxed) + TICK_NS;
+        const dgraft_time_ns tick_ns = has_stopped_clock ? 0 : TICK_NS;
+        return atomic_fetch_add_explicit(&latest_ns, tick_ns, memory_order_relaxed) + tick_ns;
     }
     const dgraft_time_ns now_ns = real_now_ns + atomic_load_explicit(&offset_ns, memory_order_relaxed);
     dgraft_time_ns seen_ns = atomic_load_explicit(&latest_ns, memory_order_relaxed);
@@ -84,6 +86,7 @@ int __wrap_ppoll(struct pollfd *files, nfds_t count, const struct timespec *time
 
 void node_clock_stop(void)
 {
+    has_stopped_clock = true;
     (void)node_clock_now_ns();
     atomic_store(&stopped, true);
 }

@@ -2,7 +2,8 @@
  * The program is linked with --wrap for clock_gettime and ppoll. The deadlines of replica.h's calls are not affected.
  *
  * While the clock is stopped, no timeout of a node expires, however slow the machine is. The clock then moves only when
- * the test skips time, and by a microsecond for each reading, so that polling loops end. */
+ * the test skips time, and by a microsecond for each reading, so that polling loops end. Readings by the thread that
+ * stopped it do not count, so no time passes while the test waits. */
 #ifndef TESTS_NODE_CLOCK_H
 #define TESTS_NODE_CLOCK_H
 
