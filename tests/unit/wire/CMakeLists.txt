@@ -6,15 +6,23 @@ else()
     dgraft_omit_tests(bus bus_names bus_silence survey)
 endif()
 
+add_library(held_clock OBJECT held_clock.c)
+dgraft_compile_options(held_clock)
+target_compile_definitions(held_clock PRIVATE _GNU_SOURCE)
+target_link_libraries(held_clock PRIVATE dgraft::wire)
+target_link_options(held_clock INTERFACE -Wl,--wrap=clock_gettime)
+
 # names_by_hand.c replaces getaddrinfo and bind.
-dgraft_test_program(wire_names FILES ${with_names} SOURCES names_by_hand.c LINKS dgraft::wire)
+dgraft_test_program(wire_names FILES ${with_names} SOURCES names_by_hand.c LINKS held_clock dgraft::wire)
 dgraft_test_program(wire SPLIT transports closing SOURCES frame_by_hand.c lossy_net.c transport_kinds.c
-                    LINKS dgraft::wire PkgConfig::XXHASH INCLUDES "${wire}" "${wire}/flow" "${wire}/transport"
+                    LINKS held_clock dgraft::wire PkgConfig::XXHASH
+                    INCLUDES "${wire}" "${wire}/flow" "${wire}/transport"
                     DEFINES WIRE_FORMAT_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/wire-format.md"
                             WIRESHARK_DISSECTOR="${PROJECT_SOURCE_DIR}/tools/wireshark/dgraft.lua")
 if(DGRAFT_BUS)
     target_compile_definitions(test_wire PRIVATE DGRAFT_TEST_BUS)
     target_link_libraries(test_wire PRIVATE nng::nng)
+    target_link_options(test_wire PRIVATE -Wl,--wrap=nng_dialer_start) # test_bus_silence.c counts the calls
     # nng 1.5.2 loses a message when a connection closes while one of its threads hands it to another. So the leak checker
     # is not told what nng allocated; a datagram that dgraft forgets shows all the same, by the buffer around it.
     set_tests_properties(unit/transports unit/transports_closing unit/bus unit/bus_names unit/bus_silence unit/survey PROPERTIES

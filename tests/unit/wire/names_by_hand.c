@@ -9,10 +9,9 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
+#include <unistd.h>
 
-#define HOSTS    8
-#define SILENT_S 10
+#define HOSTS 8
 
 static struct host {
     char name[40];
@@ -54,7 +53,6 @@ typedef int lookup(const char *host, const char *port, const struct addrinfo *hi
 
 int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **out)
 {
-    const struct timespec silence = {.tv_sec = SILENT_S};
     char *rest = NULL;
     lookup *system = NULL;
     *(void **)&system = dlsym(RTLD_NEXT, "getaddrinfo");
@@ -67,8 +65,8 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     if (!known) {
         return system(host, port, hints, out);
     }
-    if (found.silent) {
-        (void)nanosleep(&silence, NULL);
+    while (found.silent) {
+        (void)pause();
     }
     *out = NULL;
     for (char *number = strtok_r(found.addresses, " ", &rest); number != NULL; number = strtok_r(NULL, " ", &rest)) {

@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 /* Gives a host these addresses: numbers with spaces between them. "": it is unknown. NULL: the name server is silent,
- * and a lookup takes 10 s. At most 8 hosts. */
+ * and a lookup never ends. At most 8 hosts. */
 void name_set(const char *host, const char *addresses);
 
 /* From now on this IPv4 address is not the host's. The text must stay valid. */

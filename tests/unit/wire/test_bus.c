@@ -1,4 +1,5 @@
 /* The bus transport over loopback tcp and ipc. */
+#include "held_clock.h"
 #include "temp_directory.h"
 
 #include <dgraft/transport.h>
@@ -6,7 +7,6 @@
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>
-#include <errno.h>
 #include <netinet/in.h>
 #include <nng/nng.h>
 #include <poll.h>
@@ -15,17 +15,28 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
-#define TRIES         500 /* of TRY_MS each */
-#define TRY_MS        10
+#define TRY_MS        10  /* and a millisecond more with each try */
+#define TRIES         350 /* about HANG_MS */
 #define QUIET_MS      60
+#define SILENT_MS     3000 /* a peer that should dial is dialed after this time */
+#define GREETING      "hello "
 #define LARGEST_BYTES (2u * 1024 * 1024)
 
 enum kind { TCP = 1, IPC = 2 };
 
 static char folder[] = "bus-test-XXXXXX";
+
+static unsigned greetings; /* sent so far */
+
+/* A bus dials and hangs up by itself only when the test moves the clock. */
+static void hold_looks(void)
+{
+    clock_hold(NNG_CLOCK);
+}
+
+TestSuite(bus, .init = hold_looks);
 
 static void make_folder(void)
 {
@@ -86,13 +97,27 @@ static enum dgraft_status send_bytes(struct dgraft_transport *transport, dgraft_
 }
 
 /* Takes a datagram if one comes in time. */
-static bool take_within(struct dgraft_transport *transport, int wait_ms, struct dgraft_datagram *out)
+static bool take_any_within(struct dgraft_transport *transport, int wait_ms, struct dgraft_datagram *out)
 {
     struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
-    if (transport->ops->receive(transport, out, 1) == 1) {
-        return true;
+    while (transport->ops->receive(transport, out, 1) == 0) {
+        if (poll(&ready, 1, wait_ms) == 0) {
+            return false;
+        }
     }
-    return poll(&ready, 1, wait_ms) == 1 && transport->ops->receive(transport, out, 1) == 1;
+    return true;
+}
+
+/* The same, but skips greetings, which peers overhear. */
+static bool take_within(struct dgraft_transport *transport, int wait_ms, struct dgraft_datagram *out)
+{
+    while (take_any_within(transport, wait_ms, out)) {
+        if (out->size < strlen(GREETING) || memcmp(out->bytes, GREETING, strlen(GREETING)) != 0) {
+            return true;
+        }
+        dgraft_buffer_release(out->buffer);
+    }
+    return false;
 }
 
 static bool holds(const struct dgraft_datagram *datagram, const char *text)
@@ -103,35 +128,27 @@ static bool holds(const struct dgraft_datagram *datagram, const char *text)
 static void expect_text(struct dgraft_transport *transport, const char *text)
 {
     struct dgraft_datagram datagram;
-    cr_assert(take_within(transport, TRIES * TRY_MS, &datagram), "'%s' does not arrive", text);
+    cr_assert(take_within(transport, HANG_MS, &datagram), "'%s' does not arrive", text);
     cr_assert(holds(&datagram, text), "%.*s instead of %s", (int)datagram.size, (const char *)datagram.bytes, text);
     dgraft_buffer_release(datagram.buffer);
 }
 
-/* Forgets what is still in flight. */
-static void drain(struct dgraft_transport *transport)
+/* Sends numbered greetings until the newest is heard over so many connections, which come about in the background.
+ * Connections keep the order, so no earlier message is in flight afterwards. */
+static void greet(struct dgraft_transport *from, struct dgraft_transport *by, int connections)
 {
-    struct dgraft_datagram datagram;
-    while (take_within(transport, QUIET_MS, &datagram)) {
-        dgraft_buffer_release(datagram.buffer);
-    }
-}
-
-/* Connections come about in the background: speaks until it is heard. */
-static void speak_until_heard(struct dgraft_transport *from, struct dgraft_transport *by, const char *text)
-{
-    for (int tries = 0; tries < TRIES; tries++) {
+    int heard = 0;
+    for (int tries = 0; tries < TRIES && heard < connections; tries++) {
         struct dgraft_datagram datagram;
+        char text[24];
+        (void)snprintf(text, sizeof text, GREETING "%u", ++greetings);
         cr_assert_eq(send_bytes(from, UINT64_MAX, text, strlen(text)), DGRAFT_OK);
-        while (take_within(by, TRY_MS, &datagram)) {
-            bool heard = holds(&datagram, text);
+        for (heard = 0; heard < connections && take_any_within(by, TRY_MS + tries, &datagram);) {
+            heard += holds(&datagram, text);
             dgraft_buffer_release(datagram.buffer);
-            if (heard) {
-                return;
-            }
         }
     }
-    cr_assert_fail("'%s' is never heard", text);
+    cr_assert_eq(heard, connections, "a greeting is heard %d times, not %d", heard, connections);
 }
 
 struct trio {
@@ -153,11 +170,8 @@ static void trio_open(struct trio *trio, enum kind kind)
         }
     }
     for (int i = 0; i < 3; i++) {
-        speak_until_heard(trio->nodes[i], trio->nodes[(i + 1) % 3], "there?");
-        speak_until_heard(trio->nodes[i], trio->nodes[(i + 2) % 3], "there?");
-    }
-    for (int i = 0; i < 3; i++) {
-        drain(trio->nodes[i]);
+        greet(trio->nodes[i], trio->nodes[(i + 1) % 3], 1);
+        greet(trio->nodes[i], trio->nodes[(i + 2) % 3], 1);
     }
 }
 
@@ -199,30 +213,26 @@ Test(bus, two_connections_between_two_peers_are_harmless)
     struct dgraft_transport *a = open_at("127.0.0.1:0", 0);
     struct dgraft_transport *b = open_at("127.0.0.1:0", 0);
     struct dgraft_datagram datagram;
-    int heard = 0;
     add_peer(a, 2, b);
-    speak_until_heard(a, b, "there?");
+    greet(a, b, 1);
     add_peer(b, 1, a);
-    for (int tries = 0; tries < TRIES && heard < 2; tries++) { /* until both connections are there */
-        drain(b);
-        cr_assert_eq(send_bytes(a, 2, "twice", 5), DGRAFT_OK);
-        for (heard = 0; take_within(b, QUIET_MS, &datagram); heard++) {
-            cr_assert(holds(&datagram, "twice"));
-            dgraft_buffer_release(datagram.buffer);
-        }
-    }
-    cr_assert_eq(heard, 2);
+    greet(a, b, 2);
+    cr_assert_eq(send_bytes(a, 2, "twice", 5), DGRAFT_OK);
+    expect_text(b, "twice");
+    expect_text(b, "twice");
+    cr_assert_not(take_within(b, QUIET_MS, &datagram));
     a->ops->close(a);
     b->ops->close(b);
 }
 
-/* Says `text` once, and counts how often it arrives; the hearer may tell its transport whom it heard. */
-static int hear(struct dgraft_transport *from, struct dgraft_transport *by, const char *text, bool tells)
+/* Says `text` once, and counts how often it arrives, waiting `first_ms` for the first copy. The hearer may tell its
+ * transport whom it heard. */
+static int hear(struct dgraft_transport *from, struct dgraft_transport *by, const char *text, int first_ms, bool tells)
 {
     struct dgraft_datagram datagram;
     int heard = 0;
     cr_assert_eq(send_bytes(from, 2, text, strlen(text)), DGRAFT_OK);
-    while (take_within(by, QUIET_MS, &datagram)) {
+    while (take_within(by, heard == 0 ? first_ms : QUIET_MS, &datagram)) {
         heard += holds(&datagram, text) ? 1 : 0;
         if (tells) {
             by->ops->peer_heard(by, 1, &datagram.source);
@@ -238,24 +248,21 @@ Test(bus, a_peer_that_should_dial_and_does_not_is_dialed_until_it_does)
     struct dgraft_transport *a = open_at("127.0.0.1:0", 1);
     struct dgraft_transport *b = open_at("127.0.0.1:0", 2);
     struct dgraft_transport_stats stats;
-    int heard = 0;
+    int heard = 2;
     add_peer(b, 1, a);
-    cr_assert_eq(hear(a, b, "nobody?", true), 0);
+    cr_assert_eq(hear(a, b, "nobody?", QUIET_MS, true), 0);
     a->ops->stats(a, &stats);
     cr_assert_eq(stats.send_failures, 1u);
-    speak_until_heard(b, a, "there?");
-    cr_assert_eq(hear(a, b, "an answer to somebody unknown", true), 1);
+    clock_advance_ms(NNG_CLOCK, SILENT_MS);
+    greet(b, a, 1);
+    cr_assert_eq(hear(a, b, "an answer to somebody unknown", HANG_MS, true), 1);
     add_peer(a, 2, b);
-    for (int tries = 0; tries < TRIES && heard < 2; tries++) { /* untold, the transport keeps both connections */
-        heard = hear(a, b, "by both routes", false);
-    }
-    cr_assert_eq(heard, 2);
+    greet(a, b, 2); /* untold, the transport keeps both connections */
     for (int tries = 0; tries < TRIES && heard > 1; tries++) {
-        heard = hear(a, b, "by its own", true);
+        heard = hear(a, b, "by its own", HANG_MS, true);
     }
     cr_assert_eq(heard, 1);
-    drain(a);
-    speak_until_heard(b, a, "still there?");
+    greet(b, a, 1);
     a->ops->close(a);
     b->ops->close(b);
 }
@@ -267,10 +274,9 @@ Test(bus, a_message_outlives_the_transport_that_it_came_by)
     struct dgraft_datagram kept;
     char source[80];
     add_peer(a, 2, b);
-    speak_until_heard(a, b, "there?");
-    drain(b);
+    greet(a, b, 1);
     cr_assert_eq(send_bytes(a, 2, "kept", 4), DGRAFT_OK);
-    cr_assert(take_within(b, TRIES * TRY_MS, &kept));
+    cr_assert(take_within(b, HANG_MS, &kept));
     cr_assert_eq(kept.bytes, kept.buffer->bytes, "a view, no copy");
     dgraft_address_text(&kept.source, source, sizeof source);
     cr_assert_eq(strncmp(source, "127.0.0.1:", 10), 0, "%s", source);
@@ -302,12 +308,17 @@ static void put_length(uint8_t out[8], uint64_t length)
     }
 }
 
+static bool is_hung_up_on(int non_peer)
+{
+    struct pollfd ended = {.fd = non_peer, .events = POLLRDHUP};
+    return poll(&ended, 1, HANG_MS) == 1;
+}
+
 Test(bus, hands_out_what_a_non_peer_says_and_hangs_up_on_one_who_announces_too_much)
 {
     static const uint64_t lengths[] = {LARGEST_BYTES + 1, UINT32_MAX, UINT64_C(1) << 40, UINT64_MAX};
     struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
     uint8_t message[11];
-    uint8_t answer[64];
     int non_peer = non_peer_to(transport);
     put_length(message, 3);
     memcpy(message + 8, "odd", 3);
@@ -318,16 +329,10 @@ Test(bus, hands_out_what_a_non_peer_says_and_hangs_up_on_one_who_announces_too_m
     expect_text(transport, "");
     close(non_peer);
     for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
-        struct timeval patience = {.tv_sec = 5};
-        ssize_t got;
         non_peer = non_peer_to(transport);
-        cr_assert_eq(setsockopt(non_peer, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
         put_length(message, lengths[i]);
         cr_assert_eq(send(non_peer, message, sizeof message, MSG_NOSIGNAL), 11);
-        do { /* its own greeting comes first */
-            got = recv(non_peer, answer, sizeof answer, 0);
-        } while (got > 0);
-        cr_assert(got == 0 || errno == ECONNRESET, "not hung up on after announcing %llu bytes",
+        cr_assert(is_hung_up_on(non_peer), "not hung up on after announcing %llu bytes",
                   (unsigned long long)lengths[i]);
         close(non_peer);
     }
@@ -341,11 +346,8 @@ Test(bus, hangs_up_on_a_dialed_non_peer_who_announces_too_much)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof at;
-    struct timeval patience = {.tv_sec = 5};
     uint8_t message[16] = {0, 'S', 'P', 0, 0, 0x70, 0, 0};
     char text[40];
-    uint8_t answer[64];
-    ssize_t got;
     const int listener = socket(AF_INET, SOCK_STREAM, 0);
     cr_assert_eq(bind(listener, (struct sockaddr *)&at, size), 0);
     cr_assert(listen(listener, 1) == 0 && getsockname(listener, (struct sockaddr *)&at, &size) == 0);
@@ -355,12 +357,8 @@ Test(bus, hangs_up_on_a_dialed_non_peer_who_announces_too_much)
     const int non_peer = accept(listener, NULL, NULL);
     cr_assert(non_peer >= 0);
     put_length(message + 8, LARGEST_BYTES + 1);
-    cr_assert_eq(setsockopt(non_peer, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
     cr_assert_eq(send(non_peer, message, sizeof message, MSG_NOSIGNAL), 16);
-    do { /* its own greeting comes first */
-        got = recv(non_peer, answer, sizeof answer, 0);
-    } while (got > 0);
-    cr_assert(got == 0 || errno == ECONNRESET, "not hung up on");
+    cr_assert(is_hung_up_on(non_peer), "not hung up on");
     close(non_peer);
     close(listener);
     transport->ops->close(transport);
@@ -369,30 +367,23 @@ Test(bus, hangs_up_on_a_dialed_non_peer_who_announces_too_much)
 Test(bus, lets_non_peers_open_only_so_many_connections)
 {
     enum { MANY = 300, AT_MOST = 256 };
-    static int non_peers[MANY];
+    static struct pollfd non_peers[MANY];
     struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
     struct dgraft_transport *peer = open_at("127.0.0.1:0", 2);
-    int open_count = 0;
     for (int i = 0; i < MANY; i++) {
-        non_peers[i] = non_peer_to(transport);
+        non_peers[i] = (struct pollfd){.fd = non_peer_to(transport), .events = POLLRDHUP};
     }
-    for (int i = 0; i < MANY; i++) {
-        uint8_t greeting[16];
-        struct timeval patience = {.tv_usec = i < AT_MOST ? 900000 : 100000};
-        cr_assert_eq(setsockopt(non_peers[i], SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
-        if (recv(non_peers[i], greeting, sizeof greeting, 0) != 8) {
-            continue;
-        }
-        patience.tv_usec = 20000;
-        cr_assert_eq(setsockopt(non_peers[i], SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
-        open_count += recv(non_peers[i], greeting, sizeof greeting, 0) < 0 && errno == EAGAIN;
+    for (int ms = 0; ms < HANG_MS && poll(non_peers, MANY, 0) < MANY - AT_MOST; ms += TRY_MS) {
+        (void)poll(NULL, 0, TRY_MS);
     }
+    (void)poll(NULL, 0, QUIET_MS);
+    const int open_count = MANY - poll(non_peers, MANY, 0);
     cr_assert_leq(open_count, AT_MOST);
     cr_assert_geq(open_count, AT_MOST / 2);
     add_peer(transport, 2, peer); /* whom we dial is let in all the same */
-    speak_until_heard(transport, peer, "room?");
+    greet(transport, peer, 1);
     for (int i = 0; i < MANY; i++) {
-        close(non_peers[i]);
+        close(non_peers[i].fd);
     }
     peer->ops->close(peer);
     transport->ops->close(transport);
@@ -451,9 +442,16 @@ Test(bus, names_an_address_in_use)
     first->ops->local_address(first, text, sizeof text);
     cr_assert_eq(try_open(text, 2, &second, why, sizeof why), DGRAFT_STATUS_ADDRESS_IN_USE);
     cr_assert_not_null(strstr(why, text), "%s", why);
-    first->ops->close(first);
+    close_patiently(first);
     second = open_at(text, 2);
     second->ops->close(second);
+}
+
+static struct dgraft_transport_stats stats_of(const struct dgraft_transport *transport)
+{
+    struct dgraft_transport_stats stats;
+    transport->ops->stats(transport, &stats);
+    return stats;
 }
 
 Test(bus, counts_what_finds_a_full_queue)
@@ -461,65 +459,54 @@ Test(bus, counts_what_finds_a_full_queue)
     enum { COUNT = 3000, SIZE = 20000 };
     struct dgraft_transport *a = open_at("127.0.0.1:0", 1);
     struct dgraft_transport *b = open_at("127.0.0.1:0", 2);
-    struct dgraft_transport_stats before;
-    struct dgraft_transport_stats after;
-    struct dgraft_datagram datagram;
     uint8_t *bytes = calloc(1, SIZE);
-    uint64_t came = 0;
     cr_assert_not_null(bytes);
     cr_assert_eq(a->on_way_max, 16);
     add_peer(a, 2, b);
-    speak_until_heard(a, b, "there?");
-    drain(b);
-    a->ops->stats(a, &before);
+    greet(a, b, 1);
+    const unsigned greeted = greetings;
+    const uint64_t came_before = stats_of(b).received_datagrams;
+    const uint64_t lost_before = stats_of(a).send_failures;
     for (uint32_t i = 0; i < COUNT; i++) {
         cr_assert_eq(send_bytes(a, 2, bytes, SIZE), DGRAFT_OK);
     }
-    while (take_within(b, 300, &datagram)) {
-        came++;
-        dgraft_buffer_release(datagram.buffer);
-    }
-    a->ops->stats(a, &after);
-    const uint64_t lost = after.send_failures - before.send_failures;
+    greet(a, b, 1);
+    const uint64_t came = stats_of(b).received_datagrams - came_before;
+    const uint64_t missing = COUNT + greetings - greeted - came;
     cr_assert(came >= 16 && came < COUNT, "%llu came: this test needs more messages", (unsigned long long)came);
-    cr_assert_leq(lost, COUNT - came);
-    cr_assert_geq(lost + 17, COUNT - came, "%llu came, %llu counted as lost", (unsigned long long)came,
-                  (unsigned long long)lost);
+    uint64_t lost = 0;
+    for (int ms = 0; ms < HANG_MS && lost + 17 < missing; ms += TRY_MS) { /* nng's threads may still be counting */
+        (void)poll(NULL, 0, TRY_MS);
+        lost = stats_of(a).send_failures - lost_before;
+    }
+    cr_assert(lost <= missing && lost + 17 >= missing, "%llu are missing, %llu counted as lost",
+              (unsigned long long)missing, (unsigned long long)lost);
     free(bytes);
     b->ops->close(b);
     a->ops->close(a);
 }
 
-static int compare_times(const void *a, const void *b)
-{
-    return *(const int *)a - *(const int *)b;
-}
-
 /* A node that comes back is heard again before the others would elect without it: they dial it often, however long it
- * was away. nng by itself waits for a second. */
+ * was away. nng by itself waits for a second. The test finds the socket by its number, the first of this process. */
 Test(bus, reaches_a_peer_that_was_away_within_an_election_timeout)
 {
-    enum { TIMES = 5, ELECTION_TIMEOUT_MS = 300 };
-    int took_ms[TIMES];
+    enum { ELECTION_TIMEOUT_MS = 300 };
+    nng_duration first_ms = 0;
+    nng_duration longest_ms = 0;
     struct dgraft_transport *stays = open_at("127.0.0.1:0", 1);
     struct dgraft_transport *comes = open_at("127.0.0.1:0", 2);
     char text[80];
     comes->ops->local_address(comes, text, sizeof text);
     add_peer(stays, 2, comes);
-    for (int i = 0; i < TIMES; i++) {
-        struct timespec begin;
-        struct timespec end;
-        speak_until_heard(stays, comes, "there?");
-        comes->ops->close(comes);
-        (void)usleep(500000 + (useconds_t)i * 130000);
-        comes = open_at(text, 2);
-        (void)clock_gettime(CLOCK_MONOTONIC, &begin);
-        speak_until_heard(stays, comes, "again");
-        (void)clock_gettime(CLOCK_MONOTONIC, &end);
-        took_ms[i] = (int)((end.tv_sec - begin.tv_sec) * 1000 + (end.tv_nsec - begin.tv_nsec) / 1000000);
-    }
-    qsort(took_ms, TIMES, sizeof took_ms[0], compare_times);
-    cr_assert_lt(took_ms[TIMES / 2], ELECTION_TIMEOUT_MS, "the median of %d is %d ms", TIMES, took_ms[TIMES / 2]);
+    cr_assert_eq(nng_socket_get_ms((nng_socket){1}, NNG_OPT_RECONNMINT, &first_ms), 0);
+    cr_assert_eq(nng_socket_get_ms((nng_socket){1}, NNG_OPT_RECONNMAXT, &longest_ms), 0);
+    cr_assert(first_ms < ELECTION_TIMEOUT_MS && longest_ms < ELECTION_TIMEOUT_MS, "pauses of %d to %d ms",
+              (int)first_ms, (int)longest_ms);
+    greet(stays, comes, 1);
+    close_patiently(comes);
+    (void)poll(NULL, 0, ELECTION_TIMEOUT_MS); /* some dials fail */
+    comes = open_at(text, 2);
+    greet(stays, comes, 1);
     comes->ops->close(comes);
     stays->ops->close(stays);
 }
@@ -533,16 +520,16 @@ Test(bus, a_peer_that_will_move_is_heard_where_it_is_until_it_has_moved)
     char text[80];
     int heard = 1;
     add_peer(a, 2, b);
-    speak_until_heard(a, b, "there?");
+    greet(a, b, 1);
     moved->ops->local_address(moved, text, sizeof text);
-    moved->ops->close(moved);
+    close_patiently(moved);
     cr_assert_eq(a->ops->peer_add(a, 2, text), DGRAFT_OK);
-    drain(b);
-    cr_assert_eq(hear(a, b, "you will move", false), 1);
+    cr_assert_eq(hear(a, b, "you will move", HANG_MS, false), 1);
     moved = open_at(text, 2);
-    speak_until_heard(a, moved, "here?");
+    greet(a, moved, 1);
     for (int tries = 0; tries < TRIES && heard > 0; tries++) {
-        heard = hear(a, b, "still there?", false);
+        clock_advance_ms(NNG_CLOCK, 500);
+        heard = hear(a, b, "still there?", QUIET_MS, false);
     }
     cr_assert_eq(heard, 0);
     moved->ops->close(moved);
@@ -582,7 +569,7 @@ static void address_over(const char *scheme, char text[80])
     struct dgraft_transport *once = open_at("127.0.0.1:0", 1);
     char host_port[64];
     once->ops->local_address(once, host_port, sizeof host_port);
-    once->ops->close(once);
+    close_patiently(once);
     snprintf(text, 80, "%s%s", scheme, host_port);
 }
 
@@ -594,8 +581,8 @@ Test(bus, speaks_over_websockets)
     struct dgraft_transport *b = open_at(text, 2);
     cr_assert_eq(a->ops->peer_add(a, 2, text), DGRAFT_OK);
     cr_assert_eq(b->ops->peer_add(b, 1, "127.0.0.1:1"), DGRAFT_OK); /* which dials: where it listens does not matter */
-    speak_until_heard(a, b, "there?");
-    speak_until_heard(b, a, "here");
+    greet(a, b, 1);
+    greet(b, a, 1);
     a->ops->close(a);
     b->ops->close(b);
 }
@@ -615,9 +602,8 @@ Test(bus, speaks_over_tls_with_who_has_a_certificate_and_nobody_else, .init = ma
     cr_assert_eq(a->ops->peer_add(a, 2, text), DGRAFT_OK);
     cr_assert_eq(non_peer->ops->peer_add(non_peer, 2, text), DGRAFT_OK);
     cr_assert_eq(b->ops->peer_add(b, 1, "127.0.0.1:1"), DGRAFT_OK); /* which dials: where it listens does not matter */
-    speak_until_heard(a, b, "there?");
-    speak_until_heard(b, a, "here");
-    drain(b);
+    greet(a, b, 1);
+    greet(b, a, 1);
     for (int i = 0; i < 20; i++) {
         cr_assert_eq(send_bytes(non_peer, 2, "let me in", 9), DGRAFT_OK);
         cr_assert_not(take_within(b, TRY_MS, &datagram), "a non-peer is heard");

@@ -1,4 +1,5 @@
 /* Peers of the transports bus and survey that are given by name. */
+#include "held_clock.h"
 #include "names_by_hand.h"
 
 #include <dgraft/transport.h>
@@ -10,8 +11,8 @@
 #include <string.h>
 #include <time.h>
 
-#define TRIES  1000
 #define TRY_MS 10
+#define TRIES  (HANG_MS / TRY_MS)
 
 enum kind { BUS = 1, SURVEY = 2 };
 
@@ -117,7 +118,7 @@ ParameterizedTest(enum kind *kind, bus_names, a_node_follows_its_host_to_another
     struct dgraft_transport *other = open_end(*kind, "127.0.0.3:0", 2); /* for a port that is free */
     beside(other, "home", text);
     beside(other, "127.0.0.4", moved);
-    other->ops->close(other);
+    close_patiently(other);
     name_set("home", "127.0.0.3");
     other = open_end(*kind, text, 2);
     host_loses("127.0.0.3");
@@ -134,16 +135,12 @@ ParameterizedTest(enum kind *kind, bus_names, a_node_follows_its_host_to_another
     other->ops->close(other);
 }
 
+/* The lookup never ends, so a call that waited for it would hang. */
 Test(bus_names, a_silent_name_server_delays_nothing)
 {
-    struct timespec begun;
-    struct timespec done;
     struct dgraft_transport *end = open_end(BUS, "127.0.0.1:0", 1);
     name_set("silent", NULL);
-    (void)clock_gettime(CLOCK_MONOTONIC, &begun);
     cr_assert_eq(end->ops->peer_add(end, 2, "silent:7001"), DGRAFT_OK);
-    (void)clock_gettime(CLOCK_MONOTONIC, &done);
-    cr_assert_lt(done.tv_sec - begun.tv_sec, 3);
     end->ops->close(end);
 }
 

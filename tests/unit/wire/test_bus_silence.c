@@ -1,20 +1,31 @@
 /* The bus transport and a peer of which nothing is heard. The peer is a plain socket. */
+#include "held_clock.h"
+
 #include <dgraft/transport.h>
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
 #include <netinet/in.h>
+#include <nng/nng.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define STEP_MS 50
-#define LONG_MS 15000
-#define SOON_MS 8000 /* nng by itself gives up a connection without a greeting after 10 s */
+#define LOOK_MS 500 /* the bus looks after its connections this often */
 
 static struct dgraft_transport *transport; /* of node 1 */
 static int peer;                           /* node 2 listens */
+static unsigned dials; /* by the transport; nng also repeats a dial by itself, after 10 s without a greeting */
+
+int __real_nng_dialer_start(nng_dialer dialer, int flags);
+int __wrap_nng_dialer_start(nng_dialer dialer, int flags);
+
+int __wrap_nng_dialer_start(nng_dialer dialer, int flags)
+{
+    dials++;
+    return __real_nng_dialer_start(dialer, flags);
+}
 
 static void open_ends(void)
 {
@@ -23,6 +34,7 @@ static void open_ends(void)
     socklen_t size = sizeof at;
     char text[40];
     char why[200] = "";
+    clock_hold(NNG_CLOCK);
     peer = socket(AF_INET, SOCK_STREAM, 0);
     cr_assert_eq(bind(peer, (struct sockaddr *)&at, size), 0);
     cr_assert(listen(peer, 8) == 0 && getsockname(peer, (struct sockaddr *)&at, &size) == 0);
@@ -39,22 +51,27 @@ static void close_ends(void)
 
 TestSuite(bus_silence, .init = open_ends, .fini = close_ends);
 
-/* Accepts a connection within this time. Meanwhile node 1 speaks to node 2, or only looks after its connections.
- * Returns -1 if nothing connects. */
-static int accept_within(int wait_ms, bool speaks)
+static int accept_next(void)
+{
+    struct pollfd ready = {.fd = peer, .events = POLLIN};
+    cr_assert_eq(poll(&ready, 1, HANG_MS), 1, "nothing connects");
+    return accept(peer, NULL, NULL);
+}
+
+/* Returns whether node 1 dials again within this time. Meanwhile it speaks to node 2, or only looks after its
+ * connections. */
+static bool dials_within(int wait_ms, bool speaks)
 {
     const struct iovec piece = {.iov_base = "there?", .iov_len = 6};
     const struct dgraft_outgoing outgoing = {
         .to = dgraft_node_set_of(2), .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
-    struct pollfd ready = {.fd = peer, .events = POLLIN};
-    for (int ms = 0; ms < wait_ms; ms += STEP_MS) {
+    const unsigned before = dials;
+    for (int ms = 0; ms < wait_ms && dials == before; ms += LOOK_MS) {
         cr_assert(!speaks || transport->ops->send(transport, &outgoing) == DGRAFT_OK);
+        clock_advance_ms(NNG_CLOCK, LOOK_MS);
         transport->ops->flush(transport);
-        if (poll(&ready, 1, STEP_MS) == 1) {
-            return accept(peer, NULL, NULL);
-        }
     }
-    return -1;
+    return dials > before;
 }
 
 /* Sends a greeting and a message, which node 1 hears. */
@@ -64,16 +81,17 @@ static void speak(int connection)
     struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
     struct dgraft_datagram datagram;
     cr_assert_eq(send(connection, bytes, sizeof bytes, MSG_NOSIGNAL), (ssize_t)sizeof bytes);
-    cr_assert(poll(&ready, 1, LONG_MS) == 1 && transport->ops->receive(transport, &datagram, 1) == 1);
+    cr_assert(poll(&ready, 1, HANG_MS) == 1 && transport->ops->receive(transport, &datagram, 1) == 1);
     transport->ops->peer_heard(transport, 2, &datagram.source);
     dgraft_buffer_release(datagram.buffer);
 }
 
 Test(bus_silence, a_peer_that_stops_answering_is_dialed_again)
 {
-    const int first = accept_within(LONG_MS, false);
+    const int first = accept_next();
     speak(first);
-    const int second = accept_within(LONG_MS, true);
+    cr_assert(dials_within(5000, true));
+    const int second = accept_next();
     cr_assert_geq(second, 0);
     (void)close(second);
     (void)close(first);
@@ -81,8 +99,9 @@ Test(bus_silence, a_peer_that_stops_answering_is_dialed_again)
 
 Test(bus_silence, a_connection_that_does_not_come_about_is_tried_again)
 {
-    const int first = accept_within(LONG_MS, false);
-    const int second = accept_within(SOON_MS, false);
+    const int first = accept_next();
+    cr_assert(dials_within(5000, false));
+    const int second = accept_next();
     cr_assert_geq(second, 0);
     (void)close(second);
     (void)close(first);
@@ -90,8 +109,8 @@ Test(bus_silence, a_connection_that_does_not_come_about_is_tried_again)
 
 Test(bus_silence, a_peer_that_was_not_asked_may_be_silent)
 {
-    const int only = accept_within(LONG_MS, false);
+    const int only = accept_next();
     speak(only);
-    cr_assert_lt(accept_within(5000, false), 0);
+    cr_assert_not(dials_within(60000, false));
     (void)close(only);
 }

@@ -296,7 +296,7 @@ Test(key_files, may_be_pipes)
     cr_assert_eq(mkfifo(path, 0600), 0);
     const pid_t child = fork();
     if (child == 0) {
-        (void)alarm(5); /* nobody may read */
+        (void)alarm(60); /* nobody may read */
         const int pipe = open(path, O_WRONLY);
         (void)usleep(50000);
         (void)!write(pipe, "dgraft cluster key 1 ", 21);

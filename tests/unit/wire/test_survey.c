@@ -1,5 +1,7 @@
 /* The survey transport beyond the contract of all: which route a message takes. Who is connected overhears what goes
  * over the bus, and every question; an answer that goes the route of its question is heard by nobody else. */
+#include "held_clock.h"
+
 #include <dgraft/transport.h>
 
 #include <criterion/criterion.h>
@@ -13,8 +15,8 @@
 #include <unistd.h>
 
 #define ENDS     3
-#define TRIES    500
-#define TRY_MS   10
+#define TRY_MS   10  /* and a millisecond more with each try */
+#define TRIES    350 /* about HANG_MS */
 #define QUIET_MS 60
 #define LATE_MS  80
 
@@ -31,60 +33,89 @@ static bool take(struct dgraft_transport *end, int wait_ms, struct dgraft_datagr
     return true;
 }
 
+static bool holds(const struct dgraft_datagram *datagram, const char *text)
+{
+    return datagram->size == strlen(text) && memcmp(datagram->bytes, text, datagram->size) == 0;
+}
+
 /* Returns whether this comes next, and the token that it came with. */
-static bool hears(struct dgraft_transport *end, const char *text, uint64_t *token)
+static bool hears_within(struct dgraft_transport *end, int wait_ms, const char *text, uint64_t *token)
 {
     struct dgraft_datagram datagram;
-    if (!take(end, QUIET_MS, &datagram)) {
+    if (!take(end, wait_ms, &datagram)) {
         return false;
     }
-    const bool same = datagram.size == strlen(text) && memcmp(datagram.bytes, text, datagram.size) == 0;
+    const bool same = holds(&datagram, text);
     *token = datagram.token;
     dgraft_buffer_release(datagram.buffer);
     return same;
+}
+
+static bool hears(struct dgraft_transport *end, const char *text, uint64_t *token)
+{
+    return hears_within(end, HANG_MS, text, token);
+}
+
+/* Skips other messages. Returns whether this one comes, and its token. */
+static bool hears_among_others(struct dgraft_transport *end, int wait_ms, const char *text, uint64_t *token)
+{
+    struct dgraft_datagram datagram;
+    bool heard = false;
+    while (!heard && take(end, wait_ms, &datagram)) {
+        heard = holds(&datagram, text);
+        *token = datagram.token;
+        dgraft_buffer_release(datagram.buffer);
+    }
+    return heard;
+}
+
+static void discard_next(struct dgraft_transport *end)
+{
+    struct dgraft_datagram datagram;
+    cr_assert(take(end, HANG_MS, &datagram));
+    dgraft_buffer_release(datagram.buffer);
 }
 
 static void say(struct dgraft_transport *end, dgraft_node_set to, enum dgraft_send_class class_, uint64_t token,
                 const char *text)
 {
     const struct iovec piece = {(void *)(uintptr_t)text, strlen(text)};
-    const struct dgraft_outgoing outgoing = {
-        .to = to, .class_ = class_, .token = token, .pieces = &piece, .piece_count = 1};
+    const struct dgraft_outgoing outgoing = {.to = to,
+                                             .class_ = class_,
+                                             .token = token,
+                                             .pieces = &piece,
+                                             .piece_count = 1,
+                                             .answers_within_ns = HANG_MS * UINT64_C(1000000)};
     cr_assert_eq(end->ops->send(end, &outgoing), DGRAFT_OK);
 }
 
-static void drain(void)
+/* Sends numbered messages until a set of ends has heard the newest: questions as surveys, others over the bus.
+ * Connections keep the order, so no earlier message is in flight on that route afterwards. Returns the last token. */
+static uint64_t greet(struct dgraft_transport *from, dgraft_node_set to, enum dgraft_send_class class_)
 {
-    struct dgraft_datagram datagram;
-    for (int i = 0; i < ENDS; i++) {
-        while (take(ends[i], QUIET_MS, &datagram)) {
-            dgraft_buffer_release(datagram.buffer);
-        }
-    }
-}
-
-/* Asks until all others have heard, by the surveys and by the bus. */
-static void await_connections(int from)
-{
-    unsigned heard = 0;
-    for (int tries = 0; tries < TRIES && heard != 0x3f - (9u << from); tries++) {
-        struct dgraft_datagram datagram;
-        say(ends[from], UINT64_MAX, DGRAFT_SEND_QUESTION, 0, "?");
-        say(ends[from], UINT64_MAX, DGRAFT_SEND_ONE_WAY, 0, "!");
-        for (int i = 0; i < ENDS; i++) {
-            while (i != from && take(ends[i], 0, &datagram)) {
-                heard |= datagram.token != 0 ? 1u << i : datagram.bytes[0] == '!' ? 8u << i : 0;
-                dgraft_buffer_release(datagram.buffer);
+    static unsigned greetings;
+    dgraft_node_set heard = 0;
+    uint64_t token = 0;
+    for (int tries = 0; tries < TRIES && heard != to; tries++) {
+        char text[24];
+        (void)snprintf(text, sizeof text, "hello %u", ++greetings);
+        say(from, to, class_, 0, text);
+        heard = 0;
+        for (dgraft_node_id id = 1; id <= ENDS; id++) {
+            if (dgraft_node_set_has(to, id) && hears_among_others(ends[id - 1], TRY_MS + tries, text, &token) &&
+                (token != 0) == (class_ == DGRAFT_SEND_QUESTION)) {
+                heard |= dgraft_node_set_of(id);
             }
         }
-        (void)usleep(TRY_MS * 1000);
     }
-    cr_assert_eq(heard, 0x3f - (9u << from), "node %d is heard by %x", from + 1, heard);
+    cr_assert_eq(heard, to, "only the set %x hears a greeting", (unsigned)heard);
+    return token;
 }
 
 static void open_ends(void)
 {
     char text[ENDS][80];
+    clock_hold(NNG_CLOCK); /* an answer is late only if the test says so */
     for (int i = 0; i < ENDS; i++) {
         const struct dgraft_bus_options options = {.listen = "127.0.0.1:0", .self = (dgraft_node_id)(i + 1)};
         char why[200] = "";
@@ -98,10 +129,10 @@ static void open_ends(void)
         }
     }
     for (int i = 0; i < ENDS; i++) {
-        await_connections(i);
+        const dgraft_node_set others = 7 & ~dgraft_node_set_of((dgraft_node_id)(i + 1));
+        (void)greet(ends[i], others, DGRAFT_SEND_QUESTION); /* the first ones go over the bus */
+        (void)greet(ends[i], others, DGRAFT_SEND_ONE_WAY);
     }
-    (void)usleep(200000); /* until those surveys have ended */
-    drain();
 }
 
 static void close_ends(void)
@@ -121,13 +152,13 @@ Test(survey, an_answer_goes_the_route_of_its_question_also_after_a_while)
     say(ends[0], 6, DGRAFT_SEND_QUESTION, 0, "vote?");
     cr_assert(hears(ends[1], "vote?", &token) && token != 0);
     cr_assert(hears(ends[2], "vote?", &other) && other != 0);
-    (void)usleep(10000); /* as long as a disk takes */
+    clock_advance_ms(NNG_CLOCK, 10); /* as long as a disk takes */
     say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "yes");
     say(ends[2], 1, DGRAFT_SEND_ANSWER, other, "yes");
     cr_assert(hears(ends[0], "yes", &none) && none == 0);
     cr_assert(hears(ends[0], "yes", &none) && none == 0);
-    cr_assert_not(hears(ends[1], "yes", &none), "nobody else hears it");
-    cr_assert_not(hears(ends[2], "yes", &none));
+    cr_assert_not(hears_within(ends[1], QUIET_MS, "yes", &none), "nobody else hears it");
+    cr_assert_not(hears_within(ends[2], QUIET_MS, "yes", &none));
 }
 
 Test(survey, an_answer_that_is_late_or_given_before_or_has_lost_its_token_goes_over_the_bus)
@@ -135,9 +166,8 @@ Test(survey, an_answer_that_is_late_or_given_before_or_has_lost_its_token_goes_o
     uint64_t token = 0;
     uint64_t none = 0;
     say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "vote?");
-    cr_assert(hears(ends[1], "vote?", &token));
-    (void)usleep(LATE_MS * 1000);
-    drain();
+    cr_assert(hears(ends[1], "vote?", &token) && hears(ends[2], "vote?", &none));
+    clock_advance_ms(NNG_CLOCK, LATE_MS);
     say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "late");
     cr_assert(hears(ends[0], "late", &none) && hears(ends[2], "late", &none));
     say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "vote?");
@@ -145,7 +175,8 @@ Test(survey, an_answer_that_is_late_or_given_before_or_has_lost_its_token_goes_o
     say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "first");
     say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "second");
     cr_assert(hears(ends[2], "second", &none));
-    drain();
+    discard_next(ends[0]); /* both answers, in any order */
+    discard_next(ends[0]);
     say(ends[1], 1, DGRAFT_SEND_ANSWER, token + 1000, "never asked");
     cr_assert(hears(ends[0], "never asked", &none) && hears(ends[2], "never asked", &none));
 }
@@ -160,7 +191,7 @@ Test(survey, a_question_ends_the_one_before)
     say(ends[1], 1, DGRAFT_SEND_ANSWER, tokens[0], "to the first");
     say(ends[1], 1, DGRAFT_SEND_ANSWER, tokens[1], "to the second");
     cr_assert(hears(ends[0], "to the second", &none));
-    cr_assert_not(hears(ends[0], "to the first", &none));
+    cr_assert_not(hears_within(ends[0], QUIET_MS, "to the first", &none));
 }
 
 /* What a non-peer asks or answers is a datagram like any other: it is for who decodes it to refuse. */
@@ -180,10 +211,9 @@ Test(survey, non_peers_may_ask_and_answer_and_disturb_nobody)
         cr_assert_eq(nng_msg_alloc(&message, (size_t)i), 0);
         memset(nng_msg_body(message), 0xff, (size_t)i);
         cr_assert_eq(nng_sendmsg(non_peer, message, 0), 0);
-        if (take(ends[0], QUIET_MS, &datagram)) {
-            cr_assert_neq(datagram.token, 0);
-            dgraft_buffer_release(datagram.buffer);
-        }
+        cr_assert(take(ends[0], HANG_MS, &datagram));
+        cr_assert_neq(datagram.token, 0);
+        dgraft_buffer_release(datagram.buffer);
     }
     say(ends[1], 1, DGRAFT_SEND_QUESTION, 0, "vote?");
     cr_assert(hears(ends[0], "vote?", &token) && token != 0);
@@ -216,10 +246,10 @@ Test(survey, who_asks_much_and_leaves_before_all_is_heard_disturbs_nobody)
             say(ends[0], 2, DGRAFT_SEND_ANSWER, tokens[j], "yes");
             (void)usleep(TRY_MS * 1000);
         }
-        drain();
+        (void)hears_among_others(ends[0], QUIET_MS, "nothing", &tokens[0]); /* the other questions */
     }
     say(ends[1], 1, DGRAFT_SEND_QUESTION, 0, "vote?");
-    cr_assert(hears(ends[0], "vote?", &tokens[0]) && tokens[0] != 0);
+    cr_assert(hears_among_others(ends[0], HANG_MS, "vote?", &tokens[0]) && tokens[0] != 0);
     say(ends[0], 2, DGRAFT_SEND_ANSWER, tokens[0], "yes");
     cr_assert(hears(ends[1], "yes", &tokens[1]));
 }
@@ -230,17 +260,12 @@ Test(survey, who_listens_nowhere_asks_and_is_answered)
     struct dgraft_transport *client = NULL;
     char text[80];
     char why[200] = "";
-    uint64_t token = 0;
     uint64_t none = 0;
     ends[0]->ops->local_address(ends[0], text, sizeof text);
     cr_assert_eq(dgraft_survey_open(&options, &client, why, sizeof why), DGRAFT_OK, "%s", why);
     cr_assert_eq(client->ops->peer_add(client, 1, text), DGRAFT_OK);
     cr_assert_eq(client->ops->peer_add(client, 1, text), DGRAFT_OK, "the same again changes nothing");
-    for (int tries = 0; tries < TRIES && token == 0; tries++) {
-        say(client, 1, DGRAFT_SEND_QUESTION, 0, "well?");
-        (void)hears(ends[0], "well?", &token);
-    }
-    cr_assert_neq(token, 0u);
+    const uint64_t token = greet(client, 1, DGRAFT_SEND_QUESTION);
     say(ends[0], 1, DGRAFT_SEND_ANSWER, token, "yes");
     cr_assert(hears(client, "yes", &none));
     client->ops->close(client);

@@ -7,6 +7,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+TestSuite(udp, .init = hold_rounds);
+
 Test(udp, carries_a_datagram_and_the_answer_to_its_source)
 {
     struct dgraft_transport *server = open_any();
@@ -64,7 +66,7 @@ Test(udp, sends_to_a_set_and_no_failing_receiver_keeps_the_others_from_getting_i
 /* Waits until a peer is marked, or is not any more. */
 static bool comes_to_be(struct dgraft_transport *transport, dgraft_node_set unreachable)
 {
-    for (int tries = 0; tries < 200; tries++) {
+    for (int tries = 0; tries < TRIES; tries++) {
         struct dgraft_datagram datagram;
         struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
         if (transport->ops->receive(transport, &datagram, 1) == 1) {
@@ -73,7 +75,7 @@ static bool comes_to_be(struct dgraft_transport *transport, dgraft_node_set unre
         if (stats_of(transport).unreachable == unreachable) {
             return poll(&ready, 1, 0) == 0; /* an error that stayed would keep the loop awake */
         }
-        (void)poll(&ready, 1, 10);
+        (void)poll(&ready, 1, 1);
     }
     return false;
 }
@@ -223,7 +225,7 @@ static void count_of(struct dgraft_transport *transport, unsigned expected, size
             dgraft_buffer_release(batch[i].buffer);
         }
         struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
-        cr_assert(taken == 50 || count == expected || poll(&ready, 1, WAIT_MS) == 1, "%u of %u", count, expected);
+        cr_assert(taken == 50 || count == expected || poll(&ready, 1, HANG_MS) == 1, "%u of %u", count, expected);
     }
 }
 
@@ -709,8 +711,8 @@ Test(udp, reaches_peers_by_name)
     cr_assert_eq(dgraft_udp_open(&options, &transport, why, sizeof why), DGRAFT_OK, "%s", why);
     cr_assert_eq(dgraft_udp_resolve("127.0.0.1:7002", &expected, why, sizeof why), DGRAFT_OK, "%s", why);
     cr_assert_eq(transport->ops->peer_add(transport, 2, "localhost:7002"), DGRAFT_OK);
-    for (int tries = 0; tries < 500 && !transport->ops->peer_address(transport, 2, &address); tries++) {
-        (void)usleep(10000);
+    for (int tries = 0; tries < TRIES && !transport->ops->peer_address(transport, 2, &address); tries++) {
+        (void)usleep(1000);
         transport->ops->flush(transport);
     }
     cr_assert(transport->ops->peer_address(transport, 2, &address));

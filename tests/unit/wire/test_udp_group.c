@@ -6,17 +6,16 @@
 
 #include <arpa/inet.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #define ENDS     4
 #define LARGE    2000u
-#define TRIES    600
-#define TRY_MS   10
 #define OTHERS   (dgraft_node_set_of(2) | dgraft_node_set_of(3))
 #define EVERYONE (OTHERS | dgraft_node_set_of(4))
 
 static const char *listen_at = "127.0.0.1:0";
+
+TestSuite(udp_group, .init = hold_rounds);
 
 /* A group of the test's own: others run at the same time. */
 static const char *group(void)
@@ -80,14 +79,13 @@ static unsigned hear(struct dgraft_transport *end)
 static void send_until(struct dgraft_transport *ends[ENDS], dgraft_node_set to, uint64_t datagrams,
                        unsigned heard[ENDS])
 {
-    const struct timespec moment = {.tv_nsec = TRY_MS * 1000 * 1000};
     uint8_t *bytes = pattern(LARGE);
     uint64_t took = 0;
     for (int tries = 0; tries < TRIES && took != datagrams; tries++) {
         const uint64_t before = stats_of(ends[0]).sent_datagrams;
         cr_assert_eq(send_bytes(ends[0], to, bytes, LARGE, 0), DGRAFT_OK);
         took = stats_of(ends[0]).sent_datagrams - before;
-        (void)nanosleep(&moment, NULL);
+        rest();
         for (int i = 0; i < ENDS; i++) {
             heard[i] = hear(ends[i]);
         }
@@ -162,7 +160,7 @@ static uint64_t next_drawn(int descriptor)
 {
     static uint8_t bytes[65536];
     struct pollfd ready = {.fd = descriptor, .events = POLLIN};
-    cr_assert_eq(poll(&ready, 1, WAIT_MS), 1);
+    cr_assert_eq(poll(&ready, 1, HANG_MS), 1);
     cr_assert_geq(recv(descriptor, bytes, sizeof bytes, 0), 32);
     cr_assert_eq(memcmp(bytes, "dgpp", 4), 0);
     return dgraft_get_u64(bytes + 8);
@@ -207,7 +205,7 @@ static void pass_on(int from, const char *magic, int by, const char *to)
     struct pollfd ready = {.fd = from, .events = POLLIN};
     ssize_t size = 0;
     do {
-        cr_assert_eq(poll(&ready, 1, WAIT_MS), 1);
+        cr_assert_eq(poll(&ready, 1, HANG_MS), 1);
         size = recv(from, bytes, sizeof bytes, 0);
         cr_assert_geq(size, 32);
     } while (memcmp(bytes, magic, 4) != 0);
@@ -234,7 +232,6 @@ Test(udp_group, an_answer_counts_for_who_made_it)
     static const struct dgraft_key key = {.kind = DGRAFT_KEY_CLUSTER, .bytes = "one for all"};
     const struct dgraft_seal_options seal = {.side = DGRAFT_SIDE_PEER, .key = &key, .cluster = 1};
     struct dgraft_transport *ends[2];
-    struct dgraft_datagram datagram;
     char text[40];
     char why[200] = "";
     const int third = open_bare(text, sizeof text);
@@ -242,7 +239,6 @@ Test(udp_group, an_answer_counts_for_who_made_it)
     const struct in_addr loopback = {.s_addr = htonl(INADDR_LOOPBACK)};
     char asks[80];
     char answers[80];
-    int passed = 0;
     for (int i = 0; i < 2; i++) {
         const struct dgraft_udp_options udp = {
             .listen = listen_at, .multicast = group(), .datagram_bytes_max = 3000, .self = (dgraft_node_id)(i + 1)};
@@ -258,22 +254,16 @@ Test(udp_group, an_answer_counts_for_who_made_it)
     cr_assert_eq(setsockopt(third, IPPROTO_IP, IP_MULTICAST_IF, &loopback, sizeof loopback), 0);
     ends[0]->ops->flush(ends[0]);
     pass_on(listener, "dgpp", third, answers);
-    (void)poll(NULL, 0, 100);
-    cr_assert_eq(ends[1]->ops->receive(ends[1], &datagram, 1), 0);
-    (void)poll(NULL, 0, 600);
+    receive_something(ends[1]);
     cr_assert_not(has_answer(third), "it came to node 2 alone: that says nothing of the group");
+    clock_advance_ms(UDP_CLOCK, ROUND_MS);
     ends[0]->ops->flush(ends[0]);
     pass_on(listener, "dgpp", third, group());
-    while (stats_of(ends[0]).hears_group == 0) {
-        cr_assert_eq(ends[1]->ops->receive(ends[1], &datagram, 1), 0);
-        if (has_answer(third)) {
-            pass_on(third, "dgpa", third, asks);
-            passed++;
-        }
-        cr_assert_eq(ends[0]->ops->receive(ends[0], &datagram, 1), 0);
-        ends[0]->ops->flush(ends[0]); /* the next question draws the conclusion */
-    }
-    cr_assert_gt(passed, 0);
+    receive_something(ends[1]);
+    pass_on(third, "dgpa", third, asks);
+    receive_something(ends[0]);
+    clock_advance_ms(UDP_CLOCK, ROUND_MS);
+    ends[0]->ops->flush(ends[0]); /* the next question draws the conclusion */
     cr_assert_eq(stats_of(ends[0]).hears_group, dgraft_node_set_of(2));
     for (int i = 0; i < 2; i++) {
         ends[i]->ops->close(ends[i]);

@@ -2,11 +2,9 @@
 #include "names_by_hand.h"
 #include "udp_ends.h"
 
-#include <time.h>
 #include <unistd.h>
 
-#define TRIES  500
-#define TRY_MS 10
+TestSuite(udp_move, .init = hold_rounds);
 
 static void follows_its_host(const char *group)
 {
@@ -14,7 +12,6 @@ static void follows_its_host(const char *group)
     char home[80];
     char moved[80];
     char why[200] = "";
-    const struct timespec moment = {.tv_nsec = TRY_MS * 1000 * 1000};
     const struct dgraft_udp_options options = {.listen = home, .self = 1, .multicast = group};
     struct dgraft_datagram datagram;
     struct dgraft_transport *end = open_any(); /* for a port that is free */
@@ -31,7 +28,7 @@ static void follows_its_host(const char *group)
     for (int tries = 0; tries < TRIES && strcmp(text, moved) != 0; tries++) {
         end->ops->flush(end);
         cr_assert_eq(end->ops->receive(end, &datagram, 1), 0);
-        (void)nanosleep(&moment, NULL);
+        rest();
         end->ops->local_address(end, text, sizeof text);
     }
     cr_assert_str_eq(text, moved);
@@ -68,7 +65,6 @@ Test(udp_move, a_lost_address_without_a_name_is_reported)
 {
     char reported[400] = "";
     char why[200] = "";
-    const struct timespec moment = {.tv_nsec = TRY_MS * 1000 * 1000};
     struct dgraft_transport *end = NULL;
     const struct dgraft_udp_options options = {
         .listen = "127.0.0.3:0", .self = 1, .report = keep_report, .report_context = reported};
@@ -76,7 +72,7 @@ Test(udp_move, a_lost_address_without_a_name_is_reported)
     host_loses("127.0.0.3");
     for (int tries = 0; tries < TRIES && reported[0] == 0; tries++) {
         end->ops->flush(end);
-        (void)nanosleep(&moment, NULL);
+        rest();
     }
     cr_assert_not_null(strstr(reported, "127.0.0.3:"), "%s", reported);
     end->ops->close(end);

@@ -2,10 +2,7 @@
 #include "names_by_hand.h"
 #include "udp_ends.h"
 
-#include <time.h>
-
-#define TRIES  500
-#define TRY_MS 10
+TestSuite(udp_names, .init = hold_rounds);
 
 /* An end at an address, as a node. */
 static struct dgraft_transport *open_node(const char *listen, dgraft_node_id self, size_t datagram_bytes)
@@ -43,26 +40,20 @@ static void turn(struct dgraft_transport *end)
     cr_assert_eq(end->ops->receive(end, &datagram, 1), 0);
 }
 
+static void turn_both(struct dgraft_transport *end, struct dgraft_transport *other)
+{
+    turn(end);
+    turn(other);
+    rest();
+}
+
 /* Has the ends take turns until the first one uses this address for peer 2. */
 static void turn_until(struct dgraft_transport *end, struct dgraft_transport *other, const char *host)
 {
-    const struct timespec moment = {.tv_nsec = TRY_MS * 1000 * 1000};
     for (int tries = 0; tries < TRIES && !uses(end, 2, host); tries++) {
-        turn(end);
-        turn(other);
-        (void)nanosleep(&moment, NULL);
+        turn_both(end, other);
     }
     cr_assert(uses(end, 2, host), "never %s", host);
-}
-
-static void turn_for(struct dgraft_transport *end, struct dgraft_transport *other, int ms)
-{
-    const struct timespec moment = {.tv_nsec = TRY_MS * 1000 * 1000};
-    for (int i = 0; i < ms / TRY_MS; i++) {
-        turn(end);
-        turn(other);
-        (void)nanosleep(&moment, NULL);
-    }
 }
 
 static void keeps_what_works(size_t datagram_bytes)
@@ -75,14 +66,15 @@ static void keeps_what_works(size_t datagram_bytes)
     named(other, "pair", text);
     cr_assert_eq(end->ops->peer_add(end, 2, text), DGRAFT_OK);
     turn_until(end, other, "127.0.0.3");
-    turn_for(end, other, 700); /* it answers there */
-    const unsigned lookups = name_lookups("pair");
-    cr_assert_eq(end->ops->peer_add(end, 2, text), DGRAFT_OK); /* looks it up again */
-    while (name_lookups("pair") == lookups) {
-        turn_for(end, other, TRY_MS);
+    for (int i = 0; i < 10; i++) { /* it answers there */
+        turn_both(end, other);
     }
-    turn_for(end, other, 100);
-    cr_assert(uses(end, 2, "127.0.0.3"), "a working address is given up");
+    const unsigned lookups = name_lookups("pair");
+    while (name_lookups("pair") < lookups + 2) {                   /* the first has ended when the second begins */
+        cr_assert_eq(end->ops->peer_add(end, 2, text), DGRAFT_OK); /* looks it up again */
+        turn_both(end, other);
+        cr_assert(uses(end, 2, "127.0.0.3"), "a working address is given up");
+    }
     end->ops->close(end);
     other->ops->close(other);
 }
@@ -141,8 +133,7 @@ Test(udp_names, a_peer_of_the_other_family_is_reported)
     name_set("six", "::1");
     cr_assert_eq(end->ops->peer_add(end, 2, "six:7001"), DGRAFT_OK);
     for (int tries = 0; tries < TRIES && reported[0] == 0; tries++) {
-        const struct timespec moment = {.tv_nsec = TRY_MS * 1000 * 1000};
-        (void)nanosleep(&moment, NULL);
+        rest();
         turn(end);
     }
     cr_assert_not_null(strstr(reported, "node 2 has only IPv6"), "%s", reported);
@@ -159,12 +150,12 @@ Test(udp_names, an_unknown_name_is_reported_even_while_another_address_stands_in
     cr_assert_eq(end->ops->peer_divert(end, 2, "127.0.0.3:7001"), DGRAFT_OK);
     for (int tries = 0; stats_of(end).unresolved != dgraft_node_set_of(2); tries++) {
         cr_assert_lt(tries, TRIES);
-        turn_for(end, end, TRY_MS);
+        turn_both(end, end);
     }
     name_set("late", "127.0.0.2");
     for (int tries = 0; stats_of(end).unresolved != 0; tries++) {
         cr_assert_lt(tries, TRIES);
-        turn_for(end, end, TRY_MS);
+        turn_both(end, end);
     }
     turn(end);
     cr_assert(uses(end, 2, "127.0.0.3"));
@@ -180,7 +171,7 @@ Test(udp_names, probes_are_heard_from_any_address_and_with_a_configured_size)
     cr_assert_eq(end->ops->peer_add(end, 2, "127.0.0.2:7001"), DGRAFT_OK);
     for (int tries = 0; stats_of(end).probes_heard[1] == 0; tries++) {
         cr_assert_lt(tries, TRIES);
-        turn_for(end, other, TRY_MS);
+        turn_both(end, other);
     }
     cr_assert(stats_of(end).probes && stats_of(other).probes_heard[0] == 0);
     end->ops->close(end);

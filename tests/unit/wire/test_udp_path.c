@@ -8,31 +8,25 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #define ALWAYS      1232u
 #define LARGEST     65000u
-#define TRIES       600
-#define TRY_MS      10
+#define TRIP_MS     20u
 #define PROBE_BYTES 32
 
-static void rest(void)
-{
-    const struct timespec moment = {.tv_nsec = TRY_MS * 1000 * 1000};
-    (void)nanosleep(&moment, NULL);
-}
+TestSuite(udp_path, .init = hold_rounds);
 
 /* Has both ends take turns until one has found out about the other. */
 static void take_turns_until(struct dgraft_transport *end, struct dgraft_transport *other, size_t peer_bytes)
 {
-    struct dgraft_datagram datagram;
-    for (int tries = 0; tries < TRIES && end->peer_bytes_max != peer_bytes; tries++) {
+    for (int rounds = 0; rounds < 10 && end->peer_bytes_max != peer_bytes; rounds++) {
+        clock_advance_ms(UDP_CLOCK, ROUND_MS);
         end->ops->flush(end);
         other->ops->flush(other);
-        rest();
-        cr_assert_eq(other->ops->receive(other, &datagram, 1), 0, "probes are the transport's own");
-        cr_assert_eq(end->ops->receive(end, &datagram, 1), 0, "answers are the transport's own");
+        clock_advance_ms(UDP_CLOCK, TRIP_MS);
+        receive_something(other);
+        receive_something(end);
     }
     cr_assert_eq(end->peer_bytes_max, peer_bytes);
 }
@@ -49,7 +43,7 @@ static void follows_the_path(const char *listen, size_t before)
     take_turns_until(one, two, LARGEST);
     cr_assert_eq(one->datagram_bytes_max, ALWAYS, "to others than peers");
     const dgraft_time_ns trip_ns = stats_of(one).majority_trip_ns;
-    cr_assert(trip_ns > 0 && trip_ns < UINT64_C(1000000000), "%lu ns to answer", (unsigned long)trip_ns);
+    cr_assert_eq(trip_ns / 1000000, TRIP_MS, "%lu ns to answer", (unsigned long)trip_ns);
     cr_assert_eq(send_bytes(one, 2, bytes, LARGEST, 0), DGRAFT_OK);
     expect_pattern(two, LARGEST, LARGEST);
     one->ops->peer_remove(one, 2);
@@ -168,17 +162,17 @@ static int bare_answers(struct bare *bare, size_t largest)
 /* Lets so many rounds of probes pass; answers come up to a size. */
 static void pass_rounds(struct dgraft_transport *transport, struct bare *bare, int rounds, size_t largest)
 {
-    int passed = 0;
-    for (int tries = 0; tries < TRIES && passed < rounds; tries++) {
+    struct pollfd ready = {.fd = bare->socket, .events = POLLIN};
+    for (int i = 0; i < rounds; i++) {
+        clock_advance_ms(UDP_CLOCK, ROUND_MS);
         transport->ops->flush(transport);
-        passed += bare_answers(bare, largest);
+        cr_assert_eq(poll(&ready, 1, HANG_MS), 1);
+        cr_assert_eq(bare_answers(bare, largest), 1);
         expect_nothing(transport);
-        rest();
     }
-    cr_assert_eq(passed, rounds);
 }
 
-Test(udp_path, what_loses_large_datagrams_silently_is_noticed_and_silence_says_nothing, .timeout = 30)
+Test(udp_path, what_loses_large_datagrams_silently_is_noticed_and_silence_says_nothing)
 {
     struct dgraft_transport *transport = open_any();
     struct bare bare = bare_open();
@@ -215,8 +209,7 @@ Test(udp_path, non_peers_get_no_answer_and_forged_answers_count_for_nothing)
     memcpy(bytes, "dgpa", 4); /* to nothing: all that it names is 0 */
     dgraft_put_u32(bytes + 16, 2);
     send_to(&non_peer, transport, bytes);
-    rest();
-    expect_nothing(transport);
+    receive_something(transport);
     cr_assert_eq(transport->peer_bytes_max, ALWAYS);
     transport->ops->flush(transport); /* its probes have a token by now */
     memcpy(bytes, "dgpp", 4);
@@ -226,8 +219,7 @@ Test(udp_path, non_peers_get_no_answer_and_forged_answers_count_for_nothing)
     dgraft_put_u32(bytes + 4, LARGEST);
     dgraft_put_u32(bytes + 16, 2);
     send_to(&peer, transport, bytes);
-    rest();
-    expect_nothing(transport);
+    receive_something(transport);
     cr_assert_eq(recv(non_peer.socket, bytes, sizeof bytes, 0), -1);
     cr_assert_eq(transport->peer_bytes_max, ALWAYS);
     close(peer.socket);
@@ -250,9 +242,8 @@ Test(udp_path, a_peer_is_answered_at_the_translated_source_of_its_frames)
     cr_assert_eq(dgraft_udp_resolve(translated.text, &source, NULL, 0), DGRAFT_OK);
     transport->ops->peer_heard(transport, 2, &source);
     send_to(&translated, transport, bytes);
-    rest();
-    expect_nothing(transport);
-    cr_assert_eq(poll(&ready, 1, WAIT_MS), 1);
+    receive_something(transport);
+    cr_assert_eq(poll(&ready, 1, HANG_MS), 1);
     close(peer.socket);
     close(translated.socket);
     transport->ops->close(transport);
@@ -277,7 +268,7 @@ Test(udp_path, who_has_no_key_is_not_answered_and_answers_for_nobody)
     open_sealed(ends);
     cr_assert_eq(ends[0]->ops->peer_add(ends[0], 2, peer.text), DGRAFT_OK);
     ends[0]->ops->flush(ends[0]);
-    cr_assert_eq(poll(&ready, 1, WAIT_MS), 1);
+    cr_assert_eq(poll(&ready, 1, HANG_MS), 1);
     cr_assert_eq(recv(peer.socket, asked, sizeof asked, 0), PROBE_BYTES);
 
     memcpy(forged, asked, sizeof forged);
@@ -293,12 +284,12 @@ Test(udp_path, who_has_no_key_is_not_answered_and_answers_for_nobody)
 
     /* Sent back its own question, it answers that, and hears its answer as if from the peer. */
     send_to(&peer, ends[0], asked);
-    rest();
-    expect_nothing(ends[0]);
-    cr_assert_eq(poll(&ready, 1, WAIT_MS), 1);
+    receive_something(ends[0]);
+    cr_assert_eq(poll(&ready, 1, HANG_MS), 1);
     cr_assert_eq(recv(peer.socket, forged, sizeof forged, 0), PROBE_BYTES);
     cr_assert_eq(memcmp(forged, "dgpa", 4), 0);
     send_to(&peer, ends[0], forged);
+    receive_something(ends[0]);
     pass_rounds(ends[0], &peer, 1, 0);
     cr_assert_eq(peer.large_count, 0, "the peer has answered nothing");
     ends[0]->ops->close(ends[0]);

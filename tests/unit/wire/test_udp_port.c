@@ -6,12 +6,7 @@
 
 #include <unistd.h>
 
-static void receive_something(struct dgraft_transport *transport)
-{
-    struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
-    cr_assert_eq(poll(&ready, 1, WAIT_MS), 1, "nothing arrived");
-    expect_nothing(transport);
-}
+TestSuite(udp_port, .init = hold_rounds);
 
 static enum dgraft_port_report next_report(struct dgraft_transport *transport)
 {
@@ -62,7 +57,7 @@ Test(udp_port, is_only_suspect_if_the_report_does_not_quote_the_current_probe)
     struct pollfd bare = {.fd = open_bare(text, sizeof text), .events = POLLIN};
     cr_assert_eq(one->ops->peer_add(one, 2, text), DGRAFT_OK);
     one->ops->port_probe(one, 2);
-    cr_assert_eq(poll(&bare, 1, WAIT_MS), 1);
+    cr_assert_eq(poll(&bare, 1, HANG_MS), 1);
     cr_assert_eq(recv(bare.fd, probe, sizeof probe, 0), (ssize_t)sizeof probe);
     close(bare.fd);
 

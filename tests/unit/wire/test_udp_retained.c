@@ -4,6 +4,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+TestSuite(udp_retained, .init = hold_rounds);
+
 /* Queues a datagram of a head and a record, which lie apart. */
 static void queue_pair(struct dgraft_transport *transport, dgraft_node_set to, enum dgraft_piece_life life,
                        struct iovec head, struct iovec record)
@@ -160,7 +162,7 @@ Test(udp_retained, a_large_batch_goes_to_one_peer_completely_before_the_next)
     queue_letter(client, bytes[2], 'c', 1);
     client->ops->flush(client);
     for (size_t i = 0; i < 14; i++) {
-        cr_assert_eq(poll(&(struct pollfd){.fd = bare, .events = POLLIN}, 1, WAIT_MS), 1, "only %s arrived", order);
+        cr_assert_eq(poll(&(struct pollfd){.fd = bare, .events = POLLIN}, 1, HANG_MS), 1, "only %s arrived", order);
         cr_assert_eq(recv(bare, &order[i], 1, MSG_TRUNC), 20000);
     }
     cr_assert_str_eq(order, "aaabbbcaaabbbc");

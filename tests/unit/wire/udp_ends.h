@@ -2,6 +2,8 @@
 #ifndef DGRAFT_TEST_UDP_ENDS_H
 #define DGRAFT_TEST_UDP_ENDS_H
 
+#include "held_clock.h"
+
 #include <dgraft/transport.h>
 
 #include <arpa/inet.h>
@@ -12,7 +14,21 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define WAIT_MS 2000
+#define ROUND_MS 500     /* from one round of probes to the next */
+#define TRIES    HANG_MS /* with a rest after each */
+
+/* After its first round, a transport sends probes only when the test moves the clock. */
+static inline void hold_rounds(void)
+{
+    clock_hold(UDP_CLOCK);
+}
+
+/* Lets a fifth of a round pass, and other threads run. */
+static inline void rest(void)
+{
+    clock_advance_ms(UDP_CLOCK, ROUND_MS / 5);
+    (void)poll(NULL, 0, 1);
+}
 
 static inline struct dgraft_transport *open_at(const char *listen, size_t datagram_bytes, uint32_t receive_buffer_bytes)
 {
@@ -54,7 +70,7 @@ static inline struct dgraft_datagram take_one(struct dgraft_transport *transport
     struct dgraft_datagram datagram = {.size = 0};
     while (transport->ops->receive(transport, &datagram, 1) == 0) {
         struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
-        cr_assert_eq(poll(&ready, 1, WAIT_MS), 1, "nothing arrived");
+        cr_assert_eq(poll(&ready, 1, HANG_MS), 1, "nothing arrived");
     }
     return datagram;
 }
@@ -71,6 +87,14 @@ static inline void expect_nothing(struct dgraft_transport *transport)
 {
     struct dgraft_datagram datagram;
     cr_assert_eq(transport->ops->receive(transport, &datagram, 1), 0);
+}
+
+/* Waits for something that the transport keeps to itself: a probe, an answer to one, or an error. */
+static inline void receive_something(struct dgraft_transport *transport)
+{
+    struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
+    cr_assert_eq(poll(&ready, 1, HANG_MS), 1, "nothing arrived");
+    expect_nothing(transport);
 }
 
 static inline struct dgraft_transport_stats stats_of(const struct dgraft_transport *transport)
