@@ -7,6 +7,35 @@
 #include <string.h>
 
 struct fake fakes[SERVERS_MAX];
+dgraft_time_ns fake_now_ns = 1000000 * MS;
+dgraft_time_ns fake_tick_ns;
+
+static dgraft_time_ns read_fake_clock(void *context)
+{
+    (void)context;
+    fake_now_ns += fake_tick_ns;
+    return fake_now_ns;
+}
+
+struct kv_host *fake_host(void)
+{
+    static struct kv_host host;
+    if (host.clock == NULL) {
+        host = *dgraft_client_system_host();
+        host.clock = read_fake_clock;
+        host.session_clock = read_fake_clock;
+    }
+    return &host;
+}
+
+struct kv_client *open_client_of(const char *servers, dgraft_time_ns timeout_ns)
+{
+    const struct kv_client_options options = {servers, NULL, timeout_ns, KV_BRIEF, fake_host()};
+    struct kv_client *client = NULL;
+    char why[200] = "";
+    cr_assert_eq(dgraft_client_open_with(&options, &client, why, sizeof why), DGRAFT_OK, "%s", why);
+    return client;
+}
 
 void fake_open(struct fake *fake, const char *listen, enum manner manner)
 {
@@ -43,9 +72,8 @@ static void fake_send(struct fake *fake, const struct dgraft_address *to, const 
                               {.iov_base = (void *)(uintptr_t)answer->payload, .iov_len = answer->payload_bytes},
                               {.iov_base = (void *)(uintptr_t)zeros, .iov_len = padding}};
     if (head_bytes + answer->payload_bytes + padding > 1400) {
-        /* On a slow machine the client asks again while the first answer is on its way: there is no room for two. */
-        const enum dgraft_status status =
-            dgraft_fragments_send(fake->fragments, dgraft_client_clock(), to, 0, pieces, 3);
+        /* The client may ask again while the first answer is on its way: there is no room for two. */
+        const enum dgraft_status status = dgraft_fragments_send(fake->fragments, fake_now_ns, to, 0, pieces, 3);
         cr_assert(status == DGRAFT_OK || status == DGRAFT_STATUS_BUSY, "%d", (int)status);
         return;
     }
@@ -170,21 +198,19 @@ void fake_turn(struct fake *fake)
         struct dgraft_datagram message;
         if (!dgraft_fragments_claims(datagram.bytes, datagram.size)) {
             fake_frame(fake, &datagram);
-        } else if (dgraft_fragments_receive(fake->fragments, dgraft_client_clock(), &datagram, &message, NULL)) {
+        } else if (dgraft_fragments_receive(fake->fragments, fake_now_ns, &datagram, &message, NULL)) {
             fake_frame(fake, &message);
             dgraft_buffer_release(message.buffer);
         }
         dgraft_buffer_release(datagram.buffer);
     }
-    (void)dgraft_fragments_wake(fake->fragments, dgraft_client_clock());
+    (void)dgraft_fragments_wake(fake->fragments, fake_now_ns);
     fake->transport->ops->flush(fake->transport);
 }
 
 struct kv_client *open_new(unsigned count, unsigned known, dgraft_time_ns timeout_ns)
 {
-    struct kv_client *client = NULL;
     char list[300] = "";
-    char why[200] = "";
     for (unsigned i = 0; i < count; i++) {
         fake_open(&fakes[i], "127.0.0.1:0", ANSWERS);
         size_t used = strlen(list);
@@ -192,8 +218,7 @@ struct kv_client *open_new(unsigned count, unsigned known, dgraft_time_ns timeou
             snprintf(list + used, sizeof list - used, "%s%s", i == 0 ? "" : ",", fakes[i].address);
         }
     }
-    cr_assert_eq(dgraft_client_open(list, NULL, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
-    return client;
+    return open_client_of(list, timeout_ns);
 }
 
 void close_all(struct kv_client *client, unsigned count)
@@ -204,9 +229,15 @@ void close_all(struct kv_client *client, unsigned count)
     }
 }
 
+void turn_client(struct kv_client *client)
+{
+    fake_now_ns += MS;
+    dgraft_client_turn(client, MS);
+}
+
 void turn_all(struct kv_client *client, unsigned count)
 {
-    dgraft_client_turn(client, MS);
+    turn_client(client);
     for (unsigned i = 0; i < count; i++) {
         fake_turn(&fakes[i]);
     }

@@ -1,10 +1,11 @@
 /* Servers without a cluster, over loopback: they answer, redirect, delay, refuse or fall silent, as a test of the client
- * tells them to. */
+ * tells them to. They and the client read a clock that only the test moves. */
 #ifndef FAKE_SERVERS_H
 #define FAKE_SERVERS_H
 
 #include <dgraft/fragment.h>
 #include <kv_client.h>
+#include <kv_host.h>
 
 #define SERVERS_MAX 4
 #define MS          UINT64_C(1000000)
@@ -46,6 +47,14 @@ struct fake {
 };
 
 extern struct fake fakes[SERVERS_MAX];
+extern dgraft_time_ns fake_now_ns;
+extern dgraft_time_ns fake_tick_ns; /* passes whenever the client reads the clock: for calls that wait; usually 0 */
+
+/* Returns the system's host with that clock. A test may change it before it opens a client. */
+struct kv_host *fake_host(void);
+
+/* Opens a client on that host. */
+struct kv_client *open_client_of(const char *servers, dgraft_time_ns timeout_ns);
 
 /* Returns the byte at a place of the answers to GET. */
 uint8_t pattern_at(size_t place);
@@ -62,6 +71,11 @@ struct kv_client *open_new(unsigned count, unsigned known, dgraft_time_ns timeou
 struct kv_client *open_all(unsigned count, unsigned known, dgraft_time_ns timeout_ns);
 
 void close_all(struct kv_client *client, unsigned count);
+
+/* Lets a millisecond pass, in which the client works. */
+void turn_client(struct kv_client *client);
+
+/* The same, and then the servers work. */
 void turn_all(struct kv_client *client, unsigned count);
 
 /* Begins a request and lets the servers work until it has ended. */

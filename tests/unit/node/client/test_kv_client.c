@@ -182,12 +182,12 @@ Test(kv_client, knows_which_server_sent_a_late_answer)
     struct kv_ask ask = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
     while (fakes[1].requests == 0) {
-        dgraft_client_turn(client, MS);
+        turn_client(client);
         fake_turn(&fakes[1]);
     }
     while (ask.fate == KV_UNDER_WAY) {
         fake_turn(&fakes[0]);
-        dgraft_client_turn(client, MS);
+        turn_client(client);
     }
     cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
     cr_assert_eq(ask.sent_to, 0);
@@ -226,12 +226,12 @@ Test(kv_client, waits_through_an_election_in_which_servers_point_at_each_other)
     fakes[1].points_to = fakes[0].address;
     fakes[1].until = 5;
     fakes[1].later = ANSWERS;
-    dgraft_time_ns begun = dgraft_client_clock();
+    dgraft_time_ns begun = fake_now_ns;
     struct kv_ask ask = put_ask();
     run(client, 2, &ask);
     cr_assert_eq(ask.fate, KV_DONE);
     cr_assert_leq(fakes[0].requests + fakes[1].requests, 10, "it backs off");
-    cr_assert_geq(dgraft_client_clock() - begun, 6 * MS, "it pauses");
+    cr_assert_geq(fake_now_ns - begun, 6 * MS, "it pauses");
     dgraft_client_ask_clear(&ask);
     close_all(client, 2);
 }
@@ -240,13 +240,13 @@ Test(kv_client, pauses_for_a_small_part_of_the_time_without_a_leader)
 {
     struct kv_client *client = open_all(2, 2, 10000 * MS);
     fakes[0].manner = fakes[1].manner = KNOWS_NOBODY;
-    const dgraft_time_ns begun = dgraft_client_clock();
+    const dgraft_time_ns begun = fake_now_ns;
     struct kv_ask ask = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
-    while (dgraft_client_clock() - begun < 300 * MS || ask.awaiting) {
+    while (fake_now_ns - begun < 300 * MS || ask.awaiting) {
         turn_all(client, 2);
     }
-    const dgraft_time_ns now = dgraft_client_clock();
+    const dgraft_time_ns now = fake_now_ns;
     cr_assert_leq(ask.retry_at_ns, now + 3 * MS + (now - begun) / 16);
     cr_assert_leq(fakes[0].requests + fakes[1].requests, 70);
     dgraft_client_drop(client, &ask);
@@ -260,10 +260,10 @@ Test(kv_client, does_not_wait_for_a_server_whose_port_is_closed)
     struct kv_ask ask = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
     const dgraft_time_ns usual_ns = ask.retry_at_ns;
-    dgraft_client_turn(client, 1000 * MS);
-    cr_assert(ask.retry_at_ns < usual_ns || dgraft_client_clock() + 3 * MS >= usual_ns);
+    dgraft_client_turn(client, 1000 * MS); /* ends with the report of the closed port */
+    cr_assert_lt(ask.retry_at_ns, usual_ns);
     while (ask.fate == KV_UNDER_WAY) {
-        dgraft_client_turn(client, MS);
+        turn_client(client);
         fake_turn(&fakes[1]);
     }
     cr_assert_eq(ask.fate, KV_DONE);
@@ -346,13 +346,13 @@ Test(kv_client, tells_unreachable_in_doubt_and_not_done_apart)
         fakes[0].manner = cases[i].first;
         fakes[0].until = 2;
         fakes[0].later = cases[i].later;
-        dgraft_time_ns begun = dgraft_client_clock();
+        dgraft_time_ns begun = fake_now_ns;
         struct kv_ask ask = put_ask();
         run(client, 1, &ask);
         cr_assert_eq(ask.fate, cases[i].fate, "case %zu: %d, %s", i, (int)ask.fate, ask.why);
         cr_assert_not_null(strstr(ask.why, fakes[0].address), "%s", ask.why);
         cr_assert(dgraft_client_ask_timed_out(&ask));
-        cr_assert_geq(dgraft_client_clock() - begun, 700 * MS);
+        cr_assert_geq(fake_now_ns - begun, 700 * MS);
         close_all(client, 1);
     }
 }
@@ -423,10 +423,8 @@ static void carry_a_megabyte(struct kv_client *client, unsigned count, struct fa
 /* Opens a follower, which names the leader, and the leader. Both are asked at another address than they answer from. */
 static struct kv_client *open_second_addresses(void)
 {
-    struct kv_client *client = NULL;
     static char leader[64];
     char follower[64];
-    char why[200] = "";
     for (int i = 0; i < 2; i++) {
         fake_open(&fakes[i], "0.0.0.0:0", ANSWERS);
     }
@@ -434,8 +432,7 @@ static struct kv_client *open_second_addresses(void)
     (void)snprintf(leader, sizeof leader, "127.0.0.2%s", strchr(fakes[1].address, ':'));
     fakes[0].manner = POINTS;
     fakes[0].points_to = leader;
-    cr_assert_eq(dgraft_client_open(follower, NULL, 20000 * MS, &client, why, sizeof why), DGRAFT_OK, "%s", why);
-    return client;
+    return open_client_of(follower, 20000 * MS);
 }
 
 Test(kv_client, takes_answers_from_a_second_address_of_the_server)
@@ -620,11 +617,10 @@ Test(kv_client, lingers_until_it_has_acknowledged_the_status_that_it_asked_for)
     while (fakes[0].requests == 0) {
         fake_turn(&fakes[0]);
     }
-    client->survey.answered_by_ns += 60000 * MS; /* a busy machine may have taken that time */
     dgraft_client_linger(client);
     dgraft_client_close(client);
-    for (const dgraft_time_ns end_ns = dgraft_client_clock() + 3000 * MS;
-         stats.messages_sent == 0 && dgraft_client_clock() < end_ns;) {
+    for (const dgraft_time_ns end_ns = fake_now_ns + 3000 * MS; stats.messages_sent == 0 && fake_now_ns < end_ns;
+         fake_now_ns += MS) {
         fake_turn(&fakes[0]);
         dgraft_fragments_stats(fakes[0].fragments, &stats);
     }
@@ -635,10 +631,11 @@ Test(kv_client, lingers_until_it_has_acknowledged_the_status_that_it_asked_for)
 Test(kv_client, lingers_only_for_a_moment_for_a_silent_server)
 {
     struct kv_client *client = open_new(1, 1, 60000 * MS);
-    const dgraft_time_ns begun_ns = dgraft_client_clock();
+    const dgraft_time_ns begun_ns = fake_now_ns;
     dgraft_client_survey_one(client, 0);
-    cr_assert_leq(client->survey.answered_by_ns, dgraft_client_clock() + 5 * MS);
+    cr_assert_leq(client->survey.answered_by_ns, fake_now_ns + 5 * MS);
+    fake_tick_ns = MS;
     dgraft_client_linger(client);
-    cr_assert_geq(dgraft_client_clock() - begun_ns, 5 * MS);
+    cr_assert_geq(fake_now_ns - begun_ns, 5 * MS);
     close_all(client, 1);
 }

@@ -26,7 +26,6 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
         (void)pause();
     }
     if (strcmp(host, "late") == 0) {
-        (void)usleep(200000);
         return real("127.0.0.1", port, &numeric, out);
     }
     if (strcmp(host, "two") == 0) {
@@ -36,12 +35,41 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     return real(host, port, &numeric, out);
 }
 
+static dgraft_time_ns late_until_ns;
+
+/* On the fake clock a lookup that is answered takes no time, however long its thread needs. */
+static void *begin_lookup(void *context, const char *text)
+{
+    struct name_result result;
+    void *lookup = dgraft_lookup_begin(context, text);
+    cr_assert_not_null(lookup);
+    while (strncmp(text, "silent", 6) != 0 && !dgraft_lookup_result(context, lookup, &result)) {
+        (void)usleep(1000);
+    }
+    late_until_ns = strncmp(text, "late:", 5) == 0 ? fake_now_ns + 200 * MS : 0;
+    return lookup;
+}
+
+/* Time passes while the client waits for a name. */
+static bool get_lookup_result(void *context, const void *lookup, struct name_result *out)
+{
+    const bool ended = fake_now_ns >= late_until_ns && dgraft_lookup_result(context, lookup, out);
+    fake_now_ns += ended ? 0 : MS;
+    return ended;
+}
+
+static void set_lookups(void)
+{
+    fake_host()->lookup_begin = begin_lookup;
+    fake_host()->lookup_result = get_lookup_result;
+}
+
+TestSuite(kv_client_names, .init = set_lookups);
+
 /* Opens `count` servers, and a client of a list in which %s stands for ":PORT" of the first one. */
 static struct kv_client *open_list(unsigned count, const char *format, dgraft_time_ns timeout_ns)
 {
-    struct kv_client *client = NULL;
     char list[300] = "";
-    char why[200] = "";
     for (unsigned i = 0; i < count; i++) {
         fake_open(&fakes[i], "127.0.0.1:0", ANSWERS);
         fakes[i].node = i + 1;
@@ -49,8 +77,7 @@ static struct kv_client *open_list(unsigned count, const char *format, dgraft_ti
     const char *port = strchr(fakes[0].address, ':');
     const char *place = strstr(format, "%s");
     (void)snprintf(list, sizeof list, "%.*s%s%s", (int)(place - format), format, port, place + 2);
-    cr_assert_eq(dgraft_client_open(list, NULL, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
-    return client;
+    return open_client_of(list, timeout_ns);
 }
 
 static void put(struct kv_client *client, unsigned count)
@@ -108,10 +135,10 @@ Test(kv_client_names, says_that_the_leader_has_an_unknown_name)
 
 Test(kv_client_names, silent_names_do_not_delay_a_server_with_an_address)
 {
-    const dgraft_time_ns begun = dgraft_client_clock();
+    const dgraft_time_ns begun = fake_now_ns;
     struct kv_client *client = open_list(1, "silent1:7001,silent2:7001,127.0.0.1%s", 5000 * MS);
     put(client, 1);
-    cr_assert_lt(dgraft_client_clock() - begun, 5000 * MS);
+    cr_assert_lt(fake_now_ns - begun, 5000 * MS);
     close_all(client, 1);
 }
 
@@ -121,22 +148,23 @@ Test(kv_client_names, waits_for_a_name_no_longer_than_for_an_answer)
     char why[200] = "";
     cr_assert_eq(dgraft_client_open("silent:7001", NULL, 100 * MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "silent:7001"), "%s", why);
-    const dgraft_time_ns begun = dgraft_client_clock();
-    cr_assert_eq(dgraft_client_open("missing:7001", NULL, 60000 * MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
+    const dgraft_time_ns begun = fake_now_ns;
+    const struct kv_client_options missing = {"missing:7001", NULL, 60000 * MS, KV_BRIEF, fake_host()};
+    cr_assert_eq(dgraft_client_open_with(&missing, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "missing:7001"), "%s", why);
-    cr_assert_lt(dgraft_client_clock() - begun, 30000 * MS, "a name that does not exist is reported at once");
+    cr_assert_lt(fake_now_ns - begun, 100 * MS, "a name that does not exist is reported at once");
 }
 
 Test(kv_client_names, the_time_spent_on_a_name_is_part_of_the_timeout)
 {
-    const dgraft_time_ns begun = dgraft_client_clock();
+    const dgraft_time_ns begun = fake_now_ns;
     struct kv_client *client = open_list(1, "late%s", 30000 * MS);
-    const dgraft_time_ns opened = dgraft_client_clock();
+    const dgraft_time_ns opened = fake_now_ns;
     fakes[0].manner = IS_SILENT;
     struct kv_ask ask = put_ask();
     cr_assert_geq(opened - begun, 200 * MS);
     cr_assert(dgraft_client_begin(client, &ask));
-    cr_assert_leq(ask.deadline_ns, dgraft_client_clock() + 29900 * MS);
+    cr_assert_leq(ask.deadline_ns, fake_now_ns + 29900 * MS);
     dgraft_client_drop(client, &ask);
     fakes[0].manner = ANSWERS;
     put(client, 1);
