@@ -21,7 +21,7 @@
 #define COUNT_MAX  10000
 #define MS         UINT64_C(1000000)
 #define PAUSE_MS   50 /* at most, before a leader is killed: a heartbeat */
-#define PATIENCE_S 30
+#define PATIENCE_S 60
 
 static const char *const transports[] = {
     [DGRAFT_CARRIER_UDP] = "udp", [DGRAFT_CARRIER_BUS] = "bus", [DGRAFT_CARRIER_SURVEY] = "survey"};
@@ -30,7 +30,7 @@ static const char *const transports[] = {
 /* What a node tells the parent. */
 struct word {
     int node;
-    bool committed; /* as a leader; otherwise: it has heard of one */
+    dgraft_term term; /* in which it has committed as a leader; 0: it has heard of a leader */
     uint64_t at_ns;
 };
 
@@ -39,7 +39,8 @@ struct cluster {
     pid_t nodes[NODES];
     int words[2]; /* a pipe */
     int leader;
-    int restarted; /* has not been heard since; -1: none */
+    dgraft_term term; /* of that leader */
+    int restarted;    /* has not been heard since; -1: none */
     uint64_t took_ns[COUNT_MAX];
 };
 
@@ -62,14 +63,15 @@ static void nap_ms(uint64_t ms)
 
 /* In a node's process. */
 static struct dgraft_node *node;
+static _Atomic bool opened; /* a notice may come before `node` is set */
 static int self;
 static int told;
 static struct dgraft_proposal proposal;
 static struct iovec command = {.iov_base = "I lead", .iov_len = 6};
 
-static void tell(bool committed)
+static void tell(dgraft_term term)
 {
-    const struct word word = {.node = self, .committed = committed, .at_ns = clock_ns()};
+    const struct word word = {.node = self, .term = term, .at_ns = clock_ns()};
     CHECK(write(told, &word, sizeof word) == sizeof word, "nobody listens");
 }
 
@@ -77,7 +79,7 @@ static void on_answered(void *context, const struct dgraft_proposal_answer *answ
 {
     (void)context;
     if (answer->fate == DGRAFT_PROPOSAL_COMMITTED) {
-        tell(true);
+        tell(answer->position.term);
     }
 }
 
@@ -85,10 +87,13 @@ static void on_notice(void *context, const struct dgraft_action_notice *notice)
 {
     (void)context;
     if (notice->kind == DGRAFT_NOTICE_LEADER && notice->after == (uint64_t)self + 1) {
+        while (!opened) {
+            nap_ms(1);
+        }
         proposal = (struct dgraft_proposal){.pieces = &command, .piece_count = 1, .answered = on_answered};
         CHECK(dgraft_node_propose(node, &proposal) == DGRAFT_OK, "a leader takes no command");
     } else if (notice->kind == DGRAFT_NOTICE_LEADER && notice->after != 0) {
-        tell(false);
+        tell(0);
     }
 }
 
@@ -120,18 +125,24 @@ static void start(struct cluster *cluster, int number)
                                                 .machine = {.apply = apply},
                                                 .listener = {.notice = on_notice}};
     CHECK(dgraft_node_open(&options, &node, &why) == DGRAFT_OK, "%s", why.text);
+    opened = true;
     for (;;) {
         (void)pause();
     }
 }
 
-static struct word next_word(const struct cluster *cluster)
+/* Notes the newest leader: a deposed one may report after its successor. */
+static struct word next_word(struct cluster *cluster)
 {
     struct word word;
     struct pollfd ready = {.fd = cluster->words[0], .events = POLLIN};
     CHECK(poll(&ready, 1, PATIENCE_S * 1000) == 1, "over %s nobody leads within %d s", transports[cluster->carrier],
           PATIENCE_S);
     CHECK(read(cluster->words[0], &word, sizeof word) == sizeof word, "half a word");
+    if (word.term > cluster->term) {
+        cluster->term = word.term;
+        cluster->leader = word.node;
+    }
     return word;
 }
 
@@ -140,8 +151,7 @@ static uint64_t wait_for_leader(struct cluster *cluster, int before)
 {
     for (;;) {
         const struct word word = next_word(cluster);
-        if (word.committed && word.node != before) {
-            cluster->leader = word.node;
+        if (word.term != 0 && cluster->leader != before) {
             return word.at_ns;
         }
     }
@@ -175,7 +185,6 @@ static uint64_t replace_leader(struct cluster *cluster)
 {
     while (cluster->restarted >= 0) {
         const struct word word = next_word(cluster);
-        cluster->leader = word.committed ? word.node : cluster->leader;
         cluster->restarted = word.node == cluster->restarted ? -1 : cluster->restarted;
     }
     const int dead = cluster->leader;

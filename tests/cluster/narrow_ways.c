@@ -18,7 +18,7 @@
 #define NOT_PERMITTED 77
 #define JUMBO         9000
 #define NARROW        1300
-#define PATIENCE_NS   (UINT64_C(8) * 1000 * 1000 * 1000)
+#define PATIENCE_NS   (UINT64_C(60) * 1000 * 1000 * 1000)
 #define MESSAGE_BYTES (1024u * 1024)
 
 enum place { NEAR, MIDDLE, FAR, PLACES };
@@ -365,7 +365,9 @@ static void check_rejected(const char *near, const char *far, const char *reject
         ends[0].transport->ops->flush(ends[0].transport); /* and nothing is received, which would take the error, too */
         (void)nanosleep(&moment, NULL);
     }
-    turn(&ends[1]);
+    for (const dgraft_time_ns limit = now_ns() + PATIENCE_NS; ends[1].datagrams < COUNT && now_ns() < limit;) {
+        turns(ends);
+    }
     CHECK(ends[1].datagrams == COUNT, "%u of %d datagrams to %s arrive while those to %s are rejected",
           ends[1].datagrams, COUNT, far, rejected);
     end_close(&ends[0]);

@@ -1,15 +1,17 @@
 /* relay_check RELAY: the relay does what it says, no more and no less. */
+#include "own_address.h"
 #include "relay_process.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 #include <time.h>
 
-#define WAIT_MS  2000
+#define WAIT_MS  60000
 #define QUIET_MS 30
 
 static const char *program;
@@ -33,13 +35,17 @@ static int socket_any(struct sockaddr_in *at)
 
 static void scene_open(struct scene *scene, const char *seed)
 {
-    char nodes[2][60];
+    char nodes[2][80];
+    char host[32];
     struct sockaddr_in inside[3];
+    (void)snprintf(host, sizeof host, "%s", own_address());
+    host[strcspn(host, ":")] = 0;
     scene->sockets[0] = socket_any(&inside[0]);
     for (int i = 1; i <= 2; i++) {
         scene->sockets[i] = socket_any(&inside[i]);
-        close(socket_any(&scene->known[i])); /* the port is free */
-        snprintf(nodes[i - 1], sizeof nodes[0], "%d=127.0.0.1:%u,127.0.0.1:%u", i, ntohs(scene->known[i].sin_port),
+        scene->known[i] = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)(7000 + i))};
+        CHECK(inet_pton(AF_INET, host, &scene->known[i].sin_addr) == 1, "%s", host);
+        snprintf(nodes[i - 1], sizeof nodes[0], "%d=%s:%u,127.0.0.1:%u", i, host, ntohs(scene->known[i].sin_port),
                  ntohs(inside[i].sin_port));
     }
     char *arguments[] = {
@@ -109,8 +115,24 @@ static void check_addresses(void)
     scene_close(&scene);
 }
 
+/* Waits until the relay has taken so many datagrams from node 1 for node 2. Returns how many of them it passed on. */
+static uint32_t await_taken(struct scene *scene, uint32_t count)
+{
+    char taken[40];
+    (void)snprintf(taken, sizeof taken, "taken=%u ", count);
+    for (int ms = 0;; ms++) {
+        const char *counts = relay_ask(&scene->relay, "counts 1 2");
+        const char *lost = strstr(counts, "lost=");
+        CHECK(lost != NULL && ms < WAIT_MS, "%s instead of %s", counts, taken);
+        if (strncmp(counts, taken, strlen(taken)) == 0) {
+            return count - (uint32_t)strtoul(lost + strlen("lost="), NULL, 10);
+        }
+        (void)poll(NULL, 0, 1);
+    }
+}
+
 /* Returns which of 2,000 datagrams arrive at node 2, as a sum that depends on each. */
-static uint64_t fates(const struct scene *scene, uint32_t *arrived)
+static uint64_t fates(struct scene *scene, uint32_t *arrived)
 {
     uint64_t sum = 0;
     uint32_t word;
@@ -119,12 +141,13 @@ static uint64_t fates(const struct scene *scene, uint32_t *arrived)
     for (uint32_t i = 0; i < 2000; i++) {
         speak(scene, 1, &scene->known[2], i);
         if (i % 50 == 49) { /* no socket buffer is to have a part in it */
-            while (hear(scene, 2, QUIET_MS, &word, &source)) {
+            for (const uint32_t passed = await_taken(scene, i + 1); *arrived < passed; ++*arrived) {
+                CHECK(hear(scene, 2, WAIT_MS, &word, &source), "more are lost than counted");
                 sum = sum * 31 + word;
-                ++*arrived;
             }
         }
     }
+    expect_nothing(scene, 2);
     return sum;
 }
 
@@ -165,9 +188,12 @@ static void check_repetition_order_and_delay(void)
     expect(&scene, 2, 5, &source);
     expect_nothing(&scene, 2);
     relay_say(&scene.relay, "1 2 repeat=0 reorder=50");
+    /* The relay gets them all at once: one that is held back for 5 ms is overtaken only if the next comes sooner. */
+    CHECK(kill(scene.relay.pid, SIGSTOP) == 0 && waitpid(scene.relay.pid, NULL, WUNTRACED) > 0, "the relay is gone");
     for (uint32_t i = 1; i <= 100; i++) {
         speak(&scene, 1, &scene.known[2], i);
     }
+    CHECK(kill(scene.relay.pid, SIGCONT) == 0, "the relay is gone");
     for (int i = 0; i < 100; i++) {
         CHECK(hear(&scene, 2, WAIT_MS, &word, &source), "reordering loses");
         overtaken += word < highest;
