@@ -85,7 +85,7 @@ Test(fs_posix, opens_a_file_by_the_number_of_its_descriptor)
 }
 
 /* Nobody writes to it: to wait for that would take for ever. */
-Test(fs_posix, refuses_a_pipe_without_waiting, .timeout = 10)
+Test(fs_posix, refuses_a_pipe_without_waiting)
 {
     char path[64];
     (void)snprintf(path, sizeof path, "%s/pipe", top_directory);

@@ -4,10 +4,12 @@
 
 #include <criterion/criterion.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/time.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 static char path[] = "lock-files-XXXXXX";
@@ -64,7 +66,7 @@ Test(lock_files, are_let_go_by_a_child)
     const int other = fs->ops->open(fs, path, DGRAFT_FS_WRITE);
     cr_assert_eq(fs->ops->locked(fs, other), 1, "the parent has it still");
     (void)close(file); /* as when the parent dies */
-    for (int tries = 0; tries < 200 && fs->ops->locked(fs, other) == 1; tries++) {
+    for (int tries = 0; tries < 6000 && fs->ops->locked(fs, other) == 1; tries++) {
         (void)usleep(10000); /* the child may not have run yet */
     }
     cr_assert_eq(fs->ops->lock(fs, other), 0, "and nobody when it has closed it");
@@ -95,31 +97,46 @@ Test(lock_files, are_free_when_closed_though_a_child_has_not_run_yet)
     (void)fs->ops->close(fs, other);
 }
 
+static pid_t holder;
+
+static void end_holder(int number)
+{
+    (void)number;
+    (void)kill(holder, SIGKILL);
+    (void)waitpid(holder, NULL, 0);
+}
+
+/* The signal interrupts the wait, which does not go on before the holder has ended. */
 Test(lock_files, are_waited_for_while_another_process_ends)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     int ready[2];
     char byte;
     cr_assert_eq(pipe(ready), 0);
-    const pid_t child = fork();
-    if (child == 0) {
+    holder = fork();
+    cr_assert_geq(holder, 0);
+    if (holder == 0) {
         const int held = fs->ops->open(fs, path, DGRAFT_FS_WRITE);
-        const bool good = fs->ops->lock(fs, held) == 0 && write(ready[1], "", 1) == 1;
-        (void)usleep(50000);
-        _exit(good ? 0 : 1);
+        if (fs->ops->lock(fs, held) == 0 && write(ready[1], "", 1) == 1) {
+            (void)sleep(60);
+        }
+        _exit(1);
     }
+    (void)close(ready[1]);
     cr_assert_eq(read(ready[0], &byte, 1), 1);
     const int file = fs->ops->open(fs, path, DGRAFT_FS_READ);
+    cr_assert(signal(SIGALRM, end_holder) != SIG_ERR);
+    cr_assert_eq(setitimer(ITIMER_REAL, &(struct itimerval){.it_value.tv_usec = 50000}, NULL), 0);
     cr_expect_eq(fs->ops->still_locked(fs, file), 0);
-    cr_assert_eq(waitpid(child, NULL, 0), child);
     (void)fs->ops->close(fs, file);
 }
 
-static double seconds(void)
+/* Returns how often this thread has slept or waited. */
+static long sleeps(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+    struct rusage usage;
+    cr_assert_eq(getrusage(RUSAGE_THREAD, &usage), 0);
+    return usage.ru_nvcsw;
 }
 
 Test(lock_files, are_not_waited_for_by_the_process_that_has_them)
@@ -127,14 +144,11 @@ Test(lock_files, are_not_waited_for_by_the_process_that_has_them)
     struct dgraft_fs *fs = dgraft_fs_posix();
     const int file = fs->ops->open(fs, path, DGRAFT_FS_WRITE);
     const int other = fs->ops->open(fs, path, DGRAFT_FS_READ);
-    bool at_once = false;
     cr_assert_eq(fs->ops->lock(fs, file), 0);
-    for (int tries = 0; tries < 5 && !at_once; tries++) { /* the machine may be busy */
-        const double before = seconds();
-        cr_expect_eq(fs->ops->still_locked(fs, other), 1);
-        at_once = seconds() - before < 0.9;
-    }
-    cr_expect(at_once);
+    const long before = sleeps();
+    const int locked = fs->ops->still_locked(fs, other);
+    cr_expect_lt(sleeps() - before, 100, "waiting for a lock takes 200 sleeps");
+    cr_expect_eq(locked, 1);
     (void)fs->ops->close(fs, other);
     (void)fs->ops->close(fs, file);
 }

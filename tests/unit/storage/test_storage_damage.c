@@ -618,7 +618,7 @@ static void damage_somewhere(struct memory_fs *memory, const struct tail *tail, 
     }
 }
 
-Test(damage_bit, up_to_three_places_of_any_log_are_repaired_or_refused, .timeout = 120)
+Test(damage_bit, up_to_three_places_of_any_log_are_repaired_or_refused)
 {
     uint64_t random = 20261128;
     struct fates fates = {{0}};

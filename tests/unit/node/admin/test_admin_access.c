@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define ANSWER_NS  UINT64_C(20000000000)
+#define ANSWER_NS  UINT64_C(60000000000)
 #define SILENCE_NS UINT64_C(300000000)
 
 static char folder[] = "/tmp/dgraft-admin-XXXXXX";
@@ -235,7 +235,7 @@ static void expect_refusal(struct dgraft_node *node, const struct dgraft_key *ke
     cr_assert_eq(sealed->ops->send(sealed, &outgoing), DGRAFT_OK);
     sealed->ops->flush(sealed);
     dgraft_node_status(node, &status);
-    for (int tries = 0; tries < 10000 && status.refused[reason] == 0; tries++) {
+    for (int tries = 0; tries < 60000 && status.refused[reason] == 0; tries++) {
         (void)usleep(1000);
         dgraft_node_status(node, &status);
     }

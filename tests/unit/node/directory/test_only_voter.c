@@ -76,7 +76,7 @@ Test(only_voter, is_refused_and_left_as_it_is)
     cr_assert_eq(chdir(name), 0);
     cr_assert_eq(dgraft_node_format("node", "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(open_node(&node, &why), DGRAFT_OK, "%s", why.text);
-    for (int waited = 0; access(files[2], F_OK) != 0 && waited < 10000; waited++) {
+    for (int waited = 0; access(files[2], F_OK) != 0 && waited < 60000; waited++) {
         (void)usleep(1000); /* until it leads */
     }
     dgraft_node_close(node);

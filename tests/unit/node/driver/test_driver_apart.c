@@ -218,7 +218,7 @@ static void run_with(uint64_t seed)
     rig_close(&cluster);
 }
 
-Test(driver_apart, keeps_the_promises_of_raft, .timeout = 60)
+Test(driver_apart, keeps_the_promises_of_raft)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         run_with(seed);

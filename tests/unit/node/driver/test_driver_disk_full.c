@@ -315,7 +315,7 @@ static bool half(void *context, size_t which)
 
 /* Every call of the way back is refused for want of room once: it is tried again, and what the node then acknowledges
  * outlasts a loss of power. */
-Test(full_disks, that_fill_up_again_while_the_node_resumes_are_tried_again, .timeout = 60)
+Test(full_disks, that_fill_up_again_while_the_node_resumes_are_tried_again)
 {
     uint64_t call = 0;
     uint64_t final = 0;

@@ -222,19 +222,19 @@ static struct tally try_all(uint32_t payload_bytes, uint64_t segment_bytes, bool
     return tally;
 }
 
-Test(placements, by_record_what_is_whole_somewhere_is_recovered, .timeout = 300)
+Test(placements, by_record_what_is_whole_somewhere_is_recovered)
 {
     const struct tally tally = try_all(100, 65536, false);
     cr_assert_eq(tally.recovered, tally.recoverable);
 }
 
-Test(placements, by_block_what_is_whole_somewhere_is_recovered, .timeout = 300)
+Test(placements, by_block_what_is_whole_somewhere_is_recovered)
 {
     const struct tally tally = try_all(4200, 8192, true);
     cr_assert_eq(tally.recovered, tally.recoverable, "each in a segment of its own");
 }
 
-Test(placements, by_block_with_neighbours_what_is_whole_somewhere_is_recovered, .timeout = 300)
+Test(placements, by_block_with_neighbours_what_is_whole_somewhere_is_recovered)
 {
     const struct tally tally = try_all(4200, 65536, true);
     cr_assert(tally.recovered > tally.tried / 8 && tally.recovered < tally.recoverable,

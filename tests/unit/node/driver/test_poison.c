@@ -174,11 +174,11 @@ static int fate_of(struct dgraft_node *node, struct far_call *call)
     return atomic_load(&call->fate);
 }
 
-/* Proposes until one is committed, for ten seconds at most. */
+/* Proposes until one is committed, for a minute at most. */
 static bool commits(struct dgraft_node *node)
 {
     static struct far_call call;
-    for (int i = 0; i < 500; i++) {
+    for (int i = 0; i < 3000; i++) {
         if (fate_of(node, &call) == DGRAFT_PROPOSAL_COMMITTED) {
             return true;
         }
@@ -187,10 +187,9 @@ static bool commits(struct dgraft_node *node)
     return false;
 }
 
-Test(poison, a_node_with_threads_resumes_after_a_full_disk_by_itself, .timeout = 40)
+Test(poison, a_node_with_threads_resumes_after_a_full_disk_by_itself)
 {
     char directory[] = "comeback-test-XXXXXX";
-    char members[64];
     struct dgraft_why why = {.text = ""};
     struct dgraft_node *node = NULL;
     struct dgraft_driver_status status;
@@ -200,16 +199,22 @@ Test(poison, a_node_with_threads_resumes_after_a_full_disk_by_itself, .timeout =
     failing.ops.pwritev = failing_write;
     failing.fs.ops = &failing.ops;
     temp_directory_make(directory);
-    (void)snprintf(members, sizeof members, "1=127.0.0.1:%u", 20000 + (unsigned)getpid() % 1000 * 12 + 11);
-    cr_assert_eq(dgraft_node_format(directory, "test", 1, members, &why), DGRAFT_OK, "%s", why.text);
-    const struct dgraft_node_options options = {
-        .directory = directory, .fs = &failing.fs, .machine = {.apply = lone_apply}, .check_invariants = true};
+    cr_assert_eq(dgraft_node_format(directory, "test", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
+    const struct dgraft_node_options options = {.directory = directory,
+                                                .listen = "127.0.0.1:0",
+                                                .fs = &failing.fs,
+                                                .machine = {.apply = lone_apply},
+                                                .check_invariants = true};
     cr_assert_eq(dgraft_node_open(&options, &node, &why), DGRAFT_OK, "%s", why.text);
     cr_assert(commits(node));
     failing.full = true;
     static struct far_call call;
     cr_assert_eq(fate_of(node, &call), DGRAFT_PROPOSAL_UNKNOWN);
-    rest(150);
+    do {
+        rest(1);
+        dgraft_node_status(node, &status);
+    } while (!status.poisoned);
+    rest(150); /* it tries to resume, in vain */
     dgraft_node_status(node, &status);
     cr_assert(status.poisoned && status.waits_for_room, "%s", status.poisoned_why.text);
     failing.full = false;

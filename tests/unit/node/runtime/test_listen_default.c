@@ -4,9 +4,35 @@
 #include "names_by_hand.h"
 
 #include <criterion/criterion.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
+
+static _Thread_local bool choosing;
+static const char *silent_name; /* NULL: all names are answered */
+
+typedef int timed_wait(pthread_cond_t *condition, pthread_mutex_t *lock, const struct timespec *until);
+
+/* While an address is chosen, time is up when the lookup of the silent name has begun, and no earlier. */
+int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *lock, const struct timespec *until)
+{
+    struct timespec now;
+    if (!choosing) {
+        timed_wait *system = NULL;
+        *(void **)&system = dlsym(RTLD_NEXT, "pthread_cond_timedwait");
+        return system(condition, lock, until);
+    }
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    cr_assert_lt(until->tv_sec - now.tv_sec, 6, "the start would be delayed for long");
+    (void)pthread_mutex_unlock(lock);
+    (void)usleep(1000);
+    (void)pthread_mutex_lock(lock);
+    return silent_name != NULL && name_lookups(silent_name) > 0 ? ETIMEDOUT : 0;
+}
 
 /* Members alpha, beta and gamma, of which this node is the first. */
 static bool chosen(char text[DGRAFT_LISTEN_BYTES])
@@ -17,7 +43,10 @@ static bool chosen(char text[DGRAFT_LISTEN_BYTES])
         members.items[i].id = i + 1;
         (void)snprintf(members.items[i].address, sizeof members.items[i].address, "%s", names[i]);
     }
-    return dgraft_listen_default(&members, 1, text);
+    choosing = true;
+    const bool apart = dgraft_listen_default(&members, 1, text);
+    choosing = false;
+    return apart;
 }
 
 Test(listen_default, a_name_for_loopback_means_all_addresses_unless_all_are_here)
@@ -45,15 +74,11 @@ Test(listen_default, a_name_for_loopback_means_all_addresses_unless_all_are_here
 
 Test(listen_default, a_silent_name_server_delays_little)
 {
-    struct timespec begun;
-    struct timespec done;
     char text[DGRAFT_LISTEN_BYTES];
     name_set("alpha", "127.0.1.1");
     name_set("beta", NULL);
     name_set("gamma", NULL);
-    (void)clock_gettime(CLOCK_MONOTONIC, &begun);
+    silent_name = "beta";
     cr_assert(chosen(text));
-    (void)clock_gettime(CLOCK_MONOTONIC, &done);
     cr_assert_str_eq(text, "0.0.0.0:7001");
-    cr_assert_lt(done.tv_sec - begun.tv_sec, 6);
 }

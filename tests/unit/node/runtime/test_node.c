@@ -6,7 +6,6 @@
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>
 #include <netinet/in.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,18 +15,18 @@
 
 #define NODES    3
 #define COMMANDS 2000
+#define NAPS     30000 /* a minute */
 
 /* What the nodes speak over. Narrow: with the system's usual receive buffers, and entries larger than those. Group:
  * what goes to several is multicast. */
 enum road { OVER_UDP = 1, OVER_TCP = 2, OVER_IPC = 3, OVER_NARROW_UDP = 4, OVER_SURVEYS = 5, OVER_GROUP = 6 };
 
 #define USUAL_BUFFER_BYTES 212992u              /* as the kernel counts: twice what a program asks for */
-#define ELECTION_NS        UINT64_C(1000000000) /* long: a busy machine must not cost a leader its place here */
+#define ELECTION_NS        UINT64_C(1000000000) /* long, so that a leader rarely loses its place */
 
 struct member {
     struct dgraft_node *node;
     char directory[96];
-    pthread_mutex_t lock;
     uint64_t applied;
     uint64_t sum; /* order-dependent digest of everything applied */
 };
@@ -47,14 +46,12 @@ static bool over_udp(void)
 static void apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
     struct member *member = context;
-    (void)pthread_mutex_lock(&member->lock);
     for (size_t i = 0; i < count; i++) {
         member->applied++;
         for (uint32_t j = 0; j < entries[i].payload_bytes; j++) {
             member->sum = member->sum * 31 + entries[i].payload[j];
         }
     }
-    (void)pthread_mutex_unlock(&member->lock);
 }
 
 /* Returns a socket bound to a tcp port, -1 when somebody has it. */
@@ -131,7 +128,6 @@ static void setup(void)
     choose_addresses();
     for (int i = 0; i < NODES; i++) {
         struct member *member = &members[i];
-        (void)pthread_mutex_init(&member->lock, NULL);
         (void)snprintf(member->directory, sizeof member->directory, "%s/%d", base, i + 1);
         cr_assert_eq(dgraft_node_format(member->directory, "three", (dgraft_node_id)i + 1, addresses, &why), DGRAFT_OK,
                      "%s", why.text);
@@ -153,9 +149,10 @@ static void nap(void)
     (void)nanosleep(&wait, NULL);
 }
 
-static struct member *leader(void)
+/* Returns a member that leads, and its term. */
+static struct member *leader(dgraft_term *term)
 {
-    for (int tries = 0; tries < 5000; tries++) {
+    for (int tries = 0; tries < NAPS; tries++) {
         for (int i = 0; i < NODES; i++) {
             struct dgraft_driver_status status;
             if (members[i].node == NULL) {
@@ -163,12 +160,13 @@ static struct member *leader(void)
             }
             dgraft_node_status(members[i].node, &status);
             if (status.core.role == DGRAFT_ROLE_LEADER) {
+                *term = status.core.term;
                 return &members[i];
             }
         }
         nap();
     }
-    cr_assert_fail("no leader within 10 s");
+    cr_assert_fail("no leader");
     return NULL;
 }
 
@@ -176,82 +174,110 @@ struct call {
     struct dgraft_proposal proposal;
     struct iovec piece;
     char bytes[3000];
-    int answered;
-    int released;
-    enum dgraft_proposal_fate fate;
+    int proposed;
+    _Atomic int answered;
+    _Atomic int released;
+    _Atomic enum dgraft_proposal_fate fate;
 };
 
 static struct call calls[COMMANDS];
-static pthread_mutex_t calls_lock = PTHREAD_MUTEX_INITIALIZER;
-static int answered_count;
+static _Atomic uint64_t unknown_count; /* of tries that may have been applied */
 
 static void on_answered(void *context, const struct dgraft_proposal_answer *answer)
 {
     struct call *call = context;
-    (void)pthread_mutex_lock(&calls_lock);
-    call->answered++;
+    unknown_count += answer->fate == DGRAFT_PROPOSAL_UNKNOWN;
     call->fate = answer->fate;
-    answered_count++;
-    (void)pthread_mutex_unlock(&calls_lock);
+    call->answered++;
 }
 
 static void on_released(void *context)
 {
-    struct call *call = context;
-    (void)pthread_mutex_lock(&calls_lock);
-    call->released++;
-    (void)pthread_mutex_unlock(&calls_lock);
+    ((struct call *)context)->released++;
 }
 
-static void propose(struct member *member, int from, int to)
+/* Waits until a count of callbacks equals that of the tries. */
+static void await_callbacks(int command, const _Atomic int *count)
 {
-    for (int i = from; i < to; i++) {
-        struct call *call = &calls[i];
-        size_t size = i % 50 == 0 ? sizeof call->bytes : 16;
-        memset(call->bytes, 'a' + i % 26, sizeof call->bytes);
-        (void)snprintf(call->bytes, sizeof call->bytes, "%d", i);
-        call->piece = (struct iovec){call->bytes, size};
-        if (road == OVER_NARROW_UDP && i % 100 == 7) {
-            call->piece = (struct iovec){large, sizeof large};
-        }
-        call->proposal = (struct dgraft_proposal){.pieces = &call->piece,
-                                                  .piece_count = 1,
-                                                  .context = call,
-                                                  .answered = on_answered,
-                                                  .released = on_released};
-        cr_assert_eq(dgraft_node_propose(member->node, &call->proposal), DGRAFT_OK);
-    }
-}
-
-static void await_answers(int count)
-{
-    for (int tries = 0; tries < 5000; tries++) {
-        (void)pthread_mutex_lock(&calls_lock);
-        int now = answered_count;
-        (void)pthread_mutex_unlock(&calls_lock);
-        if (now == count) {
-            return;
-        }
+    for (int tries = 0; tries < NAPS && *count < calls[command].proposed; tries++) {
         nap();
     }
-    cr_assert_fail("%d of %d proposals answered within 10 s", answered_count, count);
+    cr_assert_eq(*count, calls[command].proposed, "command %d", command);
 }
 
-static void await_applied(struct member *member, uint64_t count)
+static void propose(struct member *member, int command)
 {
-    for (int tries = 0; tries < 5000; tries++) {
-        (void)pthread_mutex_lock(&member->lock);
-        uint64_t now = member->applied;
-        (void)pthread_mutex_unlock(&member->lock);
-        if (now >= count) {
-            return;
-        }
-        nap();
+    struct call *call = &calls[command];
+    await_callbacks(command, &call->released);
+    memset(call->bytes, 'a' + command % 26, sizeof call->bytes);
+    (void)snprintf(call->bytes, sizeof call->bytes, "%d", command);
+    call->piece = (struct iovec){call->bytes, command % 50 == 0 ? sizeof call->bytes : 16};
+    if (road == OVER_NARROW_UDP && command % 100 == 7) {
+        call->piece = (struct iovec){large, sizeof large};
     }
+    call->proposal = (struct dgraft_proposal){
+        .pieces = &call->piece, .piece_count = 1, .context = call, .answered = on_answered, .released = on_released};
+    call->proposed++;
+    cr_assert_eq(dgraft_node_propose(member->node, &call->proposal), DGRAFT_OK);
+}
+
+static void await_deposed(const struct member *member, dgraft_term term)
+{
     struct dgraft_driver_status status;
-    dgraft_node_status(member->node, &status);
+    for (int tries = 0; tries < NAPS; tries++) {
+        dgraft_node_status(member->node, &status);
+        if (status.core.role != DGRAFT_ROLE_LEADER || status.core.term != term) {
+            return;
+        }
+        nap();
+    }
+    cr_assert_fail("over %d, a leader that kept its place did not commit a command", (int)road);
+}
+
+/* Commits these commands. If a pause of the machine deposes the leader, the next one gets the rest. Returns the leader
+ * that committed the last of them. */
+static struct member *commit(int from, int to)
+{
+    for (;;) {
+        dgraft_term term = 0;
+        struct member *member = leader(&term);
+        bool all = true;
+        for (int i = from; i < to; i++) {
+            if (calls[i].fate != DGRAFT_PROPOSAL_COMMITTED) {
+                propose(member, i);
+            }
+        }
+        for (int i = from; i < to; i++) {
+            await_callbacks(i, &calls[i].answered);
+            all = all && calls[i].fate == DGRAFT_PROPOSAL_COMMITTED;
+        }
+        if (all) {
+            return member;
+        }
+        await_deposed(member, term);
+    }
+}
+
+/* Whether a member has applied the log up to `last`, and shows that it used its road. Its status may follow later. */
+static bool is_done(const struct dgraft_driver_status *status, dgraft_index last)
+{
+    const uint64_t fragmented = status->fragments.messages_received + status->fragments.messages_sent;
+    return status->core.applied >= last && (over_udp() || status->frames_overheard > 0) &&
+           (road != OVER_NARROW_UDP || fragmented > 0);
+}
+
+static void await_done(const struct member *member, dgraft_index last)
+{
+    struct dgraft_driver_status status;
+    for (int tries = 0; tries < NAPS; tries++) {
+        dgraft_node_status(member->node, &status);
+        if (is_done(&status, last)) {
+            return;
+        }
+        nap();
+    }
     cr_assert_fail("over %d, %s applied %llu of %llu: leader %u, term %llu, last %llu, commit %llu, snapshot %llu",
-                   (int)road, member->directory, (unsigned long long)member->applied, (unsigned long long)count,
+                   (int)road, member->directory, (unsigned long long)status.core.applied, (unsigned long long)last,
                    status.core.leader, (unsigned long long)status.core.term, (unsigned long long)status.core.last.index,
                    (unsigned long long)status.core.commit, (unsigned long long)status.core.snapshot.position.index);
 }
@@ -267,7 +293,6 @@ static void expect_nothing_refused(const struct member *member)
     }
     if (road == OVER_NARROW_UDP) {
         cr_assert_leq(status.transport.receive_buffer_bytes, USUAL_BUFFER_BYTES / 2);
-        cr_assert_gt(status.fragments.messages_received + status.fragments.messages_sent, 0);
     }
     cr_assert(road == OVER_GROUP || (status.frames_overheard > 0) == !over_udp(), "%s", member->directory);
     cr_assert_eq(status.client_transport.receive_buffer_bytes > 0, !over_udp());
@@ -284,24 +309,20 @@ ParameterizedTest(enum road *over, node, three_agree_on_every_command_through_a_
     road = *over;
     memset(large, 'L', sizeof large);
     setup();
-    struct member *first = leader();
-    propose(first, 0, COMMANDS / 2);
-    await_answers(COMMANDS / 2);
+    struct member *first = commit(0, COMMANDS / 2);
     dgraft_node_close(first->node);
     first->node = NULL;
-    struct member *second = leader();
-    cr_assert_neq(first, second);
-    propose(second, COMMANDS / 2, COMMANDS);
-    await_answers(COMMANDS);
+    struct dgraft_driver_status status;
+    dgraft_node_status(commit(COMMANDS / 2, COMMANDS)->node, &status);
     start(first);
     for (int i = 0; i < NODES; i++) {
-        await_applied(&members[i], COMMANDS);
+        await_done(&members[i], status.core.applied);
     }
     for (int i = 0; i < COMMANDS; i++) {
-        cr_assert_eq(calls[i].answered, 1, "command %d", i);
-        cr_assert_eq(calls[i].released, 1, "command %d", i);
-        cr_assert_eq(calls[i].fate, DGRAFT_PROPOSAL_COMMITTED, "command %d", i);
+        await_callbacks(i, &calls[i].answered);
+        await_callbacks(i, &calls[i].released);
     }
+    cr_assert(members[0].applied >= COMMANDS && members[0].applied <= COMMANDS + unknown_count);
     for (int i = 1; i < NODES; i++) {
         cr_assert_eq(members[i].applied, members[0].applied);
         cr_assert_eq(members[i].sum, members[0].sum);

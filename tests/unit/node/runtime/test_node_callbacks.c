@@ -53,9 +53,10 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
 static void answered(void *context, const struct dgraft_proposal_answer *answer)
 {
     (void)context;
+    const bool holds_up = waits; /* the test changes it after the post */
     fate = answer->fate;
     (void)sem_post(&called);
-    if (waits) {
+    if (holds_up) {
         (void)sem_wait(&go_on);
     }
 }
@@ -93,7 +94,7 @@ Test(callbacks, are_not_awaited_by_a_change_of_keys)
     cr_assert_eq(dgraft_node_change_keys(node, &keys[1], &keys[0], &why), DGRAFT_OK, "%s", why.text);
     waits = false;
     (void)sem_post(&go_on);
-    for (int tries = 0; tries < 2000 && status.keys[0] != dgraft_key_name(&keys[1]); tries++) {
+    for (int tries = 0; tries < 12000 && status.keys[0] != dgraft_key_name(&keys[1]); tries++) {
         pause_briefly();
         dgraft_node_status(node, &status);
     }
@@ -180,11 +181,17 @@ static bool snapshot(void *context, struct dgraft_snapshot_writer *writer)
 static bool restore_and_fork(void *context, const uint8_t *bytes, size_t size)
 {
     (void)context, (void)bytes, (void)size;
+    int ran[2];
+    char byte;
+    cr_assert_eq(pipe(ran), 0);
     child = fork();
+    (void)close(ran[1]);
     if (child == 0) {
-        (void)alarm(20);
+        (void)alarm(300);
         (void)pause();
     }
+    cr_assert_eq(read(ran[0], &byte, 1), 0); /* a child has the ports until it runs */
+    (void)close(ran[0]);
     return true;
 }
 

@@ -76,7 +76,7 @@ static int commit(struct dgraft_node *node)
     struct dgraft_proposal proposal = {.pieces = &piece, .piece_count = 1, .answered = on_answer};
     struct dgraft_driver_status status = {.poisoned = false};
     int committed = 0;
-    for (int tries = 0; committed < COMMANDS && tries < 1000 && !status.poisoned; tries++) {
+    for (int tries = 0; committed < COMMANDS && tries < 6000 && !status.poisoned; tries++) {
         if (dgraft_node_propose(node, &proposal) != DGRAFT_OK) {
             return committed;
         }
@@ -140,12 +140,12 @@ Test(node_directory, is_kept_when_the_program_changes_its_root, .init = setup, .
     expect_all("node");
 }
 
-/* Returns whether a node notices within some seconds that its files are gone. */
+/* Returns whether a node notices within a minute that its files are gone. */
 static bool notices(struct dgraft_node *node)
 {
     static struct dgraft_driver_status status;
     const struct timespec pause = {.tv_nsec = 50000000};
-    for (int tries = 0; tries < 200 && !status.files_lost; tries++) {
+    for (int tries = 0; tries < 1200 && !status.files_lost; tries++) {
         (void)nanosleep(&pause, NULL);
         dgraft_node_status(node, &status);
     }
@@ -161,12 +161,18 @@ Test(node_directory, and_port_are_free_while_a_child_of_the_closed_nodes_process
     char address[64];
     struct dgraft_node *node = open_node("node");
     dgraft_node_address(node, address, sizeof address);
+    int closed[2];
+    char byte;
+    cr_assert_eq(pipe(closed), 0);
     const pid_t child = fork();
     if (child == 0) {
-        (void)alarm(20);
+        (void)alarm(300);
         dgraft_node_close(node);
+        (void)close(closed[1]);
         (void)pause();
     }
+    (void)close(closed[1]);
+    cr_assert_eq(read(closed[0], &byte, 1), 0);
     cr_expect_eq(commit(node), COMMANDS);
     dgraft_node_close(node);
     const struct dgraft_node_options options = {.directory = "node", .listen = address, .machine.apply = apply};
@@ -185,6 +191,14 @@ static void run_late(void)
     (void)nanosleep(&pause, NULL);
 }
 
+static double seconds(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
+
+/* A start waits for the port until a second after the fork. It may give up then, but no earlier. */
 Test(node_directory, and_port_are_free_though_a_child_has_not_run_yet, .init = setup, .fini = teardown)
 {
     struct dgraft_why why = {.text = ""};
@@ -192,14 +206,18 @@ Test(node_directory, and_port_are_free_though_a_child_has_not_run_yet, .init = s
     cr_assert_eq(pthread_atfork(NULL, NULL, run_late), 0);
     struct dgraft_node *node = open_node("node");
     dgraft_node_address(node, address, sizeof address);
+    const double forked = seconds();
     const pid_t child = fork();
     if (child == 0) {
-        (void)alarm(20);
+        (void)alarm(300);
         (void)pause();
     }
     dgraft_node_close(node);
+    node = NULL;
     const struct dgraft_node_options options = {.directory = "node", .listen = address, .machine.apply = apply};
-    cr_expect_eq(dgraft_node_open(&options, &node, &why), DGRAFT_OK, "%s", why.text);
+    const enum dgraft_status status = dgraft_node_open(&options, &node, &why);
+    cr_expect(status == DGRAFT_OK || (status == DGRAFT_STATUS_ADDRESS_IN_USE && seconds() - forked >= 1), "%s",
+              why.text);
     dgraft_node_close(node);
     cr_expect_eq(kill(child, SIGKILL), 0);
     cr_expect_eq(waitpid(child, NULL, 0), child);

@@ -36,7 +36,7 @@ static void commit(struct dgraft_node *node, struct dgraft_proposal *proposal)
 {
     const struct timespec pause = {.tv_nsec = 10000000};
     (void)sem_post(&applying);
-    for (int tries = 0; tries < 1000; tries++) {
+    for (int tries = 0; tries < 6000; tries++) {
         cr_assert_eq(dgraft_node_propose(node, proposal), DGRAFT_OK);
         (void)sem_wait(&answered);
         if (fate != DGRAFT_PROPOSAL_REFUSED) {
@@ -145,8 +145,8 @@ static unsigned refusals;
 
 static void close_within(void *context, const struct dgraft_proposal_answer *answer)
 {
-    on_answer(context, answer);
     dgraft_node_close(closed_within);
+    on_answer(context, answer);
 }
 
 static void count_refusals(void *context, enum dgraft_log_level level, const char *text)

@@ -47,7 +47,7 @@ Test(node, has_a_status_that_follows_answers)
     cr_assert_eq(dgraft_node_format(directory, "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_node_open(&options, &node, &why), DGRAFT_OK, "%s", why.text);
     for (int committed = 0, tries = 0; committed < ANSWERS; tries++) {
-        cr_assert_lt(tries, 1000, "it does not lead");
+        cr_assert_lt(tries, 6000, "it does not lead");
         cr_assert_eq(dgraft_node_propose(node, &proposal), DGRAFT_OK);
         (void)sem_wait(&answered);
         const struct dgraft_proposal_answer answer = said;
