@@ -469,6 +469,9 @@ Test(bus, counts_what_finds_a_full_queue)
     const uint64_t lost_before = stats_of(a).send_failures;
     for (uint32_t i = 0; i < COUNT; i++) {
         cr_assert_eq(send_bytes(a, 2, bytes, SIZE), DGRAFT_OK);
+        if (i % 32 == 0) {
+            (void)poll(NULL, 0, 1); /* nng takes messages, so its queue overflows, too */
+        }
     }
     greet(a, b, 1);
     const uint64_t came = stats_of(b).received_datagrams - came_before;

@@ -41,6 +41,7 @@ static void open_ends(void)
     (void)snprintf(text, sizeof text, "127.0.0.1:%u", ntohs(at.sin_port));
     cr_assert_eq(dgraft_bus_open(&options, &transport, why, sizeof why), DGRAFT_OK, "%s", why);
     cr_assert_eq(transport->ops->peer_add(transport, 2, text), DGRAFT_OK);
+    transport->ops->flush(transport);
 }
 
 static void close_ends(void)
@@ -90,7 +91,8 @@ Test(bus_silence, a_peer_that_stops_answering_is_dialed_again)
 {
     const int first = accept_next();
     speak(first);
-    cr_assert(dials_within(5000, true));
+    cr_assert_not(dials_within(2000, true));
+    cr_assert(dials_within(3000, true));
     const int second = accept_next();
     cr_assert_geq(second, 0);
     (void)close(second);
