@@ -14,6 +14,10 @@ set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT 300
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)
+    add_library(held_clock MODULE held_clock.c)
+    dgraft_compile_options(held_clock)
+    target_compile_definitions(held_clock PRIVATE _GNU_SOURCE)
+    add_dependencies(dgraft_relay held_clock) # so that tests/run builds it with the other helper of these tests
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
     foreach(name bank members disks tool scripts processes pager cards readme)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}

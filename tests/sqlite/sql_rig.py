@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pickle
+import signal
 import subprocess
 import sys
 import tempfile
@@ -21,6 +22,7 @@ RAFTCTL = BUILD / "tools/raftctl/raftctl"
 HOST = "127.%d.%d.%d" % tuple((os.getpid() + 0x10000).to_bytes(3, "big"))  # no other process has this address
 MEMBERS = ",".join(f"{n}={HOST}:{7000 + n}" for n in (1, 2, 3))
 NOT_DONE, UNKNOWN = "SQLITE_IOERR_LOCK", "SQLITE_IOERR_FSYNC"
+DAY_MS = 86400000
 
 
 def uri(name="m1", **settings):
@@ -88,6 +90,20 @@ class Worker(subprocess.Popen):
         """Joins the pieces of long lines."""
         return "\n".join(self("log")).replace("\ndgraft:  ", " ")
 
+    def outcome(self, *statements, db="db"):
+        """As `sql`, but returns the code of a failure."""
+        try:
+            return self.sql(*statements, db=db)
+        except Failure as failure:
+            return failure.args[0]
+
+    def pause(self):
+        self.send_signal(signal.SIGSTOP)
+        os.waitpid(self.pid, os.WUNTRACED)
+
+    def resume(self):
+        self.send_signal(signal.SIGCONT)
+
     def crash(self):
         self.kill()
         self.wait()
@@ -103,6 +119,7 @@ class Case(unittest.TestCase):
     def setUp(self):
         self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
         self.relay = None
+        self.environment = dict(os.environ)
 
     def spawn(self, *command, kind=subprocess.Popen, **options):
         process = self.enterContext(kind(list(map(str, command)), **options))
@@ -111,7 +128,18 @@ class Case(unittest.TestCase):
 
     def worker(self, *arguments, **options):
         return self.spawn(sys.executable, "-B", HERE / "sql_worker.py", EXTENSION, *arguments, kind=Worker,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, **options)
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=self.environment, **options)
+
+    def hold_clock(self):
+        """Stops the log's time for later workers, so that no delay costs a writer its turn. The clock is a day ahead,
+        because the system compares some deadlines with the true one."""
+        self.environment["LD_PRELOAD"] = str(BUILD / "tests/sqlite/libheld_clock.so")
+        assert Path(self.environment["LD_PRELOAD"]).exists(), "the library is missing, and the loader would only warn"
+        Path("clock").touch()
+        self.advance_clock(DAY_MS / 1000)
+
+    def advance_clock(self, seconds):
+        os.utime("clock", (0, Path("clock").stat().st_mtime + seconds))
 
     def alone(self, *arguments, **settings):
         """Returns the only member of m1, whose table t is empty."""

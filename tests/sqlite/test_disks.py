@@ -1,10 +1,10 @@
 """Damage, full disks, restarts and snapshots."""
 
+import resource
 import shutil
-import signal
 from pathlib import Path
 
-from sql_rig import Case, Failure, data, rows, until
+from sql_rig import Case, data, rows, until
 
 
 def flip_bit(path, offset):
@@ -62,25 +62,24 @@ class Disks(Case):
             second.sql("INSERT INTO t VALUES (zeroblob(30e6))")
         first.sql("INSERT INTO t VALUES (zeroblob(30e6))")
         until("the status", lambda: not second.status()["healthy"])
-
-        def read():
-            try:
-                return second.open("m2", wait_ms=500).sql("SELECT count(*) FROM t")
-            except Failure as failure:
-                return failure.args[0]
-        until("a failure", lambda: read() == "SQLITE_FULL")
+        second.open("m2", wait_ms=500)
+        until("a failure", lambda: second.outcome("SELECT count(*) FROM t") == "SQLITE_FULL")
         second("resource.setrlimit(resource.RLIMIT_FSIZE, (-1, -1))")
-        until("the rebuilt file", lambda: read() == [1])
+        until("the rebuilt file", lambda: second.outcome("SELECT count(*) FROM t") == [1])
         second.open("m2")
         self.assert_equal_files(members)
 
     def test_a_commit_that_cannot_be_stored_here_is_not_read_as_zeros(self):
         member = self.alone()
         member.sql(f"CREATE TABLE filler AS {rows(3000, 3000)}", "INSERT INTO t VALUES (1), (2)")
-        member.open(wait_ms=3000, local=1)
+        guest = self.worker().open(local=1)
+        member.open(local=1)
         member("import resource; resource.setrlimit(resource.RLIMIT_FSIZE, (12 << 20, -1))")
         member("cursor = db.execute('SELECT x FROM t'); blob = b'x' * 600000")
-        member("db.execute('INSERT INTO t VALUES (?)', (blob,)).rowcount")
+        member.send("db.execute('INSERT INTO t VALUES (?)', (blob,)).rowcount")
+        until("the failure", lambda: "lost" in guest.status()["why"])
+        resource.prlimit(member.pid, resource.RLIMIT_FSIZE, (-1, -1))  # the commit ends when the file is rebuilt
+        member.receive()
         member("pinned = db.execute('SELECT rowid FROM t')")
         member.sql("PRAGMA shrink_memory")
         with self.fails("SQLITE_IOERR"):
@@ -113,11 +112,11 @@ class Disks(Case):
         first.sql(f"INSERT INTO t {rows(100, 3000)}")
         before = second.sql("PRAGMA cache_size = 2", "BEGIN", "SELECT x FROM t")
         Path("old").hardlink_to(data("m2"))
-        second.send_signal(signal.SIGSTOP)
+        second.pause()
         first.sql("DELETE FROM t", f"INSERT INTO t {rows(400, 3000)}")
         until("the log to be dropped", lambda: first.sql("UPDATE t SET x = randomblob(3000)") or all(
             min(Path(f"m{n}.dgraft/raft").glob("log-*")).name > "log-0000000000000002" for n in (1, 3)))
-        second.send_signal(signal.SIGCONT)
+        second.resume()
         self.assertEqual(second.open("m2", db="other").sql("SELECT count(*) FROM t", db="other"), [400])
         self.assertTrue(second.sql("SELECT x FROM t") == before and not data("m2").samefile("old"))
         second.sql("COMMIT")

@@ -1,10 +1,8 @@
 """Three members: the turn, and commits without a majority."""
 
-import os
-import signal
 import time
 
-from sql_rig import NOT_DONE, UNKNOWN, Case, Failure, until
+from sql_rig import DAY_MS, NOT_DONE, UNKNOWN, Case, Failure, until
 
 
 class Members(Case):
@@ -20,23 +18,31 @@ class Members(Case):
         members[0].sql("DELETE FROM t")
 
     def test_a_long_transaction_is_not_overtaken(self):
-        first, second, third = self.cluster(election_timeout_ms=1000)
+        self.hold_clock()
+        first, second, third = self.cluster()
+
+        def outlast_the_turn():
+            """BUSY comes only after the holder has answered, so it never owes an answer for two seconds."""
+            for seconds in 0, 1.5, 1.5:
+                self.advance_clock(seconds)
+                time.sleep(0.3)  # so that the member asks for the turn again
+                with self.fails("SQLITE_BUSY"):
+                    third.sql("BEGIN IMMEDIATE")
+
         first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)")
         third.open("m3", timeout=0)
-        for pause in 0, 2.5:
-            time.sleep(pause)
-            with self.fails("SQLITE_BUSY"):
-                third.sql("BEGIN IMMEDIATE")
+        outlast_the_turn()
         second.send("db.execute('INSERT INTO t VALUES (2)').rowcount")
         third.crash()
-        third = self.worker().open("m3")
+        third = self.worker().open("m3", timeout=0)
         self.assertEqual(third.sql("SELECT x FROM t"), [])
-        time.sleep(2.5)
+        outlast_the_turn()
         first.sql("COMMIT")
         second.receive()
         self.assertEqual(third.sql("SELECT x FROM t"), [1, 2])
 
     def test_a_steady_writer_starves_nobody(self):
+        self.hold_clock()
         first, second, _ = self.cluster()
         first.send("while True: db.execute('INSERT INTO t VALUES (0)')")
         second.sql(*["INSERT INTO t VALUES (1)"] * 20)
@@ -53,50 +59,62 @@ class Members(Case):
     def test_a_paused_writer_loses_the_turn_and_its_commit(self):
         members = first, second, _ = self.cluster()
         first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)")
-        first.send_signal(signal.SIGSTOP)
+        first.pause()
         second.sql("INSERT INTO t VALUES (2)")
-        first.send_signal(signal.SIGCONT)
+        first.resume()
         with self.fails(NOT_DONE):
             first.sql("COMMIT")
         self.assertEqual(first.sql("INSERT INTO t VALUES (3)", "SELECT x FROM t"), [2, 3])
         self.assert_equal_files(members)
 
     def test_calls_without_a_majority_fail_in_time_and_are_settled(self):
-        members = first, *others = self.cluster(election_timeout_ms=1500)
-        first.open(db="local", local=1, wait_ms=300).open(db="hasty", wait_ms=300, timeout=100)
-        first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)", db="local")
-        for other in others:
-            other.send_signal(signal.SIGSTOP)
-            os.waitpid(other.pid, os.WUNTRACED)
-        begun = time.monotonic()
-        with self.fails(UNKNOWN):
-            first.sql("COMMIT", db="local")
+        """Every limit but the connections' own `wait_ms` is a day."""
+        members = first, *others = self.cluster(wait_ms=DAY_MS)
+        first.open(db="local", local=1, wait_ms=300, timeout=86400).open(db="hasty", wait_ms=300, timeout=86400)
+
+        def commit_in_vain():
+            """Returns False if the time was up before the commit was sent."""
+            for other in others:
+                other.resume()
+            self.assertEqual(first.sql("BEGIN IMMEDIATE", "ROLLBACK", "SELECT x FROM t"), [])
+            first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)", db="local")
+            for other in others:
+                other.pause()
+            self.assertIn(outcome := first.outcome("COMMIT", db="local"), (UNKNOWN, NOT_DONE))
+            return outcome == UNKNOWN
+
+        until("a commit that was sent", commit_in_vain)
         for db, statement in ("hasty", "SELECT x FROM t"), ("local", "DELETE FROM t"):
             with self.fails(NOT_DONE):
                 first.sql(statement, db=db)
-        self.assertLess(time.monotonic() - begun, 10)
         self.assertIn("member", first.sql("PRAGMA dgraft_error", db="hasty")[0])
         self.assertEqual(first.sql("SELECT x FROM t", db="local"), [])
         for other in others:
-            other.send_signal(signal.SIGCONT)
+            other.resume()
         settled = first.sql("SELECT x FROM t")
         self.assertEqual(others[0].sql("INSERT INTO t VALUES (2)", "SELECT x FROM t"), settled + [2])
         self.assert_equal_files(members)
 
     def test_a_commit_that_is_still_on_its_way_is_fenced(self):
+        """The commit must be sent in time, and must not arrive before its member has started again and has read. If
+        that race is lost, the commit is delayed for longer."""
         self.start_relay()
         first, second, _ = self.cluster(election_timeout_ms=2000, leaders=1)
-        until("member 1 to lead", lambda: second.status()["leader"] == 1)
-        second.sql("INSERT INTO t VALUES (1)")
-        second.open("m2", db="hasty", local=1, wait_ms=200).sql("BEGIN", "INSERT INTO t VALUES (2)", db="hasty")
-        self.network("2 1 delay=2500")
-        with self.fails(UNKNOWN):
-            second.sql("COMMIT", db="hasty")
-        second.crash()
-        self.network("2 1 delay=0")
-        settled = self.worker().open("m2").sql("SELECT x FROM t")
-        time.sleep(3)
-        self.assertEqual(first.sql("SELECT x FROM t"), settled)
+        for delay_ms in 1500, 3000, 6000, 12000, 24000, 48000:
+            second.sql("DELETE FROM t", "INSERT INTO t VALUES (1)")
+            until("member 1 to lead", lambda: second.status()["leader"] == 1)
+            second.open("m2", db="hasty", local=1, wait_ms=200).sql("BEGIN", "INSERT INTO t VALUES (2)", db="hasty")
+            self.network(f"2 1 delay={delay_ms}")
+            self.assertIn(outcome := second.outcome("COMMIT", db="hasty"), (UNKNOWN, NOT_DONE, []))
+            second.crash()
+            self.network("2 1 delay=0")
+            second = self.worker().open("m2")
+            settled = second.sql("SELECT x FROM t")
+            time.sleep(delay_ms / 1000)
+            self.assertEqual(first.sql("SELECT x FROM t"), settled)
+            if (outcome, settled) == (UNKNOWN, [1]):
+                return
+        self.fail("no commit was on its way")
 
     def test_local_reads_need_a_majority_only_after_a_crash(self):
         first, second, third = self.cluster()

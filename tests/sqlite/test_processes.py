@@ -1,13 +1,14 @@
 """Several processes on one machine: guests, fork, and members that come and go."""
 
+import contextlib
 import os
 import signal
 import socket
 import struct
-import time
+import subprocess
 from pathlib import Path
 
-from sql_rig import EXTENSION, NOT_DONE, PRELOAD, TOOL, Case, rows, run, until, uri
+from sql_rig import EXTENSION, NOT_DONE, PRELOAD, TOOL, Case, Failure, rows, run, until, uri
 
 
 class Processes(Case):
@@ -52,12 +53,18 @@ class Processes(Case):
         self.assertEqual((member.sql("SELECT x FROM t"), member.status()["pid"]), ([1], child))
 
     def test_a_stopped_member_does_not_hang_its_guests(self):
-        member, guest = self.alone(), self.worker().open(wait_ms=1000)
-        writer = self.worker().open(wait_ms=1000, local=1)
-        writer.sql("BEGIN", "INSERT INTO t VALUES (1)")
+        member, guest, writer = self.alone(), self.worker(), self.worker()
+
+        def begin():
+            """A guest with so little patience also gives up on a member that is only slow."""
+            with contextlib.suppress(Failure):
+                guest.open(wait_ms=300)
+                writer("db = None")
+                return writer.open(wait_ms=300, local=1).sql("BEGIN", "INSERT INTO t VALUES (1)") == []
+
+        until("the transaction", begin)
         guest("import signal; signal.signal(signal.SIGALRM, lambda *_: 0); signal.setitimer(0, 0.1, 0.1)")
-        member.send_signal(signal.SIGSTOP)
-        os.waitpid(member.pid, os.WUNTRACED)
+        member.pause()
         with self.fails(NOT_DONE):
             guest.sql("SELECT x FROM t")
         with self.fails(NOT_DONE):
@@ -133,8 +140,8 @@ class Processes(Case):
 
     def test_serve_takes_over_and_the_shell_is_its_guest(self):
         member = self.alone()
-        serve = self.spawn(TOOL, "serve", "m1")
-        time.sleep(0.1)
+        serve = self.spawn(TOOL, "serve", "m1", stderr=subprocess.PIPE, text=True)
+        self.assertIn("waiting", serve.stderr.readline())
         member.end()
         guest = self.worker().open(guest=1)
         until("serve", lambda: guest.status()["pid"] == serve.pid)

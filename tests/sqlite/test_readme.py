@@ -43,7 +43,7 @@ class Readme(Case):
         Path(".local").mkdir()
         Path(".local/bin").symlink_to(RAFTCTL.parent)
         Path(".local/lib").symlink_to(EXTENSION.parent)
-        self.environment = os.environ | {"HOME": os.getcwd()}
+        self.environment["HOME"] = os.getcwd()
 
     def start_shell(self, n):
         shell = self.spawn("bash", "-c", START_SHELL, kind=Shell, env=self.environment | {"n": str(n)}, text=True,
