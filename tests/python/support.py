@@ -2,10 +2,12 @@
 
 import logging
 import os
+import signal
 import subprocess
 import sys
 import tempfile
 import textwrap
+import threading
 import time
 import unittest
 from collections.abc import Callable
@@ -14,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import dgraft
+from dgraft._waiting import Gate
 
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parents[1]
@@ -34,6 +37,23 @@ def until(condition: Callable[[], Any]) -> Any:
         assert time.monotonic() < end, 'the condition did not come true'
         time.sleep(0.01)
     return result
+
+
+def signal_the_wait(number: int, handler: Callable[[int, Any], Any]) -> None:
+    """Sends this process the signal until it interrupts a wait in the package, and runs the handler once, there."""
+    handled = threading.Event()
+
+    def handle(number: int, frame: Any) -> None:
+        if frame.f_code is Gate.wait.__code__ and not handled.is_set():
+            handled.set()
+            handler(number, frame)
+
+    def send() -> None:
+        while not handled.wait(0.05):
+            os.kill(os.getpid(), number)
+
+    signal.signal(number, handle)
+    threading.Thread(target=send, daemon=True).start()
 
 
 class Notes:
@@ -84,8 +104,8 @@ class Case(unittest.TestCase):
         return process
 
     def program(self, source: str, first: str = '') -> subprocess.Popen[str]:
-        """Starts Python source, which finds the names of this file. Ctrl-C works even if the tests ignore it."""
-        first += '\nfrom support import *; import signal; signal.signal(signal.SIGINT, signal.default_int_handler)\n'
+        """Starts Python source, which finds the names of this file."""
+        first += '\nfrom support import *\n'
         return self.spawn(sys.executable, '-B', '-c', first + textwrap.dedent(source))
 
     def ends(self, process: subprocess.Popen[str], code: int) -> tuple[str, str]:

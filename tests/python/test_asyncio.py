@@ -89,22 +89,23 @@ class Asyncio(Case):
             self.assertEqual(asyncio.run(replica.submit_async(b'next')), b'next')
 
     def test_closing_ends_the_calls_and_a_new_replica_retries_them(self) -> None:
-        async def run() -> None:
-            first, second = self.cluster(Notes(), Notes())
+        async def close_under_a_call(first: dgraft.Replica[Any], second: dgraft.Replica[Any]) -> dgraft.Error:
             first.transfer(1, timeout=PATIENCE)
             await first.submit_async(b'', timeout=PATIENCE)
             await second.close_async()
             task, = await started(first, [b'once'])
             time.sleep(0.05)
             await first.close_async()
+            with self.assertRaises((dgraft.Unknown, dgraft.NotDone)) as raised:
+                await task
+            return raised.exception
+
+        async def run() -> None:
+            end = time.monotonic() + PATIENCE
+            while isinstance(error := await close_under_a_call(*self.cluster(Notes(), Notes())), dgraft.NotDone):
+                self.assertLess(time.monotonic(), end, 'no command was sent before its replica closed')
             async with member(Notes(), 1, 2) as first, member(Notes(), 2, 2):
-                try:
-                    await task
-                    self.fail('done without a majority')
-                except dgraft.Unknown as unknown:
-                    self.assertEqual(await first.retry_async(unknown, timeout=PATIENCE), b'once')
-                except dgraft.NotDone:  # on a busy machine it may not have been sent
-                    await first.submit_async(b'once', timeout=PATIENCE)
+                self.assertEqual(await first.retry_async(error, timeout=PATIENCE), b'once')
                 self.assertEqual((await first.read_async(notes_of, timeout=PATIENCE)).count(b'once'), 1)
 
         asyncio.run(run())

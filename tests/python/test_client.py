@@ -9,6 +9,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import dgraft
+from dgraft._kv import WORKERS_MAX
 from support import HOST, PATIENCE, Case, members, until
 
 RAFTCTL, RAFTD = (f'{os.environ["DGRAFT_BUILD"]}/tools/{name}/{name}' for name in ('raftctl', 'raftd'))
@@ -85,19 +86,30 @@ class Client(Case):
                 except dgraft.Error:
                     return False
 
-            until(stored)
-            self.raftd.send_signal(signal.SIGSTOP)
-            os.waitpid(self.raftd.pid, os.WUNTRACED)
-            self.assertRaises(dgraft.Unknown, client.put, 'key', 'perhaps')
+            def unknown() -> bool:
+                """Returns False if the time was up before the change was sent."""
+                self.raftd.send_signal(signal.SIGCONT)
+                until(stored)
+                self.raftd.send_signal(signal.SIGSTOP)
+                os.waitpid(self.raftd.pid, os.WUNTRACED)
+                with self.assertRaises(dgraft.Error) as raised:
+                    client.put('key', 'perhaps')
+                if isinstance(raised.exception, dgraft.Unknown):
+                    return True
+                self.raftd.send_signal(signal.SIGCONT)
+                self.assertEqual(self.ask('get', 'key').strip(), b'value')
+                return False
+
+            until(unknown)
 
     def test_a_blocking_call_does_not_wait_for_queued_async_calls(self) -> None:
         async def run() -> None:
-            async with dgraft.Client(SERVER, timeout=0.2) as client:
-                calls = [asyncio.create_task(client.get_async('key')) for _ in range(3200)]
+            async with dgraft.Client(SERVER, timeout=PATIENCE) as client:
+                calls = [asyncio.create_task(client.get_async('key')) for _ in range(WORKERS_MAX)]
                 await asyncio.sleep(0)
-                self.assertRaises(dgraft.NotDone, client.get, 'key')
-            ends = await asyncio.gather(*calls, return_exceptions=True)
-            self.assertGreater(sum('closed' in str(end) for end in ends), 64)
+                self.assertRaisesRegex(dgraft.NotDone, 'key', client.get, '')  # the library refuses it without a server
+            for end in await asyncio.gather(*calls, return_exceptions=True):
+                self.assertRegex(str(end), 'closed|stopped')
 
         asyncio.run(run())
 
@@ -105,7 +117,8 @@ class Client(Case):
         async def run() -> None:
             async with dgraft.Client(SERVER, timeout=999) as client:
                 cancelled, waiting = (asyncio.create_task(client.get_async('key')) for _ in range(2))
-                await asyncio.sleep(0.05)
+                await asyncio.sleep(0)
+                until(client._connection.workers.jobs.empty)  # both have begun
                 cancelled.cancel()
             with self.assertRaises(dgraft.NotDone):
                 await asyncio.wait_for(waiting, PATIENCE)
@@ -117,7 +130,6 @@ class Client(Case):
 
     def test_ctrl_c_and_fork(self) -> None:
         process = self.program(f'''
-            import threading
             client = dgraft.Client({SERVER!r}, timeout=999)
             if os.fork() == 0:
                 try:
@@ -125,9 +137,7 @@ class Client(Case):
                 except dgraft.NotDone as error:
                     sys.exit(str(error))
             os.wait()
-            threading.Timer(0.1, print, ['waits'], dict(flush=True)).start()
+            signal_the_wait(signal.SIGINT, signal.default_int_handler)
             client.get('key')
         ''')
-        process.stdout.readline()
-        process.send_signal(signal.SIGINT)
         self.assertRegex(self.ends(process, -signal.SIGINT)[1], '(?s)forked.*KeyboardInterrupt')

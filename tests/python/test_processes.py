@@ -65,7 +65,7 @@ class Processes(Case):
 
         with self.assertLogs('dgraft') as logs, alone(Notes()) as corrected:
             self.assertEqual(corrected.read(notes_of)[:2], [b'good', b'bad'])
-        self.assertIn(entry, logs.output[0])
+        self.assertIn(entry, ''.join(logs.output))
 
     def test_ctrl_c_interrupts_a_call_and_the_replica_goes_on(self) -> None:
         output, errors = self.ends(self.program('''
@@ -93,19 +93,15 @@ class Processes(Case):
 
     def test_ctrl_c_ends_a_first_start_that_waits_for_others(self) -> None:
         process = self.program(f'''
-            import threading
-            threading.Timer(0.2, print, ['waits'], dict(flush=True)).start()
+            signal_the_wait(signal.SIGINT, signal.default_int_handler)
             dgraft.Replica(Notes(), 'data', members={members(2)!r}, first_start_ms=999000).open()
         ''')
-        process.stdout.readline()
-        process.send_signal(signal.SIGINT)
         self.ends(process, -signal.SIGINT)
 
     def test_close_in_a_signal_handler_ends_a_first_start(self) -> None:
         _, errors = self.ends(self.program('''
             replica = member(Notes(), 1, 2, first_start_ms=999000)
-            signal.signal(signal.SIGALRM, lambda *_: replica.close())
-            signal.alarm(1)
+            signal_the_wait(signal.SIGALRM, lambda *_: replica.close())
             replica.open()
         '''), 1)
         self.assertRegex(errors, 'OpenError.*cancelled')

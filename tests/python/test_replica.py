@@ -3,7 +3,6 @@
 import gc
 import hashlib
 import os
-import time
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -133,7 +132,7 @@ class Operating(Case):
         leaders: list[int] = []
         with alone(Versions(), leader_changed=leaders.append) as replica:
             replica.submit(b'old')
-            self.assertRaises(dgraft.NotDone, replica.upgrade, 3, timeout=0.1)
+            self.assertRaisesRegex(dgraft.NotDone, 'version', replica.upgrade, 3, timeout=PATIENCE)
             replica.upgrade(2)
             replica.submit(b'new')
             replica.backup('backup')
@@ -170,9 +169,8 @@ class Operating(Case):
             self.assertEqual(second.status().members[1].address, address)
             first.remove_member(2, timeout=PATIENCE)
             until(lambda: 'was removed' in second.status().why)
-            began = time.monotonic()
-            self.assertRaisesRegex(dgraft.NotDone, 'was removed', second.submit, b'late', timeout=PATIENCE)
-            self.assertLess(time.monotonic() - began, PATIENCE / 2)
+            late = second.submit_future(b'late', timeout=999)  # it is refused at once, not when its time is up
+            self.assertRaisesRegex(dgraft.NotDone, 'was removed', late.result, PATIENCE)
         until(lambda: len(first.status().members) == 1)
 
     def test_another_member_stands_in_while_the_preferred_one_has_no_vote(self) -> None:
@@ -229,6 +227,7 @@ class Exceptions(Case):
             corrected.save()
 
     def test_different_digests_are_reported(self) -> None:
-        with self.assertLogs('dgraft', 'WARNING'):
+        with self.assertLogs('dgraft', 'WARNING') as logs:
             first, second = self.cluster(Faulty(), Faulty('differs'))
             until(lambda: first.submit(b'x', timeout=PATIENCE) and second.status().states_differ)
+            until(lambda: 'differ' in ''.join(logs.output))

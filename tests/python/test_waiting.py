@@ -11,15 +11,9 @@ PATCH = "import sys; sys.path.append('/usr/lib/python3/dist-packages'); from gev
 
 GREENLETS = """
     import concurrent.futures, gevent
-    ticks = []
-
-    def tick():
-        while True:
-            ticks.append(gevent.sleep(0.01))
 
     with alone(Notes(), 'quiet') as replica:  # the hub has nothing else to wait for
         replica.submit(b'', timeout=PATIENCE)
-    ticker = gevent.spawn(tick)
     replicas = [job.get() for job in [gevent.spawn(member(Notes(), id, 2).open) for id in (1, 2)]]
     jobs = [gevent.spawn(replicas[n % 2].submit, b'%d' % n, timeout=PATIENCE) for n in range(200)]
     assert [int(job.get()) for job in jobs] == list(range(200))
@@ -43,11 +37,14 @@ GREENLETS = """
     assert until(lambda: len(order) == 2 and order) == [0.1, 0]
     replicas[1].backup('backup', timeout=PATIENCE)
     replicas[1].close()
-    for call in (lambda: replicas[0].read(notes_of, timeout=1),
-                 lambda: dgraft.Client(f'{HOST}:7009', timeout=1).get('key')):
-        ticks.clear()
-        gevent.spawn(unittest.TestCase().assertRaises, dgraft.NotDone, call).get()
-        assert len(ticks) > 2, 'other greenlets run meanwhile'
+    client = dgraft.Client(f'{HOST}:7009', timeout=999)
+    for owner, call in [(replicas[0], lambda: replicas[0].read(notes_of, timeout=999)),
+                        (client, lambda: client.get('key'))]:
+        job = gevent.spawn(unittest.TestCase().assertRaises, dgraft.NotDone, call)
+        job.join(0.05)
+        assert not job.ready(), 'other greenlets run while it waits'
+        owner.close()
+        job.get()
 """
 
 
