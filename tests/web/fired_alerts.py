@@ -35,7 +35,7 @@ def scrape_settled(targets):
     for series in first:
         if series.startswith("dgraft_applied_index{"):
             committed = first[series.replace("applied", "commit")]
-            until(f"{series} to catch up", lambda: scrape(targets)[series] >= committed)
+            until(f"{series} to catch up", lambda: scrape(targets).get(series, 0) >= committed)
             first[series] = committed
         elif series.startswith("dgraft_peer_lag_entries{") and first[series] > 0:
             until(f"{series} to fall", lambda: scrape(targets).get(series, 0) < first[series])

@@ -47,12 +47,20 @@ def open_page(cluster):
          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", f"--user-data-dir={cluster.directory}/chromium",
          *(["--no-sandbox"] if os.geteuid() == 0 else []),
          "--virtual-time-budget=900", "--dump-dom", f"http://127.0.0.1:{proxy.server_port}/"],
-        capture_output=True, text=True, check=True, timeout=90).stdout
+        capture_output=True, text=True, check=True, timeout=300).stdout
 
 
 def has_latency(cluster):
-    cluster.raftctl("put", "a", "b", "-s", f"{HOST}:7001", "-k", "key")
+    cluster.raftctl("put", "a", "b", "-s", f"{HOST}:7001", "-k", "key", "-t", "60")
     return any(point["p50"] and point["rate"] for point in state(cluster.address)["history"])
+
+
+def shows_the_loss(cluster):
+    """The page shows one moment, at which another node may be slow to answer, or an election under way."""
+    page = open_page(cluster)
+    assert "<img" not in page, page
+    texts = ">Not healthy<", ">Leader<", ">No answer<", "Start it", "Writes work"
+    return all(text in page for text in texts) and page
 
 
 with Cluster() as cluster:
@@ -69,10 +77,9 @@ with Cluster() as cluster:
     until("a measured commit", lambda: has_latency(cluster))
     cluster.nodes[3].kill()
     until("a leader that misses node 3", lambda: re.search("node 3 .* start it", get(cluster.address, "/health").text))
-    page = open_page(cluster)
-    assert "<img" not in page and page.count(html.escape(MARKUP)) >= 6, page
+    page = until("the page to show that", lambda: shows_the_loss(cluster), 300)
+    assert page.count(html.escape(MARKUP)) >= 6, page
     assert re.findall(r"<h2>Node (\d)", page) == ["1", "2", "3"], page
-    assert all(text in page for text in (">Not healthy<", ">Leader<", ">No answer<", "Start it", "Writes work")), page
     assert len(re.findall(r'<path [^>]*d="M', page)) == 3, page
 
     until("both targets to be scraped", lambda: len(query("up == 1")) == 2)

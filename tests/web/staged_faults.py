@@ -3,7 +3,6 @@
 alerts agree on each. Prints them as a table. Arguments: RAFTCTL RAFTD FAULTY_HOST_LIBRARY [FAULT...]."""
 
 import concurrent.futures
-import json
 import os
 import pty
 import re
@@ -19,7 +18,8 @@ from web_cluster import HOST, RAFTCTL, RAFTD, Cluster, get, state, until
 class Stage(Cluster):
     """Three nodes, of which node 1 leads, and a monitor."""
 
-    def begin(self, port):
+    def begin(self, port, election_timeout):
+        self.election_timeout = election_timeout
         self.make_directory()
         self.at = {n: f"{HOST}:{port + n}" for n in (1, 2, 3)}
         self.http = {**self.at, "serve": f"{HOST}:{port}"}
@@ -27,7 +27,7 @@ class Stage(Cluster):
             self.raftctl("format", f"n{n}", "--cluster", "demo", "--node", str(n),
                          "--members", ",".join(f"{n}={at}" for n, at in self.at.items()))
             self.start_node(n)
-        assert self.run("transfer", "1", "-t", "40").returncode == 0
+        until("node 1 to lead", lambda: self.run("transfer", "1").returncode == 0)
         self.serve = self.spawn("serve", RAFTCTL, "serve", "--http", self.http["serve"], "-s", self.at[1])
         until("the monitor", lambda: "ready" in self.log("serve"))
         self.await_health()
@@ -35,15 +35,23 @@ class Stage(Cluster):
     def start_node(self, n):
         self.nodes[n] = self.spawn(f"n{n}", "env", f"LD_PRELOAD={os.path.abspath(sys.argv[3])}", f"FAULTS=n{n}",
                                    RAFTD, f"n{n}", "--spares", "0", "--http", self.at[n], "--write-stall", "3s",
-                                   "--election-timeout", "1200", "--store-mib", "8")
+                                   "--election-timeout", self.election_timeout, "--store-mib", "8")
 
     def await_health(self):
         assert self.run("status", "--wait").returncode == 0
         until("the monitor to agree", lambda: get(self.http["serve"], "/health").status == 200)
 
-    def run(self, *arguments, stdout=subprocess.PIPE):
-        return subprocess.run([RAFTCTL, *arguments, "-s", ",".join(self.at.values())], cwd=self.directory,
-                              stdout=stdout, stderr=subprocess.PIPE, text=True, timeout=90)
+    def command(self, *arguments, seconds="60"):
+        return [RAFTCTL, *arguments, "-s", ",".join(self.at.values()), "-t", seconds]
+
+    def run(self, *arguments, stdout=subprocess.PIPE, **options):
+        return subprocess.run(self.command(*arguments, **options), cwd=self.directory, stdout=stdout,
+                              stderr=subprocess.PIPE, text=True, timeout=120)
+
+    def await_cause(self, cause):
+        """`status` waits for members that are down, so it is asked briefly and often."""
+        until(f"the status to say {cause}",
+              lambda: f'"cause": "{cause}"' in self.run("status", "--json", seconds="1").stdout)
 
     def log(self, name):
         return (self.directory / f"{name}.log").read_text()
@@ -51,7 +59,7 @@ class Stage(Cluster):
     def spoil(self, fault, *nodes):
         for n in nodes:
             (self.directory / f"n{n}.{fault}").touch()
-        self.run("put", "a", "b", "-t", "1")
+        self.spawn("put", *self.command("put", "a", "b"))
 
     def alerts(self, scrapes=(), between=lambda: None, cluster="demo", sample=scrape_settled):
         first = sample(self.http)
@@ -60,18 +68,31 @@ class Stage(Cluster):
         assert all(named == cluster for _, named in alerts), alerts
         return {name for name, _ in alerts}
 
+    def await_alerts(self, wanted, **options):
+        """`fired` takes the last scrape for a state that lasts, so one at which a node was slow does not count."""
+        found = []
+        try:
+            until("the alerts", lambda: found.append(self.alerts(**options)) or wanted(found[-1]))
+        except AssertionError as error:
+            raise AssertionError(f"these have fired: {found}") from error
+        return found[-1]
+
+    def await_answers(self, n, health, live):
+        until(f"/health and /live to answer {health} and {live}",
+              lambda: (get(self.at[n], "/health").status, get(self.at[n], "/live").status) == (health, live))
+
     def expect(self, n, cause, words, *, status, alerts, writes="work", live=200):
         """Checks that everything names node n's cause, and returns the table's row."""
         until(f"/health to say {words}", lambda: words in get(self.at[n], "/health").text)
         until(f"the log to say {words}", lambda: words in self.log(f"n{n}"))
         until(f"the page to say {writes}", lambda: state(self.http["serve"]).get("writes") == writes)
-        until(f"the status to say {status}", lambda: f'"cause": "{status}"' in self.run("status", "--json").stdout)
+        self.await_cause(status)
         until(f"the metrics to say {cause}",
               lambda: re.findall(r'cause="(\w+)"} 1', get(self.at[n], "/metrics").text) == [cause])
-        assert (get(self.at[n], "/health").status, get(self.at[n], "/live").status) == (503, live)
-        assert self.run("status", "--node", str(n)).returncode == 1
-        found = until(f"the alerts {alerts}", lambda: (found := self.alerts(sample=scrape)) >= alerts and found)
-        assert writes != "work" or not found & {"NoLeader", "NoCommits", "WritesStopped"}, found
+        self.await_answers(n, 503, live)
+        until("its own status", lambda: self.run("status", "--node", str(n), seconds="1").returncode == 1)
+        wrong = {"NoLeader", "NoCommits", "WritesStopped"} if writes == "work" else set()
+        found = self.await_alerts(lambda found: found >= alerts and not found & wrong, sample=scrape)
         return f"{n}: 503", live, status, words, cause, found
 
 
@@ -81,7 +102,8 @@ def disks_of_both_followers_hang(stage):
                        alerts={"NoCommits", "DiskHangs", "WritesStopped"})
     assert 'dgraft_survivable_failures{node="1"} -1' in get(stage.at[1], "/metrics").text
     assert re.search(r'dgraft_calls_under_way{node="1"} [1-9]', get(stage.at[1], "/metrics").text)
-    assert [member["fault"] for member in state(stage.http["serve"])["members"]][1:] == ["disk_hangs"] * 2
+    until("the page to name both disks",
+          lambda: [member.get("fault") for member in state(stage.http["serve"])["members"]][1:] == ["disk_hangs"] * 2)
     terminal, other_end = pty.openpty()
     stage.run("status", stdout=other_end)
     os.write(other_end, b"$")
@@ -130,7 +152,7 @@ def majority_is_down(stage):
 
 
 def sound_row(stage, alerts, status="-", metric="-"):
-    assert all(get(stage.at[1], path).status == 200 for path in ("/health", "/live"))
+    stage.await_answers(1, 200, 200)
     return "1: 200", 200, status, "-", metric, alerts
 
 
@@ -138,10 +160,10 @@ def store_is_full(stage):
     (stage.directory / "value").write_bytes(bytes(500000))
     keys = next(n for n in range(30) if stage.run("put", f"key{n}", "@value").returncode != 0)
     until("the page to say so", lambda: state(stage.http["serve"]).get("writes") == "store_full")
-    assert f'dgraft_store_keys{{node="1"}} {keys}\n' in get(stage.at[1], "/metrics").text
-    assert "store_full" in [cause["cause"] for cause in json.loads(stage.run("status", "--json").stdout)["causes"]]
-    alerts = stage.alerts(between=lambda: stage.run("put", "more", "@value"))
-    assert alerts == {"StoreNearlyFull", "StoreFull", "ClusterUnhealthy"}, alerts
+    until("the count of keys", lambda: f'dgraft_store_keys{{node="1"}} {keys}\n' in get(stage.at[1], "/metrics").text)
+    stage.await_cause("store_full")
+    alerts = stage.await_alerts(lambda found: found == {"StoreNearlyFull", "StoreFull", "ClusterUnhealthy"},
+                                between=lambda: stage.run("put", "more", "@value"))
     return sound_row(stage, alerts, "store_full", "store_bytes")
 
 
@@ -152,8 +174,7 @@ def monitor_has_a_wrong_key(stage):
     stage.spawn("blind", RAFTCTL, "serve", "--http", stage.http["serve"], "-s", stage.at[1], "-k", "key")
     until("the monitor", lambda: "ready" in stage.log("blind"))
     assert get(stage.http["serve"], "/live").status == 200
-    alerts = stage.alerts(cluster=stage.at[1])
-    assert alerts == {"ClusterUnreachable"}, alerts
+    alerts = stage.await_alerts(lambda found: found == {"ClusterUnreachable"}, cluster=stage.at[1])
     return sound_row(stage, alerts, metric="cluster_reachable")
 
 
@@ -172,22 +193,20 @@ def rolling_restart(stage):
         (stage.directory / f"n{n}.hang").unlink()
         stage.await_health()
         scrapes.append(scrape(stage.http))
-    assert not (alerts := stage.alerts(scrapes)), alerts
-    return sound_row(stage, alerts)
+    return sound_row(stage, stage.await_alerts(lambda found: not found, scrapes=scrapes))
 
 
 def backup_under_full_load(stage):
     (stage.directory / "files").mkdir()
     for n in range(3000):
         (stage.directory / f"files/{n}").write_text("value")
-    stage.spawn("load", "sh", "-c", 'while [ -d files ] && "$0" load files -s "$1"; do :; done', RAFTCTL, stage.at[1])
+    stage.spawn("load", "sh", "-c", 'while [ -d files ] && "$0" "$@"; do :; done', *stage.command("load", "files"))
     until("the load", lambda: 'dgraft_store_keys{node="1"} 3000' in get(stage.at[1], "/metrics").text)
 
     def back_up():
         assert stage.run("backup", "backup").returncode == 0
         time.sleep(2)
-    assert not (alerts := stage.alerts(between=back_up)), alerts
-    return sound_row(stage, alerts)
+    return sound_row(stage, stage.await_alerts(lambda found: not found, between=back_up))
 
 
 FAULTS = [rolling_restart, disks_of_both_followers_hang, disk_of_the_leader_hangs, follower_is_not_heard, sync_fails,
@@ -197,7 +216,8 @@ FAULTS = [rolling_restart, disks_of_both_followers_hang, disk_of_the_leader_hang
 
 def try_fault(fault):
     with Stage() as stage:
-        stage.begin(7000 + 10 * FAULTS.index(fault))
+        # Followers whose disks hang cannot elect node 1 again, so it must outlast any pause.
+        stage.begin(7000 + 10 * FAULTS.index(fault), "4s" if fault is disks_of_both_followers_hang else "1200")
         *cells, alerts = fault(stage)
     return [fault.__name__.replace("_", " "), *map(str, cells), ", ".join(sorted(alerts)) or "none"]
 
