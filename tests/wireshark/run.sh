@@ -30,18 +30,23 @@ die() {
     exit 1
 }
 
-# until_true COMMAND...: for ten seconds.
+# until_true COMMAND...: for a minute at most.
 until_true() {
-    local tries
-    for ((tries = 0; tries < 100; tries++)); do
-        ! "$@" >out 2>&1 || return 0
+    local limit=$((SECONDS + 60))
+    until "$@" >out 2>&1; do
+        [ $SECONDS -lt $limit ] || die "after a minute: $*"
         sleep 0.1
     done
-    die "after 10 s: $*"
 }
 
 listening() {
     [ -s "$transport.pcapng" ]
+}
+
+# dumpcap writes in batches. It has written all earlier packets once its file has a packet from 127.0.0.1 to 127.69.78.68.
+has_written_all() {
+    (: </dev/tcp/127.69.78.68/7000)
+    LC_ALL=C grep -qaP '\x7f\x00\x00\x01\x7fEND' "$transport.pcapng"
 }
 
 # Wireshark 4.4 loads no scripts for root: tshark runs as nobody, or in a namespace without root.
@@ -57,7 +62,7 @@ shark() {
 record() {
     local members=1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 node
     rm -rf n1 n2 n3
-    dumpcap -q -i lo -w "$transport.pcapng" 2>dumpcap.err &
+    dumpcap -q -i lo -B 64 -w "$transport.pcapng" 2>dumpcap.err & # 64 MiB hold all that comes while it does not run
     local listener=$!
     pids=("$listener")
     until_true listening
@@ -68,14 +73,14 @@ record() {
     done
     export DGRAFT_SERVERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
     until_true "$raftctl" status
-    "$raftctl" put small value >out 2>put.err && head -c 200000 /dev/urandom >large &&
-        "$raftctl" put large - <large >out 2>put.err && "$raftctl" get small >out 2>put.err || die 'put and get'
+    "$raftctl" put small value -t 60 >out 2>put.err && head -c 200000 /dev/urandom >large &&
+        "$raftctl" put large - -t 60 <large >out 2>put.err && "$raftctl" get small -t 60 >out 2>put.err || die 'put and get'
     if [ "$transport" = udp ]; then
         until_true "$raftctl" upgrade
-        "$raftctl" put small other --if-absent >out 2>put.err
+        "$raftctl" put small other --if-absent -t 60 >out 2>put.err
     fi
     kill "${pids[@]:1}" && wait "${pids[@]:1}"
-    sleep 0.5 # dumpcap writes what it heard in batches
+    until_true has_written_all
     kill -INT "$listener" && wait "$listener"
     pids=()
 }
