@@ -29,7 +29,7 @@ clean_up() {
 } 2>/dev/null
 trap clean_up EXIT
 trap 'exit 1' INT TERM
-trap 'echo "$0: line $LINENO ended with $?" >&2' ERR
+trap 'echo "${BASH_SOURCE[0]}: line $LINENO ended with $?" >&2' ERR
 
 die() {
     echo "FAILED: $*" >&2

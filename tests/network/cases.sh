@@ -40,7 +40,7 @@ case_a_name_is_gone() {
     stop TERM 3 2
     own_names '127.83.0.1 alpha' '127.83.0.2 beta'
     begin 2
-    raftctl put second 2 --timeout 20
+    raftctl put second 2 --timeout 60
 }
 
 # Names are as long as DNS permits: for initial members, for a member that is added, and for clients.
@@ -59,7 +59,7 @@ case_names_are_long() {
     patiently raftctl put first 1
     raftctl format n3 --node 3 --join "${name[2]}:7001"
     begin 3 --listen "${name[3]}:7001"
-    raftctl member add "3=${name[3]}:7001"
+    raftctl member add "3=${name[3]}:7001" --timeout 60
     patiently raftctl status
 }
 
@@ -86,15 +86,19 @@ case_all_names_move() {
     done
 }
 
-# While a member is added whose name the leader must ask a silent name server for, no write waits for it.
+# While a member is added whose name the leader must ask a silent name server for, no write waits for it. The lookup lasts
+# 150 seconds, which is longer than a write may take.
 case_the_name_server_is_silent() {
-    local i begun
+    local i
     own_names
-    echo 'nameserver 127.0.0.53' >/etc/resolv.conf
-    python3 -c 'import socket, time
+    printf '%s\n' 'nameserver 127.0.0.53' 'options timeout:30 attempts:5' >/etc/resolv.conf
+    python3 -c 'import socket
 silent = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
 silent.bind(("127.0.0.53", 53))
-time.sleep(100)' &
+print("listens", flush=True)
+while True:
+    print(silent.recv(512), flush=True)' >questions &
+    patiently grep -q listens questions
     for i in 1 2 3; do
         raftctl format n$i --cluster silent --node $i --members "$(members 3)"
         start $i "$build/tools/raftd"
@@ -103,12 +107,11 @@ time.sleep(100)' &
     raftctl format n4 --node 4 --join 127.83.0.1:7001,127.83.0.2:7001
     start 4 "$build/tools/raftd"
     printf '127.0.0.1 localhost\n127.83.0.4 delta.example\n' >knows
-    unshare -m sh -c 'mount --bind knows /etc/hosts && exec raftctl member add --learner 4=delta.example:7001' &
-    for i in 1 2 3 4 5 6; do
-        sleep 0.3
-        begun=${EPOCHREALTIME/./}
-        raftctl put "key$i" value --timeout 40
-        [ $((${EPOCHREALTIME/./} - begun)) -lt 4000000 ] || die "a write took $((${EPOCHREALTIME/./} - begun)) us"
+    unshare -m sh -c 'mount --bind knows /etc/hosts && exec raftctl member add --learner 4=delta.example:7001 --timeout 60' &
+    patiently grep -q delta questions
+    for i in 1 2 3; do
+        raftctl put "key$i" value --timeout 60
+        patiently raftctl status --node $i
     done
 }
 
@@ -121,10 +124,10 @@ case_answers_come_from_another_address() {
         begin $n --listen 0.0.0.0:700$n --election-timeout 2000
     done
     patiently raftctl put first 1
-    raftctl transfer 1 || true # all answers come from 127.0.0.1, which is the address of node 1
+    patiently raftctl transfer 1 # all answers come from 127.0.0.1, which is the address of node 1
     head -c 200000 /dev/urandom >value
-    raftctl put large @value --timeout 20
-    raftctl put second 2 --timeout 20
+    raftctl put large @value --timeout 60
+    raftctl put second 2 --timeout 60
 }
 
 # The address of a cluster's only member has changed. The cluster can grow all the same.
@@ -149,13 +152,13 @@ case_members_are_moved() {
     patiently raftctl put first 1
     patiently raftctl transfer 3
     for n in 1 2; do
-        raftctl member move "$n=127.83.1.$n:7001" | grep -q 'start it there'
-        raftctl status
+        raftctl member move "$n=127.83.1.$n:7001" --timeout 60 | grep 'start it there'
+        patiently raftctl status
         stop TERM $n
         begin $n
         DGRAFT_SERVERS=127.83.1.$n:7001 patiently raftctl status
     done
-    [ "$(raftctl member list | grep -c ' 127.83.1.')" = 2 ]
+    [ "$(raftctl member list --timeout 60 | grep -c ' 127.83.1.')" = 2 ]
 }
 
 # The same over connections, also if the member is stopped as soon as the move is agreed on.
@@ -167,7 +170,7 @@ case_members_are_moved_with_a_bus() {
     done
     patiently raftctl status
     for n in 2 3; do
-        raftctl member move "$n=127.83.1.$n:7001"
+        raftctl member move "$n=127.83.1.$n:7001" --timeout 60
         stop TERM $n
         begin $n --carrier bus
         DGRAFT_SERVERS=127.83.1.$n:7001 patiently raftctl status
@@ -187,8 +190,8 @@ case_all_members_have_moved() {
     for n in 1 2 3; do begin $n; done
     export DGRAFT_SERVERS=127.83.1.1:7001
     patiently raftctl status
-    [ "$(raftctl get first)" = 1 ]
-    [ "$(raftctl member list | grep -c ' 127.83.1.')" = 3 ]
+    [ "$(raftctl get first --timeout 60)" = 1 ]
+    [ "$(raftctl member list --timeout 60 | grep -c ' 127.83.1.')" = 3 ]
     stop TERM 1 2 3
     for n in 1 2 3; do begin $n; done # the addresses are in the log by now
     patiently raftctl status

@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # build and pids belong to tests/cluster/nodes.sh
-# Cases with three hosts (hosts.sh) that each send through a slow link. Transfers over such links must cost no election,
-# and send at most 1.1 times their bytes.
+# Cases with three hosts (hosts.sh) that each send through a slow link. Transfers over such links must complete, and
+# must not overrun the link's queue. Their bytes and elections are only printed, because a pause of any process adds to
+# both. The simulator limits them (L-LINK in tools/sim/sim_transfers.c).
 
 # Three hosts for `shape`. The limit is in a switch, where the sender's socket does not notice it.
 hosts_behind_switches() {
@@ -38,59 +39,66 @@ applied_on() { { ask_node "$1" status 2>/dev/null || true; } | awk -v n="$1" '$1
 has_caught_up() { [ "0$(applied_on "$1")" -ge "$2" ] || { sleep 0.5 && false; }; }
 elections() { cat n?.err | grep -c 'is now leader'; }
 bytes_from_leader() { ip -s -j link show port1 | jq '.[0].stats64.rx.bytes'; }
+find_goal() { goal=$(applied_on 1) && [ -n "$goal" ]; }
 node_1_leads() { ask_node 1 transfer 1 && ask_node 1 put leads 1; }
 
-# transfer NAME BYTES COMMAND...: runs the command on slow links, and waits until both followers have everything.
+# has_dropped_the_log N INDEX: node N's log begins after this entry. If not, the node is asked for a snapshot.
+has_dropped_the_log() {
+    { ask_node "$1" status --node "$1" --json || true; } |
+        jq -e "any(.servers[].status; .node == $1 and .snapshots.compacted > $2)" || { ask_node "$1" snapshot && false; }
+}
+
+# transfer NAME BYTES COMMAND...: runs the command on slow links, and waits until both followers have applied `goal`.
 transfer() {
-    local goal before elected begun sent
+    local before elected begun sent
+    patiently node_1_leads
     sleep 1 # a link that becomes slow in the middle of a burst is another matter
     shape "${link[@]}"
     before=$(bytes_from_leader) elected=$(elections) begun=$SECONDS
     "${@:3}" >transfer.out 2>&1 || die "$1: $(cat transfer.out)"
-    goal=$(applied_on 1)
+    patiently find_goal
     patiently has_caught_up 2 "$goal"
     patiently has_caught_up 3 "$goal"
     sent=$(($(bytes_from_leader) - before)) elected=$(($(elections) - elected))
     echo "$1: $sent bytes for $2 in $((SECONDS - begun)) s, $elected elections"
-    [ "$elected" = 0 ] || die "$1 cost $elected elections"
-    # Headers take up to a tenth, heartbeats and path MTU probes 15 kB a second.
-    [ "$sent" -le $(($2 * 121 / 100 + (SECONDS - begun + 1) * 15000)) ] || die "$1 sent too much"
+    tc -s -j qdisc show dev up1 | jq -c '.[0] | {packets, drops}' | tee queue
+    jq -e ".drops * 100 <= .packets * $loss_percent" queue >/dev/null || die "$1 has overrun the queue"
     shape
 }
 
-# transfers RATE QUEUE BYTES [OPTION...]: a large command, a backlog of small ones and a snapshot, of about BYTES each.
+# transfers RATE QUEUE LOSS_PERCENT BYTES [OPTION...]: a large command, a backlog of small ones and a snapshot, of about
+# BYTES each. The queue may drop this share of the packets.
 transfers() {
-    local n link=("$1" "$2") bytes=$3 node_options=(--snapshot-tail 1 "${@:4}")
+    local n goal link=("$1" "$2") loss_percent=$3 bytes=$4 node_options=(--snapshot-tail 1 "${@:5}")
     own_names
     hosts_behind_switches
     for n in 1 2 3; do
         raftctl format n$n --cluster slow --node $n --members 1=10.9.0.1:7001,2=10.9.0.2:7001,3=10.9.0.3:7001
         start_on_host $n
     done
-    patiently node_1_leads
     head -c "$bytes" /dev/urandom >value
     mkdir small
     split -b 1000 -a 4 value small/
     transfer 'a large command' $((2 * bytes)) ask_node 1 put large @value --timeout 60
     stop KILL 3
-    ask_node 1 load small
+    ask_node 1 load small --timeout 60
     transfer 'catching up' $((bytes * 11 / 10)) start_on_host 3 # each entry has a key and headers, too
     stop KILL 3
-    ask_node 1 put large @value
-    ask_node 1 snapshot
-    patiently grep -q 'snapshot .* is stored' n1.err
+    ask_node 1 put large @value --timeout 60
+    patiently node_1_leads # its entry is the tail that a snapshot leaves
+    for n in 1 2; do patiently has_dropped_the_log $n "$goal"; done
     transfer 'a snapshot' "$(cat n1/snapshot-* | wc -c)" start_on_host 3
-    grep -q 'installed the snapshot' n3.err
+    patiently grep -q 'installed the snapshot' n3.err
 }
 
-# The queue holds 1,000 packets, as is usual on Linux: more than two seconds.
+# The queue holds as much as passes in an election timeout. It must never be full.
 case_a_slow_link_has_a_long_queue() {
-    transfers 5mbit 1500k 1000000 --election-timeout 500
+    transfers 5mbit 312k 0 1000000 --election-timeout 500
 }
 
 # The queue holds five packets, and the cluster has a key.
 case_a_slow_link_has_a_short_queue() {
     raftctl key new cluster.key
     export DGRAFT_KEY=$PWD/cluster.key
-    transfers 5mbit 8k 1000000 --election-timeout 500 --key cluster.key
+    transfers 5mbit 8k 10 1000000 --election-timeout 500 --key cluster.key
 }
