@@ -12,12 +12,17 @@ add_test(NAME threads/sqlite COMMAND sqlite_threads)
 set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT 300
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
 
+dgraft_test_helper(sqlite_turn LINKS sql_state)
+target_include_directories(sqlite_turn PRIVATE "${PROJECT_SOURCE_DIR}/tests/threads")
+add_test(NAME sqlite/turn COMMAND sqlite_turn)
+set_tests_properties(sqlite/turn PROPERTIES LABELS unit)
+
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)
-    add_library(held_clock MODULE held_clock.c)
-    dgraft_compile_options(held_clock)
-    target_compile_definitions(held_clock PRIVATE _GNU_SOURCE)
-    add_dependencies(dgraft_relay held_clock) # so that tests/run builds it with the other helper of these tests
+    add_library(stopped_log_time MODULE stopped_log_time.c)
+    dgraft_compile_options(stopped_log_time)
+    target_compile_definitions(stopped_log_time PRIVATE _GNU_SOURCE)
+    add_dependencies(dgraft_relay stopped_log_time) # so that tests/run builds it with the other helper of these tests
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
     foreach(name bank members disks tool scripts processes pager cards readme)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}

@@ -130,16 +130,10 @@ class Case(unittest.TestCase):
         return self.spawn(sys.executable, "-B", HERE / "sql_worker.py", EXTENSION, *arguments, kind=Worker,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=self.environment, **options)
 
-    def hold_clock(self):
-        """Stops the log's time for later workers, so that no delay costs a writer its turn. The clock is a day ahead,
-        because the system compares some deadlines with the true one."""
-        self.environment["LD_PRELOAD"] = str(BUILD / "tests/sqlite/libheld_clock.so")
-        assert Path(self.environment["LD_PRELOAD"]).exists(), "the library is missing, and the loader would only warn"
-        Path("clock").touch()
-        self.advance_clock(DAY_MS / 1000)
-
-    def advance_clock(self, seconds):
-        os.utime("clock", (0, Path("clock").stat().st_mtime + seconds))
+    def stop_log_time(self):
+        """Stops the log's time for later workers, so that no delay costs a writer its turn."""
+        self.environment["LD_PRELOAD"] = str(BUILD / "tests/sqlite/libstopped_log_time.so")
+        assert Path(self.environment["LD_PRELOAD"]).exists(), "the loader would only warn of a missing library"
 
     def alone(self, *arguments, **settings):
         """Returns the only member of m1, whose table t is empty."""

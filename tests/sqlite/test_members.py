@@ -18,31 +18,30 @@ class Members(Case):
         members[0].sql("DELETE FROM t")
 
     def test_a_long_transaction_is_not_overtaken(self):
-        self.hold_clock()
+        self.stop_log_time()
         first, second, third = self.cluster()
 
-        def outlast_the_turn():
-            """BUSY comes only after the holder has answered, so it never owes an answer for two seconds."""
-            for seconds in 0, 1.5, 1.5:
-                self.advance_clock(seconds)
-                time.sleep(0.3)  # so that the member asks for the turn again
+        def ask_in_vain():
+            """BUSY comes only after the holder has answered. sqlite_turn.c shows that this saves its turn."""
+            for pause in 0, 0.3:  # after which the member asks again
+                time.sleep(pause)
                 with self.fails("SQLITE_BUSY"):
                     third.sql("BEGIN IMMEDIATE")
 
         first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)")
-        third.open("m3", timeout=0)
-        outlast_the_turn()
+        third.open("m3", timeout=0, wait_ms=DAY_MS)
+        ask_in_vain()
         second.send("db.execute('INSERT INTO t VALUES (2)').rowcount")
         third.crash()
-        third = self.worker().open("m3", timeout=0)
+        third = self.worker().open("m3", timeout=0, wait_ms=DAY_MS)
         self.assertEqual(third.sql("SELECT x FROM t"), [])
-        outlast_the_turn()
+        ask_in_vain()
         first.sql("COMMIT")
         second.receive()
         self.assertEqual(third.sql("SELECT x FROM t"), [1, 2])
 
     def test_a_steady_writer_starves_nobody(self):
-        self.hold_clock()
+        self.stop_log_time()
         first, second, _ = self.cluster()
         first.send("while True: db.execute('INSERT INTO t VALUES (0)')")
         second.sql(*["INSERT INTO t VALUES (1)"] * 20)
