@@ -288,7 +288,8 @@ static bool cut_off_follower_at_mark(const struct datagram *datagram)
 /* The follower hears nothing of its command until a snapshot has replaced the entry. */
 static void snapshot_covers_the_command(void)
 {
-    static uint32_t large[DGRAFT_REPLICA_COMMAND_BYTES_MAX / sizeof(uint32_t)];
+    enum { LATER_COMMANDS = 1100 }; /* more than the log keeps before a snapshot */
+    static struct outcome later[LATER_COMMANDS];
     static struct outcome outcome;
     member_start(follower, ++last_command, PATIENCE_MS, &outcome);
     CHECK(outcome_await(&outcome) == DGRAFT_REPLICA_DONE && outcome.result.delivered, "%s", outcome.result.why);
@@ -303,10 +304,13 @@ static void snapshot_covers_the_command(void)
     CHECK(dgraft_replica_submit_async(follower->replica, marked, sizeof marked, &call) == DGRAFT_REPLICA_STARTED,
           "busy");
     AWAIT(atomic_load(&leader->applied[command]) == 1);
-    while (atomic_load(&leader->saves) == 0) {
-        struct dgraft_replica_result result;
-        CHECK(dgraft_replica_submit(leader->replica, large, sizeof large, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    for (unsigned i = 0; i < LATER_COMMANDS; i++) {
+        member_start(leader, 0, PATIENCE_MS, &later[i]);
     }
+    for (unsigned i = 0; i < LATER_COMMANDS; i++) {
+        CHECK(outcome_await(&later[i]) == DGRAFT_REPLICA_DONE, "%s", later[i].result.why);
+    }
+    CHECK(dgraft_replica_save(leader->replica, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "not saved");
     AWAIT(compacted_at(leader) >= atomic_load(&leader->index[command]));
     member_must_submit(leader, ++last_command);
     network_heal();

@@ -137,7 +137,6 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
         const unsigned count = atomic_load(&member->applied[i]);
         dgraft_replica_write(writer, &count, sizeof count);
     }
-    atomic_fetch_add(&member->saves, 1);
     return true;
 }
 

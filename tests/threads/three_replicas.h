@@ -25,7 +25,6 @@ struct member {
     atomic_uint applied[COMMANDS];    /* the state: how often each command was applied */
     _Atomic uint64_t index[COMMANDS]; /* where this member last applied it */
     _Atomic uint64_t term;            /* of the last command */
-    atomic_uint saves;
     atomic_uint loads;
     atomic_uint told_leader; /* by `leader_changed` */
 };
