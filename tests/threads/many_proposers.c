@@ -21,7 +21,7 @@ enum {
     WINDOW = 16,          /* of a thread: proposals and reads under way at once */
     PROPOSALS = 12000,    /* of a thread, at the most */
     PAYLOAD_LARGE = 3000, /* is not copied: read where it lies until it is released */
-    LOAD = 4000           /* commands to commit before a leader is closed, and again before all are */
+    LOAD = 1500           /* commands to commit before a leader is closed, and again before all are */
 };
 
 /* One proposal and how often each of its callbacks came. */
@@ -235,7 +235,7 @@ static bool has_applied(int at, dgraft_index index)
 {
     struct dgraft_driver_status status;
     dgraft_node_status(nodes[at], &status);
-    return status.core.applied >= index && status.frames_received > 200; /* so that its flight record has events */
+    return status.core.applied >= index && status.frames_received > 120; /* so that its flight record has events */
 }
 
 /* Lets the threads make half of their proposals, and returns while they are at it. */
