@@ -63,7 +63,7 @@ serve_sqlite() {
 
 # holds N CONDITION: on the status of node N.
 holds() {
-    { raftctl status --json || true; } | jq -ne "input | any(.servers[].status; .node == $1 and $2)"
+    { raftctl status --json || true; } | jq -ne "input | any(.servers[].status; .node == $1 and ($2))"
 }
 
 # drops_segments N: a snapshot is asked for each time, because the node may not have applied enough for the last one.

@@ -42,8 +42,14 @@ restore() {
 # reports TEXT STEP...: the only member of disk_member.c prints this.
 reports() {
     local said
-    said=$(./member n1 "${@:2}")
+    said=$(./member n1 "${@:2}" 2>>n1.err) || die "the member fails"
     [ "$said" = "$1" ] || die "the member reports '$said', not '$1'"
+}
+
+# The cluster's number follows from the restored state, so node 1 accepts the others only if they begin with the same.
+check_restored() {
+    restore 'restore --skip 1000000' 2 3
+    jq -e 'all(.servers[].status; .commit > 1000000)' status.json >/dev/null || die 'the indexes do not continue'
 }
 
 # The snapshot has the later value, and the log begins after both.
@@ -111,11 +117,7 @@ check() {
         ./counter n1 >counts
         grep -qx "found $(cat stored-count)" counts || die "the replica's count is not $(cat stored-count): $(cat counts)"
         ;;
-    restored)
-        restore 'restore --skip 1000000' 2 3 # node 1 refuses them unless they begin with the same state
-        jq -e 'all(.servers[].status; .commit > 1000000)' status.json >/dev/null || die 'the indexes do not continue'
-        ;;
-    kept | suspect) "check_$1" ;;
+    restored | kept | suspect) "check_$1" ;;
     sqlite) check_sqlite 2> >(grep -v 'there is no key' >&2) ;;
     bookmark) reports 'count 7 applied 1 loaded 0' add report ;;
     lost)
@@ -124,7 +126,7 @@ check() {
         ;;
     crashed)
         raftctl inspect --json n1 | jq -ne 'any(inputs; .interrupted_apply.times >= 2)' >/dev/null || die 'the crashes are forgotten'
-        reports 'count 3 applied 1 loaded 0' report 2>said
+        reports 'count 3 applied 1 loaded 0' report
         ;;
     *) die "no check for $1" ;;
     esac
@@ -141,6 +143,7 @@ for version; do
             continue
         fi
         tar --extract --file "$archive"
+        : >>n1.err
         check "${name#*-}"
         stop TERM "${!pids[@]}"
         [ ! -e n2 ] || raftctl verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"

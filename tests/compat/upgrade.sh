@@ -9,7 +9,8 @@ here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/cluster/nodes.sh
 source "$here/../cluster/nodes.sh"
 old=$(realpath "$1")/bin new=$(realpath "$2")/bin order=$3
-options=(--snapshot-every 200 --snapshot-tail 20)
+# Under this load a busy machine may delay a node by more than the usual election timeout, again and again.
+options=(--snapshot-every 200 --snapshot-tail 20 --election-timeout 1000)
 cd "$work"
 if [ "${4:-}" = sealed ]; then
     "$old/raftctl" key new cluster.key >/dev/null
