@@ -13,7 +13,7 @@ today=$(realpath "$1")/bin
 mapfile -t releases < <(realpath "${@:3}")
 PATH=$today:$PATH
 cd "$work"
-options=(--spares 0 --snapshot-tail 1 --election-timeout 100)
+options=(--spares 0 --snapshot-tail 1)
 
 contents() {
     cksum "$1"/*
@@ -32,7 +32,7 @@ refused() {
 
 # The only member.
 DGRAFT_SERVERS=$(servers 1)
-found 1 "$today" "${options[@]}"
+found 1 "$today" "${options[@]}" --election-timeout 100
 patiently raftctl put key 1
 raftctl snapshot >/dev/null
 patiently compgen -G 'n1/snapshot-*'
