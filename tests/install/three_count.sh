@@ -44,6 +44,7 @@ done
 others=(1 2 3)
 unset "others[leader - 1]"
 kill -9 "${processes[$leader]}"
+unset "processes[$leader]" # another process may get its number
 reach $(($(last "${others[@]:0:1}") + 2)) "${others[@]}"
 
 kill "${processes[@]}" 2>/dev/null || true
