@@ -25,6 +25,7 @@
 #define SPARE_LOOKS_NS   100000
 #define DISK_ID          UINT64_C(0x73746f7265)
 #define MEASURED_NODE    1u
+#define BATCHES_MIN      16u /* so that one stalled batch, or one that begins a segment, is never the whole sample */
 
 /* The state of a measurement, the same for both sides. */
 struct append {
@@ -49,7 +50,7 @@ static bool count(struct append *append, uint64_t took_ns)
     append->spent_ns += took_ns;
     append->commands += append->point->batch;
     bench_histogram_add(&append->latencies, took_ns);
-    return append->spent_ns >= append->measure_ns;
+    return append->spent_ns >= append->measure_ns && append->commands >= (uint64_t)BATCHES_MIN * append->point->batch;
 }
 
 static void begin_window(struct append *append)
