@@ -19,5 +19,6 @@ stop 2
 suspend_processes "$pid3" && kill -TERM "$pid1"
 DGRAFT_SERVERS=$(at 4),$(at 5)
 patience=50 until_says leader sh -c "'$raftctl' status --json | jq -r '.servers[].status.role'"
+kill -CONT "$pid3" # node 1 soon ends, and is then missing from the majority
 expect 0 "$raftctl" put after stop
 stop 1 # the second signal ends the time in which it tells clients who leads

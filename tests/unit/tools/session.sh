@@ -188,6 +188,7 @@ start_steadily() {
     expect 0 "$raftctl" transfer "$1"
     stop "$last"
     options="$options $steady" start "$last"
+    expect 0 "$raftctl" transfer "$1" # the last one may have been elected again meanwhile
     healthy
 }
 
