@@ -197,6 +197,7 @@ enum dgraft_status dgraft_core_transfer(struct step *step);
 dgraft_node_id dgraft_core_transfer_best(const struct dgraft_core *core);
 /* Begins a transfer to a voter that answers this round or a later one. dgraft_core_transfer_best must not be 0. */
 void dgraft_core_transfer_to_any(struct step *step, uint64_t round);
+void dgraft_core_peer_started(struct step *step);
 void dgraft_core_transfer_progress(struct step *step);
 void dgraft_core_recv_timeout_now(struct step *step, const struct dgraft_message *message);
 

@@ -59,6 +59,7 @@ struct transfer {
     dgraft_time_ns repeat_ns; /* when to send TIMEOUT_NOW again, once the target has all entries */
     uint64_t round;           /* any voter that has answered this round may take over; 0: only the target may */
     dgraft_time_ns next_ns;   /* when another one may become the target; 0: none was told yet */
+    dgraft_time_ns young_ns;  /* when a young voter may become the target; 0: none has had to wait */
 };
 
 /* The search of a leader that avoids leading for a successor (disk_alarm.c). */
@@ -106,6 +107,7 @@ struct peer {
     dgraft_time_ns heard_at_ns;    /* time of its last message of any type; 0: never */
     dgraft_time_ns answered_at_ns; /* time of its last reply in this leadership; if none, the leadership's beginning */
     dgraft_time_ns progress_at_ns; /* when entries were sent last, or match grew */
+    dgraft_time_ns young_until_ns; /* an election timeout after its process started; 0: unknown */
     dgraft_index match;
     dgraft_index next;
     dgraft_index commit_told;  /* the newest commit index that it was sent and could adopt */

@@ -59,7 +59,9 @@ static dgraft_time_ns transfer_wake_at(const struct dgraft_core *core)
         return DGRAFT_CORE_NEVER;
     }
     const bool repeats = core->role == DGRAFT_ROLE_LEADER && transfer->repeat_ns > core->now_ns;
-    return repeats ? dgraft_core_min(transfer->deadline_ns, transfer->repeat_ns) : transfer->deadline_ns;
+    const dgraft_time_ns at_ns =
+        repeats ? dgraft_core_min(transfer->deadline_ns, transfer->repeat_ns) : transfer->deadline_ns;
+    return transfer->young_ns > core->now_ns ? dgraft_core_min(at_ns, transfer->young_ns) : at_ns;
 }
 
 dgraft_time_ns dgraft_core_rare_wake_at(const struct dgraft_core *core)

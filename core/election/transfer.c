@@ -4,12 +4,18 @@
  *
  * A transfer may be to any voter. Then the leader sends a round of heartbeats, and tells the first voter that answers
  * it and has the whole log: one that was heard a moment ago may have stopped since. If that voter does not campaign,
- * the leader tells the next. */
+ * the leader tells the next.
+ *
+ * A voter is young for one election timeout after its process has started. Behind address translation it may ignore
+ * votes during that time, and the cluster would have no leader meanwhile. So it comes after the other voters. */
 #include "parts.h"
 
 /* A voter has this part of an election timeout to campaign. It must sync its vote first, and if the next ones were told
  * meanwhile, they could split the votes. */
 #define PATIENCE_SHARE 8u
+
+/* If a young voter answers first, the others have this part of an election timeout to answer, too. */
+#define YOUNG_WAIT_SHARE 16u
 
 static void end(struct step *step, enum dgraft_outcome how)
 {
@@ -110,6 +116,39 @@ static dgraft_node_set ready_voters(const struct dgraft_core *core)
     return ready & core->membership.voters;
 }
 
+/* PEER_STARTED */
+void dgraft_core_peer_started(struct step *step)
+{
+    struct dgraft_core *core = step->core;
+    struct peer *peer = dgraft_core_peer(core, step->event->u.peer_started.peer);
+    if (peer != NULL) {
+        peer->young_until_ns = dgraft_core_after(core, core->config.election_timeout_ns);
+    }
+}
+
+/* Returns the eligible voters that are not young. */
+static dgraft_node_set mature_voters(const struct dgraft_core *core)
+{
+    dgraft_node_set mature = 0;
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        const struct peer *peer = &core->peers[i];
+        if (eligible(core, peer) && core->now_ns >= peer->young_until_ns) {
+            mature |= dgraft_node_set_of(peer->id);
+        }
+    }
+    return mature;
+}
+
+/* Returns whether the young voters that are ready still have to wait for a mature one. */
+static bool awaits_mature_voter(struct dgraft_core *core)
+{
+    struct transfer *transfer = &core->transfer;
+    if (transfer->young_ns == 0) {
+        transfer->young_ns = dgraft_core_after(core, core->config.election_timeout_ns / YOUNG_WAIT_SHARE);
+    }
+    return core->now_ns < transfer->young_ns;
+}
+
 /* Chooses the target of a transfer to any voter, unless the current one still has time. Returns false if no voter is
  * ready. */
 static bool choose_target(struct dgraft_core *core)
@@ -119,14 +158,16 @@ static bool choose_target(struct dgraft_core *core)
         return true;
     }
     const dgraft_node_set ready = ready_voters(core);
-    if (ready == 0) {
+    const dgraft_node_set mature = mature_voters(core);
+    if (ready == 0 || (mature != 0 && (ready & mature) == 0 && awaits_mature_voter(core))) {
         return false;
     }
     if ((ready & ~core->told_to_lead) == 0 && transfer->next_ns != 0) {
         core->told_to_lead = 0; /* each has had its turn */
     }
     const dgraft_node_set untried = ready & ~core->told_to_lead;
-    transfer->target = dgraft_node_set_first(untried != 0 ? untried : ready);
+    const dgraft_node_set choice = untried != 0 ? untried : ready;
+    transfer->target = dgraft_node_set_first((choice & mature) != 0 ? choice & mature : choice);
     transfer->next_ns = dgraft_core_after(core, core->config.election_timeout_ns / PATIENCE_SHARE);
     core->told_to_lead |= dgraft_node_set_of(transfer->target);
     return true;

@@ -8,7 +8,8 @@
  * keeps restarting soon runs for less than its pause. Followers count the handovers too, because any of them may lead
  * next.
  *
- * A leader that closes asks all members of the list for offers, and needs no pause. */
+ * A leader that closes asks all members of the list for offers, and needs no pause. It passes over those that have run
+ * for less than an election timeout, because they may ignore votes (core/election/transfer.c). */
 #include "driver_top.h"
 
 #define PAUSE_TIMEOUTS 2u
@@ -178,6 +179,12 @@ void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
     dgraft_peers_wish_handover(&driver->peers, wished);
 }
 
+static bool is_young(const struct dgraft_driver *driver, dgraft_node_id id)
+{
+    const dgraft_time_ns started_ns = dgraft_peers_started_at(&driver->peers, id);
+    return started_ns != 0 && driver->base.now_ns - started_ns < driver->base.options.core.election_timeout_ns;
+}
+
 bool dgraft_driver_awaits_offers(struct dgraft_driver *driver)
 {
     const struct dgraft_leaders *list = &driver->leaders.list;
@@ -186,7 +193,7 @@ bool dgraft_driver_awaits_offers(struct dgraft_driver *driver)
     dgraft_core_status(driver->core, &core);
     const dgraft_node_set candidates = find_candidates(driver, &core);
     for (uint32_t rank = 0; rank < list->count; rank++) {
-        if (!dgraft_node_set_has(candidates, list->ids[rank])) {
+        if (!dgraft_node_set_has(candidates, list->ids[rank]) || is_young(driver, list->ids[rank])) {
             continue;
         }
         if (dgraft_peers_wishes_handover(&driver->peers, list->ids[rank], asked_at_ns)) {

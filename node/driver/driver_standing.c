@@ -35,6 +35,10 @@ void dgraft_driver_take_about(struct dgraft_driver *driver, const struct dgraft_
                               const struct dgraft_address *source)
 {
     dgraft_peers_take_about(&driver->peers, frame, source);
+    if (dgraft_peers_started_at(&driver->peers, frame->header.from) == driver->base.now_ns) {
+        struct dgraft_event event = {.kind = DGRAFT_EVENT_PEER_STARTED, .u.peer_started.peer = frame->header.from};
+        dgraft_driver_step(driver, &event);
+    }
     if (dgraft_peers_says_removed(&driver->peers, frame->header.from) &&
         dgraft_members_find(&driver->peers.members.now, driver->base.identity.node) != NULL) {
         dgraft_driver_note_removal(driver, UINT64_MAX);

@@ -204,6 +204,7 @@ static uint8_t *put_rest(uint8_t *at, const uint8_t *end, const struct dgraft_ev
     case DGRAFT_EVENT_DISK:
     case DGRAFT_EVENT_LEADER_PORT:
     case DGRAFT_EVENT_RELUCTANCE:
+    case DGRAFT_EVENT_PEER_STARTED:
         return at;
     }
     return NULL;
@@ -414,6 +415,7 @@ static void take_rest(struct source *source, struct flight_decoded *out)
     case DGRAFT_EVENT_DISK:
     case DGRAFT_EVENT_LEADER_PORT:
     case DGRAFT_EVENT_RELUCTANCE:
+    case DGRAFT_EVENT_PEER_STARTED:
         break;
     }
 }

@@ -28,7 +28,8 @@ enum dgraft_event_kind {
     DGRAFT_EVENT_SNAPSHOT_STORED = 16,   /* how much of a leader's snapshot is stored */
     DGRAFT_EVENT_DISK = 17,              /* the disk has become short of space, or has enough again */
     DGRAFT_EVENT_LEADER_PORT = 18,       /* the leader's port is reported closed, or answers after all */
-    DGRAFT_EVENT_RELUCTANCE = 19         /* whether this node should lead only if no other can */
+    DGRAFT_EVENT_RELUCTANCE = 19,        /* whether this node should lead only if no other can */
+    DGRAFT_EVENT_PEER_STARTED = 20       /* a peer's process may have just started */
 };
 
 /* All pointers are borrowed for the call. If the runs do not reach back to the first entry after `commit`, or if there
@@ -118,6 +119,12 @@ struct dgraft_event_reluctance {
     bool reluctant;
 };
 
+/* Optional: for one election timeout, a transfer to any voter prefers other voters to this one. A process that has just
+ * started may not know yet from which addresses the others send, and would ignore their votes. */
+struct dgraft_event_peer_started {
+    dgraft_node_id peer; /* the event is ignored if that is no other member */
+};
+
 /* Optional: it replaces a crashed leader before the election timeout. Report `closed` only on evidence that the
  * leader's process has ended, never because it is silent. Look for such evidence when a heartbeat is overdue, and when
  * a PRE_VOTE_REQUEST arrives. The follower forgets its leader, and begins a pre-vote or grants one. A majority needs
@@ -168,6 +175,7 @@ struct dgraft_event {
         struct dgraft_event_snapshot_stored snapshot_stored;
         struct dgraft_event_leader_port leader_port;
         struct dgraft_event_reluctance reluctance;
+        struct dgraft_event_peer_started peer_started;
     } u;
 };
 

@@ -27,6 +27,7 @@ struct peer_handshake {
     bool asked_once;        /* so that it is known which request is answered */
     dgraft_time_ns trip_ns; /* time from a request to its answer; 0: unknown */
     dgraft_time_ns about_at_ns;
+    dgraft_time_ns started_at_ns; /* when the first ABOUT with this instance arrived */
     dgraft_time_ns heard_at_ns;   /* until it is admitted */
     dgraft_time_ns refused_at_ns; /* its newest message that was refused; 0: none */
 };
@@ -250,6 +251,9 @@ void dgraft_peers_load_cluster(struct peers *peers, const struct dgraft_found *f
 /* Handles an ABOUT, and answers it. */
 void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *frame,
                              const struct dgraft_address *source);
+/* Returns when a node's current process was first heard, which is soon after its start unless this node started later;
+ * 0: its version does not tell processes apart. */
+dgraft_time_ns dgraft_peers_started_at(const struct peers *peers, dgraft_node_id id);
 /* Once a turn: requests an ABOUT from members that have not sent one, a few times, and tells those that are silent or
  * do not belong to this cluster to which one this node belongs. */
 void dgraft_peers_handshake(struct peers *peers);

@@ -567,6 +567,7 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
     const dgraft_node_id id = frame->header.from;
     dgraft_peers_note_sender(peers, id, source);
     struct peer_handshake *peer = load_handshake(peers, id, frame->header.store, source);
+    peer->started_at_ns = frame->about.instance != peer->about.instance ? peers->base->now_ns : peer->started_at_ns;
     peer->source = *source;
     peer->about = frame->about;
     peer->has_about = true;
@@ -592,6 +593,11 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
         send_answer(peers, id, source);
     }
     look_back(peers);
+}
+
+dgraft_time_ns dgraft_peers_started_at(const struct peers *peers, dgraft_node_id id)
+{
+    return peers->of[id].handshake.started_at_ns;
 }
 
 void dgraft_peers_handshake(struct peers *peers)

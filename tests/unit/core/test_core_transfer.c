@@ -285,6 +285,63 @@ Test(transfers_to_any_voter, begin_with_those_that_the_last_one_had_no_time_for)
     rig_close(&rig);
 }
 
+static void start_peer(struct rig *rig, dgraft_node_id id)
+{
+    rig_step(rig, (struct dgraft_event){.kind = DGRAFT_EVENT_PEER_STARTED, .u.peer_started.peer = id});
+}
+
+Test(transfers_to_any_voter, wait_for_another_voter_if_a_young_one_answers_first)
+{
+    struct rig rig;
+    open_leader(&rig, 3);
+    start_peer(&rig, 2);
+    transfer(&rig, 7, 0);
+    ack(&rig, 2, 1);
+    cr_assert_eq(told(&rig), 0u);
+    ack(&rig, 3, 1);
+    cr_assert_eq(told(&rig), 3u);
+    rig_close(&rig);
+}
+
+Test(transfers_to_any_voter, try_young_voters_last)
+{
+    struct rig rig;
+    open_leader_with_heartbeat(&rig, 5, 40);
+    start_peer(&rig, 2);
+    transfer(&rig, 7, 0);
+    cr_assert_eq(let_expire(&rig, 0x1e), 34523452u);
+    rig_close(&rig);
+}
+
+Test(transfers_to_any_voter, do_not_wait_if_all_others_are_young)
+{
+    struct rig rig;
+    open_leader(&rig, 2);
+    start_peer(&rig, 2);
+    start_peer(&rig, 1); /* not peers */
+    start_peer(&rig, 0);
+    start_peer(&rig, UINT32_MAX);
+    transfer(&rig, 7, 0);
+    ack(&rig, 2, 1);
+    cr_assert_eq(told(&rig), 2u);
+    rig_close(&rig);
+}
+
+Test(transfers_to_any_voter, tell_a_young_voter_before_the_next_heartbeat_if_no_other_answers)
+{
+    struct rig rig;
+    open_leader(&rig, 3);
+    start_peer(&rig, 2);
+    transfer(&rig, 7, 0);
+    const uint64_t round = rig_status(&rig).round;
+    ack(&rig, 2, 1);
+    while (told(&rig) != 2) {
+        rig_wake_at(&rig, rig.actions->wake_at_ns);
+        cr_assert_eq(rig_status(&rig).round, round);
+    }
+    rig_close(&rig);
+}
+
 Test(transfers_to_any_voter, are_done_whichever_voter_wins)
 {
     struct rig rig;

@@ -183,6 +183,15 @@ Test(leaders, closing_prefers_the_list)
     cr_assert_eq(successor_after(20), 2);
 }
 
+Test(leaders, closing_passes_over_a_member_that_has_just_started)
+{
+    start("3,2,1", "3,2,1", "3,2,1");
+    expect_leader(3, 0);
+    restart(2);
+    rig_run(&cluster, 2 * TIMEOUT_MS / 3);
+    cr_assert_eq(successor_after(20), 1);
+}
+
 Test(leaders, closing_waits_only_briefly_for_a_member_that_has_stopped)
 {
     start("3,2", "3,2", "3,2");

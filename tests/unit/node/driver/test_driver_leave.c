@@ -253,6 +253,32 @@ Test(leaving, does_not_hand_over_to_a_follower_that_leaves)
     cr_assert_eq(departures[leader].successor, higher);
 }
 
+/* Restarts a follower, and gives it time to catch up. */
+static void restart(dgraft_node_id id)
+{
+    struct dgraft_why why = {.text = ""};
+    rig_kill(&cluster, id, NULL, NULL);
+    cr_assert_eq(rig_start(&cluster, id, &why), DGRAFT_OK, "%s", why.text);
+    rig_run(&cluster, timeout_ms / 3);
+}
+
+Test(leaving, prefers_a_successor_that_has_run_for_an_election_timeout)
+{
+    rig_run(&cluster, timeout_ms);
+    restart(lower);
+    cr_assert_lt(leave(leader), 15);
+    cr_assert_eq(departures[leader].successor, higher);
+}
+
+Test(leaving, hands_over_to_a_follower_that_has_just_started_if_no_other_answers)
+{
+    rig_run(&cluster, timeout_ms);
+    restart(lower);
+    rig_kill(&cluster, higher, NULL, NULL);
+    cr_assert_lt(leave(leader), timeout_ms / 4);
+    cr_assert_eq(departures[leader].successor, lower);
+}
+
 static void ignore_end(void *context, enum dgraft_outcome how, dgraft_node_id successor)
 {
     (void)context, (void)how, (void)successor;

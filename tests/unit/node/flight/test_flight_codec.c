@@ -129,6 +129,7 @@ static bool fill(struct dgraft_event *event, uint32_t kind, uint32_t type, struc
     case DGRAFT_EVENT_DISK:
     case DGRAFT_EVENT_LEADER_PORT:
     case DGRAFT_EVENT_RELUCTANCE:
+    case DGRAFT_EVENT_PEER_STARTED:
         return true;
     }
     return false;
@@ -223,7 +224,7 @@ Test(flight_codec, every_kind_of_event_and_message_survives)
         }
         kinds += found;
     }
-    cr_assert(kinds == 19, "%u", kinds);
+    cr_assert(kinds == 20, "%u", kinds);
     cr_assert(types == 16, "%u", types);
 }
 

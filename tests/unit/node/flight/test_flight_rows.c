@@ -94,6 +94,7 @@ static void check_kind_of_event(enum dgraft_event_kind kind)
         CASE(DISK, disk)
         CASE(LEADER_PORT, leader_port)
         CASE(RELUCTANCE, reluctance)
+        CASE(PEER_STARTED, peer_started)
 #undef CASE
     }
 }
