@@ -230,11 +230,13 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
 }
 
 /* Requests an ABOUT at the address from which a node was heard, because it may not be the member that the list
- * means. */
+ * means. One that was not heard yet, as after a start, is asked at the address that the transport has. */
 static void send_question(struct peers *peers, dgraft_node_id id)
 {
     const struct peer_handshake *peer = &peers->of[id].handshake;
-    dgraft_peers_asked_elsewhere(peers, id);
+    if (peer->heard || peers->of[id].route.uses_other) {
+        dgraft_peers_asked_elsewhere(peers, id);
+    }
     dgraft_peers_send_about(peers, id, peer->heard ? &peer->source : NULL, ABOUT_QUESTION);
 }
 

@@ -16,6 +16,7 @@ enum translation {
 static struct rig_cluster cluster;
 static struct rig_cluster twin; /* only its node 3 runs, at "copy:3" */
 static enum translation translation;
+static dgraft_node_id untranslated; /* 0: none is exempt */
 static bool as_version_0_1_1;
 static unsigned copies_reported;
 static unsigned copy_answered; /* replies to pre-votes of node 3 */
@@ -61,7 +62,9 @@ static void carry(void *context, const struct dgraft_address *from, const struct
     if (reply && translation == TRANSLATION_ONE_WAY) {
         return;
     }
-    const char *host = context == &twin ? "copy" : comes_translated(reply) ? "nat" : "node";
+    const char *host = context == &twin                                         ? "copy"
+                       : id_at(from) != untranslated && comes_translated(reply) ? "nat"
+                                                                                : "node";
     const struct dgraft_address source = address_of(host, id_at(from));
     const struct dgraft_address target = address_of("node", id_at(to));
     dgraft_memory_hub_inject(is_host(to, "copy") ? twin.hub : cluster.hub, &source, &target, bytes, size);
@@ -140,6 +143,30 @@ Test(driver_sources, that_cannot_be_reached_do_not_replace_a_listed_address_that
 {
     translation = TRANSLATION_ONE_WAY;
     restart_all_in_turn();
+}
+
+static void note_left(void *context, dgraft_node_id successor)
+{
+    *(dgraft_node_id *)context = successor;
+}
+
+/* The leader cannot store its vote, so the election needs both followers, whichever of them campaigns. */
+Test(driver_sources, count_in_an_election_right_after_a_start)
+{
+    static dgraft_node_id successor;
+    struct dgraft_why why = {.text = ""};
+    const dgraft_node_id leader = rig_lead(&cluster);
+    const dgraft_node_id young = leader % 3 + 1;
+    const uint64_t timeout_ms = cluster.nodes[young].options.core.election_timeout_ns / RIG_MS;
+    translation = TRANSLATION_STATEFUL;
+    untranslated = leader;
+    rig_kill(&cluster, young, NULL, NULL);
+    cr_assert_eq(rig_start(&cluster, young, &why), DGRAFT_OK, "%s", why.text);
+    rig_run(&cluster, timeout_ms / 3);
+    cluster.nodes[leader].stalls = true;
+    dgraft_driver_leave(cluster.nodes[leader].driver, note_left, &successor);
+    rig_run(&cluster, timeout_ms / 2);
+    cr_assert_neq(successor, 0);
 }
 
 /* The copy hears no leader, so it asks for pre-votes again and again. */
