@@ -69,7 +69,10 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
 
 bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
 {
-    if (count >= SIM_COUNT_ICMP_LOST && count <= SIM_COUNT_ICMP_FORGED) {
+    if (count >= SIM_COUNT_EARLY_FORWARD && count <= SIM_COUNT_EARLY_NAT) {
+        return !manner->told; /* they need two acts */
+    }
+    if (count >= SIM_COUNT_ICMP_LOST && count <= SIM_COUNT_EARLY_ELECTION) {
         count = SIM_COUNT_ACT_ICMP;
     } else if (count >= SIM_COUNT_FLAW_RESULT && count <= SIM_COUNT_REBUILT) {
         count = SIM_COUNT_ACT_DIGEST;
@@ -84,7 +87,7 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
     }
     for (uint32_t act = 0; act < SIM_ACT_TOTAL; act++) {
         if (acts[act].count == count) {
-            return manner->told ? (manner->acts >> act & 1u) != 0 : acts[act].share > 0;
+            return !manner->told || (manner->acts >> act & 1u) != 0;
         }
     }
     return true;

@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* X(NAME, name for --act, count that it increases, how many of a million seeds have it; 0: only on request) */
+/* X(NAME, name for --act, count that it increases, how many of a million seeds have it) */
 #define SIM_ACT_TABLE(X)                                                                                               \
     X(LATE, "late", ACT_LATE, 150000)                                                                                  \
     X(AWAY, "away", ACT_AWAY, 150000)                                                                                  \
@@ -29,10 +29,10 @@
     X(SHORT, "short", ACT_SHORT, 100000)                                                                               \
     X(NAT, "nat", ACT_NAT, 150000)                                                                                     \
     X(LINK, "link", ACT_LINK, 100000)                                                                                  \
-    X(ICMP, "icmp", ACT_ICMP, 0)                                                                                       \
     X(DIGEST, "digest", ACT_DIGEST, 150000)                                                                            \
     X(UPGRADE, "upgrade", ACT_UPGRADE, 100000)                                                                         \
     X(CLOCK, "clock", ACT_CLOCK, 30000)                                                                                \
+    X(ICMP, "icmp", ACT_ICMP, 900000)                                                                                  \
     X(KV, "kv", ACT_KV, 50000)                                                                                         \
     X(LEAVE, "leave", ACT_LEAVE, 200000)                                                                               \
     X(CROWD, "crowd", ACT_CROWD, 150000)                                                                               \

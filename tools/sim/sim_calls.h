@@ -24,6 +24,7 @@ struct sim_replica {
     struct replica_operating operating;
     struct sim_node *node;
     struct dgraft_members list;            /* empty: the program does not add members by its list */
+    struct dgraft_members homes;           /* for the option `addresses` */
     struct dgraft_driver_status published; /* what other threads would read */
     struct dgraft_listener listener;       /* these two are the node's own */
     struct dgraft_request_handler requests;

@@ -157,6 +157,11 @@
     X(ICMP_LOST, "reports of a closed port that were lost")                                                            \
     X(ICMP_LATE, "reports of a closed port that were late")                                                            \
     X(ICMP_FORGED, "reports of a closed port that were forged")                                                        \
+    X(EARLY_ELECTION, "leaders elected early after such reports")                                                      \
+    X(EARLY_FORWARD, "of those, with forwarding")                                                                      \
+    X(EARLY_CALLS, "of those, with calls of replica.h")                                                                \
+    X(EARLY_LEADERS, "of those, with preferred leaders")                                                               \
+    X(EARLY_NAT, "of those, behind address translation")                                                               \
     X(COMPARED, "checkpoints compared")                                                                                \
     X(ACT_DIGEST, "flaws in a member's state that all reported")                                                       \
     X(FLAW_RESULT, "flaws in a result that all reported")                                                              \

@@ -63,6 +63,7 @@ static bool restart_members(struct sim_crowd *crowd)
     run->plan.acts |= sim_random_chance(&run->act_random[SIM_ACT_CROWD], 700000) ? 1u << SIM_ACT_FORWARD : 0;
     run->plan.digests = UINT64_MAX;
     run->plan.snapshots.every = TABLE_SESSIONS - 100;
+    run->plan.snapshots.by_bytes = false;
     run->plan.snapshots.chunk_bytes = 16000;
     run->committed_healed = run->check.committed_last;
     for (dgraft_node_set left = crowd->members; left != 0; left &= left - 1) {

@@ -108,7 +108,8 @@ static void strike(struct sim_run *run, struct sim_node *node, enum fault fault)
         sim_node_close(node);
         break;
     case FAULT_LEADER:
-        sim_node_crash(leading_node(run), SIM_CRASH_POWER);
+        sim_node_crash(leading_node(run),
+                       sim_random_chance(&run->random, 500000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         break;
     case FAULT_TRANSFER:
         sim_transfer(run, sim_random_chance(&run->random, 800000) ? leading_node(run) : node);
@@ -143,6 +144,9 @@ void sim_fault(struct sim_run *run)
         churn(run);
     } else {
         strike(run, any_node(run), (enum fault)fault);
+    }
+    if (sim_ports_kill_due(run)) {
+        strike(run, leading_node(run), FAULT_KILL);
     }
     sim_rot(&run->nodes[run->plan.rotting]);
     if (run->plan.snapshots.every != 0) {

@@ -216,7 +216,10 @@ static void take_notice(void *context, const struct dgraft_action_notice *notice
 {
     struct sim_node *node = context;
     uint64_t *counts = node->run->counts.of;
-    node->led = node->led || (notice->kind == DGRAFT_NOTICE_ROLE && notice->after == DGRAFT_ROLE_LEADER);
+    if (notice->kind == DGRAFT_NOTICE_ROLE && notice->after == DGRAFT_ROLE_LEADER) {
+        node->led = true;
+        sim_ports_elected(node);
+    }
     node->noticed_commit = notice->kind == DGRAFT_NOTICE_COMMIT ? notice->after : node->noticed_commit;
     counts[SIM_COUNT_FOREIGN_DISK] += notice->kind == DGRAFT_NOTICE_FOREIGN_STORE;
     counts[SIM_COUNT_DISK_ALARM] += notice->kind == DGRAFT_NOTICE_DISK && notice->after != 0;
@@ -334,8 +337,7 @@ static void open_failed(struct sim_node *node, enum dgraft_status status, const 
     }
     node->disk->free_bytes = UINT64_MAX;
     node->dying = false;
-    node->transport->ops->close(node->transport);
-    node->transport = NULL;
+    sim_ports_close(node, SIM_CRASH_PROCESS);
     if (!excused) {
         sim_check_fail(node->check, "node %u does not open: %s: %s", node->id, dgraft_status_name(status), why->text);
         return;
@@ -691,8 +693,7 @@ void sim_node_crash(struct sim_node *node, enum sim_crash how)
     sim_disk_power_off(node->disk);
     dgraft_driver_abandon(node->driver);
     node->driver = NULL;
-    node->transport->ops->close(node->transport);
-    node->transport = NULL;
+    sim_ports_close(node, how);
     if (how == SIM_CRASH_POWER) {
         sim_disk_power_on(node->disk);
         const uint8_t *state = sim_disk_peek(node->disk, DIRECTORY "/" DGRAFT_STATE_FILE, &size);
@@ -753,8 +754,7 @@ void sim_node_close(struct sim_node *node)
     check_heard(node);
     sim_check_down(node->check, node->id);
     sim_disk_kill(node->disk);
-    node->transport->ops->close(node->transport);
-    node->transport = NULL;
+    sim_ports_close(node, SIM_CRASH_PROCESS);
     sim_later(run, sim_random_between(&run->random, 1, 300) * SIM_MS, SIM_PLAN_RESTART, node->id, node->incarnation,
               NULL);
 }

@@ -1,14 +1,19 @@
-/* Probes of the leader's port, and the ICMP reports about them and about other datagrams, which may be lost, late or forged.
+/* The act "icmp": probes of the leader's port, and the ICMP reports about them and about other datagrams. Early
+ * elections are on by default, so most seeds have it. The others stand for transports that cannot probe.
  *
- * The forger listens on the network, so its reports quote the probe. During the faults it deceives any node, which may
- * cost elections, but must break no other rule. Afterwards it deceives only node 1, which must cost none (L-QUIET). */
+ * A host reports a closed port unless it has lost power, and reports are lost like other datagrams. In some seeds they
+ * are also lost more often, late, or forged. The forger listens on the network, so its reports quote the probe. During
+ * the faults it deceives any node, which may cost elections, but must break no other rule. Afterwards it deceives only
+ * node 1, which must cost none (L-QUIET). */
 #include "sim_run.h"
 
 #include <stddef.h>
 
-#define LOST   200000u /* per million probes */
-#define LATE   100000u
-#define FORGED 300000u
+#define BAD_SEEDS 300000u /* per million */
+#define KILLS     200000u /* per million faults */
+#define LOST      200000u /* per million probes */
+#define LATE      100000u
+#define FORGED    300000u
 #define SUSPECT                                                                                                        \
     20000u /* per million turns: a forged report that quotes nothing; per million datagrams: one that quotes it */
 
@@ -17,20 +22,42 @@ static struct sim_node *node_of(const struct dgraft_transport *transport)
     return (struct sim_node *)((uintptr_t)transport->ops - offsetof(struct sim_node, port.ops));
 }
 
+static struct sim_random *stream_of(struct sim_run *run)
+{
+    return &run->act_random[SIM_ACT_ICMP];
+}
+
+void sim_ports_draw(struct sim_run *run)
+{
+    run->bad_reports = sim_random_chance(stream_of(run), BAD_SEEDS);
+}
+
+bool sim_ports_kill_due(struct sim_run *run)
+{
+    return sim_does(run, SIM_ACT_ICMP) && !run->plan.leases && sim_random_chance(stream_of(run), KILLS);
+}
+
 static bool is_deceived(const struct sim_node *node)
 {
-    return node->run->phase == SIM_PHASE_FAULTS || node->id == 1;
+    return node->run->bad_reports && (node->run->phase == SIM_PHASE_FAULTS || node->id == 1);
+}
+
+/* Returns whether the host of another node gets a node's datagrams, and can answer. */
+static bool host_answers(const struct sim_node *node, dgraft_node_id to)
+{
+    const struct sim_run *run = node->run;
+    return !run->nodes[to].port.unpowered && !run->network.blocked[node->id][to] && !run->network.blocked[to][node->id];
 }
 
 /* Plans a report that begins its way after `after_ns`. */
 static void send_report(struct sim_node *node, enum sim_plan_kind kind, uint64_t after_ns)
 {
     struct sim_run *run = node->run;
-    struct sim_random *random = &run->acts_random;
+    struct sim_random *random = stream_of(run);
     const struct sim_network_rates *rates = &run->network.rates;
-    const bool faulty = run->phase == SIM_PHASE_FAULTS;
+    const bool faulty = run->bad_reports && run->phase == SIM_PHASE_FAULTS;
     uint64_t delay_ns = sim_random_between(random, 2 * rates->delay_min_ns, 2 * rates->delay_max_ns);
-    if (faulty && sim_random_chance(random, LOST)) {
+    if (sim_random_chance(random, rates->lost) || (faulty && sim_random_chance(random, LOST))) {
         run->counts.of[SIM_COUNT_ICMP_LOST] += kind == SIM_PLAN_PORT_CLOSED;
         return;
     }
@@ -40,6 +67,29 @@ static void send_report(struct sim_node *node, enum sim_plan_kind kind, uint64_t
     }
     sim_later(run, after_ns + delay_ns, kind, node->id,
               kind == SIM_PLAN_PORT_REFUSED ? node->port.now_ns : node->port.token, NULL);
+}
+
+/* The probe goes to the address that the transport has. The leader may have left it, and another node there does not
+ * answer for the leader. */
+static void answer_probe(struct sim_node *node, dgraft_node_id id)
+{
+    struct sim_run *run = node->run;
+    struct dgraft_address to;
+    if (!node->port.ops.peer_address(node->transport, id, &to)) {
+        return;
+    }
+    const uint32_t address = sim_destination(run, node->id, &to);
+    const struct sim_node *there = &run->nodes[run->at[address]];
+    if (address == 0 || !host_answers(node, there->id)) {
+        return;
+    }
+    if (there->driver == NULL) {
+        run->counts.of[SIM_COUNT_ACT_ICMP]++;
+        send_report(node, SIM_PLAN_PORT_CLOSED, 0);
+    } else if (there->id == id) {
+        const bool paused = there->paused_until_ns > run->now_ns;
+        send_report(node, SIM_PLAN_PORT_OPEN, paused ? there->paused_until_ns - run->now_ns : 0);
+    }
 }
 
 static void port_probe(struct dgraft_transport *transport, dgraft_node_id id)
@@ -54,21 +104,11 @@ static void port_probe(struct dgraft_transport *transport, dgraft_node_id id)
     if (id == 0 || id >= SIM_NODES_MAX) {
         return;
     }
-    if (is_deceived(node) && sim_random_chance(&run->acts_random, FORGED)) {
+    if (is_deceived(node) && sim_random_chance(stream_of(run), FORGED)) {
         run->counts.of[SIM_COUNT_ICMP_FORGED]++;
         send_report(node, SIM_PLAN_PORT_CLOSED, 0);
     }
-    const struct sim_node *leader = &run->nodes[id];
-    if (run->network.blocked[node->id][id] || run->network.blocked[id][node->id]) {
-        return;
-    }
-    if (leader->driver == NULL) {
-        run->counts.of[SIM_COUNT_ACT_ICMP]++;
-        send_report(node, SIM_PLAN_PORT_CLOSED, 0);
-    } else {
-        const bool paused = leader->paused_until_ns > run->now_ns;
-        send_report(node, SIM_PLAN_PORT_OPEN, paused ? leader->paused_until_ns - run->now_ns : 0);
-    }
+    answer_probe(node, id);
 }
 
 static enum dgraft_port_report port_report(struct dgraft_transport *transport, dgraft_node_id id)
@@ -76,7 +116,7 @@ static enum dgraft_port_report port_report(struct dgraft_transport *transport, d
     struct sim_node *node = node_of(transport);
     const enum dgraft_port_report report = id == node->port.probed ? node->port.report : DGRAFT_PORT_NO_NEWS;
     node->port.report = DGRAFT_PORT_NO_NEWS;
-    if (report == DGRAFT_PORT_NO_NEWS && is_deceived(node) && sim_random_chance(&node->run->acts_random, SUSPECT)) {
+    if (report == DGRAFT_PORT_NO_NEWS && is_deceived(node) && sim_random_chance(stream_of(node->run), SUSPECT)) {
         return DGRAFT_PORT_SUSPECT;
     }
     return report;
@@ -111,15 +151,38 @@ void sim_ports_open(struct sim_node *node)
     node->transport->ops = &node->port.ops;
 }
 
+void sim_ports_close(struct sim_node *node, enum sim_crash how)
+{
+    node->transport->ops->close(node->transport);
+    node->transport = NULL;
+    node->port.unpowered = how == SIM_CRASH_POWER;
+    node->port.ended_ns = node->run->now_ns;
+}
+
+/* Without reports, followers wait for an election timeout after the last heartbeat. */
+void sim_ports_elected(struct sim_node *node)
+{
+    struct sim_run *run = node->run;
+    const struct sim_node *crashed = &run->nodes[node->port.crashed];
+    node->port.crashed = 0;
+    if (crashed->port.ended_ns == 0 || run->now_ns - crashed->port.ended_ns > run->election_timeout_ns / 4 * 3) {
+        return;
+    }
+    run->counts.of[SIM_COUNT_EARLY_ELECTION]++;
+    run->counts.of[SIM_COUNT_EARLY_FORWARD] += sim_forwards(run);
+    run->counts.of[SIM_COUNT_EARLY_CALLS] += sim_does(run, SIM_ACT_CALLS);
+    run->counts.of[SIM_COUNT_EARLY_LEADERS] += node->leaders[0] != '\0';
+    run->counts.of[SIM_COUNT_EARLY_NAT] += run->nat.kinds[node->id] != SIM_NAT_NONE;
+}
+
 void sim_ports_sent(struct sim_node *node, dgraft_node_id to)
 {
     struct sim_run *run = node->run;
     if (to != node->port.watched) {
         return;
     }
-    const bool refused =
-        run->nodes[to].driver == NULL && !run->network.blocked[node->id][to] && !run->network.blocked[to][node->id];
-    if (refused || (is_deceived(node) && sim_random_chance(&run->acts_random, SUSPECT))) {
+    const bool refused = run->nodes[to].driver == NULL && host_answers(node, to);
+    if (refused || (is_deceived(node) && sim_random_chance(stream_of(run), SUSPECT))) {
         send_report(node, SIM_PLAN_PORT_REFUSED, 0);
     }
 }
@@ -129,6 +192,7 @@ static void note_refusal(struct sim_node *node, dgraft_time_ns sent_ns)
     if (node->driver != NULL && sent_ns <= node->port.now_ns) {
         sim_trace_line(&node->run->trace, node->id, "is told that node %u refused a datagram", node->port.watched);
         node->port.refused_ns = sent_ns;
+        node->port.crashed = node->port.watched != 0 ? node->port.watched : node->port.crashed;
         sim_node_plan_turn(node, node->run->now_ns);
     }
 }
@@ -146,5 +210,6 @@ void sim_ports_arrive(struct sim_node *node, enum sim_plan_kind kind, uint64_t t
     sim_trace_line(&node->run->trace, node->id, "is told that the port of node %u is %s", node->port.probed,
                    report == DGRAFT_PORT_OPEN ? "open" : "closed");
     node->port.report = report;
+    node->port.crashed = report == DGRAFT_PORT_CLOSED ? node->port.probed : 0;
     sim_node_plan_turn(node, node->run->now_ns);
 }

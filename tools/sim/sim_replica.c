@@ -103,6 +103,18 @@ void sim_replica_free(struct sim_run *run, dgraft_node_id id)
     }
 }
 
+/* Returns `list`, with the addresses at which the nodes are meant to run now. */
+static const struct dgraft_members *list_homes(const struct sim_run *run, struct dgraft_members *list)
+{
+    list->count = run->plan.nodes;
+    for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
+        struct dgraft_member *member = &list->items[id - 1];
+        *member = (struct dgraft_member){.id = id};
+        (void)snprintf(member->address, sizeof member->address, "%s", sim_address(run->nodes[id].home));
+    }
+    return list;
+}
+
 void sim_replica_options(struct sim_node *node, struct dgraft_driver_options *options)
 {
     struct sim_run *run = node->run;
@@ -131,6 +143,7 @@ void sim_replica_options(struct sim_node *node, struct dgraft_driver_options *op
         return;
     }
     run->calls->replicas[node->id] = replica;
+    options->addresses = list_homes(run, &replica->homes); /* a replica passes on its option `members` */
     options->listener = (struct dgraft_listener){.context = replica, .notice = take_notice};
     options->requests = (struct dgraft_request_handler){.context = replica, .request = take_request};
 }

@@ -34,13 +34,18 @@ static uint32_t number_of(const struct dgraft_address *address)
     return digit == NULL || *digit == '\0' ? 0 : (uint32_t)(digit - SIM_ADDRESS_DIGITS);
 }
 
+uint32_t sim_destination(const struct sim_run *run, dgraft_node_id sender, const struct dgraft_address *to)
+{
+    const dgraft_node_id translated = sim_nat_owner(run, sender, to);
+    return translated != 0 ? run->nodes[translated].address : number_of(to);
+}
+
 static void deliver(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
                     const uint8_t *bytes, size_t size)
 {
     struct sim_run *run = context;
     const uint32_t sender = run->at[number_of(from)];
-    const dgraft_node_id translated = sim_nat_owner(run, sender, to);
-    const uint32_t address = translated != 0 ? run->nodes[translated].address : number_of(to);
+    const uint32_t address = sim_destination(run, sender, to);
     const uint32_t receiver = run->at[address];
 
     if (run->nodes[sender].dying) {
@@ -420,6 +425,7 @@ static bool stays_quiet(struct sim_run *run)
         return sim_check_fail(&run->check, "L-QUIET: the term rose from %llu to %llu in a healthy cluster",
                               (unsigned long long)before, (unsigned long long)newest_term(run));
     }
+    run->bad_reports = false; /* the trials that follow allow only for their own faults */
     return all_answered(run);
 }
 
@@ -478,6 +484,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     sim_calls_draw(run);
     run->wall_offset_most_ns = run->plan.wall_skew_ns;
     sim_nat_draw(run);
+    sim_ports_draw(run);
     sim_durable_draw(run);
     sim_loss_draw(run);
     if (make_world(run)) {

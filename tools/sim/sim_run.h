@@ -61,6 +61,7 @@ struct sim_options {
 /* What the seed chose for snapshots. */
 struct sim_snapshot_plan {
     uint64_t every; /* 0: none are made, and none can be received */
+    bool by_bytes;  /* the size of the log decides instead, as it does by default */
     uint64_t tail;
     uint64_t slow_max;
     uint32_t chunk_bytes;
@@ -185,6 +186,9 @@ struct sim_port {
     dgraft_node_id watched; /* this and the times are those of port_watch */
     dgraft_time_ns now_ns;
     dgraft_time_ns refused_ns;
+    bool unpowered;         /* the node is down, and its host reports nothing */
+    uint64_t ended_ns;      /* when its last process ended */
+    dgraft_node_id crashed; /* the last node whose port it was told to be closed; 0: none */
 };
 
 /* What goes wrong next on one node. */
@@ -329,6 +333,7 @@ struct sim_run {
     uint32_t address_next;                /* the next one that no node has used */
     struct sim_check check;
     bool storming;
+    bool bad_reports; /* reports of closed ports are lost, late and forged (sim_ports.c) */
     bool stages_health;
     uint64_t deadly;          /* operation that no program can apply; 0: none */
     uint64_t deadly_until_ns; /* then there is a better one */
@@ -417,6 +422,8 @@ void sim_snapshots_work(struct sim_node *node);
 void sim_snapshots_ask(struct sim_run *run, struct sim_node *node);
 
 /* sim_run.c */
+/* Returns the number of the address at which a node's datagram arrives; 0: it is for a mapping that has expired. */
+uint32_t sim_destination(const struct sim_run *run, dgraft_node_id sender, const struct dgraft_address *to);
 /* Runs events up to a time. Returns false after a finding, or at the limit of events. */
 bool sim_go_on(struct sim_run *run, uint64_t until_ns);
 /* Returns the only leader; NULL if there is none, or more than one, or a node is down. */
@@ -521,8 +528,15 @@ uint32_t sim_nat_port(struct sim_run *run, dgraft_node_id sender, dgraft_node_id
 void sim_nat_source(const struct sim_node *sender, uint32_t port, struct dgraft_address *out);
 
 /* sim_ports.c */
+void sim_ports_draw(struct sim_run *run);
+/* Draws whether the leader is killed along with a fault. Other faults alone seldom cause an early election. */
+bool sim_ports_kill_due(struct sim_run *run);
 /* Lets the node's new transport probe ports, if the run has that act. */
 void sim_ports_open(struct sim_node *node);
+/* Closes the transport of a node whose process has ended. */
+void sim_ports_close(struct sim_node *node, enum sim_crash how);
+/* Counts the election that a node has just won, if it was an early one. */
+void sim_ports_elected(struct sim_node *node);
 /* Notes a datagram that a node sends, and the arrival of a report about one. */
 void sim_ports_sent(struct sim_node *node, dgraft_node_id to);
 void sim_ports_arrive(struct sim_node *node, enum sim_plan_kind kind, uint64_t token);

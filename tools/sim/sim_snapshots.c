@@ -12,6 +12,9 @@
  * committed before may still be on the way, in any number. */
 #define INSTALLS_MAX 2u
 
+/* More than a small command takes in the log. */
+#define ENTRY_BYTES 200u
+
 /* A file's first block is not part of what the digest is over. */
 #define BLOCK_BYTES 4096u
 
@@ -42,6 +45,7 @@ void sim_snapshots_draw(struct sim_plan *plan, struct sim_random *random)
     snapshots->asked = (uint32_t)sim_random_below(random, 200000);
     snapshots->rot = sim_random_chance(random, 700000) ? 0 : (uint32_t)sim_random_below(random, 50000);
     plan->segment_bytes = segments[sim_random_below(random, 4)];
+    snapshots->by_bytes = sim_random_chance(random, 300000);
 }
 
 static bool save(void *context, struct dgraft_snapshot_writer *writer)
@@ -80,7 +84,8 @@ void sim_snapshots_options(struct sim_node *node, struct dgraft_driver_options *
     }
     options->machine.snapshot = save;
     options->machine.restore = restore;
-    options->snapshot_every = plan->every;
+    options->snapshot_every = plan->by_bytes ? 0 : plan->every;
+    options->snapshot_log_bytes = plan->by_bytes ? plan->every * ENTRY_BYTES : 0;
     options->snapshot_tail_bytes = plan->every % 2 == 0 ? 1 : 0; /* or as many entries as `compact_tail` says */
     options->storage.keep_log_ns = node->id % 2 * plan->every * UINT64_C(10000000);
     options->core.compact_tail = plan->tail;

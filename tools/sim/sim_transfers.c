@@ -233,6 +233,7 @@ static bool restart(struct transfer *transfer)
     run->plan.inflight_bytes_max = UINT64_C(8) * 1024 * 1024;
     run->plan.segment_bytes = UINT64_C(256) * 1024;
     snapshots->every = snapshots->every != 0 ? UINT32_MAX - 1 : 0; /* only on request */
+    snapshots->by_bytes = false;
     snapshots->tail = snapshots->slow_max = 0;
     snapshots->chunk_bytes = 65536;
     snapshots->filler_least_bytes = TRANSFER_BYTES;
