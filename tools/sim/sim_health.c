@@ -6,10 +6,19 @@
  *              knows which voters count, and all are healthy again afterwards */
 #include "sim_stage.h"
 
-#define SILENCE_NS  (5000 * SIM_MS)
-#define STALL_NS    (10000 * SIM_MS) /* without a write-stall time */
-#define HANG_MIN_NS (1900 * SIM_MS)  /* two seconds on a fast clock */
-#define STEP_NS     (100 * SIM_MS)
+#define SILENCE_NS    (5000 * SIM_MS)
+#define STALL_NS      (10000 * SIM_MS) /* without a write-stall time */
+#define HANG_MIN_NS   (1900 * SIM_MS)  /* two seconds on a fast clock */
+#define NOTICE_MAX_NS (2560 * SIM_MS)  /* half of SILENCE_NS on a slow clock */
+#define STEP_NS       (100 * SIM_MS)
+
+/* A notice counts for half the silence limit. During the faults its withdrawal may be lost, or may arrive before it. So
+ * a follower may repeat for that long what its leader no longer says. */
+static bool may_have_old_notice(const struct sim_run *run, const struct dgraft_core_status *core)
+{
+    return run->now_ns < run->faulty_arrival_ns + NOTICE_MAX_NS &&
+           !dgraft_node_set_has(sim_stage_status(&run->nodes[core->leader]).unfit, core->self);
+}
 
 void sim_health_turned(struct sim_node *node, const struct dgraft_driver_status *status)
 {
@@ -28,7 +37,7 @@ void sim_health_turned(struct sim_node *node, const struct dgraft_driver_status 
     if ((status->health == DGRAFT_HEALTH_DISK_HANGS && !hangs) ||
         (status->health == DGRAFT_HEALTH_STATE_LOST && node->losses == 0) ||
         (status->health == DGRAFT_HEALTH_NOT_COMMITTING && (commits || is_calm)) ||
-        (status->health == DGRAFT_HEALTH_UNHEARD && is_calm)) {
+        (status->health == DGRAFT_HEALTH_UNHEARD && is_calm && !may_have_old_notice(run, &status->core))) {
         sim_check_fail(node->check, "I-ALARM: node %u says without cause: %.200s", node->id, status->unhealthy_why);
     }
 }

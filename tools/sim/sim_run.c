@@ -88,6 +88,7 @@ static void arrive(struct sim_run *run, struct sim_packet *packet, uint32_t port
             sim_check_damaged(&run->check, packet->bytes, packet->size);
         }
         sim_trace_event(&run->trace, packet->to, SIM_EVENT_DELIVER, packet->bytes, packet->size);
+        run->faulty_arrival_ns = packet->sent_ns <= run->plan.faulty_ns ? run->now_ns : run->faulty_arrival_ns;
         sim_nat_source(&run->nodes[packet->from], port, &from);
         dgraft_memory_address(sim_address(node->address), &to);
         dgraft_memory_hub_inject(run->hub, &from, &to, packet->bytes, packet->size);

@@ -332,6 +332,7 @@ struct sim_run {
     dgraft_node_id at[SIM_ADDRESSES];     /* the node that listens at each address; 0: none */
     uint32_t address_next;                /* the next one that no node has used */
     struct sim_check check;
+    uint64_t faulty_arrival_ns; /* of the newest datagram that was sent during the faults */
     bool storming;
     bool bad_reports; /* reports of closed ports are lost, late and forged (sim_ports.c) */
     bool stages_health;
