@@ -14,7 +14,8 @@
 
 #define JOBS_MAX   16u
 #define LOOK_US    100000u
-#define HANG_LOOKS 600u /* checks at the same seed: a minute, without the time in which everything is suspended */
+#define HANG_LOOKS 600u /* checks at the same step: a minute, without the time in which everything is suspended */
+#define STEPS_MAX  UINT64_C(50000000) /* a seed with more does not end */
 
 /* The state of a worker in shared memory, written only by the worker. */
 struct worker {
@@ -33,7 +34,8 @@ struct worker {
 struct watch {
     pid_t pid;
     uint64_t seed;
-    uint32_t looks; /* at that seed */
+    uint64_t steps;
+    uint32_t looks; /* at that step */
 };
 
 static uint64_t clock_ns(void)
@@ -98,10 +100,10 @@ static bool look_after(const struct sim_campaign *campaign, struct worker *worke
     int status = 0;
 
     if (waitpid(watch->pid, &status, WNOHANG) == 0) {
-        if (worker->seed != watch->seed) {
-            watch->seed = worker->seed;
-            watch->looks = 0;
-        } else if (++watch->looks > HANG_LOOKS) {
+        watch->looks = worker->seed == watch->seed && worker->steps == watch->steps ? watch->looks + 1 : 0;
+        watch->seed = worker->seed;
+        watch->steps = worker->steps;
+        if (watch->looks > HANG_LOOKS || watch->steps > STEPS_MAX) {
             kill(watch->pid, SIGKILL);
             waitpid(watch->pid, &status, 0);
             report(campaign, worker, "does not end", 0);
