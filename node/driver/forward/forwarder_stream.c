@@ -104,7 +104,10 @@ static void adapt_window(struct forwarder *forwarder, uint64_t bytes, dgraft_tim
 {
     struct forward_stream *stream = &forwarder->stream;
     const dgraft_time_ns trip_ns = forwarder->base->now_ns - sent_at_ns + 1;
-    stream->trip_ns = trip_ns > stream->trip_ns ? trip_ns : (7 * stream->trip_ns + trip_ns) / 8;
+    /* A frame may have waited for the end of a partition. The next one that is lost must not wait twice as long. */
+    const dgraft_time_ns most_ns = forwarder->base->options.core.election_timeout_ns;
+    const dgraft_time_ns usual_ns = trip_ns < most_ns ? trip_ns : most_ns;
+    stream->trip_ns = usual_ns > stream->trip_ns ? usual_ns : (7 * stream->trip_ns + usual_ns) / 8;
     stream->base_trip_ns = stream->base_trip_ns == 0 || trip_ns < stream->base_trip_ns ? trip_ns : stream->base_trip_ns;
     if (trip_ns > stream->base_trip_ns + forwarder->base->options.core.heartbeat_interval_ns) {
         if (sent_at_ns > stream->reduced_at_ns) {

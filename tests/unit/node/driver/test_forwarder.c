@@ -235,6 +235,29 @@ Test(forwarder, stores_each_command_once_although_frames_are_lost_and_repeated)
 }
 
 /* The leader refuses a large command, and would have space for the small one after it. */
+Test(forwarder, repeats_a_lost_frame_soon_although_an_earlier_one_took_seconds)
+{
+    prepare(0);
+    const dgraft_node_id follower = start();
+    struct dgraft_driver *driver = cluster.nodes[follower].driver;
+    struct forwarder *forwarder = &driver->forwarder;
+    (void)propose(follower, 0);
+    rig_run(&cluster, 3000);
+    forwarder->stream.acked = 0; /* as if the acknowledgement came only now */
+    dgraft_forwarder_take_ack(forwarder, &(struct dgraft_forward){.stream = driver->base.options.fragment_seed,
+                                                                  .sent_at_ns = driver->base.now_ns - 2900 * RIG_MS,
+                                                                  .offset = forwarder->stream.end,
+                                                                  .state = DGRAFT_FORWARD_APPENDED});
+    cluster.cut = dgraft_node_set_of(follower);
+    const struct command *lost = propose(follower, 0);
+    rig_run(&cluster, 5);
+    cluster.cut = 0;
+    rig_run(&cluster, 3 * driver->base.options.core.election_timeout_ns / RIG_MS);
+    cr_assert_eq(lost->answers, 1);
+    check_all();
+    rig_close(&cluster);
+}
+
 Test(forwarder, keeps_the_order_when_the_leader_is_busy)
 {
     prepare(0);
