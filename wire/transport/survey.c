@@ -2,11 +2,15 @@
  * over a bus (bus.c).
  *
  *   QUESTION -> surveyor -> every peer's respondent -> receive, with a token
- *   receive <- surveyor, until time is up or another question was asked <- respondent, by that token <- ANSWER
+ *   receive <- surveyor, until another question is asked <- respondent, by that token <- ANSWER
  *
  * One survey is open at a time, because a candidate asks one question at a time. The next question ends it, and answers
  * still in flight are lost. An answer goes over the bus if it is late, if 63 newer questions have replaced its token,
  * or if the question was answered before.
+ *
+ * A survey does not expire, because nng 1.5.2 would deadlock, most likely after a pause of the process:
+ *   1. the survey's timer fires, and its callback is about to lock the socket;
+ *   2. the next question locks the socket, and waits for that callback to end.
  *
  * The respondent is a raw socket. The connection and survey of a question are then 8 bytes, which this file keeps until
  * the answer. Contexts would keep them, too. But nng up to 1.9 has an error with contexts: if a connection is lost
@@ -15,6 +19,7 @@
 #include "bus_parts.h"
 #include "pieces.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,9 +27,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ANSWER_LATE_MS 50 /* time after which an answer goes over the bus */
-#define SURVEY_MS_MIN  (2 * ANSWER_LATE_MS)
-#define SURVEY_MS_MAX  10000
+#define ANSWER_LATE_MS 50        /* time after which an answer goes over the bus */
+#define SURVEY_MS      INT32_MAX /* 24 days, the most that nng accepts */
 #define OPEN_TRIES     16
 #define ASKED          64u /* how many questions are remembered for their answers: one from each node */
 #define ROUTE_BYTES    8u  /* the connection and the survey of a question that came directly from its surveyor */
@@ -45,6 +49,7 @@ struct survey {
     struct dgraft_nng_peer peers[DGRAFT_NODE_ID_MAX]; /* their respondents; id is at [id - 1] */
     struct asked asked[ASKED];                        /* token is at [token % ASKED] */
     uint64_t next_token;
+    int answers;                               /* polls readable if the surveyor has an answer */
     int descriptor;                            /* polls readable if one of the three sockets does */
     struct dgraft_nng_connections respondents; /* to other nodes' respondents */
     struct dgraft_nng_connections surveyors;   /* from other nodes' surveyors */
@@ -92,10 +97,7 @@ static bool send_message(nng_socket socket, nng_msg *message)
  * reach the node. */
 static bool ask(struct survey *survey, const struct dgraft_outgoing *outgoing, size_t bytes)
 {
-    uint64_t wait_ms = outgoing->answers_within_ns / 1000000;
-    wait_ms = wait_ms < SURVEY_MS_MIN ? SURVEY_MS_MIN : wait_ms > SURVEY_MS_MAX ? SURVEY_MS_MAX : wait_ms;
-    if (atomic_load(&survey->respondents.count) == 0 ||
-        nng_socket_set_ms(survey->surveyor, NNG_OPT_SURVEYOR_SURVEYTIME, (nng_duration)wait_ms) != 0) {
+    if (atomic_load(&survey->respondents.count) == 0) {
         return false;
     }
     nng_msg *message = message_of(survey, outgoing, bytes);
@@ -248,11 +250,18 @@ static uint64_t remember_route(struct survey *survey, nng_msg *message)
     return asked->token;
 }
 
+/* Newer versions of nng ignore NNG_FLAG_NONBLOCK on a surveyor, and wait for an answer until the survey ends. */
+static bool may_receive(const struct survey *survey, nng_socket socket)
+{
+    struct pollfd ready = {.fd = survey->answers, .events = POLLIN};
+    return socket.id != survey->surveyor.id || poll(&ready, 1, 0) == 1;
+}
+
 static size_t receive_from(struct survey *survey, nng_socket socket, struct dgraft_datagram *out, size_t count)
 {
     size_t taken = 0;
     nng_msg *message = NULL;
-    while (taken < count && nng_recvmsg(socket, &message, NNG_FLAG_NONBLOCK) == 0) {
+    while (taken < count && may_receive(survey, socket) && nng_recvmsg(socket, &message, NNG_FLAG_NONBLOCK) == 0) {
         const uint64_t token = socket.id == survey->respondent.id ? remember_route(survey, message) : 0;
         if (take(survey, message, &out[taken])) {
             out[taken++].token = token;
@@ -367,6 +376,7 @@ static int sockets_open(struct survey *survey)
     error = error != 0 ? error : nng_respondent0_open_raw(&survey->respondent);
     error = error != 0 ? error : dgraft_nng_socket_prepare(survey->surveyor, &survey->respondents);
     error = error != 0 ? error : dgraft_nng_socket_prepare(survey->respondent, &survey->surveyors);
+    error = error != 0 ? error : nng_socket_set_ms(survey->surveyor, NNG_OPT_SURVEYOR_SURVEYTIME, SURVEY_MS);
     error = error != 0 ? error : dgraft_nng_receive_unqueued(survey->respondent);
     return error != 0 ? error : nng_socket_set_int(survey->respondent, NNG_OPT_SENDBUF, (int)ASKED);
 }
@@ -378,6 +388,7 @@ static int descriptor_open(struct survey *survey)
     int of[3] = {survey->bus->ops->descriptor(survey->bus), -1, -1};
     int error = dgraft_nng_receive_descriptor(survey->surveyor, &of[1]);
     error = error != 0 ? error : dgraft_nng_receive_descriptor(survey->respondent, &of[2]);
+    survey->answers = of[1];
     survey->descriptor = epoll_create1(EPOLL_CLOEXEC);
     for (int i = 0; i < 3 && error == 0; i++) {
         error = epoll_ctl(survey->descriptor, EPOLL_CTL_ADD, of[i], &readable) == 0 ? 0 : NNG_ENOFILES;

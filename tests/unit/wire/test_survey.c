@@ -80,12 +80,8 @@ static void say(struct dgraft_transport *end, dgraft_node_set to, enum dgraft_se
                 const char *text)
 {
     const struct iovec piece = {(void *)(uintptr_t)text, strlen(text)};
-    const struct dgraft_outgoing outgoing = {.to = to,
-                                             .class_ = class_,
-                                             .token = token,
-                                             .pieces = &piece,
-                                             .piece_count = 1,
-                                             .answers_within_ns = HANG_MS * UINT64_C(1000000)};
+    const struct dgraft_outgoing outgoing = {
+        .to = to, .class_ = class_, .token = token, .pieces = &piece, .piece_count = 1};
     cr_assert_eq(end->ops->send(end, &outgoing), DGRAFT_OK);
 }
 
@@ -192,6 +188,18 @@ Test(survey, a_question_ends_the_one_before)
     say(ends[1], 1, DGRAFT_SEND_ANSWER, tokens[1], "to the second");
     cr_assert(hears(ends[0], "to the second", &none));
     cr_assert_not(hears_within(ends[0], QUIET_MS, "to the first", &none));
+}
+
+/* nng 1.5.2 deadlocks if a survey expires while the next one begins (wire/transport/survey.c). Only nng's own clock
+ * could end this one. */
+Test(survey, a_question_stays_open_until_the_next)
+{
+    uint64_t token = 0;
+    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "vote?");
+    cr_assert(hears(ends[1], "vote?", &token));
+    cr_assert_not(hears_within(ends[0], 1200, "yes", &token)); /* longer than nng's default */
+    say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "yes");
+    cr_assert(hears(ends[0], "yes", &token));
 }
 
 /* What a non-peer asks or answers is a datagram like any other: it is for who decodes it to refuse. */
