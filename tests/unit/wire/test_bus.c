@@ -28,8 +28,6 @@ enum kind { TCP = 1, IPC = 2 };
 
 static char folder[] = "bus-test-XXXXXX";
 
-static unsigned greetings; /* sent so far */
-
 /* A bus dials and hangs up by itself only when the test moves the clock. */
 static void hold_looks(void)
 {
@@ -137,6 +135,7 @@ static void expect_text(struct dgraft_transport *transport, const char *text)
  * Connections keep the order, so no earlier message is in flight afterwards. */
 static void greet(struct dgraft_transport *from, struct dgraft_transport *by, int connections)
 {
+    static unsigned greetings;
     int heard = 0;
     for (int tries = 0; tries < TRIES && heard < connections; tries++) {
         struct dgraft_datagram datagram;
@@ -447,46 +446,51 @@ Test(bus, names_an_address_in_use)
     second->ops->close(second);
 }
 
-static struct dgraft_transport_stats stats_of(const struct dgraft_transport *transport)
+/* Reads from a socket until nothing comes for a moment. Returns how many bytes came. */
+static uint64_t read_until_quiet(int non_peer)
 {
-    struct dgraft_transport_stats stats;
-    transport->ops->stats(transport, &stats);
-    return stats;
+    static uint8_t bytes[65536];
+    struct pollfd ready = {.fd = non_peer, .events = POLLIN};
+    uint64_t count = 0;
+    while (poll(&ready, 1, QUIET_MS) == 1) {
+        const ssize_t got = recv(non_peer, bytes, sizeof bytes, 0);
+        cr_assert_gt(got, 0);
+        count += (uint64_t)got;
+    }
+    return count;
 }
 
+/* The receiver is a plain socket: from 1.6 on nng also drops what it has received, which no sender can count. */
 Test(bus, counts_what_finds_a_full_queue)
 {
-    enum { COUNT = 3000, SIZE = 20000 };
-    struct dgraft_transport *a = open_at("127.0.0.1:0", 1);
-    struct dgraft_transport *b = open_at("127.0.0.1:0", 2);
-    uint8_t *bytes = calloc(1, SIZE);
-    cr_assert_not_null(bytes);
-    cr_assert_eq(a->on_way_max, 16);
-    add_peer(a, 2, b);
-    greet(a, b, 1);
-    const unsigned greeted = greetings;
-    const uint64_t came_before = stats_of(b).received_datagrams;
-    const uint64_t lost_before = stats_of(a).send_failures;
+    enum { COUNT = 3000, SIZE = 20000, UNCOUNTED = 17 };
+    static const uint8_t bytes[SIZE];
+    static const uint8_t empty[8];
+    struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
+    struct dgraft_transport_stats stats = {.send_failures = 0};
+    const int non_peer = non_peer_to(transport);
+    uint64_t came_bytes = 0;
+    uint64_t came = 0;
+    cr_assert_eq(transport->on_way_max, 16);
+    cr_assert_eq(send(non_peer, empty, sizeof empty, MSG_NOSIGNAL), 8);
+    expect_text(transport, "");
+    (void)read_until_quiet(non_peer); /* its greeting */
     for (uint32_t i = 0; i < COUNT; i++) {
-        cr_assert_eq(send_bytes(a, 2, bytes, SIZE), DGRAFT_OK);
+        cr_assert_eq(send_bytes(transport, 2, bytes, SIZE), DGRAFT_OK);
         if (i % 32 == 0) {
             (void)poll(NULL, 0, 1); /* nng takes messages, so its queue overflows, too */
         }
     }
-    greet(a, b, 1);
-    const uint64_t came = stats_of(b).received_datagrams - came_before;
-    const uint64_t missing = COUNT + greetings - greeted - came;
-    cr_assert(came >= 16 && came < COUNT, "%llu came: this test needs more messages", (unsigned long long)came);
-    uint64_t lost = 0;
-    for (int ms = 0; ms < HANG_MS && lost + 17 < missing; ms += TRY_MS) { /* nng's threads may still be counting */
-        (void)poll(NULL, 0, TRY_MS);
-        lost = stats_of(a).send_failures - lost_before;
+    for (int ms = 0; ms < HANG_MS && came + stats.send_failures + UNCOUNTED < COUNT; ms += QUIET_MS) {
+        came_bytes += read_until_quiet(non_peer);
+        came = came_bytes / (8 + SIZE);
+        transport->ops->stats(transport, &stats);
     }
-    cr_assert(lost <= missing && lost + 17 >= missing, "%llu are missing, %llu counted as lost",
-              (unsigned long long)missing, (unsigned long long)lost);
-    free(bytes);
-    b->ops->close(b);
-    a->ops->close(a);
+    cr_assert_lt(came, COUNT, "this test needs more messages");
+    cr_assert(came + stats.send_failures <= COUNT && came + stats.send_failures + UNCOUNTED >= COUNT,
+              "%llu came, %llu counted as lost", (unsigned long long)came, (unsigned long long)stats.send_failures);
+    close(non_peer);
+    transport->ops->close(transport);
 }
 
 /* A node that comes back is heard again before the others would elect without it: they dial it often, however long it
