@@ -39,6 +39,7 @@
     X(CALLS, "calls", ACT_CALLS, 150000)                                                                               \
     X(HEALTH, "health", ACT_HEALTH, 200000)                                                                            \
     X(LEADERS, "leaders", ACT_LEADERS, 60000)                                                                          \
+    X(LAG, "lag", ACT_LAG, 60000)                                                                                      \
     X(FORWARD, "forward", ACT_FORWARD, 300000)
 
 enum sim_act {

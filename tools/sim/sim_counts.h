@@ -183,6 +183,7 @@
     X(ACT_KV, "calls of kv.h that were done")                                                                          \
     X(ACT_LEAVE, "leaders that handed over before closing")                                                            \
     X(ACT_CROWD, "snapshots of a full session table that were loaded")                                                 \
+    X(ACT_LAG, "clusters whose slow followers held the leader back")                                                   \
     X(ACT_HEALTH, "clusters that reported their hanging disks and unheard members")                                    \
     X(ACT_LEADERS, "clusters whose preferred member led after the faults")                                             \
     X(LEADERS_SOON, "of those, within ten election timeouts")                                                          \

@@ -53,7 +53,7 @@ void sim_node_hear(struct sim_node *node, const struct sim_heard *heard)
 
 void sim_node_apply(struct sim_node *node, const struct dgraft_applied *entries, size_t count)
 {
-    sim_program_takes_time(node);
+    sim_program_takes_time(node, count);
     for (size_t i = 0; i < count && !node->dying && !sim_loss_strikes(node); i++) {
         struct sim_command command = {0};
         if (!sim_command_decode(entries[i].payload, entries[i].payload_bytes, &command) ||

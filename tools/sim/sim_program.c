@@ -11,9 +11,12 @@ void sim_program_is_busy(struct sim_node *node, uint64_t duration_ns)
     node->busy_until_ns = (node->busy_until_ns > now_ns ? node->busy_until_ns : now_ns) + duration_ns;
 }
 
-void sim_program_takes_time(struct sim_node *node)
+void sim_program_takes_time(struct sim_node *node, size_t commands)
 {
     struct sim_run *run = node->run;
+    if (node->command_ns != 0) {
+        sim_program_is_busy(node, commands * node->command_ns);
+    }
     if (run->phase != SIM_PHASE_FAULTS || node->driver == NULL || !sim_does(run, SIM_ACT_SLOW) ||
         !sim_random_chance(&run->acts_random, LONG_CALLS)) {
         return;

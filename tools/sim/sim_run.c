@@ -495,7 +495,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
             stays_quiet(run) && sim_calls_healed(run) && sim_calls_check(run) && sim_causes_check(run) &&
             sim_leaders(run) && sim_transfers(run) && sim_low_on_space(run) && sim_compare_flaw(run) &&
             sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) && sim_health(run) &&
-            sim_crowd(run) && sim_history_check(run)) {
+            sim_lag(run) && sim_crowd(run) && sim_history_check(run)) {
             sim_kv(run);
         }
     }

@@ -17,6 +17,7 @@
  *   sim_leaders.c   members that should lead
  *   sim_leave.c     members that prepare to close
  *   sim_health.c    what members say about their health, and disks that hang
+ *   sim_lag.c       followers whose programs are slower than the leader's
  *   sim_crowd.c     a session table that is full
  *   sim_copies.c    a directory that is replaced by an older copy
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
@@ -246,6 +247,7 @@ struct sim_node {
     uint64_t awake_ns;      /* since when it runs without a pause */
     bool dying;             /* in a callback: nothing that it does from now on is seen */
     uint64_t busy_until_ns; /* its callbacks have taken so long */
+    uint64_t command_ns;    /* how long its program takes for each command */
     bool goes_away;         /* and will not be back soon */
     uint64_t clock_offset_ns;
     uint64_t wall_offset_ns;
@@ -546,7 +548,7 @@ void sim_ports_arrive(struct sim_node *node, enum sim_plan_kind kind, uint64_t t
 /* Simulates what the program does with a command in addition to applying it. Returns false if the command kills it. */
 bool sim_program_survives(struct sim_node *node, uint64_t operation);
 /* Lets time pass in a callback. */
-void sim_program_takes_time(struct sim_node *node);
+void sim_program_takes_time(struct sim_node *node, size_t commands);
 void sim_program_is_busy(struct sim_node *node, uint64_t duration_ns);
 
 /* sim_compare.c */
@@ -629,6 +631,11 @@ bool sim_leave(struct sim_run *run);
 void sim_health_turned(struct sim_node *node, const struct dgraft_driver_status *status);
 /* L-HEALTH: members that cannot do their part say so, and no others do. */
 bool sim_health(struct sim_run *run);
+
+/* sim_lag.c */
+
+/* L-LAG: slow followers hold the leader back, but do not stop it. */
+bool sim_lag(struct sim_run *run);
 
 /* sim_crowd.c */
 /* I-KEEP: a snapshot of a full session table has the removed members and the digest. */
