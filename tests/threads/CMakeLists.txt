@@ -87,7 +87,8 @@ endforeach()
 target_sources(replica_async PRIVATE memory_phase.c)
 target_link_options(replica_async PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free)
 
-foreach(name stalled_disk light_load one_call_at_a_time snapshot_stream store_under_load steady_state replicas)
+foreach(name stalled_disk slow_followers light_load one_call_at_a_time snapshot_stream store_under_load steady_state
+        replicas)
     target_link_libraries(${name} PRIVATE node_clock)
 endforeach()
 

@@ -1,17 +1,12 @@
-/* The followers' state machines take a millisecond for each command, the leader's takes none. The leader must commit no
- * faster than they apply: a successor would otherwise begin with a backlog that grows for as long as the load lasts. */
-#include "plain_check.h"
+/* The followers' state machines take at least a millisecond for each command, the leader's takes none. With real threads,
+ * followers receive entries while they apply. Their backlog must return to about a second although the load goes on.
+ * test_applier_backpressure.c has the exact bounds. */
+#include "node_clock.h"
 #include "three_nodes.h"
 
 #include <stdatomic.h>
 
-#define MS UINT64_C(1000000)
-
-enum {
-    UNDER_WAY = 64,
-    LOAD_MS = 4000,
-    COMMITS_MAX = LOAD_MS /* in the second half; until it shows how slow they are, only the machine limits them */
-};
+enum { UNDER_WAY = 64, COMMANDS = 2000, BACKLOG_MAX = 1500 };
 
 static atomic_int leads = -1;
 static atomic_bool stopping;
@@ -34,6 +29,20 @@ static void on_answered(void *context, const struct dgraft_proposal_answer *answ
     }
 }
 
+/* Returns how far the quicker follower has applied. */
+static dgraft_index followers_applied(struct three_nodes *three, int at)
+{
+    const dgraft_index first = three_nodes_status(three, (at + 1) % NODES).core.applied;
+    const dgraft_index second = three_nodes_status(three, (at + 2) % NODES).core.applied;
+    return first > second ? first : second;
+}
+
+static bool has_short_backlog(struct three_nodes *three, int at)
+{
+    const dgraft_index applied = followers_applied(three, at);
+    return three_nodes_status(three, at).core.commit <= applied + BACKLOG_MAX;
+}
+
 int main(void)
 {
     static char bytes[100];
@@ -43,14 +52,12 @@ int main(void)
     struct dgraft_why why = {.text = ""};
     three_nodes_format(&three, ".");
     for (int i = 0; i < NODES; i++) {
-        const struct dgraft_node_options options = {.directory = three.directories[i],
-                                                    .machine = {.context = (void *)(intptr_t)i, .apply = apply},
-                                                    .election_timeout_ns = 1000 * MS,
-                                                    .heartbeat_interval_ns = 50 * MS};
+        const struct dgraft_node_options options = node_clock_patient((struct dgraft_node_options){
+            .directory = three.directories[i], .machine = {.context = (void *)(intptr_t)i, .apply = apply}});
         CHECK(dgraft_node_open(&options, &three.nodes[i], &why) == DGRAFT_OK, "%s", why.text);
     }
-    const int at = three_nodes_leader(&three);
-    const dgraft_term term = three_nodes_status(&three, at).core.term;
+    const int at = node_clock_stop_with_leader(three.nodes, PATIENCE_MS);
+    node_clock_run();
     leader = three.nodes[at];
     atomic_store(&leads, at);
     for (int i = 0; i < UNDER_WAY; i++) {
@@ -59,19 +66,12 @@ int main(void)
         atomic_fetch_add(&under_way, 1);
         CHECK(dgraft_node_propose(leader, &proposals[i]) == DGRAFT_OK, "propose");
     }
-    nap_ms(LOAD_MS / 2);
-    const dgraft_index halfway = three_nodes_status(&three, at).core.commit;
-    nap_ms(LOAD_MS / 2);
-    const struct dgraft_driver_status status = three_nodes_status(&three, at);
-    for (int i = 0; i < NODES; i++) {
-        const dgraft_index applied = three_nodes_status(&three, i).core.applied;
-        printf("node %d of %llu: %llu applied\n", i + 1, (unsigned long long)status.core.commit,
-               (unsigned long long)applied);
-    }
-    CHECK(status.core.commit <= halfway + COMMITS_MAX, "the backlog grows from commit %llu on",
-          (unsigned long long)halfway);
-    CHECK(status.core.commit > LOAD_MS / 4, "hardly anything was committed");
-    CHECK(status.core.role == DGRAFT_ROLE_LEADER && status.core.term == term, "it cost the leadership");
+    AWAIT(followers_applied(&three, at) >= COMMANDS);
+    AWAIT(has_short_backlog(&three, at));
+    const dgraft_index commit = three_nodes_status(&three, at).core.commit;
+    printf("%llu committed, %llu applied by a follower\n", (unsigned long long)commit,
+           (unsigned long long)followers_applied(&three, at));
+    AWAIT(three_nodes_status(&three, at).core.commit > commit + UNDER_WAY);
     atomic_store(&stopping, true);
     atomic_store(&leads, -1);
     three_nodes_close(&three);
