@@ -22,7 +22,6 @@ if(NOT DGRAFT_SANITIZE)
     add_library(stopped_log_time MODULE stopped_log_time.c)
     dgraft_compile_options(stopped_log_time)
     target_compile_definitions(stopped_log_time PRIVATE _GNU_SOURCE)
-    add_dependencies(dgraft_relay stopped_log_time) # so that tests/run builds it with the other helper of these tests
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
     foreach(name bank members disks tool scripts processes pager cards readme)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
