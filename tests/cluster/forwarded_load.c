@@ -13,7 +13,8 @@
 #include <unistd.h>
 
 enum { PATIENCE_MS = 60000, SMALL_BYTES = 32, LARGE_BYTES = 50000 };
-enum { OTHER_ENTRIES_MAX = 64 }; /* those that open sessions */
+enum { OTHER_ENTRIES_MAX = 64 };     /* those that open sessions */
+enum { ELECTION_TIMEOUT_MS = 3000 }; /* longer than a busy machine pauses, and a quarter of the long queue */
 
 struct position {
     uint64_t index;
@@ -87,6 +88,7 @@ int main(int argc, char **argv)
                                                    .members = argv[2],
                                                    .id = (unsigned)strtoul(argv[1], NULL, 10),
                                                    .apply = apply,
+                                                   .election_timeout_ms = ELECTION_TIMEOUT_MS,
                                                    .key_file = argv[5],
                                                    .listen = argv[3]};
     struct dgraft_replica *replica = dgraft_replica_open(&options, why, sizeof why);
