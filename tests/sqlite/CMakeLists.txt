@@ -9,7 +9,7 @@ target_include_directories(sqlite_threads PRIVATE "${PROJECT_SOURCE_DIR}/tests/t
 target_compile_definitions(sqlite_threads PRIVATE $<$<BOOL:${DGRAFT_SHARED}>:HAS_REPLICA_H>)
 add_dependencies(threads_programs sqlite_threads)
 add_test(NAME threads/sqlite COMMAND sqlite_threads)
-set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT 300
+set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
 
 dgraft_test_helper(sqlite_turn LINKS sql_state)
@@ -26,7 +26,7 @@ if(NOT DGRAFT_SANITIZE)
     foreach(name bank members disks tool scripts processes pager cards readme)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
                  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-        set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT 400
+        set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS}
                              ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
     endforeach()
     set_tests_properties(sqlite/readme PROPERTIES LABELS unit) # short enough for the usual kinds

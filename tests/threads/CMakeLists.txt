@@ -7,7 +7,7 @@ function(dgraft_threads_test name) # and its arguments
     target_link_libraries(${name} PRIVATE dgraft::node temp_directory)
     add_dependencies(threads_programs ${name})
     add_test(NAME threads/${name} COMMAND ${name} ${ARGN})
-    set_tests_properties(threads/${name} PROPERTIES LABELS threads TIMEOUT 600
+    set_tests_properties(threads/${name} PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
 endfunction()
 
@@ -22,7 +22,7 @@ target_sources(stalled_disk PRIVATE three_nodes.c)
 target_link_options(stalled_disk PRIVATE -Wl,--wrap=timerfd_settime)
 add_test(NAME threads/slow_machine COMMAND stalled_disk machine)
 add_test(NAME threads/slow_machine_and_disk COMMAND stalled_disk both)
-set_tests_properties(threads/slow_machine threads/slow_machine_and_disk PROPERTIES LABELS threads TIMEOUT 600
+set_tests_properties(threads/slow_machine threads/slow_machine_and_disk PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
 dgraft_threads_test(slow_followers)
 target_sources(slow_followers PRIVATE three_nodes.c)

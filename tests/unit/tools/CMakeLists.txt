@@ -28,15 +28,15 @@ add_test(NAME bench/replica COMMAND bench_smoke $<TARGET_FILE:raftctl> --replica
 add_test(NAME bench/failover COMMAND bench_smoke $<TARGET_FILE:raftctl> --failover --quick --dir ${CMAKE_CURRENT_BINARY_DIR})
 # Each second has its line, also in a pipe.
 add_test(NAME bench/seconds COMMAND raftctl bench --sustained --quick --seconds 1 --state-mib 1 --dir ${CMAKE_CURRENT_BINARY_DIR})
-set_tests_properties(bench/seconds PROPERTIES LABELS bench TIMEOUT 600 RUN_SERIAL ON PASS_REGULAR_EXPRESSION "max us\n +1 +[0-9]"
+set_tests_properties(bench/seconds PROPERTIES LABELS bench TIMEOUT ${DGRAFT_HANG_SECONDS} RUN_SERIAL ON PASS_REGULAR_EXPRESSION "max us\n +1 +[0-9]"
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 if(DGRAFT_BUS)
     add_test(NAME bench/transports COMMAND bench_smoke $<TARGET_FILE:raftctl> --carriers --quick --bytes 1024 --seconds 0.1)
-    set_tests_properties(bench/transports PROPERTIES LABELS bench TIMEOUT 600 RUN_SERIAL ON
+    set_tests_properties(bench/transports PROPERTIES LABELS bench TIMEOUT ${DGRAFT_HANG_SECONDS} RUN_SERIAL ON
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endif()
 set_tests_properties(bench/cluster bench/core bench/storage bench/sustained bench/replica bench/failover
-                     PROPERTIES LABELS bench TIMEOUT 600 RUN_SERIAL ON
+                     PROPERTIES LABELS bench TIMEOUT ${DGRAFT_HANG_SECONDS} RUN_SERIAL ON
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 dgraft_test_helper(recorded_put LINKS kv_client)
 dgraft_test_helper(other_program LINKS dgraft_kv)
@@ -67,20 +67,20 @@ foreach(script raftctl_misuse raftd_session memory_session member_session snapsh
         set(more)
     endif()
     add_test(NAME unit/${script} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> ${more})
-    set_tests_properties(unit/${script} PROPERTIES LABELS unit TIMEOUT 600
+    set_tests_properties(unit/${script} PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endforeach()
 set_tests_properties(unit/service_session PROPERTIES SKIP_RETURN_CODE 77)
 add_test(NAME unit/notify_session COMMAND "${PROJECT_SOURCE_DIR}/tests/packages/notify_session.py"
          $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
-set_tests_properties(unit/notify_session PROPERTIES LABELS unit TIMEOUT 600)
+set_tests_properties(unit/notify_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
 add_test(NAME unit/manual_check COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_check.py" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
-set_tests_properties(unit/manual_check PROPERTIES LABELS unit TIMEOUT 600)
+set_tests_properties(unit/manual_check PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
 if(DGRAFT_BUS)
     foreach(transport bus survey)
         add_test(NAME unit/transport_session_${transport} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/transport_session.sh"
                  $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> ${transport})
-        set_tests_properties(unit/transport_session_${transport} PROPERTIES LABELS unit TIMEOUT 600
+        set_tests_properties(unit/transport_session_${transport} PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
                              FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
     endforeach()
 endif()
@@ -88,7 +88,7 @@ endif()
 dgraft_test_helper(flood LINKS dgraft::dgraft)
 add_test(NAME unit/flood_session COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/flood_session.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>
     $<TARGET_FILE:flood>)
-set_tests_properties(unit/flood_session PROPERTIES LABELS unit TIMEOUT 600 RUN_SERIAL ON
+set_tests_properties(unit/flood_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS} RUN_SERIAL ON
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # For docs/performance.md: the store's longest steps.
@@ -102,7 +102,7 @@ target_compile_definitions(faulty_host PRIVATE _GNU_SOURCE)
 
 add_test(NAME unit/http_session COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tests/web/http_session.py" $<TARGET_FILE:raftctl>
     $<TARGET_FILE:raftd>)
-set_tests_properties(unit/http_session PROPERTIES LABELS unit TIMEOUT 600
+set_tests_properties(unit/http_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 dgraft_long_tests(20 unit/lasting_session unit/member_session unit/transport_session_bus unit/transport_session_survey)
