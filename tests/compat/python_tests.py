@@ -3,6 +3,7 @@ this part."""
 import fnmatch
 import pathlib
 import sys
+import time
 import unittest
 
 
@@ -11,8 +12,24 @@ def flatten(suite):
         yield from flatten(test) if isinstance(test, unittest.TestSuite) else [test]
 
 
+def make_transfers_patient(dgraft):
+    """The releases' tests only prepare with a transfer, and it expires if the machine pauses for 100 ms."""
+    transfer = dgraft.Replica.transfer
+
+    def transfer_patiently(replica, *arguments, timeout):
+        end = time.monotonic() + timeout
+        while True:
+            try:
+                return transfer(replica, *arguments, timeout=timeout)
+            except (dgraft.NotDone, dgraft.Unknown):
+                if time.monotonic() > end:
+                    raise
+    dgraft.Replica.transfer = transfer_patiently
+
+
 def main():
     tests = {test.id(): test for test in flatten(unittest.defaultTestLoader.discover('.'))}
+    make_transfers_patient(sys.modules['dgraft'])
     for line in pathlib.Path(__file__).with_name('skipped.txt').read_text().splitlines():
         if line and not line.startswith('#'):
             parts, name, reason = line.split(maxsplit=2)

@@ -39,6 +39,17 @@ def until(condition: Callable[[], Any]) -> Any:
     return result
 
 
+def make_leader(replica: dgraft.Replica[Any], id: int) -> None:
+    """A transfer expires after one election timeout, which a pause of the machine may exceed."""
+    def transfers() -> bool:
+        try:
+            replica.transfer(id, timeout=PATIENCE)
+        except (dgraft.NotDone, dgraft.Unknown):
+            return False
+        return True
+    until(transfers)
+
+
 def signal_the_wait(number: int, handler: Callable[[int, Any], Any]) -> None:
     """Sends this process the signal until it interrupts a wait in the package, and runs the handler once, there."""
     handled = threading.Event()

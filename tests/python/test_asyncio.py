@@ -7,7 +7,7 @@ from typing import Any
 
 import dgraft
 from dgraft import _calls
-from support import PATIENCE, Case, Notes, alone, member, notes_of, until
+from support import PATIENCE, Case, Notes, alone, make_leader, member, notes_of, until
 
 CALLS_MAX = 4096
 
@@ -90,7 +90,7 @@ class Asyncio(Case):
 
     def test_closing_ends_the_calls_and_a_new_replica_retries_them(self) -> None:
         async def close_under_a_call(first: dgraft.Replica[Any], second: dgraft.Replica[Any]) -> dgraft.Error:
-            first.transfer(1, timeout=PATIENCE)
+            make_leader(first, 1)
             await first.submit_async(b'', timeout=PATIENCE)
             await second.close_async()
             task, = await started(first, [b'once'])

@@ -9,7 +9,7 @@ from typing import Any
 from unittest import mock
 
 import dgraft
-from support import PATIENCE, Case, Notes, alone, member, members, notes_of, until
+from support import PATIENCE, Case, Notes, alone, make_leader, member, members, notes_of, until
 
 
 class Faulty(Notes):
@@ -78,7 +78,7 @@ class Calls(Case):
         """Returns a member that has just sent a command in vain, because the only other member is closed."""
         replicas = self.cluster(Notes(), Notes())
         while True:
-            replicas[0].transfer(1, timeout=PATIENCE)
+            make_leader(replicas[0], 1)
             replicas[0].submit(b'', timeout=PATIENCE)
             replicas[1].close()
             try:
