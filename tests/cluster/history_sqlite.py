@@ -164,6 +164,8 @@ def violations(history):
     applied = sorted(history.command_at.items())
     for member in MEMBERS:
         stored = rows(member)
+        if len(stored) == len(applied) + 1:  # a member that commits in `apply` was killed before it wrote its line
+            stored.pop()
         if stored != applied[:len(stored)]:
             yield f'the database of member {member} does not have the commands that were applied'
         yield from (line for line in pathlib.Path(f'log-{member}').read_text().splitlines() if ' differ' in line)
