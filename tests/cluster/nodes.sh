@@ -22,7 +22,7 @@ declare -A pids=() # of the nodes that run
 declare -A at=()   # where a node listens, if not at its first address
 clean_up() {
     local jobs
-    mapfile -t jobs < <(jobs -p)
+    mapfile -t jobs < <(jobs -pr; jobs -ps) # the id of one that has ended may belong to another process by now
     [ ${#jobs[@]} -eq 0 ] || kill -KILL "${jobs[@]}"
     wait
     [ $kept = yes ] || rm -rf "$work"

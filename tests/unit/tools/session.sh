@@ -22,7 +22,7 @@ trap 'end_all' EXIT
 
 end_all() {
     local running
-    mapfile -t running < <(jobs -p)
+    mapfile -t running < <(jobs -pr; jobs -ps) # the id of one that has ended may belong to another process by now
     [ ${#running[@]} -eq 0 ] || kill -9 "${running[@]}" 2>/dev/null
     rm -rf "$room"
 }
