@@ -70,7 +70,8 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
 bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
 {
     if (count >= SIM_COUNT_EARLY_FORWARD && count <= SIM_COUNT_EARLY_NAT) {
-        return !manner->told; /* they need two acts */
+        /* They need two acts. Preferred leaders are so rare that a short campaign may well have none. */
+        return !manner->told && count != SIM_COUNT_EARLY_LEADERS;
     }
     if (count >= SIM_COUNT_ICMP_LOST && count <= SIM_COUNT_EARLY_ELECTION) {
         count = SIM_COUNT_ACT_ICMP;
