@@ -250,6 +250,62 @@ Test(kv_snapshot, is_the_store_of_one_index_while_commands_are_applied)
     kv_free(other);
 }
 
+/* The node sends no heartbeat during a call of the store, so the work of a call must not grow with the store. */
+enum { MANY_KEYS = 20000, MANY_PAIR_BYTES = 108 };
+
+static void put_many(void)
+{
+    for (unsigned i = 0; i < MANY_KEYS; i++) {
+        char key[16];
+        char value[MANY_PAIR_BYTES];
+        (void)snprintf(key, sizeof key, "%08u", i);
+        (void)snprintf(value, sizeof value, "%0*u", MANY_PAIR_BYTES - 8, i);
+        command(KV_PUT, key, value);
+    }
+}
+
+Test(kv_snapshot, is_written_in_bounded_steps)
+{
+    enum { STEP_BYTES_MAX = 320 * 1024 };
+    const struct dgraft_state_stream *stream = kv_machine(kv).stream;
+    put_many();
+    const uint64_t memory = kv_items_total_memory(kv->items);
+    void *saving = stream->save_begin(kv);
+    cr_assert_eq(kv_items_total_memory(kv->items), memory, "pairs were copied at the beginning");
+    enum dgraft_save_step step = DGRAFT_SAVE_MORE;
+    for (writer.size = 0; step == DGRAFT_SAVE_MORE;) {
+        const size_t before = writer.size;
+        step = stream->save_piece(kv, saving, &writer);
+        cr_assert_leq(writer.size - before, STEP_BYTES_MAX, "one call wrote %zu bytes", writer.size - before);
+    }
+    stream->save_end(kv, saving);
+    cr_assert_eq(step, DGRAFT_SAVE_DONE);
+    cr_assert_gt(writer.size, (size_t)MANY_KEYS * MANY_PAIR_BYTES);
+}
+
+/* Without memory for both stores, the old keys that go show how much work each call does. */
+Test(kv_snapshot, is_read_in_bounded_steps)
+{
+    enum { STEP_BYTES = 4096, STEP_KEYS_MAX = 4 * STEP_BYTES / MANY_PAIR_BYTES };
+    const struct dgraft_state_stream *stream = kv_machine(kv).stream;
+    put_many();
+    cr_assert(save(kv, &writer, NULL));
+    kv_limit(kv, 1);
+    const uint64_t all = kv_items_count(kv->items);
+    uint64_t before = all;
+    void *loading = stream->load_begin(kv, writer.size);
+    for (size_t at = 0; at < writer.size; at += STEP_BYTES) {
+        const size_t size = writer.size - at < STEP_BYTES ? writer.size - at : STEP_BYTES;
+        cr_assert(stream->load_piece(kv, loading, writer.bytes + at, size));
+        const uint64_t left = kv_items_count(kv->items);
+        cr_assert_leq(before - left, STEP_KEYS_MAX, "one call removed %llu keys", (unsigned long long)(before - left));
+        before = left;
+    }
+    cr_assert_eq(before, 0u, "work was left for the last call");
+    cr_assert(stream->load_take(kv, loading));
+    cr_assert_eq(kv_items_count(kv->items), all);
+}
+
 Test(kv_snapshot, cut_at_any_byte_is_refused_and_changes_nothing)
 {
     struct kv *other = kv_new();
