@@ -4,6 +4,7 @@
 #include <dgraft/node.h>
 
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
@@ -13,7 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -184,42 +187,75 @@ Test(node_directory, and_port_are_free_while_a_child_of_the_closed_nodes_process
     cr_expect(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL, "it ended by itself");
 }
 
-/* As on a busy machine. */
-static void run_late(void)
+/* A start waits for a port until a second after a fork. The next test replaces its own thread's clock, which stands
+ * still until a bind has failed, and then moves by 100 ms for each reading until one succeeds. */
+static _Thread_local enum { REAL_TIME, STOPPED_TIME, STEPPED_TIME } own_time;
+static _Thread_local struct timespec own_now;
+static int to_child[2];
+static unsigned failed_binds;
+
+int clock_gettime(clockid_t clock, struct timespec *now)
 {
-    const struct timespec pause = {.tv_nsec = 100000000};
-    (void)nanosleep(&pause, NULL);
+    if (clock != CLOCK_BOOTTIME || own_time == REAL_TIME) {
+        return (int)syscall(SYS_clock_gettime, clock, now);
+    }
+    const long ns = own_now.tv_nsec + (own_time == STEPPED_TIME ? 100000000 : 0);
+    own_now = (struct timespec){.tv_sec = own_now.tv_sec + ns / 1000000000, .tv_nsec = ns % 1000000000};
+    *now = own_now;
+    return 0;
 }
 
-static double seconds(void)
+/* Replaces bind, whose parameter types differ between C libraries. The first failure lets the child run. */
+int bind_and_release_child(int file, const struct sockaddr *address, socklen_t size) __asm__("bind");
+
+int bind_and_release_child(int file, const struct sockaddr *address, socklen_t size)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+    char byte = 0;
+    const int result = (int)syscall(SYS_bind, file, address, size);
+    if (own_time == STOPPED_TIME && result != 0 && errno == EADDRINUSE) {
+        cr_assert(write(to_child[0], &byte, 1) == 1 && read(to_child[0], &byte, 1) == 1);
+        failed_binds++;
+        own_time = STEPPED_TIME;
+        errno = EADDRINUSE;
+    } else if (own_time == STEPPED_TIME && result == 0) {
+        own_time = REAL_TIME;
+    }
+    return result;
 }
 
-/* A start waits for the port until a second after the fork. It may give up then, but no earlier. */
+/* Runs in the child, before the library closes the sockets there. */
+static void hold_child(void)
+{
+    char byte;
+    (void)close(to_child[0]);
+    if (read(to_child[1], &byte, 1) != 1) {
+        _exit(EXIT_FAILURE);
+    }
+}
+
 Test(node_directory, and_port_are_free_though_a_child_has_not_run_yet, .init = setup, .fini = teardown)
 {
     struct dgraft_why why = {.text = ""};
     char address[64];
-    cr_assert_eq(pthread_atfork(NULL, NULL, run_late), 0);
+    char byte = 0;
+    cr_assert(socketpair(AF_UNIX, SOCK_STREAM, 0, to_child) == 0 && pthread_atfork(NULL, NULL, hold_child) == 0);
     struct dgraft_node *node = open_node("node");
     dgraft_node_address(node, address, sizeof address);
-    const double forked = seconds();
+    cr_assert_eq(clock_gettime(CLOCK_BOOTTIME, &own_now), 0);
+    own_time = STOPPED_TIME;
     const pid_t child = fork();
-    if (child == 0) {
-        (void)alarm(300);
-        (void)pause();
+    if (child == 0) { /* says that it has run, and lives until the parent closes its end */
+        _exit(write(to_child[1], &byte, 1) != 1 || read(to_child[1], &byte, 1) != 0);
     }
+    (void)close(to_child[1]);
     dgraft_node_close(node);
     node = NULL;
     const struct dgraft_node_options options = {.directory = "node", .listen = address, .machine.apply = apply};
-    const enum dgraft_status status = dgraft_node_open(&options, &node, &why);
-    cr_expect(status == DGRAFT_OK || (status == DGRAFT_STATUS_ADDRESS_IN_USE && seconds() - forked >= 1), "%s",
-              why.text);
+    cr_expect_eq(dgraft_node_open(&options, &node, &why), DGRAFT_OK, "%s", why.text);
+    own_time = REAL_TIME;
+    cr_expect_eq(failed_binds, 1, "the child did not hold the port");
     dgraft_node_close(node);
-    cr_expect_eq(kill(child, SIGKILL), 0);
+    (void)close(to_child[0]);
     cr_expect_eq(waitpid(child, NULL, 0), child);
 }
 
