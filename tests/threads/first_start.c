@@ -23,7 +23,6 @@ struct member {
     pthread_t thread;
     atomic_uint lines;                   /* how many it has logged */
     char line[DGRAFT_REPLICA_WHY_BYTES]; /* the first one */
-    atomic_bool blames_key;              /* in any of them */
     char directory[64];
     char listen[64];
     char why[DGRAFT_REPLICA_WHY_BYTES];
@@ -235,9 +234,6 @@ static void hear(void *state, const char *line)
     if (atomic_load(&member->lines) == 0) {
         (void)snprintf(member->line, sizeof member->line, "%s", line);
     }
-    if (strstr(line, "has another key") != NULL) {
-        atomic_store(&member->blames_key, true);
-    }
     atomic_fetch_add(&member->lines, 1);
 }
 
@@ -382,18 +378,20 @@ static void names_have_both_families(struct cluster *cluster)
     finish(cluster, MEMBERS, NULL);
 }
 
-/* The reason that a member logs while it waits is the one with which it would give up. */
+/* A member knows the reason only if it has heard the other before its time is up, so the time grows until both do. */
 static void keys_differ(struct cluster *cluster)
 {
-    int cancel = 0;
-    for (unsigned i = 0; i < 2; i++) {
-        cluster->members[i].options.key_file = key_files[i];
-        cluster->members[i].options.cancel_start = &cancel;
+    static const char words[] = "has another key";
+    struct member *members = cluster->members;
+    for (unsigned ms = 300; strstr(members[0].why, words) == NULL || strstr(members[1].why, words) == NULL; ms *= 2) {
+        CHECK(ms < PATIENCE_MS, "'%s' or '%s' does not say: %s", members[0].why, members[1].why, words);
+        for (unsigned i = 0; i < 2; i++) {
+            members[i].options.key_file = key_files[i];
+            members[i].options.first_start_ms = ms;
+        }
+        start(cluster, 2);
+        finish(cluster, 2, "");
     }
-    start(cluster, 2);
-    AWAIT(atomic_load(&cluster->members[0].blames_key) && atomic_load(&cluster->members[1].blames_key));
-    __atomic_store_n(&cancel, 1, __ATOMIC_RELAXED);
-    finish(cluster, 2, "cancelled");
 }
 
 /* Starts a member that must wait, and cancels that. If `has_directory`, the wait is one that comes after making it. */
