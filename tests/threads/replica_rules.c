@@ -2,6 +2,7 @@
  * them. */
 #include "await.h"
 #include "own_address.h"
+#include "replica_call.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -28,7 +29,6 @@ static char base[] = "replica_rules-XXXXXX";
 
 static char own_host[32];
 static atomic_bool names_silent;
-static atomic_int unknown;
 static atomic_int inside; /* how many of the program's functions run */
 static atomic_int lines;
 static atomic_uint apply_ms; /* how long each command takes */
@@ -94,14 +94,33 @@ static void close_beside_calls(struct dgraft_replica_options *options)
     }
 }
 
-static void *submit_hastily(void *replica)
+/* A hasty call ends as UNKNOWN on any machine: its caller looks at the deadline only when the command is being written,
+ * and that write lasts until the call has returned. */
+static atomic_uint hasty_call;    /* the number of the one under way; 0: none */
+static atomic_uint hasty_written; /* the number of the last one whose write has begun */
+
+static size_t hasty_command(unsigned number, char command[32])
 {
-    while (atomic_load(&unknown) < 3 * HASTY) {
-        if (dgraft_replica_submit(replica, "", 0, NULL, 2) == DGRAFT_REPLICA_UNKNOWN) {
-            atomic_fetch_add(&unknown, 1);
-        }
+    return (size_t)snprintf(command, 32, "hasty call %u.", number);
+}
+
+static void hold_hasty_write(const struct iovec *piece)
+{
+    char command[32];
+    const unsigned number = atomic_load(&hasty_call);
+    if (number != 0 && memmem(piece->iov_base, piece->iov_len, command, hasty_command(number, command)) != NULL) {
+        atomic_store(&hasty_written, number);
+        AWAIT(atomic_load(&hasty_call) != number);
     }
-    return NULL;
+}
+
+enum command_state __real_dgraft_calls_wait(struct call *call);
+enum command_state __wrap_dgraft_calls_wait(struct call *call);
+
+enum command_state __wrap_dgraft_calls_wait(struct call *call)
+{
+    AWAIT(atomic_load(&hasty_written) >= atomic_load(&hasty_call));
+    return __real_dgraft_calls_wait(call);
 }
 
 static void apply_nothing(void *context, const struct dgraft_applied *entries, size_t count)
@@ -142,19 +161,18 @@ static uint64_t sessions_opened(const char *directory)
  * and the more calls are late, the more work there would be. */
 static void haste(struct dgraft_replica_options *options)
 {
-    pthread_t threads[THREADS];
     struct dgraft_replica *replica = must_open(options);
-    atomic_store(&apply_ms, 3);
-    for (int i = 0; i < THREADS; i++) {
-        CHECK(pthread_create(&threads[i], NULL, submit_hastily, replica) == 0, "thread");
+    for (unsigned number = 1; number <= 3 * HASTY; number++) {
+        char command[32];
+        atomic_store(&hasty_call, number);
+        const enum dgraft_replica_end end =
+            dgraft_replica_submit(replica, command, hasty_command(number, command), NULL, 1);
+        CHECK(end == DGRAFT_REPLICA_UNKNOWN, "call %u ended as %d", number, (int)end);
     }
-    for (int i = 0; i < THREADS; i++) {
-        (void)pthread_join(threads[i], NULL);
-    }
-    atomic_store(&apply_ms, 0);
+    atomic_store(&hasty_call, 0);
     dgraft_replica_close(replica);
     const uint64_t opened = sessions_opened(options->directory);
-    (void)printf("%d calls of unknown end, %u sessions\n", atomic_load(&unknown), (unsigned)opened);
+    (void)printf("%d calls of unknown end, %u sessions\n", 3 * HASTY, (unsigned)opened);
     CHECK(opened < HASTY, "they took %u sessions", (unsigned)opened);
 }
 
@@ -583,6 +601,7 @@ ssize_t __wrap_pwritev(int file, const struct iovec *pieces, int count, off_t of
     size_t bytes = 0;
     for (int i = 0; i < count; i++) {
         bytes += pieces[i].iov_len;
+        hold_hasty_write(&pieces[i]);
     }
     if (!fills && bytes >= DGRAFT_REPLICA_COMMAND_BYTES_MAX) {
         atomic_store(&large_write_at, offset);
@@ -598,6 +617,21 @@ static void hear_end(void *state, const char *line)
     atomic_fetch_add(&ends, strstr(line, "takes part again") != NULL || strstr(line, "has room") != NULL);
 }
 
+static void end_on_full_disk(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    (void)argument, (void)result;
+    CHECK(end != DGRAFT_REPLICA_DONE || !atomic_load(&disk_full), "done without a disk");
+}
+
+static bool has_recovered(struct dgraft_replica *replica)
+{
+    if (is_healthy(replica)) {
+        return true;
+    }
+    CHECK(!status_says(replica, "very slow"), "it blames the disk's speed");
+    return false;
+}
+
 /* An only member whose disk was full goes on when there is room. Its status names no other fault meanwhile. A program
  * that hears of the trouble hears of its end, too. */
 static void run_full(struct dgraft_replica_options *options)
@@ -606,15 +640,12 @@ static void run_full(struct dgraft_replica_options *options)
     options->log = hear_end;
     struct dgraft_replica *replica = must_open(options);
     atomic_store(&disk_full, true);
-    do {
-        CHECK(dgraft_replica_submit(replica, "", 0, NULL, 100) != DGRAFT_REPLICA_DONE, "done without a disk");
-    } while (!status_says(replica, "takes no part"));
+    const struct dgraft_replica_call call = {.done = end_on_full_disk, .timeout_ms = PATIENCE_MS};
+    CHECK(dgraft_replica_submit_async(replica, "", 0, &call) == DGRAFT_REPLICA_STARTED, "not started");
+    AWAIT(status_says(replica, "takes no part"));
     nap_ms(2000); /* it has been open for longer than a start takes */
     atomic_store(&disk_full, false);
-    while (!is_healthy(replica)) {
-        CHECK(!status_says(replica, "very slow"), "it blames the disk's speed");
-        nap_ms(1);
-    }
+    AWAIT(has_recovered(replica));
     AWAIT(atomic_load(&ends) >= 1);
     atomic_store(&troubles, 0);
     atomic_store(&disk_nearly_full, true);
