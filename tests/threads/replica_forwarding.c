@@ -115,24 +115,52 @@ static void datagram_arrives_after_the_timeout(void)
     deliver_late_and_check(command, end, &result);
 }
 
+static bool follower_heard_leader_since(dgraft_time_ns since_ns)
+{
+    struct dgraft_driver_status status;
+    dgraft_node_status(follower->replica->node, &status);
+    for (uint32_t i = 0; i < status.core.peer_count; i++) {
+        if (status.core.peers[i].id == 1) {
+            return status.core.peers[i].heard_at_ns >= since_ns;
+        }
+    }
+    return false;
+}
+
+/* Leaves the clock stopped, less than an election timeout after the follower has last heard the leader. */
+static void depose_leader_unnoticed(void)
+{
+    CHECK(three_replicas_stop_clock() == 1, "another member leads");
+    network_filter(cut_off_leader);
+    for (int thirds = 0; member_leader(leader) == 1; thirds++) {
+        CHECK(thirds < 100, "the leader does not step down");
+        const dgraft_time_ns since_ns = node_clock_now_ns() + ELECTION_TIMEOUT_MS / 3 * UINT64_C(1000000);
+        node_clock_skip_ms(ELECTION_TIMEOUT_MS / 3);
+        AWAIT(member_leader(leader) != 1 || follower_heard_leader_since(since_ns));
+    }
+}
+
 /* 1. The leader hears nobody and steps down, which the follower does not know yet.
  * 2. The follower forwards a command, and is refused until its time is up. The network keeps a duplicate.
  * 3. The same member leads again, and the duplicate arrives. */
 static void duplicate_arrives_when_the_member_leads_again(void)
 {
-    do { /* until the follower has forwarded its command before it knew */
+    unsigned timeout_ms = 100;
+    do { /* until the call's time was enough to forward the command */
+        CHECK(timeout_ms < PATIENCE_MS, "the follower does not forward its command");
         struct dgraft_replica_result result;
         member_must_submit(follower, ++last_command);
         const uint32_t command = ++last_command;
-        network_filter(cut_off_leader);
-        AWAIT(member_leader(leader) != 1);
+        depose_leader_unnoticed();
         begin_keeping(copy_forwards_and_drop_the_rest);
         const enum dgraft_replica_end end =
-            dgraft_replica_submit(follower->replica, &command, sizeof command, &result, 100);
+            dgraft_replica_submit(follower->replica, &command, sizeof command, &result, timeout_ms);
         CHECK(end == DGRAFT_REPLICA_UNKNOWN || end == DGRAFT_REPLICA_NOT_DONE, "it ended as %d", (int)end);
         network_heal();
+        node_clock_run();
         CHECK(three_replicas_leader() == 1, "another member leads");
         deliver_late_and_check(command, end, &result);
+        timeout_ms *= 2;
     } while (atomic_load(&kept_count) == 0);
 }
 
@@ -191,11 +219,14 @@ static void close_session(dgraft_index session)
 /* Makes a command end as UNKNOWN. From then on no FORWARD passes. */
 static void lose_command(uint32_t command, struct dgraft_replica_result *result)
 {
-    do {
+    enum dgraft_replica_end end = DGRAFT_REPLICA_NOT_DONE;
+    for (unsigned timeout_ms = 50; end != DGRAFT_REPLICA_UNKNOWN; timeout_ms *= 2) {
+        CHECK(timeout_ms < PATIENCE_MS, "the follower does not forward its command");
         network_heal();
         member_must_submit(follower, 0);
         begin_keeping(hold_forwards);
-    } while (dgraft_replica_submit(follower->replica, &command, sizeof command, result, 50) != DGRAFT_REPLICA_UNKNOWN);
+        end = dgraft_replica_submit(follower->replica, &command, sizeof command, result, timeout_ms);
+    }
     (void)member_applied(follower, 0); /* its earlier datagrams have reached the filter by then */
 }
 
