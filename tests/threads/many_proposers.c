@@ -21,6 +21,7 @@ enum {
     WINDOW = 16,          /* of a thread: proposals and reads under way at once */
     PROPOSALS = 12000,    /* of a thread, at the most */
     PAYLOAD_LARGE = 3000, /* is not copied: read where it lies until it is released */
+    LAST = 1000,          /* of a thread: proposals that are held back until just before a close */
     LOAD = 1500           /* commands to commit before a leader is closed, and again before all are */
 };
 
@@ -67,6 +68,7 @@ static struct machine machines[NODES];
 static struct worker workers[THREADS];
 static atomic_bool stopping;
 static atomic_uint allowed; /* how many proposals each thread may make in all */
+static atomic_uint proposed;
 static atomic_uint commits;
 static char base[] = "many-proposers-XXXXXX";
 static char directories[NODES][64]; /* retained until close */
@@ -146,6 +148,7 @@ static void use(struct worker *worker, int at)
     if (!command->taken) {
         atomic_fetch_sub(&worker->under_way, 1);
     }
+    atomic_fetch_add_explicit(&proposed, 1, memory_order_relaxed);
     if (worker->used % 4 == 0) {
         question->taken = dgraft_node_read(nodes[at], &question->read) == DGRAFT_OK;
     }
@@ -238,15 +241,23 @@ static bool has_applied(int at, dgraft_index index)
     return status.core.applied >= index && status.frames_received > 120; /* so that its flight record has events */
 }
 
-/* Lets the threads make half of their proposals, and returns while they are at it. */
+/* Lets the threads make almost half of their proposals. */
 static void run_load(void)
 {
     const unsigned until = atomic_load(&commits) + LOAD;
-    atomic_fetch_add(&allowed, PROPOSALS / 2);
+    atomic_fetch_add(&allowed, PROPOSALS / 2 - LAST);
     AWAIT(atomic_load(&commits) >= until);
     for (int i = 0; i < NODES; i++) {
         AWAIT(nodes[i] == NULL || has_applied(i, LOAD));
     }
+}
+
+/* Returns while the threads propose, even if they had used up their allowance while this thread paused. */
+static void renew_load(void)
+{
+    const unsigned before = atomic_load(&proposed);
+    atomic_fetch_add(&allowed, LAST);
+    AWAIT(atomic_load(&proposed) > before);
 }
 
 /* Closes a node in the middle of what others ask of it. Everything it took has been answered when close returns. */
@@ -340,8 +351,10 @@ int main(void)
     start_workers();
     run_load();
     AWAIT((leader = find_leader()) >= 0);
+    renew_load();
     close_node(leader); /* the load goes on at the next leader */
     run_load();
+    renew_load();
     for (int i = 0; i < NODES; i++) {
         if (nodes[i] != NULL) {
             close_node(i);
