@@ -15,7 +15,8 @@ set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT ${DGRAFT_H
 dgraft_test_helper(sqlite_turn LINKS sql_state)
 target_include_directories(sqlite_turn PRIVATE "${PROJECT_SOURCE_DIR}/tests/threads")
 add_test(NAME sqlite/turn COMMAND sqlite_turn)
-set_tests_properties(sqlite/turn PROPERTIES LABELS unit)
+set_tests_properties(sqlite/turn PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)

@@ -234,7 +234,6 @@ Test(forwarder, stores_each_command_once_although_frames_are_lost_and_repeated)
     rig_close(&cluster);
 }
 
-/* The leader refuses a large command, and would have space for the small one after it. */
 Test(forwarder, repeats_a_lost_frame_soon_although_an_earlier_one_took_seconds)
 {
     prepare(0);
@@ -258,6 +257,7 @@ Test(forwarder, repeats_a_lost_frame_soon_although_an_earlier_one_took_seconds)
     rig_close(&cluster);
 }
 
+/* The leader refuses a large command, and would have space for the small one after it. */
 Test(forwarder, keeps_the_order_when_the_leader_is_busy)
 {
     prepare(0);
