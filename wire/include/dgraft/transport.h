@@ -44,7 +44,7 @@ struct dgraft_outgoing {
     struct dgraft_address address;
     enum dgraft_send_class class_;
     uint64_t token;             /* of an answer */
-    uint64_t answers_within_ns; /* for a question: later answers are useless; 0: the transport's shortest time */
+    uint64_t answers_within_ns; /* for a question: later answers are useless; 0: unknown. Only a hint */
     const struct iovec *pieces; /* the array is borrowed for the call; `life` says how long the bytes are */
     size_t piece_count;
     enum dgraft_piece_life life;
