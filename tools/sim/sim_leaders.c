@@ -144,6 +144,20 @@ static bool try_steadiness(const struct trial *trial, uint64_t duration_ns)
     return !trial->restarts || await_leader(run, trial->best, 0);
 }
 
+/* The leader is killed, and is back within a second. In most seeds the others replace it by an early election. */
+static bool try_crash(const struct trial *trial, uint64_t pause_ns)
+{
+    struct sim_run *run = trial->run;
+    const dgraft_node_set members = dgraft_membership_all(&trial->membership);
+    struct sim_node *leader = sim_go_on(run, run->now_ns + SECOND_NS) ? sim_stage_settle(run, members) : NULL;
+    if (leader == NULL) {
+        return false;
+    }
+    sim_node_crash(leader, SIM_CRASH_PROCESS);
+    return sim_go_on(run, run->now_ns + SECOND_NS) && sim_stage_settle(run, members) != NULL &&
+           (trial->opposed != 0 || await_leader(run, trial->best, pause_ns));
+}
+
 bool sim_leaders(struct sim_run *run)
 {
     struct sim_random *random = &run->act_random[SIM_ACT_LEADERS];
@@ -160,7 +174,8 @@ bool sim_leaders(struct sim_run *run)
         trial.opposed = kind == 0 ? trial.best : kind == 1 ? trial.second : 0;
         trial.restarts = kind >= 4;
         if (!restart_with_lists(&trial) ||
-            !(trial.opposed != 0 || trial.restarts ? try_steadiness(&trial, duration_ns) : try_absence(&trial))) {
+            !(trial.opposed != 0 || trial.restarts ? try_steadiness(&trial, duration_ns) : try_absence(&trial)) ||
+            !try_crash(&trial, trial.restarts ? 2 * duration_ns : 2 * SECOND_NS)) {
             return false;
         }
     }
