@@ -15,6 +15,7 @@ export DGRAFT_SERVERS='' # or raftctl could ask a cluster that this machine runs
 options= # of every raftd, beside those that start is given
 patience=120 # seconds after which a wait counts as a hang
 steady='--election-timeout 60000 --heartbeat 50' # options of a node that no pause makes campaign or step down
+is_steady=false # true from start_steadily until a node begins without those options
 host=127.$((1 + $$ / 62500)).$(($$ / 250 % 250)).$((1 + $$ % 250))
 room=$(mktemp -d) || exit 1
 cd "$room" || exit 1
@@ -51,12 +52,16 @@ unhurried() {
 }
 
 # operate ARGUMENT...: the same, for a command that must succeed. An operator's commands give up during an election, or if a
-# node is silent for a moment, whatever their --timeout. They are repeated for these reasons only.
+# node is silent for a moment, whatever their --timeout. They are repeated for these reasons only, and never in a
+# steady cluster.
 operate() {
     local why outcome end=$((SECONDS + patience))
     local passing='(try|ask) again|no leader|no (node )?answer|answered lately|within an election timeout'
     passing+='|would be no majority|is running: check|is down, or runs'
-    [[ ${1:-} =~ ^(member|transfer|upgrade|format)$ ]] || { unhurried "$@"; return; }
+    if $is_steady || [[ ! ${1:-} =~ ^(member|transfer|upgrade|format)$ ]]; then
+        unhurried "$@"
+        return
+    fi
     while :; do
         { why=$(unhurried "$@" 2>&1 >&9 9>&-); } 9>&1
         outcome=$?
@@ -155,6 +160,7 @@ begin() {
     node=$1
     shift
     rm -f "ready.$node"
+    [[ "$options $*" == *"$steady"* ]] || is_steady=false
     # shellcheck disable=SC2086 # they are several
     "$raftd" "n$node" $options "$@" >"ready.$node" 2>>"log.$node" </dev/null &
     eval "pid$node=$!"
@@ -178,8 +184,8 @@ start() {
     ready "$1"
 }
 
-# start_steadily N...: starts the members, of which the first then leads until it is stopped. The last one begins with a
-# shorter election timeout, to be elected and hand over.
+# start_steadily N...: starts the members of a new cluster, of which the first then leads until it is stopped. The last
+# one begins with a shorter election timeout, to be elected and hand over.
 start_steadily() {
     local member last=${*: -1}
     for member in "${@:1:$#-1}"; do options="$options $steady" begin "$member"; done
@@ -188,6 +194,7 @@ start_steadily() {
     expect 0 "$raftctl" transfer "$1"
     stop "$last"
     options="$options $steady" start "$last"
+    is_steady=true
     expect 0 "$raftctl" transfer "$1" # the last one may have been elected again meanwhile
     healthy
 }
