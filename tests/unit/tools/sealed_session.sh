@@ -7,7 +7,7 @@ set -u
 # shellcheck source=tests/unit/tools/session.sh
 . "$(dirname "$0")/session.sh"
 shift 2
-options="--key cluster.key --election-timeout 1000 $*"
+options="--key cluster.key $*"
 
 expect 0 "$raftctl" key new cluster.key
 says out 'raftd DIR --key'
@@ -21,7 +21,7 @@ chmod 644 open.key
 
 format_three sealed
 for node in 1 2 3; do
-    start $node
+    start $node --election-timeout 1000
 done
 ! grep -q 'there is no key' log.? || die 'sealed, and warned all the same'
 
@@ -67,11 +67,16 @@ until_fails "raftd DIR --listen $(at 6) --key cluster.key" "$raftctl" member add
 stop 3
 until_says 'made replaced' "$raftctl" format replaced --node 3 --replace "$(at 1)"
 says out "raftd replaced --listen $(at 3) --key CLUSTERKEY"
-start 3
-healthy
+stop 1
+stop 2
+
+rm -r n1 n2 n3
+format_three steady
+start_steadily 1 2 3
 
 # The cluster gets another key under load, without an outage: nodes open with both, seal with the new one, and forget the
 # old one. The second step restarts them. No write fails, and writes get through after each node's turn.
+# A reload costs no election and no datagram.
 expect 0 "$raftctl" key client other.key next.key
 cp cluster.key old.key
 cat old.key other.key >both
@@ -85,33 +90,55 @@ write() {
     done
 }
 
-# give FILE restart|reload
-give() {
+await_write() {
+    : >beats
+    await test -s beats
+}
+
+# note_disturbances FILE: stores each node's term and its counts of refused datagrams. A pause can cause repeated ones.
+note_disturbances() {
+    healthy --json
+    jq -ce '[.servers[].status | {node, term, refused: (.refused | del(.REPEATED))}] | sort | select(length == 3)' \
+        out >"$1" || die 'the status lacks a node'
+}
+
+# reload_with FILE WORD: gives each node these keys while it runs. It confirms them with this word.
+reload_with() {
+    cat "$1" >cluster.key
+    note_disturbances before
+    for node in 1 2 3; do
+        eval "kill -HUP \$pid$node"
+        logs $node "from now on, and accepts $2"
+        healthy
+        await_write
+    done
+    note_disturbances after
+    cmp -s before after || die "the reload of $1 has disturbed the cluster: $(cat before after)"
+}
+
+# restart_with FILE: a leader that is stopped would stay for a third of its long election timeout, so none is.
+restart_with() {
     cat "$1" >cluster.key
     for node in 1 2 3; do
-        if [ "$2" = restart ]; then
-            stop $node
-            start $node
-        else
-            eval "kill -HUP \$pid$node"
-        fi
+        expect 0 "$raftctl" transfer $((node % 3 + 1))
+        stop $node
+        options="$options $steady" start $node
         healthy
-        : >beats
-        await test -s beats
+        await_write
     done
 }
 
 : >failed
 write client.key &
 writer=$!
-give both reload
-give swapped restart
+reload_with both '.*, too'
+restart_with swapped
 touch enough
 wait $writer
 DGRAFT_KEY=next.key
 write next.key &
 writer=$!
-give other.key reload
+reload_with other.key 'no other'
 touch enough
 wait $writer
 [ ! -s failed ] || die "while the key was changed: $(head -n 1 failed)"
@@ -124,7 +151,9 @@ until_says '^3$' count_new_keys
 expect 1 "$raftctl" get --key client.key --timeout 1 greeting
 says err 'no answer'
 
-for node in 1 2 3; do
-    stop $node
-done
+stop 2
+stop 3
+# shellcheck disable=SC2154 # set by start
+kill -INT "$pid1" # with a second signal, the leader does not wait for a successor
+stop 1
 echo "a new key, and no write failed"
