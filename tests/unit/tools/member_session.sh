@@ -8,6 +8,28 @@ set -u
 . "$(dirname "$0")/session.sh"
 options='--check-invariants --election-timeout 300'
 
+# is_refused WORD UNDO COMMAND...: the command fails with this reason, because a certain node runs. raftctl takes a node
+# that is silent for 2 s for stopped, and then rightly goes on: only after so long may it succeed, and UNDO is called.
+is_refused() {
+    local begun=$SECONDS
+    capture "${@:3}"
+    if [ "$got" -eq 0 ] && [ $((SECONDS - begun)) -ge 2 ]; then
+        "$2"
+        return 1
+    fi
+    [ "$got" -eq 1 ] || die "${*:3}: exit code $got, not 1"
+    grep -q -- "$1" err
+}
+
+move_back() {
+    says out 'does not answer there yet'
+    expect 0 "$raftctl" member move "3=$(at 3)"
+}
+
+delete_replacement() {
+    rm -r n4new
+}
+
 expect 0 "$raftctl" format n1 --cluster demo --node 1 --members "1=$(at 1)"
 start 1
 DGRAFT_SERVERS=$(at 1)
@@ -83,7 +105,7 @@ expect 2 "$raftctl" member move 3
 until_fails 'not a member' "$raftctl" member move "9=$(at 9)"
 mv taken n8 # the empty directory for a node 3, which is no copy of the member's
 start 8 --listen "$(at 8)"
-until_fails 'not that of node 3' "$raftctl" member move "3=$(at 8)"
+await is_refused 'not that of node 3' move_back "$raftctl" member move "3=$(at 8)"
 until_says "another node 3 runs at $(at 8): stop it" "$raftctl" status --servers "$(at 8),$DGRAFT_SERVERS"
 stop 8
 expect 0 "$raftctl" member move "3=$(at 9)"
@@ -129,7 +151,7 @@ says out 'node 4 is a voter'
 healthy
 
 # The same in one command, of a disk that is lost for good.
-until_fails 'is running' "$raftctl" format n4new --node 4 --replace "$(at 2)"
+await is_refused 'is running' delete_replacement "$raftctl" format n4new --node 4 --replace "$(at 2)"
 until_fails 'not a member' "$raftctl" format n4new --node 5 --replace "$(at 2)"
 delete_in_use n4
 expect 0 "$raftctl" put key value
