@@ -28,10 +28,23 @@ def scrape(targets):
     return samples
 
 
+def lacks_a_node(samples):
+    """Returns whether a target gave no metrics, or a monitor has no status or no metrics of a member."""
+    informed = {series.partition(",node=")[0] + re.search(r',node="\d+"', series)[0]
+                for series in samples if series.startswith("dgraft_info{")}
+    return any(value == 0 or series.startswith("dgraft_up{") and series.replace("_up", "_info")[:-1] not in informed
+               for series, value in samples.items() if series.startswith(("up{", "dgraft_up{")))
+
+
+def scrape_all(targets):
+    """As scrape, but discards scrapes that lack a node. `fired` would take a pause for an outage that lasts."""
+    return until("a scrape of all nodes", lambda: not lacks_a_node(samples := scrape(targets)) and samples)
+
+
 def scrape_settled(targets):
-    """As scrape, but counts the entries that are on their way as arrived, once they have. `fired` would take them for
-    a lag that lasts."""
-    first = scrape(targets)
+    """As scrape_all, but counts the entries that are on their way as arrived, once they have. `fired` would take them
+    for a lag that lasts."""
+    first = scrape_all(targets)
     for series in first:
         if series.startswith("dgraft_applied_index{"):
             committed = first[series.replace("applied", "commit")]

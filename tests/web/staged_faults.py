@@ -11,31 +11,44 @@ import subprocess
 import sys
 import time
 
-from fired_alerts import fired, scrape, scrape_settled
+from fired_alerts import fired, scrape, scrape_all, scrape_settled
 from web_cluster import HOST, RAFTCTL, RAFTD, Cluster, get, state, until
+
+STEADY = "60s"  # a timeout that no pause reaches
 
 
 class Stage(Cluster):
     """Three nodes, of which node 1 leads, and a monitor."""
 
-    def begin(self, port, election_timeout):
-        self.election_timeout = election_timeout
+    def begin(self, port, election_timeout=STEADY, write_stall=STEADY):
+        self.election_timeout, self.write_stall = election_timeout, write_stall
         self.make_directory()
         self.at = {n: f"{HOST}:{port + n}" for n in (1, 2, 3)}
         self.http = {**self.at, "serve": f"{HOST}:{port}"}
         for n in self.at:
             self.raftctl("format", f"n{n}", "--cluster", "demo", "--node", str(n),
                          "--members", ",".join(f"{n}={at}" for n, at in self.at.items()))
-            self.start_node(n)
-        until("node 1 to lead", lambda: self.run("transfer", "1").returncode == 0)
+            self.start_node(n, "1200" if n == 3 else None)  # to be elected soon, and hand over
+        self.make_node_1_lead()
+        self.stop_node(3)
+        self.start_node(3)
+        self.make_node_1_lead()
         self.serve = self.spawn("serve", RAFTCTL, "serve", "--http", self.http["serve"], "-s", self.at[1])
         until("the monitor", lambda: "ready" in self.log("serve"))
         self.await_health()
 
-    def start_node(self, n):
+    def make_node_1_lead(self):
+        until("node 1 to lead", lambda: self.run("transfer", "1").returncode == 0)
+
+    def stop_node(self, n):
+        self.nodes[n].terminate()
+        self.nodes[n].wait()
+
+    def start_node(self, n, election_timeout=None):
         self.nodes[n] = self.spawn(f"n{n}", "env", f"LD_PRELOAD={os.path.abspath(sys.argv[3])}", f"FAULTS=n{n}",
-                                   RAFTD, f"n{n}", "--spares", "0", "--http", self.at[n], "--write-stall", "3s",
-                                   "--election-timeout", self.election_timeout, "--store-mib", "8")
+                                   RAFTD, f"n{n}", "--spares", "0", "--http", self.at[n], "--store-mib", "8",
+                                   "--election-timeout", election_timeout or self.election_timeout,
+                                   "--heartbeat", "200", "--write-stall", self.write_stall)
 
     def await_health(self):
         assert self.run("status", "--wait").returncode == 0
@@ -68,15 +81,6 @@ class Stage(Cluster):
         assert all(named == cluster for _, named in alerts), alerts
         return {name for name, _ in alerts}
 
-    def await_alerts(self, wanted, **options):
-        """`fired` takes the last scrape for a state that lasts, so one at which a node was slow does not count."""
-        found = []
-        try:
-            until("the alerts", lambda: found.append(self.alerts(**options)) or wanted(found[-1]))
-        except AssertionError as error:
-            raise AssertionError(f"these have fired: {found}") from error
-        return found[-1]
-
     def await_answers(self, n, health, live):
         until(f"/health and /live to answer {health} and {live}",
               lambda: (get(self.at[n], "/health").status, get(self.at[n], "/live").status) == (health, live))
@@ -85,14 +89,16 @@ class Stage(Cluster):
         """Checks that everything names node n's cause, and returns the table's row."""
         until(f"/health to say {words}", lambda: words in get(self.at[n], "/health").text)
         until(f"the log to say {words}", lambda: words in self.log(f"n{n}"))
+        assert writes != "work" or self.run("put", "a", "c").returncode == 0  # any handover is over after this
         until(f"the page to say {writes}", lambda: state(self.http["serve"]).get("writes") == writes)
         self.await_cause(status)
         until(f"the metrics to say {cause}",
               lambda: re.findall(r'cause="(\w+)"} 1', get(self.at[n], "/metrics").text) == [cause])
         self.await_answers(n, 503, live)
         until("its own status", lambda: self.run("status", "--node", str(n), seconds="1").returncode == 1)
-        wrong = {"NoLeader", "NoCommits", "WritesStopped"} if writes == "work" else set()
-        found = self.await_alerts(lambda found: found >= alerts and not found & wrong, sample=scrape)
+        sample = scrape_all if writes == "work" else scrape
+        found = until(f"the alerts {alerts}", lambda: (found := self.alerts(sample=sample)) >= alerts and found)
+        assert writes != "work" or not found & {"NoLeader", "NoCommits", "WritesStopped"}, found
         return f"{n}: 503", live, status, words, cause, found
 
 
@@ -117,6 +123,7 @@ def disks_of_both_followers_hang(stage):
 
 def disk_of_the_leader_hangs(stage):
     stage.spoil("hang", 1)
+    until("the monitor to see a successor", lambda: state(stage.http["serve"]).get("leader") in (2, 3))
     return stage.expect(1, "disk_hangs", "disk hangs", status="disk_slow", alerts={"DiskHangs", "NoFailureSurvivable"})
 
 
@@ -162,8 +169,8 @@ def store_is_full(stage):
     until("the page to say so", lambda: state(stage.http["serve"]).get("writes") == "store_full")
     until("the count of keys", lambda: f'dgraft_store_keys{{node="1"}} {keys}\n' in get(stage.at[1], "/metrics").text)
     stage.await_cause("store_full")
-    alerts = stage.await_alerts(lambda found: found == {"StoreNearlyFull", "StoreFull", "ClusterUnhealthy"},
-                                between=lambda: stage.run("put", "more", "@value"))
+    alerts = stage.alerts(between=lambda: stage.run("put", "more", "@value"))
+    assert alerts == {"StoreNearlyFull", "StoreFull", "ClusterUnhealthy"}, alerts
     return sound_row(stage, alerts, "store_full", "store_bytes")
 
 
@@ -174,15 +181,16 @@ def monitor_has_a_wrong_key(stage):
     stage.spawn("blind", RAFTCTL, "serve", "--http", stage.http["serve"], "-s", stage.at[1], "-k", "key")
     until("the monitor", lambda: "ready" in stage.log("blind"))
     assert get(stage.http["serve"], "/live").status == 200
-    alerts = stage.await_alerts(lambda found: found == {"ClusterUnreachable"}, cluster=stage.at[1])
+    alerts = stage.alerts(cluster=stage.at[1])
+    assert alerts == {"ClusterUnreachable"}, alerts
     return sound_row(stage, alerts, metric="cluster_reachable")
 
 
 def rolling_restart(stage):
-    scrapes = [scrape(stage.http)]
+    scrapes = [scrape_all(stage.http)]
     for n in stage.at:
-        stage.nodes[n].terminate()
-        stage.nodes[n].wait()
+        assert stage.run("transfer", str(n % 3 + 1)).returncode == 0  # a leader would stay for a third of STEADY
+        stage.stop_node(n)
         until("the monitor to miss it", lambda: get(stage.http["serve"], "/health").status == 503)
         scrapes.append(scrape(stage.http))
         (stage.directory / f"n{n}.hang").touch()  # so that its start lasts
@@ -192,8 +200,9 @@ def rolling_restart(stage):
         assert (live.status, health.status) == (200, 503) and "loading" in health.text, (live.text, health.text)
         (stage.directory / f"n{n}.hang").unlink()
         stage.await_health()
-        scrapes.append(scrape(stage.http))
-    return sound_row(stage, stage.await_alerts(lambda found: not found, scrapes=scrapes))
+        scrapes.append(scrape_all(stage.http))
+    assert not (alerts := stage.alerts(scrapes)), alerts
+    return sound_row(stage, alerts)
 
 
 def backup_under_full_load(stage):
@@ -206,18 +215,25 @@ def backup_under_full_load(stage):
     def back_up():
         assert stage.run("backup", "backup").returncode == 0
         time.sleep(2)
-    return sound_row(stage, stage.await_alerts(lambda found: not found, between=back_up))
+    assert not (alerts := stage.alerts(between=back_up)), alerts
+    return sound_row(stage, alerts)
 
 
 FAULTS = [rolling_restart, disks_of_both_followers_hang, disk_of_the_leader_hangs, follower_is_not_heard, sync_fails,
           files_are_lost, member_is_removed, majority_is_down, store_is_full, monitor_has_a_wrong_key,
           backup_under_full_load]
 
+# These faults show only after a timeout, or after a multiple of it. 3 and 4 s still outlast a pause.
+TIMEOUTS = {disks_of_both_followers_hang: {"election_timeout": "4s", "write_stall": "3s"},
+            disk_of_the_leader_hangs: {"write_stall": "3s"},
+            follower_is_not_heard: {"election_timeout": "3s"},
+            member_is_removed: {"election_timeout": "3s"},
+            majority_is_down: {"election_timeout": "1200"}}
+
 
 def try_fault(fault):
     with Stage() as stage:
-        # Followers whose disks hang cannot elect node 1 again, so it must outlast any pause.
-        stage.begin(7000 + 10 * FAULTS.index(fault), "4s" if fault is disks_of_both_followers_hang else "1200")
+        stage.begin(7000 + 10 * FAULTS.index(fault), **TIMEOUTS.get(fault, {}))
         *cells, alerts = fault(stage)
     return [fault.__name__.replace("_", " "), *map(str, cells), ", ".join(sorted(alerts)) or "none"]
 
