@@ -48,28 +48,37 @@ has_dropped_the_log() {
         jq -e "any(.servers[].status; .node == $1 and .snapshots.compacted > $2)" || { ask_node "$1" snapshot && false; }
 }
 
+# Prints the state of the leader's queue until the limit is removed.
+watch_queue() {
+    while tc -s -j qdisc show dev up1 | grep tbf; do sleep 0.2; done
+}
+
 # transfer NAME BYTES COMMAND...: runs the command on slow links, and waits until both followers have applied `goal`.
 transfer() {
-    local before elected begun sent
+    local before elected begun sent watcher
     patiently node_1_leads
     sleep 1 # a link that becomes slow in the middle of a burst is another matter
     shape "${link[@]}"
     before=$(bytes_from_leader) elected=$(elections) begun=$SECONDS
+    watch_queue >queue &
+    watcher=$!
     "${@:3}" >transfer.out 2>&1 || die "$1: $(cat transfer.out)"
     patiently find_goal
     patiently has_caught_up 2 "$goal"
     patiently has_caught_up 3 "$goal"
     sent=$(($(bytes_from_leader) - before)) elected=$(($(elections) - elected))
     echo "$1: $sent bytes for $2 in $((SECONDS - begun)) s, $elected elections"
-    tc -s -j qdisc show dev up1 | jq -c '.[0] | {packets, drops}' | tee queue
-    jq -e ".drops * 100 <= .packets * $loss_percent" queue >/dev/null || die "$1 has overrun the queue"
+    tc -s -j qdisc show dev up1 >last
     shape
+    wait $watcher
+    jq -cs 'add | {backlog: map(.backlog) | max} + (last | {packets, drops})' queue last | tee counts
+    jq -e "$bound" counts >/dev/null || die "$1 has overrun the queue"
 }
 
-# transfers RATE QUEUE LOSS_PERCENT BYTES [OPTION...]: a large command, a backlog of small ones and a snapshot, of about
-# BYTES each. The queue may drop this share of the packets.
+# transfers RATE QUEUE BOUND BYTES [OPTION...]: a large command, a backlog of small ones and a snapshot, of about BYTES
+# each. BOUND is a condition for jq on the queue's `packets`, `drops` and longest `backlog` in bytes.
 transfers() {
-    local n goal link=("$1" "$2") loss_percent=$3 bytes=$4 node_options=(--snapshot-tail 1 "${@:5}")
+    local n goal link=("$1" "$2") bound=$3 bytes=$4 node_options=(--snapshot-tail 1 "${@:5}")
     own_names
     hosts_behind_switches
     for n in 1 2 3; do
@@ -91,14 +100,15 @@ transfers() {
     patiently grep -q 'installed the snapshot' n3.err
 }
 
-# The queue holds as much as passes in an election timeout. It must never be full.
+# The queue holds 1,000 packets, as is usual on Linux: more than two seconds. The leader keeps about 40 kB in
+# it, and 900 kB without its window. The bound leaves a margin of over ten times for what a pause makes it send again.
 case_a_slow_link_has_a_long_queue() {
-    transfers 5mbit 312k 0 1000000 --election-timeout 500
+    transfers 5mbit 1500k '.backlog < 500000' 1000000 --election-timeout 500
 }
 
 # The queue holds five packets, and the cluster has a key.
 case_a_slow_link_has_a_short_queue() {
     raftctl key new cluster.key
     export DGRAFT_KEY=$PWD/cluster.key
-    transfers 5mbit 8k 10 1000000 --election-timeout 500 --key cluster.key
+    transfers 5mbit 8k '.drops * 10 <= .packets' 1000000 --election-timeout 500 --key cluster.key
 }
