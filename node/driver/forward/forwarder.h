@@ -54,6 +54,7 @@ struct forward_stream {
     uint64_t window;    /* how many bytes may be unacknowledged */
     uint64_t threshold; /* below it the window doubles in each round trip */
     dgraft_time_ns trip_ns;
+    dgraft_time_ns raised_at_ns; /* when that last grew */
     dgraft_time_ns base_trip_ns; /* the shortest */
     dgraft_time_ns reduced_at_ns;
     dgraft_time_ns rewound_at_ns;

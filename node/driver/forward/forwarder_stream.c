@@ -21,6 +21,9 @@ enum { HALF = 5, AFTER_ONE_LOSS = 7 };
 /* The leader may be syncing when a frame arrives. */
 #define TIMEOUT_MIN_NS UINT64_C(10000000)
 
+/* By this factor a long round trip may raise the estimate at once. */
+#define TRIP_GROWTH 8u
+
 void dgraft_forwarder_restart(struct forwarder *forwarder)
 {
     struct forward_stream *stream = &forwarder->stream;
@@ -99,15 +102,29 @@ static void shrink_window(struct forwarder *forwarder, uint64_t tenths)
     stream->reduced_at_ns = forwarder->base->now_ns;
 }
 
+/* Frames may have waited for the end of a partition, and the next one that is lost must not wait twice as long. So the
+ * estimate grows beyond an election timeout only step by step, as later frames confirm that the path is that slow. */
+static void note_trip(struct forwarder *forwarder, dgraft_time_ns trip_ns, dgraft_time_ns sent_at_ns)
+{
+    struct forward_stream *stream = &forwarder->stream;
+    const dgraft_time_ns election_ns = forwarder->base->options.core.election_timeout_ns;
+    const dgraft_time_ns step_ns = stream->trip_ns * (sent_at_ns >= stream->raised_at_ns ? TRIP_GROWTH : 1);
+    const dgraft_time_ns most_ns = step_ns > election_ns ? step_ns : election_ns;
+    const dgraft_time_ns usual_ns = trip_ns < most_ns ? trip_ns : most_ns;
+    if (usual_ns > stream->trip_ns) {
+        stream->trip_ns = usual_ns;
+        stream->raised_at_ns = forwarder->base->now_ns;
+    } else {
+        stream->trip_ns = (7 * stream->trip_ns + usual_ns) / 8;
+    }
+}
+
 /* Adapts the window after `bytes` were acknowledged that were sent at this time. */
 static void adapt_window(struct forwarder *forwarder, uint64_t bytes, dgraft_time_ns sent_at_ns)
 {
     struct forward_stream *stream = &forwarder->stream;
     const dgraft_time_ns trip_ns = forwarder->base->now_ns - sent_at_ns + 1;
-    /* A frame may have waited for the end of a partition. The next one that is lost must not wait twice as long. */
-    const dgraft_time_ns most_ns = forwarder->base->options.core.election_timeout_ns;
-    const dgraft_time_ns usual_ns = trip_ns < most_ns ? trip_ns : most_ns;
-    stream->trip_ns = usual_ns > stream->trip_ns ? usual_ns : (7 * stream->trip_ns + usual_ns) / 8;
+    note_trip(forwarder, trip_ns, sent_at_ns);
     stream->base_trip_ns = stream->base_trip_ns == 0 || trip_ns < stream->base_trip_ns ? trip_ns : stream->base_trip_ns;
     if (trip_ns > stream->base_trip_ns + forwarder->base->options.core.heartbeat_interval_ns) {
         if (sent_at_ns > stream->reduced_at_ns) {

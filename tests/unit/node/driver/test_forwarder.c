@@ -257,6 +257,26 @@ Test(forwarder, repeats_a_lost_frame_soon_although_an_earlier_one_took_seconds)
     rig_close(&cluster);
 }
 
+Test(forwarder, learns_a_round_trip_of_several_election_timeouts)
+{
+    prepare(0);
+    struct dgraft_driver *driver = cluster.nodes[start()].driver;
+    struct forwarder *forwarder = &driver->forwarder;
+    const dgraft_time_ns trip_ns = 5 * driver->base.options.core.election_timeout_ns;
+    (void)propose(driver->base.identity.node, 0);
+    for (int i = 0; i < 2; i++) {
+        rig_run(&cluster, trip_ns / RIG_MS);
+        forwarder->stream.acked = 0; /* as if the acknowledgement came only now */
+        dgraft_forwarder_take_ack(forwarder, &(struct dgraft_forward){.stream = driver->base.options.fragment_seed,
+                                                                      .sent_at_ns = driver->base.now_ns - trip_ns,
+                                                                      .offset = forwarder->stream.end,
+                                                                      .state = DGRAFT_FORWARD_APPENDED});
+    }
+    cr_assert_geq(forwarder->stream.trip_ns, trip_ns, "or every frame would be sent again");
+    check_all();
+    rig_close(&cluster);
+}
+
 /* The leader refuses a large command, and would have space for the small one after it. */
 Test(forwarder, keeps_the_order_when_the_leader_is_busy)
 {
