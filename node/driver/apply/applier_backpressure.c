@@ -14,6 +14,9 @@
 /* How long its speed is watched at least; also the time between two steps by which the log grows while it lags. */
 #define WATCH_NS UINT64_C(50000000)
 
+/* A durable machine pays mostly for each call, so fewer entries would not help it. It may have so many batches waiting. */
+#define DURABLE_BATCHES 4u
+
 #define LOG_EVERY_NS UINT64_C(10000000000)
 
 static void begin_watch(struct applier *applier, dgraft_time_ns cost_ns)
@@ -43,6 +46,18 @@ static dgraft_time_ns watch_cost_ns(struct applier *applier)
     return cost_ns > backpressure->cost_ns ? cost_ns : backpressure->cost_ns;
 }
 
+/* Returns the last entry that the machine can apply in time. */
+static dgraft_index last_in_reach(struct applier *applier)
+{
+    const dgraft_time_ns cost_ns = watch_cost_ns(applier);
+    if (cost_ns == 0) {
+        return UINT64_MAX;
+    }
+    const bool durable = applier->base->options.machine.apply_durably != NULL;
+    const uint64_t least = durable ? (uint64_t)DURABLE_BATCHES * applier->batch_max : 0;
+    return applier->applied + (LAG_NS / cost_ns > least ? LAG_NS / cost_ns : least);
+}
+
 /* Lets the log end at `limit`, and measures the next step from there, or from its end if it is longer already. */
 static void set_limit(struct applier *applier, dgraft_index limit)
 {
@@ -55,12 +70,12 @@ static void set_limit(struct applier *applier, dgraft_index limit)
 }
 
 /* Raises the limit to `in_reach`, or by half of what was applied if that is more. A machine that has applied nothing
- * for LAG_NS gets one entry a step: it slows the others down, but does not stop them. */
+ * for LAG_NS longer than its entries take gets one entry a step: it slows the others down, but does not stop them. */
 static void raise_limit(struct applier *applier, dgraft_index in_reach)
 {
     const struct apply_backpressure *backpressure = &applier->backpressure;
     const dgraft_time_ns now_ns = applier->base->now_ns;
-    const bool stands_still = now_ns - backpressure->at_ns >= LAG_NS;
+    const bool stands_still = now_ns - backpressure->at_ns >= LAG_NS + backpressure->cost_ns;
     const dgraft_index stepped =
         backpressure->step_from + (stands_still ? 1 : (applier->applied - backpressure->step_applied) / 2);
     const dgraft_index limit = in_reach > stepped ? in_reach : stepped;
@@ -73,8 +88,7 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
 {
     const struct base *base = applier->base;
     struct apply_backpressure *backpressure = &applier->backpressure;
-    const dgraft_time_ns cost_ns = watch_cost_ns(applier);
-    const dgraft_index in_reach = cost_ns != 0 ? applier->applied + LAG_NS / cost_ns : UINT64_MAX;
+    const dgraft_index in_reach = last_in_reach(applier);
     if (append->prev.index + append->count <= in_reach) {
         set_limit(applier, 0);
         return append->count;

@@ -11,6 +11,9 @@ static dgraft_term term;
 static uint64_t command_ms[RIG_NODES + 1]; /* how long each node's machine takes for a command */
 static bool turns_beside;                  /* a node has brief turns meanwhile; only one may then be slow */
 static void (*meanwhile)(void);            /* what the first follower's machine does instead; NULL: nothing */
+static bool durable;                       /* the machines are, and command_ms is the time of a whole call */
+static size_t under_way = UNDER_WAY;
+static void (*each_ms)(void); /* NULL: nothing */
 static bool stopping;
 static uint64_t answered;
 static uint64_t backlog_max[RIG_NODES + 1];
@@ -29,6 +32,9 @@ static void run_ms(uint64_t ms)
 {
     for (const dgraft_time_ns until_ns = cluster.now_ns + ms * RIG_MS; cluster.now_ns < until_ns && !stopping;) {
         rig_run(&cluster, 1);
+        if (each_ms != NULL) {
+            each_ms();
+        }
         for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
             backlog_max[id] = backlog(id) > backlog_max[id] ? backlog(id) : backlog_max[id];
         }
@@ -54,6 +60,14 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
     }
 }
 
+/* Takes the same time for any number of commands. */
+static void commit(void *context, const struct dgraft_applied *entries, size_t count,
+                   const struct dgraft_bookmark *bookmark)
+{
+    (void)count, (void)bookmark;
+    apply(context, entries, 1);
+}
+
 static void propose(void *context, const struct dgraft_proposal_answer *answer)
 {
     static const struct iovec piece = {.iov_base = "command", .iov_len = 8};
@@ -73,7 +87,8 @@ static void begin(uint64_t first_ms, uint64_t second_ms)
     rig_open(&cluster, RIG_NODES, 0, 0, 1000);
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
         struct rig_node *node = &cluster.nodes[id];
-        node->options.machine = (struct dgraft_state_machine){.context = node, .apply = apply};
+        node->options.machine = (struct dgraft_state_machine){
+            .context = node, .apply = durable ? NULL : apply, .apply_durably = durable ? commit : NULL};
         node->options.clock = read_clock;
         node->options.clock_context = node;
         node->options.storage.segment_bytes = 262144;
@@ -84,7 +99,7 @@ static void begin(uint64_t first_ms, uint64_t second_ms)
     term = rig_status(&cluster, leader).core.term;
     command_ms[follower(0)] = first_ms;
     command_ms[follower(1)] = second_ms;
-    for (int i = 0; i < UNDER_WAY; i++) {
+    for (size_t i = 0; i < under_way; i++) {
         propose(&proposals[i], NULL);
     }
 }
@@ -189,6 +204,48 @@ Test(backpressure, a_long_backlog_shrinks_while_commands_go_on)
     backlog_max[follower(0)] = 0;
     run_ms(2000);
     assert_backlog_stayed_short(follower(0));
+    end();
+}
+
+Test(backpressure, commands_of_several_seconds_do_not_pile_up)
+{
+    under_way = 1;
+    begin_with_brief_turns(2000);
+    run_ms(4000); /* the first call gives the leader its head start */
+    const uint64_t before = backlog(follower(0));
+    cr_assert_geq(answered_within(40000), 9u);
+    cr_assert_leq(backlog(follower(0)), before - 9);
+    end();
+}
+
+static void count_answer(void *context, const struct dgraft_proposal_answer *answer)
+{
+    (void)context;
+    answered += answer->fate == DGRAFT_PROPOSAL_COMMITTED;
+}
+
+/* Offers a command every 50 ms, also from within the follower's calls. */
+static void offer_command(void)
+{
+    static const struct iovec piece = {.iov_base = "command", .iov_len = 8};
+    static struct dgraft_proposal proposals[1000];
+    static size_t offered;
+    if (cluster.now_ns / RIG_MS % 50 == 0 && offered < sizeof proposals / sizeof *proposals) {
+        proposals[offered] = (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .answered = count_answer};
+        cr_assert_eq(dgraft_driver_propose(cluster.nodes[leader].driver, &proposals[offered++]), DGRAFT_OK);
+    }
+}
+
+Test(backpressure, a_slow_commit_is_not_taken_for_slow_commands)
+{
+    durable = true;
+    under_way = 0;
+    each_ms = offer_command;
+    begin_with_brief_turns(700);
+    run_ms(20000);
+    const dgraft_index last = rig_status(&cluster, leader).core.last.index;
+    cr_assert_leq(last - rig_status(&cluster, leader).core.commit, 1u);
+    cr_assert_geq(answered_within(10000), 199u);
     end();
 }
 
