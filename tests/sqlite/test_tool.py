@@ -61,7 +61,7 @@ class Tool(Case):
         self.assertEqual(Path("running").read_bytes(), data("m1").read_bytes())
         for member in members:
             member.end()
-        log = run(RAFTCTL, "log", "m1.dgraft/raft", "--decoder", f"{TOOL} decode")
+        log = run(RAFTCTL, "log", "m1.dgraft/raft", "--decoder", f"{TOOL} decode", "--decoder-timeout", "60")
         index = re.search(r"^ *(\d+) .*COMMIT member=2", log, re.M)[1]
         self.assertIn("accept", run(TOOL, "export", "m1", "stopped", code=1))
         for n, (source, values) in enumerate([(["backup"], "1"), (["m1", "--accept-loss"], "3"),

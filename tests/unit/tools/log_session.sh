@@ -23,16 +23,17 @@ section() {
 }
 exec 3>&2
 
-# In this time zone it is 10:02:30 now.
-west=$((($(date +%s) - 36150) % 86400))
-printf -v TZ 'TEST+%d:%02d:%02d' $((west / 3600)) $((west / 60 % 60)) $((west % 60))
-export TZ
-
 "$3" ledger 1 "1=$(at 4)" abc >ready.4 2>log.4 &
 format_three story
 options='--spares 0'
 start_steadily 1 2 3 # after an election, a command could be in the log twice
 until_says . cat ready.4
+
+# In this time zone it is 10:02:30 now.
+west=$((($(date +%s) - 36150) % 86400))
+printf -v TZ 'TEST+%d:%02d:%02d' $((west / 3600)) $((west / 60 % 60)) $((west % 60))
+export TZ
+
 expect 0 raftctl put first value
 section 'Find out what happened'
 for node in 1 2 3; do until_says ' ok  *PUT users/alice' raftctl log n$node; done
@@ -65,7 +66,7 @@ grep -Eq 'COMMAND .* (ok|uncommitted) +b$' out || die "the program's own bytes a
 
 # decoder_fails WORDS COMMAND...: the entries are still shown, and the exit code says that something went wrong.
 decoder_fails() {
-    expect 1 raftctl log ledger --kind command --decoder-timeout "$patience" --decoder "${@:2}"
+    expect 1 raftctl log ledger --kind command --decoder "${@:2}"
     says err "$1"
     [ "$(wc -l <out)" = 3 ] || die "entries are missing with the decoder $2"
 }

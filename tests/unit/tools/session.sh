@@ -41,11 +41,16 @@ at() {
     echo "$host:$((7000 + $1))"
 }
 
-# unhurried ARGUMENT...: raftctl, whose requests wait for $patience unless they are given a --timeout.
+# unhurried ARGUMENT...: raftctl, which waits for servers and decoders for $patience unless it is given a timeout.
 unhurried() {
     case ${1:-} in
     put | get | delete | load | list | backup | snapshot | member | transfer | upgrade)
         "$raftctl" "$1" --timeout "$patience" "${@:2}"
+        ;;
+    log)
+        local patient=()
+        [[ " $* " != *' --decoder '* ]] || patient=(--decoder-timeout "$patience")
+        "$raftctl" log "${patient[@]}" "${@:2}"
         ;;
     *) "$raftctl" "$@" ;;
     esac
