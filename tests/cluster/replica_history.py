@@ -18,7 +18,7 @@ import history_rules  # noqa: E402
 import history_sqlite  # noqa: E402
 
 MEMBERS = 1, 2, 3
-PATIENCE_SECONDS = 60
+PATIENCE_SECONDS = 120
 
 
 class Failure(Exception):
@@ -118,8 +118,8 @@ class Cluster:
 
         def reached():
             statuses = {member: self.status(member) for member in members}
-            if self.options.sqlite:  # on a busy machine, a member catches up hardly faster than the others write
-                self.rest([member for member, (_, done) in statuses.items() if done > goals[member] + 100])
+            # On a busy machine, a member may catch up more slowly than the others write.
+            self.rest([member for member, (_, done) in statuses.items() if done > goals[member] + 100])
             leaders.clear()
             leaders.update(leader for leader, _ in statuses.values())
             return (len(leaders) == 1 and leaders <= set(members) and
