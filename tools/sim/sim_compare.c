@@ -7,12 +7,13 @@
 
 #include <xxhash.h>
 
-#define REPORT_NS  (5000 * SIM_MS)
-#define REBUILD_NS (10000 * SIM_MS)
-#define YIELD_NS   (2500 * SIM_MS) /* for two attempts to hand over */
-#define PREPARE_NS (2000 * SIM_MS)
-#define PERIOD_NS  (1200 * SIM_MS) /* longer than that of checkpoints */
-#define STEP_NS    (50 * SIM_MS)
+#define REPORT_NS   (5000 * SIM_MS)
+#define REBUILD_NS  (10000 * SIM_MS)
+#define YIELD_NS    (2500 * SIM_MS) /* for two attempts to hand over */
+#define PREPARE_NS  (2000 * SIM_MS)
+#define PERIOD_NS   (1200 * SIM_MS) /* longer than that of checkpoints */
+#define TRANSFER_NS (3000 * SIM_MS) /* of a snapshot, in the smallest chunks */
+#define STEP_NS     (50 * SIM_MS)
 
 #define SLOW_DIGESTS 100000u /* per million, during the faults */
 
@@ -102,9 +103,17 @@ static void write_once(struct sim_run *run)
     }
 }
 
+/* A leader replaces a snapshot that it is sending after `compact_slow_max` entries. Some seeds set that so low that no
+ * transfer could end while the clients write. */
+static bool would_outrun_transfer(const struct trial *trial)
+{
+    return trial->run->plan.snapshots.slow_max < TRANSFER_NS / STEP_NS &&
+           sim_stage_status(trial->flawed).core.receiving.position.index != 0;
+}
+
 static bool go_on(const struct trial *trial)
 {
-    if (trial->loaded) {
+    if (trial->loaded && !would_outrun_transfer(trial)) {
         write_once(trial->run);
     }
     return sim_go_on(trial->run, trial->run->now_ns + STEP_NS);
