@@ -24,10 +24,16 @@ void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index
 {
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
     const bool listed = dgraft_node_set_has(dgraft_membership_all(members), driver->base.identity.node);
-    if (index > (listed ? members->index : 0) && !dgraft_driver_hears_leader(driver)) {
+    if (index > (listed ? members->index : 0) && index > driver->joined_by && !dgraft_driver_hears_leader(driver)) {
         driver->progress.reported_removed = true;
         dgraft_base_request_turn(&driver->base);
     }
+}
+
+void dgraft_driver_note_joined(struct dgraft_driver *driver, dgraft_index index)
+{
+    driver->joined_by = index;
+    driver->progress.reported_removed = false;
 }
 
 /* A leader has all committed entries, so its list counts whatever the index of this node's is. */
@@ -53,8 +59,8 @@ bool dgraft_driver_is_removed(const struct dgraft_driver *driver)
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
     const bool listed = dgraft_node_set_has(dgraft_membership_all(members), self);
     const bool told = driver->progress.reported_removed;
-    const bool logged =
-        !listed && members->index <= driver->applier.applied && dgraft_driver_removal_of(driver, self, 0) != 0;
+    const bool logged = !listed && members->index <= driver->applier.applied &&
+                        dgraft_driver_removal_of(driver, self, 0) > driver->joined_by;
     return (told || logged) && (driver->progress.caught_up || !dgraft_driver_hears_leader(driver));
 }
 

@@ -173,6 +173,7 @@ struct dgraft_driver {
     struct driver_stop stop;
     struct driver_counts counts;
     struct driver_progress progress;
+    dgraft_index joined_by; /* see dgraft_driver_note_joined; 0: unknown */
     struct driver_stalls stalls;
     struct driver_watch watch;
     struct driver_leaving leaving;

@@ -53,7 +53,8 @@ struct request_traits {
         "outcome u8") \
     OWN(REPLICA_, WHO, 0x64670001, CLIENT, READS, "0.1.1", "checksum of the sender's list u64", \
         "cluster's number u64, how it knows the sender u64") \
-    OWN(REPLICA_, JOIN, 0x64670002, CLIENT, WRITES, "0.1.1", "version u64, unless that is 1", "-") \
+    OWN(REPLICA_, JOIN, 0x64670002, CLIENT, WRITES, "0.1.1", "version u64, unless that is 1", \
+        "`index`: a commit index at which it is a member, or 0") \
     OWN(LEGACY_, SESSION, 0x64670003, CLIENT, WRITES, "0.1.1", "-", "`index`: the session") \
     OWN(LEGACY_, COMMAND, 0x64670004, CLIENT, WRITES, "0.1.1", "a command of the session `client`", "its result") \
     OWN(REPLICA_, INITIAL_MEMBERS, 0x64670005, CLIENT, READS, "0.1.1", "-", \
@@ -65,7 +66,7 @@ struct request_traits {
         "`index`: of the members that lack it, or 0") \
     OWN(REPLICA_, NEWCOMER, 0x64670008, CLIENT, READS, "0.2.0", "as WHO, for the list without the sender", \
         "as WHO; only for a non-member") \
-    OWN(REPLICA_, LEARN, 0x64670009, CLIENT, WRITES, "0.3.0", "as JOIN, for a learner", "-")
+    OWN(REPLICA_, LEARN, 0x64670009, CLIENT, WRITES, "0.3.0", "as JOIN, for a learner", "as JOIN")
 /* clang-format on */
 
 #define REQUEST_SKIP(...)

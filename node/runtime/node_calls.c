@@ -119,6 +119,13 @@ dgraft_node_set dgraft_node_removed(struct dgraft_node *node)
     return removed;
 }
 
+void dgraft_node_note_joined(struct dgraft_node *node, dgraft_index index)
+{
+    (void)pthread_mutex_lock(&node->loop.turn);
+    dgraft_driver_note_joined(node->loop.driver, index);
+    (void)pthread_mutex_unlock(&node->loop.turn);
+}
+
 void dgraft_node_set_caller(struct dgraft_node *node, const struct driver_caller *caller)
 {
     (void)pthread_mutex_lock(&node->loop.turn);

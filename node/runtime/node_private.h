@@ -30,6 +30,9 @@ bool dgraft_node_has_member(struct dgraft_node *node, dgraft_node_id id);
 /* As dgraft_driver_removed. */
 dgraft_node_set dgraft_node_removed(struct dgraft_node *node);
 
+/* As dgraft_driver_note_joined. */
+void dgraft_node_note_joined(struct dgraft_node *node, dgraft_index index);
+
 /* As dgraft_driver_set_caller. */
 void dgraft_node_set_caller(struct dgraft_node *node, const struct driver_caller *caller);
 

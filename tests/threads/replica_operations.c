@@ -122,7 +122,6 @@ static void removed_member_returns_only_when_added(void)
     address[strlen(address) - 1] = '3';
     MUST(dgraft_replica_add_member(fourth.replica, 3, address, &result, PATIENCE_MS));
     member_open(third);
-    AWAIT(status_of(third).healthy); /* until it has caught up, it may take its old removal for the last word */
     CHECK(member_applied(third, 1) == 1, "member 3 lacks a command");
     make_leader(third, 3);
     make_leader(third, 4);

@@ -166,6 +166,9 @@ dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft
 
 /* Takes another member's dgraft_driver_removal_of for this node. It counts until this node has a newer list. */
 void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index);
+/* Takes the commit index of a member that has accepted this node. A removal up to that index has been undone, even if
+ * this node's own log, or a member that lags, still ends with it. */
+void dgraft_driver_note_joined(struct dgraft_driver *driver, dgraft_index index);
 
 /* Returns whether this node leads, or has heard a leader lately. */
 bool dgraft_driver_hears_leader(const struct dgraft_driver *driver);

@@ -184,7 +184,10 @@ bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why)
         (void)poll(NULL, 0, REMOVED_POLL_MS);
     }
     struct discovery *discovery = run_discovery(replica, REPLICA_JOIN, NULL, &deadline, why);
-    const bool accepted = discovery != NULL;
+    if (discovery == NULL) {
+        return false;
+    }
+    dgraft_node_note_joined(replica->node, discovery->accepted_by);
     free(discovery);
-    return accepted;
+    return true;
 }

@@ -195,6 +195,7 @@ static void take_answer(struct discovery *discovery, struct discovery_peer *peer
                        frame->header.from);
     } else if (asks_to_join(discovery->kind)) {
         discovery->outcome = DISCOVERY_ACCEPTED;
+        discovery->accepted_by = answer->index;
     } else if (answer->payload_bytes == REPLICA_KNOWN_BYTES) {
         peer->reason = REASON_NONE;
         take_who(discovery, peer, dgraft_get_u64(answer->payload), dgraft_get_u64(answer->payload + 8));

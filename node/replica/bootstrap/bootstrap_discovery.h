@@ -75,6 +75,7 @@ struct discovery {
 
     enum discovery_outcome outcome; /* never changes once it is not OPEN */
     uint64_t cluster;
+    dgraft_index accepted_by; /* a commit index at which this one is a member; 0: the answer names none */
     char initial[REPLICA_LIST_BYTES];
 };
 

@@ -114,6 +114,7 @@ void dgraft_replica_answer_join(const struct dgraft_replica *replica, struct dgr
         return;
     }
     if (dgraft_driver_has_member(driver, id)) {
+        reply.answer.index = status.core.commit;
         reply_text(reply, DGRAFT_CLIENT_OK, "");
         return;
     }

@@ -170,8 +170,11 @@ Test(joining, names_the_objection_of_the_leader_until_it_is_accepted)
     text(3, REPLICA_JOIN, DGRAFT_CLIENT_BUSY, "the leader's reason");
     text(2, REPLICA_JOIN, DGRAFT_CLIENT_NOT_LEADER, "a follower's reason");
     must_say("the leader's reason");
-    text(3, REPLICA_JOIN, DGRAFT_CLIENT_OK, "");
+    deliver(3, 3,
+            (struct dgraft_client_answer){
+                .kind = REPLICA_JOIN, .result = DGRAFT_CLIENT_OK, .index = 17, .payload = (const uint8_t *)""});
     cr_assert_eq(discovery.outcome, DISCOVERY_ACCEPTED);
+    cr_assert_eq(discovery.accepted_by, 17);
 }
 
 Test(joining, a_learner_sends_a_request_that_older_leaders_refuse)

@@ -481,6 +481,55 @@ Test(replica_calls, a_removed_member_refuses_at_once_until_it_is_added_again)
     cr_assert_eq(end_within(&outcome, 500), DGRAFT_REPLICA_DONE);
 }
 
+static void overhear_acceptance(void *index, const struct dgraft_address *from, const struct dgraft_address *to,
+                                const uint8_t *bytes, size_t size)
+{
+    struct dgraft_frame frame;
+    (void)from;
+    (void)to;
+    if (dgraft_frame_decode(bytes, size, NULL, 0, &frame) == DGRAFT_ACCEPT &&
+        frame.header.type == DGRAFT_FRAME_CLIENT_ANSWER && frame.answer.kind == REPLICA_JOIN &&
+        frame.answer.result == DGRAFT_CLIENT_OK) {
+        *(dgraft_index *)index = frame.answer.index;
+    }
+}
+
+/* Returns the index with which the leader accepts the caller. Another member asks, so the caller hears nothing. */
+static dgraft_index index_of_acceptance(void)
+{
+    dgraft_index index = 0;
+    cluster.overhear = overhear_acceptance;
+    cluster.overhears = &index;
+    dgraft_driver_ask(cluster.nodes[third].driver, leader,
+                      &(struct dgraft_client_request){.kind = REPLICA_JOIN, .client = caller, .sequence = 1});
+    rig_run(&cluster, 10);
+    cluster.overhear = overhear;
+    return index;
+}
+
+Test(replica_calls, a_member_that_has_joined_again_believes_only_a_later_removal)
+{
+    struct outcome outcome;
+    struct dgraft_driver *driver = cluster.nodes[caller].driver;
+    cr_assert_eq(operate(third, OPERATION_REMOVE, caller), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 500);
+    const dgraft_index removal = rig_status(&cluster, caller).core.membership.index;
+    cluster.cut = dgraft_node_set_of(caller);
+    rig_run(&cluster, 3000);
+    cr_assert_eq(operate(third, OPERATION_ADD, caller), DGRAFT_REPLICA_DONE);
+    dgraft_driver_note_removal(driver, removal);
+    assert_refuses_at_once(caller, "was removed");
+
+    const dgraft_index accepted_by = index_of_acceptance();
+    dgraft_driver_note_joined(driver, accepted_by);
+    dgraft_driver_note_removal(driver, removal); /* from a member that lags */
+    submit(&outcome, caller, NULL);
+    rig_run(&cluster, 1500);
+    cr_assert_eq(outcome.ends, 0, "%s", outcome.result.why);
+    dgraft_driver_note_removal(driver, accepted_by + 1);
+    cr_assert_eq(end_within(&outcome, 3), DGRAFT_REPLICA_NOT_DONE);
+}
+
 Test(replica_calls, a_member_that_has_missed_its_removal_gives_up_its_retries)
 {
     struct outcome outcome;
