@@ -62,6 +62,13 @@ void dgraft_base_set_core(struct base *base, const struct dgraft_core *core)
     base->core = core;
 }
 
+dgraft_term dgraft_base_commit_term(const struct base *base)
+{
+    struct dgraft_core_status core;
+    dgraft_core_status(base->core, &core);
+    return core.commit == core.compacted.index ? core.compacted.term : dgraft_core_term_at(base->core, core.commit);
+}
+
 void dgraft_base_load_identity(struct base *base, const struct dgraft_found *found)
 {
     base->identity = found->identity;

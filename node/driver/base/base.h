@@ -85,6 +85,8 @@ struct base {
 void dgraft_base_open(struct base *base, const struct dgraft_driver_options *options, dgraft_time_ns now_ns,
                       struct dgraft_driver *driver);
 void dgraft_base_set_core(struct base *base, const struct dgraft_core *core);
+/* Returns the term of the newest committed entry; 0 if the core no longer knows it. */
+dgraft_term dgraft_base_commit_term(const struct base *base);
 /* Takes the identity that the storage has, each time it was opened. */
 void dgraft_base_load_identity(struct base *base, const struct dgraft_found *found);
 /* Replaces the identity that is kept ready for a disk that has forgotten its promises, because it was used. */

@@ -36,6 +36,7 @@ void dgraft_forwarder_start(struct forwarder *forwarder, dgraft_term term)
 {
     forwarder->term = term;
     forwarder->leader = 0;
+    forwarder->sent_in = forwarder->sent_before = 0;
     dgraft_forwarder_restart(forwarder);
 }
 

@@ -107,6 +107,8 @@ struct forwarder {
     const dgraft_index *applied;
     dgraft_term term; /* this and the leader are from the core's notices */
     dgraft_node_id leader;
+    dgraft_term sent_in;     /* the last term in which the stream was sent; 0: none */
+    dgraft_term sent_before; /* the one before that */
 
     struct driver_command *first_waiting; /* commands that are not in the stream yet */
     struct driver_command *last_waiting;

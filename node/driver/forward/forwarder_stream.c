@@ -358,6 +358,22 @@ static void follow_version(struct forwarder *forwarder)
     }
 }
 
+/* Each leader stores the commands again, and commits nothing until a majority has all earlier copies. If terms are
+ * short, the copies can grow faster than a follower takes them. So after two terms without a commit, the stream waits
+ * for one. Returns false while it waits. */
+static bool enter_term(struct forwarder *forwarder)
+{
+    if (forwarder->sent_in == forwarder->term) {
+        return true;
+    }
+    if (dgraft_base_commit_term(forwarder->base) < forwarder->sent_before) {
+        return false;
+    }
+    forwarder->sent_before = forwarder->sent_in;
+    forwarder->sent_in = forwarder->term;
+    return true;
+}
+
 bool dgraft_forwarder_send(struct forwarder *forwarder, size_t *budget, struct dgraft_forward *own)
 {
     struct forward_stream *stream = &forwarder->stream;
@@ -376,6 +392,9 @@ bool dgraft_forwarder_send(struct forwarder *forwarder, size_t *budget, struct d
     }
     if (stream->due_at_ns == 0) {
         stream->due_at_ns = base->now_ns + timeout_ns(forwarder);
+    }
+    if (!enter_term(forwarder)) {
+        return false;
     }
     if (stream->legacy) {
         dgraft_forwarder_send_legacy(forwarder);

@@ -110,9 +110,8 @@ static void begin_waiting(struct requests *requests, struct dgraft_change *chang
  * its own term. Until then an earlier try of the same change may be on its way. */
 static bool members_are_settled(const struct base *base, const struct dgraft_core_status *core)
 {
-    const dgraft_term commit_term =
-        core->commit == core->compacted.index ? core->compacted.term : dgraft_core_term_at(base->core, core->commit);
-    return commit_term == core->term && core->membership.index <= core->commit && core->membership.outgoing == 0;
+    return dgraft_base_commit_term(base) == core->term && core->membership.index <= core->commit &&
+           core->membership.outgoing == 0;
 }
 
 /* Gives an answer that needs no entry. It first waits until a majority has answered a round of heartbeats after the

@@ -215,6 +215,41 @@ Test(forwarder, sends_its_commands_to_a_new_leader_at_once)
     rig_close(&cluster);
 }
 
+static void lose_append_replies(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
+                                const uint8_t *bytes, size_t size)
+{
+    struct dgraft_frame frame;
+    (void)context;
+    (void)from;
+    (void)to;
+    const bool is_reply = dgraft_frame_decode(bytes, size, NULL, 0, &frame) == DGRAFT_ACCEPT &&
+                          frame.header.type == DGRAFT_MESSAGE_APPEND_ACK;
+    cluster.lose_of_8 = is_reply ? 8 : 0;
+}
+
+Test(forwarder, stores_a_command_at_most_three_times_although_many_terms_commit_nothing)
+{
+    prepare(0);
+    const dgraft_node_id follower = start();
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        (void)propose(id, 0); /* opens a session */
+    }
+    check_all();
+    const dgraft_term term = rig_status(&cluster, follower).core.term;
+    cluster.overhear = lose_append_replies;
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        (void)propose(id, 0);
+    }
+    rig_run(&cluster, 20000);
+    cr_assert_gt(rig_status(&cluster, follower).core.term, term + 10);
+    cluster.overhear = NULL;
+    cluster.lose_of_8 = 0;
+    check_all();
+    rig_run(&cluster, 500);
+    cr_assert_leq(repeated(follower), 3 * 2, "%u copies", (unsigned)repeated(follower));
+    rig_close(&cluster);
+}
+
 Test(forwarder, stores_each_command_once_although_frames_are_lost_and_repeated)
 {
     prepare(0);
