@@ -2,7 +2,11 @@
 #define DGRAFT_LIBCRYPTO_HERE
 #include "aes.h"
 
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdlib.h>
 
 #if OPENSSL_VERSION_NUMBER >= 0x30000000L
 
@@ -12,7 +16,6 @@
 #include <openssl/core_dispatch.h>
 #include <openssl/core_names.h>
 #include <openssl/provider.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define CIPHER_NAME "AES-256-GCM"
@@ -189,8 +192,53 @@ static bool libcrypto_open(void *context, const struct aes_text *text)
 
 #endif
 
-const struct dgraft_libcrypto dgraft_libcrypto = {.begin = libcrypto_begin,
-                                                  .end = libcrypto_end,
+/* OpenSSL frees its global state in an exit handler, while a node's threads may still run. Making and freeing a context
+ * need that state; sealing and opening do not. So the first two stop then, and aes.c uses libsodium for new ciphers.
+ * Our own handler is registered after OpenSSL's, and therefore runs before it: it waits for the calls under way. */
+#define EXIT_WAIT_MS 1000u /* a child of fork may have inherited a call whose thread it lacks */
+
+static atomic_bool exiting;
+static atomic_uint calls; /* that use the global state now */
+
+static void end_calls(void)
+{
+    atomic_store(&exiting, true);
+    for (unsigned ms = 0; ms < EXIT_WAIT_MS && atomic_load(&calls) > 0; ms++) {
+        (void)poll(NULL, 0, 1);
+    }
+}
+
+/* Returns whether the global state may be used. The caller decrements `calls` in any case. */
+static bool begin_call(void)
+{
+    static atomic_flag registered = ATOMIC_FLAG_INIT;
+    atomic_fetch_add(&calls, 1);
+    if (atomic_load(&exiting) || OPENSSL_init_crypto(OPENSSL_INIT_ADD_ALL_CIPHERS, NULL) != 1) {
+        return false;
+    }
+    if (!atomic_flag_test_and_set(&registered)) {
+        (void)atexit(end_calls);
+    }
+    return true;
+}
+
+static void *begin_unless_exiting(void)
+{
+    void *context = begin_call() ? libcrypto_begin() : NULL;
+    atomic_fetch_sub(&calls, 1);
+    return context;
+}
+
+static void end_unless_exiting(void *context)
+{
+    if (begin_call()) {
+        libcrypto_end(context);
+    }
+    atomic_fetch_sub(&calls, 1);
+}
+
+const struct dgraft_libcrypto dgraft_libcrypto = {.begin = begin_unless_exiting,
+                                                  .end = end_unless_exiting,
                                                   .take_key = libcrypto_take_key,
                                                   .seal = libcrypto_seal,
                                                   .open = libcrypto_open};
