@@ -1,13 +1,14 @@
 add_subdirectory(record)
 if(DGRAFT_BUS)
-    set(DGRAFT_BUS_SOURCES transport/bus.c transport/bus_address.c transport/bus_drops.c transport/nng_endpoints.c transport/survey.c)
+    set(DGRAFT_BUS_SOURCES transport/nng/bus.c transport/nng/bus_address.c transport/nng/bus_drops.c
+        transport/nng/nng_endpoints.c transport/nng/survey.c)
     set(DGRAFT_BUS_LINKS nng::nng)
 else()
-    set(DGRAFT_BUS_SOURCES transport/bus_absent.c)
+    set(DGRAFT_BUS_SOURCES transport/nng/bus_absent.c)
     set(DGRAFT_BUS_LINKS)
 endif()
 if(DGRAFT_LIBCRYPTO)
-    set(DGRAFT_LIBCRYPTO_SOURCES libcrypto.c)
+    set(DGRAFT_LIBCRYPTO_SOURCES sealing/libcrypto.c)
     set(DGRAFT_LIBCRYPTO_LINKS PkgConfig::DGRAFT_CRYPTO)
 else()
     set(DGRAFT_LIBCRYPTO_SOURCES)
@@ -15,22 +16,32 @@ else()
 endif()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64|amd64)$" AND CMAKE_SIZEOF_VOID_P EQUAL 8)
     # The one file compiled for AVX2; digest.c asks the processor before it calls.
-    set(DGRAFT_DIGEST_SOURCES digest.c digest_avx2.c)
-    set_source_files_properties(digest_avx2.c PROPERTIES COMPILE_OPTIONS -mavx2)
-    set_source_files_properties(digest.c PROPERTIES COMPILE_DEFINITIONS DGRAFT_DIGEST_AVX2)
+    set(DGRAFT_DIGEST_SOURCES digest/digest.c digest/digest_avx2.c)
+    set_source_files_properties(digest/digest_avx2.c PROPERTIES COMPILE_OPTIONS -mavx2)
+    set_source_files_properties(digest/digest.c PROPERTIES COMPILE_DEFINITIONS DGRAFT_DIGEST_AVX2)
 else()
-    set(DGRAFT_DIGEST_SOURCES digest.c)
+    set(DGRAFT_DIGEST_SOURCES digest/digest.c)
 endif()
-dgraft_component(wire INCLUDE include SOURCES aes.c buffer.c ${DGRAFT_DIGEST_SOURCES} fragment.c fragment_flow.c fragment_format.c fragment_lane.c fragment_path.c fragment_receiver.c fragment_sender.c frame_decode.c frame_encode.c frame_print.c frame_table.c key_file.c ${DGRAFT_LIBCRYPTO_SOURCES} leaders_text.c members_text.c membership.c message_fields.c replays.c seal_ciphers.c sealer.c
-    flow/delivery.c threads/library_thread.c transport/address.c ${DGRAFT_BUS_SOURCES} transport/ipv4_text.c transport/memory.c transport/pieces.c transport/seal_peers.c transport/sealed.c transport/udp.c transport/udp_errors.c transport/udp_group.c transport/udp_lookup.c transport/udp_names.c transport/udp_path.c transport/udp_receive.c transport/udp_send.c transport/udp_socket.c
-    transport/udp_watch.c SEES core record LINKS PkgConfig::DGRAFT_XXHASH PkgConfig::DGRAFT_SODIUM ${DGRAFT_LIBCRYPTO_LINKS} ${DGRAFT_BUS_LINKS})
+dgraft_component(wire INCLUDE include SOURCES
+    buffer.c ${DGRAFT_DIGEST_SOURCES} threads/library_thread.c
+    frames/frame_decode.c frames/frame_encode.c frames/frame_print.c frames/frame_table.c frames/message_fields.c
+    fragments/fragment.c fragments/fragment_flow.c fragments/fragment_format.c fragments/fragment_lane.c
+    fragments/fragment_path.c fragments/fragment_receiver.c fragments/fragment_sender.c fragments/flow/delivery.c
+    members/leaders_text.c members/members_text.c members/membership.c
+    sealing/aes.c sealing/key_file.c sealing/replays.c sealing/seal_ciphers.c sealing/sealer.c ${DGRAFT_LIBCRYPTO_SOURCES}
+    transport/address.c transport/ipv4_text.c transport/memory.c transport/pieces.c transport/seal_peers.c
+    transport/sealed.c ${DGRAFT_BUS_SOURCES}
+    transport/udp/udp.c transport/udp/udp_errors.c transport/udp/udp_group.c transport/udp/udp_lookup.c
+    transport/udp/udp_names.c transport/udp/udp_path.c transport/udp/udp_receive.c transport/udp/udp_send.c
+    transport/udp/udp_socket.c transport/udp/udp_watch.c
+    SEES core record LINKS PkgConfig::DGRAFT_XXHASH PkgConfig::DGRAFT_SODIUM ${DGRAFT_LIBCRYPTO_LINKS} ${DGRAFT_BUS_LINKS})
 if(DGRAFT_LIBCRYPTO)
     # Programs refer to it weakly (aes.h): this takes it out of the archive.
     target_link_options(dgraft_wire PUBLIC ${DGRAFT_LIBCRYPTO_OPTIONS})
 endif()
 
 # For shared libraries, which have only replica.h and kv.h: with this in front of the archive, they do not load nng.
-add_library(dgraft_without_bus OBJECT EXCLUDE_FROM_ALL transport/bus_absent.c)
+add_library(dgraft_without_bus OBJECT EXCLUDE_FROM_ALL transport/nng/bus_absent.c)
 dgraft_compile_options(dgraft_without_bus)
 target_include_directories(dgraft_without_bus PRIVATE $<TARGET_PROPERTY:dgraft_wire_objects,INCLUDE_DIRECTORIES>)
 set_target_properties(dgraft_without_bus PROPERTIES C_VISIBILITY_PRESET hidden)

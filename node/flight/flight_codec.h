@@ -5,7 +5,7 @@
  *   time     = now_ns less that of the event before, modulo 2^64
  *   START    then its runs {first, term}, each less the one before, and its damage {first, last, anchor}: the indices
  *            likewise
- *   RECEIVE  then the body's numbers (wire/messages.def), and, of an APPEND, its entries, the count of its memberships
+ *   RECEIVE  then the body's numbers (wire/frames/messages.def), and, of an APPEND, its entries, the count of its memberships
  *            and the numbers of each
  *            of a FETCH_ANSWER its entries
  *   PROPOSE  then its entries

@@ -3,7 +3,7 @@
  *
  *   from u8      2 to 5, by its last two bits; a store that nobody wrote down when its first bit is set
  *   type u8
- *   numbers      u8 each: the term, then the fields of wire/messages.def
+ *   numbers      u8 each: the term, then the fields of wire/frames/messages.def
  *   APPEND, FETCH_ANSWER: for each of `count` entries (8 at most) a u8: what it is, and whether its term is newer
  *
  * A number is (its first three bits) 0; the node's term; its last entry, commit, round, snapshot; the snapshot that it

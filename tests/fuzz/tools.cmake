@@ -59,7 +59,7 @@ dgraft_fuzzer(service INPUT_BYTES_MAX 384 COVERS "requests to raftd and replica.
               INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
 dgraft_fuzzer(forward INPUT_BYTES_MAX 192 COVERS "forwarded commands, their acknowledgements, and members' reports"
               SOURCES fuzz_forward.c RIG ${small_cluster_rig}
-              LINKS dgraft_kv PkgConfig::XXHASH INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes} "${PROJECT_SOURCE_DIR}/wire/flow")
+              LINKS dgraft_kv PkgConfig::XXHASH INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes} "${PROJECT_SOURCE_DIR}/wire/fragments/flow")
 dgraft_fuzzer(install INPUT_BYTES_MAX 64 COVERS "snapshots that a follower receives and installs, while its disk or power fails"
               SOURCES fuzz_install.c RIG ${small_cluster_rig}
               LINKS dgraft_kv PkgConfig::XXHASH INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
@@ -81,7 +81,7 @@ set_source_files_properties("${tools}/raftd/raftd.c" PROPERTIES COMPILE_OPTIONS
 dgraft_fuzzer(text INPUT_BYTES_MAX 400 COVERS "command lines, numbers, lists of members, addresses and key files"
               SOURCES fuzz_text.c ${raftd_sources} RIG numeric_hosts.c scratch_folder.c
               LINKS ${raftctl_folders} -Wl,--wrap=argp_parse,--wrap=argp_error
-              INCLUDES ${DGRAFT_NODE_FOLDERS} "${PROJECT_SOURCE_DIR}/wire/transport")
+              INCLUDES ${DGRAFT_NODE_FOLDERS} ${DGRAFT_WIRE_FOLDERS})
 if(DGRAFT_BUS)
     target_compile_definitions(fuzz_text PRIVATE FUZZ_BUS)
     target_link_libraries(fuzz_text PRIVATE nng::nng)

@@ -7,7 +7,7 @@ dgraft_fuzzer(membership INPUT_BYTES_MAX 6144 COVERS "memberships, in binary for
 dgraft_fuzzer(fragment INPUT_BYTES_MAX 512 COVERS "reassembly of fragmented messages, and their acknowledgements"
               SOURCES fuzz_fragment.c LINKS dgraft::wire PkgConfig::XXHASH)
 dgraft_fuzzer(sealed INPUT_BYTES_MAX 512 COVERS "encrypted datagrams: authentication and replay protection"
-              SOURCES fuzz_sealed.c LINKS dgraft::wire INCLUDES ${PROJECT_SOURCE_DIR}/wire)
+              SOURCES fuzz_sealed.c LINKS dgraft::wire INCLUDES ${DGRAFT_WIRE_FOLDERS})
 
 # Wrote tests/fuzz/corpus/{record,frame,membership,fragment}: run it again when a format changes.
 add_executable(make_corpus_wire EXCLUDE_FROM_ALL make_corpus_wire.c)
@@ -17,7 +17,7 @@ target_link_options(make_corpus_wire PRIVATE -fsanitize=fuzzer-no-link)
 
 dgraft_fuzzer(udp INPUT_BYTES_MAX 384 COVERS "UDP datagrams, path MTU probes and ICMP reports"
               SOURCES fuzz_udp.c RIG fake_sockets.c numeric_hosts.c
-              LINKS dgraft::wire INCLUDES ${PROJECT_SOURCE_DIR}/wire/transport)
+              LINKS dgraft::wire INCLUDES ${DGRAFT_WIRE_FOLDERS})
 
 dgraft_fuzzer(leaders INPUT_BYTES_MAX 256 COVERS "the list of members that should lead"
               SOURCES fuzz_leaders.c LINKS dgraft::wire)

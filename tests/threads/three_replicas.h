@@ -12,7 +12,7 @@
 
 enum { MEMBERS = 3, COMMANDS = 8192, ELECTION_TIMEOUT_MS = 300 };
 
-/* Frame types, as wire/messages.def numbers them. */
+/* Frame types, as wire/frames/messages.def numbers them. */
 enum { FRAME_PRE_VOTE_REQUEST = 1, FRAME_VOTE_REQUEST = 4, FRAME_FORWARD = 24, FRAME_FORWARD_ACK = 25 };
 
 /* A command begins with a uint32_t below COMMANDS, its number. `apply` returns that number. */

@@ -1,5 +1,5 @@
 /* Plain sockets of nng: a bus, or a surveyor and a respondent, over tcp. The respondent is a raw socket, as in
- * wire/transport/survey.c: an answer is sent with the header of its question. */
+ * wire/transport/nng/survey.c: an answer is sent with the header of its question. */
 #include "bench_end.h"
 
 #include <nng/nng.h>

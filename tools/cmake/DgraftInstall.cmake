@@ -73,7 +73,7 @@ if(DGRAFT_BUS)
 endif()
 if(DGRAFT_LIBCRYPTO)
     set(DGRAFT_PC_REQUIRES " libcrypto")
-    set(DGRAFT_PC_OPTIONS "-Wl,--wrap=dgraft_libcrypto_hook ") # see wire/aes.h
+    set(DGRAFT_PC_OPTIONS "-Wl,--wrap=dgraft_libcrypto_hook ") # see wire/sealing/aes.h
 endif()
 foreach(pc IN LISTS pcs)
     configure_file("${CMAKE_CURRENT_LIST_DIR}/${pc}.pc.in" "${PROJECT_BINARY_DIR}/${pc}.pc" @ONLY)

@@ -8,7 +8,7 @@
 -- and prints each frame as the field dgraft.text has it.
 
 -- Types of messages, and their bodies in the order of the wire: name, width; "-" is reserved. Made from
--- wire/messages.def: the test unit/messages_table says what must stand between the marks.
+-- wire/frames/messages.def: the test unit/messages_table says what must stand between the marks.
 -- messages.def: begin
 local MESSAGES = {
     [1] = {"PRE_VOTE_REQUEST", {"term", 8}, {"last_index", 8}, {"last_term", 8}, {"transfer", 4}, {"-", 4}},

@@ -1,4 +1,4 @@
-include_directories(${DGRAFT_NODE_FOLDERS} "${PROJECT_SOURCE_DIR}/wire/flow")
+include_directories(${DGRAFT_NODE_FOLDERS} "${PROJECT_SOURCE_DIR}/wire/fragments/flow")
 
 add_library(driver_rig STATIC driver/driver_rig.c driver/lone_driver.c)
 dgraft_compile_options(driver_rig)

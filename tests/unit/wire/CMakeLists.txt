@@ -1,4 +1,3 @@
-set(wire "${PROJECT_SOURCE_DIR}/wire")
 set(with_names udp_move udp_names)
 if(DGRAFT_BUS)
     list(APPEND with_names bus_names)
@@ -16,7 +15,7 @@ target_link_options(held_clock INTERFACE -Wl,--wrap=clock_gettime)
 dgraft_test_program(wire_names FILES ${with_names} SOURCES names_by_hand.c LINKS held_clock dgraft::wire)
 dgraft_test_program(wire SPLIT transports closing SOURCES frame_by_hand.c lossy_net.c transport_kinds.c
                     LINKS held_clock dgraft::wire PkgConfig::XXHASH
-                    INCLUDES "${wire}" "${wire}/flow" "${wire}/transport"
+                    INCLUDES ${DGRAFT_WIRE_FOLDERS}
                     DEFINES WIRE_FORMAT_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/wire-format.md"
                             WIRESHARK_DISSECTOR="${PROJECT_SOURCE_DIR}/tools/wireshark/dgraft.lua")
 if(DGRAFT_BUS)
@@ -30,6 +29,6 @@ if(DGRAFT_BUS)
 endif()
 
 dgraft_test_helper(seal_cost EXCLUDE_FROM_ALL LINKS dgraft::wire)
-target_include_directories(seal_cost PRIVATE "${wire}")
+target_include_directories(seal_cost PRIVATE ${DGRAFT_WIRE_FOLDERS})
 
 dgraft_long_tests(25 unit/transports)

@@ -190,7 +190,7 @@ Test(survey, a_question_ends_the_one_before)
     cr_assert_not(hears_within(ends[0], QUIET_MS, "to the first", &none));
 }
 
-/* nng 1.5.2 deadlocks if a survey expires while the next one begins (wire/transport/survey.c). Only nng's own clock
+/* nng 1.5.2 deadlocks if a survey expires while the next one begins (wire/transport/nng/survey.c). Only nng's own clock
  * could end this one. */
 Test(survey, a_question_stays_open_until_the_next)
 {
@@ -231,7 +231,7 @@ Test(survey, non_peers_may_ask_and_answer_and_disturb_nobody)
 }
 
 /* Its first answer finds nobody, the second ends the connection, while further questions of it wait to be heard: there
- * nng up to 1.9 would crash if a context listened (wire/transport/survey.c says more). */
+ * nng up to 1.9 would crash if a context listened (wire/transport/nng/survey.c says more). */
 Test(survey, who_asks_much_and_leaves_before_all_is_heard_disturbs_nobody)
 {
     enum { LEAVERS = 10, QUESTIONS = 6 };

@@ -1,4 +1,4 @@
-/* What goes to several peers leaves once, to a multicast group, when they hear it: see wire/transport/udp_group.c. */
+/* What goes to several peers leaves once, to a multicast group, when they hear it: see wire/transport/udp/udp_group.c. */
 #include "udp_ends.h"
 
 #include <dgraft/record.h>

@@ -12,7 +12,7 @@ struct transport_kind {
     enum dgraft_status (*open)(const char *listen, dgraft_node_id self, struct dgraft_transport **out, char *why,
                                size_t why_bytes);
     int openings; /* how often it is opened and closed in a row, to see whether it leaks */
-    /* nng 1.5.2 sometimes never ends a closing, nor any after it (wire/transport/nng_endpoints.c says why). What
+    /* nng 1.5.2 sometimes never ends a closing, nor any after it (wire/transport/nng/nng_endpoints.c says why). What
      * triggered it on a bus, a dialer that was closed while its connection received, is avoided: it was once in 13 to
      * 270 openings, and not once in 7,500 since. A survey did it once in 1,000. */
     bool may_hang;

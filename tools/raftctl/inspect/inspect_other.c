@@ -3,7 +3,7 @@
 #include <file_names.h>
 #include <string.h>
 
-/* The first bytes of each type of file: docs/flight-format.md, wire/key_file.c, and the formats of packet captures. */
+/* The first bytes of each type of file: docs/flight-format.md, wire/sealing/key_file.c, and the formats of packet captures. */
 static const struct {
     const char *begin;
     size_t size;

@@ -17,7 +17,7 @@
  *       64      -  the type's fixed body, then records (APPEND), items (FORWARD) or opaque bytes (SNAPSHOT_CHUNK and
  *                  client messages), padded to 8
  *
- * The bodies are one table, wire/messages.def: codec, printer and documentation come from it. */
+ * The bodies are one table, wire/frames/messages.def: codec, printer and documentation come from it. */
 #ifndef DGRAFT_FRAME_H
 #define DGRAFT_FRAME_H
 

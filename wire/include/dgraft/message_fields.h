@@ -1,4 +1,4 @@
-/* The body of a message as an array of numbers, defined by the table in wire/messages.def. It is for code that stores
+/* The body of a message as an array of numbers, defined by the table in wire/frames/messages.def. It is for code that stores
  * messages in its own format, such as the flight recorder. A new type of message works here as soon as the table has
  * it.
  *

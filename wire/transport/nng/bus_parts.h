@@ -1,4 +1,4 @@
-/* Types and functions that the files of the bus transport share. Private to wire/transport. */
+/* Types and functions that the files of the bus transport share. Private to this folder. */
 #ifndef DGRAFT_BUS_PARTS_H
 #define DGRAFT_BUS_PARTS_H
 
