@@ -38,7 +38,7 @@ complain 'a message of the library that names a command outside of dgraft_advice
         }')
 # Users of replica.h and of raftd lack the functions of node.h. The files that are left out explain mistakes in calls of it.
 complain 'a message that names a function of node.h outside of dgraft_remedy' < <(
-    printf '%s\n' "${sources[@]}" | grep -E '^(storage|node|tools/(raftctl|status))/' |
+    printf '%s\n' "${sources[@]}" | grep -E '^(storage|node|tools/(raftctl|common/status))/' |
         grep -vE '/(options_check|applier_bookmark|node_loop)\.c$' | xargs perl -0777 -ne '
         s{/\*.*?\*/|\x27\\?"\x27}{}gs;
         s{dgraft_remedy\((\s*"(?:\\.|[^"\\])*+")+}{}g;

@@ -1,6 +1,6 @@
 /* raftd: a replicated key-value server, and a complete example of embedding dgraft.
  *
- * It consists of a state machine (tools/kv/kv_store.c), a handler for clients' requests (tools/kv/kv_service.c), and
+ * It consists of a state machine (tools/common/kv/kv_store.c), a handler for clients' requests (tools/common/kv/kv_service.c), and
  * dgraft_node_open. The main thread then waits for a signal. */
 #include "cli_standard.h"
 #include "raftd_arguments.h"
