@@ -1,15 +1,22 @@
 # `raftctl bench`: a library, so that its parts can be tested.
 if(DGRAFT_BUS)
-    set(DGRAFT_BENCH_NNG bench_end_nng.c)
+    set(DGRAFT_BENCH_NNG transports/bench_end_nng.c)
     set(DGRAFT_BENCH_NNG_LINKS nng::nng)
 else()
-    set(DGRAFT_BENCH_NNG bench_end_absent.c)
+    set(DGRAFT_BENCH_NNG transports/bench_end_absent.c)
     set(DGRAFT_BENCH_NNG_LINKS)
 endif()
 add_library(dgraft_bench STATIC
-    bench_append.c bench_arguments.c bench_transports.c bench_transports_report.c bench_child.c bench_cluster.c bench_command.c bench_core.c bench_end.c ${DGRAFT_BENCH_NNG} bench_failover.c bench_floor.c bench_floor_follower.c bench_floor_leader.c
-    bench_histogram.c bench_hold.c bench_machine.c bench_member.c bench_meter.c bench_node.c bench_open.c bench_process.c bench_records.c bench_replica.c bench_replica_report.c bench_report.c bench_storage_report.c bench_sustained.c bench_sustained_report.c)
+    bench_arguments.c bench_command.c
+    cluster/bench_cluster.c cluster/bench_floor.c cluster/bench_floor_follower.c cluster/bench_floor_leader.c
+    cluster/bench_hold.c cluster/bench_machine.c cluster/bench_node.c cluster/bench_report.c cluster/bench_sustained.c
+    cluster/bench_sustained_report.c
+    core/bench_core.c
+    processes/bench_child.c processes/bench_histogram.c processes/bench_meter.c processes/bench_process.c
+    replica/bench_failover.c replica/bench_member.c replica/bench_replica.c replica/bench_replica_report.c
+    storage/bench_append.c storage/bench_open.c storage/bench_records.c storage/bench_storage_report.c
+    transports/bench_end.c transports/bench_transports.c transports/bench_transports_report.c ${DGRAFT_BENCH_NNG})
 dgraft_compile_options(dgraft_bench)
 target_compile_definitions(dgraft_bench PRIVATE _GNU_SOURCE)
-target_include_directories(dgraft_bench PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
+target_include_directories(dgraft_bench PUBLIC . cluster core processes replica storage transports)
 target_link_libraries(dgraft_bench PUBLIC dgraft::dgraft PRIVATE dgraft_cli PkgConfig::DGRAFT_JANSSON ${DGRAFT_BENCH_NNG_LINKS})

@@ -1,15 +1,23 @@
 # The simulator: a library, so that tests and `raftctl sim` can run it; and that command alone.
 add_library(simulator STATIC
-    sim_calls.c sim_calls_healed.c sim_calls_operate.c sim_causes.c sim_replica.c
-    sim_acts.c sim_campaign.c sim_check.c sim_check_disk.c sim_check_sessions.c sim_check_snapshot.c sim_check_versions.c sim_check_wire.c sim_churn.c sim_clients.c sim_command.c sim_compare.c sim_copies.c sim_counts.c sim_disk.c sim_disk_crash.c sim_durable.c sim_loss.c
-    sim_faults.c sim_forward.c sim_linear.c sim_machine.c sim_members.c sim_nat.c sim_network.c sim_node.c sim_operator.c sim_plan.c sim_ports.c sim_program.c sim_queue.c sim_random.c sim_recreate.c sim_replay.c sim_rot.c sim_run.c sim_sessions.c sim_short.c sim_snapshots.c
-    sim_kv.c sim_kv_check.c sim_kv_clients.c sim_kv_nodes.c sim_kv_operator.c sim_kv_world.c
-    sim_crowd.c sim_health.c sim_lag.c sim_leaders.c sim_leave.c sim_stage.c
-    sim_trace.c sim_transfers.c sim_tree.c sim_versions.c)
+    sim_run.c
+    acts/sim_acts.c acts/sim_calls.c acts/sim_calls_healed.c acts/sim_calls_operate.c acts/sim_churn.c
+    acts/sim_clients.c acts/sim_compare.c acts/sim_copies.c acts/sim_crowd.c acts/sim_durable.c acts/sim_faults.c
+    acts/sim_forward.c acts/sim_lag.c acts/sim_leaders.c acts/sim_leave.c acts/sim_loss.c acts/sim_nat.c
+    acts/sim_operator.c acts/sim_ports.c acts/sim_recreate.c acts/sim_replica.c acts/sim_rot.c acts/sim_sessions.c
+    acts/sim_short.c acts/sim_stage.c acts/sim_transfers.c acts/sim_versions.c
+    campaign/sim_campaign.c campaign/sim_command.c campaign/sim_counts.c campaign/sim_plan.c campaign/sim_replay.c
+    campaign/sim_trace.c
+    checks/sim_causes.c checks/sim_check.c checks/sim_check_disk.c checks/sim_check_sessions.c
+    checks/sim_check_snapshot.c checks/sim_check_versions.c checks/sim_check_wire.c checks/sim_health.c
+    checks/sim_linear.c checks/sim_members.c checks/sim_tree.c
+    kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_world.c
+    world/sim_disk.c world/sim_disk_crash.c world/sim_machine.c world/sim_network.c world/sim_node.c world/sim_program.c
+    world/sim_queue.c world/sim_random.c world/sim_snapshots.c)
 dgraft_compile_options(simulator)
 target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 # The checker reads what reached a disk with storage's own decoders of batches and slots.
-target_include_directories(simulator PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" PRIVATE ${DGRAFT_STORAGE_FOLDERS})
+target_include_directories(simulator PUBLIC . acts campaign checks kv world PRIVATE ${DGRAFT_STORAGE_FOLDERS})
 # The act "calls" hosts a replica in place of a node.
 dgraft_uses_private(simulator PRIVATE admin driver/private metrics state
                     replica replica/base replica/bootstrap replica/calls replica/operate)
