@@ -1,6 +1,6 @@
 #!/bin/bash
 # layout.sh [--write]: DGRAFT_LAYOUT in version.h is the checksum of how the public structs lie in memory: their sizes, and
-# each field's place, type and name. --write puts it there. The structs of replica.h are left out: see tests/shared/run.
+# each field's place, type and name. --write puts it there. The structs of replica.h are left out: see tests/delivery/shared_library/run.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source tests/checks/folders.sh

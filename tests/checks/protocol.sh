@@ -1,13 +1,13 @@
 #!/bin/bash
-# protocol.sh [--rows] [DOCUMENT]: each row of the tables in tests/paper/README.md names functions that exist, and a section of
+# protocol.sh [--rows] [DOCUMENT]: each row of the tables in tests/protocol/paper/README.md names functions that exist, and a section of
 # the dissertation, whose tests carry its name, or tests that exist: suite.name, which one Criterion test under tests/ is.
 #
-# And the other way round, but for --rows: every section that has tests under tests/paper/, or that a comment of core/ or node/
+# And the other way round, but for --rows: every section that has tests under tests/protocol/paper/, or that a comment of core/ or node/
 # cites as [§x.y], has a row; a function under such a comment is named in one; every section that a row names has a test.
 set -euo pipefail
 whole=yes
 [ "${1:-}" != --rows ] || { whole=no && shift; }
-document=$(realpath "${1:-$(dirname "$0")/../paper/README.md}")
+document=$(realpath "${1:-$(dirname "$0")/../protocol/paper/README.md}")
 cd "$(dirname "$0")/../.."
 # shellcheck source=tests/checks/tracked.sh
 source tests/checks/tracked.sh
@@ -108,7 +108,7 @@ cited() {
 }
 
 if [ $whole = yes ]; then
-    papers=$(tests_under tests/paper)
+    papers=$(tests_under tests/protocol/paper)
     declare -A sections=()
     while read -r section; do
         [ -n "${rows_of[$section]:-}" ] || complain 1 "no row is of $section, which has paper tests"

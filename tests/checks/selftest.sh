@@ -146,7 +146,7 @@ expect refuse 'a rule without a test' $here/protocol.sh --rows "$work/rules.md"
 row '`dgraft_step`' '`section_3_3.servers_start_as_followers`'
 expect refuse 'a test of a section that the rule is not of' $here/protocol.sh --rows "$work/rules.md"
 # The other way round: the page without a function, without a section.
-rules=tests/paper/README.md
+rules=tests/protocol/paper/README.md
 sed 's/`check_quorum`/`dgraft_core_timers`/' $rules >"$work/rules.md"
 expect refuse 'a function that cites a section and is in no row of it' $here/protocol.sh "$work/rules.md"
 sed '/§3.6.2/d' $rules >"$work/rules.md"
@@ -159,7 +159,7 @@ expect refuse 'a document without rules' $here/protocol.sh --rows "$work/rules.m
 # The headers alone, with one struct field in another place.
 mkdir -p "$work/api/include/dgraft"
 cp {core,wire/record,wire,storage,node}/include/dgraft/*.h "$work/api/include/dgraft"
-expect pass 'headers that keep what was promised' tests/compat/lists "$work/api"
+expect pass 'headers that keep what was promised' tests/delivery/compat/lists "$work/api"
 sed -i 's/^    bool check_invariants;/    bool verbose;\n&/' "$work/api/include/dgraft/node.h"
-expect refuse 'a struct field that has moved' tests/compat/lists "$work/api"
+expect refuse 'a struct field that has moved' tests/delivery/compat/lists "$work/api"
 exit $status

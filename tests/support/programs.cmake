@@ -1,5 +1,5 @@
 # dgraft_test_program(NAME ...): the Criterion program test_NAME. It takes every test_FILE.c of its folder that no
-# earlier program has taken. ctest runs each file as unit/FILE, or in tests/sim as sim/FILE.
+# earlier program has taken. ctest runs each file as unit/FILE, or in tests/protocol/sim as sim/FILE.
 #   FOLDER name      a subfolder instead of the current folder; it is also a label
 #   FILES file...    only these: they replace functions that the folder's other tests need
 #   CASES file...    the sanitizers see fewer of their cases (EVERY), so they have to run without them as well
@@ -32,7 +32,7 @@ function(dgraft_test_program name)
         set_property(GLOBAL APPEND_STRING PROPERTY DGRAFT_TEST_PROGRAMS "${file} $<TARGET_FILE:${program}>\n")
         set(run ${program} --file test_${file}.c --verbose --timeout ${DGRAFT_HANG_SECONDS})
         set(labels unit ${TEST_FOLDER})
-        if(folder MATCHES "/tests/sim$")
+        if(folder MATCHES "/tests/protocol/sim$")
             dgraft_test_entry(sim/${file} sim ${run})
         elseif(file IN_LIST TEST_CASES)
             dgraft_test_entry(unit/${file} "${labels};cases" ${run})
@@ -71,7 +71,7 @@ endfunction()
 
 # Refuses a test file that no program has taken. Writes programs.txt, which names each file's program.
 function(dgraft_finish_test_programs)
-    file(GLOB_RECURSE paths CONFIGURE_DEPENDS unit/test_*.c paper/test_*.c sim/test_*.c)
+    file(GLOB_RECURSE paths CONFIGURE_DEPENDS unit/test_*.c protocol/test_*.c)
     get_property(taken GLOBAL PROPERTY DGRAFT_TAKEN_TESTS)
     list(REMOVE_ITEM paths ${taken})
     if(paths)

@@ -1,5 +1,5 @@
 # libdgraft_shared.so.0: the objects that dgraft_export names, and what they need from the archive. It exports the
-# functions that their headers declare, and nothing else. The 0 never changes: tests/shared checks that it need not.
+# functions that their headers declare, and nothing else. The 0 never changes: tests/delivery/shared_library checks that it need not.
 get_property(objects GLOBAL PROPERTY DGRAFT_EXPORTED_OBJECTS)
 get_property(headers GLOBAL PROPERTY DGRAFT_EXPORTED_HEADERS)
 

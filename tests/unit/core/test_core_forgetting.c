@@ -1,5 +1,5 @@
 /* Nodes that forgot what they had promised: docs/decisions/0012-forgetting.md. Whole clusters of them are in
- * tests/script/. */
+ * tests/protocol/script/. */
 #include "core_rig.h"
 
 #include <criterion/criterion.h>

@@ -71,7 +71,7 @@ foreach(script raftctl_misuse raftd_session memory_session member_session snapsh
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endforeach()
 set_tests_properties(unit/service_session PROPERTIES SKIP_RETURN_CODE 77)
-add_test(NAME unit/notify_session COMMAND "${PROJECT_SOURCE_DIR}/tests/packages/notify_session.py"
+add_test(NAME unit/notify_session COMMAND "${PROJECT_SOURCE_DIR}/tests/delivery/packages/notify_session.py"
          $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
 set_tests_properties(unit/notify_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
 add_test(NAME unit/manual_check COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_check.py" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
@@ -96,11 +96,11 @@ dgraft_test_helper(kv_pauses EXCLUDE_FROM_ALL LINKS dgraft_kv)
 # The same: the puts of kv.h, for kv_speed.sh.
 dgraft_test_helper(kv_speed EXCLUDE_FROM_ALL LINKS kv_client)
 
-add_library(faulty_host MODULE "${PROJECT_SOURCE_DIR}/tests/web/faulty_host.c")
+add_library(faulty_host MODULE "${PROJECT_SOURCE_DIR}/tests/system/web/faulty_host.c")
 dgraft_compile_options(faulty_host)
 target_compile_definitions(faulty_host PRIVATE _GNU_SOURCE)
 
-add_test(NAME unit/http_session COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tests/web/http_session.py" $<TARGET_FILE:raftctl>
+add_test(NAME unit/http_session COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tests/system/web/http_session.py" $<TARGET_FILE:raftctl>
     $<TARGET_FILE:raftd>)
 set_tests_properties(unit/http_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Runs the blocks of commands in docs/operations.md and docs/reference.md as somebody would type them, one after the other in
 # one shell: a cluster is made, gains and loses a member, gets a new disk and is copied. Only the address and the
-# folders are others, and a function stands in for systemd. tests/packages/debian runs them under the real one.
+# folders are others, and a function stands in for systemd. tests/delivery/packages/debian runs them under the real one.
 #
 #   manual_session.sh RAFTCTL RAFTD
 set -u

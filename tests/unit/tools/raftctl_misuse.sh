@@ -6,7 +6,7 @@
 set -u
 raftctl=$1
 raftd=$2
-network=$(cd "$(dirname "$0")/../../network" && pwd)/run
+network=$(cd "$(dirname "$0")/../../system/network" && pwd)/run
 room=$(mktemp -d) || exit 1
 trap 'rm -rf "$room"' EXIT
 cd "$room" || exit 1

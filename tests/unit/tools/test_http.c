@@ -1,4 +1,4 @@
-/* The parts of the HTTP server that need no socket. tests/web has the rest. */
+/* The parts of the HTTP server that need no socket. tests/system/web has the rest. */
 #include <criterion/criterion.h>
 #include <http_address.h>
 #include <http_metrics.h>

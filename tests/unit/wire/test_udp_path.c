@@ -1,5 +1,5 @@
 /* How large datagrams to peers are when nobody configured a size: see wire/transport/udp/udp_path.c. What narrower links do
- * to it is tested in network namespaces, by tests/cluster/narrow_ways.c. */
+ * to it is tested in network namespaces, by tests/system/cluster/narrow_ways.c. */
 #include "udp_ends.h"
 
 #include <dgraft/record.h>

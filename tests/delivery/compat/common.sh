@@ -1,0 +1,88 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2034 # `pids` belongs to nodes.sh
+# Sourced by the scripts of this folder, after tests/system/cluster/nodes.sh.
+
+# compile PREFIX SOURCE OBJECT: with the headers of the dgraft that is installed in PREFIX. A struct may have got more fields
+# at its end, so that no initializer is called incomplete.
+compile() {
+    local compiler=(gcc -std=c11)
+    [[ $2 != *.cc ]] || compiler=(g++ -std=c++17)
+    "${compiler[@]}" -D_POSIX_C_SOURCE=200809L -Wall -Wextra -Wno-missing-field-initializers -Werror -I"$1/include" -c "$2" -o "$3"
+}
+
+# link_with PREFIX OBJECT PROGRAM: an object with "core" in its name gets the core alone.
+link_with() {
+    local library=libdgraft flags
+    [[ ${2##*/} != *core* ]] || library=libdgraft_core
+    read -ra flags < <(PKG_CONFIG_PATH=$1/lib/pkgconfig pkg-config --libs $library)
+    g++ "$2" "${flags[@]}" -o "$3"
+}
+
+# build_member PREFIX PROGRAM: builds replica_member.c.
+build_member() {
+    compile "$1" "${here:?}/programs/0.1.1/replica_member.c" "$2.o" && link_with "$1" "$2.o" "$2"
+}
+
+# holds_old_batches FILE...: one of them has something where a new segment has zeros.
+holds_old_batches() {
+    local file
+    for file; do
+        [ ! -e "$file" ] || cmp --silent --ignore-initial 8192 --bytes 65536 "$file" /dev/zero || return 0
+    done
+    return 1
+}
+
+# reuses N: node N has prepared an old segment as its next one, and has another one as a spare.
+reuses() {
+    local segments=("${work:?}/n$1"/log-*)
+    cmp --silent --ignore-initial 4096 --bytes 4096 "${segments[-1]}" /dev/zero && holds_old_batches "${segments[-1]}" &&
+        holds_old_batches "$work/n$1"/spare[-.][0-9]*
+}
+
+# build_disk_member PREFIX PROGRAM: builds disk_member.c.
+build_disk_member() {
+    compile "$1" "${here:?}/programs/0.3.0/disk_member.c" "$2.o" && link_with "$1" "$2.o" "$2"
+}
+
+# start_disk_member N STEP...: runs ./member, which was built so, on nN as one of three members.
+start_disk_member() {
+    ID=$1 MEMBERS=$(members 3) setpriv --pdeathsig KILL ./member "n$1" "${@:2}" >>"n$1.out" 2>>"n$1.err" &
+    pids[$1]=$!
+}
+
+# sql PREFIX URI STATEMENT...: runs the sqlite3 shell with the extension that is installed in PREFIX.
+sql() {
+    LD_PRELOAD=$1/lib/libdgraft_sqlite_preload.so sqlite3 -bail -init /dev/null "file:$2" "${@:3}"
+}
+
+# serve_sqlite N PREFIX [OPTION...]: runs the member of the database mN.
+serve_sqlite() {
+    setpriv --pdeathsig KILL "$2/bin/dgraft-sqlite" serve "m$1" "${@:3}" 2>>"n$1.err" &
+    pids[$1]=$!
+}
+
+# holds N CONDITION: on the status of node N.
+holds() {
+    { raftctl status --json || true; } | jq -ne "input | any(.servers[].status; .node == $1 and ($2))"
+}
+
+# drops_segments N: a snapshot is asked for each time, because the node may not have applied enough for the last one.
+drops_segments() {
+    holds "$1" '.snapshots.segments_dropped > 0' || { raftctl snapshot --servers "$(address "$1")" && false; }
+}
+
+# options COMMAND: from `[-jqV] [-s SERVERS] [--json] [--servers=SERVERS]`.
+options() {
+    $1 --usage | tr -s '\n ' ' ' | grep -oE '\[--?[^]]*\]' | tr -d '[]' | sed -E "/^-[^- ]+$/{s/^-//;s/./-&\n/g;s/\n$//}" |
+        sed -E "/^(-[?V]|--help|--usage|--version)$/d; s/( |=).*/ VALUE/; s/^/option $1 /"
+}
+
+# exits <COMMANDS: prints the exit code of each.
+exits() {
+    local code command
+    while read -r command; do
+        code=0
+        timeout 120 bash -c "$command" >exits.log 2>&1 </dev/null || code=$?
+        echo "exit $code $command"
+    done
+}

@@ -1,0 +1,28 @@
+#!/bin/bash
+# python.sh RELEASE TODAY old|new: runs the release's tests of its Python package with today's shared library and raftd.
+#
+#   old  with the release's package, as after an upgrade of the system's library
+#   new  with this tree's package, as after an upgrade with pip
+#
+# RELEASE and TODAY are folders that dgraft was installed into. RELEASE has its version as its name. The tests in
+# skipped.txt are left out.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+tree=$(realpath "$1")/tree today=$(realpath "$2")
+part=python package=$tree/tools/python/dgraft
+[ "$3" = old ] || part=pip package=$here/../../../tools/python/dgraft
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# The tests expect the folders of a clone and of a build. test_package.py checks what pip does, and the C sources.
+mkdir -p "$work"/{tests/python,tools/raftd,tools/raftctl}
+cp -r "$tree"/tests/python/*.py "$package" "$work/tests/python"
+rm "$work/tests/python/test_package.py"
+ln -s "$tree/docs" "$work/docs"
+for tool in raftd raftctl; do ln -s "$today/bin/$tool" "$work/tools/$tool"; done
+
+cd "$work/tests/python"
+DGRAFT_BUILD=$work DGRAFT_LIBRARY=$today/lib/libdgraft_shared.so.0 /usr/bin/python3 -X faulthandler \
+    "$here/python_tests.py" "$part/${1##*/}" >"$work/said" 2>&1 || { cat "$work/said" && exit 1; }
+grep '^skipped ' "$work/said" || true
+grep '^Ran [1-9]' "$work/said"

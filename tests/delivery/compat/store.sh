@@ -1,0 +1,247 @@
+#!/bin/bash
+# store.sh PREFIX VERSION NAME...: has the dgraft that is installed in PREFIX make the archives stored/VERSION-NAME.tar.xz, which
+# later versions must open (stored.sh). A release makes all that it can.
+#
+#   one      a cluster of one: a snapshot, and a log that begins behind it
+#   three    node 1 ended well; 2 was killed within a write; 3 has a damaged entry; 4 was made to join, and never started
+#   five     nodes 1 to 3 ended well; 4 has a new disk, and 5 is an initial member: neither was ever started
+#   copy     the backup of 0.1.0, which has no command for it: a copy of the stopped only voter's directory
+# From 0.1.1:
+#   joined   nodes 1, 2 and 4 ended well, and 4 had joined; 3 is an initial member that was never started.
+#            `state` has version 3
+#   moved    a cluster of one, whose log and snapshot name a member by an address of more than 63 characters (member list
+#            version 2); a file `moved` replaces that. Only 0.1.1 accepts this address
+#   reused   a cluster of one that was killed while it wrote over old segments, with one as its next segment and one as a spare
+#   keys     a cluster of one, a file with two keys, a clients' key for each, and what `raftctl key show` prints
+#   backup   a backup, and node 1 of a cluster of three that was formatted from it
+#   replica  the directory of programs/0.1.1/replica_member.c, with a saved state and later commands
+# From 0.2.0:
+#   upgraded a cluster of one with an UPGRADE entry, a session table of version 2 with a digest, `state` of version 4, and
+#            an `apply.mark`
+#   conditions  a cluster of one with conditions that held and failed, before and after a snapshot
+# From 0.3.0:
+#   restored a backup, and node 1 of a cluster of three that was restored from it with `--skip`: `state` has version 5
+#   kept     a cluster of one with kept segments, the only ones that have the first value of the key `point`
+#   sqlite   a replicated database with a card, a snapshot and later commits, and a backup from between them
+# and of programs/0.3.0/disk_member.c, each with its state:
+#   bookmark a saved state, later commands, and a `sessions.cache`
+#   lost     the state is wrong, its bookmark is the newest, and there is a `lost.mark`
+#   crashed  `apply.mark` says that two starts have ended in `apply`
+#   suspect  three members; 3 has saved a wrong state, was outvoted, and has a `suspect.mark`
+#
+# Each also has the files that were loaded into it, as `files`.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=tests/system/cluster/nodes.sh
+source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/delivery/compat/common.sh
+source "$here/common.sh"
+prefix=$(realpath "$1") version=$2
+PATH=$prefix/bin:$PATH
+cd "$work"
+mkdir files
+for number in {1..30}; do echo "number $number" >"files/$number"; done
+printf 'large%.0s' {1..200000} >files/large
+
+# offset NODE SELECT: where in its newest segment the last batch or record lies that jq selects.
+offset() {
+    raftctl inspect --json --records "n$1" | jq -r "select($2) | \"\(.path) \(.offset)\"" | tail -n 1
+}
+
+# alone [OPTION...]: starts a cluster of one, and loads the files.
+alone() {
+    DGRAFT_SERVERS=$(servers 1)
+    found 1 "$prefix/bin" "$@"
+    patiently raftctl load files
+}
+
+make_one() {
+    alone --snapshot-tail 1
+    for _ in {1..10}; do raftctl load files/large; done # a segment holds 8 MiB
+    raftctl snapshot
+    patiently holds 1 '.snapshots.segments_dropped > 0'
+    raftctl load files
+    stop TERM 1
+}
+
+make_three() {
+    local file at
+    found 3 "$prefix/bin"
+    patiently raftctl load files
+    raftctl format n4 --node 4 --join "$DGRAFT_SERVERS"
+    stop KILL 2
+    stop TERM 1 3
+    read -r file at < <(offset 2 '.type == "batch"')
+    dd if=/dev/zero of="$file" bs=1 seek=$((at + 100)) count=400 conv=notrunc status=none
+    read -r file at < <(offset 3 '.type == "record" and .kind == "COMMAND"')
+    printf '\xff' | dd of="$file" bs=1 seek=$((at + 41)) conv=notrunc status=none
+}
+
+make_five() {
+    for node in {1..5}; do raftctl format "n$node" --cluster compat --node "$node" --members "$(members 5)"; done
+    for node in {1..4}; do start "$node" "$prefix/bin"; done
+    patiently raftctl load files
+    stop TERM 4
+    rm -rf n4
+    patiently raftctl format n4 --node 4 --replace "$DGRAFT_SERVERS"
+    stop TERM 1 2 3
+}
+
+make_copy() {
+    alone --spares 0
+    raftctl put deleted value
+    raftctl snapshot
+    patiently holds 1 '.snapshots.made > 0'
+    raftctl delete deleted
+    stop TERM 1
+    mv n1 stored-backup
+}
+
+make_joined() {
+    DGRAFT_SERVERS=$(servers 1 2 4)
+    for node in {1..3}; do raftctl format "n$node" --cluster compat --node "$node" --members "$(members 3)"; done
+    for node in 1 2; do start "$node" "$prefix/bin"; done
+    patiently raftctl load files
+    raftctl format n4 --node 4 --join "$DGRAFT_SERVERS"
+    start 4 "$prefix/bin"
+    patiently raftctl member add 4=127.83.0.4:7001
+    patiently holds 1 'any(.members[]; .id == 4 and .role == "voter")'
+    stop TERM 1 2 4
+}
+
+make_moved() {
+    alone
+    patiently raftctl member move 1="$(printf '0%.0s' {1..60})177.0123.0.1:7001" # octal numbers: 127.83.0.1
+    raftctl snapshot
+    patiently holds 1 '.snapshots.made > 0'
+    stop TERM 1
+    raftctl member move n1 1=127.83.0.1:7001
+}
+
+# It reuses a segment only if it drops one before it has filled a new spare, which may take long on a busy machine.
+make_reused() {
+    alone --snapshot-every 2 --snapshot-tail 1 --spares 1 --scrub 0 # the scrubber would hold the segment open
+    until reuses 1; do raftctl load files/large; done
+    for _ in {1..8}; do raftctl load files/large; done
+    raftctl load files
+    until reuses 1; do raftctl load files/large; done
+    stop KILL 1
+}
+
+make_keys() {
+    for key in first second; do
+        raftctl key new $key.key
+        raftctl key client $key.key stored-$key-client.key
+    done
+    (umask 077 && cat first.key second.key >stored-cluster.key)
+    raftctl key show stored-cluster.key >stored-numbers
+    DGRAFT_KEY=stored-first-client.key alone --key stored-cluster.key
+    stop TERM 1
+}
+
+make_backup() {
+    alone
+    raftctl put deleted value
+    raftctl delete deleted
+    raftctl backup stored-backup
+    stop TERM 1
+    rm -rf n1
+    raftctl format n1 --cluster restored --node 1 --members "$(members 3)" --from stored-backup
+}
+
+make_replica() {
+    build_member "$prefix" member
+    ./member n1 large >/dev/null
+    ./member n1 | tail -n 1 | cut -d ' ' -f 2 >stored-count
+    ls n1/snapshot-*
+}
+
+make_upgraded() {
+    alone
+    patiently raftctl upgrade 2
+    raftctl snapshot
+    patiently holds 1 '.snapshots.made > 0'
+    raftctl load files
+    stop TERM 1
+}
+
+make_conditions() {
+    alone
+    patiently raftctl upgrade 2
+    raftctl put lock first --if-absent
+    raftctl snapshot
+    patiently holds 1 '.snapshots.made > 0'
+    raftctl put lock second --if-value first
+    raftctl put lock thief --if-absent || [ $? -eq 3 ]
+    raftctl put gone soon --if-absent
+    raftctl delete gone --if-value soon
+    raftctl delete lock --if-value first || [ $? -eq 3 ]
+    stop TERM 1
+}
+
+make_restored() {
+    alone
+    raftctl backup stored-backup
+    stop TERM 1
+    rm -rf n1
+    raftctl restore n1 --cluster restored --node 1 --members "$(members 3)" --from stored-backup --skip 1000000
+}
+
+make_kept() {
+    alone --keep-log 48h --snapshot-tail 1 --spares 0
+    raftctl put point early | sed 's/.*entry //' >stored-index
+    raftctl put point late
+    for _ in {1..10}; do raftctl load files/large; done # a segment holds 8 MiB
+    patiently drops_segments 1
+    patiently holds 1 ".snapshots.compacted > $(cat stored-index) and .snapshots.kept_segments > 0"
+    stop TERM 1
+}
+
+make_sqlite() {
+    DGRAFT_SERVERS=$(servers 1)
+    serve_sqlite 1 "$prefix" --id 1 --members "$(members 1)" --keep-log 1h --wait-ms 60000
+    patiently sql "$prefix" 'm1?vfs=dgraft&guest=1' "CREATE TABLE t AS SELECT 'saved' AS x"
+    raftctl snapshot
+    patiently compgen -G 'm1.dgraft/raft/snapshot-*'
+    raftctl backup stored-backup
+    sql "$prefix" m1 "INSERT INTO t VALUES ('logged')" 'INSERT INTO t VALUES (zeroblob(3000000))' 'DELETE FROM t WHERE rowid = 3' VACUUM
+    stop TERM 1
+}
+
+make_bookmark() {
+    build_disk_member "$prefix" member
+    ./member n1 add add save large large large add
+    ls n1/sessions.cache n1/members.mark
+}
+
+make_lost() {
+    build_disk_member "$prefix" member
+    ./member n1 add add save add lose
+    ls n1/lost.mark
+}
+
+make_crashed() {
+    build_disk_member "$prefix" member
+    ./member n1 add add crash
+    for _ in 1 2; do ./member n1 crash; done
+}
+
+# Member 3 must save before the members have compared themselves. If it is too late for that, run this again.
+make_suspect() {
+    build_disk_member "$prefix" member
+    for node in 1 2; do start_disk_member $node serve; done
+    start_disk_member 3 add flaw add save serve
+    patiently test -e n3/suspect.mark
+    stop TERM 3 2 1
+    ls n3/snapshot-*
+}
+
+shopt -s nullglob
+for name in "${@:3}"; do
+    DGRAFT_SERVERS=$(servers 1 2 3)
+    "make_$name"
+    # Segments are mostly zeros, which take no room here.
+    tar --create --sparse --hole-detection=raw --sort=name --owner=0 --group=0 n? n?.db m? m?.dgraft stored-* files |
+        xz -9e >"$here/stored/$version-$name.tar.xz"
+    rm -rf n? n?.db m? m?.dgraft stored-* flight?
+done

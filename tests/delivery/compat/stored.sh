@@ -1,0 +1,153 @@
+#!/bin/bash
+# stored.sh PREFIX [VERSION...]: the dgraft that is installed in PREFIX opens the archives of tests/delivery/compat/stored, or those
+# that these versions made, with all their data, and clusters of them become whole. store.sh says what happened to each.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=tests/system/cluster/nodes.sh
+source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/delivery/compat/common.sh
+source "$here/common.sh"
+prefix=$(realpath "$1")
+PATH=$prefix/bin:$PATH
+cd "$work"
+
+# whole VOTERS: all data are there, so many members vote and have committed all.
+whole() {
+    raftctl load --check files && raftctl status && raftctl status --json >status.json &&
+        jq -e --argjson voters "$1" '[.servers[].status] | length == $voters and (map(.kv.hash) | unique | length == 1) and
+            all(.recovering or .repair.under_way or .joint | not) and all(.members | map(select(.role == "voter")) | length == $voters)' status.json
+}
+
+# cluster COUNT [OPTION...]: starts so many directories.
+cluster() {
+    local nodes node
+    mapfile -t nodes < <(seq "$1")
+    DGRAFT_SERVERS=$(servers "${nodes[@]}")
+    for node in "${nodes[@]}"; do start "$node" "$prefix/bin" --spares 1 "${@:2}"; done
+}
+
+# restore 'COMMAND' N...: makes these nodes of a cluster of three from the backup, which has the files and no other key.
+restore() {
+    local node command
+    read -ra command <<<"$1"
+    raftctl list --files stored-backup | sort >keys
+    find files -type f | sort | diff - keys || die 'the backup has other keys'
+    for node in "${@:2}"; do
+        raftctl "${command[@]}" "n$node" --cluster restored --node "$node" --members "$(members 3)" --from stored-backup >format.out
+    done
+    cluster 3
+    patiently whole 3
+}
+
+# reports TEXT STEP...: the only member of disk_member.c prints this.
+reports() {
+    local said
+    said=$(./member n1 "${@:2}" 2>>n1.err) || die "the member fails"
+    [ "$said" = "$1" ] || die "the member reports '$said', not '$1'"
+}
+
+# The cluster's number follows from the restored state, so node 1 accepts the others only if they begin with the same.
+check_restored() {
+    restore 'restore --skip 1000000' 2 3
+    jq -e 'all(.servers[].status; .commit > 1000000)' status.json >/dev/null || die 'the indexes do not continue'
+}
+
+# The snapshot has the later value, and the log begins after both.
+check_kept() {
+    mv n1 stored-old
+    raftctl restore n1 --from stored-old --to "$(cat stored-index)" --cluster again --node 1 --members "$(members 1)" >format.out
+    cluster 1 && patiently whole 1
+    [ "$(raftctl get point --timeout 60)" = early ] || die 'the restore has not gone back'
+    stop TERM 1
+    rm -r n1 && mv stored-old n1
+    cluster 1 --keep-log 48h && patiently whole 1
+    [ "$(raftctl get point --timeout 60)" = late ] || die 'the node has gone back'
+}
+
+has_rows() { # TEXT DATABASE
+    [ "$(sql "$prefix" "$2" 'PRAGMA integrity_check' 'SELECT x FROM t' | xargs)" = "ok $1" ] || die "$2 lacks the rows $1"
+}
+
+check_sqlite() {
+    raftctl log m1.dgraft/raft --decoder 'dgraft-sqlite decode' --decoder-timeout 60 | grep 'COMMIT member=1' >/dev/null ||
+        die 'the commands are not decoded'
+    dgraft-sqlite export stored-backup stored-saved.db
+    has_rows saved stored-saved.db
+    dgraft-sqlite restore m1 m2 --id 1 --members "$(members 1)" --wait-ms 60000 >format.out # from the snapshot and the commands
+    has_rows 'saved logged' m2
+    sql "$prefix" m1 "INSERT INTO t VALUES ('new')" # from the card and the file
+    has_rows 'saved logged new' m1
+}
+
+# Member 3 runs alone, so only the mark can tell it.
+check_suspect() {
+    DGRAFT_SERVERS=$(servers 3)
+    ! SOURCE=n3 ./member stored-wrong restore 2>refused || die 'a suspect state is restored'
+    SOURCE=n1 ./member stored-right restore 2>said || die "$(cat said)"
+    start_disk_member 3 serve
+    patiently holds 3 '.health.cause == "state_differs" and .health.wrong_from > 0'
+}
+
+# check NAME
+check() {
+    case $1 in
+    one | moved | reused) cluster 1 && patiently whole 1 ;;
+    upgraded)
+        raftctl inspect --records n1 | grep 'UPGRADE to version 2' >/dev/null || die 'the log has no upgrade'
+        cluster 1 && patiently whole 1
+        jq -e '.servers[0].status | .versions.cluster == 2 and .comparison.load_differs == null' status.json >/dev/null ||
+            die 'the version or the digest has changed'
+        ;;
+    conditions)
+        cluster 1 && patiently whole 1
+        [ "$(raftctl get lock) $(raftctl get gone --default deleted)" = 'second deleted' ] || die 'a condition has another outcome'
+        ;;
+    three) cluster 4 && patiently raftctl member add 4=127.83.0.4:7001 && patiently whole 4 ;;
+    joined) cluster 4 && patiently whole 4 ;;
+    five) cluster 5 && patiently whole 5 ;;
+    copy) restore format 1 2 3 ;;
+    backup) restore format 2 3 ;; # with node 1, which the release made of it
+    keys)
+        raftctl key show stored-cluster.key | diff stored-numbers - || die 'the keys have other numbers'
+        cluster 1 --key stored-cluster.key
+        for key in stored-*-client.key; do DGRAFT_KEY=$key patiently whole 1; done
+        ;;
+    replica)
+        build_member "$prefix" counter
+        ./counter n1 >counts
+        grep -qx "found $(cat stored-count)" counts || die "the replica's count is not $(cat stored-count): $(cat counts)"
+        ;;
+    restored | kept | suspect) "check_$1" ;;
+    sqlite) check_sqlite 2> >(grep -v 'there is no key' >&2) ;;
+    bookmark) reports 'count 7 applied 1 loaded 0' add report ;;
+    lost)
+        reports 'count 3 applied 1 loaded 1' report
+        reports 'count 3 applied 0 loaded 0' report
+        ;;
+    crashed)
+        raftctl inspect --json n1 | jq -ne 'any(inputs; .interrupted_apply.times >= 2)' >/dev/null || die 'the crashes are forgotten'
+        reports 'count 3 applied 1 loaded 0' report
+        ;;
+    *) die "no check for $1" ;;
+    esac
+}
+
+[ ! -d "$prefix/include" ] || build_disk_member "$prefix" member
+shift
+[ $# -gt 0 ] || set -- ''
+for version; do
+    for archive in "$here/stored/$version"*.tar.xz; do
+        name=$(basename "$archive" .tar.xz)
+        if [[ $name =~ -(replica|sqlite|bookmark|lost|crashed|suspect)$ && ! -d $prefix/include ]]; then
+            echo "$name: left out, because $prefix has no headers"
+            continue
+        fi
+        tar --extract --file "$archive"
+        : >>n1.err
+        check "${name#*-}"
+        stop TERM "${!pids[@]}"
+        [ ! -e n2 ] || raftctl verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"
+        echo "$name: all data, in all directories"
+        rm -rf n? n?.db m? m?.dgraft files stored-*
+    done
+done

@@ -1,0 +1,234 @@
+#!/bin/bash
+# user.sh STEP: what a user does on a bare Debian. tests/delivery/packages/debian runs the steps in this order, in a /home that
+# has the packages, the README's program as example.c, and the repository as dgraft.git.
+set -euo pipefail
+trap 'echo "FAIL: line $LINENO: $BASH_COMMAND"; [ ! -d /run/systemd/system ] || journalctl -n 25 --no-pager' ERR
+set -E
+cd /home
+MEMBERS=1=localhost:7001,2=localhost:7002,3=localhost:7003
+export DGRAFT_SERVERS=localhost:7001,localhost:7002,localhost:7003 DGRAFT_KEY=/home/cluster.key
+
+get() {
+    apt-get install --quiet --yes --no-install-recommends "$@"
+}
+
+fails() {
+    if "$@"; then return 1; fi
+}
+
+# counts PROGRAM: the README's program finds its data again.
+counts() {
+    local data
+    data=$(mktemp -d)/data
+    [ "$("$1" "$data")" = 'counted to 1' ]
+    [ "$("$1" "$data")" = 'counted to 2' ]
+}
+
+loads_dgraft() {
+    [[ $(ldd "$1") == *"=> "*/lib/*-linux-*/libdgraft_shared.so.0* ]]
+}
+
+# build_project NAME LINE...: builds a CMake project of these lines in NAME/build.
+build_project() {
+    mkdir "$1" && cp example.c "$1"
+    printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(example C)' "${@:2}" >"$1/CMakeLists.txt"
+    cmake -S "$1" -B "$1/build"
+    cmake --build "$1/build" -j "$(nproc)"
+}
+
+# Each package brings what it needs: the tools are installed before the development files.
+step_install() {
+    get ./dgraft-tools_*.deb
+    raftd --version && raftctl --version || return 1
+    get ./libdgraft-shared0_*.deb
+    [[ $(ldconfig -p) == *libdgraft_shared.so.0* ]]
+    get ./libdgraft-dev_*.deb ./dgraft-sqlite_*.deb
+}
+
+# shellcheck disable=SC2046 # pkg-config prints several words
+step_link() {
+    get gcc
+    cc -std=gnu11 example.c $(pkg-config --cflags --libs libdgraft) -o static
+    cc -std=gnu11 example.c $(pkg-config --cflags --libs libdgraft-shared) -o shared
+    get libzstd-dev zlib1g-dev
+    cc -static example.c $(pkg-config --static --cflags --libs libdgraft) -o alone
+    counts ./alone
+    get cmake make
+    build_project found 'find_package(dgraft 0.1 REQUIRED)' \
+        'add_executable(static example.c)' 'target_link_libraries(static dgraft::dgraft)' \
+        'add_executable(shared example.c)' 'target_link_libraries(shared dgraft::shared)'
+    for folder in . found/build; do
+        counts $folder/static
+        counts $folder/shared
+        fails loads_dgraft $folder/static
+        loads_dgraft $folder/shared
+    done
+}
+
+# The package uses the installed library. Debian's setuptools builds it, so pip downloads nothing.
+step_python() {
+    get git iproute2 python3-venv python3-setuptools python3-wheel python3-pip
+    git clone --quiet dgraft.git clone
+    python3 -m venv --system-site-packages --without-pip venv
+    DGRAFT_LIBRARY=system venv/bin/python -m pip install --no-index --no-build-isolation clone/tools/python
+    env -C clone/tests/delivery/python unshare --net sh -c 'ip link set lo up && exec "$@"' - /home/venv/bin/python -m unittest \
+        test_processes.Processes.test_three_processes_keep_a_counter_while_one_is_killed
+}
+
+step_tutorial() {
+    clone/tests/delivery/install/tutorial
+}
+
+# The README's three shells. They stay open until each has seen all three rows.
+step_sqlite() {
+    local commands n
+    commands=$(sed -n '/^## Replicate SQLite/,/^## /s/^    //p' clone/README.md)
+    raftctl key new app.key
+    for n in 1 2 3; do
+        {
+            printf '%s\n' '.timeout 60000' 'CREATE TABLE IF NOT EXISTS t(x);' "INSERT INTO t VALUES ($n);"
+            for _ in {1..400}; do
+                [ "$(grep -slx 6 shell{1,2,3} | wc -l)" = 3 ] || { echo 'SELECT sum(x) FROM t;' && sleep 0.3; }
+            done
+        } | eval "$commands" >shell$n &
+    done
+    wait
+    [ "$(tail -qn 1 shell{1,2,3} | paste -sd ' ')" = '6 6 6' ]
+    [ "$(LD_PRELOAD=libdgraft_sqlite_preload.so sqlite3 'file:app1.db?local=1' 'SELECT sum(x) FROM t')" = 6 ]
+}
+
+remove_instances() {
+    systemctl disable --now raftd@n{1,2,3}
+    systemctl reset-failed
+    rm -r /var/lib/dgraft/* /etc/dgraft/*
+}
+
+# The recipes of the installed manual, as they are written. Then those that it has only in words.
+step_manual() {
+    unset DGRAFT_KEY DGRAFT_SERVERS
+    mkdir manual && cd manual
+    # shellcheck disable=SC2016 # the backquotes are Markdown's
+    eval "$(sed -n '/^```sh$/,/^```$/{/^```/!p}' /usr/share/doc/dgraft-tools/docs/operations.md)"
+    [ "$(raftctl get greeting)" = hello ]
+
+    systemctl stop raftd@n3
+    systemctl reset-failed
+    find /var/lib/dgraft/n3 -mindepth 1 -delete # as on a mount point, which the service still owns
+    raftctl format /var/lib/dgraft/n3 --node 3 --replace 127.0.0.1:7001
+    echo 'directory = elsewhere' >>/etc/dgraft/n3.conf
+    systemctl start raftd@n3
+    raftctl status --wait
+    timeout 60 bash -c 'until systemctl status raftd@n3 | grep "Status: .node 3 is healthy"; do sleep 0.2; done'
+    journalctl --unit raftd@n3 | grep 'n3.conf is ignored'
+
+    unset DGRAFT_KEY DGRAFT_SERVERS
+    fails raftctl status
+    rm /etc/dgraft/n{1,2,4}.conf
+    [[ $(raftctl get greeting 2>&1) == *raftd@n3*hello ]]
+    remove_instances
+}
+
+step_upgrade_from_release() {
+    local version
+    dpkg --install release/dgraft-tools_*.deb
+    version=$(raftd --version | cut -d ' ' -f 2)
+    raftctl key new release.key
+    for n in 1 2 3; do
+        install -m 600 release.key /etc/dgraft/n$n.key && touch /etc/dgraft/n$n.conf
+        raftctl format /var/lib/dgraft/n$n --cluster old --node $n --members "${MEMBERS//localhost/127.0.0.1}"
+        systemctl enable --now raftd@n$n
+    done
+    DGRAFT_KEY=release.key DGRAFT_SERVERS=${DGRAFT_SERVERS//localhost/127.0.0.1}
+    raftctl put greeting old --timeout 60
+    dpkg --install dgraft-tools_*.deb
+    for n in 1 2 3; do
+        [[ $(raftctl status --json --wait) == *"\"$version\""* ]]
+        systemctl restart raftd@n$n
+        raftctl status --wait
+    done
+    raftctl upgrade
+    raftctl put greeting new --if-value old
+    all_hold new
+    remove_instances
+}
+
+# property N NAME: of node N's unit.
+property() {
+    systemctl show --value --property "$2" "raftd@n$1"
+}
+
+# all_hold TEXT: all three nodes run and have never crashed, and the cluster has this value.
+all_hold() {
+    for n in 1 2 3; do [ "$(property $n ActiveState) $(property $n NRestarts)" = 'active 0' ]; done
+    [ "$(raftctl get greeting --timeout 60)" = "$1" ]
+}
+
+step_serve() {
+    [ -z "$(systemctl list-units --all --no-legend 'raftd@*')" ]
+    systemd-analyze verify --man=no raftd@n1.service 2>&1 | fails grep .
+    echo '127.0.0.1 localhost' >/etc/hosts
+    raftctl key new cluster.key
+    for n in 1 2 3; do
+        install -m 600 cluster.key /etc/dgraft/n$n.key
+        printf '%s\n' "http = 808$n" "record = /var/lib/dgraft/n$n/flight" 'snapshot-every = 10' >/etc/dgraft/n$n.conf
+        fails systemctl start raftd@n$n # before it is formatted
+        raftctl format /var/lib/dgraft/n$n --cluster demo --node $n --members $MEMBERS
+        systemctl enable --now raftd@n$n
+        (: </dev/tcp/127.0.0.1/808$n) # it is ready when systemctl returns
+    done
+    grep -qP '^Seccomp:\t2' "/proc/$(property 1 MainPID)/status"
+    [ "$(stat -c %U "/proc/$(property 1 MainPID)")" = dgraft ]
+    stat -c 'the credential: %U %a' "/proc/$(property 1 MainPID)/root/run/credentials/raftd@n1.service/key"
+    raftctl put greeting hello --timeout 60
+    raftctl load /usr/share/common-licenses --timeout 60
+    raftctl backup backup --timeout 60
+    all_hold hello
+
+    # A restart gives a node its new key. The other transports work, too.
+    mv cluster.key old.key
+    raftctl key new cluster.key
+    for n in 1 2 3; do
+        cp cluster.key /etc/dgraft/n$n.key
+        echo 'carrier = bus' >>/etc/dgraft/n$n.conf
+    done
+    systemctl reload-or-restart raftd@n{1,2,3}
+    raftctl put greeting again --timeout 60
+    fails raftctl get greeting --key old.key --timeout 1
+    all_hold again
+
+    # systemd restarts a node that was killed.
+    systemctl kill --signal KILL raftd@n1
+    timeout 60 bash -c 'until systemctl show raftd@n1 | grep -cxE "NRestarts=1|ActiveState=active" | grep -qx 2; do
+        sleep 0.2; done'
+}
+
+step_upgrade() {
+    local before
+    before=$(property 2 MainPID)
+    dpkg --install dgraft-tools_*.deb
+    [ "$(property 2 MainPID)" = "$before" ]
+}
+
+step_remove() {
+    dpkg --purge dgraft-sqlite dgraft-tools libdgraft-dev libdgraft-shared0
+    for n in 1 2 3; do [ "$(property $n MainPID)" = 0 ]; done
+    find /usr /etc/systemd -name '*dgraft*' -o -name 'raft[cd]*' | fails grep .
+    [[ $(ldconfig -p) != *dgraft* ]]
+    # The data, the keys and the options are still there.
+    dpkg --install dgraft-tools_*.deb
+    [ "$(property 1 ActiveState)" = inactive ]
+    systemctl start raftd@n{1,2,3}
+    [ "$(raftctl get greeting --timeout 60)" = again ]
+    dpkg --purge dgraft-tools
+}
+
+# dgraft's packages are gone. The libraries that it needs have stayed.
+step_fetch() {
+    build_project fetched 'include(FetchContent)' \
+        "FetchContent_Declare(dgraft GIT_REPOSITORY file:///home/dgraft.git GIT_TAG $(git -C dgraft.git rev-parse HEAD))" \
+        'FetchContent_MakeAvailable(dgraft)' \
+        'add_executable(example example.c)' 'target_link_libraries(example dgraft::dgraft)'
+    counts fetched/build/example
+}
+
+"step_$1"

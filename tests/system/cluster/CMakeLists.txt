@@ -1,0 +1,127 @@
+# The relay that stands between the processes of a cluster, and what is run through it.
+add_executable(dgraft_relay relay_main.c relay_tun.c relay_udp.c relay_ways.c)
+dgraft_compile_options(dgraft_relay)
+target_compile_definitions(dgraft_relay PRIVATE _GNU_SOURCE)
+
+add_executable(relay_check relay_check.c)
+dgraft_compile_options(relay_check)
+target_compile_definitions(relay_check PRIVATE _GNU_SOURCE)
+target_include_directories(relay_check PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+add_test(NAME cluster/relay COMMAND relay_check $<TARGET_FILE:dgraft_relay>)
+set_tests_properties(cluster/relay PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+
+# Datagrams follow what the links between carry.
+add_executable(narrow_ways narrow_ways.c)
+dgraft_compile_options(narrow_ways)
+target_compile_definitions(narrow_ways PRIVATE _GNU_SOURCE)
+target_include_directories(narrow_ways PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+target_link_libraries(narrow_ways PRIVATE dgraft::wire)
+add_test(NAME cluster/narrow_ways COMMAND narrow_ways)
+set_tests_properties(cluster/narrow_ways PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+
+add_executable(large_command large_command.c)
+dgraft_compile_options(large_command)
+target_compile_definitions(large_command PRIVATE _GNU_SOURCE)
+target_include_directories(large_command PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+target_link_libraries(large_command PRIVATE dgraft::node temp_directory)
+
+# Clients that write down what they see, and whether that can be true; tests/system/cluster/run puts all of this together.
+add_executable(key_history_check key_history_check.c key_history.c)
+dgraft_compile_options(key_history_check)
+target_include_directories(key_history_check PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+add_test(NAME cluster/key_history COMMAND key_history_check)
+set_tests_properties(cluster/key_history PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+
+add_executable(cluster_history cluster_history.c key_history.c)
+dgraft_compile_options(cluster_history)
+target_include_directories(cluster_history PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+add_test(NAME cluster/stale_get COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/stale_get.txt)
+set_tests_properties(cluster/stale_get PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 4000 to 5000 us  <- cannot be\n$"
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+add_test(NAME cluster/late_put COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/late_put.txt)
+set_tests_properties(cluster/late_put PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 5000 to 6000 us  <- cannot be\n$"
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+
+add_executable(cluster_clients cluster_clients.c)
+dgraft_compile_options(cluster_clients)
+target_compile_definitions(cluster_clients PRIVATE _GNU_SOURCE)
+target_include_directories(cluster_clients PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+target_link_libraries(cluster_clients PRIVATE kv_client)
+
+# How long a cluster is without a leader; a short run shows that the measurement works.
+add_executable(elections elections.c)
+dgraft_compile_options(elections)
+target_compile_definitions(elections PRIVATE _GNU_SOURCE)
+target_include_directories(elections PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+target_link_libraries(elections PRIVATE dgraft::node temp_directory)
+if(DGRAFT_BUS)
+    add_test(NAME cluster/elections COMMAND elections 2 1 WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+    set_tests_properties(cluster/elections PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+endif()
+
+# Programs with replica.h. forwarded_load and failover_member belong to tests/system/network.
+foreach(name history_member forwarded_load failover_member)
+    add_executable(${name} ${name}.c)
+    dgraft_compile_options(${name})
+    target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
+    target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+    target_link_libraries(${name} PRIVATE dgraft::node)
+endforeach()
+set(replica_history ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_member>)
+add_test(NAME cluster/replica_history COMMAND ${replica_history})
+add_test(NAME cluster/replica_history_lossy COMMAND ${replica_history} --relay $<TARGET_FILE:dgraft_relay> --key)
+set_tests_properties(cluster/replica_history cluster/replica_history_lossy PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+
+# The same with a state in SQLite. sqlite_member belongs to sqlite_figures.py. A build for another processor lacks SQLite.
+if(NOT CMAKE_CROSSCOMPILING)
+    find_package(SQLite3 REQUIRED)
+    add_executable(sqlite_member sqlite_member.c)
+    target_include_directories(sqlite_member PRIVATE ${PROJECT_SOURCE_DIR}/docs/examples)
+    add_executable(history_sqlite history_member.c history_database.c)
+    target_compile_definitions(history_sqlite PRIVATE HISTORY_SQLITE)
+    foreach(name sqlite_member history_sqlite)
+        dgraft_compile_options(${name})
+        target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
+        target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+        target_link_libraries(${name} PRIVATE dgraft::node SQLite::SQLite3)
+    endforeach()
+    add_test(NAME cluster/replica_history_sqlite
+             COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_sqlite> --sqlite)
+    set_tests_properties(cluster/replica_history_sqlite PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+endif()
+
+# A short program gets all of docs/operations.md.
+add_executable(drill_counter ${PROJECT_SOURCE_DIR}/docs/examples/counter.c)
+target_link_libraries(drill_counter PRIVATE dgraft::node)
+add_test(NAME cluster/drill COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/drill $<TARGET_FILE:drill_counter> $<TARGET_FILE:raftctl>)
+set_tests_properties(cluster/drill PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+
+# The example of locks, and copies of it with one bug each.
+set(locks_source ${PROJECT_SOURCE_DIR}/docs/examples/locks.c)
+add_executable(locks ${locks_source})
+target_link_libraries(locks PRIVATE dgraft::node)
+foreach(bug clock pid address save load early)
+    add_custom_command(OUTPUT locks_${bug}.c DEPENDS ${locks_source} locks_plant.cmake
+                       COMMAND ${CMAKE_COMMAND} -DSOURCE=${locks_source} -DBUG=${bug} -DOUTPUT=locks_${bug}.c
+                               -P ${CMAKE_CURRENT_SOURCE_DIR}/locks_plant.cmake)
+    add_executable(locks_${bug} locks_${bug}.c)
+    target_link_libraries(locks_${bug} PRIVATE dgraft::node)
+    add_dependencies(locks locks_${bug})
+endforeach()
+foreach(part upgrade restore check bugs)
+    add_test(NAME cluster/locks_${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/locks.py ${part} $<TARGET_FILE:locks>
+             $<TARGET_FILE:raftctl>)
+    set_tests_properties(cluster/locks_${part} PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+endforeach()
+
+dgraft_long_tests(8 cluster/drill cluster/locks_upgrade)

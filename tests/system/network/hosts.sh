@@ -1,0 +1,213 @@
+# shellcheck shell=bash
+# Cases with a host for each node: a network namespace, at 10.9.0.N.
+
+# hosts COUNT
+hosts() {
+    local n
+    mount -t tmpfs tmpfs /run
+    mkdir /run/netns
+    ip link add bridge0 type bridge
+    ip link set bridge0 up
+    for ((n = 1; n <= $1; n++)); do
+        ip netns add h$n
+        ip link add port$n type veth peer name eth0 netns h$n
+        ip link set port$n master bridge0 up
+        ip -n h$n link set lo up
+        ip -n h$n address add 10.9.0.$n/24 dev eth0
+        ip -n h$n link set eth0 up
+    done
+}
+
+# on N COMMAND...: runs it on host N. In the background use nsenter itself: clean_up then ends the command, not only a shell.
+on() {
+    nsenter --net="/run/netns/h$1" "${@:2}"
+}
+
+# On a fresh Debian a host's own name means 127.0.1.1. Nodes that are given by name reach each other all the same, and
+# say where they listen.
+case_own_names_mean_loopback() {
+    local n m name=([1]=alpha beta gamma)
+    own_names
+    hosts 3
+    for n in 1 2 3; do
+        {
+            printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "${name[n]}"
+            for m in 1 2 3; do [ $m = $n ] || echo "10.9.0.$m ${name[m]}"; done
+        } >hosts$n
+        raftctl format n$n --cluster hosts --node $n --members 1=alpha:7001,2=beta:7001,3=gamma:7001
+        nsenter --net=/run/netns/h$n unshare -m sh -c "mount --bind hosts$n /etc/hosts && exec '$build/tools/raftd/raftd' n$n" >n$n.out 2>n$n.err &
+    done
+    export DGRAFT_SERVERS=10.9.0.1:7001,10.9.0.2:7001,10.9.0.3:7001
+    patiently on 1 raftctl put first 1
+    grep -q -e --listen n1.err
+}
+
+# A client is behind a tunnel, and nobody passes on fragments of IP. Values of all sizes arrive and come back.
+case_a_client_is_behind_a_tunnel() {
+    local n size
+    own_names
+    hosts 2
+    for n in 1 2; do ip -n h$n link set eth0 mtu 1420; done
+    on 2 sh -c 'cd /proc/sys/net/ipv4 && echo 0 >ipfrag_low_thresh && echo 0 >ipfrag_high_thresh'
+    raftctl format n1 --cluster tunnel --node 1 --members 1=10.9.0.2:7001
+    nsenter --net=/run/netns/h2 "$build/tools/raftd/raftd" n1 >n1.out 2>n1.err &
+    export DGRAFT_SERVERS=10.9.0.2:7001
+    patiently on 1 raftctl put key value
+    for size in 1200 1300 1360 2000 100000; do
+        head -c $size /dev/urandom >value
+        on 1 raftctl put key @value --timeout 60
+        on 1 raftctl get key --timeout 60 >got
+        cmp value got
+    done
+}
+
+# With the other transports nodes name the election timeout, too, that a long way takes: at least 1,500 ms.
+case_other_transports_on_a_slow_network() {
+    local n transport ways=()
+    own_names
+    mount -t tmpfs tmpfs /run
+    for n in 1 2 3; do
+        ip netns add h$n
+        ip -n h$n link set lo up
+        ways+=("$n=h$n,10.9.0.$n")
+    done
+    mkfifo orders
+    "$build/tests/system/cluster/dgraft_relay" --namespaces "${ways[@]}" <orders >answers &
+    exec 3>orders
+    echo '* * delay=175' >&3
+    patiently grep -q ok answers
+    for transport in bus survey; do
+        for n in 1 2 3; do
+            raftctl format $transport$n --cluster far --node $n --members 1=10.9.0.1:7001,2=10.9.0.2:7001,3=10.9.0.3:7001
+            nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" $transport$n --carrier $transport >n$n.out 2>$transport$n.err &
+            pids[$n]=$!
+        done
+        patiently grep -hE -- '--election-timeout (1[5-9]|[2-9][0-9]|[0-9]{3,})00$' "$transport"{1,2,3}.err
+        kill "${pids[@]}"
+        wait "${pids[@]}" || true
+    done
+}
+
+# With the other transports, too, a node starts although the name of another member leads nowhere, and that member is
+# found when its name has an address again.
+case_other_transports_find_names() {
+    local n
+    own_names '127.83.0.1 alpha' '127.83.0.2 beta' '127.83.0.3 gamma'
+    for n in 1 2 3; do
+        raftctl format n$n --cluster names --node $n --members 1=alpha:7001,2=beta:7001,3=gamma:7001
+        begin $n --carrier survey
+    done
+    patiently raftctl put first 1
+    stop TERM 3 2
+    own_names '127.83.0.1 alpha' '127.83.0.2 beta'
+    begin 2 --carrier survey
+    raftctl put second 2 --timeout 60
+    own_names '127.83.0.1 alpha' '127.83.0.2 beta' '127.83.0.33 gamma'
+    begin 3 --carrier survey
+    DGRAFT_SERVERS=alpha:7001,beta:7001,gamma:7001 patiently raftctl status
+}
+
+# hosts_move TRANSPORT: hosts get other addresses while their nodes run, and the names follow.
+hosts_move() {
+    local n name=([1]=alpha beta gamma)
+    own_names '10.9.0.1 alpha' '10.9.0.2 beta' '10.9.0.3 gamma'
+    hosts 3
+    for n in 1 2 3; do
+        raftctl format n$n --cluster hosts --node $n --members 1=alpha:7001,2=beta:7001,3=gamma:7001
+        nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" n$n --carrier "$1" >n$n.out 2>n$n.err &
+    done
+    export DGRAFT_SERVERS=alpha:7001,beta:7001,gamma:7001
+    patiently on 1 raftctl status
+    for n in 1 2 3; do
+        ip -n h$n address del 10.9.0.$n/24 dev eth0
+        ip -n h$n address add 10.9.0.1$n/24 dev eth0
+        sed "s/.* ${name[n]}\$/10.9.0.1$n ${name[n]}/" /etc/hosts >names
+        cat names >/etc/hosts
+        patiently on 1 raftctl status
+        patiently on 1 raftctl put key $n
+    done
+}
+
+# The nodes listen at the other addresses by themselves.
+case_hosts_get_other_addresses() {
+    hosts_move udp
+}
+
+case_hosts_get_other_addresses_with_surveys() {
+    hosts_move survey
+}
+
+# dials N: host N tries to open a connection.
+dials() {
+    [ -n "$(on "$1" ss -Htn state syn-sent)" ]
+}
+
+# No packets pass between the hosts for a while. After that, TCP by itself would wait for about as long again; here the
+# connections and attempts of that time stay cut for ever. Writes go on all the same. The hosts know each other's link
+# addresses, as if there were routers between them: otherwise the system notices that the others are gone.
+case_the_network_was_cut_with_surveys() {
+    local n m port
+    own_names
+    hosts 3
+    export DGRAFT_SERVERS=10.9.0.1:7001,10.9.0.2:7001,10.9.0.3:7001
+    for n in 1 2 3; do
+        raftctl format n$n --cluster cut --node $n --members 1=10.9.0.1:7001,2=10.9.0.2:7001,3=10.9.0.3:7001
+        ip -n h$n link set eth0 address 02:00:00:00:00:0$n
+        for m in 1 2 3; do
+            [ $m = $n ] || ip -n h$n neighbour replace 10.9.0.$m lladdr 02:00:00:00:00:0$m dev eth0 nud permanent
+        done
+        nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" n$n --carrier survey >n$n.out 2>n$n.err &
+    done
+    patiently on 1 raftctl status
+    for n in 1 2 3; do ip link set port$n nomaster; done
+    for n in 1 2 3; do patiently dials $n; done
+    for n in 1 2 3; do
+        on $n nft 'table ip cut { chain in { type filter hook input priority 0; }; }'
+        for port in $(on $n ss -Htn 'dport = 7001' | awk '{ sub(/.*:/, "", $4); print $4 }'); do
+            on $n nft add rule cut in tcp dport "$port" drop
+        done
+    done
+    for n in 1 2 3; do ip link set port$n master bridge0; done
+    patiently on 1 raftctl put key value
+}
+
+# Four hosts behind a router that translates 10.96.0.N:7001 to host N.
+translated_hosts() {
+    local n rules=
+    mount -t tmpfs tmpfs /run
+    echo 1 >/proc/sys/net/ipv4/ip_forward
+    for n in 1 2 3 4; do # the client is on host 4
+        ip netns add h$n
+        ip link add port$n type veth peer name eth0 netns h$n
+        ip address add 10.9.$n.1/24 dev port$n
+        ip link set port$n up
+        ip -n h$n address add 10.9.$n.2/24 dev eth0
+        ip -n h$n link set eth0 up
+        ip -n h$n route add default via 10.9.$n.1
+        rules+="ip daddr 10.96.0.$n udp dport 7001 dnat to 10.9.$n.2:7001; "
+    done
+    nft "table ip nat { chain in { type nat hook prerouting priority -100; $rules}; chain out { type nat hook postrouting priority 100; }; }"
+}
+
+# Each node is reached at an address that a router translates, as with a Kubernetes Service for each pod. So each sends
+# from two addresses. The cluster goes on through a rolling restart, and nobody is taken for a copy.
+case_addresses_are_translated() {
+    local n
+    own_names
+    translated_hosts
+    export DGRAFT_SERVERS=10.96.0.1:7001,10.96.0.2:7001,10.96.0.3:7001
+    for n in 1 2 3 1 2 3 1; do
+        if [ -e n$n ]; then
+            patiently on 4 raftctl put key $n
+            patiently on 4 raftctl status
+            stop TERM $n
+        else
+            raftctl format n$n --cluster translated --node $n --members 1=10.96.0.1:7001,2=10.96.0.2:7001,3=10.96.0.3:7001
+        fi
+        nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" n$n --listen 0.0.0.0:7001 >n$n.out 2>>n$n.err &
+        pids[$n]=$!
+    done
+    patiently on 4 raftctl put key last
+    patiently on 4 raftctl status
+    [ "$(cat n?.err | grep -c 'runs twice')" = 0 ]
+}

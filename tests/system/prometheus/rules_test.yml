@@ -1,0 +1,166 @@
+# Unit tests of the alert rules, for `promtool test rules`. In each test node 1 has the fault, and the other nodes have
+# something similar that is no fault.
+rule_files: [../../../tools/prometheus/dgraft.rules.yml]
+evaluation_interval: 1m
+tests:
+  - name: a healthy cluster under load raises no alert
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
+      - {series: 'up{job="j",instance="a"}', values: 1x30}
+      - {series: 'dgraft_info{job="j",instance="a",node="1"}', values: 1x30}
+      - {series: 'dgraft_leader{node="1"}', values: 1x30}
+      - {series: 'dgraft_healthy{node="1"}', values: 1x30}
+      - {series: 'dgraft_commit_index{node="1"}', values: 50000+6000000x30}
+      - {series: 'dgraft_applied_index{node="1"}', values: 0+6000000x30}
+      - {series: 'dgraft_peer_lag_entries{node="1",peer="2"}', values: 50000x30}
+      - {series: 'dgraft_disk_free_bytes{node="1"}', values: 90000000000-1000000x30}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: []}
+
+  - name: members and leaders
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
+      - {series: 'up{job="j",instance="a"}', values: 1x9 0x20}
+      - {series: 'dgraft_info{job="j",instance="a",node="1"}', values: 1x9 stale}
+      - {series: 'up{job="j",instance="retired"}', values: 1x9 stale}
+      - {series: 'dgraft_info{job="j",instance="retired",node="2"}', values: 1x9 stale}
+      - {series: 'up{job="other",instance="b"}', values: 0x30}
+      - {series: 'dgraft_cluster_info{cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_up{node="4"}', values: 0x30}
+      - {series: 'dgraft_up{node="5"}', values: 1x19 0}
+      - {series: 'dgraft_leader{node="1"}', values: 0x30}
+      - {series: 'dgraft_healthy{node="1"}', values: 0x30}
+      - {series: 'dgraft_leader{node="2"}', values: 1x19 0}
+      - {series: 'dgraft_leader{node="3"}', values: 1x30}
+      - {series: 'dgraft_healthy{node="3"}', values: 0x30}
+      - {series: 'dgraft_peer_silent{node="1",peer="2"}', values: 1x30}
+      - {series: 'dgraft_peer_silent{node="1",peer="3"}', values: 0x30}
+      - {series: 'dgraft_survivable_failures{node="1"}', values: 0x30}
+      - {series: 'dgraft_voters{node="1"}', values: 3x30}
+      - {series: 'dgraft_is_leader{node="1"}', values: 1x30}
+      - {series: 'dgraft_survivable_failures{node="2"}', values: 0x30}
+      - {series: 'dgraft_voters{node="2"}', values: 1x30}
+      - {series: 'dgraft_is_leader{node="2"}', values: 1x30}
+      - {series: 'dgraft_leader_changes_total{node="1"}', values: 0+1x30}
+      - {series: 'dgraft_leader_changes_total{node="2"}', values: 1x10 2 3 4x20}
+      - {series: 'dgraft_start_time_seconds{node="1"}', values: 0+60x30}
+      - {series: 'dgraft_start_time_seconds{node="2"}', values: 0x10 600x20}
+    promql_expr_test:
+      - expr: &firing count by (alertname, instance, node, peer, fault, reason) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DgraftNoMetrics",instance="a"}', value: 1}
+          - {labels: '{alertname="DgraftMemberDown",node="4"}', value: 1}
+          - {labels: '{alertname="DgraftNoLeader",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftUnhealthy",node="3"}', value: 1}
+          - {labels: '{alertname="DgraftMemberSilent",node="1",peer="2"}', value: 1}
+          - {labels: '{alertname="DgraftNoFailureSurvivable",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftFrequentLeaderChanges",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftFrequentRestarts",node="1"}', value: 1}
+    alert_rule_test:
+      - alertname: DgraftMemberSilent
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: demo, node: "1", peer: "2"}
+            exp_annotations: {summary: "Cluster demo: node 1 does not hear member 2. Start it, or remove it."}
+
+  - name: lag, latency and failed requests
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_commit_index{node="1"}', values: 0+100x30}
+      - {series: 'dgraft_applied_index{node="1"}', values: 0+10x30}
+      - {series: 'dgraft_peer_lag_entries{node="1",peer="2"}', values: 0+90x30}
+      - {series: 'dgraft_peer_lag_entries{node="1",peer="3"}', values: 20x30}
+      - {series: 'dgraft_peer_lag_entries{node="1",peer="4"}', values: 0+100x30}
+      - {series: 'dgraft_peer_silent{node="1",peer="4"}', values: 1x30}
+      - {series: 'dgraft_is_leader{node="1"}', values: 1x30}
+      - {series: 'dgraft_proposals_total{node="1",outcome="committed"}', values: 0+100x30}
+      - {series: 'dgraft_proposals_total{node="1",outcome="unknown"}', values: 0+4x30}
+      - {series: 'dgraft_proposals_total{node="1",outcome="refused"}', values: 0+4x30}
+      - {series: 'dgraft_is_leader{node="2"}', values: 0x30}
+      - {series: 'dgraft_proposals_total{node="2",outcome="unknown"}', values: 0x30}
+      - {series: 'dgraft_proposals_total{node="2",outcome="refused"}', values: 0+100x30}
+      - {series: 'dgraft_refused_frames_total{node="1",reason="KEY"}', values: 0+600x30}
+      - {series: 'dgraft_refused_frames_total{node="2",reason="REPEATED"}', values: 0+600x30}
+      - {series: 'dgraft_sync_duration_seconds_bucket{node="1",le="0.25"}', values: 0+90x30}
+      - {series: 'dgraft_sync_duration_seconds_bucket{node="1",le="0.5"}', values: 0+100x30}
+      - {series: 'dgraft_sync_duration_seconds_bucket{node="1",le="+Inf"}', values: 0+100x30}
+      - {series: 'dgraft_sync_duration_seconds_bucket{node="2",le="0.25"}', values: 0+100x30}
+      - {series: 'dgraft_sync_duration_seconds_bucket{node="2",le="+Inf"}', values: 0+100x30}
+      - {series: 'dgraft_commit_duration_seconds_bucket{node="1",le="1"}', values: 0+90x30}
+      - {series: 'dgraft_commit_duration_seconds_bucket{node="1",le="2.5"}', values: 0+100x30}
+      - {series: 'dgraft_commit_duration_seconds_bucket{node="1",le="+Inf"}', values: 0+100x30}
+      - {series: 'dgraft_commit_duration_seconds_bucket{node="2",le="1"}', values: 7x30}
+      - {series: 'dgraft_commit_duration_seconds_bucket{node="2",le="+Inf"}', values: 9x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DgraftApplyLags",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftPeerLags",node="1",peer="2"}', value: 1}
+          - {labels: '{alertname="DgraftMemberSilent",node="1",peer="4"}', value: 1}
+          - {labels: '{alertname="DgraftProposalsFail",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftFramesRefused",node="1",reason="KEY"}', value: 1}
+          - {labels: '{alertname="DgraftSlowSyncs",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftSlowCommits",node="1"}', value: 1}
+
+  - name: disks; node 3 is nearly full, and found damage when it started
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_disk_free_bytes{node="1"}', values: 9000000000-100000000x30}
+      - {series: 'dgraft_disk_free_bytes{node="2"}', values: 9000000000x30}
+      - {series: 'dgraft_disk_free_bytes{node="3"}', values: 100000000x30}
+      - {series: 'dgraft_fault{node="1",fault="poisoned"}', values: 0x19 1}
+      - {series: 'dgraft_fault{node="1",fault="snapshot_failed"}', values: 1x30}
+      - {series: 'dgraft_fault{node="2",fault="disk_slow"}', values: 0x18 1 1}
+      - {series: 'dgraft_fault{node="3",fault="state_differs"}', values: 0x19 1}
+      - {series: 'dgraft_difference_last_index{node="1",of="results"}', values: 0x30}
+      - {series: 'dgraft_difference_last_index{node="2",of="results"}', values: 0x19 7}
+      - {series: 'dgraft_difference_last_index{node="3",of="state"}', values: 0x19 7}
+      - {series: 'dgraft_log_time_ahead_seconds{node="1"}', values: 2x30}
+      - {series: 'dgraft_log_time_ahead_seconds{node="2"}', values: 86400x30}
+      - {series: 'dgraft_damage_found_total{node="1",source="scrub"}', values: 0x10 1x20}
+      - {series: 'dgraft_damage_found_total{node="2",source="open"}', values: 1x30}
+      - {series: 'dgraft_start_time_seconds{node="2"}', values: -7200+0x30}
+      - {series: 'dgraft_damage_found_total{node="3",source="open"}', values: 1x30}
+      - {series: 'dgraft_start_time_seconds{node="3"}', values: 0x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DgraftDiskFilling",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftDiskFilling",node="3"}', value: 1}
+          - {labels: '{alertname="DgraftFault",node="1",fault="poisoned"}', value: 1}
+          - {labels: '{alertname="DgraftFault",node="3",fault="state_differs"}', value: 1}
+          - {labels: '{alertname="DgraftResultsDiffer",node="2"}', value: 1}
+          - {labels: '{alertname="DgraftLogTimeAhead",node="2"}', value: 1}
+          - {labels: '{alertname="DgraftLastingFault",node="1",fault="snapshot_failed"}', value: 1}
+          - {labels: '{alertname="DgraftDamageFound",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftDamageFound",node="3"}', value: 1}
+
+  - name: the old samples of a dead node raise no alert of their own
+    interval: 1m
+    input_series:
+      - {series: 'up{job="j",instance="a"}', values: 1x17 0x12}
+      - {series: 'dgraft_info{job="j",instance="a",node="1"}', values: 1x17}
+      - {series: 'dgraft_disk_free_bytes{job="j",instance="a",node="1"}', values: 9000000000-100000000x17}
+      - {series: 'dgraft_leader_changes_total{job="j",instance="a",node="1"}', values: 0+1x17}
+      - {series: 'dgraft_info{node="2"}', values: 1x17 stale}
+      - {series: 'dgraft_damage_found_total{node="2",source="scrub"}', values: 0x10 1x6 stale}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DgraftNoMetrics",instance="a"}', value: 1}

@@ -1,0 +1,34 @@
+# Replicated SQLite. tests/system/sqlite/long runs the tests that take minutes.
+if(CMAKE_CROSSCOMPILING)
+    return()
+endif()
+find_package(SQLite3 REQUIRED)
+
+dgraft_test_helper(sqlite_threads LINKS dgraft_sqlite SQLite::SQLite3 temp_directory Threads::Threads)
+target_include_directories(sqlite_threads PRIVATE "${PROJECT_SOURCE_DIR}/tests/system/threads" "${PROJECT_SOURCE_DIR}/node/include")
+target_compile_definitions(sqlite_threads PRIVATE $<$<BOOL:${DGRAFT_SHARED}>:HAS_REPLICA_H>)
+add_dependencies(threads_programs sqlite_threads)
+add_test(NAME threads/sqlite COMMAND sqlite_threads)
+set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
+
+dgraft_test_helper(sqlite_turn LINKS sql_state)
+target_include_directories(sqlite_turn PRIVATE "${PROJECT_SOURCE_DIR}/tests/system/threads")
+add_test(NAME sqlite/turn COMMAND sqlite_turn)
+set_tests_properties(sqlite/turn PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+
+# Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
+if(NOT DGRAFT_SANITIZE)
+    add_library(stopped_log_time MODULE stopped_log_time.c)
+    dgraft_compile_options(stopped_log_time)
+    target_compile_definitions(stopped_log_time PRIVATE _GNU_SOURCE)
+    find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
+    foreach(name bank members disks tool scripts processes pager cards readme)
+        add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
+                 WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
+        set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS}
+                             ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
+    endforeach()
+    set_tests_properties(sqlite/readme PROPERTIES LABELS unit) # short enough for the usual kinds
+endif()

@@ -1,0 +1,179 @@
+"""Processes and clusters for the tests of replicated SQLite. The environment's DGRAFT_BUILD is the build folder."""
+
+import contextlib
+import json
+import os
+import pickle
+import signal
+import subprocess
+import sys
+import tempfile
+import textwrap
+import time
+import unittest
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+BUILD = Path(os.environ["DGRAFT_BUILD"]).resolve()
+EXTENSION = BUILD / "tools/sqlite/libdgraft_sqlite.so"
+PRELOAD = BUILD / "tools/sqlite/libdgraft_sqlite_preload.so"
+TOOL = BUILD / "tools/sqlite/dgraft-sqlite"
+RAFTCTL = BUILD / "tools/raftctl/raftctl"
+HOST = "127.%d.%d.%d" % tuple((os.getpid() + 0x10000).to_bytes(3, "big"))  # no other process has this address
+MEMBERS = ",".join(f"{n}={HOST}:{7000 + n}" for n in (1, 2, 3))
+NOT_DONE, UNKNOWN = "SQLITE_IOERR_LOCK", "SQLITE_IOERR_FSYNC"
+DAY_MS = 86400000
+
+
+def uri(name="m1", **settings):
+    """Calls wait long unless a test says otherwise, because the machine may be busy."""
+    return f"file:{name}?vfs=dgraft" + "".join(f"&{k}={v}" for k, v in {"wait_ms": 40000, **settings}.items())
+
+
+def rows(count, size):
+    return f"WITH n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < {count}) SELECT randomblob({size}) FROM n"
+
+
+def data(name):
+    return Path(f"{name}.dgraft/data")
+
+
+def until(what, condition, seconds=60):
+    end = time.monotonic() + seconds
+    while not (result := condition()):
+        assert time.monotonic() < end, f"timed out waiting for {what}"
+        time.sleep(0.02)
+    return result
+
+
+def run(*command, code=0, **options):
+    """Returns all of its output."""
+    done = subprocess.run(list(map(str, command)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=300, **options)
+    assert code is None or done.returncode == code, f"{command} ended with {done.returncode}: {done.stdout}"
+    return done.stdout
+
+
+class Failure(Exception):
+    """Has SQLite's code and message."""
+
+
+class Worker(subprocess.Popen):
+    """A process of sql_worker.py. Its usual connection is `db`."""
+
+    def send(self, source):
+        pickle.dump(textwrap.dedent(source), self.stdin)
+        self.stdin.flush()
+
+    def receive(self):
+        code, value = pickle.load(self.stdout)
+        if code:
+            raise Failure(code, value)
+        return value
+
+    def __call__(self, source):
+        self.send(source)
+        return self.receive()
+
+    def open(self, name="m1", db="db", timeout=30, **settings):
+        self(f"{db} = connect({uri(name, **settings)!r}, {timeout})")
+        return self
+
+    def sql(self, *statements, db="db"):
+        """Returns the first column of the last statement."""
+        return self(f"[[row[0] for row in {db}.execute(statement)] for statement in {statements!r}][-1]")
+
+    def status(self):
+        return json.loads(self.sql("PRAGMA dgraft_status")[0])
+
+    def logged(self):
+        """Joins the pieces of long lines."""
+        return "\n".join(self("log")).replace("\ndgraft:  ", " ")
+
+    def outcome(self, *statements, db="db"):
+        """As `sql`, but returns the code of a failure."""
+        try:
+            return self.sql(*statements, db=db)
+        except Failure as failure:
+            return failure.args[0]
+
+    def pause(self):
+        self.send_signal(signal.SIGSTOP)
+        os.waitpid(self.pid, os.WUNTRACED)
+
+    def resume(self):
+        self.send_signal(signal.SIGCONT)
+
+    def crash(self):
+        self.kill()
+        self.wait()
+
+    def end(self):
+        self.stdin.close()
+        assert self.wait(120) == 0
+
+
+class Case(unittest.TestCase):
+    """Each test runs in an empty folder."""
+
+    def setUp(self):
+        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        self.relay = None
+        self.environment = dict(os.environ)
+
+    def spawn(self, *command, kind=subprocess.Popen, **options):
+        process = self.enterContext(kind(list(map(str, command)), **options))
+        self.addCleanup(process.kill)
+        return process
+
+    def worker(self, *arguments, **options):
+        return self.spawn(sys.executable, "-B", HERE / "sql_worker.py", EXTENSION, *arguments, kind=Worker,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=self.environment, **options)
+
+    def stop_log_time(self):
+        """Stops the log's time for later workers, so that no delay costs a writer its turn."""
+        self.environment["LD_PRELOAD"] = str(BUILD / "tests/system/sqlite/libstopped_log_time.so")
+        assert Path(self.environment["LD_PRELOAD"]).exists(), "the loader would only warn of a missing library"
+
+    def alone(self, *arguments, **settings):
+        """Returns the only member of m1, whose table t is empty."""
+        member = self.worker(*arguments).open(id=1, election_timeout_ms=100, **settings)
+        member.sql("CREATE TABLE t(x)")
+        return member
+
+    def cluster(self, **settings):
+        """Returns the members of m1 to m3, whose table t is empty."""
+        run(RAFTCTL, "key", "new", "key")
+        members = [self.worker() for _ in range(3)]
+        for n, member in enumerate(members, 1):
+            listen = f"{HOST}:{7010 + n}" if self.relay else ""
+            member.send(f"db = connect({uri(f'm{n}', id=n, members=MEMBERS, key='key', listen=listen, **settings)!r})")
+        for member in members:
+            member.receive()
+        members[0].sql("CREATE TABLE t(x)")
+        for member in members:
+            self.assertEqual(member.sql("SELECT x FROM t"), [])
+        return members
+
+    def raftctl(self, *arguments, **options):
+        servers = MEMBERS.replace(":700", ":701") if self.relay else MEMBERS
+        return run(RAFTCTL, *arguments, "--servers", servers, "--key", "key", "--timeout", "60", **options)
+
+    def start_relay(self):
+        ways = [f"{n}={HOST}:{7000 + n},{HOST}:{7010 + n}" for n in (1, 2, 3)]
+        self.relay = self.spawn(BUILD / "tests/system/cluster/dgraft_relay", *ways, stdin=subprocess.PIPE,
+                                stdout=subprocess.PIPE, text=True)
+        self.assertEqual(self.relay.stdout.readline(), "ready\n")
+
+    def network(self, *rules):
+        for rule in rules:
+            print(rule, file=self.relay.stdin, flush=True)
+            self.assertEqual(self.relay.stdout.readline(), "ok\n")
+
+    def fails(self, code):
+        return self.assertRaisesRegex(Failure, f"'{code}'")
+
+    def assert_equal_files(self, members):
+        for member in members:
+            self.assertEqual(member.sql("PRAGMA integrity_check"), ["ok"])
+        self.assertEqual(len({data(f"m{n}").read_bytes() for n in (1, 2, 3)}), 1)
