@@ -16,7 +16,7 @@ from contextlib import contextmanager
 
 RAFTCTL, RAFTD = sys.argv[1:3]
 PID = os.getpid()
-ADDRESS = f"127.{1 + PID // 62500}.{PID // 250 % 250}.{1 + PID % 250}:7001"  # as in tests/unit/tools/session.sh
+ADDRESS = f"127.{1 + PID // 62500}.{PID // 250 % 250}.{1 + PID % 250}:7001"  # as in tests/system/sessions/session.sh
 PATIENCE_S = 60
 
 

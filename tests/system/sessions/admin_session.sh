@@ -1,0 +1,105 @@
+#!/bin/bash
+# raftctl operates a program on replica.h, and makes directories for it. A monitors' key shows the status only.
+#
+#   admin_session.sh RAFTCTL RAFTD LIST_MEMBER
+set -u
+stored=$(cd "$(dirname "$0")" && pwd)/stored/stored_monitor_key.txt
+# shellcheck source=tests/system/sessions/session.sh
+. "$(dirname "$0")/session.sh"
+member=$3
+options='--spares 0'
+one="1=$(at 1)"
+two="$one,2=$(at 2)"
+export DGRAFT_SERVERS
+DGRAFT_SERVERS=$(at 1)
+
+# run N DIR MEMBERS LETTERS [off]
+run() {
+    : >"ready.$1"
+    "$member" "$2" "$1" "${@:3}" >"ready.$1" 2>>"log.$1" &
+    eval "pid$1=$!"
+}
+
+# has N TEXT
+has() {
+    until_says 'state' cat "ready.$1"
+    says out "state: $2\\."
+}
+
+# A directory that has only a log.
+run 1 first "$one" ab
+has 1 ab
+stop 1 KILL 137
+expect 0 "$raftctl" format m1 --from first --cluster second --node 1 --members "$one"
+says out '0 bytes of state and 2 commands'
+cmp first/program.mark m1/program.mark || die "the program's mark was not kept"
+run 1 m1 "$one" c
+has 1 abc
+
+healthy
+expect 1 "$raftctl" get key
+says err 'refused: .*replica.h'
+expect 0 "$raftctl" snapshot
+until_says '^snapshot-0' ls m1
+cp m1/snapshot-0* backup
+
+# A new member, and a new disk for it.
+expect 0 "$raftctl" format m2 --node 2 --join "$(at 1)"
+grep -q raftd out && die "format advises raftd"
+run 2 m2 "$two" d
+expect 0 "$raftctl" member add "2=$(at 2)"
+has 2 abcd
+expect 0 "$raftctl" transfer 2
+expect 0 "$raftctl" member demote 2
+stop 2 KILL 137
+expect 0 "$raftctl" format m2b --node 2 --replace "$(at 1)"
+run 2 m2b "$two" e
+has 2 abcde
+expect 0 "$raftctl" member remove 2
+stop 2 KILL 137
+stop 1 KILL 137
+
+# A snapshot with a log after it, and a snapshot alone.
+for source in m1:abcde backup:abc; do
+    rm -rf r1 r2
+    for n in 1 2; do
+        expect 0 "$raftctl" format "r$n" --from "${source%:*}" --cluster third --node "$n" --members "$two"
+    done
+    run 1 r1 "$two" ''
+    run 2 r2 "$two" x
+    has 2 "${source#*:}x"
+    stop 1 KILL 137
+    stop 2 KILL 137
+done
+
+# A member that does not answer raftctl is not reported as absent.
+run 1 first "$one" '' off
+has 1 ab
+for command in 'status' 'transfer --timeout 0.5' "format m3 --node 3 --join $(at 1)"; do
+    # shellcheck disable=SC2086 # the command has several words
+    until_fails 'replica.h' "$raftctl" $command
+    cat err >>out
+    grep -q 'nobody answers\|there is no leader' out && die "$command calls a running member absent"
+done
+stop 1 KILL 137
+
+# The stored monitors' key is derived from this cluster's key, directly and by way of the clients' key.
+umask 077
+printf 'dgraft cluster key 1 %064d\n' 1 >cluster.key
+cat "$stored" >monitor.key
+expect 0 "$raftctl" key client cluster.key client.key
+for key in cluster client; do
+    expect 0 "$raftctl" key monitor $key.key from-$key.key
+    cmp monitor.key from-$key.key || die "the monitors' key has changed"
+done
+expect 1 "$raftctl" key client monitor.key stolen.key
+expect 0 "$raftctl" format n1 --cluster keys --node 1 --members "$one"
+expect 1 timeout "$patience" "$raftd" n1 --key monitor.key
+says err 'key of monitors'
+start 1 --key cluster.key
+healthy --key monitor.key
+for command in 'put key value' 'get key' snapshot 'member remove 1' 'backup stolen'; do
+    # shellcheck disable=SC2086 # the command has several words
+    until_fails 'only status and metrics' "$raftctl" $command --key monitor.key
+done
+echo ok

@@ -1,0 +1,79 @@
+#!/bin/bash
+# One of three members has a bug. Every log, `raftctl status` and the metrics name it, and the manual's remedy helps.
+#
+#   differ_session.sh RAFTCTL RAFTD ODD_RAFTD
+set -u
+# shellcheck source=tests/system/sessions/session.sh
+. "$(dirname "$0")/session.sh"
+odd_raftd=$3
+options='--spares 0'
+
+start_odd() { # N FLAW
+    raftd=$odd_raftd options='' start "$1" "$2" "$(at "$1")"
+}
+
+metrics() {
+    python3 -c 'import http.client, sys
+connection = http.client.HTTPConnection(sys.argv[1])
+connection.request("GET", "/metrics")
+print(connection.getresponse().read().decode())' "$(at 9)"
+}
+
+format_three demo
+start 1
+start 2
+start_odd 3 skips
+"$raftctl" serve --http "$(at 9)" >/dev/null 2>log.serve &
+for key in a b a; do
+    expect 0 "$raftctl" put $key "$RANDOM"
+done
+before=$(sed 's/.*entry //' out)
+until_says "^dgraft_compared_index{node=\"3\"} [1-9]" metrics
+healthy
+! grep differ out log.? || die "equal members are reported"
+
+expect 0 "$raftctl" delete b
+for node in 1 2 3; do
+    until_says 'state of node.*differs.*node 3 is in the minority' cat log.$node
+done
+until_fails '^not healthy.*states differ, first in entries .*node 3 is in the minority.*When members differ' "$raftctl" status
+last=$(sed -n 's/.*first in entries [0-9]* to \([0-9]*\).*/\1/p' out)
+[ "$last" -gt "$before" ] || die "the range ends before the delete"
+until_fails '"cause": "state_differs"' "$raftctl" status --json
+until_fails '^not healthy: node 3; the members. states differ' "$raftctl" status --node 3
+until_says '^healthy.*node 3 is in the minority' "$raftctl" status --node 1
+until_says '^dgraft_in_minority{node="3",of="state"} 1' metrics
+until_says '^dgraft_fault{node="1",fault="state_differs"} 1' metrics
+says out '^dgraft_in_minority{node="1",of="state"} 0'
+says out '^dgraft_difference_last_index{node="1",of="state"} [1-9]'
+
+# The member neither saves its wrong state nor backs it up, unless it is forced to.
+expect 1 "$raftctl" snapshot --servers "$(at 3),$(at 1),$(at 2)"
+says err "$(at 3).*state is wrong"
+[ "$(grep -c 'a snapshot is begun' out)" -eq 2 ] || die "the sound members make no snapshot"
+expect 0 "$raftctl" backup sound --servers "$(at 3)"
+says out '^sound: 1 keys'
+expect 0 "$raftctl" backup wrong --servers "$(at 3)" --force
+says out '^wrong: 2 keys'
+says err 'warning: .* node 3, which is known to be wrong'
+! compgen -G 'n3/snapshot-*' || die "node 3 has saved its state"
+stop 3 KILL 137
+mv n3 n3.old
+until_says 'made n3' "$raftctl" format n3 --node 3 --replace "$DGRAFT_SERVERS"
+start 3 --listen "$(at 3)"
+healthy
+expect 0 "$raftctl" put c 1
+entry=$(sed 's/.*entry //' out)
+compared() { metrics | awk -v entry="$entry" '/^dgraft_compared_index/ && $2 >= entry { n++ } END { print n " have" }'; }
+until_says '^3 have' compared
+healthy
+! grep differ out || die "the difference has not ended"
+
+# A state that is loaded wrongly is found without another member.
+until_says '^snapshot-0' ls n2
+stop 1
+stop 3
+stop 2
+start_odd 2 forgets
+until_says 'the state that node 2 loaded differs from the one that was saved at entry' "$raftctl" status --node 2 --servers "$(at 2)"
+logs 2 'the state that node 2 loaded differs'

@@ -1,0 +1,83 @@
+#!/bin/bash
+# Runs the examples in each --help as if they were pasted into a shell. Only the address is another one.
+#
+#   help_session.sh RAFTCTL RAFTD
+# shellcheck disable=SC2317 # the examples call these functions
+set -u
+captures=$(realpath "$(dirname "$0")/../../fuzz/corpus/capture")
+# shellcheck source=tests/system/sessions/session.sh
+. "$(dirname "$0")/session.sh"
+
+mkdir bin
+ln -s "$raftctl" bin/raftctl
+ln -s "$raftd" bin/raftd
+PATH=$PWD/bin:$PATH
+exec 3>&2
+
+# paste_examples PROGRAM [COMMAND...]
+paste_examples() {
+    local examples
+    expect 0 "$@" --help
+    command "$@" -h | cmp -s - out || die "$* -h differs from --help"
+    examples=$(sed '1,/^Examples:$/d' out)
+    grep -qE "^ +$* ?" <<<"$examples" || die "$* --help has no example"
+    ! grep -vE '^  .{1,77}$' <<<"$examples" || die "$* --help has an example that is wrapped or too wide"
+    export DGRAFT_SERVERS=''
+    set -o pipefail
+    trap 'die "exit code $? of the example $BASH_COMMAND" 2>&3' ERR
+    eval "${examples//127.0.0.1/$host}" >out 2>err </dev/null
+    trap - ERR
+    set +o pipefail
+}
+
+# Runs a server until it has printed its first line.
+serve_briefly() {
+    rm -f ready.0
+    "$room/bin/$1" "${@:2}" >ready.0 2>log.0 &
+    eval "pid0=$!"
+    ready 0
+    stop 0
+}
+
+# Cuts the commands short that would run for long; the later option wins. The options of bench are only parsed.
+raftctl() {
+    case "$1 ${2:-}" in
+    *' --help') command raftctl "$@" ;;
+    serve\ *) serve_briefly raftctl "$@" ;;
+    member\ add) { [ "$3" = --help ] || { eval "pid${3%%=*}=$!" && ready "${3%%=*}"; }; } && operate "$@" ;;
+    sim\ --seed) command raftctl "$@" --steps 200 ;;
+    sim\ *) command raftctl "$@" --seeds 1 --nodes 1 --slice ;;
+    explore\ *) command raftctl "$@" --states 100 ;;
+    bench\ *) command raftctl "$@" --usage ;;
+    *) operate "$@" ;;
+    esac
+}
+
+raftd() {
+    if [ "$1" = --help ]; then command raftd "$@"; else serve_briefly raftd "$@"; fi
+}
+paste_examples raftd
+rm -r n1
+
+# From here on nodes run in the background, with an election timeout that most pauses do not reach.
+raftd() {
+    exec "$raftd" "$@" --election-timeout 1s --heartbeat 50ms >"ready.${1#n}"
+}
+
+paste_examples raftctl
+says out healthy
+eval "pid3=$!"
+cp "$captures/acknowledgements.pcap" capture.pcap
+for name in $(raftctl --help | sed -n 's/^  \([a-z][a-z]*\) .*/\1/p' | grep -vx format); do
+    healthy --servers "$(at 1)"
+    paste_examples raftctl "$name"
+    for subcommand in $(raftctl "$name" --help | sed -nE 's/^  ([a-z]+)  .*/\1/p'); do
+        paste_examples raftctl "$name" "$subcommand"
+    done
+done
+[ "$name" = explore ] || die "the last command was $name"
+
+# One example replaces the disk of node 3.
+stop 3
+until_says ' leader  *[0-9]' "$raftctl" status --servers "$(at 1)"
+paste_examples raftctl format

@@ -1,0 +1,42 @@
+#!/bin/bash
+# Runs the blocks of commands in docs/operations.md and docs/reference.md as somebody would type them, one after the other in
+# one shell: a cluster is made, gains and loses a member, gets a new disk and is copied. Only the address and the
+# folders are others, and a function stands in for systemd. tests/delivery/packages/debian runs them under the real one.
+#
+#   manual_session.sh RAFTCTL RAFTD
+set -u
+docs=$(realpath "$(dirname "$0")/../../../docs")
+# shellcheck source=tests/system/sessions/session.sh
+. "$(dirname "$0")/session.sh"
+
+systemctl() {
+    local name=${*: -1}
+    name=${name#raftd@}
+    if [[ $1 =~ ^(stop|restart|disable)$ ]]; then
+        kill "$(<"$name.pid")" && wait "$(<"$name.pid")" || return 1
+    fi
+    [[ $1 =~ ^(start|restart|enable)$ ]] || return 0
+    rm -f "ready.$name"
+    raftd --config "etc/$name.conf" --key "etc/$name.key" "data/$name" >"ready.$name" &
+    echo $! >"$name.pid"
+    until [ -s "ready.$name" ]; do kill -0 $! && sleep 0.05 || return 1; done
+}
+
+raftctl() {
+    operate "$@"
+}
+
+mkdir bin data etc
+ln -s "$raftd" bin/raftd
+PATH=$PWD/bin:$PATH
+commands=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' "$docs/operations.md" "$docs/reference.md" | sed "s/127\.0\.0\.1/$host/g; s,/var/lib/dgraft,data,g; s,/etc/dgraft,etc,g")
+[ "$(grep -c raftctl <<<"$commands")" -ge 10 ] || die 'the pages have hardly any commands'
+
+exec 3>&2
+trap 'die "exit code $? of the manual'"'s"' $BASH_COMMAND" 2>&3' ERR
+eval "$commands" >out 2>err </dev/null
+trap - ERR
+says out '^hello'
+says out 'a whole snapshot'
+[ "$(grep -c '^healthy' out)" -ge 6 ] || die 'a loop has stopped early'
+healthy
