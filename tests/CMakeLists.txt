@@ -7,6 +7,8 @@ set(DGRAFT_CRITERION_WORDS "${DGRAFT_SANITIZER_WORDS}|: Test is disabled|: Test 
 # The timeout of every test. It only catches a hang, so it is far beyond what the longest test takes on a busy machine.
 set(DGRAFT_HANG_SECONDS 1200)
 
+include_directories(../wire/posix)
+
 # Short names for the libraries, in this folder only.
 foreach(library XXHASH SODIUM CRYPTO JANSSON PCAP CRITERION)
     if(TARGET PkgConfig::DGRAFT_${library})

@@ -1,3 +1,4 @@
+include_directories(../wire/posix) # clocks, threads and files: the library and the tools have one copy of each
 add_subdirectory(common/cli)
 add_subdirectory(common/kv)
 add_subdirectory(lab/bench)

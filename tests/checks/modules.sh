@@ -4,7 +4,7 @@
 #   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
 #   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
 #   - No file assigns to a field of another of the driver's modules.
-#   - Tools include exactly the private headers that private_headers.txt lists.
+#   - Tools include exactly the private headers that private_headers.txt lists. Everybody may use wire/posix.
 # The options add a fault, for the test of this check.
 set -euo pipefail
 shopt -s nullglob
@@ -55,7 +55,7 @@ private_includes() {
         [ "${2:-}" != --file ] || grep -HoE --label "$3/${4##*/}" "$pattern" <"$4"
     } | sed -E '/["<](dgraft|sys|linux)\//d; s|^((.*)/[^/]*):.*["</]|\2 \1 |' |
         awk 'FNR == NR { owner[$1] = $2; next } $3 in owner { print $1, owner[$3], $3, $2 }' \
-            <(find core wire storage node -name '*.h' -not -path '*/include/*' -printf '%f %h\n') -
+            <(find core wire storage node -name '*.h' -not -path '*/include/*' -not -path 'wire/posix/*' -printf '%f %h\n') -
 }
 includes=$(private_includes "$@")
 # shellcheck disable=SC2016 # for awk
