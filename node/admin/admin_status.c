@@ -3,6 +3,7 @@
 
 #include "admin_json.h"
 #include "health_cause.h"
+#include "time_units.h"
 
 #include <dgraft/advice.h>
 
@@ -49,7 +50,7 @@ static void add_identifier(struct dgraft_json *json, const char *name, uint64_t 
 /* Adds the milliseconds since a time, or null if it is unknown. */
 static void add_age(struct dgraft_json *json, const char *name, const struct admin_status *status, dgraft_time_ns at_ns)
 {
-    const uint64_t age_ms = (status->now_ns - at_ns) / 1000000;
+    const uint64_t age_ms = (status->now_ns - at_ns) / NS_PER_MS;
     add_known(json, name, at_ns == 0 || status->now_ns < at_ns ? NULL : &age_ms);
 }
 
@@ -309,7 +310,7 @@ static void add_snapshots(struct dgraft_json *json, const struct dgraft_driver_s
             {"chunks_stored", stats->chunks_stored}, {"failed", stats->failed},
             {"segments_dropped", driver->storage.segments_dropped});
     dgraft_json_boolean(json, "last_failed", driver->snapshot_failed);
-    NUMBERS(json, {"history_first", driver->history.first}, {"history_time_ms", driver->history.wall_ns / 1000000},
+    NUMBERS(json, {"history_first", driver->history.first}, {"history_time_ms", driver->history.wall_ns / NS_PER_MS},
             {"kept_segments", driver->history.kept_segments});
     dgraft_json_end_object(json);
 }
@@ -368,8 +369,8 @@ static void add_health(struct dgraft_json *json, const struct dgraft_driver_stat
     dgraft_json_text(json, "fault", driver->poisoned ? fault : NULL);
     dgraft_json_boolean(json, "restart_helps", driver->restart_helps);
     dgraft_json_nodes(json, "unfit", driver->unfit);
-    NUMBERS(json, {"disk_wait_ms", driver->disk_wait_ns / 1000000},
-            {"commit_wait_ms", driver->commit_wait_ns / 1000000});
+    NUMBERS(json, {"disk_wait_ms", driver->disk_wait_ns / NS_PER_MS},
+            {"commit_wait_ms", driver->commit_wait_ns / NS_PER_MS});
     add_known(json, "wrong_from", driver->wrong_from != 0 ? &driver->wrong_from : NULL);
     dgraft_json_end_object(json);
 }
@@ -454,7 +455,7 @@ char *dgraft_admin_status_json(const struct admin_status *status)
     add_identifier(&json, "process", status->since.start_ns);
     add_versions(&json, status->driver);
     add_comparison(&json, &status->driver->comparison);
-    dgraft_json_number(&json, "log_time_ahead_ms", status->driver->log_time_ahead_ns / 1000000);
+    dgraft_json_number(&json, "log_time_ahead_ms", status->driver->log_time_ahead_ns / NS_PER_MS);
     add_identifier(&json, "fingerprint", status->fingerprint);
     add_health(&json, status->driver);
     add_leaders(&json, status->driver);

@@ -1,5 +1,6 @@
 /* The client of raftd (kv_client.h): opening and closing, and when requests are sent, repeated and given up. */
 #include "kv_client_state.h"
+#include "time_units.h"
 
 #include <assert.h>
 #include <dgraft/record.h>
@@ -12,15 +13,13 @@
 #include <string.h>
 #include <sys/eventfd.h>
 
-#define MS UINT64_C(1000000)
-
-#define WAIT_MAX_NS       (1000 * MS)
-#define NAME_WAIT_NS      (5 * MS)   /* how often to look whether a server's name has been found */
-#define PROBE_NS          (500 * MS) /* how long before the deadline silent servers are probed */
-#define WAIT_PER_BYTE_NS  125u       /* 8 MB/s: additional time for a large value */
-#define SEARCH_MIN_NS     (2 * MS)
-#define SEARCH_MAX_NS     (320 * MS)
-#define SEARCH_PER_ASK_NS (MS / 10)
+#define WAIT_MAX_NS       NS_PER_S
+#define NAME_WAIT_NS      (5 * NS_PER_MS)   /* how often to look whether a server's name has been found */
+#define PROBE_NS          (500 * NS_PER_MS) /* how long before the deadline silent servers are probed */
+#define WAIT_PER_BYTE_NS  125u              /* 8 MB/s: additional time for a large value */
+#define SEARCH_MIN_NS     (2 * NS_PER_MS)
+#define SEARCH_MAX_NS     (320 * NS_PER_MS)
+#define SEARCH_PER_ASK_NS (NS_PER_MS / 10)
 #define SEPARATORS        ", \t\r\n\v\f"
 #define WATCHED           1u /* the transport's id for `watched` */
 #define SPAN_MAX          (KV_SESSION_WINDOW / 2)
@@ -514,7 +513,7 @@ void dgraft_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
     }
     dgraft_time_ns wait = until > now && client->ask_count == under_way ? until - now : 0;
     wait = wait < wait_ns ? wait : wait_ns;
-    wait = (wait + MS - 1) / MS;
+    wait = (wait + NS_PER_MS - 1) / NS_PER_MS;
     struct pollfd ready[2] = {{.fd = client->transport->ops->descriptor(client->transport), .events = POLLIN},
                               {.fd = client->interrupt, .events = POLLIN}};
     (void)poll(ready, 2, wait < 60000 ? (int)wait : 60000);
@@ -531,7 +530,7 @@ void dgraft_client_linger(struct kv_client *client)
     struct pollfd ready = {.fd = client->transport->ops->descriptor(client->transport), .events = POLLIN};
     dgraft_time_ns now_ns = kv_client_now(client);
     while (survey->unanswered > 0 && now_ns < survey->answered_by_ns) {
-        (void)poll(&ready, 1, (int)((survey->answered_by_ns - now_ns + MS - 1) / MS));
+        (void)poll(&ready, 1, (int)((survey->answered_by_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS));
         now_ns = kv_client_now(client);
         dgraft_client_receive(client, now_ns);
         (void)dgraft_fragments_wake(client->fragments, now_ns);

@@ -1,14 +1,15 @@
 /* Handles the messages that arrive at a client. Anybody may send anything, and only an answer to a request under way
  * has an effect. */
 #include "kv_client_state.h"
+#include "time_units.h"
 
 #include <dgraft/driver.h>
 
 #include <string.h>
 
 #define BATCH         32u
-#define BACK_OFF_NS   (20u * UINT64_C(1000000)) /* after the first time; it doubles each time */
-#define DOUBLINGS_MAX 4u                        /* 320 ms */
+#define BACK_OFF_NS   (20 * NS_PER_MS) /* after the first time; it doubles each time */
+#define DOUBLINGS_MAX 4u               /* 320 ms */
 
 static struct kv_ask *find(struct kv_client *client, const struct dgraft_client_answer *answer)
 {

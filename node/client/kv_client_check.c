@@ -5,8 +5,9 @@
  * own cluster has answered. Any other address is *checked* first: the try asks for the status there, and the request
  * follows if that belongs to the own cluster (kv_cluster.h). Otherwise the server counts as silent. */
 #include "kv_client_state.h"
+#include "time_units.h"
 
-#define TRUSTED_NS UINT64_C(5000000000) /* a change needs an answer that is no older; a read does no harm */
+#define TRUSTED_NS (5 * NS_PER_S) /* a change needs an answer that is no older; a read does no harm */
 
 bool dgraft_client_check_is_due(const struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
 {

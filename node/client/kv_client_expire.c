@@ -1,10 +1,11 @@
 /* Finds out why a request gets no answer, and says so when its time is up. */
 #include "kv_client_state.h"
+#include "time_units.h"
 
 #include <dgraft/advice.h>
 #include <stdio.h>
 
-#define RECENT_NS UINT64_C(2000000000) /* servers are asked again more often than this */
+#define RECENT_NS (2 * NS_PER_S) /* servers are asked again more often than this */
 
 /* Returns the first given server whose last answer was for another cluster; NULL: none. */
 static const struct kv_server *foreign_server(const struct kv_client *client)

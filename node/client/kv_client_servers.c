@@ -1,5 +1,6 @@
 /* The servers that a client may ask, and their addresses. */
 #include "kv_client_state.h"
+#include "time_units.h"
 
 #include <assert.h>
 #include <netdb.h>
@@ -7,10 +8,9 @@
 #include <string.h>
 #include <time.h>
 
-#define MS          UINT64_C(1000000)
-#define SILENT_NS   (500 * MS)
-#define REFRESH_NS  (1000 * MS) /* the longest that requests wait for a name that has an address */
-#define PATIENCE_NS (50 * MS)
+#define SILENT_NS   (500 * NS_PER_MS)
+#define REFRESH_NS  NS_PER_S /* the longest that requests wait for a name that has an address */
+#define PATIENCE_NS (50 * NS_PER_MS)
 
 unsigned dgraft_client_server_count(const struct kv_client *client)
 {
@@ -231,7 +231,7 @@ void dgraft_client_server_remove(struct kv_client *client, unsigned place)
 
 static void sleep_moment(void)
 {
-    const struct timespec moment = {.tv_nsec = MS / 2};
+    const struct timespec moment = {.tv_nsec = NS_PER_MS / 2};
     (void)nanosleep(&moment, NULL);
 }
 

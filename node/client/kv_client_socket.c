@@ -4,6 +4,7 @@
  * early, or by the wrong key, does not lock the client out. After that answer the old key is forgotten, because it may
  * have been changed for a reason. */
 #include "kv_client_state.h"
+#include "time_units.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -12,8 +13,8 @@
 
 #define MESSAGE_BYTES_MAX (KV_VALUE_BYTES_MAX + KV_KEY_BYTES_MAX + 4096u)
 #define MEMORY_BYTES_MAX  (32u * 1024 * 1024)
-#define KEY_READ_NS       UINT64_C(1000000000)
-#define STUCK_NS          UINT64_C(5000000000)
+#define KEY_READ_NS       NS_PER_S
+#define STUCK_NS          (5 * NS_PER_S)
 
 static struct dgraft_seal_options seal_options(const struct kv_client *client)
 {

@@ -4,15 +4,16 @@
 
 #include "kv_client.h"
 #include "kv_cluster.h"
+#include "time_units.h"
 
 #include <dgraft/fragment.h>
 #include <dgraft/membership.h>
 
-#define KV_WAIT_FIRST_NS UINT64_C(150000000) /* longer than a commit takes if nothing is wrong */
+#define KV_WAIT_FIRST_NS (150 * NS_PER_MS) /* longer than a commit takes if nothing is wrong */
 
 /* After how long a name is looked up again: if its server seems fine, and if it does not serve. */
-#define KV_NAME_TRUSTED_NS UINT64_C(10000000000)
-#define KV_NAME_DOUBTED_NS UINT64_C(1000000000)
+#define KV_NAME_TRUSTED_NS (10 * NS_PER_S)
+#define KV_NAME_DOUBTED_NS NS_PER_S
 
 struct kv_server {
     char text[DGRAFT_ADDRESS_TEXT_BYTES];

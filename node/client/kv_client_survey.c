@@ -5,19 +5,18 @@
  * address, which servers are worth trying, and which of them belong to another cluster. No request waits for a survey,
  * and an idle client sends none. */
 #include "kv_client_state.h"
+#include "time_units.h"
 
 #include <string.h>
 
-#define MS UINT64_C(1000000)
-
-#define MEMBERS_EVERY_NS (2000 * MS)
-#define SEARCH_EVERY_NS  (1000 * MS)
-#define BUSY_NS          (5 * MS)
-#define MISSING_NS       (200 * MS)   /* the leader counts as missing after this */
-#define ABANDON_NS       (10000 * MS) /* and its cluster may be left after this */
-#define ANSWER_NS        (500 * MS)   /* how long the client's own cluster has to answer a survey */
-#define STALE_NS         (2000 * MS)  /* answers to an older survey decide nothing */
-#define NAME_STALE_NS    (15000 * MS) /* nor do older lookups, which may take seconds */
+#define MEMBERS_EVERY_NS (2000 * NS_PER_MS)
+#define SEARCH_EVERY_NS  NS_PER_S
+#define BUSY_NS          (5 * NS_PER_MS)
+#define MISSING_NS       (200 * NS_PER_MS)   /* the leader counts as missing after this */
+#define ABANDON_NS       (10000 * NS_PER_MS) /* and its cluster may be left after this */
+#define ANSWER_NS        (500 * NS_PER_MS)   /* how long the client's own cluster has to answer a survey */
+#define STALE_NS         (2000 * NS_PER_MS)  /* answers to an older survey decide nothing */
+#define NAME_STALE_NS    (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
 
 /* A survey's sequences have its round, the server and the address. They stay below those of requests, and take nothing
  * from a session's window. */

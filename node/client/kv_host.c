@@ -1,6 +1,7 @@
 /* The operating system as a client's host (kv_host.h). */
 #include "kv_host.h"
 
+#include "clock.h"
 #include "kv_client.h"
 
 #include <stdio.h>
@@ -11,16 +12,9 @@
 #include <time.h>
 #include <unistd.h>
 
-static dgraft_time_ns read_clock(clockid_t clock)
-{
-    struct timespec now;
-    (void)clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
 dgraft_time_ns dgraft_client_clock(void)
 {
-    return read_clock(CLOCK_MONOTONIC);
+    return clock_now_ns(CLOCK_MONOTONIC);
 }
 
 static dgraft_time_ns read_monotonic(void *context)
@@ -32,7 +26,7 @@ static dgraft_time_ns read_monotonic(void *context)
 static dgraft_time_ns read_boot_time(void *context)
 {
     (void)context;
-    return read_clock(CLOCK_BOOTTIME);
+    return clock_now_ns(CLOCK_BOOTTIME);
 }
 
 static bool draw_number(void *context, uint64_t *out)

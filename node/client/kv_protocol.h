@@ -26,6 +26,7 @@
 
 #include "admin_payload.h"
 #include "request_kinds.h"
+#include "time_units.h"
 
 #include <dgraft/kv.h>
 
@@ -63,7 +64,7 @@ struct kv_pair {
 #define KV_KEY_HEAD_BYTES   8u /* before the key in a request */
 #define KV_FOUND_HEAD_BYTES 8u /* before the value in the answer to GET */
 
-#define KV_SESSION_TIMEOUT_NS UINT64_C(600000000000) /* a session that is not used for this time may end */
+#define KV_SESSION_TIMEOUT_NS (600 * NS_PER_S) /* a session that is not used for this time may end */
 #define KV_SESSION_WINDOW     64u
 
 #endif

@@ -5,13 +5,12 @@
 #include "file_read.h"
 
 #include <dgraft/record.h>
+#include <limits.h>
 #include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 
 #define MAGIC 0x70616764u /* "dgap" */
-
-enum { PATH_BYTES = 4096 };
 
 static uint32_t head_checksum(const struct apply_marker *marker)
 {
@@ -69,14 +68,14 @@ struct apply_interruption dgraft_apply_marker_decode(const struct apply_marker *
     return latest;
 }
 
-static bool name_file(const char *directory, char path[PATH_BYTES])
+static bool name_file(const char *directory, char path[PATH_MAX])
 {
-    return snprintf(path, PATH_BYTES, "%s/" DGRAFT_APPLY_FILE, directory) < PATH_BYTES;
+    return snprintf(path, PATH_MAX, "%s/" DGRAFT_APPLY_FILE, directory) < PATH_MAX;
 }
 
 void dgraft_apply_marker_read(struct dgraft_fs *fs, const char *directory, struct apply_marker *marker)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     if (!name_file(directory, path) ||
         dgraft_file_read(fs, path, (uint8_t *)marker, sizeof *marker, 0) != (int64_t)sizeof *marker) {
         memset(marker, 0, sizeof *marker);
@@ -87,7 +86,7 @@ void dgraft_apply_marker_read(struct dgraft_fs *fs, const char *directory, struc
 int dgraft_apply_marker_create(const char *directory, const struct apply_marker *marker)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     if (!name_file(directory, path)) {
         return -1;
     }

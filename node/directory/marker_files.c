@@ -8,6 +8,7 @@
 #include <dgraft/advice.h>
 #include <dgraft/record.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -17,7 +18,7 @@
 #define EXTRAS_MAGIC  0x78656764u /* "dgex" */
 #define SUSPECT_MAGIC 0x75736764u /* "dgsu" */
 
-enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, CLUSTER_BYTES = 16, EXTRAS_BYTES = 32, SUSPECT_BYTES = 24, PATH_BYTES = 4096 };
+enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, CLUSTER_BYTES = 16, EXTRAS_BYTES = 32, SUSPECT_BYTES = 24 };
 
 static size_t put_head(uint32_t magic, size_t payload_bytes, uint8_t *out)
 {
@@ -147,7 +148,7 @@ static enum dgraft_status fail_io(const char *verb, const char *path, int error,
 static enum dgraft_status read_marker_file(struct dgraft_fs *fs, const char *directory, const char *file,
                                            uint8_t bytes[DGRAFT_MARKER_BYTES_MAX], size_t *size, struct dgraft_why *why)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/%s", directory, file);
     const int64_t got = dgraft_file_read(fs, path, bytes, DGRAFT_MARKER_BYTES_MAX, 0);
     *size = got > 0 ? (size_t)got : 0;
@@ -175,7 +176,7 @@ static int fill_file(struct dgraft_fs *fs, int file, struct iovec rest)
 static enum dgraft_status write_marker_file(struct dgraft_fs *fs, const char *directory, const char *name,
                                             struct iovec marker, struct dgraft_why *why)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/%s", directory, name);
     (void)fs->ops->unlink(fs, path);
     const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
@@ -319,8 +320,8 @@ enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *director
 static enum dgraft_status replace_marker_file(struct dgraft_fs *fs, const char *directory, const char *draft_name,
                                               const char *name, struct iovec marker, struct dgraft_why *why)
 {
-    char draft[PATH_BYTES];
-    char path[PATH_BYTES];
+    char draft[PATH_MAX];
+    char path[PATH_MAX];
     const enum dgraft_status status = write_marker_file(fs, directory, draft_name, marker, why);
     if (status != DGRAFT_OK) {
         return status;

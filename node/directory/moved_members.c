@@ -9,6 +9,7 @@
 #include <dgraft/node.h>
 #include <dgraft/record.h>
 #include <errno.h>
+#include <limits.h>
 #include <remedies.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,7 +18,6 @@
 
 #define HEAD_BYTES 24u
 #define FILE_BYTES (HEAD_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX)
-#define PATH_BYTES 4096u
 
 static const uint8_t magic[4] = {'d', 'g', 'm', 'v'};
 
@@ -51,7 +51,7 @@ static enum dgraft_status report_unreadable(const char *path, int error, struct 
 enum dgraft_status dgraft_moved_members(struct dgraft_fs *fs, const char *directory, dgraft_index index,
                                         struct dgraft_members *members, bool *in_force, struct dgraft_why *why)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     uint8_t bytes[FILE_BYTES];
     struct dgraft_members moved;
     *in_force = false;
@@ -100,7 +100,7 @@ enum dgraft_status dgraft_newest_members(struct dgraft_storage *storage, struct 
  * be able to read it. */
 static int copy_owner_and_mode(const char *directory, int file)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     struct stat state;
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, directory);
     if (stat(path, &state) != 0) {
@@ -114,8 +114,8 @@ static int copy_owner_and_mode(const char *directory, int file)
 
 static int write_file(struct dgraft_fs *fs, const char *directory, uint8_t *bytes, size_t size)
 {
-    char path[PATH_BYTES];
-    char made[PATH_BYTES];
+    char path[PATH_MAX];
+    char made[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_MOVED_FILE, directory);
     (void)snprintf(made, sizeof made, "%s/" DGRAFT_MOVED_DRAFT, directory);
     (void)fs->ops->unlink(fs, made);

@@ -10,10 +10,9 @@
 
 #include <dgraft/log_walk.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
-
-enum { PATH_BYTES = 1100 };
 
 /* Reads the newest membership in the log, if it is newer than *index and intact. */
 static enum dgraft_status read_log_members(struct dgraft_walk *walk, struct dgraft_members *members,
@@ -40,8 +39,8 @@ static enum dgraft_status read_snapshot_members(struct dgraft_fs *fs, const char
                                                 struct dgraft_position position, struct dgraft_members *members,
                                                 dgraft_index *index, struct dgraft_why *why)
 {
-    char path[PATH_BYTES];
-    (void)snprintf(path, sizeof path, "%.1000s/" DGRAFT_SNAPSHOT_FORMAT, directory, position.index, position.term);
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_SNAPSHOT_FORMAT, directory, position.index, position.term);
     const int found = position.index == 0 ? 0 : dgraft_snapshot_members_find(fs, path, position.index, members, index);
     if (found <= 0) {
         *members = (struct dgraft_members){.count = 0};

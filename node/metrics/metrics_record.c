@@ -1,12 +1,13 @@
 /* Records durations in histograms, and times a leader's entries until they are committed (metrics_record.h). */
 #include "metrics_record.h"
 
-#define US UINT64_C(1000)
-#define MS UINT64_C(1000000)
+#include "time_units.h"
 
 const dgraft_time_ns dgraft_histogram_bounds_ns[HISTOGRAM_BUCKETS] = {
-    10 * US, 25 * US, 50 * US,  100 * US, 250 * US, 500 * US,  1 * MS,    2500 * US, 5 * MS,     10 * MS,
-    25 * MS, 50 * MS, 100 * MS, 250 * MS, 500 * MS, 1000 * MS, 2500 * MS, 5000 * MS, 10000 * MS, UINT64_MAX};
+    10 * NS_PER_US,  25 * NS_PER_US,   50 * NS_PER_US,   100 * NS_PER_US,   250 * NS_PER_US,
+    500 * NS_PER_US, 1 * NS_PER_MS,    2500 * NS_PER_US, 5 * NS_PER_MS,     10 * NS_PER_MS,
+    25 * NS_PER_MS,  50 * NS_PER_MS,   100 * NS_PER_MS,  250 * NS_PER_MS,   500 * NS_PER_MS,
+    NS_PER_S,        2500 * NS_PER_MS, 5000 * NS_PER_MS, 10000 * NS_PER_MS, UINT64_MAX};
 
 void dgraft_histogram_add(struct histogram *histogram, dgraft_time_ns took_ns, uint64_t count)
 {

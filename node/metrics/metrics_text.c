@@ -3,13 +3,12 @@
 #include "metrics_text.h"
 
 #include "health_cause.h"
+#include "time_units.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-
-#define NS_PER_S UINT64_C(1000000000)
 
 struct writer {
     char *text;

@@ -1,4 +1,5 @@
 /* Opens and closes a replica (replica_top.h). */
+#include "clock.h"
 #include "listen_default.h"
 #include "node_private.h"
 #include "replica_save.h"
@@ -153,7 +154,7 @@ static bool answers_raftctl(const struct dgraft_replica_options *options)
 static dgraft_time_ns election_timeout_ns(const struct dgraft_replica_options *options)
 {
     const bool shortened = options->members == NULL && options->election_timeout_ms > ELECTION_TIMEOUT_ALONE_MAX_MS;
-    return (shortened ? ELECTION_TIMEOUT_ALONE_MAX_MS : options->election_timeout_ms) * REPLICA_MS;
+    return (shortened ? ELECTION_TIMEOUT_ALONE_MAX_MS : options->election_timeout_ms) * NS_PER_MS;
 }
 
 static bool take_bookmark(const struct dgraft_replica *replica, struct dgraft_bookmark *bookmark,
@@ -209,7 +210,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
                                           .leaders = replica->program.leaders,
                                           .no_early_election = replica->program.no_early_election,
                                           .admin = answers_raftctl(&replica->program),
-                                          .keep_log_ns = 1000 * REPLICA_MS * replica->program.keep_log_seconds,
+                                          .keep_log_ns = NS_PER_S * replica->program.keep_log_seconds,
                                           .forward = true};
     struct dgraft_driver_status status;
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
@@ -286,9 +287,7 @@ static void read_status(void *node, struct dgraft_driver_status *status)
 /* Lets the open node serve the calls. The time of day keeps the requests of different starts apart. */
 static void attach_calls(struct dgraft_replica *replica)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    replica->operating->sequence = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    replica->operating->sequence = clock_now_ns(CLOCK_REALTIME) / NS_PER_US;
     replica->host =
         (struct replica_host){.clock = read_clock, .wake = wake_node, .status = read_status, .context = replica->node};
     const struct driver_caller caller = dgraft_operate_attach(replica, dgraft_node_recorded(replica->node));

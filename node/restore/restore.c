@@ -10,12 +10,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
 
-#define PATH_BYTES 4096u
 #define NAME_BYTES 256u
 
 /* Leaves room for the cluster's own entries below 2^53, up to which readers of JSON are exact. */
@@ -46,8 +46,8 @@ static int pick_restored_file(void *context, const char *name)
 
 static int move_file(struct dgraft_fs *fs, const char *from, const char *name, const char *to)
 {
-    char old[PATH_BYTES + NAME_BYTES];
-    char new[PATH_BYTES + NAME_BYTES];
+    char old[PATH_MAX + NAME_BYTES];
+    char new[PATH_MAX + NAME_BYTES];
     (void)snprintf(old, sizeof old, "%s/%s", from, name);
     (void)snprintf(new, sizeof new, "%s/%s", to, name);
     return fs->ops->rename(fs, old, new);
@@ -58,7 +58,7 @@ static void remove_partial(const char *directory)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     char name[NAME_BYTES];
-    char path[PATH_BYTES + NAME_BYTES];
+    char path[PATH_MAX + NAME_BYTES];
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, directory);
     (void)fs->ops->unlink(fs, path);
     while (fs->ops->list(fs, directory, pick_file, name) > 0) {
@@ -78,7 +78,7 @@ static enum dgraft_status publish_files(const char *partial, const char *directo
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     char name[NAME_BYTES];
-    char parent[PATH_BYTES + 4];
+    char parent[PATH_MAX + 4];
     int result = move_file(fs, partial, DGRAFT_LOCK_FILE, directory);
     while (result == 0 && (result = fs->ops->list(fs, partial, pick_file, name)) > 0 &&
            (result = move_file(fs, partial, name, directory)) == 0) {
@@ -112,7 +112,7 @@ static int lock_directory(const char *directory, struct dgraft_why *why)
 
 static bool has_file(const char *directory, const char *name)
 {
-    char path[PATH_BYTES + NAME_BYTES];
+    char path[PATH_MAX + NAME_BYTES];
     (void)snprintf(path, sizeof path, "%s/%s", directory, name);
     return access(path, F_OK) == 0;
 }
@@ -247,7 +247,7 @@ enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgra
 enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what, const struct restore_log *log,
                                              struct dgraft_why *why)
 {
-    char partial[PATH_BYTES];
+    char partial[PATH_MAX];
     bool made = false;
     int lock = -1;
     if ((size_t)snprintf(partial, sizeof partial, "%s/" DGRAFT_RESTORE_FOLDER, what->directory) >= sizeof partial) {

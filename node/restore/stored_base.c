@@ -2,6 +2,7 @@
 #include "marker_files.h"
 #include "snapshot_loader.h"
 #include "stored_parts.h"
+#include "time_units.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,14 +10,14 @@
 
 const char *dgraft_stored_entry_text(dgraft_index index, uint64_t time_ns, char text[ENTRY_TEXT_BYTES])
 {
-    const time_t seconds = (time_t)(time_ns / 1000000000);
+    const time_t seconds = (time_t)(time_ns / NS_PER_S);
     struct tm parts;
     char date[32];
     if (time_ns == 0 || gmtime_r(&seconds, &parts) == NULL || strftime(date, sizeof date, "%FT%T", &parts) == 0) {
         (void)snprintf(text, ENTRY_TEXT_BYTES, "entry %llu", (unsigned long long)index);
     } else {
         (void)snprintf(text, ENTRY_TEXT_BYTES, "entry %llu (%s.%06uZ)", (unsigned long long)index, date,
-                       (unsigned)(time_ns % 1000000000 / 1000));
+                       (unsigned)(time_ns % NS_PER_S / 1000));
     }
     return text;
 }

@@ -1,6 +1,7 @@
 /* The thread that prepares segments and works on snapshot files (background_thread.h). */
 #include "background_thread.h"
 
+#include "clock.h"
 #include "driver_private.h"
 #include "library_thread.h"
 
@@ -8,23 +9,17 @@
 #include <time.h>
 
 /* After this time without a write a node counts as quiet. */
-#define QUIET_NS UINT64_C(50000000)
+#define QUIET_NS (50 * NS_PER_MS)
 
 /* How often a full disk is checked for space. */
-#define SPACE_CHECK_NS UINT64_C(1000000000)
+#define SPACE_CHECK_NS NS_PER_S
 
-#define MEASURE_WAIT_NS UINT64_C(500000000)
-
-#define NS_PER_S UINT64_C(1000000000)
+#define MEASURE_WAIT_NS (500 * NS_PER_MS)
 
 /* Waits for a signal. Returns true if there was none for this long. */
 static bool wait_for(struct background_thread *background, pthread_cond_t *signal, uint64_t wait_ns)
 {
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    const uint64_t nanoseconds = (uint64_t)until.tv_nsec + wait_ns;
-    until.tv_sec += (time_t)(nanoseconds / NS_PER_S);
-    until.tv_nsec = (long)(nanoseconds % NS_PER_S);
+    const struct timespec until = clock_deadline(CLOCK_MONOTONIC, wait_ns);
     return pthread_cond_timedwait(signal, &background->lock, &until) == ETIMEDOUT;
 }
 

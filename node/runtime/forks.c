@@ -1,8 +1,10 @@
 /* Closes the sockets of nodes in a child made by fork, and lets the child close them safely (forks.h). */
 #include "forks.h"
 
+#include "time_units.h"
+
 /* In this time a child runs for the first time, even on a busy machine. */
-#define A_MOMENT_NS UINT64_C(1000000000)
+#define A_MOMENT_NS NS_PER_S
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct node_loop *first; /* of the open ones */

@@ -1,6 +1,7 @@
 /* Chooses the address at which a node listens if its options name none (listen_default.h). */
 #include "listen_default.h"
 
+#include "clock.h"
 #include "library_thread.h"
 
 #include <dgraft/transport.h>
@@ -123,14 +124,12 @@ static struct search *begin_search(const struct dgraft_members *members, dgraft_
 bool dgraft_listen_default(const struct dgraft_members *members, dgraft_node_id self, char text[DGRAFT_LISTEN_BYTES])
 {
     const struct dgraft_member *own = dgraft_members_find(members, self);
-    struct timespec limit;
     dgraft_address_normalize(own != NULL ? own->address : "", text, DGRAFT_LISTEN_BYTES);
     struct search *search = own != NULL && !means_loopback(text) ? begin_search(members, self) : NULL;
     if (search == NULL) {
         return false;
     }
-    (void)clock_gettime(CLOCK_MONOTONIC, &limit);
-    limit.tv_sec += TIMEOUT_S;
+    const struct timespec limit = clock_deadline(CLOCK_MONOTONIC, TIMEOUT_S * NS_PER_S);
     (void)pthread_mutex_lock(&search->lock);
     while (!search->done && pthread_cond_timedwait(&search->ended, &search->lock, &limit) == 0) {
     }

@@ -10,6 +10,7 @@
 #include "only_voter.h"
 #include "options_check.h"
 #include "quick_start.h"
+#include "time_units.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -21,9 +22,9 @@
 #include <time.h>
 
 #define SOCKET_BUFFER_BYTES (4u * 1024 * 1024)
-#define ELECTION_TIMEOUT_NS UINT64_C(300000000)
-#define WRITE_STALL_NS      UINT64_C(10000000000)
-#define SINGLES_NS          UINT64_C(1000000000) /* see dgraft_node_machine_watch */
+#define ELECTION_TIMEOUT_NS (300 * NS_PER_MS)
+#define WRITE_STALL_NS      (10 * NS_PER_S)
+#define SINGLES_NS          NS_PER_S /* see dgraft_node_machine_watch */
 #define LAG_NOTICE_ENTRIES  10000u
 #define TAIL_BYTES          (32u * 1024 * 1024)
 #define SNAPSHOT_CHUNK_MIN  (64u * 1024)

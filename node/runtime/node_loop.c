@@ -2,6 +2,7 @@
 #include "node_loop.h"
 
 #include "admin_private.h"
+#include "clock.h"
 #include "driver_private.h"
 #include "library_thread.h"
 #include "node_keys.h"
@@ -14,10 +15,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define NS_PER_S UINT64_C(1000000000)
-
 /* How often the flight record is written. The recorder has enough memory for the events in between. */
-#define RECORD_EVERY_NS UINT64_C(50000000)
+#define RECORD_EVERY_NS (50 * NS_PER_MS)
 
 /* How long a busy loop thread polls for work before it sleeps, at least: two round trips over loopback. */
 #define LOOK_NS UINT64_C(30000)
@@ -28,13 +27,13 @@
 #define SHORT_WAITS_MIN 4u
 
 /* How long a thread may be without the processor after it yielded, and how long it does not yield again. */
-#define YIELD_MOST_NS  UINT64_C(2000000)
+#define YIELD_MOST_NS  (2 * NS_PER_MS)
 #define YIELD_EVERY_NS UINT64_C(50000)
 
 /* How long a request for a status waits for the turn to end, before it gets an older one; and how often that is
  * updated. */
-#define STATUS_TIMEOUT_NS UINT64_C(1000000)
-#define PUBLISH_EVERY_NS  UINT64_C(20000000)
+#define STATUS_TIMEOUT_NS NS_PER_MS
+#define PUBLISH_EVERY_NS  (20 * NS_PER_MS)
 
 /* Values of node_loop.role. */
 #define OWNS(thread)  (2u * (thread))
@@ -58,22 +57,15 @@ bool dgraft_loop_may_end(struct node_loop *loop)
     return inside != loop;
 }
 
-static dgraft_time_ns read_clock(clockid_t clock)
-{
-    struct timespec now;
-    (void)clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
-}
-
 /* This clock continues during suspend, because leases and election timeouts must see the real time. */
 dgraft_time_ns dgraft_loop_now_ns(void)
 {
-    return read_clock(CLOCK_BOOTTIME);
+    return clock_now_ns(CLOCK_BOOTTIME);
 }
 
 uint64_t dgraft_loop_wall_clock_ns(void)
 {
-    return read_clock(CLOCK_REALTIME);
+    return clock_now_ns(CLOCK_REALTIME);
 }
 
 void dgraft_loop_wake(struct node_loop *loop)
@@ -95,12 +87,12 @@ void dgraft_loop_wake(struct node_loop *loop)
 static void yield_processor(void)
 {
     static _Thread_local dgraft_time_ns not_before_ns;
-    const dgraft_time_ns begun_ns = read_clock(CLOCK_MONOTONIC);
+    const dgraft_time_ns begun_ns = clock_now_ns(CLOCK_MONOTONIC);
     if (begun_ns < not_before_ns) {
         return;
     }
     (void)sched_yield();
-    const dgraft_time_ns took_ns = read_clock(CLOCK_MONOTONIC) - begun_ns;
+    const dgraft_time_ns took_ns = clock_now_ns(CLOCK_MONOTONIC) - begun_ns;
     not_before_ns = begun_ns + (took_ns > YIELD_MOST_NS ? 100 * took_ns : took_ns + YIELD_EVERY_NS);
 }
 
@@ -171,7 +163,7 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
     if (left > NS_PER_S) {
         left = NS_PER_S;
     }
-    struct timespec wait = {.tv_sec = (time_t)(left / NS_PER_S), .tv_nsec = (long)(left % NS_PER_S)};
+    struct timespec wait = timespec_of_ns(left);
     dgraft_stall_timer_stop(&loop->stall);
     (void)ppoll(files, count, &wait, NULL);
     if (dgraft_loop_now_ns() - now >= LONG_SLEEP_NS) {
@@ -256,7 +248,7 @@ static void publish_status(void *context)
 static bool fresh_status(struct node_loop *loop, dgraft_time_ns timeout_ns, struct dgraft_driver_status *status)
 {
     const uint64_t at = dgraft_loop_wall_clock_ns() + timeout_ns;
-    const struct timespec until = {.tv_sec = (time_t)(at / NS_PER_S), .tv_nsec = (long)(at % NS_PER_S)};
+    const struct timespec until = timespec_of_ns(at);
     if (pthread_mutex_timedlock(&loop->turn, &until) != 0) {
         return false;
     }
@@ -332,8 +324,8 @@ static void run_loop(struct node_loop *loop, uint32_t self)
 
 static void wait_for(pthread_cond_t *wanted, pthread_mutex_t *lock, uint64_t duration_ns)
 {
-    uint64_t at = read_clock(CLOCK_MONOTONIC) + duration_ns;
-    struct timespec until = {.tv_sec = (time_t)(at / NS_PER_S), .tv_nsec = (long)(at % NS_PER_S)};
+    uint64_t at = clock_now_ns(CLOCK_MONOTONIC) + duration_ns;
+    struct timespec until = timespec_of_ns(at);
     (void)pthread_cond_timedwait(wanted, lock, &until);
 }
 

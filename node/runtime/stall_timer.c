@@ -1,6 +1,8 @@
 /* The standby threads' timer, a timerfd (stall_timer.h). */
 #include "stall_timer.h"
 
+#include "clock.h"
+
 #include <errno.h>
 #include <sys/timerfd.h>
 #include <time.h>
@@ -31,10 +33,8 @@ static void set_timer(const struct stall_timer *timer, long in_ns)
 
 void dgraft_stall_timer_start(struct stall_timer *timer)
 {
-    struct timespec now;
     (void)pthread_mutex_lock(&timer->lock);
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    const dgraft_time_ns least_ns = (uint64_t)now.tv_sec * UINT64_C(1000000000) + (uint64_t)(now.tv_nsec + STALL_NS);
+    const dgraft_time_ns least_ns = clock_now_ns(CLOCK_MONOTONIC) + STALL_NS;
     if (timer->due_ns < least_ns) {
         timer->due_ns = least_ns + STALL_NS;
         set_timer(timer, 2 * STALL_NS);

@@ -1,12 +1,12 @@
 /* The table of client sessions (sessions.h). */
 #include "sessions.h"
 
+#include "time_units.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
-
-#define NS_PER_S UINT64_C(1000000000)
 
 void dgraft_sessions_free(struct sessions *sessions)
 {

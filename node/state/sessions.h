@@ -14,12 +14,14 @@
 #ifndef DGRAFT_NODE_SESSIONS_H
 #define DGRAFT_NODE_SESSIONS_H
 
+#include "time_units.h"
+
 #include <dgraft/driver.h>
 #include <dgraft/session_entry.h>
 
 #define SESSIONS_MAX       4096u
 #define SESSION_WINDOW     64u
-#define SESSION_GAP_MAX_NS UINT64_C(10000000000)
+#define SESSION_GAP_MAX_NS (10 * NS_PER_S)
 
 enum session_verdict {
     SESSION_FRESH = 1,     /* not applied yet */

@@ -7,6 +7,7 @@
 #include "raftd_http.h"
 #include "raftd_memory.h"
 #include "raftd_signals.h"
+#include "time_units.h"
 
 #include <cli_escape.h>
 #include <cli_heap.h>
@@ -169,7 +170,7 @@ static void run_until_signal(const struct raftd_arguments *arguments, struct dgr
         raftd_log_line(log, DGRAFT_LOG_WARNING, "standard output is closed: nobody learns that this is ready");
     }
     raftd_signals_wait(&(struct raftd_life){
-        .node = node, .log = log, .key_file = arguments->key_file, .election_ms = arguments->election_ns / 1000000u});
+        .node = node, .log = log, .key_file = arguments->key_file, .election_ms = arguments->election_ns / NS_PER_MS});
     die_as_usual();
 }
 

@@ -141,8 +141,8 @@ static const char *leaders_or_misuse(const char *text, const struct argp_state *
 static uint64_t duration_or_misuse(const struct argp_state *state, const char *name, const char *text, uint64_t min_ms,
                                    uint64_t max_ms)
 {
-    return cli_value_amount(state, name, text, CLI_NANOSECONDS_BARE_MILLISECONDS, min_ms * CLI_MILLISECOND_NS,
-                            max_ms * CLI_MILLISECOND_NS);
+    return cli_value_amount(state, name, text, CLI_NANOSECONDS_BARE_MILLISECONDS, min_ms * NS_PER_MS,
+                            max_ms * NS_PER_MS);
 }
 
 /* Reports a conflict, and names the line of the option with this key if its value comes from the file. */
@@ -179,8 +179,7 @@ static void check_together(const struct parsing *parsing, const struct argp_stat
     if (arguments->record_mib != 0 && arguments->record == NULL) {
         refuse_conflict(state, OPTION_RECORD_BYTES, "--record-mib is the size of the file that --record names");
     }
-    if (arguments->heartbeat_ns * 2 >=
-            (arguments->election_ns == 0 ? 300 * CLI_MILLISECOND_NS : arguments->election_ns) &&
+    if (arguments->heartbeat_ns * 2 >= (arguments->election_ns == 0 ? 300 * NS_PER_MS : arguments->election_ns) &&
         arguments->heartbeat_ns != 0) {
         refuse_conflict(state, parsing->typed[OPTION_HEARTBEAT] ? OPTION_ELECTION : OPTION_HEARTBEAT,
                         "--heartbeat must be less than half of --election-timeout");

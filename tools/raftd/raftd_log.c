@@ -1,6 +1,8 @@
 /* Writes raftd's log lines (raftd_log.h). */
 #include "raftd_log.h"
 
+#include "clock.h"
+
 #include <cli_escape.h>
 #include <dgraft/inspect.h>
 #include <file_names.h>
@@ -42,9 +44,8 @@ static uint32_t node_of(const char *directory)
 /* Writes the time, such as 2026-01-31T23:59:59.123Z, and a space. */
 static void write_time(char *out)
 {
-    struct timespec now;
+    const struct timespec now = timespec_of_ns(clock_now_ns(CLOCK_REALTIME));
     struct tm utc;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
     (void)gmtime_r(&now.tv_sec, &utc);
     const size_t used = strftime(out, STAMP_BYTES, "%Y-%m-%dT%H:%M:%S", &utc);
     (void)snprintf(out + used, STAMP_BYTES - used, ".%03ldZ ", now.tv_nsec / 1000000);

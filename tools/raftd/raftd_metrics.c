@@ -1,6 +1,7 @@
 /* Writes raftd's metrics in Prometheus' text format (raftd_metrics.h). The HELP texts here are their reference. */
 #include "raftd_metrics.h"
 
+#include "clock.h"
 #include "raftd_figures.h"
 
 #include <dirent.h>
@@ -87,10 +88,8 @@ static uint64_t limit_of(int resource)
 
 void raftd_metrics_write_process(const struct raftd_metrics *metrics, FILE *stream)
 {
-    struct timespec used;
-    (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used);
-    write_figure(stream, "process_cpu_seconds_total", (uint64_t)used.tv_sec * 1000 + (uint64_t)used.tv_nsec / 1000000,
-                 0.001, "User and system CPU time.");
+    write_figure(stream, "process_cpu_seconds_total", clock_now_ns(CLOCK_PROCESS_CPUTIME_ID) / NS_PER_MS, 0.001,
+                 "User and system CPU time.");
     write_figure(stream, "process_resident_memory_bytes", raftd_figure("/proc/self", "status", "VmRSS:"), 1024,
                  "Resident memory.");
     write_figure(stream, "process_virtual_memory_bytes", raftd_figure("/proc/self", "status", "VmSize:"), 1024,

@@ -2,6 +2,8 @@
  * blocked for good. */
 #include "raftd_output.h"
 
+#include "clock.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
@@ -110,9 +112,7 @@ void raftd_output_add(struct raftd_output *output, const char *line)
 
 void raftd_output_flush(struct raftd_output *output)
 {
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec++;
+    const struct timespec until = clock_deadline(CLOCK_MONOTONIC, NS_PER_S);
     (void)pthread_mutex_lock(&output->lock);
     while (output->written < output->queued && !output->stalled) {
         const int error = pthread_cond_clockwait(&output->changed, &output->lock, CLOCK_MONOTONIC, &until);

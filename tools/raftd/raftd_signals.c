@@ -1,6 +1,7 @@
 /* Reads the key file again on SIGHUP, and ends the node on SIGTERM and SIGINT (raftd_signals.h). */
 #include "raftd_signals.h"
 
+#include "clock.h"
 #include "raftd_notify.h"
 
 #include <node_private.h>
@@ -9,8 +10,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
-
-#define MS 1000000
 
 static sigset_t taken(void)
 {
@@ -57,7 +56,7 @@ static void reload_keys(const struct raftd_life *life)
 /* Returns whether a signal to end came within so many milliseconds. */
 static bool told_to_end(uint64_t ms)
 {
-    const struct timespec wait = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * MS};
+    const struct timespec wait = timespec_of_ns((uint64_t)ms * NS_PER_MS);
     sigset_t signals = taken();
     (void)sigdelset(&signals, SIGHUP);
     return sigtimedwait(&signals, NULL, &wait) > 0;

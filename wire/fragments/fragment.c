@@ -1,5 +1,6 @@
 /* Opens and closes the fragment layer, and passes calls to its sending and receiving part. */
 #include "fragment_parts.h"
+#include "time_units.h"
 
 #include <dgraft/record.h>
 
@@ -8,9 +9,9 @@
 #define WINDOW_BYTES        (64u * 1024)
 #define WINDOW_BYTES_MIN    1024u
 #define INCOMING_PER_SOURCE 4u
-#define RETRY_NS            (UINT64_C(20) * 1000 * 1000)
-#define GIVE_UP_NS          (UINT64_C(5) * 1000 * 1000 * 1000)
-#define TIME_NS_MAX         (UINT64_C(3600) * 1000 * 1000 * 1000) /* the largest that an option may have: an hour */
+#define RETRY_NS            (20 * NS_PER_MS)
+#define GIVE_UP_NS          (5 * NS_PER_S)
+#define TIME_NS_MAX         (3600 * NS_PER_S) /* the largest that an option may have: an hour */
 #define MESSAGE_BYTES_TOP   (1u << 30)
 
 static void fill_defaults(struct dgraft_fragments_options *options)

@@ -1,6 +1,8 @@
 /* Computes the window and the timeouts for fragments to one address (fragment_flow.h). */
 #include "fragment_flow.h"
 
+#include "time_units.h"
+
 #include <assert.h>
 
 #define UNITS_LEAST       4u /* so that later datagrams reveal a loss, even if some of them are lost, too */
@@ -24,8 +26,8 @@
 #define LOSSES_FIRST      2u
 #define LOSSES_MAX        8u  /* and the share of a whole window */
 #define REORDER_SHARE     16u /* each loss takes this share of the time for reordering */
-#define LATE_LEAST_NS     UINT64_C(1000000)
-#define LATE_UNMEASURED   UINT64_C(1000000000)
+#define LATE_LEAST_NS     NS_PER_MS
+#define LATE_UNMEASURED   NS_PER_S
 
 static size_t larger(size_t a, size_t b)
 {
@@ -39,7 +41,7 @@ static size_t smaller(size_t a, size_t b)
 
 size_t dgraft_flow_most(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
-    const uint64_t windows = 1 + WINDOWS_PER_MS * flow->smoothed_ns / 1000000;
+    const uint64_t windows = 1 + WINDOWS_PER_MS * flow->smoothed_ns / NS_PER_MS;
     return bounds->window_bytes_max * (size_t)(windows < WINDOWS_MAX ? windows : WINDOWS_MAX);
 }
 

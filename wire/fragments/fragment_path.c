@@ -1,10 +1,12 @@
 /* Keeps the base round trip time of a path current (fragment_path.h). */
 #include "fragment_path.h"
 
+#include "time_units.h"
+
 /* A queue that stays may be a path that has become longer, so it is drained once in each period. Periods are the same
  * for all paths, because these may share the queue. */
-#define PERIOD_NS   UINT64_C(8000000000)
-#define RECENTLY_NS UINT64_C(1000000000)
+#define PERIOD_NS   (8 * NS_PER_S)
+#define RECENTLY_NS NS_PER_S
 
 void dgraft_path_remeasure(struct dgraft_path *path, dgraft_time_ns now_ns)
 {

@@ -8,6 +8,7 @@
  * Only late pieces are regarded as lost (RFC 8985) once a piece has arrived that three later ones had overtaken, and on
  * every path that is long enough to be timed. */
 #include "fragment_lane.h"
+#include "time_units.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -18,15 +19,15 @@
 #define TURN_BYTES        (16u * 1024)      /* sent of one message before another one of the same lane gets its turn */
 #define ROUND_BYTES       (8u * TURN_BYTES) /* in each round of this size, one turn does not go to the oldest message */
 #define REORDER_TOLERANCE 3u
-#define SHORT_TRIP_NS     (UINT64_C(1000) * 1000)
+#define SHORT_TRIP_NS     NS_PER_MS
 #define PROBES            2u
 #define SILENCES_NARROW   3u
 #define SILENCES_LAST     16u /* timeouts in a row after which a client's messages are dropped: 6 to 10 seconds */
 #define NON_PEER_GIVE_UPS 12u /* a message to a client may take this many times give_up_ns */
-#define IDLE_NS           (UINT64_C(1000) * 1000 * 1000)
-#define CROWDED_NS        (UINT64_C(1000) * 1000 * 1000)
-#define CATCH_UP_NS       (UINT64_C(4) * 1000 * 1000)
-#define PACE_NS           (UINT64_C(1000) * 1000)
+#define IDLE_NS           NS_PER_S
+#define CROWDED_NS        NS_PER_S
+#define CATCH_UP_NS       (4 * NS_PER_MS)
+#define PACE_NS           NS_PER_MS
 #define ACK_WAIT_SHARE    10u /* of give_up_ns: the longest wait for the answer to a message that was slow to send */
 #define WRITE_NS_PER_BYTE 16u /* the speed of a slow disk: while a receiver writes a message, it does not answer */
 

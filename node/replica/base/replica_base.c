@@ -1,4 +1,5 @@
 /* What all files of the replica use: the clock, waiting, logging, and which of the program's functions is running. */
+#include "clock.h"
 #include "replica_state.h"
 
 #include <stdarg.h>
@@ -11,9 +12,7 @@ static _Thread_local struct dgraft_replica *entered_apart;
 
 dgraft_time_ns dgraft_replica_now_ns(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (dgraft_time_ns)now.tv_sec * 1000 * REPLICA_MS + (dgraft_time_ns)now.tv_nsec;
+    return clock_now_ns(CLOCK_MONOTONIC);
 }
 
 void dgraft_replica_condition(pthread_cond_t *condition)
@@ -27,8 +26,7 @@ void dgraft_replica_condition(pthread_cond_t *condition)
 
 void dgraft_replica_wait(struct dgraft_replica *replica, pthread_cond_t *condition, dgraft_time_ns until_ns)
 {
-    const struct timespec until = {.tv_sec = (time_t)(until_ns / (1000 * REPLICA_MS)),
-                                   .tv_nsec = (long)(until_ns % (1000 * REPLICA_MS))};
+    const struct timespec until = timespec_of_ns(until_ns);
     (void)pthread_cond_timedwait(condition, &replica->lock, &until);
 }
 

@@ -5,11 +5,10 @@
 
 #include "machine_stream.h"
 #include "replica_operation.h"
+#include "time_units.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
-
-#define REPLICA_MS UINT64_C(1000000)
 
 #define REPLICA_TIMEOUT_MS 10000u /* of a call that names none */
 

@@ -5,6 +5,7 @@
 #include "bootstrap_sockets.h"
 #include "node_private.h"
 #include "replica_state.h"
+#include "time_units.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -12,8 +13,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-#define MS      UINT64_C(1000000)
-#define NOTE_NS (2000 * MS) /* how long a member waits before it logs why, and between two such lines */
+#define NOTE_NS (2000 * NS_PER_MS) /* how long a member waits before it logs why, and between two such lines */
 
 enum { FIRST_START_MS = 60000, NAME_POLL_MS = 5, REMOVED_POLL_MS = 20, NOTES_MAX = 8 };
 
@@ -29,7 +29,8 @@ static struct deadline deadline_of(const struct dgraft_replica *replica)
 {
     const unsigned ms = replica->program.first_start_ms;
     const dgraft_time_ns now_ns = dgraft_replica_now_ns();
-    return (struct deadline){.at_ns = now_ns + (ms != 0 ? ms : FIRST_START_MS) * MS, .note_ns = now_ns + NOTE_NS};
+    return (struct deadline){.at_ns = now_ns + (ms != 0 ? ms : FIRST_START_MS) * NS_PER_MS,
+                             .note_ns = now_ns + NOTE_NS};
 }
 
 /* An open node applies commands, so it must do the logging: it calls one of the program's functions at a time. */

@@ -1,10 +1,12 @@
 /* Repeats the lookup of a name (bootstrap_names.h). */
 #include "bootstrap_names.h"
 
+#include "time_units.h"
+
 #include <stdio.h>
 #include <string.h>
 
-#define PAUSE_NS UINT64_C(1000000000)
+#define PAUSE_NS NS_PER_S
 
 static bool is_numeric(const char *text)
 {

@@ -2,16 +2,16 @@
 #include "bootstrap_sockets.h"
 
 #include "forks.h"
+#include "time_units.h"
 
 #include <dgraft/fragment.h>
 
 #include <poll.h>
 #include <stdlib.h>
 
-#define MS             UINT64_C(1000000)
-#define PAUSE_FIRST_NS (25 * MS) /* between two requests to a member; it doubles */
-#define PAUSE_MAX_NS   (250 * MS)
-#define OWN_AFTER_NS   (1000 * MS) /* after this time requests also leave from the member's own address */
+#define PAUSE_FIRST_NS (25 * NS_PER_MS) /* between two requests to a member; it doubles */
+#define PAUSE_MAX_NS   (250 * NS_PER_MS)
+#define OWN_AFTER_NS   NS_PER_S /* after this time requests also leave from the member's own address */
 
 enum { TURN_MS = 20, BATCH = 8, BATCHES_PER_TURN = 64, SOCKET_BYTES = 256 * 1024, MESSAGE_BYTES_MAX = 64 * 1024 };
 

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 
 /* How long a read that was refused waits, unless another member becomes the leader. */
-#define STALL_NS (5 * REPLICA_MS)
+#define STALL_NS (5 * NS_PER_MS)
 
 /* How often the deadlines are checked, at most. */
-#define EXPIRE_EVERY_NS REPLICA_MS
+#define EXPIRE_EVERY_NS NS_PER_MS
 
 /* Keeps the reply of a command whose caller has no result, or has it kept when it comes. */
 static void keep_for_retry(struct call *call, enum dgraft_proposal_fate fate)

@@ -2,6 +2,7 @@
  *
  * Waking a thread costs more than its command. Calls that the node takes together usually end together, so their
  * callers sleep on one futex with the same bit, and one system call wakes them all. */
+#include "clock.h"
 #include "replica_call.h"
 
 #include <limits.h>
@@ -10,10 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define NS_PER_S (1000 * REPLICA_MS)
-
 /* How often a caller that is past its deadline looks whether `apply` or `look` has returned. */
-#define LATE_LOOK_NS (10 * REPLICA_MS)
+#define LATE_LOOK_NS (10 * NS_PER_MS)
 
 static void wake_callers(struct call_pool *pool, uint32_t bits)
 {
@@ -64,7 +63,7 @@ enum command_state dgraft_calls_wait(struct call *call)
             return state;
         }
         const dgraft_time_ns until_ns = late ? now_ns + LATE_LOOK_NS : call->deadline_ns;
-        const struct timespec until = {.tv_sec = (time_t)(until_ns / NS_PER_S), .tv_nsec = (long)(until_ns % NS_PER_S)};
+        const struct timespec until = timespec_of_ns(until_ns);
         (void)syscall(SYS_futex, &pool->wakes, FUTEX_WAIT_BITSET_PRIVATE, wakes, &until, NULL, call->bit);
     }
 }

@@ -19,7 +19,7 @@ struct call_arguments {
 
 static dgraft_time_ns timeout_of(const struct dgraft_replica_call *options)
 {
-    return (options->timeout_ms != 0 ? options->timeout_ms : REPLICA_TIMEOUT_MS) * REPLICA_MS;
+    return (options->timeout_ms != 0 ? options->timeout_ms : REPLICA_TIMEOUT_MS) * NS_PER_MS;
 }
 
 static struct call_arguments command_arguments(const void *command, size_t size,

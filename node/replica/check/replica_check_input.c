@@ -2,14 +2,15 @@
 #include "replica_check.h"
 
 #include "marker_files.h"
+#include "time_units.h"
 
 #include <dgraft/stored_state.h>
 
 #include <stdlib.h>
 #include <string.h>
 
-#define FIRST_TIME_NS UINT64_C(1577836800000000000) /* 1 January 2020 */
-#define TIME_STEP_NS  UINT64_C(10000000)
+#define FIRST_TIME_NS (1577836800 * NS_PER_S) /* 1 January 2020 */
+#define TIME_STEP_NS  (10 * NS_PER_MS)
 
 enum { COMMANDS_PER_TERM = 100 };
 

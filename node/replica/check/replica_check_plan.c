@@ -10,6 +10,7 @@
  *   those under another condition               a dependence on `caller_waits`, the time zone, locale or rounding mode */
 #include "replica_check.h"
 
+#include "clock.h"
 #include "replica_state.h"
 
 #include <errno.h>
@@ -75,7 +76,7 @@ static struct check_run whole_run(const struct check *check, enum check_role rol
 static void pause_for_clocks(const struct check *check)
 {
     const unsigned pause_ms = check->options.pause_ms;
-    struct timespec left = {.tv_sec = pause_ms / 1000, .tv_nsec = (long)(pause_ms % 1000 * REPLICA_MS)};
+    struct timespec left = timespec_of_ns(pause_ms * NS_PER_MS);
     while (nanosleep(&left, &left) != 0 && errno == EINTR) {
     }
 }

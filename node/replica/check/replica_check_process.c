@@ -110,7 +110,7 @@ bool dgraft_check_supervise(struct check *check, struct check_verdict *verdict,
 static bool await_run(const struct check *check, pid_t child, int *status)
 {
     const sigset_t sigchld = only_sigchld();
-    const struct timespec wait = {.tv_nsec = (long)(LOOK_EVERY_MS * REPLICA_MS)};
+    const struct timespec wait = {.tv_nsec = (long)(LOOK_EVERY_MS * NS_PER_MS)};
     uint64_t calls = 0;
     uint64_t waited_ms = 0;
     while (waitpid(child, status, WNOHANG) == 0) {

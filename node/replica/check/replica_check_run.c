@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 /* The first run spends this long on digests, and takes at least so many. The others take theirs at the same points. */
-#define DIGESTS_NS (20 * REPLICA_MS)
+#define DIGESTS_NS (20 * NS_PER_MS)
 enum { DIGESTS_MIN = 16 };
 
 /* Unset memory holds these bytes, in the second run and in all others. */

@@ -182,7 +182,7 @@ static enum dgraft_replica_end back_up(struct dgraft_replica *replica, const cha
 enum dgraft_replica_end dgraft_replica_backup_own(struct dgraft_replica *replica, const char *file,
                                                   struct dgraft_replica_result *result, unsigned timeout_ms)
 {
-    const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : REPLICA_TIMEOUT_MS) * REPLICA_MS;
+    const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : REPLICA_TIMEOUT_MS) * NS_PER_MS;
     struct dgraft_replica_result own = {.size = 0};
     const char *why = NULL;
     if (!dgraft_replica_begin_waiting(replica, &why)) {

@@ -12,6 +12,7 @@
 
 #include "admin_operations.h"
 #include "replica_call.h"
+#include "time_units.h"
 
 /* The payload of OPERATE: a MAC u64 of all that follows, the cluster's number u64, the kind of the request that is
  * carried u64, and its payload. The MAC needs the cluster's key, so clients cannot use this request. Its `client` has
@@ -63,7 +64,7 @@ struct replica_operating {
 };
 
 /* How long to wait after the driver has refused a read or a snapshot. */
-#define OPERATE_PAUSE_NS UINT64_C(5000000)
+#define OPERATE_PAUSE_NS (5 * NS_PER_MS)
 
 /* replica_operate_turn.c */
 

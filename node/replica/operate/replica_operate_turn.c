@@ -14,13 +14,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#define REPEAT_NS (100 * REPLICA_MS)
+#define REPEAT_NS (100 * NS_PER_MS)
 
 /* For how long an upgrade is tried again after a refusal, because members may just be starting. */
-#define UPGRADE_GRACE_NS (2000 * REPLICA_MS)
+#define UPGRADE_GRACE_NS (2000 * NS_PER_MS)
 
 /* The refusal of a request that was last sent so long ago may have lost its reason. */
-#define STALE_NS (2000 * REPLICA_MS)
+#define STALE_NS (2000 * NS_PER_MS)
 
 static void start_operation(struct call *call)
 {

@@ -3,7 +3,7 @@
 #include "driver_private.h"
 #include "replica_operate.h"
 
-#define QUERY_EVERY_NS (1000 * REPLICA_MS)
+#define QUERY_EVERY_NS NS_PER_S
 #define QUERY_BYTES    16u /* version 0.2.0 sends none */
 
 /* A disk that the members have not accepted yet must not take the one that it replaces for its successor. */

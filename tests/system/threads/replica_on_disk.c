@@ -435,7 +435,7 @@ static void a_damaged_snapshot_is_never_used(void)
     const dgraft_time_ns started_ns = node_clock_now_ns();
     CHECK(count_at(restart(&programs[1])) == 3 + TAIL_ENTRIES, "another state");
     AWAIT(programs[1].replaced == 1);
-    CHECK(node_clock_now_ns() - started_ns >= VERIFY_AFTER_MS * REPLICA_MS, "the start has read it");
+    CHECK(node_clock_now_ns() - started_ns >= VERIFY_AFTER_MS * NS_PER_MS, "the start has read it");
     damage_snapshot(&programs[2], 2000000);
     dgraft_replica_state_lost(programs[2].replica, "a wrong checksum");
     submit_many(&programs[2], 1);

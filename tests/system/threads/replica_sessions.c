@@ -48,7 +48,7 @@ static void fill_table(void)
         atomic_store(&answers, 0);
         for (unsigned i = 0; i < OPENINGS; i++) {
             openings[i] = (struct dgraft_proposal){.context = &answers, .answered = count_answer};
-            started += dgraft_node_session_open(node, &openings[i], 3600000 * REPLICA_MS) == DGRAFT_OK;
+            started += dgraft_node_session_open(node, &openings[i], 3600000 * NS_PER_MS) == DGRAFT_OK;
         }
         AWAIT(atomic_load(&answers) == started);
     }

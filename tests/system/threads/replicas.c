@@ -160,7 +160,7 @@ static void outlast_timeout(struct dgraft_replica *replica, struct state *state)
         const enum dgraft_replica_end end = dgraft_replica_submit_with(replica, "", 0, &call, &result);
         atomic_store(&state->nap_ms, 0);
         (void)total_at(replica);
-        if (atomic_load(&state->applied_at_ns) - began_ns < ms * REPLICA_MS) {
+        if (atomic_load(&state->applied_at_ns) - began_ns < ms * NS_PER_MS) {
             CHECK(end == DGRAFT_REPLICA_DONE && result.delivered, "it ended during its apply: %s", result.why);
             return;
         }

@@ -1,15 +1,16 @@
 /* Parses durations and sizes (cli_amount.h). All arithmetic is exact, in nanoseconds or bytes. */
 #include "cli_amount.h"
 
+#include "time_units.h"
+
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#define DIGITS    "0123456789"
-#define SECOND_NS UINT64_C(1000000000)
-#define KIB       UINT64_C(1024)
+#define DIGITS "0123456789"
+#define KIB    UINT64_C(1024)
 
 enum kind { COUNT, DURATION, SIZE };
 
@@ -19,11 +20,11 @@ static const struct suffix {
     uint64_t scale;
     const char *names[6];
 } suffixes[] = {
-    {DURATION, 604800 * SECOND_NS, {"w", "week", "weeks"}},
-    {DURATION, 86400 * SECOND_NS, {"d", "day", "days"}},
-    {DURATION, 3600 * SECOND_NS, {"h", "hr", "hrs", "hour", "hours"}},
-    {DURATION, 60 * SECOND_NS, {"m", "min", "mins", "minute", "minutes"}},
-    {DURATION, SECOND_NS, {"s", "sec", "secs", "second", "seconds"}},
+    {DURATION, 604800 * NS_PER_S, {"w", "week", "weeks"}},
+    {DURATION, 86400 * NS_PER_S, {"d", "day", "days"}},
+    {DURATION, 3600 * NS_PER_S, {"h", "hr", "hrs", "hour", "hours"}},
+    {DURATION, 60 * NS_PER_S, {"m", "min", "mins", "minute", "minutes"}},
+    {DURATION, NS_PER_S, {"s", "sec", "secs", "second", "seconds"}},
     {DURATION, 1000000, {"ms", "msec", "millisecond", "milliseconds"}},
     {DURATION, 1000, {"us", "usec", "microsecond", "microseconds", "\xc2\xb5s", "\xce\xbcs"}},
     {DURATION, 1, {"ns", "nsec", "nanosecond", "nanoseconds"}},
@@ -46,10 +47,10 @@ static const struct {
 } units[CLI_UNITS] = {
     [CLI_COUNT] = {COUNT, 1, "", 1, ""},
     [CLI_MILLISECONDS] = {DURATION, 1000000, "milliseconds", 1, "milliseconds"},
-    [CLI_SECONDS] = {DURATION, SECOND_NS, "seconds", 1, "seconds"},
-    [CLI_NANOSECONDS_BARE_SECONDS] = {DURATION, 1, "nanoseconds", SECOND_NS, "seconds"},
+    [CLI_SECONDS] = {DURATION, NS_PER_S, "seconds", 1, "seconds"},
+    [CLI_NANOSECONDS_BARE_SECONDS] = {DURATION, 1, "nanoseconds", NS_PER_S, "seconds"},
     [CLI_NANOSECONDS_BARE_MILLISECONDS] = {DURATION, 1, "nanoseconds", 1000000, "milliseconds"},
-    [CLI_NANOSECONDS_BARE_MINUTES] = {DURATION, 1, "nanoseconds", 60 * SECOND_NS, "minutes"},
+    [CLI_NANOSECONDS_BARE_MINUTES] = {DURATION, 1, "nanoseconds", 60 * NS_PER_S, "minutes"},
     [CLI_BYTES] = {SIZE, 1, "bytes", 1, "bytes"},
     [CLI_MIB] = {SIZE, KIB << 10, "MiB", 1, "MiB"},
     [CLI_MIB_BARE_GIB] = {SIZE, KIB << 10, "MiB", KIB, "GiB"},

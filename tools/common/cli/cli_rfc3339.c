@@ -1,5 +1,7 @@
 #include "cli_rfc3339.h"
 
+#include "time_units.h"
+
 #include <stdio.h>
 #include <time.h>
 
@@ -7,7 +9,7 @@
 
 char *cli_rfc3339(uint64_t wall_clock_ns, char text[CLI_RFC3339_BYTES])
 {
-    const time_t seconds = (time_t)(wall_clock_ns / 1000000000u);
+    const time_t seconds = (time_t)(wall_clock_ns / NS_PER_S);
     struct tm utc;
     if (wall_clock_ns == 0 || gmtime_r(&seconds, &utc) == NULL ||
         strftime(text, SECONDS_BYTES, "%Y-%m-%dT%H:%M:%S", &utc) == 0) {

@@ -5,13 +5,12 @@
 #include "cli_nearest.h"
 #include "cli_number.h"
 #include "cli_when.h"
+#include "time_units.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-
-#define SECOND_NS 1e9
 
 static const char *place_path;
 static unsigned place_line;
@@ -72,10 +71,10 @@ double cli_value_seconds(const struct argp_state *state, const char *name, const
 {
     char *end = NULL;
     const double seconds = strtod(text, &end);
-    if (*end == '\0' && seconds >= (double)min_ns / SECOND_NS && seconds <= (double)max_ns / SECOND_NS) {
+    if (*end == '\0' && seconds >= (double)min_ns / (double)NS_PER_S && seconds <= (double)max_ns / (double)NS_PER_S) {
         return seconds;
     }
-    return (double)cli_value_amount(state, name, text, CLI_NANOSECONDS_BARE_SECONDS, min_ns, max_ns) / SECOND_NS;
+    return (double)cli_value_amount(state, name, text, CLI_NANOSECONDS_BARE_SECONDS, min_ns, max_ns) / (double)NS_PER_S;
 }
 
 size_t cli_value_choice(const struct argp_state *state, const char *name, const char *text, const char *const *choices)
@@ -113,6 +112,6 @@ void cli_value_point(const struct argp_state *state, const char *text, uint64_t 
         return;
     }
     /* A mistake "at 10:02" must be left out. A time with a fraction was copied from an entry, which is to be kept. */
-    const uint64_t last_ns = when.last_ns - when.first_ns < 500 * CLI_MILLISECOND_NS ? when.last_ns : when.first_ns;
+    const uint64_t last_ns = when.last_ns - when.first_ns < 500 * NS_PER_MS ? when.last_ns : when.first_ns;
     *time_ns = last_ns != 0 ? last_ns : 1;
 }

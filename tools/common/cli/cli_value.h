@@ -4,15 +4,14 @@
 #define CLI_VALUE_H
 
 #include "cli_amount.h"
+#include "time_units.h"
 
 #include <argp.h>
 
 #define CLI_EXIT_MISUSE 2
 
 /* For the limits of durations. */
-#define CLI_MILLISECOND_NS UINT64_C(1000000)
-#define CLI_DAY_NS         UINT64_C(86400000000000)
-#define CLI_YEAR_NS        (365 * CLI_DAY_NS)
+#define CLI_YEAR_NS (365 * NS_PER_DAY)
 
 /* As argp_error, but also names the line that cli_misuse_place has set. */
 void cli_misuse(const struct argp_state *state, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -1,12 +1,13 @@
 /* Parses times as people type them (cli_when.h). */
 #include "cli_when.h"
 
+#include "clock.h"
+
 #include <string.h>
 #include <strings.h>
 #include <time.h>
 
-#define NS_PER_S UINT64_C(1000000000)
-#define LAST_NS  (UINT64_C(9214646400) * NS_PER_S - 1) /* of the year 2261 */
+#define LAST_NS (UINT64_C(9214646400) * NS_PER_S - 1) /* of the year 2261 */
 
 struct typed_time {
     struct tm parts;
@@ -319,7 +320,5 @@ bool cli_when_parse(const char *text, uint64_t now_ns, struct cli_when *out)
 
 uint64_t cli_when_now_ns(void)
 {
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+    return clock_now_ns(CLOCK_REALTIME);
 }

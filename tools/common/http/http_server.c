@@ -1,6 +1,7 @@
 /* The HTTP server (http_server.h): a listening socket, a loop around libmicrohttpd, and the routes. */
 #include "http_server.h"
 
+#include "clock.h"
 #include "http_files.h"
 
 #include <cli_escape.h>
@@ -17,8 +18,7 @@
 #include <unistd.h>
 
 #define CONNECTIONS_MAX 64u
-#define SECOND_NS       INT64_C(1000000000)
-#define LIFETIME_NS     (10 * SECOND_NS)
+#define LIFETIME_NS     (10 * NS_PER_S)
 #define TURN_MS         100
 #define REST_PER_WORK   9
 #define PLAIN_TEXT      "text/plain; charset=utf-8"
@@ -26,7 +26,7 @@
 struct connection {
     struct MHD_Connection *handle; /* NULL: the slot is free */
     int socket;
-    int64_t opened_ns;
+    uint64_t opened_ns;
 };
 
 struct http_server {
@@ -63,13 +63,6 @@ static const char *const headers[][2] = {
     {"Allow", "GET, HEAD"},
     {"Connection", "close"},
 };
-
-static int64_t clock_ns(clockid_t clock)
-{
-    struct timespec time;
-    (void)clock_gettime(clock, &time);
-    return time.tv_sec * SECOND_NS + time.tv_nsec;
-}
 
 /* Queues a response. `text` is transferred; if it is NULL, the connection is closed instead. */
 static enum MHD_Result respond(struct MHD_Connection *connection, unsigned status, const char *type, char *text)
@@ -145,7 +138,7 @@ static void on_connection(void *context, struct MHD_Connection *handle, void **d
     disconnect(slot);
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(handle, MHD_CONNECTION_INFO_CONNECTION_FD);
     *slot = (struct connection){
-        .handle = handle, .socket = info != NULL ? info->connect_fd : -1, .opened_ns = clock_ns(CLOCK_MONOTONIC)};
+        .handle = handle, .socket = info != NULL ? info->connect_fd : -1, .opened_ns = clock_now_ns(CLOCK_MONOTONIC)};
     *data = slot;
 }
 
@@ -154,16 +147,17 @@ static void *run_server(void *context)
 {
     struct http_server *server = context;
     while (!atomic_load(&server->closing)) {
-        const int64_t begun_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
+        const uint64_t begun_ns = clock_now_ns(CLOCK_THREAD_CPUTIME_ID);
         (void)MHD_run_wait(server->daemon, TURN_MS);
-        const int64_t now_ns = clock_ns(CLOCK_MONOTONIC);
+        const uint64_t now_ns = clock_now_ns(CLOCK_MONOTONIC);
         for (unsigned i = 0; i < CONNECTIONS_MAX; i++) {
             if (now_ns - server->connections[i].opened_ns > LIFETIME_NS) {
                 disconnect(&server->connections[i]);
             }
         }
-        const int64_t rest_ns = (clock_ns(CLOCK_THREAD_CPUTIME_ID) - begun_ns) * REST_PER_WORK;
-        (void)nanosleep(&(struct timespec){.tv_nsec = rest_ns < SECOND_NS ? rest_ns : SECOND_NS - 1}, NULL);
+        const uint64_t rest_ns = (clock_now_ns(CLOCK_THREAD_CPUTIME_ID) - begun_ns) * REST_PER_WORK;
+        const struct timespec rest = timespec_of_ns(rest_ns < NS_PER_S ? rest_ns : NS_PER_S);
+        (void)nanosleep(&rest, NULL);
     }
     return NULL;
 }

@@ -1,6 +1,7 @@
 /* The thread that asks the nodes, and the texts that it publishes for the server's thread (http_watch.h). */
 #include "http_watch.h"
 
+#include "clock.h"
 #include "http_metrics.h"
 #include "http_state.h"
 
@@ -16,9 +17,8 @@
 #include <string.h>
 #include <time.h>
 
-#define SECOND_NS UINT64_C(1000000000)
-#define COMMIT    "dgraft_commit_index"
-#define LATENCY   "dgraft_commit_duration_seconds"
+#define COMMIT  "dgraft_commit_index"
+#define LATENCY "dgraft_commit_duration_seconds"
 
 struct http_watch {
     const char *servers;
@@ -200,7 +200,7 @@ static char *state_text(const struct http_watch *watch, const char *verdict)
     const struct status_judgement *judged = &watch->judged;
     const struct status_row *best = judged->best;
     const uint64_t leader = best != NULL && (judged->led || watch->node != 0) ? best->leader : 0;
-    const uint64_t writes_ms = watch->writes_before_ms + (dgraft_client_clock() - watch->writes_seen_ns) / 1000000;
+    const uint64_t writes_ms = watch->writes_before_ms + (dgraft_client_clock() - watch->writes_seen_ns) / NS_PER_MS;
     json_t *state = json_pack(
         "{sO? si sb sI sI sb sO so so ss sI}", "cluster", watch->cluster, "node", (int)watch->node, "healthy",
         judged->healthy, "leader", (json_int_t)leader, "term", (json_int_t)(best != NULL ? best->term : 0), "measured",
@@ -286,9 +286,7 @@ static void *run_watch(void *context)
 {
     struct http_watch *watch = context;
     for (bool closing = false; !closing;) {
-        struct timespec next;
-        (void)clock_gettime(CLOCK_MONOTONIC, &next);
-        next.tv_sec++;
+        const struct timespec next = clock_deadline(CLOCK_MONOTONIC, NS_PER_S);
         run_round(watch);
         (void)pthread_mutex_lock(&watch->mutex);
         while (!watch->closing && pthread_cond_clockwait(&watch->changed, &watch->mutex, CLOCK_MONOTONIC, &next) == 0) {
@@ -357,7 +355,7 @@ struct http_answer http_watch_answer(void *context, enum http_resource resource)
     (void)pthread_mutex_lock(&watch->mutex);
     /* A round takes a few timeouts at most, unless the thread hangs, for example in reading the key file. */
     const bool fresh = watch->texts[resource] != NULL &&
-                       dgraft_client_clock() - watch->published_ns < 10 * (watch->timeout_ns + SECOND_NS);
+                       dgraft_client_clock() - watch->published_ns < 10 * (watch->timeout_ns + NS_PER_S);
     const struct http_answer answer = {.text = strdup(fresh ? watch->texts[resource] : "no recent status is known\n"),
                                        .ok = fresh && (resource != HTTP_HEALTH || watch->healthy)};
     (void)pthread_mutex_unlock(&watch->mutex);

@@ -12,11 +12,10 @@
 #include <errno.h>
 #include <file_names.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <snapshot_state.h>
 #include <stdio.h>
 #include <string.h>
-
-enum { PATH_BYTES = 4096 };
 
 struct evidence {
     struct dgraft_fs *fs;
@@ -85,7 +84,7 @@ static int see_segment_name(void *context, const char *name)
 static int see_snapshot_name(void *context, const char *name)
 {
     struct evidence *evidence = context;
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     if (dgraft_name_resembles_snapshot(name)) {
         (void)snprintf(path, sizeof path, "%s/%s", evidence->directory, name);
         see_file(evidence, path);
@@ -97,7 +96,7 @@ static int see_snapshot_name(void *context, const char *name)
 static void see_log(struct evidence *evidence, uint64_t enough)
 {
     struct dgraft_fs *fs = evidence->fs;
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     evidence->below = UINT64_MAX;
     while (evidence->foreign_command == 0 && evidence->own_commands < enough) {
         evidence->newest = 0;

@@ -1,6 +1,8 @@
 /* Asks servers about the members and the leader (member_view.h). */
 #include "member_view.h"
 
+#include "time_units.h"
+
 #include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <stdio.h>
@@ -8,8 +10,8 @@
 #include <string.h>
 #include <time.h>
 
-#define PROBE_NS UINT64_C(2000000000) /* for a node that may not exist */
-#define ROUND_NS UINT64_C(2000000000) /* for the leader to answer */
+#define PROBE_NS (2 * NS_PER_S) /* for a node that may not exist */
+#define ROUND_NS (2 * NS_PER_S) /* for the leader to answer */
 
 void member_view_parse(const json_t *json, struct member_view *view)
 {

@@ -4,9 +4,10 @@
 
 #include "status_json.h"
 #include "status_round.h"
+#include "time_units.h"
 
-#define ELECTION_NS   UINT64_C(3000000000) /* for an election */
-#define POLL_EVERY_NS UINT64_C(200000000)
+#define ELECTION_NS   (3 * NS_PER_S) /* for an election */
+#define POLL_EVERY_NS (200 * NS_PER_MS)
 
 /* The status of one server. */
 struct member_view {

@@ -1,15 +1,16 @@
 /* Asks the servers for their status, and judges the answers (status_ask.h). */
 #include "status_ask.h"
 
+#include "time_units.h"
+
 #include <time.h>
 
-#define NS_PER_MS     UINT64_C(1000000)
 #define SETTLE_NS     (3000 * NS_PER_MS) /* for problems that may end within a moment */
 #define POLL_AGAIN_NS (100 * NS_PER_MS)
 
 /* While waiting, a server gets a tenth of the time to answer, within these limits. The last poll may end a little late:
  * without time for an answer it would report that nobody answers. */
-#define ANSWER_MIN_NS  (1000 * NS_PER_MS)
+#define ANSWER_MIN_NS  NS_PER_S
 #define ANSWER_MAX_NS  (5000 * NS_PER_MS)
 #define ANSWER_LAST_NS (300 * NS_PER_MS)
 

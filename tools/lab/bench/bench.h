@@ -2,6 +2,8 @@
 #ifndef BENCH_H
 #define BENCH_H
 
+#include "time_units.h"
+
 #include <dgraft/storage.h>
 
 #include <stdbool.h>
@@ -10,7 +12,6 @@
 #define BENCH_NODES     3u /* unless asked for more */
 #define BENCH_NODES_MAX 7u
 #define BENCH_PATH_MAX  512u
-#define BENCH_NS_PER_S  UINT64_C(1000000000)
 #define BENCH_LIST_MAX  12u /* most values that one option may list */
 
 #define BENCH_STATE_MIB_MAX (1024u * 1024)

@@ -4,6 +4,7 @@
 #include "bench_command.h"
 #include "bench_replica.h"
 #include "bench_report.h"
+#include "time_units.h"
 
 #include <argp.h>
 #include <cli_parse.h>
@@ -15,7 +16,6 @@
 
 #define OUTSTANDING_MAX   16384u
 #define COMMAND_BYTES_MAX (1024u * 1024)
-#define SECOND_NS         UINT64_C(1000000000)
 #define DATAGRAM_LEAST    512u
 #define DATAGRAM_MOST     65000u
 #define DATAGRAM_DEFAULT  60000u
@@ -279,7 +279,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->rounds = cli_value_number(state, "--rounds", argument, 1, BENCH_ROUNDS_MAX);
         return 0;
     case OPTION_SECONDS:
-        arguments->seconds = cli_value_seconds(state, "--seconds", argument, SECOND_NS / 10, CLI_DAY_NS);
+        arguments->seconds = cli_value_seconds(state, "--seconds", argument, NS_PER_S / 10, NS_PER_DAY);
         return 0;
     case OPTION_OUTSTANDING:
         list_or_misuse("--outstanding", argument, CLI_COUNT, OUTSTANDING_MAX, &arguments->outstanding, state);
@@ -305,9 +305,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->node = false;
         return 0;
     case OPTION_MINUTES:
-        arguments->seconds = (double)cli_value_amount(state, "--minutes", argument, CLI_NANOSECONDS_BARE_MINUTES,
-                                                      SECOND_NS, CLI_DAY_NS) /
-                             1e9;
+        arguments->seconds =
+            (double)cli_value_amount(state, "--minutes", argument, CLI_NANOSECONDS_BARE_MINUTES, NS_PER_S, NS_PER_DAY) /
+            1e9;
         arguments->sustained = true;
         return 0;
     case OPTION_STATE:

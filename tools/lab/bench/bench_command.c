@@ -181,7 +181,7 @@ static bool bench_sustained(const struct bench_arguments *arguments, const struc
                                         .rows = calloc(ROWS_MAX, sizeof *sustained.rows)};
     sustained.settings.sustained = true;
     sustained.settings.state_mib = (uint32_t)arguments->state_mib;
-    sustained.settings.warm_ns = BENCH_NS_PER_S / 10;
+    sustained.settings.warm_ns = NS_PER_S / 10;
     for (uint32_t i = 0; sustained.rows != NULL && i < arguments->bytes.count * arguments->outstanding.count; i++) {
         sustained.rows[sustained.row_count++].point =
             (struct bench_point){.bytes = arguments->bytes.items[i / arguments->outstanding.count],
@@ -221,7 +221,7 @@ static bool bench_replicas(const struct bench_arguments *arguments, const struct
         .directory = directory,
         .stop = &stop};
     bench.settings.sustained = true;
-    bench.settings.warm_ns = BENCH_NS_PER_S / 10;
+    bench.settings.warm_ns = NS_PER_S / 10;
     const bool done = bench.failover ? bench_failover_measure(&bench, &why) : bench_replica_measure(&bench, &why);
     bench_directory_remove(directory);
     if (!done) {
@@ -415,7 +415,7 @@ int command_bench(int argc, char **argv)
     struct bench_settings settings = {.nodes = (uint32_t)arguments.nodes,
                                       .datagram_bytes = (uint32_t)arguments.datagram_bytes,
                                       .measure_ns = measure_ns,
-                                      .warm_ns = measure_ns / 4 + BENCH_NS_PER_S / 10,
+                                      .warm_ns = measure_ns / 4 + NS_PER_S / 10,
                                       .record = arguments.record,
                                       .sealed = arguments.sealed,
                                       .scrub = arguments.scrub};

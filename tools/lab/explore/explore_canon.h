@@ -15,12 +15,13 @@
 #define EXPLORE_CANON_H
 
 #include "explore_model.h"
+#include "time_units.h"
 
 /* The configuration of every explored core, except for `self`. */
 void explore_canon_config(struct dgraft_config *config, dgraft_node_id self, uint32_t nodes);
 
 /* The fixed time. */
-#define EXPLORE_NOW_NS UINT64_C(1000000)
+#define EXPLORE_NOW_NS NS_PER_MS
 
 /* Returns the time at which a timer has expired, or at which a leader was heard too long ago. */
 dgraft_time_ns explore_canon_clock_ns(enum explore_clock clock);

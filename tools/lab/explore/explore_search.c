@@ -1,4 +1,5 @@
 /* The search. It is breadth-first, so the first execution that breaks a rule is a shortest one. */
+#include "clock.h"
 #include "explore.h"
 
 #include <assert.h>
@@ -11,7 +12,7 @@
 struct search {
     struct explore *explore;
     struct explore_result *result;
-    struct timespec begun;
+    uint64_t begun_ns;
     double told_at;
     uint64_t done;       /* states whose moves were made */
     uint64_t level_left; /* of this depth */
@@ -19,9 +20,7 @@ struct search {
 
 static double seconds(const struct search *search)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)(now.tv_sec - search->begun.tv_sec) + (double)(now.tv_nsec - search->begun.tv_nsec) / 1e9;
+    return (double)(clock_now_ns(CLOCK_MONOTONIC) - search->begun_ns) / 1e9;
 }
 
 static void progress(struct search *search)
@@ -125,7 +124,7 @@ void explore_run(struct explore *explore, struct explore_result *result)
     uint32_t order = 0;
     assert(explore->visited.count == 0);
     memset(result, 0, sizeof *result);
-    (void)clock_gettime(CLOCK_MONOTONIC, &search.begun);
+    search.begun_ns = clock_now_ns(CLOCK_MONOTONIC);
     explore_state_first(explore, &first);
     const uint32_t size = explore_state_pack(explore, &first, packed, &order);
     (void)explore_visited_add(&explore->visited, packed, size, EXPLORE_PLACE_NONE);

@@ -267,10 +267,10 @@ static void fail_faults(struct sim_run *run)
     }
     sim_later(run, sim_random_below(&run->random, 2 * run->plan.fault_every_ns), SIM_PLAN_FAULT, 0, 0, NULL);
     if (run->plan.acts != 0) {
-        sim_later(run, 500 * SIM_MS, SIM_PLAN_ACT, 0, 0, NULL);
+        sim_later(run, 500 * NS_PER_MS, SIM_PLAN_ACT, 0, 0, NULL);
     }
     if (run->plan.storm_ns != 0) {
-        sim_later(run, sim_random_between(&run->acts_random, 1, 2000) * SIM_MS, SIM_PLAN_STORM, 0, 0, NULL);
+        sim_later(run, sim_random_between(&run->acts_random, 1, 2000) * NS_PER_MS, SIM_PLAN_STORM, 0, 0, NULL);
     }
     sim_send_away(run);
     sim_calls_act(run);
@@ -351,7 +351,7 @@ static bool recovers(struct sim_run *run)
     run->committed_healed = run->check.committed_last;
     sim_heal(run);
     while (run->now_ns < deadline) {
-        if (!sim_go_on(run, run->now_ns + 10 * SIM_MS)) {
+        if (!sim_go_on(run, run->now_ns + 10 * NS_PER_MS)) {
             return false;
         }
         struct sim_node *leader = sim_only_leader(run);
@@ -472,7 +472,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     run->options = *options;
     run->random.state = options->seed;
     run->trace.out = options->trace;
-    run->election_timeout_ns = 150 * SIM_MS;
+    run->election_timeout_ns = 150 * NS_PER_MS;
     sim_plan_draw(&run->plan, &run->random, options->nodes);
     run->snapshots_random.state = options->seed ^ SNAPSHOTS_SEED;
     sim_snapshots_draw(&run->plan, &run->snapshots_random);

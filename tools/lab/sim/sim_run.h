@@ -38,8 +38,7 @@
 #include "sim_disk.h"
 #include "sim_network.h"
 #include "sim_queue.h"
-
-#define SIM_MS UINT64_C(1000000)
+#include "time_units.h"
 
 /* Longest path of a flight record. */
 #define SIM_PATH_BYTES 512u

@@ -6,6 +6,7 @@
 #include "backup_fetch.h"
 
 #include "backup_source.h"
+#include "time_units.h"
 
 #include <cli_escape.h>
 #include <cli_file.h>
@@ -18,11 +19,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define MS              UINT64_C(1000000)
-#define TURN_NS         (10 * MS)
-#define RETRY_NS        (250 * MS)
-#define PATIENCE_MAX_NS (5000 * MS)
-#define DRAW_EVERY_NS   (100 * MS)
+#define TURN_NS         (10 * NS_PER_MS)
+#define RETRY_NS        (250 * NS_PER_MS)
+#define PATIENCE_MAX_NS (5000 * NS_PER_MS)
+#define DRAW_EVERY_NS   (100 * NS_PER_MS)
 
 struct fetch {
     struct backup *backup;

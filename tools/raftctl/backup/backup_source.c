@@ -1,22 +1,22 @@
 /* The exchange with one server that may supply a backup (backup_source.h). */
 #include "backup_source.h"
 
+#include "time_units.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define MS UINT64_C(1000000)
-
-#define POLL_NS (40 * MS)
-#define IDLE_NS (250 * MS)
+#define POLL_NS (40 * NS_PER_MS)
+#define IDLE_NS (250 * NS_PER_MS)
 
 /* The size of a piece follows the link, because a server gives up an answer that takes a minute. */
 #define PIECE_BYTES_FIRST 16384u
-#define PIECE_FAST_NS     (2000 * MS)
-#define PIECE_SLOW_NS     (8000 * MS)
-#define PIECE_LIMIT_NS    (120000 * MS) /* after this, the fragments of one piece no longer count as progress */
+#define PIECE_FAST_NS     (2000 * NS_PER_MS)
+#define PIECE_SLOW_NS     (8000 * NS_PER_MS)
+#define PIECE_LIMIT_NS    (120000 * NS_PER_MS) /* after this, the fragments of one piece no longer count as progress */
 
 /* Version 0.1.1 shows no progress while it writes a snapshot, so it is given the time that this takes at 1 MB/s. It
  * also does not keep the snapshot, so the copy begins again if a newer one replaces it. */
@@ -157,7 +157,7 @@ static void take_old_look(struct source *source, dgraft_time_ns now_ns)
     const struct member_view *status = &source->status;
     const uint64_t node = status->node;
     take_status(source);
-    if (status->node != node || status->runs_ms < (source->asked_ns - source->begun_ns) / MS) {
+    if (status->node != node || status->runs_ms < (source->asked_ns - source->begun_ns) / NS_PER_MS) {
         give_up(source, "it has restarted"); /* so it may have applied less than when it answered the read */
         return;
     }

@@ -1,6 +1,8 @@
 /* Describes a point in a log's history (point_report.h). */
 #include "point_report.h"
 
+#include "time_units.h"
+
 #include <cli_rfc3339.h>
 #include <cli_when.h>
 #include <dgraft/history.h>
@@ -8,17 +10,15 @@
 #include <inttypes.h>
 #include <time.h>
 
-#define SECOND_NS UINT64_C(1000000000)
-
 /* Less is the usual difference between the clocks of two members. */
-#define AHEAD_MIN_NS SECOND_NS
+#define AHEAD_MIN_NS NS_PER_S
 
 enum { TIMES_BYTES = 128 };
 
 /* Writes a time in UTC and in local time. Returns text. */
 static const char *both_times(uint64_t time_ns, char text[TIMES_BYTES])
 {
-    const time_t seconds = (time_t)(time_ns / SECOND_NS);
+    const time_t seconds = (time_t)(time_ns / NS_PER_S);
     struct tm parts;
     char utc[CLI_RFC3339_BYTES];
     char local[64];
@@ -36,7 +36,7 @@ enum dgraft_status point_check(const struct dgraft_stored_source *source, const 
 {
     char texts[2][TIMES_BYTES];
     /* A time with a fraction stands for the end of its last digit. */
-    const uint64_t begin_ns = source->last_time_ns > SECOND_NS / 10 ? source->last_time_ns - SECOND_NS / 10 : 0;
+    const uint64_t begin_ns = source->last_time_ns > NS_PER_S / 10 ? source->last_time_ns - NS_PER_S / 10 : 0;
     if (begin_ns <= cli_when_now_ns() || begin_ns <= state->end.log_time_ns) {
         return DGRAFT_OK;
     }
@@ -100,7 +100,7 @@ static uint64_t compare_clocks(struct dgraft_fs *fs, const char *path, uint64_t 
     (void)fprintf(stderr,
                   "warning: the log's time was ahead of the clock by up to %" PRIu64
                   " s %s, so a time may select other entries than you mean; use an index instead\n",
-                  (ahead.most_ns + SECOND_NS / 2) / SECOND_NS, where);
+                  (ahead.most_ns + NS_PER_S / 2) / NS_PER_S, where);
     return ahead.kept_clock_ns;
 }
 

@@ -4,6 +4,7 @@
 
 #include "inspect_hint.h"
 #include "json_output.h"
+#include "time_units.h"
 
 #include <cli_rfc3339.h>
 #include <dgraft/membership.h>
@@ -16,7 +17,7 @@
 
 #define LINE_BYTES        1024u
 #define FRAGMENT_MEMORY   (256u * 1024 * 1024)
-#define FRAGMENT_KEEPS_NS (UINT64_C(3600) * 1000000000)
+#define FRAGMENT_KEEPS_NS (3600 * NS_PER_S)
 
 static enum dgraft_status send_nothing(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
 {

@@ -9,10 +9,10 @@
 #include <archive_entry.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
-#define PATH_BYTES      900u /* the library's readers take longer paths, but not much */
 #define TAR_BLOCK_BYTES 512
 #define TAR_MAGIC_AT    257u
 
@@ -102,27 +102,27 @@ static la_ssize_t read_stream(struct archive *reader, void *context, const void 
 }
 
 /* Writes `name`/member, without empty parts, "." and "..". Returns false if that is too long. */
-static bool member_path(struct unpack *unpack, const char *member, char path[PATH_BYTES])
+static bool member_path(struct unpack *unpack, const char *member, char path[PATH_MAX])
 {
-    size_t used = (size_t)snprintf(path, PATH_BYTES, "%s", unpack->name);
-    while (member != NULL && *member != '\0' && used < PATH_BYTES) {
+    size_t used = (size_t)snprintf(path, PATH_MAX, "%s", unpack->name);
+    while (member != NULL && *member != '\0' && used < PATH_MAX) {
         const size_t length = strcspn(member, "/");
         if (length > 2 || strspn(member, ".") < length) {
-            used += (size_t)snprintf(path + used, PATH_BYTES - used, "/%.*s", (int)length, member);
+            used += (size_t)snprintf(path + used, PATH_MAX - used, "/%.*s", (int)length, member);
         }
         member += length + (member[length] == '/' ? 1 : 0);
     }
-    if (used >= PATH_BYTES) {
+    if (used >= PATH_MAX) {
         (void)dgraft_why_set(fail(unpack, INPUT_FAILED), DGRAFT_STATUS_CONFIG,
-                             "a path in it is longer than the limit of %u bytes; unpack it yourself", PATH_BYTES - 1);
+                             "a path in it is longer than the limit of %u bytes; unpack it yourself", PATH_MAX - 1);
     }
-    return used < PATH_BYTES;
+    return used < PATH_MAX;
 }
 
 static bool store_member(struct unpack *unpack, struct archive *tar, struct archive_entry *entry)
 {
-    char path[PATH_BYTES];
-    char target[PATH_BYTES];
+    char path[PATH_MAX];
+    char target[PATH_MAX];
     const uint64_t size = (uint64_t)archive_entry_size(entry);
     if (!member_path(unpack, archive_entry_pathname(entry), path) ||
         !member_path(unpack, archive_entry_hardlink(entry), target)) {

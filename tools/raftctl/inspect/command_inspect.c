@@ -121,8 +121,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->follow = true;
         return 0;
     case OPTION_SECONDS:
-        arguments->duration_ns = cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS,
-                                                  CLI_MILLISECOND_NS, CLI_YEAR_NS);
+        arguments->duration_ns =
+            cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS, NS_PER_MS, CLI_YEAR_NS);
         return 0;
     case OPTION_RECORDS:
         choose_rows(arguments, INSPECT_ROWS_ALL, state);

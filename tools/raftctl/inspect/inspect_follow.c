@@ -1,16 +1,19 @@
 /* Shows new batches while a node writes them (inspect_follow.h). */
 #include "inspect_follow.h"
 
+#include "clock.h"
+
 #include <cli_escape.h>
 #include <file_names.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-enum { POLL_MS = 200, SEQUENCES_MAX = 64, PATH_BYTES = 4096 };
+enum { POLL_MS = 200, SEQUENCES_MAX = 64 };
 
 static volatile sig_atomic_t ended;
 
@@ -114,7 +117,7 @@ enum dgraft_status inspect_segments_from(struct dgraft_fs *fs, const char *direc
         }
         for (unsigned i = 0; i < sequences.count; i++) {
             struct dgraft_inspect_summary summary;
-            char path[PATH_BYTES];
+            char path[PATH_MAX];
             (void)snprintf(path, sizeof(path), "%s/" DGRAFT_SEGMENT_FORMAT, directory, sequences.items[i]);
             const enum dgraft_status status = dgraft_inspect(fs, path, visitor, &summary, why);
             if (status != DGRAFT_OK && status != DGRAFT_STATUS_NOT_FOUND) {
@@ -169,9 +172,7 @@ static bool print_end(struct inspect_follow *follow, enum dgraft_status status, 
 
 static uint64_t now_ms(void)
 {
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return clock_now_ns(CLOCK_MONOTONIC) / NS_PER_MS;
 }
 
 uint64_t inspect_follow_deadline(uint64_t duration_ns)
@@ -179,7 +180,7 @@ uint64_t inspect_follow_deadline(uint64_t duration_ns)
     const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)(SA_RESTART | SA_RESETHAND)};
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
-    return duration_ns == 0 ? UINT64_MAX : now_ms() + duration_ns / 1000000;
+    return duration_ns == 0 ? UINT64_MAX : now_ms() + duration_ns / NS_PER_MS;
 }
 
 bool inspect_follow_wait(FILE *stream, uint64_t deadline)

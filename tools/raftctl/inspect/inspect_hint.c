@@ -1,6 +1,8 @@
 /* Describes a record's payload in a few words (inspect_hint.h). */
 #include "inspect_hint.h"
 
+#include "time_units.h"
+
 #include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
@@ -125,7 +127,7 @@ static void hint_session(const struct dgraft_session_entry *entry, char *text, s
 {
     switch (entry->act) {
     case DGRAFT_SESSION_OPEN:
-        (void)snprintf(text, text_bytes, "OPEN, for %" PRIu64 " s unused", entry->timeout_ns / 1000000000u);
+        (void)snprintf(text, text_bytes, "OPEN, for %" PRIu64 " s unused", entry->timeout_ns / NS_PER_S);
         break;
     case DGRAFT_SESSION_CLOSE:
         (void)snprintf(text, text_bytes, "CLOSE %" PRIu64, entry->session);

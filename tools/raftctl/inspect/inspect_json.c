@@ -4,6 +4,7 @@
 #include "inspect_payload.h"
 #include "inspect_view.h"
 #include "json_output.h"
+#include "time_units.h"
 
 #include <stdlib.h>
 
@@ -254,7 +255,7 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
         json_object_set_new(object, "end_lost", json_boolean(summary->end_lost));
         set_interruption(object, &result->interruption);
         output_set_number(object, "history_first", result->history.first);
-        output_set_number(object, "history_time_ms", result->history.wall_ns / 1000000);
+        output_set_number(object, "history_time_ms", result->history.wall_ns / NS_PER_MS);
         output_set_number(object, "kept_segments", result->history.kept_segments);
     }
     inspect_object_print(stream, object);

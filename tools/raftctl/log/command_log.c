@@ -217,8 +217,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         choose_mode(&arguments->show, LOG_MODE_FOLLOW, state);
         return 0;
     case OPTION_SECONDS:
-        arguments->show.duration_ns = cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS,
-                                                       CLI_MILLISECOND_NS, CLI_YEAR_NS);
+        arguments->show.duration_ns =
+            cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS, NS_PER_MS, CLI_YEAR_NS);
         return 0;
     case OPTION_DECODER:
         if (!log_decoder_split(argument, arguments->decoder)) {
@@ -226,8 +226,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         }
         return 0;
     case OPTION_DECODER_TIMEOUT:
-        arguments->decoder_timeout_ns = cli_value_amount(
-            state, "--decoder-timeout", argument, CLI_NANOSECONDS_BARE_SECONDS, CLI_MILLISECOND_NS, 14 * CLI_DAY_NS);
+        arguments->decoder_timeout_ns = cli_value_amount(state, "--decoder-timeout", argument,
+                                                         CLI_NANOSECONDS_BARE_SECONDS, NS_PER_MS, 14 * NS_PER_DAY);
         return 0;
     case ARGP_KEY_ARGS:
         arguments->paths = state->argv + state->next;

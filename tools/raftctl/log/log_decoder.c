@@ -2,6 +2,8 @@
  * read a long line cannot block the exchange. */
 #include "log_decoder.h"
 
+#include "clock.h"
+
 #include <cli_escape.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -117,9 +119,7 @@ bool log_decoder_start(struct log_decoder *decoder, char *const *words, uint64_t
 
 static int64_t now_ms(void)
 {
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return (int64_t)(clock_now_ns(CLOCK_MONOTONIC) / NS_PER_MS);
 }
 
 /* SIGPIPE must end raftctl when its own reader has gone, but not when the decoder has. */
@@ -156,7 +156,7 @@ static const char *receive_some(const struct log_decoder *decoder, struct exchan
 /* Returns NULL, or what the decoder did wrong. */
 static const char *converse(const struct log_decoder *decoder, struct exchange *exchange)
 {
-    const int64_t deadline_ms = now_ms() + (int64_t)(decoder->timeout_ns / 1000000);
+    const int64_t deadline_ms = now_ms() + (int64_t)(decoder->timeout_ns / NS_PER_MS);
     const char *problem = NULL;
     struct pollfd unasked = {.fd = decoder->output, .events = POLLIN};
     if (poll(&unasked, 1, 0) == 1 && (unasked.revents & POLLIN) != 0) {
@@ -214,7 +214,7 @@ const uint8_t *log_decoder_ask(struct log_decoder *decoder, const struct log_ent
 /* Returns NULL if the program ends in time, successfully, and without printing more. */
 static const char *await_end(struct log_decoder *decoder)
 {
-    const int64_t deadline_ms = now_ms() + (int64_t)(decoder->timeout_ns / 1000000);
+    const int64_t deadline_ms = now_ms() + (int64_t)(decoder->timeout_ns / NS_PER_MS);
     for (;;) {
         struct pollfd output = {.fd = decoder->output, .events = POLLIN};
         int status = 0;

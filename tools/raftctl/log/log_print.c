@@ -9,10 +9,11 @@
 #include <inspect_object.h>
 #include <inspect_payload.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
-enum { PATH_BYTES = 4096, COLUMNS_BYTES = 160, TERMINAL_BYTES_MAX = 1000 };
+enum { COLUMNS_BYTES = 160, TERMINAL_BYTES_MAX = 1000 };
 
 void log_print_heading(const struct log_options *options)
 {
@@ -82,7 +83,7 @@ static bool print_text(const struct log_options *options, const char *path, cons
         return false;
     }
     if (options->with_path) {
-        char escaped[PATH_BYTES];
+        char escaped[PATH_MAX];
         (void)fprintf(options->stream, "%s: ", cli_escape_text(path, escaped, sizeof escaped));
     }
     (void)fprintf(options->stream, "%s\n", text);
@@ -114,7 +115,7 @@ static bool add_content(json_t *object, const struct log_line *line)
 json_t *log_line_object(const struct log_line *line, const char *type, const char *path)
 {
     const struct dgraft_record *record = line->entry.record;
-    char escaped[PATH_BYTES];
+    char escaped[PATH_MAX];
     json_t *object = json_pack("{ss ss sI sI ss si sI}", "type", type, "path",
                                cli_escape_text(path, escaped, sizeof escaped), "index", (json_int_t)record->entry.index,
                                "term", (json_int_t)record->entry.term, "kind", inspect_kind_name(record->entry.kind),
@@ -153,7 +154,7 @@ void log_print_message(const struct log_options *options, const char *path, cons
 {
     char text[2 * DGRAFT_WHY_BYTES];
     char escaped_text[4 * sizeof text];
-    char escaped_path[PATH_BYTES];
+    char escaped_path[PATH_MAX];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
@@ -166,7 +167,7 @@ void log_print_message(const struct log_options *options, const char *path, cons
 void log_print_range(const struct log_options *options, const char *path, const char *type,
                      struct dgraft_inspect_stretch range, const char *text)
 {
-    char escaped[PATH_BYTES];
+    char escaped[PATH_MAX];
     log_print_message(options, path, "entries %" PRIu64 " to %" PRIu64 " %s", range.first, range.last, text);
     if (options->json && options->mode != LOG_MODE_STATS) {
         inspect_object_print(options->stream, json_pack("{ss ss sI sI}", "type", type, "path",

@@ -9,6 +9,7 @@
 #include <cli_escape.h>
 #include <inspect_object.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -166,7 +167,7 @@ static int add_file(void *context, const char *name)
 {
     struct log_stats *stats = context;
     struct dgraft_fs *fs = stats->fs;
-    char path[4096];
+    char path[PATH_MAX];
     size_t kind = 0;
     while (kind < FILE_KINDS - 1 && strncmp(name, file_kinds[kind], strlen(file_kinds[kind])) != 0) {
         kind++;

@@ -4,6 +4,7 @@
 #include "member_change.h"
 #include "member_help.h"
 #include "member_report.h"
+#include "time_units.h"
 
 #include <cli_escape.h>
 #include <cli_number.h>
@@ -27,7 +28,7 @@ struct arguments {
 };
 
 #define TIMEOUT_SECONDS 10.0
-#define PATIENCE_NS     UINT64_C(30000000000)
+#define PATIENCE_NS     (30 * NS_PER_S)
 
 static const struct argp_option options[] = {
     {"learner", 'l', NULL, 0, "add: Keep the node a learner, which receives the log but does not vote", 0},

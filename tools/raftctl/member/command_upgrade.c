@@ -2,6 +2,7 @@
 #include "client_options.h"
 #include "commands.h"
 #include "member_view.h"
+#include "time_units.h"
 
 #include <cli_number.h>
 #include <cli_parse.h>
@@ -12,7 +13,7 @@
 #include <time.h>
 
 /* The leader learns within this time what a member that has just started understands. */
-#define REPORTS_NS UINT64_C(2000000000)
+#define REPORTS_NS (2 * NS_PER_S)
 
 struct arguments {
     struct client_options client;

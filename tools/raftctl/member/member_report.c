@@ -2,6 +2,7 @@
 #include "member_report.h"
 
 #include "json_output.h"
+#include "time_units.h"
 
 #include <cli_escape.h>
 #include <cli_standard.h>
@@ -12,7 +13,7 @@
 #include <string.h>
 #include <time.h>
 
-#define PRINT_EVERY_NS UINT64_C(1000000000)
+#define PRINT_EVERY_NS NS_PER_S
 
 /* Writes a number with commas between groups of three digits. */
 static const char *grouped(uint64_t value, char *text, size_t text_bytes)

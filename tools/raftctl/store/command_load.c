@@ -5,6 +5,7 @@
 #include "load_import.h"
 #include "load_progress.h"
 #include "load_walk.h"
+#include "time_units.h"
 #include "value_file.h"
 
 #include <cli_escape.h>
@@ -21,9 +22,8 @@
 
 #define LANES           16u
 #define LANES_BYTES_MAX (4u * 1024 * 1024) /* total size of those under way; one request is always allowed */
-#define TURN_NS         UINT64_C(100000000)
-#define SECOND_NS       UINT64_C(1000000000)
-#define BURST_NS        UINT64_C(20000000) /* with --rate, lost time is made up for only this far */
+#define TURN_NS         (100 * NS_PER_MS)
+#define BURST_NS        (20 * NS_PER_MS) /* with --rate, lost time is made up for only this far */
 #define RATE_MAX        1000000u
 #define LINES_MAX       100u /* messages about single files */
 #define FOUND_BYTES     8u   /* before the value in the answer to GET */
@@ -460,7 +460,7 @@ int command_load(int argc, char **argv)
     int exit_code = EXIT_SUCCESS;
     cli_parse(&command_load_argp, argc, argv, &arguments);
     load.check = arguments.check;
-    load.interval_ns = arguments.rate != 0 ? SECOND_NS / arguments.rate : 0;
+    load.interval_ns = arguments.rate != 0 ? NS_PER_S / arguments.rate : 0;
     load.progress.bar = isatty(STDERR_FILENO) == 1;
     load.progress.unit = arguments.json ? "keys" : "files";
     if (load.progress.bar && !arguments.json) {

@@ -1,12 +1,14 @@
 /* Shows the progress of `raftctl load` (load_progress.h). */
 #include "load_progress.h"
 
+#include "time_units.h"
+
 #include <cli_standard.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #define BAR_WIDTH     24u
-#define DRAW_EVERY_NS UINT64_C(100000000)
+#define DRAW_EVERY_NS (100 * NS_PER_MS)
 
 void load_progress_bytes(double bytes, char *text, size_t text_bytes)
 {

@@ -13,8 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define VALUE_BYTES_MAX 960u /* so that the line has at most CLI_TEXT_LINE_MAX */
-#define DAY_MS          86400000u
+#define VALUE_BYTES_MAX 960u      /* so that the line has at most CLI_TEXT_LINE_MAX */
+#define WAIT_MAX_MS     86400000u /* a day */
 
 const struct sql_setting_kind sql_setting_kinds[SQL_SETTINGS] = {
     [SQL_SETTING_ID] = {"id", "id", CLI_COUNT, 1, SQL_MEMBERS_MAX, 1},
@@ -23,9 +23,9 @@ const struct sql_setting_kind sql_setting_kinds[SQL_SETTINGS] = {
     [SQL_SETTING_KEY] = {.name = "key", .option = "key"},
     [SQL_SETTING_LEADERS] = {.name = "leaders", .option = "leaders"},
     [SQL_SETTING_KEEP_LOG] = {"keep_log", "keep-log", CLI_SECONDS, 0, 3650 * 86400, 0},
-    [SQL_SETTING_WAIT] = {"wait_ms", "wait-ms", CLI_MILLISECONDS, 1, DAY_MS, 5000},
+    [SQL_SETTING_WAIT] = {"wait_ms", "wait-ms", CLI_MILLISECONDS, 1, WAIT_MAX_MS, 5000},
     [SQL_SETTING_ELECTION_TIMEOUT] = {"election_timeout_ms", "election-timeout-ms", CLI_MILLISECONDS, 10, 60000, 0},
-    [SQL_SETTING_FIRST_START] = {"first_start_ms", "first-start-ms", CLI_MILLISECONDS, 1, DAY_MS, 60000},
+    [SQL_SETTING_FIRST_START] = {"first_start_ms", "first-start-ms", CLI_MILLISECONDS, 1, WAIT_MAX_MS, 60000},
     [SQL_SETTING_SAVE_AFTER] = {"save_after_mib", "save-after-mib", CLI_MIB, 1, 1 << 20, 0},
     [SQL_SETTING_NO_EARLY_ELECTION] = {"no_early_election", "no-early-election", CLI_COUNT, 0, 1, 0},
     [SQL_SETTING_STARTED] = {"started_as", "started-as", CLI_COUNT, 1, SQL_MEMBERS_MAX, 0}};

@@ -11,7 +11,7 @@
 static unsigned ms_until(uint64_t end_ns)
 {
     const uint64_t now_ns = sql_now_ns();
-    return end_ns > now_ns ? (unsigned)((end_ns - now_ns) / SQL_MS) + 1 : 1;
+    return end_ns > now_ns ? (unsigned)((end_ns - now_ns) / NS_PER_MS) + 1 : 1;
 }
 
 /* Fails if waiting would not help. Sets *large_commits to the machine's. */
@@ -88,7 +88,7 @@ int sql_cluster_catch_up(struct sql_cluster *cluster, unsigned wait_ms, struct s
 
 int sql_cluster_settle(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why)
 {
-    const uint64_t end_ns = sql_now_ns() + wait_ms * SQL_MS;
+    const uint64_t end_ns = sql_now_ns() + wait_ms * NS_PER_MS;
     for (;;) {
         (void)pthread_mutex_lock(&cluster->machine.lock);
         const uint64_t wanted = cluster->settled_epoch;
@@ -121,7 +121,7 @@ static bool try_open_view(struct sql_machine *machine, struct sql_view *view)
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,
                           struct sql_view *view, struct sql_why *why)
 {
-    const uint64_t end_ns = sql_now_ns() + wait_ms * SQL_MS;
+    const uint64_t end_ns = sql_now_ns() + wait_ms * NS_PER_MS;
     uint64_t unused;
     int code = SQLITE_OK;
     if (freshness == SQL_FRESHNESS_NEWEST && (code = sql_cluster_settle(cluster, wait_ms, why)) == SQLITE_OK) {

@@ -24,7 +24,7 @@ struct sql_guest {
 static bool member_runs(const struct sql_guest *guest)
 {
     struct pollfd probe = {.fd = sql_socket_connect(guest->directory), .events = POLLIN};
-    const uint64_t end_ns = sql_now_ns() + PROBE_MS * SQL_MS;
+    const uint64_t end_ns = sql_now_ns() + PROBE_MS * NS_PER_MS;
     bool runs = false;
     while (!runs && probe.fd >= 0 && shutdown(probe.fd, SHUT_WR) == 0 && sql_now_ns() < end_ns) {
         runs = poll(&probe, 1, PROBE_MS) > 0;
@@ -85,7 +85,7 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
     }
     made->directory = directory;
     made->unsent = 0;
-    made->wait_ns = access.wait_ms * SQL_MS;
+    made->wait_ns = access.wait_ms * NS_PER_MS;
     sql_socket_limit(made->socket, access.wait_ms);
     if (!sql_socket_send_hello(made->socket, (struct sql_hello){SQL_SOCKET_FORMAT, access.local, access.wait_ms},
                                card)) {

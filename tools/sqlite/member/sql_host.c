@@ -176,7 +176,7 @@ bool sql_host_start(struct sql_host *host, struct sql_queue *queue, struct sql_w
 
 void sql_host_stop(struct sql_host *host)
 {
-    const uint64_t end_ns = sql_now_ns() + GRACE_MS * SQL_MS;
+    const uint64_t end_ns = sql_now_ns() + GRACE_MS * NS_PER_MS;
     sql_process_lock(); /* keeps the listener open */
     host->stopping = true;
     (void)shutdown(host->listener, SHUT_RDWR);

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 /* A killed member may release its lock a moment before its port, so a start that fails this early is tried again. */
-#define EARLY_NS (200 * SQL_MS)
+#define EARLY_NS (200 * NS_PER_MS)
 
 /* In a child of fork, the connection belongs to threads and locks that are gone. */
 static void drop_member(struct sql_link *link)
@@ -110,8 +110,8 @@ int sql_link_open(struct sql_link *link, const struct sql_start *start)
     const bool other_id = sql_card_differs(&card, given, SQL_SETTING_ID);
     link->access.wait_ms = sql_card_number(given->values[SQL_SETTING_WAIT] != NULL ? given : &card, SQL_SETTING_WAIT);
     const bool has_started = sql_card_text(&card, SQL_SETTING_STARTED) != NULL;
-    const uint64_t start_ns = has_started ? 0 : sql_card_number(&card, SQL_SETTING_FIRST_START) * SQL_MS;
-    const uint64_t end_ns = sql_now_ns() + link->access.wait_ms * SQL_MS;
+    const uint64_t start_ns = has_started ? 0 : sql_card_number(&card, SQL_SETTING_FIRST_START) * NS_PER_MS;
+    const uint64_t end_ns = sql_now_ns() + link->access.wait_ms * NS_PER_MS;
     sql_card_clear(&card);
     link->generation = sql_process_generation();
     link->log = -1;
@@ -173,7 +173,7 @@ static int call_member(struct sql_link *link, const struct sql_call *call, uint8
 int sql_link_call(struct sql_link *link, const struct sql_call *call, uint8_t *bytes)
 {
     const bool may_reconnect = !link->in_transaction && call->kind != SQL_CALL_SLEEP;
-    const uint64_t end_ns = may_reconnect ? sql_now_ns() + link->access.wait_ms * SQL_MS : 0;
+    const uint64_t end_ns = may_reconnect ? sql_now_ns() + link->access.wait_ms * NS_PER_MS : 0;
     int code;
     link->in_transaction = link->in_transaction && call->kind != SQL_CALL_END_READ;
     while ((code = call_member(link, call, bytes)) == SQL_MEMBER_GONE) {

@@ -1,6 +1,7 @@
 /* Starts and closes members (sql_member.h). */
 #include "sql_member.h"
 
+#include "clock.h"
 #include "sql_process.h"
 
 #include <errno.h>
@@ -149,11 +150,10 @@ static void start_closer(void)
 
 void sql_member_close_at_exit(void)
 {
-    struct timespec end;
-    if (closer.process != getpid() || sem_post(&closer.begin) != 0 || clock_gettime(CLOCK_REALTIME, &end) != 0) {
+    if (closer.process != getpid() || sem_post(&closer.begin) != 0) {
         return;
     }
-    end.tv_sec += EXIT_SECONDS;
+    const struct timespec end = clock_deadline(CLOCK_REALTIME, EXIT_SECONDS * NS_PER_S);
     while (sem_timedwait(&closer.done, &end) != 0 && errno == EINTR) {
     }
 }

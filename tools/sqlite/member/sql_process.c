@@ -1,5 +1,6 @@
 #include "sql_process.h"
 
+#include "clock.h"
 #include "sql_map.h"
 
 #include <signal.h>
@@ -10,27 +11,20 @@ static pthread_mutex_t process_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct sql_map adopted; /* 1 for each descriptor */
 static unsigned generation;
 
-static struct timespec timespec_of(uint64_t ns)
-{
-    return (struct timespec){(time_t)(ns / (1000 * SQL_MS)), (long)(ns % (1000 * SQL_MS))};
-}
-
 uint64_t sql_now_ns(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 * SQL_MS + (uint64_t)now.tv_nsec;
+    return clock_now_ns(CLOCK_MONOTONIC);
 }
 
 void sql_pause_ms(unsigned ms)
 {
-    const struct timespec pause = timespec_of(ms * SQL_MS);
+    const struct timespec pause = timespec_of_ns(ms * NS_PER_MS);
     (void)nanosleep(&pause, NULL);
 }
 
 void sql_wait_until(pthread_cond_t *condition, pthread_mutex_t *lock, uint64_t end_ns)
 {
-    const struct timespec end = timespec_of(end_ns);
+    const struct timespec end = timespec_of_ns(end_ns);
     (void)pthread_cond_clockwait(condition, lock, CLOCK_MONOTONIC, &end);
 }
 

@@ -3,11 +3,11 @@
 #ifndef SQL_PROCESS_H
 #define SQL_PROCESS_H
 
+#include "time_units.h"
+
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
-
-#define SQL_MS UINT64_C(1000000) /* in nanoseconds */
 
 uint64_t sql_now_ns(void);
 void sql_pause_ms(unsigned ms);

@@ -6,11 +6,11 @@
 #include <utlist.h>
 
 #define STREAK_MAX   4u
-#define TICK_NS      (10 * SQL_MS)
-#define ASK_EVERY_NS (250 * SQL_MS)
-#define PLACE_NS     (5 * SQL_MS)   /* how long a place is kept for a program that sleeps elsewhere */
-#define STARVED_NS   (250 * SQL_MS) /* after so long, it is kept for twice that program's pause */
-#define PLACE_MAX_NS (1000 * SQL_MS)
+#define TICK_NS      (10 * NS_PER_MS)
+#define ASK_EVERY_NS (250 * NS_PER_MS)
+#define PLACE_NS     (5 * NS_PER_MS)   /* how long a place is kept for a program that sleeps elsewhere */
+#define STARVED_NS   (250 * NS_PER_MS) /* after so long, it is kept for twice that program's pause */
+#define PLACE_MAX_NS NS_PER_S
 
 static const struct sql_ledger *ledger_of(const struct sql_queue *queue)
 {
@@ -155,7 +155,7 @@ static int ask_for_turn(struct sql_queue *queue, unsigned wait_ms, struct sql_wh
 static int await_turn(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t version, unsigned wait_ms,
                       struct sql_why *why)
 {
-    const uint64_t end_ns = sql_now_ns() + wait_ms * SQL_MS;
+    const uint64_t end_ns = sql_now_ns() + wait_ms * NS_PER_MS;
     for (;;) {
         const struct sql_waiter *first = first_waiter(queue);
         if (queue->writer != NULL || (first != NULL && first != waiter && first->insists) || sql_now_ns() > end_ns) {

@@ -1,6 +1,8 @@
 #include "sql_rules.h"
 
-#define ANSWER_NS UINT64_C(2000000000)
+#include "time_units.h"
+
+#define ANSWER_NS (2 * NS_PER_S)
 
 static uint64_t bit_of(unsigned member)
 {

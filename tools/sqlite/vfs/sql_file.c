@@ -14,7 +14,7 @@
 #include <strings.h>
 #include <utlist.h>
 
-#define SLEEP_FOLLOWS_NS (20 * SQL_MS) /* a later sleep is not the busy handler's */
+#define SLEEP_FOLLOWS_NS (20 * NS_PER_MS) /* a later sleep is not the busy handler's */
 
 enum file_phase {
     PHASE_IDLE,

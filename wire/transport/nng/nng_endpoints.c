@@ -10,6 +10,7 @@
  * avoided here: a peer that dies during heavy traffic in both directions. docs/operations.md says what to do. */
 #include "nng_endpoints.h"
 
+#include "clock.h"
 #include "library_thread.h"
 
 #include <pthread.h>
@@ -46,9 +47,7 @@ enum dgraft_status dgraft_nng_status(int error)
 
 uint64_t dgraft_nng_now_ms(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return clock_now_ns(CLOCK_MONOTONIC) / NS_PER_MS;
 }
 
 /* Puts a connection into a free place. If all are taken, it does not count as dialed. */
@@ -256,14 +255,12 @@ bool dgraft_nng_datagram(nng_msg *message, struct dgraft_datagram *out)
 
 void dgraft_nng_close_in_time(void *(*close)(void *context), void *context)
 {
-    struct timespec limit;
     pthread_t thread;
     if (dgraft_thread_create(&thread, NULL, close, context) != 0) {
         (void)close(context);
         return;
     }
-    (void)clock_gettime(CLOCK_REALTIME, &limit);
-    limit.tv_sec += CLOSE_LIMIT_S;
+    const struct timespec limit = clock_deadline(CLOCK_REALTIME, CLOSE_LIMIT_S * NS_PER_S);
     if (pthread_timedjoin_np(thread, NULL, &limit) != 0) {
         (void)pthread_detach(thread);
     }

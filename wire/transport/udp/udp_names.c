@@ -1,6 +1,7 @@
 /* A thread that looks up the names of peers (udp_names.h). */
 #include "udp_names.h"
 
+#include "clock.h"
 #include "library_thread.h"
 #include "udp_parts.h"
 
@@ -14,8 +15,7 @@
 /* Seconds until a name is looked up again, after it was found, and after it was not. */
 #define AGAIN_S      10
 #define AGAIN_SOON_S 1
-#define PATIENCE_NS  50000000L /* how long to wait for a new name: most are found in a file */
-#define NS_PER_S     1000000000L
+#define PATIENCE_NS  (50 * NS_PER_MS) /* how long to wait for a new name: most are found in a file */
 #define TEXT_BYTES   320u
 #define SILENT_MAX   4u /* after so many rounds without an answer, the next address is tried */
 
@@ -43,11 +43,9 @@ struct dgraft_udp_names {
     struct name of[DGRAFT_NODE_ID_MAX + 1];
 };
 
-static struct timespec now(void)
+static time_t now_s(void)
 {
-    struct timespec at;
-    (void)clock_gettime(CLOCK_MONOTONIC, &at);
-    return at;
+    return (time_t)(clock_now_ns(CLOCK_MONOTONIC) / NS_PER_S);
 }
 
 /* Returns the peer whose name must be looked up next; 0: there are no names. */
@@ -89,7 +87,7 @@ static void look_up(struct dgraft_udp_names *names, dgraft_node_id id)
     if (strcmp(name->text, asked.text) != 0 || !name->looked_up) {
         return; /* the peer has another name by now, or none */
     }
-    name->due_s = now().tv_sec + (status == DGRAFT_OK ? AGAIN_S : AGAIN_SOON_S);
+    name->due_s = now_s() + (status == DGRAFT_OK ? AGAIN_S : AGAIN_SOON_S);
     name->failures = status == DGRAFT_OK ? 0 : name->failures + 1;
     if (status == DGRAFT_OK) {
         name->found = found;
@@ -110,7 +108,7 @@ static void *look_up_all(void *context)
         const dgraft_node_id id = first_due(names);
         if (id == 0) {
             (void)pthread_cond_wait(&names->changed, &names->lock);
-        } else if (now().tv_sec >= names->of[id].due_s) {
+        } else if (now_s() >= names->of[id].due_s) {
             look_up(names, id);
         } else {
             const struct timespec until = {.tv_sec = names->of[id].due_s};
@@ -156,10 +154,7 @@ enum dgraft_status dgraft_udp_names_add(struct dgraft_udp_names **names, dgraft_
     if (*names == NULL) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
-    struct timespec until = now();
-    until.tv_nsec += PATIENCE_NS;
-    until.tv_sec += until.tv_nsec / NS_PER_S;
-    until.tv_nsec %= NS_PER_S;
+    const struct timespec until = clock_deadline(CLOCK_MONOTONIC, PATIENCE_NS);
     (void)pthread_mutex_lock(&(*names)->lock);
     struct name *name = &(*names)->of[id];
     if (strcmp(name->text, text) != 0) {

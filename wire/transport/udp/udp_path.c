@@ -22,6 +22,7 @@
  *       16      4  id of the receiver of the probe, as its sender knows it; 0: all that receive the multicast group
  *       20      4  id of the sender of this datagram; 0: unknown
  *       24      8  mark of bytes 0 to 23, which nobody can make without the cluster's key; 0: there is no key */
+#include "clock.h"
 #include "udp_parts.h"
 
 #include <dgraft/record.h>
@@ -36,7 +37,7 @@
 #define PROBE_MAGIC     0x70706764u /* "dgpp" */
 #define ANSWER_MAGIC    0x61706764u /* "dgpa" */
 #define MARKED_BYTES    24u
-#define ROUND_NS        (UINT64_C(500) * 1000 * 1000)
+#define ROUND_NS        (500 * NS_PER_MS)
 #define MISSES_MAX      3u
 #define FOUR_HEAD_BYTES 28u /* headers of IPv4 and UDP */
 #define SIX_HEAD_BYTES  48u /* headers of IPv6 and UDP */
@@ -44,9 +45,7 @@
 
 static dgraft_time_ns clock_now(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
-    return (dgraft_time_ns)now.tv_sec * 1000000000u + (dgraft_time_ns)now.tv_nsec;
+    return clock_now_ns(CLOCK_MONOTONIC_COARSE);
 }
 
 /* Returns the size of the largest datagram that the route to an address carries, as far as the kernel knows; 0: there

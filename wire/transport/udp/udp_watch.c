@@ -3,6 +3,7 @@
  *
  * A sealed datagram has such bits: the first encrypted ones. Others have none. So if several of them are under way, a
  * marker with random bits goes between them. It looks like a late answer to a probe, which every version ignores. */
+#include "time_units.h"
 #include "udp_parts.h"
 
 #include <dgraft/record.h>
@@ -12,7 +13,7 @@
 
 /* The datagrams of one flush arrive together, so one marker serves for all. But a long path may shuffle them. Each
  * further marker splits a message that the kernel would have sent in one piece. */
-#define LONG_TRIP_NS UINT64_C(2000000)
+#define LONG_TRIP_NS (2 * NS_PER_MS)
 #define MARKERS_MAX  8u
 
 /* Returns the unguessable bits at the beginning of a datagram; 0: it has none. */

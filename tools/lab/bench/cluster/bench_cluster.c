@@ -2,6 +2,7 @@
 #include "bench_cluster.h"
 
 #include "bench_child.h"
+#include "time_units.h"
 
 #include <arpa/inet.h>
 #include <dgraft/node.h>
@@ -88,9 +89,9 @@ static uint32_t spares_for(const struct bench_settings *settings, const struct b
         return SPARES_SUSTAINED;
     }
     uint64_t record = DGRAFT_RECORD_HEADER_BYTES + point->bytes + 8;
-    uint64_t bytes_a_s = point->outstanding * record * (BENCH_NS_PER_S / ROUND_NS_MIN);
+    uint64_t bytes_a_s = point->outstanding * record * (NS_PER_S / ROUND_NS_MIN);
     bytes_a_s = bytes_a_s < BYTES_A_S_MAX ? bytes_a_s : BYTES_A_S_MAX;
-    uint64_t load_ms = (settings->warm_ns + settings->measure_ns) / 1000000 + 300;
+    uint64_t load_ms = (settings->warm_ns + settings->measure_ns) / NS_PER_MS + 300;
     uint64_t spares = bytes_a_s * load_ms / 1000 / SEGMENT_BYTES + 1;
     return spares < DGRAFT_SPARES_MAX ? (uint32_t)spares : DGRAFT_SPARES_MAX;
 }
@@ -99,7 +100,7 @@ static uint32_t spares_for(const struct bench_settings *settings, const struct b
 static int await_leader(const struct bench_process *processes, uint32_t nodes, unsigned patience_s,
                         const volatile sig_atomic_t *stop, struct dgraft_why *why)
 {
-    uint64_t until = bench_now_ns() + patience_s * BENCH_NS_PER_S;
+    uint64_t until = bench_now_ns() + patience_s * NS_PER_S;
     unsigned ready = 0;
     int leader = -1;
     while (!*stop && bench_now_ns() < until) {
@@ -126,7 +127,7 @@ static bool await_result(const struct bench_cluster *cluster, uint64_t load_ns, 
                          struct dgraft_why *why)
 {
     const struct bench_settings *settings = cluster->settings;
-    uint64_t until = bench_now_ns() + load_ns + LOAD_PATIENCE_S * BENCH_NS_PER_S;
+    uint64_t until = bench_now_ns() + load_ns + LOAD_PATIENCE_S * NS_PER_S;
     while (!*cluster->stop && bench_now_ns() < until) {
         struct bench_message message;
         int from = bench_process_wait(cluster->processes, LOOK_MS, &message);
@@ -170,7 +171,7 @@ bool bench_cluster_load(struct bench_cluster *cluster, uint64_t measure_ns, stru
 static bool start_processes(struct bench_cluster *cluster, struct dgraft_why *why)
 {
     const struct bench_settings *settings = cluster->settings;
-    const unsigned load_s = (unsigned)((settings->warm_ns + settings->measure_ns) / BENCH_NS_PER_S) + 1;
+    const unsigned load_s = (unsigned)((settings->warm_ns + settings->measure_ns) / NS_PER_S) + 1;
     const unsigned patience_s = START_PATIENCE_S + cluster->setups[0].spares / SPARES_A_SECOND;
     const unsigned deadline_s = cluster->loads * (patience_s + LOAD_PATIENCE_S) + load_s;
     for (unsigned i = 0; i < settings->nodes; i++) {

@@ -75,7 +75,7 @@ static void follow_until_quit(const struct bench_child_setup *setup, struct floo
             }
             return;
         }
-        if (bench_now_ns() - looked_ns > BENCH_NS_PER_S / 5) {
+        if (bench_now_ns() - looked_ns > NS_PER_S / 5) {
             (void)bench_child_order(0, &order);
             looked_ns = bench_now_ns();
         }

@@ -7,6 +7,7 @@
 #include "bench_hold.h"
 #include "bench_machine.h"
 #include "bench_meter.h"
+#include "clock.h"
 
 #include <dgraft/node.h>
 #include <errno.h>
@@ -24,7 +25,7 @@
 #define SNAPSHOT_LOG_BYTES (UINT64_C(64) * 1024 * 1024)
 
 /* A write that is held during the floor's turn must not end the leadership. */
-#define HELD_WRITE_NS (3600 * BENCH_NS_PER_S)
+#define HELD_WRITE_NS (3600 * NS_PER_S)
 
 /* 1,024 MiB an hour, as in raftd */
 #define SCRUB_BYTES_PER_S (UINT64_C(1024) * 1024 * 1024 / 3600)
@@ -132,9 +133,7 @@ static struct bench_counts difference(const struct bench_counts *before, const s
 /* Returns whether all proposals ended in time. */
 static bool wait_for_rest(struct load *load)
 {
-    struct timespec until;
-    (void)clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += PATIENCE_S;
+    const struct timespec until = clock_deadline(CLOCK_REALTIME, PATIENCE_S * NS_PER_S);
     while (sem_timedwait(&load->rested, &until) != 0) {
         if (errno != EINTR) {
             return false;

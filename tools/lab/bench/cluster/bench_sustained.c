@@ -11,7 +11,7 @@
 
 /* A turn of the floor takes this part of a round, and at most this long. */
 #define FLOOR_PART   6u
-#define FLOOR_NS_MAX (5 * BENCH_NS_PER_S)
+#define FLOOR_NS_MAX (5 * NS_PER_S)
 
 struct watch {
     struct bench_sustained *sustained;
@@ -59,8 +59,7 @@ static bool measure_floor(const struct bench_sustained *sustained, const struct 
 static uint64_t round_end_ns(const struct bench_sustained *sustained, uint32_t round)
 {
     const uint64_t all_ns = sustained->settings.measure_ns;
-    return round + 1 == sustained->rounds ? all_ns
-                                          : all_ns / BENCH_NS_PER_S * (round + 1) / sustained->rounds * BENCH_NS_PER_S;
+    return round + 1 == sustained->rounds ? all_ns : all_ns / NS_PER_S * (round + 1) / sustained->rounds * NS_PER_S;
 }
 
 /* Runs the rounds of a cluster, each followed by a turn of the floor. */
@@ -76,7 +75,7 @@ static bool measure_rounds(const struct bench_sustained *sustained, struct bench
             return false;
         }
         bench_cluster_tell(cluster, BENCH_ORDER_HOLD);
-        row->rounds[round] = (double)(row->node.counts.commits - commits) * (double)BENCH_NS_PER_S / (double)round_ns;
+        row->rounds[round] = (double)(row->node.counts.commits - commits) * (double)NS_PER_S / (double)round_ns;
         commits = row->node.counts.commits;
         begin_ns += round_ns;
         if (!measure_floor(sustained, &row->point, cluster->stop, &row->floor[round + 1], why)) {
@@ -118,7 +117,7 @@ static bool measure_node(struct bench_sustained *sustained, struct bench_sustain
 bool bench_sustained_measure(struct bench_sustained *sustained, const volatile sig_atomic_t *stop,
                              struct dgraft_why *why)
 {
-    const uint64_t seconds = sustained->settings.measure_ns / BENCH_NS_PER_S;
+    const uint64_t seconds = sustained->settings.measure_ns / NS_PER_S;
     bool done = true;
     if (seconds < sustained->rounds) {
         sustained->rounds = seconds > 0 ? (uint32_t)seconds : 1;

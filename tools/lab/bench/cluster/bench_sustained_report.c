@@ -62,7 +62,7 @@ void bench_sustained_text(const struct bench_sustained *sustained)
 {
     const uint32_t rounds = sustained->rounds;
     (void)printf("\n%.0f s with snapshots, in %u round%s; state of %u MiB\n",
-                 (double)sustained->settings.measure_ns / (double)BENCH_NS_PER_S, rounds, rounds == 1 ? "" : "s",
+                 (double)sustained->settings.measure_ns / (double)NS_PER_S, rounds, rounds == 1 ? "" : "s",
                  sustained->settings.state_mib);
     (void)puts(
         "  bytes outstanding |     node/s    p50 us    p99 us    max us  slowest second |    floor/s    p99 us | "
@@ -115,9 +115,8 @@ bool bench_sustained_json(const struct bench_sustained *sustained)
     for (uint32_t i = 0; whole && i < sustained->row_count; i++) {
         whole = json_array_append_new(points, json_row(&sustained->rows[i], sustained->rounds)) == 0;
     }
-    json_t *report =
-        json_pack("{s:f, s:i, s:O}", "seconds", (double)sustained->settings.measure_ns / (double)BENCH_NS_PER_S,
-                  "state_mib", (int)sustained->settings.state_mib, "points", points);
+    json_t *report = json_pack("{s:f, s:i, s:O}", "seconds", (double)sustained->settings.measure_ns / (double)NS_PER_S,
+                               "state_mib", (int)sustained->settings.state_mib, "points", points);
     whole = whole && report != NULL && json_dumpf(report, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(6)) == 0;
     (void)putchar('\n');
     json_decref(points);

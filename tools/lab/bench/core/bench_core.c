@@ -2,6 +2,7 @@
 #include "bench_core.h"
 
 #include "bench.h"
+#include "clock.h"
 
 #include <assert.h>
 #include <dgraft/core.h>
@@ -74,9 +75,7 @@ struct bench_cores {
 /* Returns this thread's CPU time, which other processes hardly influence. */
 static uint64_t cpu_ns(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-    return (uint64_t)now.tv_sec * BENCH_NS_PER_S + (uint64_t)now.tv_nsec;
+    return clock_now_ns(CLOCK_THREAD_CPUTIME_ID);
 }
 
 /* Writes an entry directly to its place in the log, field by field, because an additional copy would take longer than a
@@ -469,7 +468,7 @@ static const char *run(struct bench_cores *cores, struct bench_core_result *resu
     if (after.commit - before.commit != batches * batch) {
         return "not everything that was proposed is committed";
     }
-    result->commits_per_s = (double)(batches * batch) * (double)BENCH_NS_PER_S / (double)(now - begin);
+    result->commits_per_s = (double)(batches * batch) * (double)NS_PER_S / (double)(now - begin);
     result->steps_per_batch = (double)cores->steps / (double)batches;
     return NULL;
 }

@@ -2,6 +2,7 @@
 #include "bench_child.h"
 
 #include "bench_command.h"
+#include "clock.h"
 
 #include <cli_number.h>
 #include <errno.h>
@@ -19,14 +20,12 @@
 
 uint64_t bench_now_ns(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * BENCH_NS_PER_S + (uint64_t)now.tv_nsec;
+    return clock_now_ns(CLOCK_MONOTONIC);
 }
 
 void bench_sleep_until(uint64_t at_ns)
 {
-    struct timespec at = {.tv_sec = (time_t)(at_ns / BENCH_NS_PER_S), .tv_nsec = (long)(at_ns % BENCH_NS_PER_S)};
+    struct timespec at = timespec_of_ns(at_ns);
     while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &at, NULL) == EINTR) {
     }
 }
@@ -83,18 +82,17 @@ void bench_child_notify_result(const struct bench_sample *sample)
 void bench_child_sum_up(const struct bench_histogram *histogram, uint64_t window_ns, const struct bench_counts *counts,
                         struct bench_sample *sample)
 {
-    *sample =
-        (struct bench_sample){.commits_per_s = (double)histogram->total * (double)BENCH_NS_PER_S / (double)window_ns,
-                              .p50_ns = bench_histogram_percentile(histogram, 50.0),
-                              .p99_ns = bench_histogram_percentile(histogram, 99.0),
-                              .max_ns = histogram->max,
-                              .counts = *counts};
+    *sample = (struct bench_sample){.commits_per_s = (double)histogram->total * (double)NS_PER_S / (double)window_ns,
+                                    .p50_ns = bench_histogram_percentile(histogram, 50.0),
+                                    .p99_ns = bench_histogram_percentile(histogram, 99.0),
+                                    .max_ns = histogram->max,
+                                    .counts = *counts};
     sample->counts.commits = histogram->total;
 }
 
 static uint64_t time_ns(struct timeval time)
 {
-    return (uint64_t)time.tv_sec * BENCH_NS_PER_S + (uint64_t)time.tv_usec * 1000u;
+    return (uint64_t)time.tv_sec * NS_PER_S + (uint64_t)time.tv_usec * 1000u;
 }
 
 void bench_child_usage(struct bench_counts *counts)

@@ -8,7 +8,7 @@ void bench_meter_open(struct bench_meter *meter, uint64_t begin_ns, uint64_t end
     bench_histogram_clear(&meter->second);
     meter->begin_ns = begin_ns;
     meter->end_ns = end_ns;
-    meter->second_end_ns = each_second ? begin_ns + BENCH_NS_PER_S : 0;
+    meter->second_end_ns = each_second ? begin_ns + NS_PER_S : 0;
 }
 
 static void report_until(struct bench_meter *meter, uint64_t now_ns)
@@ -16,10 +16,10 @@ static void report_until(struct bench_meter *meter, uint64_t now_ns)
     while (meter->second_end_ns != 0 && now_ns >= meter->second_end_ns) {
         static const struct bench_counts none;
         struct bench_message message = {.kind = BENCH_MESSAGE_SECOND};
-        bench_child_sum_up(&meter->second, BENCH_NS_PER_S, &none, &message.sample);
+        bench_child_sum_up(&meter->second, NS_PER_S, &none, &message.sample);
         bench_child_send(&message);
         bench_histogram_clear(&meter->second);
-        meter->second_end_ns += BENCH_NS_PER_S;
+        meter->second_end_ns += NS_PER_S;
     }
 }
 

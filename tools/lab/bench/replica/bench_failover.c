@@ -6,8 +6,8 @@
 #include <sys/wait.h>
 
 /* The load before the fault lasts this long, and up to a heartbeat interval longer in later rounds. */
-#define LOAD_NS      (BENCH_NS_PER_S / 10)
-#define HEARTBEAT_NS (BENCH_NS_PER_S / 20)
+#define LOAD_NS      (NS_PER_S / 10)
+#define HEARTBEAT_NS (NS_PER_S / 20)
 
 /* A stopped process keeps its port, so its peers hear nothing at all, as if its host had lost power. */
 static void fail_leader(struct bench_cluster *cluster, enum bench_fault fault)

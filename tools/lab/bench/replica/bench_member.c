@@ -11,7 +11,7 @@
 #include <string.h>
 
 #define LOOK_MS 5 /* how often a member checks for a leader */
-#define NAP_NS  (BENCH_NS_PER_S / 1000)
+#define NAP_NS  (NS_PER_S / 1000)
 
 /* One call that is made again and again, or one thread. */
 struct caller {
@@ -167,7 +167,7 @@ static void run_async(struct caller *callers, uint32_t count, struct bench_histo
         caller->busy = true;
         start_call(caller);
         if (steady) {
-            due_ns += BENCH_NS_PER_S / BENCH_STEADY_PER_S;
+            due_ns += NS_PER_S / BENCH_STEADY_PER_S;
             bench_sleep_until(due_ns);
         }
     }

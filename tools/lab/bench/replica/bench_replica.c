@@ -3,6 +3,7 @@
 #include "bench_replica.h"
 
 #include "bench_cluster.h"
+#include "clock.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -27,9 +28,8 @@ static uint64_t cpu_ns(const struct bench_cluster *cluster)
     uint64_t sum = 0;
     for (uint32_t i = 0; i < cluster->settings->nodes; i++) {
         clockid_t clock;
-        struct timespec used;
-        if (clock_getcpuclockid(cluster->processes[i].pid, &clock) == 0 && clock_gettime(clock, &used) == 0) {
-            sum += (uint64_t)used.tv_sec * BENCH_NS_PER_S + (uint64_t)used.tv_nsec;
+        if (clock_getcpuclockid(cluster->processes[i].pid, &clock) == 0) {
+            sum += clock_now_ns(clock);
         }
     }
     return sum;
@@ -90,7 +90,7 @@ static bool measure_load(struct bench_replica *bench, struct side *side, const s
 
 bool bench_replica_measure(struct bench_replica *bench, struct dgraft_why *why)
 {
-    const uint32_t load_s = (uint32_t)(bench->settings.measure_ns / BENCH_NS_PER_S) + 1;
+    const uint32_t load_s = (uint32_t)(bench->settings.measure_ns / NS_PER_S) + 1;
     struct side node = {.cluster = {.settings = &bench->settings,
                                     .side = BENCH_NODE,
                                     .point = bench->point,

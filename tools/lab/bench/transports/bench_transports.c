@@ -3,6 +3,8 @@
  * answered by 8 bytes. */
 #include "bench_transports.h"
 
+#include "time_units.h"
+
 #include <cli_heap.h>
 #include <errno.h>
 #include <poll.h>
@@ -15,9 +17,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define CONNECT_NS      UINT64_C(10000000000)
+#define CONNECT_NS      (10 * NS_PER_S)
 #define SETTLE_NS       50000000
-#define PATIENCE_NS     UINT64_C(20000000000)
+#define PATIENCE_NS     (20 * NS_PER_S)
 #define ACK_BYTES       8u
 #define WINDOW          256u
 #define WINDOW_BYTES    2000000u /* a socket's buffer certainly holds this much */

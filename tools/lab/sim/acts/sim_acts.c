@@ -116,11 +116,11 @@ void sim_acts_draw(struct sim_run *run)
         plan->churn = (uint32_t)sim_random_between(random, 50000, 500000);
     }
     if ((plan->acts >> SIM_ACT_STORM & 1u) != 0) {
-        plan->storm_ns = sim_random_between(random, 5, sim_random_chance(random, 50000) ? 300 : 40) * 1000 * SIM_MS;
+        plan->storm_ns = sim_random_between(random, 5, sim_random_chance(random, 50000) ? 300 : 40) * NS_PER_S;
         plan->faulty_ns += plan->storm_ns;
     }
     if ((plan->acts >> SIM_ACT_LOOP & 1u) != 0) {
-        plan->loop_ns = sim_random_between(random, 1, 20) * 1000 * SIM_MS;
+        plan->loop_ns = sim_random_between(random, 1, 20) * NS_PER_S;
         plan->faulty_ns += plan->loop_ns;
     }
     if (manner->rate > 1) {
@@ -141,7 +141,7 @@ dgraft_node_id sim_late_initial_member(struct sim_run *run)
         return 0;
     }
     const dgraft_node_id late = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.initial_members);
-    const uint64_t delay = sim_random_between(&run->acts_random, 300 * SIM_MS, run->plan.faulty_ns);
+    const uint64_t delay = sim_random_between(&run->acts_random, 300 * NS_PER_MS, run->plan.faulty_ns);
     sim_trace_line(&run->trace, late, "is to be started for the first time later");
     sim_later(run, delay, SIM_PLAN_RESTART, late, run->nodes[late].incarnation, NULL);
     run->counts.of[SIM_COUNT_ACT_LATE]++;
@@ -152,7 +152,7 @@ void sim_send_away(struct sim_run *run)
 {
     if (sim_does(run, SIM_ACT_AWAY) && run->plan.initial_members >= 3 && sim_random_chance(&run->acts_random, 500000)) {
         const dgraft_node_id id = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.initial_members);
-        sim_later(run, sim_random_between(&run->acts_random, 250, 1500) * SIM_MS, SIM_PLAN_AWAY, id, 0, NULL);
+        sim_later(run, sim_random_between(&run->acts_random, 250, 1500) * NS_PER_MS, SIM_PLAN_AWAY, id, 0, NULL);
     }
 }
 
@@ -184,12 +184,12 @@ void sim_go_away(struct sim_node *node)
 uint64_t sim_time_away(struct sim_node *node, uint64_t usual_ns)
 {
     struct sim_run *run = node->run;
-    const uint64_t least = node->goes_away ? run->plan.faulty_ns / 2 : 800 * SIM_MS;
+    const uint64_t least = node->goes_away ? run->plan.faulty_ns / 2 : 800 * NS_PER_MS;
     if (!sim_does(run, SIM_ACT_AWAY) || run->phase != SIM_PHASE_FAULTS ||
         (!node->goes_away && !sim_random_chance(&run->acts_random, 150000))) {
         return usual_ns;
     }
     node->goes_away = false;
     run->counts.of[SIM_COUNT_ACT_AWAY]++;
-    return sim_random_between(&run->acts_random, least, 20000 * SIM_MS);
+    return sim_random_between(&run->acts_random, least, 20000 * NS_PER_MS);
 }

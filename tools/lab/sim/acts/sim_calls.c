@@ -293,7 +293,7 @@ void sim_calls_draw(struct sim_run *run)
 {
     run->calls = sim_does(run, SIM_ACT_CALLS) ? calloc(1, sizeof *run->calls) : NULL;
     if (run->calls != NULL) {
-        run->calls->every_ns = sim_random_between(random_of(run), 5, 60) * SIM_MS;
+        run->calls->every_ns = sim_random_between(random_of(run), 5, 60) * NS_PER_MS;
         run->calls->flooded = !sim_random_chance(random_of(run), 100000);
     }
 }

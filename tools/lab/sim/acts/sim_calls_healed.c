@@ -8,7 +8,7 @@
 
 /* A backlog that takes the state machine longer than the ten election timeouts which a read waits without progress. */
 #define BACKLOG_COMMANDS 250u
-#define BACKLOG_APPLY_NS (8 * SIM_MS)
+#define BACKLOG_APPLY_NS (8 * NS_PER_MS)
 #define BACKLOG_NS       (BACKLOG_COMMANDS * BACKLOG_APPLY_NS)
 
 static const struct sim_call *first_waiting(const struct sim_run *run)
@@ -25,7 +25,7 @@ static bool all_end_within(struct sim_run *run, uint64_t duration_ns)
     const uint64_t until_ns = run->now_ns + duration_ns + run->election_timeout_ns;
     const struct sim_call *call = NULL;
     while ((call = first_waiting(run)) != NULL && run->now_ns < until_ns) {
-        if (!sim_go_on(run, run->now_ns + 100 * SIM_MS)) {
+        if (!sim_go_on(run, run->now_ns + 100 * NS_PER_MS)) {
             return false;
         }
     }
@@ -57,12 +57,12 @@ static bool retries_end(struct sim_run *run)
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         struct sim_replica *replica = sim_replica_of(run, id);
         if (replica != NULL) {
-            (void)sim_call_submit(replica, SIM_COMMAND_BYTES_MIN, (unsigned)(timeout_ns / SIM_MS));
-            (void)sim_call_read(replica, SIM_CALL_READ, (unsigned)(timeout_ns / SIM_MS));
+            (void)sim_call_submit(replica, SIM_COMMAND_BYTES_MIN, (unsigned)(timeout_ns / NS_PER_MS));
+            (void)sim_call_read(replica, SIM_CALL_READ, (unsigned)(timeout_ns / NS_PER_MS));
         }
     }
     for (struct sim_call *call = run->calls->first; call != NULL; call = call->next) {
-        sim_call_retry(call, (unsigned)(timeout_ns / SIM_MS));
+        sim_call_retry(call, (unsigned)(timeout_ns / NS_PER_MS));
     }
     if (!all_end_within(run, timeout_ns)) {
         return false;
@@ -82,9 +82,10 @@ static void submit_again(struct sim_call *ended)
 {
     struct sim_run *run = ended->run;
     struct sim_replica *replica = sim_replica_of(run, ended->node);
-    struct sim_call *call = replica != NULL && run->now_ns < run->calls->backlog_until_ns
-                                ? sim_call_submit(replica, SIM_COMMAND_BYTES_MIN, (unsigned)(5 * BACKLOG_NS / SIM_MS))
-                                : NULL;
+    struct sim_call *call =
+        replica != NULL && run->now_ns < run->calls->backlog_until_ns
+            ? sim_call_submit(replica, SIM_COMMAND_BYTES_MIN, (unsigned)(5 * BACKLOG_NS / NS_PER_MS))
+            : NULL;
     if (call != NULL) {
         call->then = submit_again;
     }
@@ -105,7 +106,7 @@ static uint64_t longest_ns(struct sim_call *const *calls, unsigned count)
 static bool reads_keep_up(struct sim_run *run, struct sim_replica *replica)
 {
     enum { READS = 100 };
-    const unsigned timeout_ms = (unsigned)(5 * BACKLOG_NS / SIM_MS);
+    const unsigned timeout_ms = (unsigned)(5 * BACKLOG_NS / NS_PER_MS);
     struct sim_call *commands[READS] = {NULL};
     struct sim_call *reads[READS] = {NULL};
     struct sim_call seed = {.run = run, .node = replica->node->id};
@@ -125,8 +126,8 @@ static bool reads_keep_up(struct sim_run *run, struct sim_replica *replica)
     const uint64_t read_ns = longest_ns(reads, READS);
     if (good && read_ns > command_ns + command_ns / 4 + 2 * run->election_timeout_ns) {
         return sim_check_fail(&run->check, "L-READ: a command takes %llu ms on node %u, and a read %llu ms",
-                              (unsigned long long)(command_ns / SIM_MS), seed.node,
-                              (unsigned long long)(read_ns / SIM_MS));
+                              (unsigned long long)(command_ns / NS_PER_MS), seed.node,
+                              (unsigned long long)(read_ns / NS_PER_MS));
     }
     run->calls->replicas[seed.node]->apply_ns = 0;
     run->counts.of[SIM_COUNT_CALLS_BACKLOG]++;

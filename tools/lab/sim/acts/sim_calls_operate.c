@@ -200,5 +200,5 @@ bool sim_calls_check_operation(const struct sim_call *call)
            sim_check_fail(&call->run->check,
                           "I-CALL: operation kind %d for %u is DONE on node %u at %llu ms, and was "
                           "not in force",
-                          (int)call->what, call->subject, call->node, (unsigned long long)(call->ended_ns / SIM_MS));
+                          (int)call->what, call->subject, call->node, (unsigned long long)(call->ended_ns / NS_PER_MS));
 }

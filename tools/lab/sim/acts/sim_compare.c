@@ -7,13 +7,13 @@
 
 #include <xxhash.h>
 
-#define REPORT_NS   (5000 * SIM_MS)
-#define REBUILD_NS  (10000 * SIM_MS)
-#define YIELD_NS    (2500 * SIM_MS) /* for two attempts to hand over */
-#define PREPARE_NS  (2000 * SIM_MS)
-#define PERIOD_NS   (1200 * SIM_MS) /* longer than that of checkpoints */
-#define TRANSFER_NS (3000 * SIM_MS) /* of a snapshot, in the smallest chunks */
-#define STEP_NS     (50 * SIM_MS)
+#define REPORT_NS   (5000 * NS_PER_MS)
+#define REBUILD_NS  (10000 * NS_PER_MS)
+#define YIELD_NS    (2500 * NS_PER_MS) /* for two attempts to hand over */
+#define PREPARE_NS  (2000 * NS_PER_MS)
+#define PERIOD_NS   (1200 * NS_PER_MS) /* longer than that of checkpoints */
+#define TRANSFER_NS (3000 * NS_PER_MS) /* of a snapshot, in the smallest chunks */
+#define STEP_NS     (50 * NS_PER_MS)
 
 #define SLOW_DIGESTS 100000u /* per million, during the faults */
 
@@ -28,7 +28,7 @@ static uint64_t digest(void *context, uint32_t version)
     struct sim_run *run = node->run;
     if (run->phase == SIM_PHASE_FAULTS && node->driver != NULL &&
         sim_random_chance(&run->program_random, SLOW_DIGESTS)) {
-        sim_program_is_busy(node, sim_random_between(&run->program_random, 1, 150) * SIM_MS);
+        sim_program_is_busy(node, sim_random_between(&run->program_random, 1, 150) * NS_PER_MS);
     }
     return XXH3_64bits_withSeed(&node->machine, sizeof node->machine, version) + node->spoiled;
 }

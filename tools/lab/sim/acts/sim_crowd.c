@@ -10,7 +10,7 @@
 
 #define TABLE_SESSIONS 4096u
 #define OPENINGS_MAX   200u /* under way at once */
-#define WAIT_NS        (10000 * SIM_MS)
+#define WAIT_NS        (10000 * NS_PER_MS)
 
 enum variant { SAVE_IN_PEACE = 0, SAVE_AMID_OPENINGS, SAVE_CUT_OFF, SAVE_AND_SEND, SAVE_CUT_OFF_AND_SEND, SAVE_TOTAL };
 
@@ -46,7 +46,7 @@ static bool open_sessions(struct sim_crowd *crowd, uint32_t count)
         }
     }
     sim_node_plan_turn(crowd->leader, crowd->run->now_ns);
-    return sim_go_on(crowd->run, crowd->run->now_ns + 2 * SIM_MS);
+    return sim_go_on(crowd->run, crowd->run->now_ns + 2 * NS_PER_MS);
 }
 
 static bool settle(struct sim_crowd *crowd)
@@ -117,7 +117,7 @@ static bool save(struct sim_crowd *crowd, struct sim_node *node, uint32_t openin
             asked = dgraft_driver_snapshot(node->driver) == DGRAFT_OK;
             sim_node_plan_turn(node, run->now_ns);
         }
-        if (!(openings > 0 ? open_sessions(crowd, openings) : sim_go_on(run, run->now_ns + 10 * SIM_MS))) {
+        if (!(openings > 0 ? open_sessions(crowd, openings) : sim_go_on(run, run->now_ns + 10 * NS_PER_MS))) {
             return false;
         }
     }
@@ -129,9 +129,9 @@ static bool check_loaded(const struct sim_crowd *crowd, const struct sim_node *n
 {
     struct sim_run *run = crowd->run;
     const uint64_t until_ns = run->now_ns + WAIT_NS;
-    while (!node->spoiled && run->now_ns < until_ns && sim_go_on(run, run->now_ns + 10 * SIM_MS)) {
+    while (!node->spoiled && run->now_ns < until_ns && sim_go_on(run, run->now_ns + 10 * NS_PER_MS)) {
     }
-    if (!sim_go_on(run, run->now_ns + SIM_MS)) {
+    if (!sim_go_on(run, run->now_ns + NS_PER_MS)) {
         return false;
     }
     run->counts.of[SIM_COUNT_ACT_CROWD] += node->spoiled;

@@ -51,7 +51,7 @@ static void pause(struct sim_run *run, struct sim_node *node)
     node->deaf = sim_random_chance(&run->random, 500000);
     /* It may be stopped in the middle of a turn, which then continues with the time that it read before. */
     node->slept_at_ns = sim_random_chance(&run->random, 300000) ? sim_node_clock(node) : 0;
-    node->paused_until_ns = run->now_ns + sim_random_between(&run->random, 10, 1200) * SIM_MS;
+    node->paused_until_ns = run->now_ns + sim_random_between(&run->random, 10, 1200) * NS_PER_MS;
     node->awake_ns = node->paused_until_ns;
     sim_trace_line(&run->trace, node->id, "paused");
 }
@@ -67,9 +67,9 @@ static void part(struct sim_run *run)
     } else {
         sim_network_part(&run->network, run->plan.nodes);
     }
-    run->parted_ns = run->now_ns + 3000 * SIM_MS;
+    run->parted_ns = run->now_ns + 3000 * NS_PER_MS;
     sim_trace_line(&run->trace, 0, "partition");
-    sim_later(run, sim_random_between(&run->random, 50, 3000) * SIM_MS, SIM_PLAN_HEAL, 0, 0, NULL);
+    sim_later(run, sim_random_between(&run->random, 50, 3000) * NS_PER_MS, SIM_PLAN_HEAL, 0, 0, NULL);
 }
 
 static void strike(struct sim_run *run, struct sim_node *node, enum fault fault)
@@ -93,7 +93,7 @@ static void strike(struct sim_run *run, struct sim_node *node, enum fault fault)
         pause(run, sim_random_chance(&run->random, 400000) ? leading_node(run) : node);
         break;
     case FAULT_STALL:
-        node->slow_until_ns = run->now_ns + sim_random_between(&run->random, 20, 1500) * SIM_MS;
+        node->slow_until_ns = run->now_ns + sim_random_between(&run->random, 20, 1500) * NS_PER_MS;
         sim_trace_line(&run->trace, node->id, "disk stalls");
         break;
     case FAULT_SYNC:
@@ -166,8 +166,8 @@ void sim_heal(struct sim_run *run)
     sim_network_heal(&run->network);
     run->parted_ns = run->now_ns;
     sim_addresses_restore(run);
-    *rates = (struct sim_network_rates){.delay_min_ns = 20000, .delay_max_ns = 2 * SIM_MS};
-    run->plan.sync_max_ns = run->plan.sync_min_ns + SIM_MS;
+    *rates = (struct sim_network_rates){.delay_min_ns = 20000, .delay_max_ns = 2 * NS_PER_MS};
+    run->plan.sync_max_ns = run->plan.sync_min_ns + NS_PER_MS;
     run->plan.turn_slack_ns = 0;
     for (uint32_t id = 1; id <= run->plan.nodes; id++) {
         struct sim_node *node = &run->nodes[id];
@@ -183,7 +183,8 @@ void sim_heal(struct sim_run *run)
         node->paused_until_ns = 0;
         node->slept_at_ns = 0;
         if (node->working) {
-            sim_later(run, SIM_MS, SIM_PLAN_FILES, node->id, node->incarnation, NULL); /* however late it was to be */
+            sim_later(run, NS_PER_MS, SIM_PLAN_FILES, node->id, node->incarnation,
+                      NULL); /* however late it was to be */
         }
         node->turn_at_ns = UINT64_MAX;
         sim_node_plan_turn(node, run->now_ns);

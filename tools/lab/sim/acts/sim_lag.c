@@ -4,13 +4,13 @@
  *          needs little more than a second for what is committed, and commands are still being committed */
 #include "sim_stage.h"
 
-#define COMMAND_MIN_NS (4 * SIM_MS)
-#define COMMAND_MAX_NS (16 * SIM_MS)
-#define OFFER_EVERY_NS SIM_MS
+#define COMMAND_MIN_NS (4 * NS_PER_MS)
+#define COMMAND_MAX_NS (16 * NS_PER_MS)
+#define OFFER_EVERY_NS NS_PER_MS
 #define UNDER_WAY      64u
-#define SETTLE_NS      (8000 * SIM_MS)
-#define MEASURE_NS     (2000 * SIM_MS)
-#define BACKLOG_MAX_NS (1500 * SIM_MS)
+#define SETTLE_NS      (8000 * NS_PER_MS)
+#define MEASURE_NS     (2000 * NS_PER_MS)
+#define BACKLOG_MAX_NS (1500 * NS_PER_MS)
 
 struct trial {
     struct sim_run *run;
@@ -57,7 +57,7 @@ static bool check_backlogs(const struct trial *trial, dgraft_index commit_before
     for (dgraft_node_set left = trial->voters; left != 0; left &= left - 1) {
         const struct sim_node *node = &run->nodes[dgraft_node_set_first(left)];
         const uint64_t backlog_ns = (commit - sim_stage_status(node).core.applied) * node->command_ns;
-        sim_trace_line(&run->trace, node->id, "has a backlog of %llu ms", (unsigned long long)(backlog_ns / SIM_MS));
+        sim_trace_line(&run->trace, node->id, "has a backlog of %llu ms", (unsigned long long)(backlog_ns / NS_PER_MS));
         near |= backlog_ns <= BACKLOG_MAX_NS ? dgraft_node_set_of(node->id) : 0;
     }
     if (!dgraft_node_set_majority(near, trial->voters)) {

@@ -5,13 +5,13 @@
  *   L-STEADY  with opposite lists, or a best member that restarts every second, the leadership is handed over at most
  *             ten times in ten minutes. Most seeds watch only the first seconds */
 #include "sim_stage.h"
+#include "time_units.h"
 
 #include <string.h>
 
 #define PREFER_TIMEOUTS 10u
 #define HANDOVERS_MAX   10u
-#define STEP_NS         (10 * SIM_MS)
-#define SECOND_NS       (1000 * SIM_MS)
+#define STEP_NS         (10 * NS_PER_MS)
 
 /* A leader that finds damage steps down, however long after the faults. */
 static bool has_lists(const struct sim_run *run)
@@ -49,7 +49,7 @@ static bool await_leader(struct sim_run *run, dgraft_node_id id, uint64_t pause_
     while (!node_leads(run, id)) {
         if (run->now_ns >= until_ns) {
             return sim_check_fail(&run->check, "L-PREFER: node %u does not lead after %llu ms", id,
-                                  (unsigned long long)(limit_ns / SIM_MS));
+                                  (unsigned long long)(limit_ns / NS_PER_MS));
         }
         if (!sim_go_on(run, run->now_ns + STEP_NS)) {
             return false;
@@ -112,7 +112,7 @@ static bool try_absence(const struct trial *trial)
     sim_network_isolate(&run->network, run->plan.nodes, trial->best);
     const dgraft_node_set others = dgraft_membership_all(&trial->membership) & ~dgraft_node_set_of(trial->best);
     const bool replaced = sim_stage_settle(run, others) != NULL && await_leader(run, trial->second, 0) &&
-                          sim_go_on(run, run->now_ns + SECOND_NS);
+                          sim_go_on(run, run->now_ns + NS_PER_S);
     sim_network_heal(&run->network);
     return replaced && await_leader(run, trial->best, 0);
 }
@@ -124,7 +124,7 @@ static bool try_steadiness(const struct trial *trial, uint64_t duration_ns)
     dgraft_node_set led = 0;
     uint32_t handovers = 0;
     for (uint64_t passed_ns = 0; passed_ns < duration_ns && handovers <= HANDOVERS_MAX; passed_ns += STEP_NS) {
-        if (trial->restarts && passed_ns % SECOND_NS == 0) {
+        if (trial->restarts && passed_ns % NS_PER_S == 0) {
             sim_stage_restart(&run->nodes[trial->best]);
             led &= ~dgraft_node_set_of(trial->best);
         }
@@ -149,12 +149,12 @@ static bool try_crash(const struct trial *trial, uint64_t pause_ns)
 {
     struct sim_run *run = trial->run;
     const dgraft_node_set members = dgraft_membership_all(&trial->membership);
-    struct sim_node *leader = sim_go_on(run, run->now_ns + SECOND_NS) ? sim_stage_settle(run, members) : NULL;
+    struct sim_node *leader = sim_go_on(run, run->now_ns + NS_PER_S) ? sim_stage_settle(run, members) : NULL;
     if (leader == NULL) {
         return false;
     }
     sim_node_crash(leader, SIM_CRASH_PROCESS);
-    return sim_go_on(run, run->now_ns + SECOND_NS) && sim_stage_settle(run, members) != NULL &&
+    return sim_go_on(run, run->now_ns + NS_PER_S) && sim_stage_settle(run, members) != NULL &&
            (trial->opposed != 0 || await_leader(run, trial->best, pause_ns));
 }
 
@@ -168,14 +168,14 @@ bool sim_leaders(struct sim_run *run)
     const dgraft_node_set voters = trial.membership.voters;
     if (dgraft_node_set_count(voters) > 1) {
         const uint64_t kind = sim_random_below(random, 6);
-        const uint64_t duration_ns = (sim_random_chance(random, 20000) ? 600 : 13) * SECOND_NS;
+        const uint64_t duration_ns = (sim_random_chance(random, 20000) ? 600 : 13) * NS_PER_S;
         trial.best = sim_stage_pick(run, SIM_ACT_LEADERS, voters)->id;
         trial.second = sim_stage_pick(run, SIM_ACT_LEADERS, voters & ~dgraft_node_set_of(trial.best))->id;
         trial.opposed = kind == 0 ? trial.best : kind == 1 ? trial.second : 0;
         trial.restarts = kind >= 4;
         if (!restart_with_lists(&trial) ||
             !(trial.opposed != 0 || trial.restarts ? try_steadiness(&trial, duration_ns) : try_absence(&trial)) ||
-            !try_crash(&trial, trial.restarts ? 2 * duration_ns : 2 * SECOND_NS)) {
+            !try_crash(&trial, trial.restarts ? 2 * duration_ns : 2 * NS_PER_S)) {
             return false;
         }
     }

@@ -8,7 +8,7 @@
 #include "sim_stage.h"
 
 #define COMMANDS_MAX 150u /* for three sessions */
-#define STEP_NS      (SIM_MS / 2)
+#define STEP_NS      (NS_PER_MS / 2)
 
 /* Datagrams and syncs, one after the other, that closing sessions and a handover need together. */
 #define HAND_HOPS 16u
@@ -47,7 +47,8 @@ static bool await_left(const struct departure *departure, uint64_t limit_ns)
 static bool await_answer(struct sim_run *run, const struct sim_operation *operation)
 {
     const uint64_t until_ns = run->now_ns + 20 * run->election_timeout_ns;
-    while (operation != NULL && !operation->ended && run->now_ns < until_ns && sim_go_on(run, run->now_ns + SIM_MS)) {
+    while (operation != NULL && !operation->ended && run->now_ns < until_ns &&
+           sim_go_on(run, run->now_ns + NS_PER_MS)) {
     }
     return operation != NULL && operation->ended;
 }
@@ -142,7 +143,7 @@ static void try_handover(struct sim_run *run, struct sim_node *leader, dgraft_no
         }
         if (!departure->left || departure->successor == 0) {
             (void)sim_check_fail(&run->check, "L-HAND: node %u has no successor %llu ms after it began to leave",
-                                 leader->id, (unsigned long long)(limit_ns / SIM_MS));
+                                 leader->id, (unsigned long long)(limit_ns / NS_PER_MS));
         } else if (dgraft_node_set_has(leaving, departure->successor)) {
             (void)sim_check_fail(&run->check, "L-HAND: node %u takes over while it leaves", departure->successor);
         }

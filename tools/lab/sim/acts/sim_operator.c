@@ -50,7 +50,7 @@ static dgraft_node_id pick_non_member(struct sim_run *run)
 static void disturb(struct sim_run *run, dgraft_node_id joiner)
 {
     if (sim_random_chance(&run->acts_random, 700000)) {
-        sim_later(run, sim_random_between(&run->acts_random, 1, 60) * SIM_MS, SIM_PLAN_PART, joiner, 0, NULL);
+        sim_later(run, sim_random_between(&run->acts_random, 1, 60) * NS_PER_MS, SIM_PLAN_PART, joiner, 0, NULL);
     }
 }
 
@@ -70,10 +70,10 @@ void sim_part_joiner(struct sim_run *run, struct sim_node *joiner)
     }
     sim_network_heal(&run->network);
     sim_network_split(&run->network, run->plan.nodes, dgraft_node_set_of(joiner->id) | dgraft_node_set_of(last->id));
-    run->parted_ns = run->now_ns + 3000 * SIM_MS;
+    run->parted_ns = run->now_ns + 3000 * NS_PER_MS;
     sim_trace_line(&run->trace, joiner->id, "is parted from all but node %u", last->id);
     sim_node_open(last);
-    sim_later(run, sim_random_between(&run->acts_random, 200, 3000) * SIM_MS, SIM_PLAN_HEAL, 0, 0, NULL);
+    sim_later(run, sim_random_between(&run->acts_random, 200, 3000) * NS_PER_MS, SIM_PLAN_HEAL, 0, 0, NULL);
 }
 
 /* Returns the next voter to remove, so that it can join again; 0: none can be spared. */
@@ -199,7 +199,7 @@ void sim_operator_act(struct sim_run *run)
     for (uint32_t i = 0; i < count; i++) {
         if (sim_does(run, acts[(from + i) % count].act)) {
             acts[(from + i) % count].does(run);
-            sim_later(run, sim_random_between(&run->acts_random, 20, 1000) * SIM_MS, SIM_PLAN_ACT, 0, 0, NULL);
+            sim_later(run, sim_random_between(&run->acts_random, 20, 1000) * NS_PER_MS, SIM_PLAN_ACT, 0, 0, NULL);
             return;
         }
     }

@@ -140,7 +140,7 @@ static void open_session(struct sim_run *run, struct sim_actor *actor, struct si
 {
     struct sim_try *try = try_make(run, actor, node);
     if (try != NULL) {
-        const uint64_t timeout_ns = sim_random_between(&run->random, 100, 6000) * SIM_MS;
+        const uint64_t timeout_ns = sim_random_between(&run->random, 100, 6000) * NS_PER_MS;
         try->opens = true;
         begin(run, node, try, dgraft_driver_session_open(node->driver, &try->proposal, timeout_ns));
     }

@@ -36,7 +36,7 @@ static bool run_short(struct sim_run *run)
         if (leader != NULL) {
             (void)sim_propose(run, leader, WRITE_BYTES);
         }
-        if (!sim_go_on(run, run->now_ns + 5 * SIM_MS)) {
+        if (!sim_go_on(run, run->now_ns + 5 * NS_PER_MS)) {
             return false;
         }
     }
@@ -56,7 +56,7 @@ static bool commits(struct sim_run *run)
         if (leader != NULL && (operation == NULL || operation->ended)) {
             operation = sim_propose(run, leader, SIM_COMMAND_BYTES_MIN);
         }
-        if (!sim_go_on(run, run->now_ns + 10 * SIM_MS)) {
+        if (!sim_go_on(run, run->now_ns + 10 * NS_PER_MS)) {
             return false;
         }
     }

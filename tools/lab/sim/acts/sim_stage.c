@@ -49,7 +49,7 @@ static struct sim_node *settled_leader(struct sim_run *run, dgraft_node_set memb
 struct sim_node *sim_stage_settle(struct sim_run *run, dgraft_node_set members)
 {
     const uint64_t until_ns = run->now_ns + SETTLE_TIMEOUTS * run->election_timeout_ns;
-    while (sim_go_on(run, run->now_ns + 10 * SIM_MS)) {
+    while (sim_go_on(run, run->now_ns + 10 * NS_PER_MS)) {
         struct sim_node *leader = settled_leader(run, members);
         if (leader != NULL) {
             return leader;

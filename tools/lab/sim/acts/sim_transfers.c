@@ -10,11 +10,11 @@
 
 #include <dgraft/session_entry.h>
 
-#define ELECTION_TIMEOUT_NS (300 * SIM_MS) /* raftd's, for which a link of 1 Mbit/s must be enough */
+#define ELECTION_TIMEOUT_NS (300 * NS_PER_MS) /* raftd's, for which a link of 1 Mbit/s must be enough */
 #define SETTLE_NS           (20 * ELECTION_TIMEOUT_NS)
 #define TRANSFER_BYTES      600000u
 #define UNCOMMITTED_BYTES   200000u
-#define STEP_NS             (5 * SIM_MS)
+#define STEP_NS             (5 * NS_PER_MS)
 #define SLOWNESS_MAX        4u /* times the time that the bytes need on the link, or at 10 Mbit/s if that is longer */
 
 struct transfer {
@@ -111,7 +111,7 @@ static void begin(struct transfer *transfer, const char *name, uint64_t bytes)
     transfer->bytes = bytes;
     transfer->began_ns = run->now_ns;
     transfer->sent_bytes = run->check.payload_bytes;
-    transfer->until_ns = run->now_ns + SETTLE_NS + SLOWNESS_MAX * bytes * 1000 * SIM_MS / rate;
+    transfer->until_ns = run->now_ns + SETTLE_NS + SLOWNESS_MAX * bytes * NS_PER_S / rate;
 }
 
 static bool finish(struct transfer *transfer)
@@ -124,7 +124,7 @@ static bool finish(struct transfer *transfer)
     } while (!all_applied(transfer, transfer->members));
     const uint64_t sent = run->check.payload_bytes - transfer->sent_bytes;
     sim_trace_line(&run->trace, 0, "%s ends after %llu ms: %llu bytes were sent for %llu", transfer->name,
-                   (unsigned long long)((run->now_ns - transfer->began_ns) / SIM_MS), (unsigned long long)sent,
+                   (unsigned long long)((run->now_ns - transfer->began_ns) / NS_PER_MS), (unsigned long long)sent,
                    (unsigned long long)transfer->bytes);
     if (sent * 10 > transfer->bytes * 11) {
         return sim_check_fail(&run->check, "%s: %s sends %llu bytes for %llu", transfer->rule, transfer->name,
@@ -209,7 +209,7 @@ static void send_reordered(struct transfer *transfer, uint32_t command_bytes)
     transfer->rule = "L-REORDER";
     transfer->link = (struct sim_link){.bytes_per_s = 1250000000, .queue_bytes = 15000000};
     transfer->until_ns = run->now_ns + SETTLE_NS;
-    rates->delay_min_ns = rates->delay_max_ns = sim_random_between(&run->acts_random, 5, 20) * SIM_MS;
+    rates->delay_min_ns = rates->delay_max_ns = sim_random_between(&run->acts_random, 5, 20) * NS_PER_MS;
     const uint64_t ordered_ns = time_commands(transfer, command_bytes);
     const uint64_t refusals = run->counts.of[SIM_COUNT_APPEND_REFUSE];
     rates->delay_min_ns -= rates->delay_max_ns / sim_random_between(&run->acts_random, 5, 100);
@@ -218,7 +218,8 @@ static void send_reordered(struct transfer *transfer, uint32_t command_bytes)
         (void)sim_check_fail(&run->check, "L-REORDER: an append is refused, although none was lost");
     } else if (2 * reordered_ns > 3 * ordered_ns) {
         (void)sim_check_fail(&run->check, "L-REORDER: commands of %u bytes take %llu ms instead of %llu", command_bytes,
-                             (unsigned long long)(reordered_ns / SIM_MS), (unsigned long long)(ordered_ns / SIM_MS));
+                             (unsigned long long)(reordered_ns / NS_PER_MS),
+                             (unsigned long long)(ordered_ns / NS_PER_MS));
     }
     *rates = before;
 }
@@ -263,7 +264,7 @@ bool sim_transfers(struct sim_run *run)
     }
     transfer.link = draw_link(random, run->plan.nodes);
     run->network.rates.delay_min_ns =
-        sim_random_chance(random, 500000) ? 50000 : sim_random_between(random, 1, 10) * SIM_MS;
+        sim_random_chance(random, 500000) ? 50000 : sim_random_between(random, 1, 10) * NS_PER_MS;
     run->network.rates.delay_max_ns = run->network.rates.delay_min_ns;
     sim_trace_line(&run->trace, 0, "links get %llu bytes a second, a queue of %llu, bursts of %llu, a delay of %llu us",
                    (unsigned long long)transfer.link.bytes_per_s, (unsigned long long)transfer.link.queue_bytes,

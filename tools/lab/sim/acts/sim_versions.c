@@ -1,11 +1,11 @@
 /* The acts "upgrade" and "clock". Nodes start with newer and older programs, and an operator raises the cluster's
  * version and changes the members at any time. Clocks jump ahead and back. */
 #include "sim_run.h"
+#include "time_units.h"
 
 #include <stdlib.h>
 
-#define OLDER  120000u /* per million starts: the program is not the newest */
-#define DAY_NS (UINT64_C(86400000) * SIM_MS)
+#define OLDER 120000u /* per million starts: the program is not the newest */
 
 void sim_versions_options(struct sim_node *node, struct dgraft_driver_options *options)
 {
@@ -109,7 +109,7 @@ static void upgrade(struct sim_run *run, struct sim_node *any)
 /* Sets the clock of a node, usually the leader's, ahead by up to a day or by seconds, or right again. */
 static void set_clock(struct sim_run *run)
 {
-    static const uint64_t most_ns[3] = {0, 3000 * SIM_MS, DAY_NS};
+    static const uint64_t most_ns[3] = {0, 3000 * NS_PER_MS, NS_PER_DAY};
     struct sim_random *random = &run->program_random;
     struct sim_node *node = sim_chosen_node(run);
     node->wall_offset_ns = sim_random_below(random, most_ns[sim_random_below(random, 3)]);
@@ -118,7 +118,7 @@ static void set_clock(struct sim_run *run)
     }
     run->counts.of[SIM_COUNT_ACT_CLOCK]++;
     sim_trace_line(&run->trace, node->id, "its clock is now ahead by %llu ms",
-                   (unsigned long long)(node->wall_offset_ns / SIM_MS));
+                   (unsigned long long)(node->wall_offset_ns / NS_PER_MS));
 }
 
 void sim_versions_act(struct sim_run *run)
@@ -133,7 +133,7 @@ void sim_versions_act(struct sim_run *run)
     if (sim_does(run, SIM_ACT_CLOCK) && sim_random_chance(random, 100000)) {
         set_clock(run);
     }
-    sim_later(run, sim_random_between(random, 10, 300) * SIM_MS, SIM_PLAN_VERSIONS, 0, 0, NULL);
+    sim_later(run, sim_random_between(random, 10, 300) * NS_PER_MS, SIM_PLAN_VERSIONS, 0, 0, NULL);
 }
 
 void sim_versions_heal(struct sim_run *run)

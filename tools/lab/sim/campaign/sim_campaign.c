@@ -1,6 +1,7 @@
 /* Runs many seeds in parallel processes (sim_campaign.h). */
 #include "sim_campaign.h"
 
+#include "clock.h"
 #include "sim_run.h"
 
 #include <signal.h>
@@ -40,9 +41,7 @@ struct watch {
 
 static uint64_t clock_ns(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+    return clock_now_ns(CLOCK_MONOTONIC);
 }
 
 static uint32_t size_of(const struct sim_campaign *campaign, uint64_t seed)
@@ -158,8 +157,8 @@ static uint32_t print_table(const struct sim_campaign *campaign, const struct wo
 static void print_progress(const struct worker *sum, uint64_t elapsed_ns, const char *end)
 {
     printf("%llu seeds, %llu simulated seconds, %llu events, %llu s%s", (unsigned long long)sum->done,
-           (unsigned long long)(sum->simulated_ns / 1000000000u), (unsigned long long)sum->events,
-           (unsigned long long)(elapsed_ns / 1000000000u), end);
+           (unsigned long long)(sum->simulated_ns / NS_PER_S), (unsigned long long)sum->events,
+           (unsigned long long)(elapsed_ns / NS_PER_S), end);
     fflush(stdout);
 }
 

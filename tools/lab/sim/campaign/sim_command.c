@@ -87,8 +87,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         campaign->from = cli_value_number(state, "--from", argument, 0, UINT64_MAX);
         return 0;
     case 'T':
-        campaign->duration_ns = cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS,
-                                                 CLI_MILLISECOND_NS, CLI_YEAR_NS);
+        campaign->duration_ns =
+            cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS, NS_PER_MS, CLI_YEAR_NS);
         return 0;
     case 'N':
         sizes(argument, campaign, state);

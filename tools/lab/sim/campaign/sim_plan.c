@@ -9,16 +9,16 @@ static uint32_t draw_rate(struct sim_random *random, uint32_t most)
 
 static void draw_network(struct sim_network_rates *rates, struct sim_random *random)
 {
-    const uint64_t slowest = sim_random_chance(random, 300000) ? 30 * SIM_MS : 4 * SIM_MS;
+    const uint64_t slowest = sim_random_chance(random, 300000) ? 30 * NS_PER_MS : 4 * NS_PER_MS;
 
     rates->lost = draw_rate(random, 250000);
     rates->twice = draw_rate(random, 200000);
     rates->late = draw_rate(random, 60000);
     rates->flipped = draw_rate(random, 20000);
     rates->cut = draw_rate(random, 10000);
-    rates->delay_min_ns = sim_random_between(random, 20000, SIM_MS / 2);
+    rates->delay_min_ns = sim_random_between(random, 20000, NS_PER_MS / 2);
     rates->delay_max_ns = rates->delay_min_ns + sim_random_between(random, 50000, slowest);
-    rates->late_max_ns = rates->delay_max_ns + sim_random_between(random, 20 * SIM_MS, 600 * SIM_MS);
+    rates->late_max_ns = rates->delay_max_ns + sim_random_between(random, 20 * NS_PER_MS, 600 * NS_PER_MS);
 }
 
 static void draw_disk(struct sim_plan *plan, struct sim_random *random)
@@ -28,8 +28,8 @@ static void draw_disk(struct sim_plan *plan, struct sim_random *random)
     plan->disk.eintr = draw_rate(random, 200000);
     plan->disk.block_bytes = sim_random_chance(random, 500000) ? 512 : 4096;
     plan->disk.names_in_order = sim_random_chance(random, 500000) ? 1000000 : 0;
-    plan->sync_min_ns = sim_random_between(random, 20000, SIM_MS / 5);
-    plan->sync_max_ns = plan->sync_min_ns + sim_random_between(random, 10000, 10 * SIM_MS);
+    plan->sync_min_ns = sim_random_between(random, 20000, NS_PER_MS / 5);
+    plan->sync_max_ns = plan->sync_min_ns + sim_random_between(random, 10000, 10 * NS_PER_MS);
 }
 
 void sim_plan_draw(struct sim_plan *plan, struct sim_random *random, uint32_t nodes)
@@ -43,15 +43,15 @@ void sim_plan_draw(struct sim_plan *plan, struct sim_random *random, uint32_t no
     plan->nodes =
         plan->churn == 0 ? plan->initial_members : plan->initial_members + (uint32_t)sim_random_between(random, 1, 3);
     plan->nodes = plan->nodes < SIM_NODES_MAX ? plan->nodes : SIM_NODES_MAX - 1;
-    plan->faulty_ns = sim_random_between(random, 2000, 12000) * SIM_MS;
+    plan->faulty_ns = sim_random_between(random, 2000, 12000) * NS_PER_MS;
     draw_network(&plan->network, random);
     draw_disk(plan, random);
-    plan->turn_slack_ns = sim_random_chance(random, 500000) ? 0 : sim_random_between(random, 1000, 2 * SIM_MS);
-    plan->fault_every_ns = sim_random_between(random, 100, 1500) * SIM_MS;
+    plan->turn_slack_ns = sim_random_chance(random, 500000) ? 0 : sim_random_between(random, 1000, 2 * NS_PER_MS);
+    plan->fault_every_ns = sim_random_between(random, 100, 1500) * NS_PER_MS;
     plan->crash_in_write = draw_rate(random, 8000);
     plan->crash_in_open = draw_rate(random, 300000);
-    plan->client_every_ns = sim_random_between(random, 2, 60) * SIM_MS;
-    plan->session_every_ns = sim_random_between(random, 5, 80) * SIM_MS;
+    plan->client_every_ns = sim_random_between(random, 2, 60) * NS_PER_MS;
+    plan->session_every_ns = sim_random_between(random, 5, 80) * NS_PER_MS;
     plan->wall_skew_ns =
         sim_random_chance(random, 500000) ? 0 : sim_random_between(random, 1, UINT64_C(400000000000000));
     plan->reads = (uint32_t)sim_random_below(random, 600000);
@@ -59,7 +59,7 @@ void sim_plan_draw(struct sim_plan *plan, struct sim_random *random, uint32_t no
     plan->bursts = draw_rate(random, 60000);
     plan->drift_ppm = (uint32_t)sim_random_below(random, 20000);
     plan->leases = sim_random_chance(random, 300000); /* they rule out early elections */
-    plan->write_stall_ns = sim_random_chance(random, 500000) ? 0 : sim_random_between(random, 50, 800) * SIM_MS;
+    plan->write_stall_ns = sim_random_chance(random, 500000) ? 0 : sim_random_between(random, 50, 800) * NS_PER_MS;
     plan->lag_entries = (uint32_t)sim_random_below(random, 20);
     plan->segment_bytes = segments[sim_random_below(random, 3)];
     plan->inflight_max = sim_random_between(random, 1, 16);

@@ -2,6 +2,7 @@
  * own, because the finding may be that the process ends. */
 #include "sim_campaign.h"
 #include "sim_run.h"
+#include "time_units.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -128,8 +129,8 @@ static int run_one(const struct sim_replay *replay, volatile uint64_t *steps)
     sim_run(&options, &result);
     *steps = result.steps;
     printf("seed %llu: %u nodes, %llu.%03llu simulated seconds, %llu steps, %llu events, trace hash %016llx\n",
-           (unsigned long long)replay->seed, result.nodes, (unsigned long long)(result.simulated_ns / 1000000000u),
-           (unsigned long long)(result.simulated_ns / 1000000u % 1000u), (unsigned long long)result.steps,
+           (unsigned long long)replay->seed, result.nodes, (unsigned long long)(result.simulated_ns / NS_PER_S),
+           (unsigned long long)(result.simulated_ns / NS_PER_MS % 1000u), (unsigned long long)result.steps,
            (unsigned long long)result.events, (unsigned long long)result.hash);
     if (result.finding[0] != '\0') {
         printf("finding: %s\n", result.finding);

@@ -1,5 +1,7 @@
 #include "sim_trace.h"
 
+#include "time_units.h"
+
 #include <stdarg.h>
 #include <xxhash.h>
 
@@ -19,7 +21,7 @@ void sim_trace_line(struct sim_trace *trace, uint32_t node, const char *format, 
     if (trace->out == NULL) {
         return;
     }
-    fprintf(trace->out, "%4llu.%06llu ", (unsigned long long)(trace->now_ns / 1000000000u),
+    fprintf(trace->out, "%4llu.%06llu ", (unsigned long long)(trace->now_ns / NS_PER_S),
             (unsigned long long)(trace->now_ns / 1000u % 1000000u));
     if (node == 0) {
         fputs("      ", trace->out);

@@ -1,5 +1,6 @@
 /* I-VERSION and I-TIME: checks the version of the cluster's commands, and the log's time (sim_check.h). */
 #include "sim_check.h"
+#include "time_units.h"
 
 #include <dgraft/session_entry.h>
 
@@ -8,7 +9,7 @@
 #define SPEED_MOST  101u
 
 /* A simulated clock drifts in steps. */
-#define STEP_NS UINT64_C(1000000)
+#define STEP_NS NS_PER_MS
 
 static uint32_t later(uint32_t a, uint32_t b)
 {

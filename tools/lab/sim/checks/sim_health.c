@@ -6,11 +6,11 @@
  *              knows which voters count, and all are healthy again afterwards */
 #include "sim_stage.h"
 
-#define SILENCE_NS    (5000 * SIM_MS)
-#define STALL_NS      (10000 * SIM_MS) /* without a write-stall time */
-#define HANG_MIN_NS   (1900 * SIM_MS)  /* two seconds on a fast clock */
-#define NOTICE_MAX_NS (2560 * SIM_MS)  /* half of SILENCE_NS on a slow clock */
-#define STEP_NS       (100 * SIM_MS)
+#define SILENCE_NS    (5000 * NS_PER_MS)
+#define STALL_NS      (10000 * NS_PER_MS) /* without a write-stall time */
+#define HANG_MIN_NS   (1900 * NS_PER_MS)  /* two seconds on a fast clock */
+#define NOTICE_MAX_NS (2560 * NS_PER_MS)  /* half of SILENCE_NS on a slow clock */
+#define STEP_NS       (100 * NS_PER_MS)
 
 /* A notice counts for half the silence limit. During the faults its withdrawal may be lost, or may arrive before it. So
  * a follower may repeat for that long what its leader no longer says. */

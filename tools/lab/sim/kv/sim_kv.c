@@ -11,14 +11,14 @@
 
 /* A client has so long to succeed, in addition to the waits that kv.h names: an election, a survey, a lookup, the
  * longest pause between two tries, and enough calls to have a put and a get among them. */
-#define SETTLE_NS (8 * SIM_KV_SECOND)
-#define STUCK_NS  (5 * SIM_KV_SECOND)
-#define CHANGE_NS (30 * SIM_KV_SECOND) /* for a change of the members, after the faults */
-#define POLL_NS   (50 * SIM_MS)
+#define SETTLE_NS (8 * NS_PER_S)
+#define STUCK_NS  (5 * NS_PER_S)
+#define CHANGE_NS (30 * NS_PER_S) /* for a change of the members, after the faults */
+#define POLL_NS   (50 * NS_PER_MS)
 
 static uint64_t draw_ms(struct sim_kv *world, uint64_t least, uint64_t most)
 {
-    return sim_random_between(world->random, least, most) * SIM_MS;
+    return sim_random_between(world->random, least, most) * NS_PER_MS;
 }
 
 static void draw_key(struct sim_kv *world, struct dgraft_key *key)
@@ -73,7 +73,7 @@ static bool calls_succeed(struct sim_kv *world, uint64_t within_ns, const char *
     while (!all_succeed(world, since_ns)) {
         if (world->now_ns - since_ns >= within_ns) {
             return sim_check_fail(&world->run->check, "L-KV: calls still fail %llu s after %s",
-                                  (unsigned long long)(within_ns / SIM_KV_SECOND), after);
+                                  (unsigned long long)(within_ns / NS_PER_S), after);
         }
         if (!sim_kv_wait(world, POLL_NS)) {
             return false;

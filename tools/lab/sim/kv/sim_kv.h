@@ -14,14 +14,14 @@
 #define SIM_KV_H
 
 #include "sim_run.h"
+#include "time_units.h"
 
 #include <kv_client.h>
 #include <kv_service.h>
 
-#define SIM_KV_SECOND     (1000 * SIM_MS)
-#define SIM_KV_RESTORE_NS (10 * SIM_KV_SECOND) /* clients keep their cluster for so long */
-#define SIM_KV_STRANGER   7u /* the slot of the only node of another cluster; that of a member is its id */
-#define SIM_KV_SEATS      3u /* the most members at the beginning */
+#define SIM_KV_RESTORE_NS (10 * NS_PER_S) /* clients keep their cluster for so long */
+#define SIM_KV_STRANGER   7u              /* the slot of the only node of another cluster; that of a member is its id */
+#define SIM_KV_SEATS      3u              /* the most members at the beginning */
 #define SIM_KV_CLIENTS    2u
 #define SIM_KV_THREADS    3u /* of each client; each writes a key of its own */
 #define SIM_KV_KEYS       (SIM_KV_CLIENTS * SIM_KV_THREADS)

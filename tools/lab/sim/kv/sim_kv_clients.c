@@ -65,7 +65,7 @@ static void *begin_lookup(void *context, const char *text)
         return NULL;
     }
     const bool is_open = client->client != NULL; /* time cannot pass while it opens */
-    const uint64_t longest_ns = has_faults(world) ? 1500 * SIM_MS : 5 * SIM_MS;
+    const uint64_t longest_ns = has_faults(world) ? 1500 * NS_PER_MS : 5 * NS_PER_MS;
     lookup->ends_ns = world->now_ns + (is_open ? sim_random_below(world->random, longest_ns) : 0);
     const bool fails = is_open && has_faults(world) && sim_random_chance(world->random, 300000);
     if (node->disk == NULL || fails) {
@@ -118,7 +118,7 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client)
     list_given(world, list, sizeof list);
     const struct kv_client_options options = {.servers = list,
                                               .key_file = world->key_file.kind != 0 ? "client.key" : NULL,
-                                              .timeout_ns = timeouts_ms[sim_random_below(world->random, 3)] * SIM_MS,
+                                              .timeout_ns = timeouts_ms[sim_random_below(world->random, 3)] * NS_PER_MS,
                                               .life = KV_LASTING,
                                               .host = &client->host};
     if (dgraft_client_open_with(&options, &client->client, why, sizeof why) != DGRAFT_OK) {

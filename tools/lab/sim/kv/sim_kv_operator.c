@@ -5,7 +5,7 @@
  * datagram, or a try is unanswered. */
 #include "sim_kv.h"
 
-#define POLL_NS (5 * SIM_MS)
+#define POLL_NS (5 * NS_PER_MS)
 
 /* Sends a request to the leader, and waits for its end. Returns false after a finding. Its fate stays UNDER_WAY if the
  * client has no room. */

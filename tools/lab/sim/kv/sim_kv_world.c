@@ -172,9 +172,10 @@ static void cause_fault(struct sim_kv *world)
         sim_network_part(&world->network, SIM_KV_STRANGER - 1);
     } else if (kind == 1) {
         sim_kv_node_kill(&world->nodes[slot]);
-        sim_kv_plan(world, world->now_ns + sim_random_between(world->random, 1, 3000) * SIM_MS, SIM_KV_RESTART, slot);
+        sim_kv_plan(world, world->now_ns + sim_random_between(world->random, 1, 3000) * NS_PER_MS, SIM_KV_RESTART,
+                    slot);
     }
-    sim_kv_plan(world, world->now_ns + sim_random_between(world->random, 100, 2000) * SIM_MS, SIM_KV_FAULT, 0);
+    sim_kv_plan(world, world->now_ns + sim_random_between(world->random, 100, 2000) * NS_PER_MS, SIM_KV_FAULT, 0);
 }
 
 static void end_faults(struct sim_kv *world)

@@ -342,7 +342,7 @@ static void open_failed(struct sim_node *node, enum dgraft_status status, const 
         sim_check_fail(node->check, "node %u does not open: %s: %s", node->id, dgraft_status_name(status), why->text);
         return;
     }
-    sim_later(run, sim_random_between(&run->random, 1, 200) * SIM_MS, SIM_PLAN_RESTART, node->id, node->incarnation,
+    sim_later(run, sim_random_between(&run->random, 1, 200) * NS_PER_MS, SIM_PLAN_RESTART, node->id, node->incarnation,
               NULL);
 }
 
@@ -547,7 +547,7 @@ static bool waits_for_space(struct sim_node *node, const struct dgraft_driver_st
     if (node->space_at_ns == 0) {
         run->counts.of[SIM_COUNT_RAN_FULL]++;
         sim_trace_line(&run->trace, node->id, "waits for free space: %s", status->poisoned_why.text);
-        node->space_at_ns = run->now_ns + sim_random_between(&run->random, 1, 3000) * SIM_MS;
+        node->space_at_ns = run->now_ns + sim_random_between(&run->random, 1, 3000) * NS_PER_MS;
         node->space_awaited = sim_random_chance(&run->random, 700000);
     }
     if (run->now_ns >= node->space_at_ns) {
@@ -709,7 +709,7 @@ void sim_node_crash(struct sim_node *node, enum sim_crash how)
     node->busy_until_ns = 0;
     node->dying = false;
     node->heard_count = 0;
-    const uint64_t away_ns = sim_time_away(node, sim_random_between(&run->random, 1, 800) * SIM_MS);
+    const uint64_t away_ns = sim_time_away(node, sim_random_between(&run->random, 1, 800) * NS_PER_MS);
     sim_later(run, away_ns, SIM_PLAN_RESTART, node->id, node->incarnation, NULL);
 }
 
@@ -755,7 +755,7 @@ void sim_node_close(struct sim_node *node)
     sim_check_down(node->check, node->id);
     sim_disk_kill(node->disk);
     sim_ports_close(node, SIM_CRASH_PROCESS);
-    sim_later(run, sim_random_between(&run->random, 1, 300) * SIM_MS, SIM_PLAN_RESTART, node->id, node->incarnation,
+    sim_later(run, sim_random_between(&run->random, 1, 300) * NS_PER_MS, SIM_PLAN_RESTART, node->id, node->incarnation,
               NULL);
 }
 

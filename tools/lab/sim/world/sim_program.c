@@ -24,7 +24,7 @@ void sim_program_takes_time(struct sim_node *node, size_t commands)
     const uint64_t long_ns = sim_random_between(&run->acts_random, 1, 3 * run->election_timeout_ns);
     sim_program_is_busy(node, long_ns);
     run->counts.of[SIM_COUNT_ACT_SLOW] += long_ns > run->election_timeout_ns;
-    sim_trace_line(&run->trace, node->id, "applies for %llu ms", (unsigned long long)(long_ns / SIM_MS));
+    sim_trace_line(&run->trace, node->id, "applies for %llu ms", (unsigned long long)(long_ns / NS_PER_MS));
 }
 
 bool sim_program_survives(struct sim_node *node, uint64_t operation)

@@ -39,7 +39,7 @@ void sim_snapshots_draw(struct sim_plan *plan, struct sim_random *random)
      * bound on healing. */
     snapshots->chunk_bytes = chunks[sim_random_below(random, 6)] + snapshots->filler_bytes / 30;
     snapshots->alike = sim_random_chance(random, 500000);
-    snapshots->work_max_ns = sim_random_between(random, 50000, 10 * SIM_MS);
+    snapshots->work_max_ns = sim_random_between(random, 50000, 10 * NS_PER_MS);
     snapshots->work_late = sim_random_chance(random, 500000) ? 0 : (uint32_t)sim_random_below(random, 100000);
     snapshots->crash_in_work = sim_random_chance(random, 500000) ? 0 : (uint32_t)sim_random_below(random, 90000);
     snapshots->asked = (uint32_t)sim_random_below(random, 200000);
@@ -141,7 +141,7 @@ static void plan_work(struct sim_node *node)
     }
     uint64_t latency = sim_random_between(&run->snapshots_random, 20000, plan->work_max_ns);
     if (run->phase == SIM_PHASE_FAULTS && sim_random_chance(&run->snapshots_random, plan->work_late)) {
-        latency = sim_random_between(&run->snapshots_random, 100, 3000) * SIM_MS;
+        latency = sim_random_between(&run->snapshots_random, 100, 3000) * NS_PER_MS;
     }
     if (node->slow_until_ns > run->now_ns + latency) {
         latency = node->slow_until_ns - run->now_ns;
