@@ -98,9 +98,10 @@ tree() {
     printf '#!/bin/sh\ntrue\n' >"$work/$1/run"
     chmod +x "$work/$1/run"
 }
-for case in good twice long later climbs link script mode stray command wide; do tree $case; done
+for case in good twice long crowded later climbs link script mode stray command wide; do tree $case; done
 cp "$work/good.c" "$work/twice/wire/one.c"
 seq 801 | sed 's/.*/int a&;/' >"$work/long/core/long.c"
+touch "$work"/good/core/more{2..40} "$work"/crowded/core/more{2..41}
 printf '/* TO''DO: later */\n' >"$work/later/core/later.c"
 printf '#include "../wire/two.h"\n' >"$work/climbs/core/climbs.c"
 printf '[two](a/two.c)\n' >"$work/link/README.md"
@@ -113,6 +114,7 @@ printf '%0121d\n' 0 >>"$work/wide/README.md"
 expect pass 'a tidy tree' $here/tree.sh "$work/good"
 expect refuse 'one name for two files' $here/tree.sh "$work/twice"
 expect refuse 'a file of 801 lines' $here/tree.sh "$work/long"
+expect refuse 'a folder of 41 files' $here/tree.sh "$work/crowded"
 expect refuse 'what is left for later' $here/tree.sh "$work/later"
 expect refuse 'an include that climbs' $here/tree.sh "$work/climbs"
 expect refuse 'a link to nothing' $here/tree.sh "$work/link"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # tree.sh [DIRECTORY]: rules on the tree's files that a machine can check: one subject and one name per file, none beyond
-# 800 lines, nothing left for later, no way around the arrows, links in the docs that lead somewhere, their width
-# (docs.sh), and a number that goes with the layout of the public structs.
+# 800 lines, no folder beyond 40 files, nothing left for later, no way around the arrows, links in the docs that lead
+# somewhere, their width (docs.sh), and a number that goes with the layout of the public structs.
 set -euo pipefail
 # shellcheck source=tests/checks/tracked.sh
 source "$(dirname "${BASH_SOURCE[0]}")/tracked.sh"
@@ -22,6 +22,9 @@ mapfile -t texts < <(tracked '*.c' '*.h' '*.cmake' '*.sh' '*CMakeLists.txt' '*.l
 complain 'a name that two files have' < <(printf '%s\n' "${sources[@]##*/}" | grep -vx 'main\.c' | sort | uniq -d)
 complain 'an unknown folder at the top' < <(tracked | sed -n 's,/.*,,p' | sort -u |
     grep -vxE '\.[a-z]+|core|wire|storage|node|tools|tests|docs')
+# Folders of like things may be larger: unit tests, transcripts, mutants, fuzz targets, stored examples.
+complain 'a folder of more than 40 files' < <(tracked | sed -n 's,/[^/]*$,,p' |
+    grep -vE '^tests/(unit|protocol/script|mutants|fuzz|delivery/compat/stored)(/|$)' | sort | uniq -c | awk '$1 > 40 { print $2 }')
 complain 'longer than 800 lines' < <(awk 'FNR == 801 { print FILENAME }' "${texts[@]}")
 complain 'left for later' < <(grep -nE '\b(TODO|FIXME|XXX)\b' "${texts[@]}" | grep -v '^tests/checks/')
 complain 'an include that climbs out of its folder' < <(grep -nE '^#include "\.\./' "${sources[@]}")
