@@ -8,7 +8,7 @@ build=$(realpath "$1")
 threads=${2:-50}
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/../sessions/session.sh" "$build/tools/raftctl/raftctl" "$build/tools/raftd/raftd"
-options='--election-timeout 2000'
+raftd_options='--election-timeout 2000'
 
 format_three speed
 for node in 1 2 3; do start "$node"; done

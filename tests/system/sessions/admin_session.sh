@@ -7,7 +7,7 @@ stored=$(cd "$(dirname "$0")" && pwd)/stored/stored_monitor_key.txt
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
 member=$3
-options='--spares 0'
+raftd_options='--spares 0'
 one="1=$(at 1)"
 two="$one,2=$(at 2)"
 export DGRAFT_SERVERS
@@ -15,21 +15,20 @@ DGRAFT_SERVERS=$(at 1)
 
 # run N DIR MEMBERS LETTERS [off]
 run() {
-    : >"ready.$1"
-    "$member" "$2" "$1" "${@:3}" >"ready.$1" 2>>"log.$1" &
-    eval "pid$1=$!"
+    : >"n$1.out"
+    launch "$1" "$member" "$2" "$1" "${@:3}"
 }
 
 # has N TEXT
 has() {
-    until_says 'state' cat "ready.$1"
+    until_says 'state' cat "n$1.out"
     says out "state: $2\\."
 }
 
 # A directory that has only a log.
 run 1 first "$one" ab
 has 1 ab
-stop 1 KILL 137
+stop KILL 1
 expect 0 "$raftctl" format m1 --from first --cluster second --node 1 --members "$one"
 says out '0 bytes of state and 2 commands'
 cmp first/program.mark m1/program.mark || die "the program's mark was not kept"
@@ -51,13 +50,13 @@ expect 0 "$raftctl" member add "2=$(at 2)"
 has 2 abcd
 expect 0 "$raftctl" transfer 2
 expect 0 "$raftctl" member demote 2
-stop 2 KILL 137
+stop KILL 2
 expect 0 "$raftctl" format m2b --node 2 --replace "$(at 1)"
 run 2 m2b "$two" e
 has 2 abcde
 expect 0 "$raftctl" member remove 2
-stop 2 KILL 137
-stop 1 KILL 137
+stop KILL 2
+stop KILL 1
 
 # A snapshot with a log after it, and a snapshot alone.
 for source in m1:abcde backup:abc; do
@@ -68,8 +67,8 @@ for source in m1:abcde backup:abc; do
     run 1 r1 "$two" ''
     run 2 r2 "$two" x
     has 2 "${source#*:}x"
-    stop 1 KILL 137
-    stop 2 KILL 137
+    stop KILL 1
+    stop KILL 2
 done
 
 # A member that does not answer raftctl is not reported as absent.
@@ -81,7 +80,7 @@ for command in 'status' 'transfer --timeout 0.5' "format m3 --node 3 --join $(at
     cat err >>out
     grep -q 'nobody answers\|there is no leader' out && die "$command calls a running member absent"
 done
-stop 1 KILL 137
+stop KILL 1
 
 # The stored monitors' key is derived from this cluster's key, directly and by way of the clients' key.
 umask 077

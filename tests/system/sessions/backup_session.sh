@@ -10,9 +10,9 @@ no_parts() {
     [ -z "$(find . -name '*.part')" ]
 }
 
-# await_part PID: waits until a backup has begun its file, or has ended.
-await_part() {
-    while no_parts && kill -0 "$1" 2>/dev/null; do sleep 0.01; done
+# has_begun PID: a backup has begun its file, or has ended.
+has_begun() {
+    ! no_parts || ! kill -0 "$1" 2>/dev/null
 }
 
 expect 2 "$raftctl" backup
@@ -22,7 +22,7 @@ expect 1 "$raftctl" backup --servers "$(at 1)" --timeout 1 copy
 # A backup that a signal ends, while no server answers, leaves nothing.
 for signal in TERM HUP; do
     "$raftctl" backup --servers "$(at 1)" --timeout "$patience" copy >out 2>err &
-    await_part $!
+    await has_begun $!
     kill -$signal $!
     wait $! 2>/dev/null
     no_parts || die "SIG$signal left an unfinished file"
@@ -66,12 +66,12 @@ kill "$writer"
 # Two backups to one file, which a link names. The first one begins while no server answers, and stands still while the
 # second one is made.
 ln -s copy link
-suspend_processes "$pid1" "$pid2" "$pid3"
+suspend_processes "${pids[1]}" "${pids[2]}" "${pids[3]}"
 "$raftctl" backup --timeout "$patience" link >out.first 2>&1 &
 first=$!
-await_part $first
+await has_begun $first
 suspend_processes $first
-kill -CONT "$pid1" "$pid2" "$pid3"
+kill -CONT "${pids[1]}" "${pids[2]}" "${pids[3]}"
 expect 0 "$raftctl" backup link
 kill -CONT $first
 wait $first || die "the first backup failed: $(cat out.first)"
@@ -93,25 +93,24 @@ expect 0 "$raftctl" backup copy
 expect 0 "$raftctl" list --json --files copy
 says out '"key":"last","value":"4"'
 rmdir n{1,2,3}/snapshot.new
-suspend_processes "$pid1"
+suspend_processes "${pids[1]}"
 expect 0 "$raftctl" backup copy
-kill -CONT "$pid1"
+kill -CONT "${pids[1]}"
 
 # All directories are deleted. The memory of a node that stopped earlier does not replace a later backup.
 delete_in_use n3
-until_says 'last copy' cat log.3
+until_says 'last copy' cat n3.err
 expect 0 "$raftctl" put last 5
 expect 0 "$raftctl" backup copy
 [ ! -s err ] || die 'the last resort was used although a majority runs'
-suspend_processes "$pid1" "$pid2"
+suspend_processes "${pids[1]}" "${pids[2]}"
 until_fails 'is kept' "$raftctl" backup copy --timeout 2
-kill -CONT "$pid1" "$pid2"
+kill -CONT "${pids[1]}" "${pids[2]}"
 delete_in_use n1 n2
-for n in 1 2; do until_says 'last copy' cat log.$n; done
+for n in 1 2; do until_says 'last copy' cat n$n.err; done
 expect 0 "$raftctl" backup copy
 says err 'from the memory of node [12].*lacks any write'
-kill -9 "$pid1" "$pid2" "$pid3"
-wait "$pid1" "$pid2" "$pid3" 2>/dev/null
+stop KILL 1 2 3
 
 for n in 1 2 3; do
     expect 0 "$raftctl" format n$n --from copy --cluster again --node $n --members "1=$(at 1),2=$(at 2),3=$(at 3)"

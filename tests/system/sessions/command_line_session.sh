@@ -103,10 +103,10 @@ lacks out .
 [ -z "$(ls spool)" ] || die 'a temporary file is left'
 
 # One fault, three readers.
-"$list_member" n2 1 "1=$(at 2)" a >ready.2 2>log.2 &
-eval "pid2=$!"
-ready 2
-stop 2 KILL 137
+: >n2.out
+launch 2 "$list_member" n2 1 "1=$(at 2)" a
+ready 2 state
+stop KILL 2
 rm n1/state n2/state
 expect 1 "$list_member" n2 1 "1=$(at 2)" a
 says err 'dgraft_replica_restore with .accept_loss'

@@ -6,7 +6,7 @@ set -u
 program=$3
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--election-timeout 50'
+raftd_options='--election-timeout 50'
 ulimit -c 0
 
 # names DIRECTORY ENTRY TIMES
@@ -46,9 +46,9 @@ names_nothing r
 
 # A command that is being applied is not reported. Here it is in the middle of a batch.
 expect 134 "$program" abort r
-"$program" hang r >ready.r 2>log.r &
-until_says '^poisoned' cat log.r
-! grep -q 'applying entr' log.r || die 'an entry is named after it was applied'
+"$program" hang r >r.out 2>r.err &
+until_says '^poisoned' cat r.err
+! grep -q 'applying entr' r.err || die 'an entry is named after it was applied'
 names_nothing r
 kill -9 $!
 wait $! 2>/dev/null

@@ -6,10 +6,10 @@ set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
 odd_raftd=$3
-options='--spares 0'
+raftd_options='--spares 0'
 
 start_odd() { # N FLAW
-    raftd=$odd_raftd options='' start "$1" "$2" "$(at "$1")"
+    raftd=$odd_raftd raftd_options='' start "$1" "$2" "$(at "$1")"
 }
 
 metrics() {
@@ -23,18 +23,18 @@ format_three demo
 start 1
 start 2
 start_odd 3 skips
-"$raftctl" serve --http "$(at 9)" >/dev/null 2>log.serve &
+"$raftctl" serve --http "$(at 9)" >/dev/null 2>serve.err &
 for key in a b a; do
     expect 0 "$raftctl" put $key "$RANDOM"
 done
 before=$(sed 's/.*entry //' out)
 until_says "^dgraft_compared_index{node=\"3\"} [1-9]" metrics
 healthy
-! grep differ out log.? || die "equal members are reported"
+! grep differ out n?.err || die "equal members are reported"
 
 expect 0 "$raftctl" delete b
 for node in 1 2 3; do
-    until_says 'state of node.*differs.*node 3 is in the minority' cat log.$node
+    until_says 'state of node.*differs.*node 3 is in the minority' cat n$node.err
 done
 until_fails '^not healthy.*states differ, first in entries .*node 3 is in the minority.*When members differ' "$raftctl" status
 last=$(sed -n 's/.*first in entries [0-9]* to \([0-9]*\).*/\1/p' out)
@@ -57,7 +57,7 @@ expect 0 "$raftctl" backup wrong --servers "$(at 3)" --force
 says out '^wrong: 2 keys'
 says err 'warning: .* node 3, which is known to be wrong'
 ! compgen -G 'n3/snapshot-*' || die "node 3 has saved its state"
-stop 3 KILL 137
+stop KILL 3
 mv n3 n3.old
 until_says 'made n3' "$raftctl" format n3 --node 3 --replace "$DGRAFT_SERVERS"
 start 3 --listen "$(at 3)"

@@ -6,7 +6,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--election-timeout 50 --record n1/flight --record-mib 4'
+raftd_options='--election-timeout 50 --record n1/flight --record-mib 4'
 ulimit -c 0
 
 expect 0 "$raftctl" format n1 --cluster session --node 1 --members "1=$(at 1)"
@@ -22,7 +22,7 @@ says out '"lost": 0'
 expect 0 "$raftctl" put b 2
 entry=$(sed 's/.*entry //' out)
 at_end="\($entry\|$((entry + 1))\)" # the end of its session may still arrive
-stop 1 ABRT 134
+stop ABRT 1
 expect 0 "$raftctl" replay n1/flight --print state
 says out '^start 1 of node 1, from event 1 on: 2'
 says out 'node 1: leader, term 2'
@@ -34,7 +34,7 @@ start 1
 expect 0 "$raftctl" put c 3
 entry=$(sed 's/.*entry //' out)
 until_says "applied \($entry\|$((entry + 1))\)" "$raftctl" replay n1/flight --print state
-stop 1 KILL 137
+stop KILL 1
 start 1
 expect 0 "$raftctl" get c
 stop 1

@@ -7,7 +7,7 @@ set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
 flood=$3
-options='--key key'
+raftd_options='--key key'
 export DGRAFT_KEY=key
 
 terms() {
@@ -22,7 +22,7 @@ format_three flooded
 start_steadily 1 2 3
 before=$(terms)
 
-"$flood" "$(at 1)" key 50000 $((3 * patience)) >log.flood 2>&1 &
+"$flood" "$(at 1)" key 50000 $((3 * patience)) >flood.err 2>&1 &
 flooding=$!
 until_says 'KEY, sealed with another key' "$raftctl" status
 expect 0 "$raftctl" load values

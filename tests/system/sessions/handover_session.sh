@@ -6,19 +6,19 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--check-invariants'
+raftd_options='--check-invariants'
 
-members=1=$(at 1),2=$(at 2),3=$(at 3),4=$(at 4),5=$(at 5)
+members=$(members 5)
 for node in 1 2 3 4 5; do
     expect 0 "$raftctl" format "n$node" --cluster handover --node "$node" --members "$members"
 done
 export DGRAFT_SERVERS=${members//[1-5]=/}
 start_steadily 1 2 3 4 5
 stop 2
-# shellcheck disable=SC2154 # set by start
-suspend_processes "$pid3" && kill -TERM "$pid1"
+suspend_processes "${pids[3]}" && kill -TERM "${pids[1]}"
 DGRAFT_SERVERS=$(at 4),$(at 5)
 patience=50 until_says leader sh -c "'$raftctl' status --json | jq -r '.servers[].status.role'"
-kill -CONT "$pid3" # node 1 soon ends, and is then missing from the majority
+kill -CONT "${pids[3]}" # node 1 soon ends, and is then missing from the majority
 expect 0 "$raftctl" put after stop
-stop 1 # the second signal ends the time in which it tells clients who leads
+kill "${pids[1]}" 2>/dev/null # the second signal ends the time in which it tells clients who leads
+reap 1 0

@@ -32,10 +32,9 @@ paste_examples() {
 
 # Runs a server until it has printed its first line.
 serve_briefly() {
-    rm -f ready.0
-    "$room/bin/$1" "${@:2}" >ready.0 2>log.0 &
-    eval "pid0=$!"
-    ready 0
+    rm -f n0.out
+    launch 0 "$work/bin/$1" "${@:2}"
+    ready 0 .
     stop 0
 }
 
@@ -44,7 +43,7 @@ raftctl() {
     case "$1 ${2:-}" in
     *' --help') command raftctl "$@" ;;
     serve\ *) serve_briefly raftctl "$@" ;;
-    member\ add) { [ "$3" = --help ] || { eval "pid${3%%=*}=$!" && ready "${3%%=*}"; }; } && operate "$@" ;;
+    member\ add) { [ "$3" = --help ] || { pids[${3%%=*}]=$! && ready "${3%%=*}"; }; } && operate "$@" ;;
     sim\ --seed) command raftctl "$@" --steps 200 ;;
     sim\ *) command raftctl "$@" --seeds 1 --nodes 1 --slice ;;
     explore\ *) command raftctl "$@" --states 100 ;;
@@ -61,12 +60,12 @@ rm -r n1
 
 # From here on nodes run in the background, with an election timeout that most pauses do not reach.
 raftd() {
-    exec "$raftd" "$@" --election-timeout 1s --heartbeat 50ms >"ready.${1#n}"
+    exec "$raftd" "$@" --election-timeout 1s --heartbeat 50ms >"$1.out"
 }
 
 paste_examples raftctl
 says out healthy
-eval "pid3=$!"
+pids[3]=$!
 cp "$captures/acknowledgements.pcap" capture.pcap
 for name in $(raftctl --help | sed -n 's/^  \([a-z][a-z]*\) .*/\1/p' | grep -vx format); do
     healthy --servers "$(at 1)"

@@ -7,7 +7,7 @@ set -u
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/system/sessions/session.sh
 . "$here/session.sh"
-options='--spares 0 --keep-log 24h --snapshot-every 2000 --election-timeout 1000'
+raftd_options='--spares 0 --keep-log 24h --snapshot-every 2000 --election-timeout 1000'
 members="1=$(at 1),2=$(at 2),3=$(at 3)"
 
 # Writes 10 MB, and more entries than the log keeps before a snapshot.
@@ -34,7 +34,7 @@ expect 0 "$raftctl" delete price
 write_much && write_much && write_much
 expect 0 "$raftctl" backup later.backup
 until_says 'history of node 1 reaches back to entry 1; kept segments: [3-9]' "$raftctl" status
-stop 3 && stop 2 && stop 1 KILL 137
+stop 3 && stop 2 && stop KILL 1
 mkdir old && mv n1 n2 n3 old
 expect 0 "$raftctl" inspect old/n1 --json
 last=$(jq 'select(.history_first == 1).last' out)
@@ -62,6 +62,7 @@ for node in 1 2 3; do
 done
 says out 'last kept .*Z (local time .* -0500)'
 says out "first dropped .*${second%Z}"
+is_steady=false
 start 1 && start 2 && start 3
 expect 0 "$raftctl" get price
 says out '^20$'

@@ -7,7 +7,7 @@ set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
 kv_user=$3
-options='--spares 0 --key cluster.key'
+raftd_options='--spares 0 --key cluster.key'
 export DGRAFT_KEY=cluster.key
 
 # change CODE COMMAND...
@@ -15,12 +15,16 @@ change() {
     expect "$1" "$raftctl" "${@:2}"
 }
 
+has_risen() {
+    change 0 get counter --default 0 && [ "$(cat out)" -ge $((${first:=$(cat out)} + 3)) ] && return
+    kill -0 "$user" || die 'kv_user has ended'
+    return 1
+}
+
 # counts_on: waits until the counter has risen by three.
 counts_on() {
     local first=''
-    until change 0 get counter --default 0 && [ "$(cat out)" -ge $((${first:=$(cat out)} + 3)) ]; do
-        kill -0 "$user" || die 'kv_user has ended'
-    done
+    await has_risen
 }
 
 find_leader() {
@@ -37,16 +41,16 @@ change 1 put lock early --if-absent
 says err 'raftctl upgrade'
 until_says 'uses version 2' "$raftctl" upgrade
 
-"$kv_user" "$DGRAFT_SERVERS" cluster.key >counts 2>log.user &
+"$kv_user" "$DGRAFT_SERVERS" cluster.key >counts 2>user.err &
 user=$!
 counts_on
 find_leader
-stop "$leader" KILL 137
+stop KILL "$leader"
 counts_on
 start "$leader"
 healthy
 change 0 snapshot # from here on, only snapshots have the first outcomes
-for node in 1 2 3; do stop $node KILL 137; done
+for node in 1 2 3; do stop KILL $node; done
 for node in 1 2 3; do start $node; done
 counts_on
 touch end

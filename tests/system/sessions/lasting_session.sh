@@ -22,7 +22,7 @@ reload() {
     local names node
     names=$(for file; do "$raftctl" key show "$file" | grep -o -m 1 '\b[0-9a-f]\{8\}\b'; done | paste -s -d ,)
     for node in 1 2 3; do
-        eval "kill -HUP \$pid$node"
+        kill -HUP "${pids[node]}"
         until_says "^$names\$" keys_of "$node" "$1"
     done
 }
@@ -58,13 +58,13 @@ expect 0 "$raftctl" key new new.key
 expect 0 "$raftctl" key client old.key client.key
 cp -p old.key cluster.key
 export DGRAFT_KEY=client.key
-options='--key cluster.key --election-timeout 1000'
+raftd_options='--key cluster.key --election-timeout 1000'
 format_three orders
 for node in 1 2 3; do start "$node"; done
 expect 0 "$raftctl" put who orders
 expect 0 "$raftctl" transfer 1
 coproc "$kv_lines" "$(at 1)" client.key
-"$raftctl" serve --http "$host:7080" >ready.serve 2>log.serve </dev/null &
+"$raftctl" serve --http "$host:7080" >serve.out 2>serve.err </dev/null &
 ask who 'done orders'
 until_says '^orders down:\.$' watched
 
@@ -79,7 +79,7 @@ reload new.key
 ask 'key 1' 'done'
 until_says '^orders down:\.$' watched
 
-stop 1 KILL 137
+stop KILL 1
 expect 0 "$raftctl" format n4 --cluster staging --node 1 --members "1=$(at 1)"
 start 4
 expect 0 "$raftctl" put who staging --servers "$(at 1)"
@@ -90,8 +90,8 @@ says out '^2$'
 until_says '^orders down: 1\.$' watched
 until_says "^503 .*two clusters: $(at 1) is not" health
 
-stop 2 KILL 137
-stop 3 KILL 137
+stop KILL 2
+stop KILL 3
 ask who 'done staging' # its only given server answers for that cluster
 until_says '^orders down: 1 2 3\.$' watched # one of three given servers is not enough
 until_says "^503 .*$(at 1) answers for another" health

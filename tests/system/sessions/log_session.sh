@@ -23,11 +23,11 @@ section() {
 }
 exec 3>&2
 
-"$3" ledger 1 "1=$(at 4)" abc >ready.4 2>log.4 &
+launch 4 "$3" ledger 1 "1=$(at 4)" abc
 format_three story
-options='--spares 0'
+raftd_options='--spares 0'
 start_steadily 1 2 3 # after an election, a command could be in the log twice
-until_says . cat ready.4
+ready 4 .
 
 # In this time zone it is 10:02:30 now.
 west=$((($(date +%s) - 36150) % 86400))
@@ -93,9 +93,9 @@ expect 2 raftctl log n1 --decoder "open 'quote"
 # A follower ends when its reader does, even if nothing more is written.
 (timeout "$patience" raftctl log n1 --follow --from 1 | head -n 1 >out; [ "${PIPESTATUS[0]}" != 124 ]) || die '--follow outlives its reader'
 says out MEMBERSHIP
-"$raftctl" log n1 --follow >followed 2>log.follow &
+"$raftctl" log n1 --follow >followed 2>follow.err &
 follower=$!
-until_says 'following after' cat log.follow
+until_says 'following after' cat follow.err
 expect 0 raftctl put late value
 until_says 'PUT late' cat followed
 kill -TERM $follower

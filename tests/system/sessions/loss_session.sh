@@ -5,7 +5,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--election-timeout 200 --spares 0 --snapshot-every 0'
+raftd_options='--election-timeout 200 --spares 0 --snapshot-every 0'
 alone="1=$(at 1)"
 
 # format_from SOURCE CODE [OPTION...]: makes a new cluster of it, expects this exit code, and leaves what was said.
@@ -60,10 +60,9 @@ for i in $(seq 4); do expect 0 "$raftctl" put "late$i" @large; done
 expect 0 "$raftctl" put precious 1
 
 # Neither a copy of the running node nor one after SIGKILL lacks anything.
-# shellcheck disable=SC2154 # set by start
-suspend_processes "$pid1" # cp would copy its files at different moments
+suspend_processes "${pids[1]}" # cp would copy its files at different moments
 cp -r n1 running
-stop 1 KILL 137
+stop KILL 1
 for whole in running n1; do
     expect 0 "$raftctl" list --files $whole
     says out precious

@@ -12,15 +12,12 @@ docs=$(realpath "$(dirname "$0")/../../../docs")
 systemctl() {
     local name=${*: -1}
     name=${name#raftd@}
-    if [[ $1 =~ ^(stop|restart|disable)$ ]]; then
-        kill "$(<"$name.pid")" && wait "$(<"$name.pid")" || return 1
-    fi
+    [[ ! $1 =~ ^(stop|restart|disable)$ ]] || stop "${name#n}"
     [[ $1 =~ ^(start|restart|enable)$ ]] || return 0
-    rm -f "ready.$name"
-    raftd --config "etc/$name.conf" --key "etc/$name.key" "data/$name" >"ready.$name" &
-    echo $! >"$name.pid"
-    until [ -s "ready.$name" ]; do kill -0 $! && sleep 0.05 || return 1; done
-}
+    rm -f "$name.out"
+    launch "${name#n}" raftd --config "etc/$name.conf" --key "etc/$name.key" "data/$name"
+    ready "${name#n}"
+} 2>&3
 
 raftctl() {
     operate "$@"

@@ -6,7 +6,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--check-invariants --election-timeout 300'
+raftd_options='--check-invariants --election-timeout 300'
 
 # is_refused WORD UNDO COMMAND...: the command fails with this reason, because a certain node runs. raftctl takes a node
 # that is silent for 2 s for stopped, and then rightly goes on: only after so long may it succeed, and UNDO is called.
@@ -82,12 +82,12 @@ expect 0 "$raftctl" member add "3=$(at 3)" --learner
 expect 0 "$raftctl" member demote 3
 until_fails 'learner already' "$raftctl" member add "3=$(at 3)"
 until_fails 'voter already' "$raftctl" member add "2=$(at 2)" --learner
-suspend_processes "$pid3"
+suspend_processes "${pids[3]}"
 until_says '^   3 .*unreachable' "$raftctl" member list
 until_fails 'not come further for 2 seconds' "$raftctl" member promote 3 --timeout 2
 says err 'catching up'
 [ -z "$(uniq -d err)" ] || die "the same progress is printed more than once"
-kill -CONT "$pid3"
+kill -CONT "${pids[3]}"
 until_says '^   3 .* voter *$' "$raftctl" member list
 expect 0 "$raftctl" member list
 [ "$(grep -c ':[0-9]*  *voter' out)" -eq 3 ] || die "three voters are wanted"
@@ -120,7 +120,7 @@ expect 2 "$raftctl" member move n3 "3=$(at 2)"
 says err 'both be at'
 expect 1 "$raftctl" member move nowhere "3=$(at 8)"
 start 3
-says ready.3 "$(at 9)"
+says n3.out "$(at 9)"
 expect 0 "$raftctl" member move "3=$(at 9)"
 until_says '3 of 3 reachable' "$raftctl" status
 
@@ -140,7 +140,7 @@ says err 'was removed from the cluster'
 expect 0 "$raftctl" format n4 --node 4 --join "$(at 2)"
 start 4 --listen "$(at 4)"
 expect 0 "$raftctl" member add "4=$(at 4)"
-stop 4 KILL 137
+stop KILL 4
 rm -rf n4
 expect 0 "$raftctl" format n4 --node 4 --join "$(at 2)"
 start 4 --listen "$(at 4)"
@@ -156,7 +156,7 @@ until_fails 'not a member' "$raftctl" format n4new --node 5 --replace "$(at 2)"
 delete_in_use n4
 expect 0 "$raftctl" put key value
 until_says 'deleted while.*has the data of node 4.*--node 4 --replace SERVERS' "$raftctl" status
-stop 4 KILL 137
+stop KILL 4
 until_says 'made n4' "$raftctl" format n4 --node 4 --replace "$(at 2)"
 says out "--listen $(at 4)"
 start 4 --listen "$(at 4)"
@@ -180,7 +180,7 @@ expect 0 "$raftctl" put key value
 DGRAFT_SERVERS=$(at 2),$(at 10)
 
 # While one of three is down, the wrong one cannot be removed by mistake.
-stop 4 KILL 137
+stop KILL 4
 until_fails "remove node 4 ($(at 4))" "$raftctl" member remove 3
 says err '--force'
 start 4 --listen "$(at 4)"

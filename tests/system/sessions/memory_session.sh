@@ -6,7 +6,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--election-timeout 1000 --spares 0 --store-mib 2 --snapshot-every 0 --snapshot-tail 1'
+raftd_options='--election-timeout 1000 --spares 0 --store-mib 2 --snapshot-every 0 --snapshot-tail 1'
 
 mkdir data large
 for number in $(seq 15); do
@@ -23,14 +23,14 @@ expect 0 "$raftctl" put key value
 healthy
 for node in 1 2; do
     expect 0 "$raftctl" snapshot --servers "$(at $node)"
-    until_says 'snapshot.*is stored' cat "log.$node"
+    until_says 'snapshot.*is stored' cat "n$node.err"
 done
 
 # The others have this entry only in their snapshots.
 file=$(grep -al 'value 5\.' n3/log-* | head -n 1)
 offset=$(grep -abo 'value 5\.' "$file" | sed -n 50p | cut -d : -f 1)
 printf X | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
-until_says 'rebuilding its state' cat log.3
+until_says 'rebuilding its state' cat n3.err
 expect 0 "$raftctl" put another value
 until_says 'node 3 leads' sh -c "'$raftctl' transfer 3; '$raftctl' status"
 expect 0 "$raftctl" load --check data
@@ -40,7 +40,7 @@ done
 
 # A sanitizer maps more than any such limit allows.
 (ulimit -v 110000 && "$raftd" --version) >/dev/null 2>&1 || exit 0
-options='--spares 0'
+raftd_options='--spares 0'
 (cd large && seq 110 | xargs truncate -s 1000000)
 for limit in -v -d; do
     rm -rf n4

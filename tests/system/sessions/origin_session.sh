@@ -5,7 +5,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--spares 0 --snapshot-every 0'
+raftd_options='--spares 0 --snapshot-every 0'
 two="1=$(at 1),2=$(at 2)"
 export DGRAFT_SERVERS
 DGRAFT_SERVERS=$(at 1)
@@ -53,7 +53,7 @@ expect 2 "$raftctl" verify n1 n2
 says out 'different data'
 start 1
 start 2
-for n in 1 2; do until_says 'different data' cat "log.$n"; done
+for n in 1 2; do until_says 'different data' cat "n$n.err"; done
 until_says 'exchange nothing' "$raftctl" status --servers "$(at 1),$(at 2)"
 stop 1
 stop 2
@@ -62,10 +62,9 @@ stop 2
 expect 0 "$raftctl" format n3 --cluster old --node 3 --members "3=$(at 3)"
 start 3
 healthy --servers "$(at 3)"
-# shellcheck disable=SC2154 # set by start
-suspend_processes "$pid3" && cp n3/state earlier-state && kill -CONT "$pid3"
+suspend_processes "${pids[3]}" && cp n3/state earlier-state && kill -CONT "${pids[3]}"
 expect 0 "$raftctl" put key "last value" --servers "$(at 3)"
-stop 3 KILL 137
+stop KILL 3
 cp earlier-state n3/state # the crash comes before the node is idle for a heartbeat, and marks its log as complete
 found 0 whole 1 n3
 grep -q missing out && die "a crash alone loses nothing"

@@ -6,7 +6,7 @@ set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
 other=$3
-options='--spares 0'
+raftd_options='--spares 0'
 alone="1=$(at 1)"
 
 # make_as DIR MODE [NAME]: the other program commits a command in a new directory.

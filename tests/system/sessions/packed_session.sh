@@ -6,7 +6,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--election-timeout 50 --spares 0'
+raftd_options='--election-timeout 50 --spares 0'
 mkdir tmp mail
 export TMPDIR=$PWD/tmp DGRAFT_SERVERS
 DGRAFT_SERVERS=$(at 1)

@@ -7,14 +7,14 @@ set -u
 captures=$(cd "$(dirname "$0")/../../fuzz/corpus/capture" && pwd)
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--check-invariants --election-timeout 50'
+raftd_options='--check-invariants --election-timeout 50'
 
 expect 0 "$raftctl" format n1 --cluster session --node 1 --members "1=$(at 1)"
 says out 'cluster id'
 says out "$(at 1)"
 says out 'raftd n1'
 start 1
-[ "$(cat ready.1)" = "raftd: node 1 of cluster session ready on $(at 1)" ] || die "not the line it is to print"
+[ "$(cat n1.out)" = "raftd: node 1 of cluster session ready on $(at 1)" ] || die "not the line it is to print"
 logs 1 '^20..-..-..T..:..:..\....Z node 1 raftd: warning: there is no key'
 
 DGRAFT_SERVERS=$(at 1)
@@ -33,7 +33,7 @@ expect 0 "$raftctl" delete gone
 expect 2 "$raftctl" put greeting
 says err 'no value'
 expect 0 "$raftctl" put nothing -
-kill -HUP "$pid1"
+kill -HUP "${pids[1]}"
 expect 0 "$raftctl" get greeting
 [ "$(cat out)" = hello ] || die "another value"
 expect 0 "$raftctl" get large
@@ -109,7 +109,7 @@ says out 'PUT odd\\x1b\[2Jkey (1 bytes)'
 says out "1=$(at 1)"
 [ -z "$(LC_ALL=C tr -d '\n\040-\176' <out)" ] || die "inspect prints control bytes"
 tail -n 1 out | grep -q '^n1: healthy: ' || die "the last line is no verdict"
-"$raftctl" inspect --follow --records --seconds 1h n1 >followed 2>log.follow &
+"$raftctl" inspect --follow --records --seconds 1h n1 >followed 2>follow.err &
 follower=$!
 await grep -q keep followed
 expect 0 "$raftctl" put followed yes
@@ -141,20 +141,20 @@ expect 0 "$raftctl" inspect --from 4 --to 4 n1
 [ "$(grep -c 'PUT' out)" -eq 1 ] || die "--from 4 --to 4 shows not one record"
 
 stop 1
-[ "$(wc -l <ready.1)" -eq 1 ] || die "more than one line on standard output"
+[ "$(wc -l <n1.out)" -eq 1 ] || die "more than one line on standard output"
 expect 0 "$raftctl" inspect n1
 says out 'not running'
 start 1
 expect 0 "$raftctl" get greeting
 expect 0 "$raftctl" put after restart
-stop 1 KILL 137
+stop KILL 1
 expect 0 "$raftctl" inspect n1
 start 1
 expect 0 "$raftctl" get after
 [ "$(cat out)" = restart ] || die "what was acknowledged before SIGKILL is not there"
 expect 0 "$raftctl" get large
 cmp -s out large || die "1 MiB changed after SIGKILL"
-stop 1 INT 0
+stop INT 1
 
 # One byte of what was acknowledged is damaged: said by name, never served, never cut.
 victim=$(grep -l -a greeting n1/log-* | head -n 1)
@@ -187,11 +187,12 @@ until_says 'LimitFSIZE=' cat limited
 kill $!
 wait $! || die "a node that may write no more does not end cleanly"
 expect 0 "$raftctl" format n8 --cluster limited --node 8 --members "8=$(at 8)"
+has_started_or_ended() { [ -s n8.out ] || ! kill -0 "$1" 2>/dev/null; }
 for limit in 7 8 9 10 11; do
-    : >ready.8
-    (ulimit -n $limit && exec "$raftd" n8 >ready.8 2>err </dev/null) &
-    while [ ! -s ready.8 ] && kill -0 $! 2>/dev/null; do sleep 0.05; done
-    [ ! -s ready.8 ] || kill -9 $!
+    : >n8.out
+    (ulimit -n $limit && exec "$raftd" n8 >n8.out 2>err </dev/null) &
+    await has_started_or_ended $!
+    [ ! -s n8.out ] || kill -9 $!
     wait $! 2>/dev/null
     grep 'raftd: .*open files' err
 done >limited

@@ -7,7 +7,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--check-invariants --election-timeout 200'
+raftd_options='--check-invariants --election-timeout 200'
 
 # same: every key is there, whoever is asked; and the three directories say the same.
 same() {
@@ -37,7 +37,7 @@ damage() {
 repaired() {
     logs "$1" 'are damaged: the other members are asked'
     logs "$1" 'opened again: nothing is damaged'
-    : >"log.$1"
+    : >"n$1.err"
 }
 
 format_three demo

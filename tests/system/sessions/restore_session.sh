@@ -6,7 +6,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--election-timeout 500 --snapshot-every 50 --spares 0'
+raftd_options='--election-timeout 500 --snapshot-every 50 --spares 0'
 
 # put_some WORD: keys that must be there later.
 put_some() {
@@ -42,7 +42,7 @@ says err 'accept-loss'
 [ ! -e copy ] || die "a directory was made all the same"
 expect 0 "$raftctl" format copy --from n1 --accept-loss --cluster again --node 1 --members "$alone"
 says out 'may be missing'
-for n in 1 2 3; do stop $n KILL 137; done
+for n in 1 2 3; do stop KILL $n; done
 rm -rf n1 n2 n3
 
 mv copy n1
@@ -58,11 +58,10 @@ put_some second
 healthy
 
 # Two of three are gone for good.
-for n in 1 2; do stop $n KILL 137; done
+for n in 1 2; do stop KILL $n; done
 rm -rf n1 n2
 until_says 'raftctl restore' "$raftctl" status
-kill "$pid3"
-wait "$pid3"
+stop 3
 expect 0 "$raftctl" format new --from n3 --accept-loss --cluster third --node 3 --members "3=$(at 3)"
 mv n3 old && mv new n3
 start 3

@@ -7,7 +7,7 @@ set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
 shift 2
-options="--key cluster.key $*"
+raftd_options="--key cluster.key $*"
 
 expect 0 "$raftctl" key new cluster.key
 says out 'raftd DIR --key'
@@ -23,7 +23,7 @@ format_three sealed
 for node in 1 2 3; do
     start $node --election-timeout 1000
 done
-! grep -q 'there is no key' log.? || die 'sealed, and warned all the same'
+! grep -q 'there is no key' n?.err || die 'sealed, and warned all the same'
 
 DGRAFT_KEY=client.key
 export DGRAFT_KEY
@@ -107,7 +107,7 @@ reload_with() {
     cat "$1" >cluster.key
     note_disturbances before
     for node in 1 2 3; do
-        eval "kill -HUP \$pid$node"
+        kill -HUP "${pids[node]}"
         logs $node "from now on, and accepts $2"
         healthy
         await_write
@@ -122,7 +122,7 @@ restart_with() {
     for node in 1 2 3; do
         expect 0 "$raftctl" transfer $((node % 3 + 1))
         stop $node
-        options="$options $steady" start $node
+        raftd_options="$raftd_options $steady" start $node
         healthy
         await_write
     done
@@ -153,7 +153,7 @@ says err 'no answer'
 
 stop 2
 stop 3
-# shellcheck disable=SC2154 # set by start
-kill -INT "$pid1" # with a second signal, the leader does not wait for a successor
-stop 1
+kill -INT "${pids[1]}" # with a second signal, the leader does not wait for a successor
+kill "${pids[1]}" 2>/dev/null
+reap 1 0
 echo "a new key, and no write failed"

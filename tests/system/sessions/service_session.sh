@@ -11,11 +11,11 @@ chown 64001:64002 n1 restored home 2>/dev/null || { echo 'this needs root' && ex
 initial=(--cluster demo --node 1 --members "1=$(at 1)")
 expect 0 "$raftctl" format n1 "${initial[@]}"
 printf '%s\n' 'keep-log = 1h' 'directory = elsewhere' 'spares = 1' >node.conf
-"$raftd" --config node.conf --spares 0 n1 >ready.1 2>log.1 &
+launch 1 "$raftd" --config node.conf --spares 0 n1
 expect 0 "$raftctl" put a b --servers "$(at 1)"
 expect 0 "$raftctl" backup backup --servers "$(at 1)"
-kill $! && wait $!
-[ "$(grep -oP 'line \K\d(?= of node.conf)' log.1 | paste -sd ' ')" = '2 3' ] || die 'other lines are named'
+stop 1
+[ "$(grep -oP 'line \K\d(?= of node.conf)' n1.err | paste -sd ' ')" = '2 3' ] || die 'other lines are named'
 expect 0 "$raftctl" restore restored --from backup "${initial[@]}"
 [ "$(find n1 restored -printf '%U:%G\n' | sort -u)" = 64001:64002 ] || die "$(ls -lnR n1 restored)"
 expect 0 "$raftctl" format home/own "${initial[@]}"

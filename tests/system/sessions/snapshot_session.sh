@@ -8,7 +8,7 @@ set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
 recorded_put=$3
-options='--check-invariants --election-timeout 200 --snapshot-every 40 --snapshot-tail 5'
+raftd_options='--check-invariants --election-timeout 200 --snapshot-every 40 --snapshot-tail 5'
 
 format_three demo
 for node in 1 2 3; do
@@ -46,7 +46,7 @@ put_again
 
 # One node is away; the others go on until their logs no longer reach back to it.
 expect 0 "$raftctl" put before away
-stop 3 KILL 137
+stop KILL 3
 put 300
 for node in 1 2; do
     until_says 'holds a snapshot of all up to entry [2-9][0-9][0-9] ' "$raftctl" status --node $node
@@ -79,7 +79,7 @@ tail -n 1 out | grep -q '"type":"summary","verdict":"sound"' || die "no summary"
 
 # A start begins with the snapshot, and what the log holds besides. SIGKILL may come before an older one is deleted.
 for node in 1 2 3; do
-    stop $node KILL 137
+    stop KILL $node
 done
 expect 0 "$raftctl" verify n1 n2 n3
 says out 'sound: 3 directories'

@@ -6,7 +6,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--check-invariants --election-timeout 200'
+raftd_options='--check-invariants --election-timeout 200'
 writes=0
 
 # applied: the entries that each member which answers has applied, one a line, the least first.
@@ -41,7 +41,7 @@ done
 well 3
 
 # A node that stands still, and one that comes back with much to fetch.
-suspend_processes "$pid3"
+suspend_processes "${pids[3]}"
 until_says 'node 3 .*does not answer.*stop no other voter' "$raftctl" status
 expect 1 "$raftctl" status
 healthy --node 2
@@ -50,7 +50,7 @@ expect 2 "$raftctl" status --node 0
 until_says 'node 3 is silent' "$raftctl" status --node 1
 until_says 'node 3 is silent' "$raftctl" status --node 2
 logs 2 'node 3 at .* has been silent'
-(sleep 1.2 && kill -CONT "$pid3") &
+(sleep 1.2 && kill -CONT "${pids[3]}") &
 healthy
 well 3
 stop 3

@@ -6,7 +6,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options="--carrier $3 --check-invariants --election-timeout 300"
+raftd_options="--carrier $3 --check-invariants --election-timeout 300"
 
 members="2=$(at 2),3=$(at 3),4=$(at 4)"
 DGRAFT_SERVERS=$(at 2),$(at 3),$(at 4)
@@ -25,7 +25,7 @@ for node in 1 5; do
 done
 
 for node in 2 1 5; do
-    stop "$node" KILL 137
+    stop KILL "$node"
     rm -rf "n$node"
     until_says "made n$node" "$raftctl" format "n$node" --node "$node" --replace "$(at 3)"
     start "$node" --listen "$(at "$node")"

@@ -5,7 +5,7 @@
 set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
-options='--spares 0 --snapshot-every 0'
+raftd_options='--spares 0 --snapshot-every 0'
 two="1=$(at 1),2=$(at 2)"
 export DGRAFT_SERVERS
 DGRAFT_SERVERS=$(at 1)

@@ -7,13 +7,13 @@ set -u
 # shellcheck source=tests/system/sessions/session.sh
 . "$(dirname "$0")/session.sh"
 odd_raftd=$3
-options='--spares 0 --snapshot-tail 1'
+raftd_options='--spares 0 --snapshot-tail 1'
 one="1=$(at 1)"
 export DGRAFT_SERVERS
 DGRAFT_SERVERS=$(at 1)
 
 start_old() { # N
-    raftd=$odd_raftd options='' start "$1" old "$(at "$1")"
+    raftd=$odd_raftd raftd_options='' start "$1" old "$(at "$1")"
 }
 
 # stays_learner N: an old program is not added. If it replaces a learner's disk instead, it cannot catch up.
@@ -22,14 +22,14 @@ stays_learner() {
     start_old "$1"
     stop 1 && start 1 # it is also refused if the command comes before the election
     until_fails "node $1 at .* is too old: it understands version 1 .* uses version 2" "$raftctl" member add "$1=$(at "$1")"
-    stop "$1" KILL 137
+    stop KILL "$1"
     start "$1" --listen "$(at "$1")"
     expect 0 "$raftctl" member add "$1=$(at "$1")" --learner
     stop "$1"
     rm -r "n$1"
     until_says "made n$1" "$raftctl" format "n$1" --node "$1" --replace "$(at 1)"
     start_old "$1"
-    until_says 'too old' cat "log.$1"
+    until_says 'too old' cat "n$1.err"
     until_says 'becomes a voter when' "$raftctl" member promote "$1" --no-wait
     expect 0 "$raftctl" put "after$1" 1
     until_fails "node $1 is too old: it understands version 1 of the commands, and the cluster uses version 2" "$raftctl" status
@@ -41,7 +41,7 @@ stays_learner() {
 restored() {
     rm -rf n7
     expect 0 "$raftctl" format n7 --cluster again --node 1 --members "1=$(at 7)" --accept-loss --from "${@:2}"
-    options='--spares 0 --election-timeout 50 --heartbeat 10' start 7
+    raftd_options='--spares 0 --election-timeout 50 --heartbeat 10' start 7
     healthy --servers "$(at 7)"
     says out "uses version $1 of"
     stop 7
@@ -61,7 +61,7 @@ expect 2 "$raftctl" upgrade 0
 expect 2 "$raftctl" upgrade 2 3
 expect 0 "$raftctl" upgrade 1
 says out 'nothing to change: the cluster uses version 1'
-stop 2 KILL 137
+stop KILL 2
 start 2 --listen "$(at 2)"
 until_says 'uses version 2 of the commands now' "$raftctl" upgrade
 expect 0 "$raftctl" upgrade
@@ -72,7 +72,7 @@ stop 2
 
 stays_learner 3 # by the log
 expect 0 "$raftctl" member remove 3
-stop 3 KILL 137
+stop KILL 3
 restored 2 n1
 restored 1 n1 --to "$before"
 head -c 1000000 /dev/zero >large
@@ -80,7 +80,7 @@ for _ in {1..9}; do expect 0 "$raftctl" put large @large; done # the first segme
 expect 0 "$raftctl" snapshot
 until_says 'and the log from entry [1-9][0-9]' "$raftctl" status
 stays_learner 4 # by a snapshot
-stop 4 KILL 137
+stop KILL 4
 start 4 --listen "$(at 4)"
 until_says '^ *4 .*:[0-9]*  *voter' "$raftctl" member list
 

@@ -12,15 +12,14 @@ export DGRAFT_SERVERS
 DGRAFT_SERVERS=$(at 1)
 
 run() { # DIRECTORY LETTERS EXPECTED
-    : >ready.1
-    VERSION=2 "$member" "$1" 1 "$one" "$2" >ready.1 2>>log.1 &
-    eval "pid1=$!"
-    until_says 'state' cat ready.1
+    : >n1.out
+    VERSION=2 launch 1 "$member" "$1" 1 "$one" "$2"
+    until_says 'state' cat n1.out
     says out "state: $3\\."
 }
 
 copy() { # FROM TO
-    stop 1 KILL 137
+    stop KILL 1
     expect 0 "$raftctl" format "$2" --from "$1" --cluster "$2" --node 1 --members "$one"
 }
 
@@ -35,13 +34,13 @@ copy saved m4 # it is in the snapshot
 run m4 d aBCD
 
 two="$one,2=$(at 2)"
-stop 1 KILL 137
-VERSION=2 "$member" m4 1 "$two" '' >ready.1 2>>log.1 &
-VERSION=1 "$member" j2 2 "$two" '' >ready.2 2>log.2 &
-eval "pid2=$!"
-until_says 'objects: your program is too old: it understands version 1 .* uses version 2' cat log.2
+stop KILL 1
+VERSION=2 launch 1 "$member" m4 1 "$two" ''
+VERSION=1 launch 2 "$member" j2 2 "$two" ''
+until_says 'objects: your program is too old: it understands version 1 .* uses version 2' cat n2.err
 expect 0 "$raftctl" member list
 ! grep "$(at 2)" out || die "a program that is too old has joined"
-stop 2 KILL 137
-VERSION=2 "$member" j2 2 "$two" e >ready.2 2>log.2 &
-until_says 'state: aBCDE\.' cat ready.2
+stop KILL 2
+: >n2.out
+VERSION=2 launch 2 "$member" j2 2 "$two" e
+until_says 'state: aBCDE\.' cat n2.out
