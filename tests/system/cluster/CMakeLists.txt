@@ -5,8 +5,7 @@ target_compile_definitions(dgraft_relay PRIVATE _GNU_SOURCE)
 
 add_executable(relay_check relay_check.c)
 dgraft_compile_options(relay_check)
-target_compile_definitions(relay_check PRIVATE _GNU_SOURCE)
-target_include_directories(relay_check PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+target_link_libraries(relay_check PRIVATE harness)
 add_test(NAME cluster/relay COMMAND relay_check $<TARGET_FILE:dgraft_relay>)
 set_tests_properties(cluster/relay PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
@@ -14,30 +13,26 @@ set_tests_properties(cluster/relay PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HA
 # Datagrams follow what the links between carry.
 add_executable(narrow_ways narrow_ways.c)
 dgraft_compile_options(narrow_ways)
-target_compile_definitions(narrow_ways PRIVATE _GNU_SOURCE)
-target_include_directories(narrow_ways PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
-target_link_libraries(narrow_ways PRIVATE dgraft::wire)
+target_link_libraries(narrow_ways PRIVATE harness dgraft::wire)
 add_test(NAME cluster/narrow_ways COMMAND narrow_ways)
 set_tests_properties(cluster/narrow_ways PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 add_executable(large_command large_command.c)
 dgraft_compile_options(large_command)
-target_compile_definitions(large_command PRIVATE _GNU_SOURCE)
-target_include_directories(large_command PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
-target_link_libraries(large_command PRIVATE dgraft::node temp_directory)
+target_link_libraries(large_command PRIVATE harness dgraft::node temp_directory)
 
 # Clients that write down what they see, and whether that can be true; tests/system/cluster/run puts all of this together.
 add_executable(key_history_check key_history_check.c key_history.c)
 dgraft_compile_options(key_history_check)
-target_include_directories(key_history_check PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+target_link_libraries(key_history_check PRIVATE harness)
 add_test(NAME cluster/key_history COMMAND key_history_check)
 set_tests_properties(cluster/key_history PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 add_executable(cluster_history cluster_history.c key_history.c)
 dgraft_compile_options(cluster_history)
-target_include_directories(cluster_history PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
+target_link_libraries(cluster_history PRIVATE harness)
 add_test(NAME cluster/stale_get COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/stale_get.txt)
 set_tests_properties(cluster/stale_get PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 4000 to 5000 us  <- cannot be\n$"
@@ -49,16 +44,12 @@ set_tests_properties(cluster/late_put PROPERTIES LABELS cluster TIMEOUT ${DGRAFT
 
 add_executable(cluster_clients cluster_clients.c)
 dgraft_compile_options(cluster_clients)
-target_compile_definitions(cluster_clients PRIVATE _GNU_SOURCE)
-target_include_directories(cluster_clients PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
-target_link_libraries(cluster_clients PRIVATE kv_client)
+target_link_libraries(cluster_clients PRIVATE harness kv_client)
 
 # How long a cluster is without a leader; a short run shows that the measurement works.
 add_executable(elections elections.c)
 dgraft_compile_options(elections)
-target_compile_definitions(elections PRIVATE _GNU_SOURCE)
-target_include_directories(elections PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
-target_link_libraries(elections PRIVATE dgraft::node temp_directory)
+target_link_libraries(elections PRIVATE harness dgraft::node temp_directory)
 if(DGRAFT_BUS)
     add_test(NAME cluster/elections COMMAND elections 2 1 WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
     set_tests_properties(cluster/elections PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
@@ -69,9 +60,7 @@ endif()
 foreach(name history_member forwarded_load failover_member)
     add_executable(${name} ${name}.c)
     dgraft_compile_options(${name})
-    target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
-    target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
-    target_link_libraries(${name} PRIVATE dgraft::node)
+    target_link_libraries(${name} PRIVATE harness dgraft::node)
 endforeach()
 set(replica_history ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_member>)
 add_test(NAME cluster/replica_history COMMAND ${replica_history})
@@ -88,9 +77,7 @@ if(NOT CMAKE_CROSSCOMPILING)
     target_compile_definitions(history_sqlite PRIVATE HISTORY_SQLITE)
     foreach(name sqlite_member history_sqlite)
         dgraft_compile_options(${name})
-        target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
-        target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/system/threads)
-        target_link_libraries(${name} PRIVATE dgraft::node SQLite::SQLite3)
+        target_link_libraries(${name} PRIVATE harness dgraft::node SQLite::SQLite3)
     endforeach()
     add_test(NAME cluster/replica_history_sqlite
              COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_sqlite> --sqlite)

@@ -7,7 +7,7 @@
  * SIGTERM, and by itself after SECONDS_MAX. The environment's DGRAFT_KEY names the clients' key file, where there is
  * one.
  */
-#include "plain_check.h"
+#include "harness.h"
 
 #include <kv_client.h>
 

@@ -4,7 +4,7 @@
  * leader is killed with SIGKILL, at a moment drawn from the seed; the time runs until another node has led and
  * committed a command of its own. The dead node is started again while the other clusters have their turns. Prints the
  * median, the 99th percentile and the extremes of COUNT elections (1 to 10,000) for each transport. */
-#include "plain_check.h"
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -14,14 +14,11 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
-#define NODES      3
-#define COUNT_MAX  10000
-#define MS         UINT64_C(1000000)
-#define PAUSE_MS   50 /* at most, before a leader is killed: a heartbeat */
-#define PATIENCE_S 60
+#define NODES     3
+#define COUNT_MAX 10000
+#define PAUSE_MS  50 /* at most, before a leader is killed: a heartbeat */
 
 static const char *const transports[] = {
     [DGRAFT_CARRIER_UDP] = "udp", [DGRAFT_CARRIER_BUS] = "bus", [DGRAFT_CARRIER_SURVEY] = "survey"};
@@ -47,19 +44,6 @@ struct cluster {
 static struct cluster clusters[TRANSPORTS];
 static char base[] = "elections-XXXXXX";
 static uint64_t random_state;
-
-static uint64_t clock_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 * MS + (uint64_t)now.tv_nsec;
-}
-
-static void nap_ms(uint64_t ms)
-{
-    const struct timespec time = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000 * MS)};
-    (void)nanosleep(&time, NULL);
-}
 
 /* In a node's process. */
 static struct dgraft_node *node;
@@ -87,9 +71,7 @@ static void on_notice(void *context, const struct dgraft_action_notice *notice)
 {
     (void)context;
     if (notice->kind == DGRAFT_NOTICE_LEADER && notice->after == (uint64_t)self + 1) {
-        while (!opened) {
-            nap_ms(1);
-        }
+        AWAIT(opened);
         proposal = (struct dgraft_proposal){.pieces = &command, .piece_count = 1, .answered = on_answered};
         CHECK(dgraft_node_propose(node, &proposal) == DGRAFT_OK, "a leader takes no command");
     } else if (notice->kind == DGRAFT_NOTICE_LEADER && notice->after != 0) {
@@ -136,8 +118,8 @@ static struct word next_word(struct cluster *cluster)
 {
     struct word word;
     struct pollfd ready = {.fd = cluster->words[0], .events = POLLIN};
-    CHECK(poll(&ready, 1, PATIENCE_S * 1000) == 1, "over %s nobody leads within %d s", transports[cluster->carrier],
-          PATIENCE_S);
+    CHECK(poll(&ready, 1, PATIENCE_MS) == 1, "over %s nobody leads within %d s", transports[cluster->carrier],
+          PATIENCE_MS / 1000);
     CHECK(read(cluster->words[0], &word, sizeof word) == sizeof word, "half a word");
     if (word.term > cluster->term) {
         cluster->term = word.term;

@@ -2,7 +2,7 @@
  *
  * It prints "leader ID" when the cluster works. After SIGUSR1 it submits COMMANDS async commands at once, and a large one
  * among them. It prints "passed" if all were done in order, in one term, and the log holds each once. */
-#include "plain_check.h"
+#include "harness.h"
 
 #include <dgraft/replica.h>
 
@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { PATIENCE_MS = 60000, SMALL_BYTES = 32, LARGE_BYTES = 50000 };
+enum { SMALL_BYTES = 32, LARGE_BYTES = 50000 };
 enum { OTHER_ENTRIES_MAX = 64 };     /* those that open sessions */
 enum { ELECTION_TIMEOUT_MS = 3000 }; /* longer than a busy machine pauses, and a quarter of the long queue */
 

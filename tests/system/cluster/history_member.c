@@ -16,8 +16,8 @@
  * With the header of version 0.1.1 it makes blocking calls only. Its threads rest while a file rest-ID exists.
  *
  * With HISTORY_SQLITE the state is in a database (history_database.h), and large results are replies. */
+#include "harness.h"
 #include "history_database.h"
-#include "plain_check.h"
 
 #include <dgraft/replica.h>
 
@@ -27,7 +27,6 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #ifdef DGRAFT_REPLICA_CALLS_MAX
@@ -43,7 +42,7 @@
 #endif
 
 enum { BLOCKING_THREADS = 2, THREADS = BLOCKING_THREADS + ASYNC_THREADS, CALLS_PER_THREAD = 48 };
-enum { LARGE_RESULT_WORDS = 512, PATIENCE_MS = 60000, STRIDE_WORDS = 61 };
+enum { LARGE_RESULT_WORDS = 512, STRIDE_WORDS = 61 };
 
 struct call {
     atomic_bool taken;     /* by a command with its retries, or by a read */
@@ -79,18 +78,6 @@ static atomic_bool closing;
 static atomic_bool resting;
 static int history;
 
-static uint64_t now_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
-static void sleep_ms(unsigned ms)
-{
-    (void)nanosleep(&(struct timespec){.tv_nsec = ms * 1000000L}, NULL);
-}
-
 static unsigned draw(struct caller *caller, unsigned bound)
 {
     return (unsigned)rand_r(&caller->seed) % bound;
@@ -99,7 +86,7 @@ static unsigned draw(struct caller *caller, unsigned bound)
 static void await_turn(struct caller *caller, unsigned bound_ms)
 {
     do {
-        sleep_ms(draw(caller, bound_ms));
+        nap_ms(draw(caller, bound_ms));
     } while (atomic_load(&resting) && !atomic_load(&caller->stop));
 }
 
@@ -224,7 +211,7 @@ static void prepare_command(struct caller *caller, struct call *call)
     call->retries = 0;
     call->loads_before = atomic_load(&loads);
     call->local = false;
-    (void)dprintf(history, "submit %" PRIu64 " %d %" PRIu64 "\n", call->command, (int)(caller - callers), now_ns());
+    (void)dprintf(history, "submit %" PRIu64 " %d %" PRIu64 "\n", call->command, (int)(caller - callers), clock_ns());
 }
 
 static void prepare_call(struct caller *caller, struct call *call)
@@ -235,7 +222,7 @@ static void prepare_call(struct caller *caller, struct call *call)
     }
     call->command = 0;
     call->local = ASYNC_THREADS > 0 && draw(caller, 8) == 0;
-    call->began_ns = now_ns();
+    call->began_ns = clock_ns();
 }
 
 /* Writes the command's bytes to the caller's buffer, over those of its last command. */
@@ -310,14 +297,14 @@ static bool end_try(struct call *call, enum dgraft_replica_end end, const struct
         CHECK(end == DGRAFT_REPLICA_NOT_DONE || call->filled, "a read ended as %s without `look`", words[end]);
         if (end == DGRAFT_REPLICA_DONE) {
             (void)dprintf(history, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n",
-                          call->local ? "local-read" : "read", call->seen.command, call->began_ns, now_ns(),
+                          call->local ? "local-read" : "read", call->seen.command, call->began_ns, clock_ns(),
                           call->seen.place);
         }
         return false;
     }
     if (end == DGRAFT_REPLICA_DONE && is_result_lost(result)) {
         CHECK(atomic_load(&loads) != call->loads_before, "a result is lost, although no snapshot was involved");
-        (void)dprintf(history, "result-lost %" PRIu64 " %" PRIu64 "\n", call->command, now_ns());
+        (void)dprintf(history, "result-lost %" PRIu64 " %" PRIu64 "\n", call->command, clock_ns());
         return false;
     }
     if (end == DGRAFT_REPLICA_DONE) {
@@ -330,7 +317,7 @@ static bool end_try(struct call *call, enum dgraft_replica_end end, const struct
 #endif
         atomic_fetch_add(&done_count, 1);
     }
-    (void)dprintf(history, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %u\n", words[end], call->command, now_ns(),
+    (void)dprintf(history, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %u\n", words[end], call->command, clock_ns(),
                   position.place, call->retries++);
     return end == DGRAFT_REPLICA_UNKNOWN && call->patient;
 }
@@ -393,7 +380,7 @@ static void try_async(struct caller *caller, struct call *call, const struct dgr
     }
     CHECK(start == DGRAFT_REPLICA_CLOSED && atomic_load(&closing), "%s", dgraft_replica_start_text(start));
     if (call->command != 0 && retry == NULL) {
-        (void)dprintf(history, "not-done %" PRIu64 " %" PRIu64 " 0 0\n", call->command, now_ns());
+        (void)dprintf(history, "not-done %" PRIu64 " %" PRIu64 " 0 0\n", call->command, clock_ns());
     }
     atomic_store(&call->under_way, false);
     atomic_store(&call->taken, false);
@@ -449,10 +436,7 @@ static void finish_work(void)
 {
     struct dgraft_replica_result result;
     struct call *call = &callers[0].calls[0];
-    for (unsigned waited_ms = 0; async_calls_under_way() > 0; waited_ms += 5) {
-        CHECK(waited_ms < PATIENCE_MS, "%u calls never end", async_calls_under_way());
-        sleep_ms(5);
-    }
+    AWAIT(async_calls_under_way() == 0);
     prepare_command(&callers[0], call);
     const enum dgraft_replica_end end = try_blocking(&callers[0], call, &result, PATIENCE_MS);
     CHECK(end == DGRAFT_REPLICA_DONE, "the last command: %s", result.why);
@@ -517,7 +501,7 @@ int main(int argc, char **argv)
     replica = dgraft_replica_open(&options, why, sizeof why);
     CHECK(replica != NULL, "%s", why);
     for (unsigned i = 0; i <= THREADS; i++) {
-        callers[i].seed = (unsigned)now_ns() + i;
+        callers[i].seed = (unsigned)clock_ns() + i;
     }
     for (unsigned i = 0; i < THREADS; i++) {
         CHECK(pthread_create(&callers[i].thread, NULL, i < BLOCKING_THREADS ? run_blocking : run_async, &callers[i]) ==

@@ -28,13 +28,6 @@ struct command {
     enum dgraft_proposal_fate fate;
 };
 
-static uint64_t clock_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 * MS + (uint64_t)now.tv_nsec;
-}
-
 static void apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
     (void)context;

@@ -1,5 +1,5 @@
 /* relay_check RELAY: the relay does what it says, no more and no less. */
-#include "own_address.h"
+#include "harness.h"
 #include "relay_process.h"
 
 #include <arpa/inet.h>
@@ -9,9 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
-#include <time.h>
 
-#define WAIT_MS  60000
 #define QUIET_MS 30
 
 static const char *program;
@@ -36,10 +34,9 @@ static int socket_any(struct sockaddr_in *at)
 static void scene_open(struct scene *scene, const char *seed)
 {
     char nodes[2][80];
-    char host[32];
+    char host[OWN_ADDRESS_BYTES];
     struct sockaddr_in inside[3];
-    (void)snprintf(host, sizeof host, "%s", own_address());
-    host[strcspn(host, ":")] = 0;
+    (void)own_host(host);
     scene->sockets[0] = socket_any(&inside[0]);
     for (int i = 1; i <= 2; i++) {
         scene->sockets[i] = socket_any(&inside[i]);
@@ -82,7 +79,7 @@ static bool hear(const struct scene *scene, int at, int wait_ms, uint32_t *word,
 static void expect(const struct scene *scene, int at, uint32_t expected, struct sockaddr_in *source)
 {
     uint32_t word = 0;
-    CHECK(hear(scene, at, WAIT_MS, &word, source), "%u does not come", expected);
+    CHECK(hear(scene, at, PATIENCE_MS, &word, source), "%u does not come", expected);
     CHECK(word == expected, "%u instead of %u", word, expected);
 }
 
@@ -123,11 +120,11 @@ static uint32_t await_taken(struct scene *scene, uint32_t count)
     for (int ms = 0;; ms++) {
         const char *counts = relay_ask(&scene->relay, "counts 1 2");
         const char *lost = strstr(counts, "lost=");
-        CHECK(lost != NULL && ms < WAIT_MS, "%s instead of %s", counts, taken);
+        CHECK(lost != NULL && ms < PATIENCE_MS, "%s instead of %s", counts, taken);
         if (strncmp(counts, taken, strlen(taken)) == 0) {
             return count - (uint32_t)strtoul(lost + strlen("lost="), NULL, 10);
         }
-        (void)poll(NULL, 0, 1);
+        nap_ms(1);
     }
 }
 
@@ -142,7 +139,7 @@ static uint64_t fates(struct scene *scene, uint32_t *arrived)
         speak(scene, 1, &scene->known[2], i);
         if (i % 50 == 49) { /* no socket buffer is to have a part in it */
             for (const uint32_t passed = await_taken(scene, i + 1); *arrived < passed; ++*arrived) {
-                CHECK(hear(scene, 2, WAIT_MS, &word, &source), "more are lost than counted");
+                CHECK(hear(scene, 2, PATIENCE_MS, &word, &source), "more are lost than counted");
                 sum = sum * 31 + word;
             }
         }
@@ -176,8 +173,6 @@ static void check_repetition_order_and_delay(void)
 {
     struct scene scene;
     struct sockaddr_in source;
-    struct timespec begin;
-    struct timespec end;
     uint32_t word = 0;
     uint32_t highest = 0;
     unsigned overtaken = 0;
@@ -195,19 +190,18 @@ static void check_repetition_order_and_delay(void)
     }
     CHECK(kill(scene.relay.pid, SIGCONT) == 0, "the relay is gone");
     for (int i = 0; i < 100; i++) {
-        CHECK(hear(&scene, 2, WAIT_MS, &word, &source), "reordering loses");
+        CHECK(hear(&scene, 2, PATIENCE_MS, &word, &source), "reordering loses");
         overtaken += word < highest;
         highest = word > highest ? word : highest;
     }
     CHECK(overtaken > 10, "%u of 100 overtaken", overtaken);
     relay_say(&scene.relay, "1 2 reorder=0 delay=40 jitter=5");
-    (void)clock_gettime(CLOCK_MONOTONIC, &begin);
+    const uint64_t begin_ns = clock_ns();
     speak(&scene, 1, &scene.known[2], 6);
     speak(&scene, 2, &scene.known[1], 7); /* the way back is not delayed */
     expect(&scene, 1, 7, &source);
     expect(&scene, 2, 6, &source);
-    (void)clock_gettime(CLOCK_MONOTONIC, &end);
-    CHECK((end.tv_sec - begin.tv_sec) * 1000 + (end.tv_nsec - begin.tv_nsec) / 1000000 >= 39, "too early");
+    CHECK(clock_ns() - begin_ns >= 39000000, "too early");
     scene_close(&scene);
 }
 

@@ -6,18 +6,17 @@
  *     save WRITERS      saves with that many commands under way; prints the save's and the longest command's nanoseconds
  *     read 0            waits until the state is current; prints the notes, and the calls of `apply` and `load_from`
  *     add ID ADDRESS    adds a member */
-#include "plain_check.h"
+#include "harness.h"
 
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <time.h>
 
 int example_main(int argc, char **argv);
 #define main example_main
 #include <sqlite.c> /* NOLINT(bugprone-suspicious-include): its functions are static */
 #undef main
 
-enum { NOTE_BYTES = 1000, UNDER_WAY = 256, PATIENCE_MS = 600000 };
+enum { NOTE_BYTES = 1000, UNDER_WAY = 256, CALL_TIMEOUT_MS = 600000 };
 
 static struct dgraft_replica *member;
 static atomic_uint applies;
@@ -27,13 +26,6 @@ static atomic_uint commit_ms;
 static atomic_llong notes_left;
 static atomic_llong longest_ns;
 static sem_t writer_ended;
-
-static long long now_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000000000LL + now.tv_nsec;
-}
 
 static size_t count_apply(void *state, const void *command, size_t size, void *result)
 {
@@ -46,7 +38,7 @@ static void count_commit(void *state, const void *bookmark)
     commits++;
     commit(state, bookmark);
     if (commit_ms > 0) {
-        (void)nanosleep(&(struct timespec){.tv_nsec = commit_ms * 1000000L}, NULL);
+        nap_ms(commit_ms);
     }
 }
 
@@ -60,9 +52,9 @@ static bool count_load(void *state, struct dgraft_replica_reader *reader)
 static void write_next(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
 {
     static const char note[NOTE_BYTES] = "note";
-    const struct dgraft_replica_call call = {.done = write_next, .argument = argument, .timeout_ms = PATIENCE_MS};
+    const struct dgraft_replica_call call = {.done = write_next, .argument = argument, .timeout_ms = CALL_TIMEOUT_MS};
     long long *began_ns = argument;
-    const long long now = now_ns();
+    const long long now = (long long)clock_ns();
     CHECK(end == DGRAFT_REPLICA_DONE, "%s", result->why);
     if (result != NULL && now - *began_ns > longest_ns) {
         longest_ns = now - *began_ns;
@@ -98,9 +90,9 @@ static void time_save(unsigned writers)
 {
     struct dgraft_replica_result result;
     start_writers(writers, INT64_MAX);
-    const long long began_ns = now_ns();
-    CHECK(dgraft_replica_save(member, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
-    const long long took_ns = now_ns() - began_ns;
+    const long long began_ns = (long long)clock_ns();
+    CHECK(dgraft_replica_save(member, &result, CALL_TIMEOUT_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    const long long took_ns = (long long)clock_ns() - began_ns;
     notes_left = 0;
     await_writers(writers);
     (void)printf("%lld %lld", took_ns, atomic_load(&longest_ns));
@@ -133,12 +125,12 @@ static void answer_line(char *line)
     } else if (strncmp(line, "save ", 5) == 0) {
         time_save(number);
     } else if (strncmp(line, "read ", 5) == 0) {
-        CHECK(dgraft_replica_read(member, print_counts, NULL, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s",
+        CHECK(dgraft_replica_read(member, print_counts, NULL, &result, CALL_TIMEOUT_MS) == DGRAFT_REPLICA_DONE, "%s",
               result.why);
     } else {
         CHECK(strncmp(line, "add ", 4) == 0 && *rest == ' ', "unknown command: %s", line);
-        CHECK(dgraft_replica_add_member(member, number, rest + 1, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s",
-              result.why);
+        CHECK(dgraft_replica_add_member(member, number, rest + 1, &result, CALL_TIMEOUT_MS) == DGRAFT_REPLICA_DONE,
+              "%s", result.why);
     }
     (void)printf("\n");
     (void)fflush(stdout);

@@ -4,16 +4,15 @@ if(CMAKE_CROSSCOMPILING)
 endif()
 find_package(SQLite3 REQUIRED)
 
-dgraft_test_helper(sqlite_threads LINKS dgraft_sqlite SQLite::SQLite3 temp_directory Threads::Threads)
-target_include_directories(sqlite_threads PRIVATE "${PROJECT_SOURCE_DIR}/tests/system/threads" "${PROJECT_SOURCE_DIR}/node/include")
+dgraft_test_helper(sqlite_threads LINKS harness dgraft_sqlite SQLite::SQLite3 temp_directory Threads::Threads)
+target_include_directories(sqlite_threads PRIVATE "${PROJECT_SOURCE_DIR}/node/include")
 target_compile_definitions(sqlite_threads PRIVATE $<$<BOOL:${DGRAFT_SHARED}>:HAS_REPLICA_H>)
 add_dependencies(threads_programs sqlite_threads)
 add_test(NAME threads/sqlite COMMAND sqlite_threads)
 set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
 
-dgraft_test_helper(sqlite_turn LINKS sql_state)
-target_include_directories(sqlite_turn PRIVATE "${PROJECT_SOURCE_DIR}/tests/system/threads")
+dgraft_test_helper(sqlite_turn LINKS harness sql_state)
 add_test(NAME sqlite/turn COMMAND sqlite_turn)
 set_tests_properties(sqlite/turn PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")

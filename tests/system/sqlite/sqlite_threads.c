@@ -1,6 +1,6 @@
 /* Three members in one process, by the interface for C. Their own connections and guests count up at once, beside
  * readers, saves and damage. This is what the sanitizers see of replicated SQLite. */
-#include "plain_check.h"
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/replica.h>

@@ -1,5 +1,5 @@
 /* A holder keeps the turn for as long as it answers each TAKE within two seconds of log time. */
-#include "plain_check.h"
+#include "harness.h"
 #include "sql_rules.h"
 
 static struct sql_ledger ledger;

@@ -3,8 +3,7 @@ add_custom_target(threads_programs) # for the thread sanitizer, which builds not
 function(dgraft_threads_test name) # and its arguments
     add_executable(${name} ${name}.c)
     dgraft_compile_options(${name})
-    target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
-    target_link_libraries(${name} PRIVATE dgraft::node temp_directory)
+    target_link_libraries(${name} PRIVATE harness_members)
     add_dependencies(threads_programs ${name})
     add_test(NAME threads/${name} COMMAND ${name} ${ARGN})
     set_tests_properties(threads/${name} PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
@@ -14,7 +13,7 @@ endfunction()
 add_library(node_clock STATIC EXCLUDE_FROM_ALL node_clock.c)
 dgraft_compile_options(node_clock)
 target_compile_definitions(node_clock PRIVATE _GNU_SOURCE)
-target_link_libraries(node_clock PUBLIC dgraft::node)
+target_link_libraries(node_clock PUBLIC harness_members)
 target_link_options(node_clock INTERFACE -Wl,--wrap=clock_gettime,--wrap=ppoll)
 
 dgraft_threads_test(stalled_disk)

@@ -1,6 +1,6 @@
 /* The first start of replica.h on difficult networks. A relay stands for distance, loss, address translation and a
  * firewall, and a wrapped getaddrinfo for the name service. The cases mostly wait, so they run at the same time. */
-#include "await.h"
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/replica.h>

@@ -1,7 +1,7 @@
 /* Whoever inspects a directory must not keep a node out of it: one thread inspects without a pause, the other opens the
  * store again and again. Every open succeeds, and the inspector sees some of them.
  */
-#include "plain_check.h"
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/inspect.h>

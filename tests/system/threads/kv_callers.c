@@ -1,6 +1,6 @@
 /* The calls of kv.h against raftd's store in three nodes: outcomes and limits, many threads on one client, and a client
  * that is closed or forked while threads call it. */
-#include "plain_check.h"
+#include "harness.h"
 #include "three_nodes.h"
 
 #include <dgraft/kv.h>

@@ -2,8 +2,7 @@
  * leader is closed under them and later all are. Everything that was taken is answered exactly once and released
  * exactly once, whatever the end; what is answered as committed is applied once, at one index, in one order.
  */
-#include "await.h"
-#include "own_address.h"
+#include "harness_members.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>

@@ -1,7 +1,7 @@
 /* Counts allocations and resident memory of a part of a program (memory_phase.h). */
 #include "memory_phase.h"
 
-#include "plain_check.h"
+#include "harness.h"
 
 #include <fcntl.h>
 #include <malloc.h>

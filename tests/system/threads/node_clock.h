@@ -7,7 +7,7 @@
 #ifndef TESTS_NODE_CLOCK_H
 #define TESTS_NODE_CLOCK_H
 
-#include "await.h"
+#include "harness.h"
 
 #include <dgraft/node.h>
 

@@ -1,7 +1,6 @@
 /* Answers count only for the requests that they were given to: also in a cluster that was made again, and at the first
  * start. */
-#include "await.h"
-#include "own_address.h"
+#include "harness_members.h"
 #include "replica_top.h"
 #include "temp_directory.h"
 

@@ -1,6 +1,6 @@
 /* A program on replica.h whose state is on a disk: `commit`, `freeze`, `load_from`, replies, and a state that is lost. The
  * disk is a second copy of the state, which only `commit` changes. */
-#include "own_address.h"
+#include "harness.h"
 #include "replica_state.h"
 #include "temp_directory.h"
 #include "three_replicas.h"
@@ -397,8 +397,8 @@ static void a_sole_member_rebuilds_its_state(void)
 static void open_three(void)
 {
     for (unsigned id = 1; id <= MEMBERS; id++) {
-        char address[40];
-        (void)snprintf(address, sizeof address, "%.*s700%u", (int)strlen(own_address()) - 1, own_address(), id);
+        char address[OWN_ADDRESS_BYTES];
+        (void)own_address(address, 7000 + id);
         (void)snprintf(list + strlen(list), sizeof list - strlen(list), "%s%u=%s", id > 1 ? "," : "", id, address);
         if (id > 1) {
             MUST(add_member, programs[1].replica, id, address);

@@ -101,7 +101,7 @@ static void removed_member_returns_only_when_added(void)
     temp_directory_remove(third->directory);
     must_not_open(third, "member 3 was removed");
 
-    (void)snprintf(address, sizeof address, "%.*s:17004", (int)strcspn(third->listen, ":"), third->listen);
+    (void)own_address(address, 17004);
     (void)snprintf(list, sizeof list, "%s,4=%s", third->options.members, address);
     (void)snprintf(fourth.directory, sizeof fourth.directory, "%s/fourth", base);
     fourth.options = third->options;

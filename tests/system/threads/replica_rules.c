@@ -1,7 +1,6 @@
 /* What dgraft/replica.h promises to programs with many threads: calls beside dgraft_replica_close, and crowds of
  * them. */
-#include "await.h"
-#include "own_address.h"
+#include "harness_members.h"
 #include "replica_call.h"
 #include "temp_directory.h"
 
@@ -23,11 +22,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { ROUNDS = 4, THREADS = 4, MEMBERS = 3, CROWD = 500, CROWD_FILES = 300, IDLE_FILES = 30, HASTY = 100, SLOW = 200 };
+enum { ROUNDS = 4, THREADS = 4, CROWD = 500, CROWD_FILES = 300, IDLE_FILES = 30, HASTY = 100, SLOW = 200 };
 
 static char base[] = "replica_rules-XXXXXX";
 
-static char own_host[32];
 static atomic_bool names_silent;
 static atomic_int inside; /* how many of the program's functions run */
 static atomic_int lines;
@@ -673,11 +671,12 @@ int getaddrinfo(const char *restrict host, const char *restrict port, const stru
     while (name && atomic_load(&names_silent)) {
         nap_ms(1);
     }
+    char own[OWN_ADDRESS_BYTES];
     struct sockaddr_in *address = calloc(1, sizeof *address);
     struct addrinfo *info = calloc(1, sizeof *info);
     CHECK(address != NULL && info != NULL, "memory");
     *address = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)strtoul(port, NULL, 10))};
-    CHECK(inet_pton(AF_INET, name ? own_host : host, &address->sin_addr) == 1, "%s is no number", host);
+    CHECK(inet_pton(AF_INET, name ? own_host(own) : host, &address->sin_addr) == 1, "%s is no number", host);
     *info = (struct addrinfo){.ai_family = AF_INET, .ai_addrlen = sizeof *address, .ai_addr = (void *)address};
     *found = info;
     return 0;
@@ -709,7 +708,6 @@ int main(void)
     char directory[64];
     unsigned long count = 0;
     temp_directory_make(base);
-    (void)snprintf(own_host, sizeof own_host, "%.*s", (int)strcspn(own_address(), ":"), own_address());
     (void)snprintf(directory, sizeof directory, "%s/alone", base);
     struct dgraft_replica_options options = {.directory = directory, .state = &count, .apply = apply};
     close_beside_calls(&options);

@@ -1,9 +1,8 @@
 /* A slow `save` of replica.h, with the node's real threads: heartbeats go on, the program's functions run one at a
  * time, and the state is on the disk before `save` returns. The test wraps the call that opens the node, to request a
  * snapshot without 64 MiB of commands. */
-#include "await.h"
+#include "harness_members.h"
 #include "node_private.h"
-#include "own_address.h"
 #include "temp_directory.h"
 
 #include <dgraft/replica.h>
@@ -13,7 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-enum { MEMBERS = 3, TIMEOUT_MS = 240, HEARTBEATS = 20, STATE_BYTES = 3 << 20 };
+enum { TIMEOUT_MS = 240, HEARTBEATS = 20, STATE_BYTES = 3 << 20 };
 
 struct member {
     struct dgraft_replica_options options;
@@ -85,12 +84,9 @@ static void *open_member(void *context)
 
 static void open_all(void)
 {
-    static char list[128];
+    static char list[MEMBER_LIST_BYTES];
     pthread_t threads[MEMBERS];
-    const char *address = own_address();
-    const int host = (int)strcspn(address, ":");
-    (void)snprintf(list, sizeof list, "1=%.*s:7001,2=%.*s:7002,3=%.*s:7003", host, address, host, address, host,
-                   address);
+    own_members_at(list, 7001);
     for (unsigned i = 0; i < MEMBERS; i++) {
         struct member *member = &members[i];
         (void)snprintf(member->directory, sizeof member->directory, "%s/%u", base, i + 1);

@@ -64,7 +64,7 @@ static void add_absent_learner(void)
 {
     static atomic_int fate;
     char address[48];
-    (void)snprintf(address, sizeof address, "%.*s:17004", (int)strcspn(members[1].listen, ":"), members[1].listen);
+    (void)own_address(address, 17004);
     for (struct dgraft_driver_status status = {.generation = 0}; dgraft_members_find(&status.members, 4) == NULL;) {
         struct dgraft_node *node = members[three_replicas_leader()].replica->node;
         struct dgraft_change change = {.kind = DGRAFT_CHANGE_ADD_LEARNER,

@@ -2,8 +2,8 @@
  * threads, members that fail, commands of every size, calls at the wrong time. Each command is applied once, whatever
  * happens to its call.
  */
+#include "harness_members.h"
 #include "node_clock.h"
-#include "own_address.h"
 #include "replica_state.h"
 #include "temp_directory.h"
 
@@ -16,7 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { MEMBERS = 3, THREADS = 6, EACH = 40, ONCE_MAX = 4096, ELECTION_TIMEOUT_MS = 300 };
+enum { THREADS = 6, EACH = 40, ONCE_MAX = 4096, ELECTION_TIMEOUT_MS = 300 };
 
 /* The state: how often each command came, by the number that it begins with; and how many there were. */
 struct state {

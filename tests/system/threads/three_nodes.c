@@ -1,8 +1,7 @@
 /* Formats, opens and closes three nodes on loopback (three_nodes.h). */
 #include "three_nodes.h"
 
-#include "own_address.h"
-#include "plain_check.h"
+#include "harness_members.h"
 #include "temp_directory.h"
 
 #include <stdatomic.h>
@@ -18,8 +17,7 @@ void three_nodes_format(struct three_nodes *three, const char *where)
     struct dgraft_why why = {.text = ""};
     (void)snprintf(three->base, sizeof three->base, "%.200s/three-nodes-XXXXXX", where);
     temp_directory_make(three->base);
-    own_members(members);
-    const unsigned first_port = (unsigned)strtoul(strchr(members, ':') + 1, NULL, 10);
+    const unsigned first_port = own_members(members);
     for (int i = 0; i < NODES; i++) {
         three->ports[i] = first_port + (unsigned)i;
         (void)snprintf(three->directories[i], sizeof three->directories[i], "%s/%d", three->base, i + 1);

@@ -2,7 +2,7 @@
 #ifndef THREE_NODES_H
 #define THREE_NODES_H
 
-#include "await.h"
+#include "harness.h"
 
 #include <dgraft/node.h>
 

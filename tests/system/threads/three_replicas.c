@@ -1,7 +1,6 @@
 /* Three replicas and the network between them (three_replicas.h). */
 #include "three_replicas.h"
 
-#include "own_address.h"
 #include "relay_doors.h"
 #include "replica_state.h"
 
@@ -177,23 +176,21 @@ static void *open_in_thread(void *member)
 
 void three_replicas_open(const char *directory, const struct dgraft_replica_options *options)
 {
-    static char list[160];
-    const char *address = own_address();
-    const int host = (int)strcspn(address, ":");
+    static char list[MEMBER_LIST_BYTES];
     pthread_t threads[MEMBERS + 1];
     network.relay.ways = relay_ways_open(1, deliver, &network.relay);
     for (int place = 0; place < RELAY_PLACES; place++) {
         network.relay.places[place] = (struct relay_place){.descriptor = -1};
     }
-    (void)snprintf(list, sizeof list, "1=%.*s:17001,2=%.*s:17002,3=%.*s:17003", host, address, host, address, host,
-                   address);
+    own_members_at(list, 17001);
     for (int id = 1; id <= MEMBERS; id++) {
+        char listed[OWN_ADDRESS_BYTES];
         char way[100];
         char why[300];
         struct member *member = memset(&members[id], 0, sizeof *members);
         (void)snprintf(member->directory, sizeof member->directory, "%s-%d", directory, id);
-        (void)snprintf(member->listen, sizeof member->listen, "%.*s:1701%d", host, address, id);
-        (void)snprintf(way, sizeof way, "%.*s:1700%d,%s", host, address, id, member->listen);
+        (void)own_address(member->listen, 17010 + (unsigned)id);
+        (void)snprintf(way, sizeof way, "%s,%s", own_address(listed, 17000 + (unsigned)id), member->listen);
         CHECK(relay_udp_open(&network.relay, id, way, why, sizeof why), "%s", why);
         member->options = (struct dgraft_replica_options){.directory = member->directory,
                                                           .members = list,

@@ -3,6 +3,7 @@
 #ifndef TESTS_THREE_REPLICAS_H
 #define TESTS_THREE_REPLICAS_H
 
+#include "harness_members.h"
 #include "node_clock.h"
 #include "relay_ways.h"
 
@@ -10,7 +11,7 @@
 
 #include <stdatomic.h>
 
-enum { MEMBERS = 3, COMMANDS = 8192, ELECTION_TIMEOUT_MS = 300 };
+enum { COMMANDS = 8192, ELECTION_TIMEOUT_MS = 300 };
 
 /* Frame types, as wire/frames/messages.def numbers them. */
 enum { FRAME_PRE_VOTE_REQUEST = 1, FRAME_VOTE_REQUEST = 4, FRAME_FORWARD = 24, FRAME_FORWARD_ACK = 25 };

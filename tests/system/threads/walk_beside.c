@@ -1,7 +1,7 @@
 /* Whoever inspects and walks a directory while its node writes, makes snapshots and drops the log before them finds no
  * fault in it, and does nothing to it: one thread writes, the other looks, through a file system that can only read.
  */
-#include "await.h"
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/log_walk.h>

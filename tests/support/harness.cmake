@@ -1,0 +1,14 @@
+# The harness for tests in C that run in real time. Link the library that is named after the header.
+# Criterion's programs find harness.h without it.
+add_library(harness INTERFACE)
+target_include_directories(harness INTERFACE ${CMAKE_CURRENT_LIST_DIR})
+target_compile_definitions(harness INTERFACE _GNU_SOURCE)
+
+function(dgraft_harness_library name) # and its sources
+    list(TRANSFORM ARGN PREPEND support/ OUTPUT_VARIABLE sources)
+    add_library(${name} STATIC EXCLUDE_FROM_ALL ${sources})
+    dgraft_compile_options(${name})
+    target_link_libraries(${name} PUBLIC harness dgraft::node temp_directory)
+endfunction()
+
+dgraft_harness_library(harness_members harness_members.c)
