@@ -1,5 +1,5 @@
-# The harness for tests in C that run in real time. Link the library that is named after the header.
-# Criterion's programs find harness.h without it.
+# The harness for tests in C that run in real time. Link the library that is named after the header; harness_members
+# also has harness_nodes.h. Criterion's programs find harness.h without it.
 add_library(harness INTERFACE)
 target_include_directories(harness INTERFACE ${CMAKE_CURRENT_LIST_DIR})
 target_compile_definitions(harness INTERFACE _GNU_SOURCE)
@@ -11,4 +11,7 @@ function(dgraft_harness_library name) # and its sources
     target_link_libraries(${name} PUBLIC harness dgraft::node temp_directory)
 endfunction()
 
-dgraft_harness_library(harness_members harness_members.c)
+dgraft_harness_library(harness_members harness_members.c harness_nodes.c)
+
+dgraft_harness_library(node_clock node_clock.c)
+target_link_options(node_clock INTERFACE -Wl,--wrap=clock_gettime,--wrap=ppoll)

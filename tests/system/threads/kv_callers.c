@@ -1,7 +1,7 @@
 /* The calls of kv.h against raftd's store in three nodes: outcomes and limits, many threads on one client, and a client
  * that is closed or forked while threads call it. */
 #include "harness.h"
-#include "three_nodes.h"
+#include "harness_nodes.h"
 
 #include <dgraft/kv.h>
 #include <kv_client.h>

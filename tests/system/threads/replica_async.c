@@ -1,8 +1,8 @@
 /* What replica.h promises about calls that do not wait, on a leader and on a follower: their limits, their callbacks,
  * the close, and what they cost. */
+#include "harness_replicas.h"
 #include "memory_phase.h"
 #include "temp_directory.h"
-#include "three_replicas.h"
 
 #include <pthread.h>
 #include <string.h>

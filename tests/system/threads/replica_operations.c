@@ -1,8 +1,8 @@
 /* The functions of replica.h that change the members, transfer, save, back up and restore. The members have a key, and
  * listen at other addresses than their list says. They do not answer raftctl. */
+#include "harness_replicas.h"
 #include "replica_operate.h"
 #include "temp_directory.h"
-#include "three_replicas.h"
 
 #include <dgraft/sealing.h>
 

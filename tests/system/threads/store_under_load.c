@@ -7,9 +7,9 @@
  * Without ELECTION_MS no delay causes an election. test_snapshot_pieces.c limits the work of one turn, on its own
  * clock, and test_kv_snapshot.c the work of one call of the store.
  */
+#include "harness_nodes.h"
 #include "memory_phase.h"
 #include "node_clock.h"
-#include "three_nodes.h"
 
 #include <dgraft/record.h>
 #include <kv_command.h>

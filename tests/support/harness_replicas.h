@@ -1,7 +1,7 @@
 /* Three members of a program with replica.h in one process. All their datagrams pass through the relay of
  * tests/system/cluster, which runs in a thread here, so that a test can also drop, keep and replay single datagrams. */
-#ifndef TESTS_THREE_REPLICAS_H
-#define TESTS_THREE_REPLICAS_H
+#ifndef TESTS_HARNESS_REPLICAS_H
+#define TESTS_HARNESS_REPLICAS_H
 
 #include "harness_members.h"
 #include "node_clock.h"

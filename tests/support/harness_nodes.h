@@ -1,6 +1,6 @@
 /* Three nodes on loopback, in one process. */
-#ifndef THREE_NODES_H
-#define THREE_NODES_H
+#ifndef TESTS_HARNESS_NODES_H
+#define TESTS_HARNESS_NODES_H
 
 #include "harness.h"
 

@@ -1,5 +1,5 @@
-/* Three replicas and the network between them (three_replicas.h). */
-#include "three_replicas.h"
+/* Three replicas and the network between them (harness_replicas.h). */
+#include "harness_replicas.h"
 
 #include "relay_doors.h"
 #include "replica_state.h"

@@ -1,5 +1,5 @@
-/* Formats, opens and closes three nodes on loopback (three_nodes.h). */
-#include "three_nodes.h"
+/* Formats, opens and closes three nodes on loopback (harness_nodes.h). */
+#include "harness_nodes.h"
 
 #include "harness_members.h"
 #include "temp_directory.h"
