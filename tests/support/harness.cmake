@@ -15,3 +15,7 @@ dgraft_harness_library(harness_members harness_members.c harness_nodes.c)
 
 dgraft_harness_library(node_clock node_clock.c)
 target_link_options(node_clock INTERFACE -Wl,--wrap=clock_gettime,--wrap=ppoll)
+
+dgraft_harness_library(harness_replicas harness_replicas.c)
+target_include_directories(harness_replicas PRIVATE ${DGRAFT_NODE_FOLDERS})
+target_link_libraries(harness_replicas PUBLIC harness_members node_clock)

@@ -1,27 +1,20 @@
-/* Three members of a program with replica.h in one process. All their datagrams pass through the relay of
- * tests/system/cluster, which runs in a thread here, so that a test can also drop, keep and replay single datagrams. */
+/* Three members of a program with replica.h in one process. Their state counts how often each command was applied.
+ * tests/system/threads/relayed_replicas.h puts a network between them that a test controls. */
 #ifndef TESTS_HARNESS_REPLICAS_H
 #define TESTS_HARNESS_REPLICAS_H
 
 #include "harness_members.h"
 #include "node_clock.h"
-#include "relay_ways.h"
-
-#include <dgraft/replica.h>
 
 #include <stdatomic.h>
 
-enum { COMMANDS = 8192, ELECTION_TIMEOUT_MS = 300 };
-
-/* Frame types, as wire/frames/messages.def numbers them. */
-enum { FRAME_PRE_VOTE_REQUEST = 1, FRAME_VOTE_REQUEST = 4, FRAME_FORWARD = 24, FRAME_FORWARD_ACK = 25 };
+enum { COMMANDS = 8192, ELECTION_TIMEOUT_MS = 300, FIRST_MEMBER_PORT = 17001 };
 
 /* A command begins with a uint32_t below COMMANDS, its number. `apply` returns that number. */
 struct member {
     struct dgraft_replica *replica;
     struct dgraft_replica_options options;
     char directory[64];
-    char listen[40];
 
     atomic_uint applied[COMMANDS];    /* the state: how often each command was applied */
     _Atomic uint64_t index[COMMANDS]; /* where this member last applied it */
@@ -32,8 +25,12 @@ struct member {
 
 extern struct member members[MEMBERS + 1]; /* by id */
 
-/* `options` may have a key file, `admin` and `leader_changed`. Without a key, only member 1 can become the leader. */
-void three_replicas_open(const char *directory, const struct dgraft_replica_options *options);
+/* Resets `members`, and sets their options. Their directories are `directory` followed by -1, -2 and -3, and their
+ * ports begin at FIRST_MEMBER_PORT. `options` may have a key file, `admin` and `leader_changed`. */
+void three_replicas_prepare(const char *directory, const struct dgraft_replica_options *options);
+
+/* Opens the prepared members, and waits for a leader. */
+void three_replicas_open(void);
 void three_replicas_close(void);
 
 void member_open(struct member *member);
@@ -62,27 +59,5 @@ struct outcome {
 void outcome_done(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result);
 enum dgraft_replica_end outcome_await(struct outcome *outcome);
 void member_start(const struct member *member, uint32_t command, unsigned timeout_ms, struct outcome *outcome);
-
-struct datagram {
-    int from;
-    int to;
-    const uint8_t *bytes;
-    size_t size;
-};
-
-/* Whether one of its frames has this type. Always false with a key. */
-bool datagram_has(const struct datagram *datagram, unsigned type);
-
-/* Sets a function that sees each datagram on the relay's thread, and returns false to drop it. NULL: all pass. The
- * previous function does not run after this returns. */
-void network_filter(bool (*passes)(const struct datagram *datagram));
-
-/* Delivers a datagram past the rules and the filter. */
-void network_inject(const struct datagram *datagram);
-
-/* Sets the rule from one member to another; 0 stands for all members. */
-void network_rule(int from, int to, struct relay_rule rule);
-void network_isolate(int id);
-void network_heal(void);
 
 #endif

@@ -1,7 +1,7 @@
 /* What replica.h promises about calls that do not wait, on a leader and on a follower: their limits, their callbacks,
  * the close, and what they cost. */
-#include "harness_replicas.h"
 #include "memory_phase.h"
+#include "relayed_replicas.h"
 #include "temp_directory.h"
 
 #include <pthread.h>
@@ -307,7 +307,7 @@ int main(void)
     main_thread = pthread_self();
     temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/member", base);
-    three_replicas_open(directory, &(struct dgraft_replica_options){.leader_changed = on_leader_changed});
+    relayed_replicas_open(directory, &(struct dgraft_replica_options){.leader_changed = on_leader_changed});
     leader_is_lost_and_returns();
     invalid_calls_are_refused();
     callbacks_cannot_wait();
@@ -318,7 +318,7 @@ int main(void)
     slow_functions_cost_no_leadership();
     calls_that_time_out_make_room();
     calls_are_limited_in_bytes_and_end_at_the_close();
-    three_replicas_close();
+    relayed_replicas_close();
     temp_directory_remove(base);
     return 0;
 }

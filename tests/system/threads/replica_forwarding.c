@@ -1,7 +1,7 @@
 /* Commands that a follower forwards: DONE means applied once, and NOT_DONE means never, also if datagrams are lost,
  * arrive late, or are replayed to a later process. The test sees only replica.h and the datagrams, except that it closes
  * sessions through the leader's node instead of waiting for them to expire, and asks that node how much of its log is gone. */
-#include "harness_replicas.h"
+#include "relayed_replicas.h"
 #include "replica_state.h"
 #include "temp_directory.h"
 
@@ -388,7 +388,7 @@ static void open_cluster(const char *name, const char *key_file)
 {
     char directory[50];
     (void)snprintf(directory, sizeof directory, "%s/%s", base, name);
-    three_replicas_open(directory, &(struct dgraft_replica_options){.key_file = key_file});
+    relayed_replicas_open(directory, &(struct dgraft_replica_options){.key_file = key_file});
 }
 
 int main(void)
@@ -409,13 +409,13 @@ int main(void)
     commands_are_stored_once(follower,
                              (struct relay_rule){.lose_percent = 5, .repeat_percent = 20, .reorder_percent = 20});
     snapshot_covers_the_command();
-    three_replicas_close();
+    relayed_replicas_close();
 
     (void)snprintf(key_file, sizeof key_file, "%s/key", base);
     CHECK(dgraft_key_draw(&key) == DGRAFT_OK && dgraft_key_write(key_file, &key, NULL, 0) == DGRAFT_OK, "no key");
     open_cluster("sealed", key_file);
     datagrams_are_replayed_to_a_restarted_follower();
-    three_replicas_close();
+    relayed_replicas_close();
     temp_directory_remove(base);
     return 0;
 }

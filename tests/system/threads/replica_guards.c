@@ -1,6 +1,6 @@
 /* A program's faults do no further harm: a `log` that hangs costs no election, signals stay with the program's threads,
  * and a state that `load` has spoiled is neither saved, backed up nor restored. */
-#include "harness_replicas.h"
+#include "relayed_replicas.h"
 #include "temp_directory.h"
 
 #include <signal.h>
@@ -23,7 +23,7 @@ static void hang_in_log(void *state, const char *line)
 static void heartbeats_go_on_while_log_hangs(void)
 {
     struct dgraft_replica_status status;
-    three_replicas_open(".", &(struct dgraft_replica_options){.log = NULL});
+    relayed_replicas_open(".", &(struct dgraft_replica_options){.log = NULL});
     member_close(&members[1]);
     members[1].options.log = hang_in_log;
     member_open(&members[1]);
@@ -40,7 +40,7 @@ static void heartbeats_go_on_while_log_hangs(void)
     atomic_store(&log_hangs, false);
     node_clock_run();
     member_must_submit(&members[2], 2);
-    three_replicas_close();
+    relayed_replicas_close();
 }
 
 static struct stock {

@@ -1,6 +1,6 @@
 /* The metrics of replica.h: calls are counted by how they end, and any thread can read them while `look` hangs. At the
  * end it prints the leader's metrics, for tests/system/prometheus/run. */
-#include "harness_replicas.h"
+#include "relayed_replicas.h"
 #include "temp_directory.h"
 
 #include <dgraft/metrics.h>
@@ -37,7 +37,7 @@ int main(void)
     const uint32_t command = 9;
     temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/member", base);
-    three_replicas_open(directory, &(struct dgraft_replica_options){.key_file = NULL});
+    relayed_replicas_open(directory, &(struct dgraft_replica_options){.key_file = NULL});
     struct member *leader = &members[three_replicas_leader()];
     struct member *follower = &members[leader->options.id % MEMBERS + 1];
 
@@ -67,7 +67,7 @@ int main(void)
 
     struct dgraft_replica *closed = leader->replica;
     CHECK(proposals(leader, "unknown") == 0 && fputs(text, stdout) >= 0, "%s", text);
-    three_replicas_close();
+    relayed_replicas_close();
     CHECK(dgraft_replica_metrics(closed, text, sizeof text) == 0 && text[0] == '\0', "a closed replica has metrics");
     temp_directory_remove(base);
     return 0;

@@ -1,7 +1,7 @@
 /* A program on replica.h whose state is on a disk: `commit`, `freeze`, `load_from`, replies, and a state that is lost. The
  * disk is a second copy of the state, which only `commit` changes. */
-#include "harness.h"
-#include "harness_replicas.h"
+#include "harness_members.h"
+#include "node_clock.h"
 #include "replica_state.h"
 #include "temp_directory.h"
 

@@ -1,6 +1,6 @@
 /* The functions of replica.h that change the members, transfer, save, back up and restore. The members have a key, and
  * listen at other addresses than their list says. They do not answer raftctl. */
-#include "harness_replicas.h"
+#include "relayed_replicas.h"
 #include "replica_operate.h"
 #include "temp_directory.h"
 
@@ -261,8 +261,8 @@ int main(void)
     (void)snprintf(key_file, sizeof key_file, "%s/key", base);
     (void)snprintf(directory, sizeof directory, "%s/member", base);
     CHECK(dgraft_key_draw(&key) == DGRAFT_OK && dgraft_key_write(key_file, &key, NULL, 0) == DGRAFT_OK, "no key");
-    three_replicas_open(directory,
-                        &(struct dgraft_replica_options){.key_file = key_file, .admin = DGRAFT_REPLICA_ADMIN_OFF});
+    relayed_replicas_open(directory,
+                          &(struct dgraft_replica_options){.key_file = key_file, .admin = DGRAFT_REPLICA_ADMIN_OFF});
     bad_calls_are_refused();
     clients_cannot_change_members();
     removed_member_returns_only_when_added();
@@ -273,7 +273,7 @@ int main(void)
         member_close(&members[id]);
     }
     state_is_restored(leader);
-    three_replicas_close();
+    relayed_replicas_close();
     temp_directory_remove(base);
     return 0;
 }

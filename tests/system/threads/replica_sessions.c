@@ -1,6 +1,6 @@
 /* The sessions of replica.h: closing a replica ends them, and a table that others have filled does not let a removed
  * member return. */
-#include "harness_replicas.h"
+#include "relayed_replicas.h"
 #include "replica_state.h"
 #include "temp_directory.h"
 
@@ -108,10 +108,10 @@ int main(void)
     char directory[50];
     temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/member", base);
-    three_replicas_open(directory, &(struct dgraft_replica_options){.admin = DGRAFT_REPLICA_ADMIN_OFF});
+    relayed_replicas_open(directory, &(struct dgraft_replica_options){.admin = DGRAFT_REPLICA_ADMIN_OFF});
     closing_ends_sessions();
     removed_member_stays_out();
-    three_replicas_close();
+    relayed_replicas_close();
     temp_directory_remove(base);
     return 0;
 }
