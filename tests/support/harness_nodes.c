@@ -1,7 +1,6 @@
-/* Formats, opens and closes three nodes on loopback (harness_nodes.h). */
+/* Formats, drives and closes three nodes on loopback (harness_nodes.h). */
 #include "harness_nodes.h"
 
-#include "harness_members.h"
 #include "temp_directory.h"
 
 #include <stdatomic.h>
@@ -13,16 +12,14 @@ static atomic_uint committed;
 
 void three_nodes_format(struct three_nodes *three, const char *where)
 {
-    char members[256];
-    struct dgraft_why why = {.text = ""};
+    char members[MEMBER_LIST_BYTES];
     (void)snprintf(three->base, sizeof three->base, "%.200s/three-nodes-XXXXXX", where);
     temp_directory_make(three->base);
     const unsigned first_port = own_members(members);
     for (int i = 0; i < NODES; i++) {
         three->ports[i] = first_port + (unsigned)i;
         (void)snprintf(three->directories[i], sizeof three->directories[i], "%s/%d", three->base, i + 1);
-        CHECK(dgraft_node_format(three->directories[i], "three", (dgraft_node_id)(i + 1), members, &why) == DGRAFT_OK,
-              "%s", why.text);
+        must_format_node(three->directories[i], "three", (dgraft_node_id)(i + 1), members);
     }
 }
 

@@ -2,17 +2,15 @@
 #ifndef TESTS_HARNESS_NODES_H
 #define TESTS_HARNESS_NODES_H
 
-#include "harness.h"
+#include "harness_members.h"
 
-#include <dgraft/node.h>
-
-#define NODES 3
+enum { NODES = MEMBERS };
 
 struct three_nodes {
-    struct dgraft_node *nodes[NODES]; /* NULL: it is closed. Opened by whoever knows their options */
+    struct dgraft_node *nodes[NODES]; /* NULL: closed. The test opens them with must_open_node */
     char directories[NODES][300];
     unsigned ports[NODES];
-    char base[256];
+    char base[256]; /* holds the directories */
 };
 
 /* Makes their directories, in a new one under `where`. */

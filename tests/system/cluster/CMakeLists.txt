@@ -20,7 +20,7 @@ set_tests_properties(cluster/narrow_ways PROPERTIES LABELS cluster TIMEOUT ${DGR
 
 add_executable(large_command large_command.c)
 dgraft_compile_options(large_command)
-target_link_libraries(large_command PRIVATE harness dgraft::node temp_directory)
+target_link_libraries(large_command PRIVATE harness_members)
 
 # Clients that write down what they see, and whether that can be true; tests/system/cluster/run puts all of this together.
 add_executable(key_history_check key_history_check.c key_history.c)
@@ -49,7 +49,7 @@ target_link_libraries(cluster_clients PRIVATE harness kv_client)
 # How long a cluster is without a leader; a short run shows that the measurement works.
 add_executable(elections elections.c)
 dgraft_compile_options(elections)
-target_link_libraries(elections PRIVATE harness dgraft::node temp_directory)
+target_link_libraries(elections PRIVATE harness_members)
 if(DGRAFT_BUS)
     add_test(NAME cluster/elections COMMAND elections 2 1 WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
     set_tests_properties(cluster/elections PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}

@@ -4,7 +4,7 @@
  * leader is killed with SIGKILL, at a moment drawn from the seed; the time runs until another node has led and
  * committed a command of its own. The dead node is started again while the other clusters have their turns. Prints the
  * median, the 99th percentile and the extremes of COUNT elections (1 to 10,000) for each transport. */
-#include "harness.h"
+#include "harness_members.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -91,7 +91,6 @@ static void directory_of(const struct cluster *cluster, int number, char out[64]
 
 static void start(struct cluster *cluster, int number)
 {
-    struct dgraft_why why = {.text = ""};
     char directory[64];
     directory_of(cluster, number, directory);
     cluster->nodes[number] = fork();
@@ -106,7 +105,7 @@ static void start(struct cluster *cluster, int number)
                                                 .carrier = cluster->carrier,
                                                 .machine = {.apply = apply},
                                                 .listener = {.notice = on_notice}};
-    CHECK(dgraft_node_open(&options, &node, &why) == DGRAFT_OK, "%s", why.text);
+    node = must_open_node(&options);
     opened = true;
     for (;;) {
         (void)pause();
@@ -141,21 +140,15 @@ static uint64_t wait_for_leader(struct cluster *cluster, int before)
 
 static void open_cluster(struct cluster *cluster, enum dgraft_carrier carrier)
 {
-    char members[200] = "";
+    char members[MEMBER_LIST_BYTES];
     char directory[64];
-    struct dgraft_why why = {.text = ""};
     cluster->carrier = carrier;
     cluster->restarted = -1;
     CHECK(pipe(cluster->words) == 0, "no pipe");
-    for (int i = 0; i < NODES; i++) { /* addresses of this process alone */
-        const size_t used = strlen(members);
-        (void)snprintf(members + used, sizeof members - used, "%s%d=127.%d.%d.%d:7001", i == 0 ? "" : ",", i + 1,
-                       1 + (int)getpid() / 250 % 250, 1 + (int)getpid() % 250, 1 + (int)carrier * NODES + i);
-    }
+    (void)own_members(members);
     for (int i = 0; i < NODES; i++) {
         directory_of(cluster, i, directory);
-        CHECK(dgraft_node_format(directory, "elections", (dgraft_node_id)i + 1, members, &why) == DGRAFT_OK, "%s",
-              why.text);
+        must_format_node(directory, "elections", (dgraft_node_id)i + 1, members);
         start(cluster, i);
     }
     (void)wait_for_leader(cluster, -1);

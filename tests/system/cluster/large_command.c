@@ -1,8 +1,8 @@
 /* large_command RELAY [LOSS...]: three nodes commit a command of 16 MiB through a relay that loses so many percent of
  * all datagrams (1, 5 and 20 unless said otherwise), repeats and reorders 1 % and takes 0.5 ms. Says how long each
  * took, and how many bytes were sent for each byte that a follower had to get. */
+#include "harness_nodes.h"
 #include "relay_process.h"
-#include "temp_directory.h"
 
 #include <dgraft/node.h>
 
@@ -11,14 +11,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define NODES         3
 #define COMMAND_BYTES (16u * 1024 * 1024)
-#define MS            UINT64_C(1000000)
-#define PATIENCE_S    60
 
-static struct dgraft_node *nodes[NODES];
-static char directories[NODES][64];
-static char base[] = "large-command-XXXXXX";
+static struct three_nodes three;
 static uint8_t *bytes;
 
 struct command {
@@ -56,68 +51,35 @@ static void on_released(void *context)
     (void)sem_post(&((struct command *)context)->released);
 }
 
-/* Finds free ports for both addresses of each node, and starts the relay between them. */
+/* The relay takes the addresses under which the nodes are listed, and they listen at other ports. */
 static void start_all(const char *program, struct relay_process *relay)
 {
     static int numbers[NODES] = {1, 2, 3};
-    struct dgraft_transport *sockets[2 * NODES];
-    char texts[2 * NODES][64];
-    char members[256] = "";
+    static char listens[NODES][OWN_ADDRESS_BYTES];
     char ways[NODES][160];
-    struct dgraft_why why = {.text = ""};
-    for (int i = 0; i < 2 * NODES; i++) {
-        const struct dgraft_udp_options options = {.listen = "127.0.0.1:0"};
-        CHECK(dgraft_udp_open(&options, &sockets[i], why.text, sizeof why.text) == DGRAFT_OK, "%s", why.text);
-        sockets[i]->ops->local_address(sockets[i], texts[i], sizeof texts[i]);
-    }
-    for (int i = 0; i < 2 * NODES; i++) {
-        sockets[i]->ops->close(sockets[i]);
-    }
+    three_nodes_format(&three, ".");
     for (int i = 0; i < NODES; i++) {
-        const size_t used = strlen(members);
-        (void)snprintf(members + used, sizeof members - used, "%s%d=%.40s", i == 0 ? "" : ",", i + 1, texts[i]);
-        (void)snprintf(ways[i], sizeof ways[i], "%d=%.40s,%.40s", i + 1, texts[i], texts[NODES + i]);
+        char listed[OWN_ADDRESS_BYTES];
+        (void)snprintf(ways[i], sizeof ways[i], "%d=%.40s,%.40s", i + 1, own_address(listed, three.ports[i]),
+                       own_address(listens[i], three.ports[i] + NODES));
     }
     char *arguments[] = {(char *)(uintptr_t)program, ways[0], ways[1], ways[2], NULL};
     relay_start(relay, arguments);
-    temp_directory_make(base);
     for (int i = 0; i < NODES; i++) {
-        (void)snprintf(directories[i], sizeof directories[i], "%s/%d", base, i + 1);
-        CHECK(dgraft_node_format(directories[i], "large", (dgraft_node_id)(i + 1), members, &why) == DGRAFT_OK, "%s",
-              why.text);
-        const struct dgraft_node_options options = {.directory = directories[i],
-                                                    .listen = texts[NODES + i],
+        const struct dgraft_node_options options = {.directory = three.directories[i],
+                                                    .listen = listens[i],
                                                     .entry_bytes_max = COMMAND_BYTES,
                                                     .machine = {.apply = apply},
                                                     .sink = {.context = &numbers[i], .log = log_line}};
-        CHECK(dgraft_node_open(&options, &nodes[i], &why) == DGRAFT_OK, "%s", why.text);
+        three.nodes[i] = must_open_node(&options);
     }
-}
-
-static struct dgraft_node *wait_for_leader(void)
-{
-    const struct timespec nap = {.tv_nsec = 5 * (long)MS};
-    for (int tries = 0; tries < 2000; tries++) {
-        for (int i = 0; i < NODES; i++) {
-            struct dgraft_driver_status status;
-            dgraft_node_status(nodes[i], &status);
-            if (status.core.role == DGRAFT_ROLE_LEADER) {
-                return nodes[i];
-            }
-        }
-        (void)nanosleep(&nap, NULL);
-    }
-    CHECK(false, "no leader within 10 s");
-    return NULL;
 }
 
 static uint64_t sent_bytes(void)
 {
     uint64_t sum = 0;
     for (int i = 0; i < NODES; i++) {
-        struct dgraft_driver_status status;
-        dgraft_node_status(nodes[i], &status);
-        sum += status.transport.sent_bytes;
+        sum += three_nodes_status(&three, i).transport.sent_bytes;
     }
     return sum;
 }
@@ -125,13 +87,8 @@ static uint64_t sent_bytes(void)
 /* Waits until both followers have the command, so that what is counted is for both. */
 static void wait_for_all(dgraft_index index)
 {
-    const struct timespec nap = {.tv_nsec = 2 * (long)MS};
     for (int i = 0; i < NODES; i++) {
-        struct dgraft_driver_status status;
-        for (dgraft_node_status(nodes[i], &status); status.core.applied < index;
-             dgraft_node_status(nodes[i], &status)) {
-            (void)nanosleep(&nap, NULL);
-        }
+        AWAIT(three_nodes_status(&three, i).core.applied >= index);
     }
 }
 
@@ -144,13 +101,13 @@ static void commit(const char *loss)
     command.proposal = (struct dgraft_proposal){
         .pieces = &piece, .piece_count = 1, .context = &command, .answered = on_answered, .released = on_released};
     CHECK(sem_init(&command.answered, 0, 0) == 0 && sem_init(&command.released, 0, 0) == 0, "no semaphore");
-    struct dgraft_node *leader = wait_for_leader();
+    struct dgraft_node *leader = three.nodes[three_nodes_leader(&three)];
     const uint64_t before = sent_bytes();
     const uint64_t begin_ns = clock_ns();
     CHECK(dgraft_node_propose(leader, &command.proposal) == DGRAFT_OK, "not taken");
     (void)clock_gettime(CLOCK_REALTIME, &limit);
-    limit.tv_sec += PATIENCE_S;
-    CHECK(sem_timedwait(&command.answered, &limit) == 0, "%s %% loss: no answer within %d s", loss, PATIENCE_S);
+    limit.tv_sec += PATIENCE_MS / 1000;
+    CHECK(sem_timedwait(&command.answered, &limit) == 0, "%s %% loss: no answer within %d s", loss, PATIENCE_MS / 1000);
     const uint64_t took_ns = clock_ns() - begin_ns;
     CHECK(command.fate == DGRAFT_PROPOSAL_COMMITTED, "%s %% loss: not committed", loss);
     dgraft_node_status(leader, &status);
@@ -172,18 +129,16 @@ int main(int argc, char **argv)
         bytes[i] = (uint8_t)(i * 2654435761u >> 13);
     }
     start_all(argv[1], &relay);
-    (void)wait_for_leader();
+    (void)three_nodes_leader(&three);
     for (int i = 0; i < (argc > 2 ? argc - 2 : 3); i++) {
         const char *loss = argc > 2 ? argv[i + 2] : usual[i];
         (void)snprintf(command, sizeof command, "* * lose=%.10s repeat=1 reorder=1 delay=0.5", loss);
         relay_say(&relay, command);
         commit(loss);
     }
-    for (int i = 0; i < NODES; i++) {
-        dgraft_node_close(nodes[i]);
-    }
+    three_nodes_close(&three);
     relay_stop(&relay);
-    temp_directory_remove(base);
+    three_nodes_remove(&three);
     free(bytes);
     return 0;
 }

@@ -1,7 +1,7 @@
 /* Whoever inspects a directory must not keep a node out of it: one thread inspects without a pause, the other opens the
  * store again and again. Every open succeeds, and the inspector sees some of them.
  */
-#include "harness.h"
+#include "harness_members.h"
 #include "temp_directory.h"
 
 #include <dgraft/inspect.h>
@@ -40,7 +40,7 @@ int main(void)
     pthread_t inspector;
     temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/1", base);
-    CHECK(dgraft_node_format(directory, "beside", 1, "1=127.0.0.1:7001", &why) == DGRAFT_OK, "%s", why.text);
+    must_format_node(directory, "beside", 1, "1=127.0.0.1:7001");
     CHECK(pthread_create(&inspector, NULL, inspect, NULL) == 0, "pthread_create");
     unsigned opens = 0;
     for (; opens < OPENS || atomic_load(&inspections) < 100 || atomic_load(&seen_running) == 0; opens++) {

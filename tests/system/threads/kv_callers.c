@@ -44,7 +44,6 @@ static void open_nodes(void)
 {
     three_nodes_format(&three, ".");
     for (int i = 0; i < NODES; i++) {
-        struct dgraft_why why;
         stores[i] = kv_new();
         services[i] = kv_service_new(&(struct kv_service_options){.kv = stores[i]});
         struct dgraft_node_options options = {.directory = three.directories[i],
@@ -54,7 +53,7 @@ static void open_nodes(void)
                                                                  KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX,
                                               .admin = true};
         options.machine.apply = apply;
-        CHECK(dgraft_node_open(&options, &three.nodes[i], &why) == DGRAFT_OK, "%s", why.text);
+        three.nodes[i] = must_open_node(&options);
     }
     const struct dgraft_driver_status status = three_nodes_status(&three, three_nodes_leader(&three));
     for (int i = 0; i < NODES; i++) {

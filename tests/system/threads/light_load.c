@@ -1,7 +1,7 @@
 /* light_load: a node that gets a command every few milliseconds does not poll for the next one, and its other threads
  * sleep. The test counts calls, on a clock that it moves itself. The standby threads' timer runs in real time, so here it
  * never expires: the test checks that the node has stopped it whenever it sleeps. */
-#include "harness.h"
+#include "harness_members.h"
 #include "node_clock.h"
 #include "temp_directory.h"
 
@@ -102,9 +102,7 @@ int main(void)
 {
     char base[] = "light-load-XXXXXX";
     char directory[sizeof base + 8];
-    struct dgraft_why why = {.text = ""};
     char address[OWN_ADDRESS_BYTES];
-    struct dgraft_node *node = NULL;
     struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
     struct dgraft_fs fs = {.ops = &ops};
     ops.sync = no_sync;
@@ -114,8 +112,8 @@ int main(void)
     const struct dgraft_node_options options = {
         .directory = directory, .listen = own_address(address, 0), .machine.apply = apply, .fs = &fs, .spares = 1};
     CHECK(sem_init(&was_answered, 0, 0) == 0, "no semaphore");
-    CHECK(dgraft_node_format(directory, "one", 1, "1=127.0.0.1:1", &why) == DGRAFT_OK, "%s", why.text);
-    CHECK(dgraft_node_open(&options, &node, &why) == DGRAFT_OK, "%s", why.text);
+    must_format_node(directory, "one", 1, "1=127.0.0.1:1");
+    struct dgraft_node *node = must_open_node(&options);
     commit(node);
     unsigned polled = 0;
     const unsigned waits_before = waits;

@@ -2,8 +2,7 @@
  * leader is closed under them and later all are. Everything that was taken is answered exactly once and released
  * exactly once, whatever the end; what is answered as committed is applied once, at one index, in one order.
  */
-#include "harness_members.h"
-#include "temp_directory.h"
+#include "harness_nodes.h"
 
 #include <dgraft/node.h>
 
@@ -15,7 +14,6 @@
 #define MS UINT64_C(1000000)
 
 enum {
-    NODES = 3,
     THREADS = 4,
     WINDOW = 16,          /* of a thread: proposals and reads under way at once */
     PROPOSALS = 12000,    /* of a thread, at the most */
@@ -59,7 +57,7 @@ struct machine {
     dgraft_index *seen; /* per command: where it was applied */
 };
 
-static struct dgraft_node *nodes[NODES];
+static struct three_nodes three;
 /* A node may be used by any thread until it is closed: readers use it, the closer takes it away. */
 static pthread_rwlock_t door[NODES] = {PTHREAD_RWLOCK_INITIALIZER, PTHREAD_RWLOCK_INITIALIZER,
                                        PTHREAD_RWLOCK_INITIALIZER};
@@ -69,8 +67,6 @@ static atomic_bool stopping;
 static atomic_uint allowed; /* how many proposals each thread may make in all */
 static atomic_uint proposed;
 static atomic_uint commits;
-static char base[] = "many-proposers-XXXXXX";
-static char directories[NODES][64]; /* retained until close */
 
 static void apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
@@ -143,21 +139,19 @@ static void use(struct worker *worker, int at)
     question->read = (struct dgraft_read){.context = question, .ready = on_ready};
     worker->used++;
     atomic_fetch_add(&worker->under_way, 1);
-    command->taken = dgraft_node_propose(nodes[at], &command->proposal) == DGRAFT_OK;
+    command->taken = dgraft_node_propose(three.nodes[at], &command->proposal) == DGRAFT_OK;
     if (!command->taken) {
         atomic_fetch_sub(&worker->under_way, 1);
     }
     atomic_fetch_add_explicit(&proposed, 1, memory_order_relaxed);
     if (worker->used % 4 == 0) {
-        question->taken = dgraft_node_read(nodes[at], &question->read) == DGRAFT_OK;
+        question->taken = dgraft_node_read(three.nodes[at], &question->read) == DGRAFT_OK;
     }
 }
 
 static bool leads(int at)
 {
-    struct dgraft_driver_status status;
-    dgraft_node_status(nodes[at], &status);
-    return status.core.role == DGRAFT_ROLE_LEADER;
+    return three_nodes_status(&three, at).core.role == DGRAFT_ROLE_LEADER;
 }
 
 static void *work(void *context)
@@ -166,7 +160,7 @@ static void *work(void *context)
     for (int at = 0; !atomic_load(&stopping) && worker->used < PROPOSALS; at = (at + 1) % NODES) {
         (void)pthread_rwlock_rdlock(&door[at]);
         /* Now and then one that does not lead is asked, too: it refuses. */
-        for (bool once = worker->used % 64 == 0; nodes[at] != NULL && (once || leads(at)); once = false) {
+        for (bool once = worker->used % 64 == 0; three.nodes[at] != NULL && (once || leads(at)); once = false) {
             if (atomic_load(&stopping) || worker->used == atomic_load(&allowed) ||
                 atomic_load(&worker->under_way) >= WINDOW) {
                 break;
@@ -181,7 +175,7 @@ static void *work(void *context)
 
 static void flight_path(uint32_t node, char *path, size_t path_bytes)
 {
-    (void)snprintf(path, path_bytes, "%s/%u.flight", base, node + 1);
+    (void)snprintf(path, path_bytes, "%s/%u.flight", three.base, node + 1);
 }
 
 /* What a third thread wrote while two took turns: every event that was not lost is replayed as it was. */
@@ -190,7 +184,7 @@ static void check_flights(void)
     for (uint32_t i = 0; i < NODES; i++) {
         struct dgraft_flight_summary summary;
         struct dgraft_why why = {.text = ""};
-        char path[64];
+        char path[300];
         flight_path(i, path, sizeof path);
         CHECK(dgraft_flight_replay(dgraft_fs_posix(), path, UINT64_MAX, NULL, &summary, &why) == DGRAFT_OK, "%s",
               why.text);
@@ -202,41 +196,24 @@ static void check_flights(void)
 
 static void start_nodes(void)
 {
-    char members[256];
-    struct dgraft_why why = {.text = ""};
-    temp_directory_make(base);
-    own_members(members);
+    three_nodes_format(&three, ".");
     for (uint32_t i = 0; i < NODES; i++) {
-        char *directory = directories[i];
-        (void)snprintf(directory, sizeof directories[i], "%s/%u", base, i + 1);
-        CHECK(dgraft_node_format(directory, "many", i + 1, members, &why) == DGRAFT_OK, "%s", why.text);
         machines[i].seen = calloc((size_t)THREADS * PROPOSALS, sizeof *machines[i].seen);
         CHECK(machines[i].seen != NULL, "memory");
-        char flight[64];
+        char flight[300];
         flight_path(i, flight, sizeof flight);
-        struct dgraft_node_options options = {.directory = directory,
+        struct dgraft_node_options options = {.directory = three.directories[i],
                                               .flight_path = flight,
                                               .machine = {.context = &machines[i], .apply = apply},
                                               .election_timeout_ns = 200 * MS,
                                               .check_invariants = true};
-        CHECK(dgraft_node_open(&options, &nodes[i], &why) == DGRAFT_OK, "%s", why.text);
+        three.nodes[i] = must_open_node(&options);
     }
-}
-
-static int find_leader(void)
-{
-    for (int i = 0; i < NODES; i++) {
-        if (nodes[i] != NULL && leads(i)) {
-            return i;
-        }
-    }
-    return -1;
 }
 
 static bool has_applied(int at, dgraft_index index)
 {
-    struct dgraft_driver_status status;
-    dgraft_node_status(nodes[at], &status);
+    const struct dgraft_driver_status status = three_nodes_status(&three, at);
     return status.core.applied >= index && status.frames_received > 120; /* so that its flight record has events */
 }
 
@@ -247,7 +224,7 @@ static void run_load(void)
     atomic_fetch_add(&allowed, PROPOSALS / 2 - LAST);
     AWAIT(atomic_load(&commits) >= until);
     for (int i = 0; i < NODES; i++) {
-        AWAIT(nodes[i] == NULL || has_applied(i, LOAD));
+        AWAIT(three.nodes[i] == NULL || has_applied(i, LOAD));
     }
 }
 
@@ -262,9 +239,9 @@ static void renew_load(void)
 /* Closes a node in the middle of what others ask of it. Everything it took has been answered when close returns. */
 static void close_node(int at)
 {
-    struct dgraft_node *node = nodes[at];
+    struct dgraft_node *node = three.nodes[at];
     (void)pthread_rwlock_wrlock(&door[at]);
-    nodes[at] = NULL;
+    three.nodes[at] = NULL;
     (void)pthread_rwlock_unlock(&door[at]);
     dgraft_node_close(node);
 }
@@ -339,23 +316,22 @@ static void clean_up(void)
     for (int i = 0; i < NODES; i++) {
         free(machines[i].seen);
     }
-    temp_directory_remove(base);
+    three_nodes_remove(&three);
 }
 
 int main(void)
 {
     uint64_t fates[4] = {0};
-    int leader;
     start_nodes();
     start_workers();
     run_load();
-    AWAIT((leader = find_leader()) >= 0);
+    const int leader = three_nodes_leader(&three);
     renew_load();
     close_node(leader); /* the load goes on at the next leader */
     run_load();
     renew_load();
     for (int i = 0; i < NODES; i++) {
-        if (nodes[i] != NULL) {
+        if (three.nodes[i] != NULL) {
             close_node(i);
         }
     }

@@ -58,14 +58,13 @@ static void hear_notice(void *context, const struct dgraft_action_notice *notice
 
 static void open_all(struct three_nodes *three)
 {
-    struct dgraft_why why = {.text = ""};
     for (int i = 0; i < NODES; i++) {
         const struct dgraft_node_options options = node_clock_patient(
             (struct dgraft_node_options){.directory = three->directories[i],
                                          .machine = {.context = &programs[i], .apply = apply},
                                          .sink = {.context = &programs[i], .log = hear_line},
                                          .listener = {.context = &programs[i], .notice = hear_notice}});
-        CHECK(dgraft_node_open(&options, &three->nodes[i], &why) == DGRAFT_OK, "%s", why.text);
+        three->nodes[i] = must_open_node(&options);
         programs[i].node = three->nodes[i];
     }
 }

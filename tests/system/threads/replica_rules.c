@@ -41,9 +41,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
 
 static struct dgraft_replica *must_open(struct dgraft_replica_options *options)
 {
-    char why[DGRAFT_REPLICA_WHY_BYTES] = "";
-    struct dgraft_replica *replica = dgraft_replica_open(options, why, sizeof why);
-    CHECK(replica != NULL, "%s", why);
+    struct dgraft_replica *replica = must_open_replica(options);
     CHECK(dgraft_replica_submit(replica, "", 0, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "the first command");
     return replica;
 }
@@ -138,10 +136,8 @@ static uint64_t sessions_opened(const char *directory)
     static struct dgraft_driver_status status;
     const struct dgraft_node_options options = {
         .directory = directory, .listen = "127.0.0.1:0", .machine = {.apply = apply_nothing}};
-    struct dgraft_node *node = NULL;
-    struct dgraft_why why;
     atomic_int ready = -1;
-    CHECK(dgraft_node_open(&options, &node, &why) == DGRAFT_OK, "%s", why.text);
+    struct dgraft_node *node = must_open_node(&options);
     while (atomic_load(&ready) != 1) {
         struct dgraft_read read = {.context = &ready, .ready = read_ready};
         atomic_store(&ready, 0);
@@ -389,7 +385,6 @@ static void *open_one(void *context)
 
 static void open_three(struct member members[MEMBERS], const char *name, const char list[256])
 {
-    pthread_t threads[MEMBERS];
     for (int i = 0; i < MEMBERS; i++) {
         members[i] = (struct member){.count = 0};
         memcpy(members[i].list, list, sizeof members[i].list);
@@ -399,11 +394,8 @@ static void open_three(struct member members[MEMBERS], const char *name, const c
                                                              .id = (unsigned)i + 1,
                                                              .state = &members[i].count,
                                                              .apply = apply};
-        CHECK(pthread_create(&threads[i], NULL, open_one, &members[i]) == 0, "thread");
     }
-    for (int i = 0; i < MEMBERS; i++) {
-        (void)pthread_join(threads[i], NULL);
-    }
+    open_together(open_one, members, MEMBERS, sizeof *members);
 }
 
 static void close_three(const struct member members[MEMBERS])

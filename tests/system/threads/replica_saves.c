@@ -7,7 +7,6 @@
 
 #include <dgraft/replica.h>
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -75,17 +74,14 @@ static bool load(void *context, const void *bytes, size_t size)
 
 static void *open_member(void *context)
 {
-    char why[DGRAFT_REPLICA_WHY_BYTES];
     opening = context;
-    opening->replica = dgraft_replica_open(&opening->options, why, sizeof why);
-    CHECK(opening->replica != NULL, "%s", why);
+    opening->replica = must_open_replica(&opening->options);
     return NULL;
 }
 
 static void open_all(void)
 {
     static char list[MEMBER_LIST_BYTES];
-    pthread_t threads[MEMBERS];
     own_members_at(list, 7001);
     for (unsigned i = 0; i < MEMBERS; i++) {
         struct member *member = &members[i];
@@ -98,11 +94,8 @@ static void open_all(void)
                                                           .save = save,
                                                           .load = load,
                                                           .election_timeout_ms = TIMEOUT_MS};
-        CHECK(pthread_create(&threads[i], NULL, open_member, member) == 0, "thread");
     }
-    for (unsigned i = 0; i < MEMBERS; i++) {
-        (void)pthread_join(threads[i], NULL);
-    }
+    open_together(open_member, members, MEMBERS, sizeof *members);
 }
 
 /* The result is valid until the next call. */

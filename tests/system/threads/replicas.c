@@ -107,14 +107,6 @@ static uint32_t submit(struct dgraft_replica *replica, uint32_t name, size_t siz
     return total;
 }
 
-static struct dgraft_replica *must_open(const struct dgraft_replica_options *options)
-{
-    char why[DGRAFT_REPLICA_WHY_BYTES] = "";
-    struct dgraft_replica *replica = dgraft_replica_open(options, why, sizeof why);
-    CHECK(replica != NULL, "%s", why);
-    return replica;
-}
-
 /* An opening that must fail with a sentence that has these words. */
 static void must_refuse(const struct dgraft_replica_options *options, const char *words)
 {
@@ -179,7 +171,7 @@ static void alone(void)
     struct dgraft_replica_options options = {
         .directory = directory, .state = &state, .apply = apply, .save = save, .load = load};
     node_clock_stop();
-    struct dgraft_replica *replica = must_open(&options);
+    struct dgraft_replica *replica = must_open_replica(&options);
     const enum dgraft_replica_end soon = dgraft_replica_submit(replica, "", 0, &result, 1); /* before anybody leads */
     CHECK(soon == DGRAFT_REPLICA_NOT_DONE && strstr(result.why, "only just started") != NULL, "%d: %s", soon,
           result.why);
@@ -224,7 +216,7 @@ static void alone(void)
     path_of(flight, "flight");
     options.state = &again;
     options.flight_path = flight;
-    replica = must_open(&options);
+    replica = must_open_replica(&options);
     CHECK(total_at(replica) == total, "started again, it has %u of %u", again.total, total);
     CHECK(submit(replica, 4001, 4) == total + 1, "a command with a flight record");
     dgraft_replica_close(replica);
@@ -255,19 +247,14 @@ static void *open_one(void *context)
 {
     struct member *member = context;
     memset(&member->state, 0, sizeof member->state);
-    member->replica = must_open(&member->options);
+    member->replica = must_open_replica(&member->options);
     return NULL;
 }
 
 /* Opens members `from` to the last one at the same time: at the first start they wait for each other. */
 static void open_all(struct member members[MEMBERS], int from)
 {
-    for (int i = from; i < MEMBERS; i++) {
-        CHECK(pthread_create(&members[i].thread, NULL, open_one, &members[i]) == 0, "thread");
-    }
-    for (int i = from; i < MEMBERS; i++) {
-        (void)pthread_join(members[i].thread, NULL);
-    }
+    open_together(open_one, &members[from], (size_t)(MEMBERS - from), sizeof *members);
 }
 
 static void prepare(struct member members[MEMBERS], const char *name, const char *list)
@@ -535,9 +522,7 @@ static void move(void)
 
 static void found(const struct member *member, const char *list)
 {
-    struct dgraft_why why;
-    CHECK(dgraft_node_format(member->directory, "replica", member->options.id, list, &why) == DGRAFT_OK, "%s",
-          why.text);
+    must_format_node(member->directory, "replica", member->options.id, list);
 }
 
 static void list_all(struct member members[MEMBERS], const char *list)

@@ -49,12 +49,11 @@ int main(void)
     static struct iovec piece = {bytes, sizeof bytes};
     static struct dgraft_proposal proposals[UNDER_WAY];
     struct three_nodes three = {.nodes = {NULL}};
-    struct dgraft_why why = {.text = ""};
     three_nodes_format(&three, ".");
     for (int i = 0; i < NODES; i++) {
         const struct dgraft_node_options options = node_clock_patient((struct dgraft_node_options){
             .directory = three.directories[i], .machine = {.context = (void *)(intptr_t)i, .apply = apply}});
-        CHECK(dgraft_node_open(&options, &three.nodes[i], &why) == DGRAFT_OK, "%s", why.text);
+        three.nodes[i] = must_open_node(&options);
     }
     const int at = node_clock_stop_with_leader(three.nodes, PATIENCE_MS);
     node_clock_run();

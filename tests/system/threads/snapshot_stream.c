@@ -171,7 +171,6 @@ static void say(void *context, enum dgraft_log_level level, const char *text)
 
 static void open_node(int at)
 {
-    struct dgraft_why why = {.text = ""};
     const struct dgraft_node_options options = node_clock_patient(
         (struct dgraft_node_options){.directory = three.directories[at],
                                      .machine = {.context = &machines[at], .apply = apply, .stream = &stream},
@@ -179,7 +178,7 @@ static void open_node(int at)
                                      .datagram_bytes_max = 60000,
                                      .snapshot_tail = 20});
     machines[at] = (struct machine){.count = 0};
-    CHECK(dgraft_node_open(&options, &three.nodes[at], &why) == DGRAFT_OK, "%s", why.text);
+    three.nodes[at] = must_open_node(&options);
 }
 
 static void end_phase(const struct memory_phase *phase, const char *what)

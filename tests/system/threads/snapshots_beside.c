@@ -52,7 +52,6 @@ static bool restore(void *context, const uint8_t *bytes, size_t size)
 
 static void open_node(int at)
 {
-    struct dgraft_why why = {.text = ""};
     struct dgraft_node_options options = {
         .directory = three.directories[at],
         .machine = {.context = &machines[at], .apply = apply, .snapshot = snapshot, .restore = restore},
@@ -61,7 +60,7 @@ static void open_node(int at)
         .snapshot_tail = 20,
         .check_invariants = true};
     machines[at] = (struct machine){.count = 0};
-    CHECK(dgraft_node_open(&options, &three.nodes[at], &why) == DGRAFT_OK, "%s", why.text);
+    three.nodes[at] = must_open_node(&options);
 }
 
 /* Commits some more commands. Returns whether this node has made two snapshots, and dropped the entry. */

@@ -93,7 +93,6 @@ static void propose(int at, struct command *command)
 static void open_nodes(void)
 {
     static struct dgraft_fs_ops ops;
-    struct dgraft_why why = {.text = ""};
     ops = *dgraft_fs_posix()->ops;
     ops.sync = sync_file;
     three_nodes_format(&three, ".");
@@ -103,7 +102,7 @@ static void open_nodes(void)
                                                     .machine = {.context = &hosts[i], .apply = apply},
                                                     .fs = &hosts[i].fs,
                                                     .election_timeout_ns = ELECTION_TIMEOUT_MS * UINT64_C(1000000)};
-        CHECK(dgraft_node_open(&options, &three.nodes[i], &why) == DGRAFT_OK, "%s", why.text);
+        three.nodes[i] = must_open_node(&options);
     }
 }
 

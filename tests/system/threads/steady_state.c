@@ -79,13 +79,12 @@ static void count(struct dgraft_node *leader, unsigned outstanding, unsigned com
 
 int main(void)
 {
-    struct dgraft_why why = {.text = ""};
     CHECK(sem_init(&answers, 0, 0) == 0, "no semaphore");
     three_nodes_format(&three, ".");
     for (int i = 0; i < NODES; i++) {
         const struct dgraft_node_options options = node_clock_patient((struct dgraft_node_options){
             .directory = three.directories[i], .cache_bytes_max = CACHE_BYTES, .machine = {.apply = apply}});
-        CHECK(dgraft_node_open(&options, &three.nodes[i], &why) == DGRAFT_OK, "%s", why.text);
+        three.nodes[i] = must_open_node(&options);
     }
     struct dgraft_node *leader = three.nodes[node_clock_stop_with_leader(three.nodes, PATIENCE_MS)];
     node_clock_run();

@@ -90,7 +90,6 @@ static void say(void *context, enum dgraft_log_level level, const char *text)
 
 static void open_node(int at)
 {
-    struct dgraft_why why = {.text = ""};
     struct dgraft_node_options options =
         node_clock_patient((struct dgraft_node_options){.directory = three.directories[at],
                                                         .machine = kv_machine(stores[at]),
@@ -99,7 +98,7 @@ static void open_node(int at)
                                                         .snapshot_log_bytes = UINT64_C(64) << 20});
     options.election_timeout_ns = election_ms * MS;
     options.heartbeat_interval_ns = election_ms < PATIENCE_MS ? 0 : options.heartbeat_interval_ns;
-    CHECK(dgraft_node_open(&options, &three.nodes[at], &why) == DGRAFT_OK, "%s", why.text);
+    three.nodes[at] = must_open_node(&options);
 }
 
 static void answered(void *context, const struct dgraft_proposal_answer *answer)

@@ -1,7 +1,7 @@
 /* Whoever inspects and walks a directory while its node writes, makes snapshots and drops the log before them finds no
  * fault in it, and does nothing to it: one thread writes, the other looks, through a file system that can only read.
  */
-#include "harness.h"
+#include "harness_members.h"
 #include "temp_directory.h"
 
 #include <dgraft/log_walk.h>
@@ -151,7 +151,7 @@ int main(void)
     pthread_t looker;
     temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/1", base);
-    CHECK(dgraft_node_format(directory, "beside", 1, "1=127.0.0.1:7001", &why) == DGRAFT_OK, "%s", why.text);
+    must_format_node(directory, "beside", 1, "1=127.0.0.1:7001");
     CHECK(dgraft_storage_open(dgraft_fs_posix(), directory, &options, &storage, &why) == DGRAFT_OK, "%s", why.text);
     CHECK(pthread_create(&looker, NULL, look_often, NULL) == 0, "pthread_create");
     dgraft_index last = 1;
