@@ -1,6 +1,8 @@
 /* proposers DIRECTORY PORT THREADS EACH SECONDS: prints how many commands of 128 bytes a second are committed by three
  * nodes in one process, proposed by so many threads with so many commands under way each. A thread sleeps until its
  * oldest command is answered. Compiles with the headers of 0.1.0, too. */
+#include "harness.h"
+
 #include <dgraft/node.h>
 
 #include <pthread.h>
@@ -8,9 +10,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
-
-#define MS UINT64_C(1000000)
 
 enum { NODES = 3, THREADS_MAX = 64, COMMAND_BYTES = 128, TEXT_BYTES = 256, DECIMAL = 10 };
 
@@ -25,13 +24,6 @@ static struct dgraft_node *leader;
 static size_t each;
 static atomic_bool ending;
 static atomic_ullong committed;
-
-static void pause_for(uint64_t duration_ns)
-{
-    const struct timespec duration = {.tv_sec = (time_t)(duration_ns / (1000 * MS)),
-                                      .tv_nsec = (long)(duration_ns % (1000 * MS))};
-    (void)nanosleep(&duration, NULL);
-}
 
 static void apply(void *context, const struct dgraft_applied *entries, size_t count)
 {
@@ -67,7 +59,7 @@ static void *propose(void *context)
             .pieces = &command->piece, .piece_count = 1, .context = command, .answered = answered};
         if (dgraft_node_propose(leader, &command->proposal) != DGRAFT_OK) {
             (void)sem_post(&command->free);
-            pause_for(MS);
+            nap_ms(1);
         }
     }
     for (size_t i = 0; i < each; i++) {
@@ -102,7 +94,7 @@ static void await_leader(struct dgraft_node *const *nodes)
         if (status.core.role == DGRAFT_ROLE_LEADER) {
             leader = nodes[i];
         }
-        pause_for(MS);
+        nap_ms(1);
     }
 }
 
@@ -124,9 +116,9 @@ int main(int argc, char **argv)
             return 1;
         }
     }
-    pause_for(500 * MS); /* until the nodes have prepared files */
+    nap_ms(500); /* until the nodes have prepared files */
     const unsigned long long before = atomic_load(&committed);
-    pause_for(seconds * 1000 * MS);
+    nap_ms(seconds * 1000);
     const unsigned long long after = atomic_load(&committed);
     atomic_store(&ending, true);
     for (size_t i = 0; i < count; i++) {

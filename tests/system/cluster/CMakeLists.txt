@@ -1,7 +1,7 @@
 # The relay that stands between the processes of a cluster, and what is run through it.
 add_executable(dgraft_relay relay_main.c relay_tun.c relay_udp.c relay_ways.c)
 dgraft_compile_options(dgraft_relay)
-target_compile_definitions(dgraft_relay PRIVATE _GNU_SOURCE)
+target_link_libraries(dgraft_relay PRIVATE harness)
 
 add_executable(relay_check relay_check.c)
 dgraft_compile_options(relay_check)

@@ -121,8 +121,7 @@ static void *run(void *argument)
           "%s", why);
     while (!over) {
         operate(client);
-        const struct timespec nap = {.tv_nsec = (long)draw(client, 30) * 1000000};
-        (void)nanosleep(&nap, NULL);
+        nap_ms(draw(client, 30));
     }
     dgraft_client_close(client->kv);
     return NULL;

@@ -27,9 +27,8 @@ static void note_result(void *replica, enum dgraft_replica_end end, const struct
     static uint64_t last_term;
     static int64_t last_us;
     static int64_t longest_us;
-    struct timespec now;
-    CHECK(end == DGRAFT_REPLICA_DONE && clock_gettime(CLOCK_MONOTONIC, &now) == 0, "%s", result->why);
-    const int64_t now_us = now.tv_sec * 1000000 + now.tv_nsec / 1000;
+    CHECK(end == DGRAFT_REPLICA_DONE, "%s", result->why);
+    const int64_t now_us = (int64_t)(clock_ns() / 1000);
     longest_us = now_us - last_us > longest_us ? now_us - last_us : longest_us;
     last_us = now_us;
     if (++count == WARM_COMMANDS) {

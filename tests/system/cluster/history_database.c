@@ -8,7 +8,6 @@
 #include <sqlite3.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define LAST_PLACE "SELECT max(place) FROM commands"
@@ -167,7 +166,7 @@ static void *freeze(void *unused)
 
 static bool save_view(void *view, struct dgraft_replica_writer *writer)
 {
-    (void)nanosleep(&(struct timespec){.tv_nsec = 20000000}, NULL); /* lets commands overtake the view */
+    nap_ms(20); /* lets commands overtake the view */
     const bool saved = lose_if_asked(NULL, "lose-in-save") || write_rows(view, writer);
     (void)sqlite3_close(view);
     atomic_store(&frozen, false);

@@ -12,13 +12,12 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define NOT_PERMITTED 77
 #define JUMBO         9000
 #define NARROW        1300
-#define PATIENCE_NS   (UINT64_C(60) * 1000 * 1000 * 1000)
+#define PATIENCE_NS   (PATIENCE_MS * UINT64_C(1000000))
 #define MESSAGE_BYTES (1024u * 1024)
 
 enum place { NEAR, MIDDLE, FAR, PLACES };
@@ -135,13 +134,6 @@ static unsigned long cut_count(void)
     return count;
 }
 
-static dgraft_time_ns now_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (dgraft_time_ns)now.tv_sec * 1000000000u + (dgraft_time_ns)now.tv_nsec;
-}
-
 /* One transport, and the messages that came whole. */
 struct end {
     enum place place;
@@ -182,29 +174,28 @@ static void turn(struct end *end)
     while (end->transport->ops->receive(end->transport, &datagram, 1) == 1) {
         if (!dgraft_fragments_claims(datagram.bytes, datagram.size)) {
             end->datagrams++;
-        } else if (dgraft_fragments_receive(end->fragments, now_ns(), &datagram, &message, NULL)) {
+        } else if (dgraft_fragments_receive(end->fragments, clock_ns(), &datagram, &message, NULL)) {
             end->messages++;
             dgraft_buffer_release(message.buffer);
         }
         dgraft_buffer_release(datagram.buffer);
     }
-    (void)dgraft_fragments_wake(end->fragments, now_ns());
+    (void)dgraft_fragments_wake(end->fragments, clock_ns());
     end->transport->ops->flush(end->transport);
 }
 
 static void turns(struct end ends[2])
 {
-    const struct timespec moment = {.tv_nsec = 200 * 1000};
     turn(&ends[0]);
     turn(&ends[1]);
-    (void)nanosleep(&moment, NULL);
+    nap_us(200);
 }
 
 static void expect_size(struct end ends[2], size_t bytes, const char *when)
 {
-    const dgraft_time_ns limit = now_ns() + PATIENCE_NS;
+    const dgraft_time_ns limit = clock_ns() + PATIENCE_NS;
     while ((ends[0].transport->peer_bytes_max != bytes || ends[1].transport->peer_bytes_max != bytes) &&
-           now_ns() < limit) {
+           clock_ns() < limit) {
         turns(ends);
     }
     CHECK(ends[0].transport->peer_bytes_max == bytes && ends[1].transport->peer_bytes_max == bytes,
@@ -223,10 +214,10 @@ static void expect_datagram(struct end ends[2], const char *when)
     const struct iovec piece = {.iov_base = bytes, .iov_len = ends[0].transport->peer_bytes_max};
     const struct dgraft_outgoing outgoing = {
         .to = 2, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
-    const dgraft_time_ns limit = now_ns() + PATIENCE_NS;
+    const dgraft_time_ns limit = clock_ns() + PATIENCE_NS;
     const unsigned long cut = cut_count();
     ends[1].datagrams = 0;
-    while (ends[1].datagrams == 0 && now_ns() < limit) {
+    while (ends[1].datagrams == 0 && clock_ns() < limit) {
         CHECK(ends[0].transport->ops->send(ends[0].transport, &outgoing) == DGRAFT_OK, "%s: refused", when);
         turns(ends);
     }
@@ -239,13 +230,13 @@ static void expect_message(struct end ends[2], const char *when)
 {
     static uint8_t bytes[MESSAGE_BYTES];
     const struct iovec piece = {.iov_base = bytes, .iov_len = sizeof bytes};
-    const dgraft_time_ns limit = now_ns() + PATIENCE_NS;
+    const dgraft_time_ns limit = clock_ns() + PATIENCE_NS;
     const unsigned long cut = cut_count();
     struct dgraft_address address;
     ends[1].messages = 0;
     CHECK(ends[0].transport->ops->peer_address(ends[0].transport, 2, &address), "no peer");
-    CHECK(dgraft_fragments_send(ends[0].fragments, now_ns(), &address, 0, &piece, 1) == DGRAFT_OK, "not sent");
-    while (ends[1].messages == 0 && now_ns() < limit) {
+    CHECK(dgraft_fragments_send(ends[0].fragments, clock_ns(), &address, 0, &piece, 1) == DGRAFT_OK, "not sent");
+    while (ends[1].messages == 0 && clock_ns() < limit) {
         turns(ends);
     }
     CHECK(ends[1].messages == 1, "%s: 1 MiB does not arrive", when);
@@ -293,7 +284,7 @@ static void check_group(const char *group, const char *near, const char *const f
                                              .class_ = DGRAFT_SEND_ONE_WAY,
                                              .pieces = &piece,
                                              .piece_count = 1};
-    const dgraft_time_ns limit = now_ns() + PATIENCE_NS;
+    const dgraft_time_ns limit = clock_ns() + PATIENCE_NS;
     struct end ends[3];
     struct dgraft_transport_stats before = {0};
     struct dgraft_transport_stats after = {0};
@@ -313,8 +304,8 @@ static void check_group(const char *group, const char *near, const char *const f
         turn(&ends[2]);
         ends[0].transport->ops->stats(ends[0].transport, &after);
     } while ((after.sent_datagrams - before.sent_datagrams != 1 || ends[1].datagrams != 1 || ends[2].datagrams != 1) &&
-             now_ns() < limit);
-    CHECK(now_ns() < limit, "%s: %d datagrams for two, of whom one got %u and one %u", group,
+             clock_ns() < limit);
+    CHECK(clock_ns() < limit, "%s: %d datagrams for two, of whom one got %u and one %u", group,
           (int)(after.sent_datagrams - before.sent_datagrams), ends[1].datagrams, ends[2].datagrams);
     for (int i = 0; i < 3; i++) {
         end_close(&ends[i]);
@@ -333,11 +324,11 @@ static void check_source_route(void)
     end_open(&ends[1], FAR, "10.78.2.1:7001", NULL, 0);
     CHECK(ends[0].transport->ops->peer_add(ends[0].transport, 2, "10.78.2.1:7001") == DGRAFT_OK, "no peer");
     CHECK(ends[1].transport->ops->peer_add(ends[1].transport, 1, "10.78.1.3:7001") == DGRAFT_OK, "no peer");
-    const dgraft_time_ns limit = now_ns() + PATIENCE_NS;
-    while (ends[0].transport->peer_bytes_max != NARROW - 28 && now_ns() < limit) {
+    const dgraft_time_ns limit = clock_ns() + PATIENCE_NS;
+    while (ends[0].transport->peer_bytes_max != NARROW - 28 && clock_ns() < limit) {
         turns(ends);
     }
-    CHECK(now_ns() < limit, "a route of its own: datagrams of %zu bytes", ends[0].transport->peer_bytes_max);
+    CHECK(clock_ns() < limit, "a route of its own: datagrams of %zu bytes", ends[0].transport->peer_bytes_max);
     end_close(&ends[0]);
     end_close(&ends[1]);
     ip(NEAR, "rule delete from 10.78.1.3 lookup 100");
@@ -353,7 +344,6 @@ static void check_rejected(const char *near, const char *far, const char *reject
                                              .class_ = DGRAFT_SEND_ONE_WAY,
                                              .pieces = &piece,
                                              .piece_count = 1};
-    const struct timespec moment = {.tv_nsec = 1000 * 1000};
     struct end ends[2];
     ip(MIDDLE, "route add prohibit %s", network);
     end_open(&ends[0], NEAR, near, NULL, sizeof bytes + DGRAFT_FRAGMENT_HEADER_BYTES + 512);
@@ -363,9 +353,9 @@ static void check_rejected(const char *near, const char *far, const char *reject
     for (int i = 0; i < COUNT; i++) {
         CHECK(ends[0].transport->ops->send(ends[0].transport, &outgoing) == DGRAFT_OK, "refused");
         ends[0].transport->ops->flush(ends[0].transport); /* and nothing is received, which would take the error, too */
-        (void)nanosleep(&moment, NULL);
+        nap_ms(1);
     }
-    for (const dgraft_time_ns limit = now_ns() + PATIENCE_NS; ends[1].datagrams < COUNT && now_ns() < limit;) {
+    for (const dgraft_time_ns limit = clock_ns() + PATIENCE_NS; ends[1].datagrams < COUNT && clock_ns() < limit;) {
         turns(ends);
     }
     CHECK(ends[1].datagrams == COUNT, "%u of %d datagrams to %s arrive while those to %s are rejected",

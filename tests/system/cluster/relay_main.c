@@ -16,6 +16,7 @@
  * What is cut comes back with cut=0, and the other settings hold again. It ends when its input does, so that it
  * outlives no test. The same seed gives the datagrams of a way the same fates, in the order in which they come.
  */
+#include "harness.h"
 #include "relay_doors.h"
 
 #include <errno.h>
@@ -23,15 +24,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
-
-static uint64_t clock_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
 
 /* Reads a node's number, or "*" as the range of all. */
 static bool range_read(const char *text, int *first, int *last)

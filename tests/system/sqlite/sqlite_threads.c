@@ -20,11 +20,10 @@ static atomic_int commits;
 
 static sqlite3 *open_database(unsigned client)
 {
-    const unsigned host = 0x7f010000u + (unsigned)getpid(); /* no other process has this address */
-    char address[20];
+    char address[OWN_ADDRESS_BYTES];
     char uri[256];
     sqlite3 *db = NULL;
-    (void)snprintf(address, sizeof address, "127.%u.%u.%u", host >> 16 & 255, host >> 8 & 255, host & 255);
+    (void)own_host(address);
     (void)snprintf(uri, sizeof uri,
                    "file:m%u?id=%u&members=1=%s:7001,2=%s:7002,3=%s:7003&guest=%u&wait_ms=60000&save_after_mib=1",
                    client % 3 + 1, client % 3 + 1, address, address, address, client / 3);

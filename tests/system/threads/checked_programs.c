@@ -125,7 +125,7 @@ static uint64_t misbehave(enum bug bug)
         atomic_store(&shared->hanging, getpid());
     }
     for (const unsigned seen = atomic_load(&turns); bug == NEEDS_THREAD && atomic_load(&turns) == seen;) {
-        (void)usleep(10000);
+        nap_ms(10);
     }
     if (bug == CRASH) {
         (void)raise(SIGSEGV);
@@ -439,16 +439,12 @@ static void compares_versions(void)
 /* A digest after each command would take seconds, in each process. */
 static void names_the_command_despite_a_slow_digest(void)
 {
-    struct timespec began;
-    struct timespec ended;
     prepare(NO_BUG);
     table.cells = CELLS;
     with.count = COUNT;
-    (void)clock_gettime(CLOCK_MONOTONIC, &began);
+    const uint64_t began_ms = clock_ms();
     expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "in 10000 commands");
-    (void)clock_gettime(CLOCK_MONOTONIC, &ended);
-    (void)fprintf(stderr, "10,000 commands on a state of 64 KiB took %ld ms\n",
-                  (ended.tv_sec - began.tv_sec) * 1000 + (ended.tv_nsec - began.tv_nsec) / 1000000);
+    (void)fprintf(stderr, "10,000 commands on a state of 64 KiB took %ld ms\n", (long)(clock_ms() - began_ms));
     table.bug = RANDOM;
     expect(DGRAFT_REPLICA_FOUND_APPLY, BAD, "after command 157, between");
 }
@@ -539,7 +535,7 @@ static void *run_beside(void *argument)
 {
     while (!atomic_load(&finished)) {
         (void)atomic_fetch_add(&turns, 1);
-        (void)usleep(10000);
+        nap_ms(10);
     }
     return argument;
 }

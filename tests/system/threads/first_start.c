@@ -1,6 +1,6 @@
 /* The first start of replica.h on difficult networks. A relay stands for distance, loss, address translation and a
  * firewall, and a wrapped getaddrinfo for the name service. The cases mostly wait, so they run at the same time. */
-#include "harness.h"
+#include "harness_members.h"
 #include "temp_directory.h"
 
 #include <dgraft/replica.h>
@@ -12,10 +12,9 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
-enum { MEMBERS = 3, MAPPINGS_MAX = 64, QUEUE_MAX = 1024, PORT = 7001 };
+enum { MAPPINGS_MAX = 64, QUEUE_MAX = 1024, PORT = 7001 };
 
 struct member {
     struct dgraft_replica_options options;
@@ -37,17 +36,11 @@ struct cluster {
 static char base[] = "first_start-XXXXXX";
 static char key_files[2][64];
 
-static long now_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
-/* Returns a loopback address that belongs to this process and this case. */
+/* Returns a loopback address that belongs to this process and this case. The cases need more hosts than own_host gives,
+ * so these begin at 127.128, above all of its addresses. */
 static struct sockaddr_in address_of(unsigned number, unsigned host)
 {
-    const uint32_t process = 0x100U + (uint32_t)getpid() % 0xfe00U;
+    const uint32_t process = 0x8000U + (uint32_t)getpid() % 0x7f00U;
     return (struct sockaddr_in){.sin_family = AF_INET,
                                 .sin_port = htons(PORT),
                                 .sin_addr.s_addr = htonl(0x7f000000U | process << 8 | number << 4 | host)};
@@ -113,7 +106,7 @@ int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo
         return 0;
     }
     while (strcmp(host, "silent") == 0 && !atomic_load(&ended)) {
-        (void)poll(NULL, 0, 50);
+        nap_ms(50);
     }
     atomic_fetch_add(&unknown_lookups, strcmp(host, "unknown") == 0);
     return EAI_NONAME;
@@ -184,7 +177,7 @@ static int socket_for(struct relay *relay, const struct sockaddr_in *sender, uns
 
 static void relay_one(struct relay *relay, unsigned at)
 {
-    struct delayed one = {.due_ms = now_ms() + relay->one_way_ms};
+    struct delayed one = {.due_ms = (long)clock_ms() + relay->one_way_ms};
     struct sockaddr_in source = {0};
     socklen_t source_bytes = sizeof source;
     one.size = (size_t)recvfrom(relay->sockets[at].fd, one.bytes, sizeof one.bytes, MSG_TRUNC,
@@ -209,7 +202,7 @@ static void *relay_main(void *context)
                 relay_one(relay, i);
             }
         }
-        while (relay->first < relay->end && relay->queue[relay->first % QUEUE_MAX].due_ms <= now_ms()) {
+        while (relay->first < relay->end && relay->queue[relay->first % QUEUE_MAX].due_ms <= (long)clock_ms()) {
             const struct delayed *one = &relay->queue[relay->first++ % QUEUE_MAX];
             (void)sendto(one->socket, one->bytes, one->size, 0, (const struct sockaddr *)&one->to, sizeof one->to);
         }

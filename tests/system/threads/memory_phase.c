@@ -7,7 +7,6 @@
 #include <malloc.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 static atomic_llong live;
@@ -81,13 +80,6 @@ static size_t memory_of(const char *name)
     return bytes;
 }
 
-double memory_seconds(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
-}
-
 long long memory_live(void)
 {
     return atomic_load(&live);
@@ -104,7 +96,7 @@ struct memory_phase memory_phase_begin(void)
     CHECK(file >= 0 && write(file, "5", 1) == 1, "the largest resident set is not to be reset");
     (void)close(file);
     atomic_store(&most, atomic_load(&live));
-    return (struct memory_phase){atomic_load(&live), memory_of("VmRSS:"), memory_seconds()};
+    return (struct memory_phase){atomic_load(&live), memory_of("VmRSS:"), clock_seconds()};
 }
 
 long long memory_phase_end(const struct memory_phase *phase, long long state, const char *what)
@@ -112,7 +104,7 @@ long long memory_phase_end(const struct memory_phase *phase, long long state, co
     const long long heap = atomic_load(&most) - phase->live - state;
     const long long resident = (long long)memory_of("VmHWM:") - (long long)phase->resident - state;
     (void)printf("%-34s %7.2f s, %6.2f MiB of heap, %6.2f MiB resident above idle\n", what,
-                 memory_seconds() - phase->begun, (double)heap / 1048576,
+                 clock_seconds() - phase->begun, (double)heap / 1048576,
                  (double)(resident > 0 ? resident : 0) / 1048576);
     return heap;
 }

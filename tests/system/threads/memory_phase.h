@@ -9,7 +9,7 @@
 struct memory_phase {
     long long live; /* bytes of heap when it began */
     size_t resident;
-    double begun; /* seconds */
+    double begun; /* by clock_seconds */
 };
 
 struct memory_phase memory_phase_begin(void);
@@ -25,7 +25,5 @@ long long memory_live(void);
 
 /* How often the archives have allocated since the program began. */
 unsigned long long memory_allocations(void);
-
-double memory_seconds(void);
 
 #endif

@@ -28,9 +28,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
 {
     struct member *member = state;
     CHECK((uintptr_t)result % alignof(max_align_t) == 0, "`result` is at %p", result);
-    while (atomic_load(&apply_waits)) {
-        nap_ms(1);
-    }
+    AWAIT(!atomic_load(&apply_waits));
     atomic_fetch_add(&member->applied[*(const uint8_t *)command], 1);
     memcpy(result, command, size);
     return size;

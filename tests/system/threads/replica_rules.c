@@ -142,9 +142,7 @@ static uint64_t sessions_opened(const char *directory)
         struct dgraft_read read = {.context = &ready, .ready = read_ready};
         atomic_store(&ready, 0);
         CHECK(dgraft_node_read(node, &read) == DGRAFT_OK, "read");
-        while (atomic_load(&ready) == 0) {
-            nap_ms(1);
-        }
+        AWAIT(atomic_load(&ready) != 0);
     }
     dgraft_node_status(node, &status);
     dgraft_node_close(node);
@@ -407,11 +405,8 @@ static void close_three(const struct member members[MEMBERS])
 
 static struct dgraft_replica *follower(const struct member members[MEMBERS])
 {
-    struct dgraft_replica_status status = {.leader = 0};
-    while (status.leader == 0) {
-        dgraft_replica_get_status(members[0].replica, &status);
-        nap_ms(1);
-    }
+    struct dgraft_replica_status status;
+    AWAIT((dgraft_replica_get_status(members[0].replica, &status), status.leader != 0));
     return members[status.leader % MEMBERS].replica;
 }
 

@@ -193,7 +193,7 @@ static void make(int at)
     const struct memory_phase phase = memory_phase_begin();
     CHECK(dgraft_node_snapshot(three.nodes[at]) == DGRAFT_OK, "no snapshot is begun");
     while (three_nodes_status(&three, at).snapshots.made == 0) {
-        CHECK(three_nodes_status(&three, at).snapshots.failed == 0 && memory_seconds() - phase.begun < 300,
+        CHECK(three_nodes_status(&three, at).snapshots.failed == 0 && clock_seconds() - phase.begun < 300,
               "it is not made");
         three_nodes_commit(&three, 1);
         nap_ms(5);
@@ -207,7 +207,7 @@ static void send(int away)
     const struct memory_phase phase = memory_phase_begin();
     open_node(away);
     while (atomic_load(&machines[away].loaded) == 0 || three_nodes_status(&three, away).snapshots.installed == 0) {
-        CHECK(three_nodes_status(&three, away).snapshots.failed == 0 && memory_seconds() - phase.begun < 600,
+        CHECK(three_nodes_status(&three, away).snapshots.failed == 0 && clock_seconds() - phase.begun < 600,
               "it is not installed");
         three_nodes_commit(&three, 1);
         nap_ms(20);

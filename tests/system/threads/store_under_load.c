@@ -71,7 +71,7 @@ int __wrap_sendmmsg(int descriptor, struct mmsghdr *messages, unsigned count, in
     for (unsigned i = 0; i < count && third != 0; i++) {
         const struct sockaddr_in *to = messages[i].msg_hdr.msg_name;
         if (ntohs(to->sin_port) == third && port_of(descriptor) == atomic_load(&leader_port)) {
-            const double now = memory_seconds();
+            const double now = clock_seconds();
             const double gap = left_at > 0 ? now - left_at : 0;
             left_at = now;
             atomic_store(&longest, gap > atomic_load(&longest) ? gap : atomic_load(&longest));
@@ -215,7 +215,7 @@ static void make(int at, const char *what)
         put_some();
     }
     while (three_nodes_status(&three, at).snapshots.made == made) {
-        CHECK(memory_seconds() - phase.begun < 300, "no snapshot is made");
+        CHECK(clock_seconds() - phase.begun < 300, "no snapshot is made");
         put_some();
     }
     end(&phase, 0, what);
@@ -230,7 +230,7 @@ static void bring_back(int away, long long state)
     end(&read, state, "read at a start");
     const struct memory_phase phase = begin();
     while (three_nodes_status(&three, away).snapshots.installed == 0) {
-        CHECK(memory_seconds() - phase.begun < 600, "it is not installed");
+        CHECK(clock_seconds() - phase.begun < 600, "it is not installed");
         put_some();
     }
     end(&phase, state, "sent, received beside the old one");

@@ -3,6 +3,8 @@
  *   hang   syncs do not return
  *   fail   syncs fail
  *   mute   datagrams to the members' ports are lost; clients have higher ones */
+#include "harness.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdbool.h>
@@ -26,7 +28,7 @@ static bool has_fault(const char *name)
 int fdatasync(int fildes)
 {
     while (has_fault("hang")) {
-        (void)usleep(20000);
+        nap_ms(20);
     }
     if (has_fault("fail")) {
         errno = EIO;

@@ -3,24 +3,18 @@
  * A third is not sealed, a third has another key, and a third copies its header from what the nodes say to each other:
  * these cost a node most, because only the seal tells them from a peer's. Without a key file ("") none is sealed.
  */
+#include "harness.h"
+
 #include <dgraft/frame.h>
 #include <dgraft/sealing.h>
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define KINDS          3u
 #define BATCH          60u
 #define DATAGRAM_BYTES 200u
-
-static double seconds(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
-}
 
 static void die(const char *why)
 {
@@ -68,7 +62,7 @@ int main(int argc, char **argv)
         transport->ops->peer_add(transport, 1, argv[1]) != DGRAFT_OK) {
         die("no socket, or no such address");
     }
-    const double begun = seconds();
+    const double begun = clock_seconds();
     double now = begun;
     uint64_t sent = 0;
     while (now - begun < duration) {
@@ -86,14 +80,13 @@ int main(int argc, char **argv)
             }
             transport->ops->flush(transport);
             sent += BATCH;
-            now = seconds();
+            now = clock_seconds();
             if (now - begun >= duration) {
                 break;
             }
         }
-        const struct timespec pause = {.tv_nsec = 200000};
-        (void)nanosleep(&pause, NULL);
-        now = seconds();
+        nap_us(200);
+        now = clock_seconds();
     }
     struct dgraft_transport_stats stats;
     transport->ops->stats(transport, &stats);

@@ -1,6 +1,8 @@
 /* other_program DIRECTORY ADDRESS command|lookalike|snapshot|serve [NAME]: a program on node.h that is not raftd. It
  * commits one command in a formatted directory: its own; one that reads like a DELETE of raftd; its own, followed by a
  * snapshot; or its own, and goes on until it is killed. */
+#include "harness.h"
+
 #include <dgraft/node.h>
 #include <kv_protocol.h>
 
@@ -43,7 +45,7 @@ static void commit(struct dgraft_node *node, uint16_t tag)
     struct dgraft_proposal proposal = {.pieces = &piece, .piece_count = 1, .tag = tag, .answered = on_answer};
     while (dgraft_node_propose(node, &proposal) != DGRAFT_OK || sem_wait(&answered) != 0 ||
            fate != DGRAFT_PROPOSAL_COMMITTED) {
-        (void)usleep(1000); /* it does not lead yet */
+        nap_ms(1); /* it does not lead yet */
     }
 }
 
@@ -64,7 +66,7 @@ int main(int argc, char **argv)
     commit(node, strcmp(argv[3], "lookalike") == 0 ? KV_DELETE : 0);
     while (strcmp(argv[3], "snapshot") == 0 && status.core.snapshot.position.index == 0) {
         (void)!dgraft_node_snapshot(node);
-        (void)usleep(1000);
+        nap_ms(1);
         dgraft_node_status(node, &status);
     }
     while (strcmp(argv[3], "serve") == 0) {
