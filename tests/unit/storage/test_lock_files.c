@@ -1,5 +1,7 @@
 /* A child made by fork neither keeps a directory locked nor takes its parent's lock away. A start waits for a lock that
  * another process is about to release, and not for one of its own. */
+#include "harness.h"
+
 #include <dgraft/fs.h>
 
 #include <criterion/criterion.h>
@@ -65,10 +67,8 @@ Test(lock_files, are_let_go_by_a_child)
     const pid_t child = child_until(end);
     const int other = fs->ops->open(fs, path, DGRAFT_FS_WRITE);
     cr_assert_eq(fs->ops->locked(fs, other), 1, "the parent has it still");
-    (void)close(file); /* as when the parent dies */
-    for (int tries = 0; tries < 6000 && fs->ops->locked(fs, other) == 1; tries++) {
-        (void)usleep(10000); /* the child may not have run yet */
-    }
+    (void)close(file);                      /* as when the parent dies */
+    AWAIT(fs->ops->locked(fs, other) != 1); /* the child may not have run yet */
     cr_assert_eq(fs->ops->lock(fs, other), 0, "and nobody when it has closed it");
     (void)close(end[1]);
     cr_assert_eq(waitpid(child, &status, 0), child);

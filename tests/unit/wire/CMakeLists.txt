@@ -28,7 +28,7 @@ if(DGRAFT_BUS)
         ENVIRONMENT "LSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/nng.supp:print_suppressions=0")
 endif()
 
-dgraft_test_helper(seal_cost EXCLUDE_FROM_ALL LINKS dgraft::wire)
+dgraft_test_helper(seal_cost EXCLUDE_FROM_ALL LINKS harness dgraft::wire)
 target_include_directories(seal_cost PRIVATE ${DGRAFT_WIRE_FOLDERS})
 
 dgraft_long_tests(25 unit/transports)

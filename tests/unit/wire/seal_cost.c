@@ -1,5 +1,6 @@
 /* seal_cost: what each cipher costs for a datagram, in nanoseconds; the best of several rounds. "forged" is a datagram
  * that says it comes from a new sender, and is refused. */
+#include "harness.h"
 #include "seal_ciphers.h"
 
 #include <dgraft/record.h>
@@ -7,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define ROUNDS      20u
 #define ROUND_BYTES 20000000u /* at least so many datagrams' bytes a round, counting 1,000 for each */
@@ -20,13 +20,6 @@ struct bench {
     bool aes;
     uint8_t bytes[LARGEST + DGRAFT_SEAL_BYTES];
 };
-
-static double now_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec * 1e9 + (double)now.tv_nsec;
-}
 
 static void seal(struct bench *bench, size_t size)
 {
@@ -46,22 +39,22 @@ static void measure(struct bench *bench, size_t size)
     const unsigned count = (unsigned)(ROUND_BYTES / (size + 1000));
     double best[3] = {1e18, 1e18, 1e18}; /* sealed; sealed and opened; forged */
     for (unsigned round = 0; round < ROUNDS; round++) {
-        double at[4] = {now_ns()};
+        double at[4] = {(double)clock_ns()};
         for (unsigned i = 0; i < count; i++) {
             seal(bench, size);
         }
-        at[1] = now_ns();
+        at[1] = (double)clock_ns();
         for (unsigned i = 0; i < count; i++) {
             seal(bench, size);
             open_sealed(bench, size, DGRAFT_ACCEPT);
         }
-        at[2] = now_ns();
+        at[2] = (double)clock_ns();
         seal(bench, size);
         for (unsigned i = 0; i < count; i++) {
             dgraft_put_u32(bench->bytes + 8, i);
             open_sealed(bench, size, DGRAFT_REFUSAL_SEAL);
         }
-        at[3] = now_ns();
+        at[3] = (double)clock_ns();
         for (unsigned i = 0; i < 3; i++) {
             best[i] = at[i + 1] - at[i] < best[i] ? at[i + 1] - at[i] : best[i];
         }

@@ -1,4 +1,5 @@
 /* The bus transport over loopback tcp and ipc. */
+#include "harness.h"
 #include "held_clock.h"
 #include "temp_directory.h"
 
@@ -373,9 +374,9 @@ Test(bus, lets_non_peers_open_only_so_many_connections)
         non_peers[i] = (struct pollfd){.fd = non_peer_to(transport), .events = POLLRDHUP};
     }
     for (int ms = 0; ms < HANG_MS && poll(non_peers, MANY, 0) < MANY - AT_MOST; ms += TRY_MS) {
-        (void)poll(NULL, 0, TRY_MS);
+        nap_ms(TRY_MS);
     }
-    (void)poll(NULL, 0, QUIET_MS);
+    nap_ms(QUIET_MS);
     const int open_count = MANY - poll(non_peers, MANY, 0);
     cr_assert_leq(open_count, AT_MOST);
     cr_assert_geq(open_count, AT_MOST / 2);
@@ -478,7 +479,7 @@ Test(bus, counts_what_finds_a_full_queue)
     for (uint32_t i = 0; i < COUNT; i++) {
         cr_assert_eq(send_bytes(transport, 2, bytes, SIZE), DGRAFT_OK);
         if (i % 32 == 0) {
-            (void)poll(NULL, 0, 1); /* nng takes messages, so its queue overflows, too */
+            nap_ms(1); /* nng takes messages, so its queue overflows, too */
         }
     }
     for (int ms = 0; ms < HANG_MS && came + stats.send_failures + UNCOUNTED < COUNT; ms += QUIET_MS) {
@@ -511,7 +512,7 @@ Test(bus, reaches_a_peer_that_was_away_within_an_election_timeout)
               (int)first_ms, (int)longest_ms);
     greet(stays, comes, 1);
     close_patiently(comes);
-    (void)poll(NULL, 0, ELECTION_TIMEOUT_MS); /* some dials fail */
+    nap_ms(ELECTION_TIMEOUT_MS); /* some dials fail */
     comes = open_at(text, 2);
     greet(stays, comes, 1);
     comes->ops->close(comes);

@@ -1,4 +1,5 @@
 /* Peers of the transports bus and survey that are given by name. */
+#include "harness.h"
 #include "held_clock.h"
 #include "names_by_hand.h"
 
@@ -9,7 +10,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #define TRY_MS 10
 #define TRIES  (HANG_MS / TRY_MS)
@@ -113,7 +113,6 @@ ParameterizedTest(enum kind *kind, bus_names, a_node_follows_its_host_to_another
 {
     char text[80];
     char moved[80];
-    const struct timespec moment = {.tv_nsec = TRY_MS * 1000 * 1000};
     struct dgraft_transport *end = open_end(*kind, "127.0.0.1:0", 1);
     struct dgraft_transport *other = open_end(*kind, "127.0.0.3:0", 2); /* for a port that is free */
     beside(other, "home", text);
@@ -125,7 +124,7 @@ ParameterizedTest(enum kind *kind, bus_names, a_node_follows_its_host_to_another
     name_set("home", "127.0.0.4");
     for (int tries = 0; tries < TRIES && strcmp(text, moved) != 0; tries++) {
         other->ops->flush(other);
-        (void)nanosleep(&moment, NULL);
+        nap_ms(TRY_MS);
         other->ops->local_address(other, text, sizeof text);
     }
     cr_assert_str_eq(text, moved);

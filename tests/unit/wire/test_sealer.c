@@ -1,4 +1,5 @@
 /* Keys, and single datagrams sealed with them. */
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/sealing.h>
@@ -298,9 +299,9 @@ Test(key_files, may_be_pipes)
     if (child == 0) {
         (void)alarm(60); /* nobody may read */
         const int pipe = open(path, O_WRONLY);
-        (void)usleep(50000);
+        nap_ms(50);
         (void)!write(pipe, "dgraft cluster key 1 ", 21);
-        (void)usleep(50000);
+        nap_ms(50);
         (void)!write(pipe, DIGITS, 64);
         _exit(0);
     }

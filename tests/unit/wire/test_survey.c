@@ -1,5 +1,6 @@
 /* The survey transport beyond the contract of all: which route a message takes. Who is connected overhears what goes
  * over the bus, and every question; an answer that goes the route of its question is heard by nobody else. */
+#include "harness.h"
 #include "held_clock.h"
 
 #include <dgraft/transport.h>
@@ -246,13 +247,13 @@ Test(survey, who_asks_much_and_leaves_before_all_is_heard_disturbs_nobody)
         cr_assert_eq(nng_dial(leaver, url, NULL, 0), 0);
         for (int j = 0; j < QUESTIONS; j++) {
             cr_assert_eq(nng_send(leaver, "well?", 5, 0), 0);
-            (void)usleep(1000);
+            nap_ms(1);
         }
         cr_assert(hears(ends[0], "well?", &tokens[0]) && hears(ends[0], "well?", &tokens[1]));
         (void)nng_close(leaver);
         for (int j = 0; j < 2; j++) {
             say(ends[0], 2, DGRAFT_SEND_ANSWER, tokens[j], "yes");
-            (void)usleep(TRY_MS * 1000);
+            nap_ms(TRY_MS);
         }
         (void)hears_among_others(ends[0], QUIET_MS, "nothing", &tokens[0]); /* the other questions */
     }

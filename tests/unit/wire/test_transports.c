@@ -1,6 +1,7 @@
 /* The contract of transport.h, as every transport must keep it. What a transport promises beyond it (order, no loss on
  * loopback, who else hears) is tested with that transport, and not relied on here: whoever waits for a message says it
  * again until it is heard. */
+#include "harness.h"
 #include "held_clock.h"
 #include "transport_kinds.h"
 
@@ -12,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define TRY_MS             10  /* and a millisecond more with each try */
@@ -118,7 +118,7 @@ static struct dgraft_datagram say_until_heard(struct dgraft_transport *from, dgr
     struct dgraft_datagram datagram;
     for (int tries = 0; tries < TRIES; tries++) {
         cr_assert_eq(send_to(from, to, text, strlen(text)), DGRAFT_OK);
-        while (take_any_within(by, TRY_MS + tries, &datagram)) {
+        while (take_any_within(by, (uint64_t)(TRY_MS + tries), &datagram)) {
             if (holds(&datagram, text)) {
                 return datagram;
             }
@@ -200,7 +200,7 @@ RULE(reach_one_peer_and_its_answer_reaches_the_source)
         struct dgraft_datagram heard;
         cr_assert_eq(ends[1]->ops->send(ends[1], &answer), DGRAFT_OK);
         ends[1]->ops->flush(ends[1]);
-        if (take_within(ends[0], TRY_MS + tries, &heard)) {
+        if (take_within(ends[0], (uint64_t)(TRY_MS + tries), &heard)) {
             answered = holds(&heard, "answer");
             dgraft_buffer_release(heard.buffer);
             cr_assert(answered);
@@ -232,7 +232,7 @@ RULE(bring_a_question_to_all_and_each_answer_back)
         struct dgraft_datagram datagram;
         send_as(ends[0], others, DGRAFT_SEND_QUESTION, 0, "question");
         for (int i = 1; i < ENDS; i++) {
-            while (take_within(ends[i], TRY_MS + tries, &datagram)) {
+            while (take_within(ends[i], (uint64_t)(TRY_MS + tries), &datagram)) {
                 char text[24];
                 const uint64_t token = datagram.token;
                 const bool asked = holds(&datagram, "question");
@@ -243,7 +243,7 @@ RULE(bring_a_question_to_all_and_each_answer_back)
                 }
             }
         }
-        while (take_within(ends[0], TRY_MS + tries, &datagram)) {
+        while (take_within(ends[0], (uint64_t)(TRY_MS + tries), &datagram)) {
             const int which = datagram.bytes[datagram.size - 1] - '1';
             cr_assert(which >= 0 && which < 3 && datagram.token == 0);
             answered |= 1u << (datagram.bytes[0] == 'y' ? which : which + 4);
@@ -265,7 +265,7 @@ RULE(reach_a_whole_set_with_one_send)
         cr_assert_eq(send_to(ends[0], others | dgraft_node_set_of(60), "all", 3), DGRAFT_OK);
         for (int i = 1; i < ENDS; i++) {
             struct dgraft_datagram datagram;
-            if (take_within(ends[i], TRY_MS + tries, &datagram)) {
+            if (take_within(ends[i], (uint64_t)(TRY_MS + tries), &datagram)) {
                 cr_assert(holds(&datagram, "all"));
                 heard[i] = true;
                 dgraft_buffer_release(datagram.buffer);
@@ -330,7 +330,7 @@ RULE(cut_a_message_into_segments_that_each_stand_alone)
         struct dgraft_datagram datagram;
         cr_assert_eq(ends[0]->ops->send(ends[0], &outgoing), DGRAFT_OK);
         ends[0]->ops->flush(ends[0]);
-        while (take_within(ends[1], TRY_MS + tries, &datagram)) {
+        while (take_within(ends[1], (uint64_t)(TRY_MS + tries), &datagram)) {
             unsigned which = 0;
             while (which < COUNT && memcmp(datagram.bytes, bytes + which * SEGMENT, 64) != 0) {
                 which++;
@@ -362,7 +362,7 @@ RULE(read_pieces_until_flush_and_not_beyond_it)
         cr_assert_eq(ends[0]->ops->send(ends[0], &outgoing), DGRAFT_OK);
         ends[0]->ops->flush(ends[0]);
         memcpy(text, "too late", 8);
-        while (take_within(ends[1], TRY_MS + tries, &datagram)) {
+        while (take_within(ends[1], (uint64_t)(TRY_MS + tries), &datagram)) {
             cr_assert(holds(&datagram, "retained"), "%s: %.8s", kind->name, (const char *)datagram.bytes);
             heard = true;
             dgraft_buffer_release(datagram.buffer);
@@ -539,16 +539,14 @@ static bool open_speak_close(const struct transport_kind *kind, struct dgraft_tr
         cr_assert_eq(send_to(comes, 1, bytes, size), DGRAFT_OK);
     }
     cr_assert_eq(comes->ops->send(comes, &unflushed), DGRAFT_OK);
-    struct timespec begin;
-    struct timespec end;
-    (void)clock_gettime(CLOCK_MONOTONIC, &begin);
+    const uint64_t begin_ns = clock_ns();
     comes->ops->close(comes);
-    (void)clock_gettime(CLOCK_MONOTONIC, &end);
+    const uint64_t took_ms = (clock_ns() - begin_ns) / 1000000;
     struct dgraft_datagram datagram;
     while (stays->ops->receive(stays, &datagram, 1) == 1) {
         dgraft_buffer_release(datagram.buffer);
     }
-    return !kind->may_hang || (end.tv_sec - begin.tv_sec) * 1000 + (end.tv_nsec - begin.tv_nsec) / 1000000 < CLOSE_MS;
+    return !kind->may_hang || took_ms < CLOSE_MS;
 }
 
 RULE(closing_with_messages_in_flight_again_and_again_leaks_nothing)
@@ -558,7 +556,7 @@ RULE(closing_with_messages_in_flight_again_and_again_leaks_nothing)
     for (int i = 0; i < 20; i++) { /* what libraries keep for good comes with their first use */
         ends = ends && open_speak_close(kind, stays, i);
     }
-    (void)usleep(300000);
+    nap_ms(300);
     const unsigned descriptors = open_descriptors();
     const size_t memory = mallinfo2().uordblks + mallinfo2().hblkhd;
     const int openings = EVERY == 1 ? kind->openings : OPENINGS_SANITIZED;
@@ -573,7 +571,7 @@ RULE(closing_with_messages_in_flight_again_and_again_leaks_nothing)
      */
     const unsigned most = descriptors + 2;
     for (int tries = 0; tries < TRIES && open_descriptors() > most; tries++) {
-        (void)poll(NULL, 0, TRY_MS + tries);
+        nap_ms((uint64_t)(TRY_MS + tries));
     }
     cr_assert_leq(open_descriptors(), most, "%s leaks descriptors: %u, then %u", kind->name, descriptors,
                   open_descriptors());

@@ -1,4 +1,5 @@
 /* The udp transport over loopback. */
+#include "harness.h"
 #include "udp_ends.h"
 
 #include <errno.h>
@@ -712,13 +713,13 @@ Test(udp, reaches_peers_by_name)
     cr_assert_eq(dgraft_udp_resolve("127.0.0.1:7002", &expected, why, sizeof why), DGRAFT_OK, "%s", why);
     cr_assert_eq(transport->ops->peer_add(transport, 2, "localhost:7002"), DGRAFT_OK);
     for (int tries = 0; tries < TRIES && !transport->ops->peer_address(transport, 2, &address); tries++) {
-        (void)usleep(1000);
+        nap_ms(1);
         transport->ops->flush(transport);
     }
     cr_assert(transport->ops->peer_address(transport, 2, &address));
     cr_assert(dgraft_address_equal(&address, &expected));
     cr_assert_eq(transport->ops->peer_add(transport, 2, "127.0.0.1:7003"), DGRAFT_OK);
-    (void)usleep(20000);
+    nap_ms(20);
     transport->ops->flush(transport);
     cr_assert(transport->ops->peer_address(transport, 2, &address));
     cr_assert_not(dgraft_address_equal(&address, &expected), "the name holds no longer");

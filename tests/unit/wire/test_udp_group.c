@@ -1,4 +1,5 @@
 /* What goes to several peers leaves once, to a multicast group, when they hear it: see wire/transport/udp/udp_group.c. */
+#include "harness.h"
 #include "udp_ends.h"
 
 #include <dgraft/record.h>
@@ -21,12 +22,10 @@ TestSuite(udp_group, .init = hold_rounds);
 static const char *group(void)
 {
     static char text[40];
-    const unsigned test = (unsigned)getpid();
-    if (listen_at[0] == '[') {
-        (void)snprintf(text, sizeof text, "[ff05::78:%x]:7100", test % 65536);
-    } else {
-        (void)snprintf(text, sizeof text, "239.78.%u.%u:7100", test / 256 % 256, test % 256);
+    if (listen_at[0] != '[') {
+        return own_group(text);
     }
+    (void)snprintf(text, sizeof text, "[ff05::78:%x]:7100", (unsigned)getpid() % 65536);
     return text;
 }
 

@@ -1,4 +1,5 @@
 /* A host gets another address while a transport listens at its name. */
+#include "harness.h"
 #include "names_by_hand.h"
 #include "udp_ends.h"
 
@@ -50,10 +51,8 @@ Test(udp_move, a_node_follows_its_host_to_another_address)
 
 Test(udp_move, that_holds_with_a_group)
 {
-    char group[40];
-    const unsigned test = (unsigned)getpid();
-    (void)snprintf(group, sizeof group, "239.78.%u.%u:7100", test / 256 % 256, test % 256);
-    follows_its_host(group);
+    char group[OWN_ADDRESS_BYTES];
+    follows_its_host(own_group(group));
 }
 
 static void keep_report(void *context, const char *text)

@@ -1,4 +1,5 @@
 #include "transport_kinds.h"
+#include "harness.h"
 
 #include "temp_directory.h"
 
@@ -36,11 +37,9 @@ static enum dgraft_status open_udp(const char *listen, dgraft_node_id self, stru
 static enum dgraft_status open_udp_group(const char *listen, dgraft_node_id self, struct dgraft_transport **out,
                                          char *why, size_t why_bytes)
 {
-    char group[40];
-    const unsigned test = (unsigned)getpid();
-    const struct dgraft_udp_options options = {.listen = listen, .multicast = group};
+    char group[OWN_ADDRESS_BYTES];
+    const struct dgraft_udp_options options = {.listen = listen, .multicast = own_group(group)};
     (void)self;
-    (void)snprintf(group, sizeof group, "239.77.%u.%u:7100", test / 256 % 256, test % 256);
     return dgraft_udp_open(&options, out, why, why_bytes);
 }
 

@@ -2,6 +2,7 @@
 #ifndef DGRAFT_TEST_UDP_ENDS_H
 #define DGRAFT_TEST_UDP_ENDS_H
 
+#include "harness.h"
 #include "held_clock.h"
 
 #include <dgraft/transport.h>
@@ -27,7 +28,7 @@ static inline void hold_rounds(void)
 static inline void rest(void)
 {
     clock_advance_ms(UDP_CLOCK, ROUND_MS / 5);
-    (void)poll(NULL, 0, 1);
+    nap_ms(1);
 }
 
 static inline struct dgraft_transport *open_at(const char *listen, size_t datagram_bytes, uint32_t receive_buffer_bytes)

@@ -1,4 +1,6 @@
 /* Who may ask what: the options that turn the answers to raftctl on, and the monitors' key. */
+#include "harness.h"
+
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
@@ -19,9 +21,8 @@ static atomic_uint served; /* requests that reached the program */
 
 static void enter(void)
 {
-    const int pid = getpid(); /* no other process uses this address */
     cr_assert(mkdtemp(folder) != NULL && chdir(folder) == 0);
-    (void)snprintf(address, sizeof address, "127.%d.%d.%d:7001", 1 + pid / 62500, pid / 250 % 250, 1 + pid % 250);
+    (void)own_address(address, 7001);
     (void)snprintf(members, sizeof members, "1=%s", address);
 }
 
@@ -81,9 +82,8 @@ static atomic_bool hangs;
 
 static size_t apply_slowly(void *state, const void *command, size_t size, void *result)
 {
-    for (hangs = true; hangs;) {
-        (void)usleep(1000);
-    }
+    hangs = true;
+    AWAIT(!hangs);
     return apply_one(state, command, size, result);
 }
 
@@ -100,9 +100,7 @@ Test(access, status_and_metrics_do_not_wait_for_apply)
     struct dgraft_replica *replica = dgraft_replica_open(&options, why, sizeof why);
     cr_assert_not_null(replica, "%s", why);
     cr_assert_eq(dgraft_replica_submit_async(replica, "+", 1, &call), DGRAFT_REPLICA_STARTED);
-    while (!hangs) {
-        (void)usleep(1000);
-    }
+    AWAIT(hangs);
     cr_expect_eq(ask(NULL, DGRAFT_ADMIN_STATUS, ANSWER_NS), KV_DONE);
     cr_expect_eq(ask(NULL, DGRAFT_ADMIN_METRICS, ANSWER_NS), KV_DONE);
     hangs = false;
@@ -184,10 +182,8 @@ static void change_keys(struct dgraft_node *node, const struct dgraft_key *key, 
     struct dgraft_why why;
     struct dgraft_driver_status status;
     cr_assert_eq(dgraft_node_change_keys(node, key, other, &why), DGRAFT_OK, "%s", why.text);
-    do {
-        (void)usleep(1000);
-        dgraft_node_status(node, &status);
-    } while (status.keys[0] != dgraft_key_name(key) || (status.keys[1] != 0) != (other != NULL));
+    AWAIT((dgraft_node_status(node, &status),
+           status.keys[0] == dgraft_key_name(key) && (status.keys[1] != 0) == (other != NULL)));
 }
 
 Test(access, monitors_of_both_keys_are_answered_during_a_key_change)
@@ -234,11 +230,7 @@ static void expect_refusal(struct dgraft_node *node, const struct dgraft_key *ke
     cr_assert_eq(dgraft_udp_resolve(address, &outgoing.address, why, sizeof why), DGRAFT_OK);
     cr_assert_eq(sealed->ops->send(sealed, &outgoing), DGRAFT_OK);
     sealed->ops->flush(sealed);
-    dgraft_node_status(node, &status);
-    for (int tries = 0; tries < 60000 && status.refused[reason] == 0; tries++) {
-        (void)usleep(1000);
-        dgraft_node_status(node, &status);
-    }
+    AWAIT((dgraft_node_status(node, &status), status.refused[reason] != 0));
     cr_assert_eq(status.refused[reason], 1);
     sealed->ops->close(sealed);
 }

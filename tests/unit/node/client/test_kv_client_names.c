@@ -1,5 +1,6 @@
 /* The client and host names: silent name servers, late answers, and names with several addresses. */
 #include "fake_servers.h"
+#include "harness.h"
 
 #include <criterion/criterion.h>
 #include <dlfcn.h>
@@ -43,9 +44,7 @@ static void *begin_lookup(void *context, const char *text)
     struct name_result result;
     void *lookup = dgraft_lookup_begin(context, text);
     cr_assert_not_null(lookup);
-    while (strncmp(text, "silent", 6) != 0 && !dgraft_lookup_result(context, lookup, &result)) {
-        (void)usleep(1000);
-    }
+    AWAIT(strncmp(text, "silent", 6) == 0 || dgraft_lookup_result(context, lookup, &result));
     late_until_ns = strncmp(text, "late:", 5) == 0 ? fake_now_ns + 200 * MS : 0;
     return lookup;
 }

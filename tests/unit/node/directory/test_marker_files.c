@@ -1,4 +1,5 @@
 /* A directory says which program it belongs to. */
+#include "harness.h"
 #include "marker_files.h"
 #include "temp_directory.h"
 
@@ -44,9 +45,8 @@ static enum dgraft_status run_as(const char *program)
     struct dgraft_driver_status status = {.poisoned = false};
     struct dgraft_node *node = NULL;
     const enum dgraft_status opened = dgraft_node_open(&options, &node, &why);
-    while (opened == DGRAFT_OK && status.core.commit < 2) {
-        (void)usleep(1000);
-        dgraft_node_status(node, &status);
+    if (opened == DGRAFT_OK) {
+        AWAIT((dgraft_node_status(node, &status), status.core.commit >= 2));
     }
     dgraft_node_close(node);
     return opened;

@@ -1,5 +1,6 @@
 /* The directory of a cluster's only voter: a start that finds its log damaged refuses it and changes nothing, whatever
  * the file system does meanwhile. */
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/fs.h>
@@ -76,9 +77,7 @@ Test(only_voter, is_refused_and_left_as_it_is)
     cr_assert_eq(chdir(name), 0);
     cr_assert_eq(dgraft_node_format("node", "one", 1, "1=127.0.0.1:1", &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(open_node(&node, &why), DGRAFT_OK, "%s", why.text);
-    for (int waited = 0; access(files[2], F_OK) != 0 && waited < 60000; waited++) {
-        (void)usleep(1000); /* until it leads */
-    }
+    AWAIT(access(files[2], F_OK) == 0); /* until it leads */
     dgraft_node_close(node);
     for (int i = 0; i < 3; i++) {
         sizes[i] = read_file(files[i], before[i]);

@@ -1,4 +1,5 @@
 /* What a restore knows of the files that its state was loaded from: whether they are complete, and their fingerprint. */
+#include "harness.h"
 #include "marker_files.h"
 #include "temp_directory.h"
 
@@ -66,13 +67,10 @@ static void run_to(const char *directory, dgraft_index index, const char *snapsh
     struct dgraft_driver_status status = {.poisoned = false};
     struct dgraft_node *node = NULL;
     cr_assert_eq(dgraft_node_open(&options, &node, &why), DGRAFT_OK, "%s", why.text);
-    while (status.core.applied < index) {
-        (void)usleep(1000);
-        dgraft_node_status(node, &status);
-    }
+    AWAIT((dgraft_node_status(node, &status), status.core.applied >= index));
     while (snapshot != NULL && access(snapshot, F_OK) != 0) {
         (void)!dgraft_node_snapshot(node);
-        (void)usleep(1000);
+        nap_ms(1);
     }
     dgraft_node_close(node);
 }

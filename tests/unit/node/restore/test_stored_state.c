@@ -1,4 +1,5 @@
 /* Reading the state of a running node, which makes a newer snapshot and removes the old log meanwhile. */
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -10,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define PAYLOAD_BYTES 3000
@@ -45,12 +45,6 @@ static void on_answer(void *context, const struct dgraft_proposal_answer *answer
     (void)sem_post(&answered);
 }
 
-static void pause_shortly(void)
-{
-    const struct timespec pause = {.tv_nsec = 1000000};
-    (void)nanosleep(&pause, NULL);
-}
-
 static void commit(unsigned count)
 {
     static char payload[PAYLOAD_BYTES];
@@ -62,7 +56,7 @@ static void commit(unsigned count)
         if (fate == DGRAFT_PROPOSAL_COMMITTED) {
             count--;
         } else {
-            pause_shortly(); /* it does not lead yet */
+            nap_ms(1); /* it does not lead yet */
         }
     }
 }

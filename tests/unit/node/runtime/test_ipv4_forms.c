@@ -1,4 +1,5 @@
 /* An IPv4 address that is typed has four decimal numbers. A directory that holds another form still opens. */
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -22,11 +23,10 @@ static char members[48];
 
 static void make_folder(void)
 {
-    const unsigned pid = (unsigned)getpid();
     temp_directory_make(folder);
     (void)snprintf(directory, sizeof directory, "%s/node", folder);
-    (void)snprintf(octal, sizeof octal, "127.%u.%u.0%o:7001", 1 + pid / 62500, pid / 250 % 250, 1 + pid % 250);
-    (void)snprintf(decimal, sizeof decimal, "127.%u.%u.%u:7001", 1 + pid / 62500, pid / 250 % 250, 1 + pid % 250);
+    const char *last = strrchr(own_address(decimal, 7001), '.') + 1;
+    (void)snprintf(octal, sizeof octal, "%.*s0%lo:7001", (int)(last - decimal), decimal, strtoul(last, NULL, 10));
     (void)snprintf(members, sizeof members, "1=%s", octal);
 }
 

@@ -1,4 +1,5 @@
 /* The address at which a node listens if nobody chose one. */
+#include "harness.h"
 #include "listen_default.h"
 
 #include "names_by_hand.h"
@@ -29,7 +30,7 @@ int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *lock, con
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
     cr_assert_lt(until->tv_sec - now.tv_sec, 6, "the start would be delayed for long");
     (void)pthread_mutex_unlock(lock);
-    (void)usleep(1000);
+    nap_ms(1);
     (void)pthread_mutex_lock(lock);
     return silent_name != NULL && name_lookups(silent_name) > 0 ? ETIMEDOUT : 0;
 }

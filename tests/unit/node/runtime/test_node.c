@@ -1,4 +1,5 @@
 /* Three nodes with threads, sockets and real files, in one process. */
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -10,12 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #define NODES    3
 #define COMMANDS 2000
-#define NAPS     30000 /* a minute */
 
 /* What the nodes speak over. Narrow: with the system's usual receive buffers, and entries larger than those. Group:
  * what goes to several is multicast. */
@@ -104,10 +103,9 @@ static void choose_addresses(void)
 static void start(struct member *member)
 {
     struct dgraft_why why = {.text = ""};
-    char group[40]; /* other tests run at the same time */
-    (void)snprintf(group, sizeof group, "239.79.%d.%d:7100", (int)getpid() / 256 % 256, (int)getpid() % 256);
+    char group[OWN_ADDRESS_BYTES];
     struct dgraft_node_options options = {.directory = member->directory,
-                                          .multicast = road == OVER_GROUP ? group : NULL,
+                                          .multicast = road == OVER_GROUP ? own_group(group) : NULL,
                                           .carrier = over_udp()             ? DGRAFT_CARRIER_UDP
                                                      : road == OVER_SURVEYS ? DGRAFT_CARRIER_SURVEY
                                                                             : DGRAFT_CARRIER_BUS,
@@ -143,16 +141,10 @@ static void teardown(void)
     temp_directory_remove(base);
 }
 
-static void nap(void)
-{
-    struct timespec wait = {.tv_nsec = 2000000};
-    (void)nanosleep(&wait, NULL);
-}
-
 /* Returns a member that leads, and its term. */
 static struct member *leader(dgraft_term *term)
 {
-    for (int tries = 0; tries < NAPS; tries++) {
+    for (int tries = 0; tries < PATIENCE_MS; tries++) {
         for (int i = 0; i < NODES; i++) {
             struct dgraft_driver_status status;
             if (members[i].node == NULL) {
@@ -164,7 +156,7 @@ static struct member *leader(dgraft_term *term)
                 return &members[i];
             }
         }
-        nap();
+        nap_ms(1);
     }
     cr_assert_fail("no leader");
     return NULL;
@@ -199,9 +191,7 @@ static void on_released(void *context)
 /* Waits until a count of callbacks equals that of the tries. */
 static void await_callbacks(int command, const _Atomic int *count)
 {
-    for (int tries = 0; tries < NAPS && *count < calls[command].proposed; tries++) {
-        nap();
-    }
+    AWAIT(*count >= calls[command].proposed);
     cr_assert_eq(*count, calls[command].proposed, "command %d", command);
 }
 
@@ -224,12 +214,12 @@ static void propose(struct member *member, int command)
 static void await_deposed(const struct member *member, dgraft_term term)
 {
     struct dgraft_driver_status status;
-    for (int tries = 0; tries < NAPS; tries++) {
+    for (int tries = 0; tries < PATIENCE_MS; tries++) {
         dgraft_node_status(member->node, &status);
         if (status.core.role != DGRAFT_ROLE_LEADER || status.core.term != term) {
             return;
         }
-        nap();
+        nap_ms(1);
     }
     cr_assert_fail("over %d, a leader that kept its place did not commit a command", (int)road);
 }
@@ -269,12 +259,12 @@ static bool is_done(const struct dgraft_driver_status *status, dgraft_index last
 static void await_done(const struct member *member, dgraft_index last)
 {
     struct dgraft_driver_status status;
-    for (int tries = 0; tries < NAPS; tries++) {
+    for (int tries = 0; tries < PATIENCE_MS; tries++) {
         dgraft_node_status(member->node, &status);
         if (is_done(&status, last)) {
             return;
         }
-        nap();
+        nap_ms(1);
     }
     cr_assert_fail("over %d, %s applied %llu of %llu: leader %u, term %llu, last %llu, commit %llu, snapshot %llu",
                    (int)road, member->directory, (unsigned long long)status.core.applied, (unsigned long long)last,

@@ -1,4 +1,5 @@
 /* What a program may do while its callbacks run: ask for the status at any time, change keys, fork. */
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -11,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 static char base[] = "node-test-XXXXXX";
@@ -61,18 +61,12 @@ static void answered(void *context, const struct dgraft_proposal_answer *answer)
     }
 }
 
-static void pause_briefly(void)
-{
-    const struct timespec pause = {.tv_nsec = 5000000};
-    (void)nanosleep(&pause, NULL);
-}
-
 /* Proposes until the node leads. */
 static void commit(void)
 {
     static struct iovec piece = {.iov_base = "x", .iov_len = 1};
     static struct dgraft_proposal proposal;
-    for (fate = 0; fate != DGRAFT_PROPOSAL_COMMITTED; pause_briefly()) {
+    for (fate = 0; fate != DGRAFT_PROPOSAL_COMMITTED; nap_ms(5)) {
         proposal = (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .answered = answered};
         cr_assert_eq(dgraft_node_propose(node, &proposal), DGRAFT_OK);
         (void)sem_wait(&called);
@@ -94,11 +88,7 @@ Test(callbacks, are_not_awaited_by_a_change_of_keys)
     cr_assert_eq(dgraft_node_change_keys(node, &keys[1], &keys[0], &why), DGRAFT_OK, "%s", why.text);
     waits = false;
     (void)sem_post(&go_on);
-    for (int tries = 0; tries < 12000 && status.keys[0] != dgraft_key_name(&keys[1]); tries++) {
-        pause_briefly();
-        dgraft_node_status(node, &status);
-    }
-    cr_expect_eq(status.keys[0], dgraft_key_name(&keys[1]));
+    AWAIT((dgraft_node_status(node, &status), status.keys[0] == dgraft_key_name(&keys[1])));
     cr_expect_eq(status.keys[1], dgraft_key_name(&keys[0]));
     dgraft_node_close(node);
 }
@@ -161,9 +151,7 @@ Test(callbacks, get_the_status_while_the_node_closes)
                                             .listen = "127.0.0.1:0",
                                             .machine = {.context = &state, .apply = apply, .stream = &stream}});
     commit();
-    while (dgraft_node_snapshot(node) != DGRAFT_OK) {
-        pause_briefly();
-    }
+    AWAIT(dgraft_node_snapshot(node) == DGRAFT_OK);
     (void)sem_wait(&called);
     dgraft_node_close(node);
     (void)sem_wait(&called);
@@ -207,10 +195,7 @@ static void fork_in_callback(const char *multicast)
     open_node(&options);
     commit();
     cr_assert_eq(dgraft_node_snapshot(node), DGRAFT_OK);
-    do {
-        pause_briefly();
-        dgraft_node_status(node, &status);
-    } while (status.core.snapshot.position.index == 0);
+    AWAIT((dgraft_node_status(node, &status), status.core.snapshot.position.index != 0));
     dgraft_node_close(node);
 
     open_node(&options);
@@ -234,8 +219,6 @@ Test(callbacks, may_fork_a_child_that_leaves_the_port_free)
 
 Test(callbacks, may_fork_a_child_that_leaves_the_ports_free_with_a_group)
 {
-    char group[40];
-    const unsigned test = (unsigned)getpid(); /* others run at the same time */
-    (void)snprintf(group, sizeof group, "239.79.%u.%u:7100", test / 256 % 256, test % 256);
-    fork_in_callback(group);
+    char group[OWN_ADDRESS_BYTES];
+    fork_in_callback(own_group(group));
 }

@@ -1,4 +1,5 @@
 /* A running node keeps to its directory: whatever becomes of the name, and whatever the program prints. */
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -74,7 +75,6 @@ static struct dgraft_node *open_node(const char *directory)
 static int commit(struct dgraft_node *node)
 {
     static uint8_t bytes[LARGE_BYTES];
-    const struct timespec pause = {.tv_nsec = 10000000};
     struct iovec piece = {.iov_base = bytes, .iov_len = sizeof bytes};
     struct dgraft_proposal proposal = {.pieces = &piece, .piece_count = 1, .answered = on_answer};
     struct dgraft_driver_status status = {.poisoned = false};
@@ -86,7 +86,7 @@ static int commit(struct dgraft_node *node)
         (void)sem_wait(&answered);
         committed += said.fate == DGRAFT_PROPOSAL_COMMITTED;
         if (said.fate == DGRAFT_PROPOSAL_REFUSED) { /* it does not lead yet, or any more */
-            (void)nanosleep(&pause, NULL);
+            nap_ms(10);
             dgraft_node_status(node, &status);
         }
     }
@@ -147,9 +147,8 @@ Test(node_directory, is_kept_when_the_program_changes_its_root, .init = setup, .
 static bool notices(struct dgraft_node *node)
 {
     static struct dgraft_driver_status status;
-    const struct timespec pause = {.tv_nsec = 50000000};
     for (int tries = 0; tries < 1200 && !status.files_lost; tries++) {
-        (void)nanosleep(&pause, NULL);
+        nap_ms(50);
         dgraft_node_status(node, &status);
     }
     cr_expect_not_null(strstr(status.poisoned_why.text, "deleted while this node ran"), "%s", status.poisoned_why.text);

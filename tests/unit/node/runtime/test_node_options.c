@@ -1,4 +1,5 @@
 /* Options that node.h hands on to the driver and the store take effect. */
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -8,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define LARGE_BYTES 60000u
 
@@ -34,7 +34,6 @@ static void on_answer(void *context, const struct dgraft_proposal_answer *answer
 /* Proposes until it leads. */
 static void commit(struct dgraft_node *node, struct dgraft_proposal *proposal)
 {
-    const struct timespec pause = {.tv_nsec = 10000000};
     (void)sem_post(&applying);
     for (int tries = 0; tries < 6000; tries++) {
         cr_assert_eq(dgraft_node_propose(node, proposal), DGRAFT_OK);
@@ -42,7 +41,7 @@ static void commit(struct dgraft_node *node, struct dgraft_proposal *proposal)
         if (fate != DGRAFT_PROPOSAL_REFUSED) {
             break;
         }
-        (void)nanosleep(&pause, NULL);
+        nap_ms(10);
     }
     cr_assert_eq(fate, DGRAFT_PROPOSAL_COMMITTED);
 }

@@ -1,5 +1,6 @@
 /* A status never says less than an answer that the program has had, even if it asks while a callback holds up the node.
  */
+#include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/node.h>
@@ -8,7 +9,6 @@
 #include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define ANSWERS 20
 
@@ -36,7 +36,6 @@ Test(node, has_a_status_that_follows_answers)
     struct dgraft_why why = {.text = ""};
     struct dgraft_node *node = NULL;
     static struct dgraft_driver_status status;
-    const struct timespec pause = {.tv_nsec = 10000000};
     struct iovec piece = {.iov_base = "x", .iov_len = 1};
     struct dgraft_proposal proposal = {.pieces = &piece, .piece_count = 1, .answered = on_answer};
     cr_assert(sem_init(&asked, 0, 0) == 0 && sem_init(&answered, 0, 0) == 0);
@@ -54,7 +53,7 @@ Test(node, has_a_status_that_follows_answers)
         dgraft_node_status(node, &status);
         (void)sem_post(&asked);
         if (answer.fate != DGRAFT_PROPOSAL_COMMITTED) {
-            (void)nanosleep(&pause, NULL);
+            nap_ms(10);
             continue;
         }
         committed++;
