@@ -7,8 +7,8 @@
  * times 8 + 0 `state`, 1 to 6 segments, 7 the snapshot. A size of 255 cuts the file at the offset, 254 takes it away.
  * Bit 0 of flags: checksums in segments are made right afterwards. Bit 1: only two directories are named.
  */
+#include "directory_rig.h"
 #include "printable_stream.h"
-#include "replica_rig.h"
 #include "storage_input.h"
 
 #include <stdlib.h>

@@ -25,7 +25,7 @@ dgraft_fuzzer(report INPUT_BYTES_MAX 1536 COVERS "the text and JSON that raftctl
               LINKS raftctl_log INCLUDES ${storage_fuzz_includes})
 
 dgraft_fuzzer(log INPUT_BYTES_MAX 64 COVERS "histories with conditions, as raftctl log reads, searches and follows them"
-              SOURCES fuzz_log.c RIG ../unit/tools/replica_rig.c ${storage_fuzz_rig}
+              SOURCES fuzz_log.c RIG ../unit/tools/directory_rig.c ${storage_fuzz_rig}
               LINKS raftctl_log -Wl,--wrap=inspect_follow_wait
               INCLUDES ${storage_fuzz_includes} "${PROJECT_SOURCE_DIR}/tests/unit/tools")
 dgraft_fuzzer(kv_scan INPUT_BYTES_MAX 1024 COVERS "the keys in a snapshot, as raftctl log reads them"
@@ -39,7 +39,7 @@ dgraft_fuzzer(help INPUT_BYTES_MAX 128 COVERS "command lines that ask for the he
               SOURCES fuzz_help.c LINKS dgraft_cli dgraft::dgraft)
 dgraft_fuzzer(verify INPUT_BYTES_MAX 1024 COVERS "raftctl verify on three damaged directories"
               SOURCES fuzz_verify.c
-              RIG printable_stream.c ../unit/tools/replica_rig.c ${storage_fuzz_rig}
+              RIG printable_stream.c ../unit/tools/directory_rig.c ${storage_fuzz_rig}
               LINKS raftctl_verify INCLUDES ${storage_fuzz_includes} "${PROJECT_SOURCE_DIR}/tests/unit/tools")
 dgraft_fuzzer(capture INPUT_BYTES_MAX 2048 COVERS "packet captures and datagrams in raftctl decode"
               SOURCES fuzz_capture.c RIG printable_stream.c scratch_folder.c LINKS raftctl_decode -Wl,--wrap=pcap_next_ex)

@@ -7,7 +7,7 @@ dgraft_test_program(load_end FILES load_end LINKS raftctl_store)
 
 set(raftd "${PROJECT_SOURCE_DIR}/tools/raftd")
 dgraft_test_program(tools CASES explore_search
-    SOURCES replica_rig.c "${raftd}/raftd_arguments.c" "${raftd}/raftd_cgroups.c" "${raftd}/raftd_figures.c"
+    SOURCES directory_rig.c "${raftd}/raftd_arguments.c" "${raftd}/raftd_cgroups.c" "${raftd}/raftd_figures.c"
             "${raftd}/raftd_memory.c"
     LINKS raftctl_common raftctl_format raftctl_inspect raftctl_log raftctl_status raftctl_store raftctl_verify
           dgraft_bench dgraft_cli dgraft_explore dgraft_http dgraft_kv storage_rig m

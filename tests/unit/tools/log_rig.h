@@ -2,8 +2,8 @@
 #ifndef LOG_RIG_H
 #define LOG_RIG_H
 
+#include "directory_rig.h"
 #include "kv_bytes.h"
-#include "replica_rig.h"
 
 #include <dgraft/session_entry.h>
 #include <inspect_view.h>

@@ -1,5 +1,5 @@
 /* What `raftctl format --from DIR --accept-loss` applies of a log with damage in the middle. */
-#include "replica_rig.h"
+#include "directory_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/record.h>

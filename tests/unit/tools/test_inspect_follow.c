@@ -1,5 +1,5 @@
 /* Following a directory beside its writer: each batch is shown once, in order, as soon as it is there. */
-#include "replica_rig.h"
+#include "directory_rig.h"
 
 #include <criterion/criterion.h>
 #include <inspect_follow.h>

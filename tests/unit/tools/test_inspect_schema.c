@@ -1,5 +1,5 @@
 /* What `raftctl inspect --json` and `raftctl verify --json` print is what docs/reference.md says, field by field. */
-#include "replica_rig.h"
+#include "directory_rig.h"
 
 #include <criterion/criterion.h>
 #include <inspect_view.h>

@@ -1,5 +1,5 @@
 /* raftctl verify over directories of three nodes, in memory: what it finds, beside what was done to them. */
-#include "replica_rig.h"
+#include "directory_rig.h"
 
 #include <criterion/criterion.h>
 #include <memory_fs.h>

@@ -1,6 +1,6 @@
 /* Directories of a cluster's nodes as storage writes them, in memory, with whatever entries a test wants. */
-#ifndef REPLICA_RIG_H
-#define REPLICA_RIG_H
+#ifndef DIRECTORY_RIG_H
+#define DIRECTORY_RIG_H
 
 #include <dgraft/storage.h>
 

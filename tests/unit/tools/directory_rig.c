@@ -1,4 +1,4 @@
-#include "replica_rig.h"
+#include "directory_rig.h"
 
 #include <dgraft/membership.h>
 #include <dgraft/session_entry.h>
@@ -9,7 +9,7 @@
 static void must(enum dgraft_status status, const struct dgraft_why *why)
 {
     if (status != DGRAFT_OK) {
-        (void)fprintf(stderr, "replica_rig: %s\n", why->text);
+        (void)fprintf(stderr, "directory_rig: %s\n", why->text);
         abort();
     }
 }
