@@ -35,15 +35,15 @@ static void file_path(unsigned file, char path[64])
 
 static struct memory_fs *made(void)
 {
-    static const struct replica_write writes[] = {
+    static const struct directory_write writes[] = {
         {1, 3, 1, 1, 0, 0}, {4, 2, 1, 4, 0, 0}, {5, 2, 2, 4, 0, 0}, {7, 2, 2, 6, 0, 0}, {9, 1, 2, 9, 0, 0}};
     struct memory_fs *memory = memory_fs_new();
     struct dgraft_fs *fs = memory_fs_seam(memory);
     for (dgraft_node_id node = 1; node <= DIRECTORIES; node++) {
-        replica_format(fs, paths[node - 1], node, 77);
-        replica_fill(fs, paths[node - 1], writes, node == 3 ? 2 : 5);
+        directory_format(fs, paths[node - 1], node, 77);
+        directory_fill(fs, paths[node - 1], writes, node == 3 ? 2 : 5);
     }
-    replica_snapshot(fs, paths[0], (struct dgraft_position){4, 1});
+    directory_snapshot(fs, paths[0], (struct dgraft_position){4, 1});
     return memory;
 }
 

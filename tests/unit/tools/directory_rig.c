@@ -30,15 +30,15 @@ static size_t frame(dgraft_index index, dgraft_term term, enum dgraft_entry_kind
     return dgraft_record_bytes((uint32_t)size);
 }
 
-void replica_format(struct dgraft_fs *fs, const char *path, dgraft_node_id node, uint64_t cluster)
+void directory_format(struct dgraft_fs *fs, const char *path, dgraft_node_id node, uint64_t cluster)
 {
     struct dgraft_identity identity = {.cluster = cluster, .store = 0x5700 + node, .node = node};
-    struct dgraft_members members = {.count = REPLICA_VOTERS};
+    struct dgraft_members members = {.count = DIRECTORY_VOTERS};
     uint8_t payload[DGRAFT_MEMBERSHIP_BYTES_MAX];
     uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX];
     struct dgraft_why why = {.text = ""};
     (void)snprintf(identity.cluster_name, sizeof identity.cluster_name, "replicas");
-    for (dgraft_node_id id = 1; id <= REPLICA_VOTERS; id++) {
+    for (dgraft_node_id id = 1; id <= DIRECTORY_VOTERS; id++) {
         struct dgraft_member *member = &members.items[id - 1];
         *member = (struct dgraft_member){.id = id, .roles = DGRAFT_MEMBER_VOTER};
         (void)snprintf(member->address, sizeof member->address, "127.0.0.1:%u", 7000 + id);
@@ -48,7 +48,7 @@ void replica_format(struct dgraft_fs *fs, const char *path, dgraft_node_id node,
     must(dgraft_storage_format(fs, path, &identity, &piece, 1, &why), &why);
 }
 
-void replica_payload(char mark, dgraft_index index, dgraft_term term, char out[24])
+void directory_payload(char mark, dgraft_index index, dgraft_term term, char out[24])
 {
     char text[64];
     const int length =
@@ -58,17 +58,17 @@ void replica_payload(char mark, dgraft_index index, dgraft_term term, char out[2
     }
 }
 
-static void write_one(struct dgraft_storage *storage, const struct replica_write *write)
+static void write_one(struct dgraft_storage *storage, const struct directory_write *write)
 {
-    uint8_t bytes[REPLICA_ENTRIES_MAX * 64];
-    struct dgraft_entry entries[REPLICA_ENTRIES_MAX];
+    uint8_t bytes[DIRECTORY_ENTRIES_MAX * 64];
+    struct dgraft_entry entries[DIRECTORY_ENTRIES_MAX];
     struct dgraft_why why = {.text = ""};
     size_t size = 0;
     const uint8_t flags = write->sequence != 0 ? DGRAFT_RECORD_IN_SESSION : 0;
     for (uint32_t i = 0; i < write->count; i++) {
         const dgraft_index index = write->keep + 1 + i;
         char payload[24];
-        replica_payload(write->mark, index, write->term, payload);
+        directory_payload(write->mark, index, write->term, payload);
         if (write->sequence != 0) {
             const struct dgraft_session_head head = {.session = 1, .sequence = write->sequence};
             dgraft_session_head_encode(&head, (uint8_t *)payload);
@@ -99,7 +99,7 @@ static void write_one(struct dgraft_storage *storage, const struct replica_write
     must(dgraft_storage_complete(storage, &why), &why);
 }
 
-void replica_fill(struct dgraft_fs *fs, const char *path, const struct replica_write *writes, size_t count)
+void directory_fill(struct dgraft_fs *fs, const char *path, const struct directory_write *writes, size_t count)
 {
     const struct dgraft_storage_options options = {.segment_bytes = 8192, .runs_max = 8};
     struct dgraft_storage *storage;
@@ -111,7 +111,7 @@ void replica_fill(struct dgraft_fs *fs, const char *path, const struct replica_w
     must(dgraft_storage_close(storage, &why), &why);
 }
 
-void replica_snapshot(struct dgraft_fs *fs, const char *path, struct dgraft_position position)
+void directory_snapshot(struct dgraft_fs *fs, const char *path, struct dgraft_position position)
 {
     const struct dgraft_storage_options options = {.segment_bytes = 8192, .runs_max = 8};
     static const uint8_t bytes[100] = "a state";

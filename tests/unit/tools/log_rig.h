@@ -42,7 +42,7 @@ static inline void setup(void)
     out = messages = NULL;
     memory = memory_fs_new();
     fs = memory_fs_seam(memory);
-    replica_format(fs, "n1", 1, 7);
+    directory_format(fs, "n1", 1, 7);
     options = (struct log_options){.filter = LOG_FILTER_ALL, .json = true};
 }
 

@@ -41,7 +41,7 @@ static void damage(struct memory_fs *memory, const char *text)
 /* Entry 6 repeats the command of entry 2, which took effect before the damage. */
 Test(format_rest, goes_on_after_damage_and_applies_a_retry_once)
 {
-    static const struct replica_write writes[] = {
+    static const struct directory_write writes[] = {
         {.keep = 1, .count = 1, .term = 1, .commit = 1, .sequence = 1},
         {.keep = 2, .count = 1, .term = 1, .commit = 2, .sequence = 3},
         {.keep = 3, .count = 1, .term = 1, .commit = 3, .sequence = 2},
@@ -57,8 +57,8 @@ Test(format_rest, goes_on_after_damage_and_applies_a_retry_once)
     const struct format_base base = {.position = {2, 1}};
     struct format_missing missing;
     struct dgraft_why why = {.text = ""};
-    replica_format(memory_fs_seam(memory), "n1", 1, 77);
-    replica_fill(memory_fs_seam(memory), "n1", writes, sizeof writes / sizeof writes[0]);
+    directory_format(memory_fs_seam(memory), "n1", 1, 77);
+    directory_fill(memory_fs_seam(memory), "n1", writes, sizeof writes / sizeof writes[0]);
     damage(memory, "e-5-1");
     cr_assert_eq(format_rest(memory_fs_seam(memory), "n1", &machine, &base, &position, &missing, &why), DGRAFT_OK, "%s",
                  why.text);
@@ -97,7 +97,7 @@ static bool add_nothing(void *context)
 /* The log up to the snapshot's last entry, 3, cannot be read. After it, entry 4 repeats a command from there. */
 static void read_after_snapshot(struct format_base *base, struct applied *applied, struct format_missing *missing)
 {
-    static const struct replica_write writes[] = {
+    static const struct directory_write writes[] = {
         {.keep = 1, .count = 1, .term = 1, .commit = 1},
         {.keep = 2, .count = 1, .term = 1, .commit = 2},
         {.keep = 3, .count = 1, .term = 1, .commit = 3, .sequence = 1},
@@ -110,8 +110,8 @@ static void read_after_snapshot(struct format_base *base, struct applied *applie
     struct dgraft_position position = {0, 0};
     struct dgraft_why why = {.text = ""};
     base->position = (struct dgraft_position){3, 1};
-    replica_format(memory_fs_seam(memory), "n1", 1, 77);
-    replica_fill(memory_fs_seam(memory), "n1", writes, sizeof writes / sizeof writes[0]);
+    directory_format(memory_fs_seam(memory), "n1", 1, 77);
+    directory_fill(memory_fs_seam(memory), "n1", writes, sizeof writes / sizeof writes[0]);
     damage(memory, "e-2-1");
     damage(memory, "e-3-1");
     cr_assert_eq(format_rest(memory_fs_seam(memory), "n1", &machine, base, &position, missing, &why), DGRAFT_OK, "%s",

@@ -68,14 +68,14 @@ Test(inspect_follow, shows_each_batch_once_across_segments)
     struct memory_fs *memory = memory_fs_new();
     uint64_t newest = 0;
     dgraft_index next = 2;
-    replica_format(memory_fs_seam(memory), "n1", 1, 77);
+    directory_format(memory_fs_seam(memory), "n1", 1, 77);
     begin(memory, &all);
     cr_assert_eq(inspect_follow_begin(&follow, &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(printed_bytes, 0, "what is there is not shown");
     cr_assert_eq(poll().batches, 0);
     for (unsigned round = 0; round < 5; round++) {
-        const struct replica_write writes[] = {{next - 1, 3, 1, 1, 0, 0}, {next + 2, 1 + round, 1, 1, 0, 0}};
-        replica_fill(memory_fs_seam(memory), "n1", writes, 2);
+        const struct directory_write writes[] = {{next - 1, 3, 1, 1, 0, 0}, {next + 2, 1 + round, 1, 1, 0, 0}};
+        directory_fill(memory_fs_seam(memory), "n1", writes, 2);
         const struct shown shown = poll();
         cr_assert_geq(shown.batches, 2);
         for (unsigned i = 0; i < shown.batches; i++) {
@@ -95,12 +95,12 @@ Test(inspect_follow, shows_each_batch_once_across_segments)
 
 Test(inspect_follow, a_batch_that_is_half_written_is_shown_when_it_is_whole)
 {
-    static const struct replica_write write = {1, 3, 1, 1, 0, 0};
+    static const struct directory_write write = {1, 3, 1, 1, 0, 0};
     struct memory_fs *memory = memory_fs_new();
-    replica_format(memory_fs_seam(memory), "n1", 1, 77);
+    directory_format(memory_fs_seam(memory), "n1", 1, 77);
     begin(memory, &all);
     cr_assert_eq(inspect_follow_begin(&follow, &why), DGRAFT_OK);
-    replica_fill(memory_fs_seam(memory), "n1", &write, 1);
+    directory_fill(memory_fs_seam(memory), "n1", &write, 1);
     uint64_t size = 0;
     uint8_t *bytes = NULL;
     uint8_t *end_of_batch = NULL;
@@ -133,12 +133,12 @@ Test(inspect_follow, a_batch_that_is_half_written_is_shown_when_it_is_whole)
 Test(inspect_follow, records_are_shown_only_on_demand)
 {
     static const struct inspect_options some = {.rows = INSPECT_ROWS_SOME, .from = 1, .to = UINT64_MAX};
-    static const struct replica_write write = {1, 3, 1, 1, 0, 0};
+    static const struct directory_write write = {1, 3, 1, 1, 0, 0};
     struct memory_fs *memory = memory_fs_new();
-    replica_format(memory_fs_seam(memory), "n1", 1, 77);
+    directory_format(memory_fs_seam(memory), "n1", 1, 77);
     begin(memory, &some);
     cr_assert_eq(inspect_follow_begin(&follow, &why), DGRAFT_OK);
-    replica_fill(memory_fs_seam(memory), "n1", &write, 1);
+    directory_fill(memory_fs_seam(memory), "n1", &write, 1);
     const struct shown shown = poll();
     cr_assert_geq(shown.batches, 1);
     cr_assert_eq(shown.record_count, 0);

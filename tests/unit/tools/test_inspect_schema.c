@@ -150,15 +150,15 @@ static void all_seen(const struct schema *schema)
 /* A directory with a snapshot, and another with damage in a state slot, a header, a batch. */
 static struct memory_fs *scene(void)
 {
-    static const struct replica_write writes[] = {{1, 3, 1, 1, 0, 0}, {4, 2, 1, 4, 0, 0}, {6, 2, 1, 6, 0, 0}};
+    static const struct directory_write writes[] = {{1, 3, 1, 1, 0, 0}, {4, 2, 1, 4, 0, 0}, {6, 2, 1, 6, 0, 0}};
     struct memory_fs *memory = memory_fs_new();
     uint64_t size;
     for (dgraft_node_id node = 1; node <= 2; node++) {
         const char *path = node == 1 ? "n1" : "n2";
-        replica_format(memory_fs_seam(memory), path, node, 77);
-        replica_fill(memory_fs_seam(memory), path, writes, 3);
+        directory_format(memory_fs_seam(memory), path, node, 77);
+        directory_fill(memory_fs_seam(memory), path, writes, 3);
     }
-    replica_snapshot(memory_fs_seam(memory), "n1", (struct dgraft_position){4, 1});
+    directory_snapshot(memory_fs_seam(memory), "n1", (struct dgraft_position){4, 1});
     memory_fs_bytes(memory, "n2/state", &size)[40] ^= 1;
     memory_fs_bytes(memory, "n2/log-0000000000000002", &size)[4096 + 130] ^= 1;
     memory_fs_bytes(memory, "n2/log-0000000000000001", &size)[20] ^= 1;
@@ -225,12 +225,12 @@ static bool says(struct memory_fs *memory, const char *type, const char *field, 
 /* Entry 3 rots, 2 and 4 of the same batch do not: the next start writes those two again. */
 Test(inspect_schema, what_is_missing_and_what_mends)
 {
-    static const struct replica_write writes[] = {{1, 3, 1, 1, 0, 0}, {4, 2, 1, 4, 0, 0}, {6, 2, 1, 6, 0, 0}};
+    static const struct directory_write writes[] = {{1, 3, 1, 1, 0, 0}, {4, 2, 1, 4, 0, 0}, {6, 2, 1, 6, 0, 0}};
     struct memory_fs *memory = memory_fs_new();
     uint64_t size = 0;
     uint8_t *rotten = NULL;
-    replica_format(memory_fs_seam(memory), "n1", 1, 77);
-    replica_fill(memory_fs_seam(memory), "n1", writes, 3);
+    directory_format(memory_fs_seam(memory), "n1", 1, 77);
+    directory_fill(memory_fs_seam(memory), "n1", writes, 3);
     cr_assert(says(memory, "summary", "missing", "[]"));
     cr_assert(says(memory, "summary", "text", "healthy: entries 1 to 8"));
     cr_assert_null(newest_of(memory, "n1", "batch", "mends"));
@@ -247,7 +247,7 @@ Test(inspect_schema, what_is_missing_and_what_mends)
     cr_assert(says(memory, "summary", "missing", "[{\"first\":3,\"last\":3}]"));
     cr_assert(says(memory, "summary", "salvaged", "2"));
     cr_assert(says(memory, "summary", "text", "entry 3 cannot be read; check the disk, and start the node"));
-    replica_fill(memory_fs_seam(memory), "n1", NULL, 0);
+    directory_fill(memory_fs_seam(memory), "n1", NULL, 0);
     cr_assert(says(memory, "summary", "missing", "[{\"first\":3,\"last\":3}]"));
     cr_assert(says(memory, "summary", "salvaged", "0"));
     cr_assert(says(memory, "batch", "mends", "true"));

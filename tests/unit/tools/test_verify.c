@@ -64,14 +64,14 @@ static struct memory_fs *made(void)
 {
     struct memory_fs *memory = memory_fs_new();
     for (dgraft_node_id node = 1; node <= 3; node++) {
-        replica_format(memory_fs_seam(memory), paths[node - 1], node, 77);
+        directory_format(memory_fs_seam(memory), paths[node - 1], node, 77);
     }
     return memory;
 }
 
-static void fill(struct memory_fs *memory, unsigned node, const struct replica_write *writes, size_t count)
+static void fill(struct memory_fs *memory, unsigned node, const struct directory_write *writes, size_t count)
 {
-    replica_fill(memory_fs_seam(memory), paths[node - 1], writes, count);
+    directory_fill(memory_fs_seam(memory), paths[node - 1], writes, count);
 }
 
 /* Flips a bit of an entry's payload, wherever it lies. */
@@ -79,7 +79,7 @@ static void damage(struct memory_fs *memory, unsigned node, dgraft_index index, 
 {
     char payload[24];
     unsigned found = 0;
-    replica_payload(0, index, term, payload);
+    directory_payload(0, index, term, payload);
     for (unsigned segment = 1; segment < 9; segment++) {
         char path[64];
         uint64_t size = 0;
@@ -95,9 +95,9 @@ static void damage(struct memory_fs *memory, unsigned node, dgraft_index index, 
     cr_assert_eq(found, 1, "entry %u of node %u", (unsigned)index, node);
 }
 
-static const struct replica_write whole[] = {{.keep = 1, .count = 2, .term = 1, .commit = 1},
-                                             {.keep = 3, .count = 2, .term = 2, .commit = 3},
-                                             {.keep = 5, .count = 0, .term = 2, .commit = 5}};
+static const struct directory_write whole[] = {{.keep = 1, .count = 2, .term = 1, .commit = 1},
+                                               {.keep = 3, .count = 2, .term = 2, .commit = 3},
+                                               {.keep = 5, .count = 0, .term = 2, .commit = 5}};
 
 static struct memory_fs *three_alike(void)
 {
@@ -159,7 +159,7 @@ Test(verify, every_placement_of_damage)
 Test(verify, other_bytes_under_one_term_are_found)
 {
     struct memory_fs *memory = made();
-    struct replica_write other[3];
+    struct directory_write other[3];
     memcpy(other, whole, sizeof(other));
     other[1].mark = 'x';
     fill(memory, 1, whole, 3);
@@ -179,9 +179,9 @@ Test(verify, other_bytes_under_one_term_are_found)
 Test(verify, logs_that_part_and_meet_again_are_found)
 {
     struct memory_fs *memory = made();
-    fill(memory, 1, (struct replica_write[]){{1, 1, 1, 1, 0, 0}, {2, 1, 1, 1, 0, 0}, {3, 1, 3, 1, 0, 0}}, 3);
-    fill(memory, 2, (struct replica_write[]){{1, 1, 1, 1, 0, 0}, {2, 1, 2, 1, 0, 0}, {3, 1, 3, 1, 0, 0}}, 3);
-    fill(memory, 3, (struct replica_write[]){{1, 1, 1, 1, 0, 0}}, 1);
+    fill(memory, 1, (struct directory_write[]){{1, 1, 1, 1, 0, 0}, {2, 1, 1, 1, 0, 0}, {3, 1, 3, 1, 0, 0}}, 3);
+    fill(memory, 2, (struct directory_write[]){{1, 1, 1, 1, 0, 0}, {2, 1, 2, 1, 0, 0}, {3, 1, 3, 1, 0, 0}}, 3);
+    fill(memory, 3, (struct directory_write[]){{1, 1, 1, 1, 0, 0}}, 1);
     const struct seen *seen = verified(memory, 3);
     const struct verify_finding *finding = only(seen, VERIFY_PARTED);
     cr_assert_not_null(finding);
@@ -197,9 +197,9 @@ Test(verify, logs_that_part_and_meet_again_are_found)
 Test(verify, an_uncommitted_tail_may_differ)
 {
     struct memory_fs *memory = made();
-    fill(memory, 1, (struct replica_write[]){{1, 1, 1, 2, 0, 0}, {2, 2, 2, 2, 0, 0}}, 2);
-    fill(memory, 2, (struct replica_write[]){{1, 1, 1, 2, 0, 0}, {2, 3, 3, 2, 0, 0}}, 2);
-    fill(memory, 3, (struct replica_write[]){{1, 1, 1, 1, 0, 0}, {2, 1, 3, 3, 0, 0}}, 2);
+    fill(memory, 1, (struct directory_write[]){{1, 1, 1, 2, 0, 0}, {2, 2, 2, 2, 0, 0}}, 2);
+    fill(memory, 2, (struct directory_write[]){{1, 1, 1, 2, 0, 0}, {2, 3, 3, 2, 0, 0}}, 2);
+    fill(memory, 3, (struct directory_write[]){{1, 1, 1, 1, 0, 0}, {2, 1, 3, 3, 0, 0}}, 2);
     const struct seen *seen = verified(memory, 3);
     cr_assert_eq(seen->result, VERIFY_FINE, "%s", seen->texts[0]);
     cr_assert_eq(seen->count, 1);
@@ -213,9 +213,9 @@ Test(verify, an_uncommitted_tail_may_differ)
 Test(verify, two_entries_committed_at_one_index_are_found)
 {
     struct memory_fs *memory = made();
-    fill(memory, 1, (struct replica_write[]){{1, 2, 1, 3, 0, 0}}, 1);
-    fill(memory, 2, (struct replica_write[]){{1, 1, 1, 2, 0, 0}, {2, 1, 2, 3, 0, 0}}, 2);
-    fill(memory, 3, (struct replica_write[]){{1, 1, 1, 2, 0, 0}, {2, 1, 2, 2, 0, 0}}, 2);
+    fill(memory, 1, (struct directory_write[]){{1, 2, 1, 3, 0, 0}}, 1);
+    fill(memory, 2, (struct directory_write[]){{1, 1, 1, 2, 0, 0}, {2, 1, 2, 3, 0, 0}}, 2);
+    fill(memory, 3, (struct directory_write[]){{1, 1, 1, 2, 0, 0}, {2, 1, 2, 2, 0, 0}}, 2);
     const struct seen *seen = verified(memory, 3);
     const struct verify_finding *finding = only(seen, VERIFY_COMMITTED);
     cr_assert_not_null(finding);
@@ -229,9 +229,9 @@ Test(verify, two_entries_committed_at_one_index_are_found)
 Test(verify, two_histories_have_one_remedy)
 {
     struct memory_fs *memory = made();
-    fill(memory, 1, (struct replica_write[]){{1, 1, 1, 2, 0, 0}, {2, 1, 2, 3, 0, 0}}, 2);
-    fill(memory, 2, (struct replica_write[]){{1, 1, 1, 2, 0, 0}, {2, 1, 2, 3, 0, 0}}, 2);
-    fill(memory, 3, (struct replica_write[]){{1, 6, 1, 7, 0, 0}}, 1);
+    fill(memory, 1, (struct directory_write[]){{1, 1, 1, 2, 0, 0}, {2, 1, 2, 3, 0, 0}}, 2);
+    fill(memory, 2, (struct directory_write[]){{1, 1, 1, 2, 0, 0}, {2, 1, 2, 3, 0, 0}}, 2);
+    fill(memory, 3, (struct directory_write[]){{1, 6, 1, 7, 0, 0}}, 1);
     const struct seen *seen = verified(memory, 3);
     cr_assert_not_null(only(seen, VERIFY_COMMITTED));
     cr_assert_not_null(only(seen, VERIFY_UNCOVERED));
@@ -268,9 +268,9 @@ Test(verify, what_is_committed_on_one_node_alone_is_found_or_not_shown)
 Test(verify, directories_that_are_no_replicas_are_refused)
 {
     struct memory_fs *memory = memory_fs_new();
-    replica_format(memory_fs_seam(memory), "n1", 1, 77);
-    replica_format(memory_fs_seam(memory), "n2", 2, 78);
-    replica_format(memory_fs_seam(memory), "n3", 1, 77);
+    directory_format(memory_fs_seam(memory), "n1", 1, 77);
+    directory_format(memory_fs_seam(memory), "n2", 2, 78);
+    directory_format(memory_fs_seam(memory), "n3", 1, 77);
     const struct seen *seen = verified(memory, 2);
     cr_assert_eq(seen->result, VERIFY_IMPOSSIBLE);
     cr_assert_not_null(strstr(seen->why.text, "one cluster"));
@@ -319,7 +319,7 @@ static void compact(struct memory_fs *memory, unsigned node)
     char path[64];
     struct dgraft_fs *fs = memory_fs_seam(memory);
     (void)snprintf(path, sizeof(path), "%s/log-%016u", paths[node - 1], 1);
-    replica_snapshot(fs, paths[node - 1], (struct dgraft_position){5, 2});
+    directory_snapshot(fs, paths[node - 1], (struct dgraft_position){5, 2});
     cr_assert_eq(fs->ops->unlink(fs, path), 0);
 }
 
