@@ -1,4 +1,5 @@
 /* A disk that fails: the node says so, answers everything, acknowledges nothing more. */
+#include "harness.h"
 #include "lone_driver.h"
 #include "temp_directory.h"
 
@@ -9,7 +10,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 /* The operating system's files, until a sync is to fail. */
@@ -152,14 +152,6 @@ static void on_gone(void *context)
     atomic_store(&((struct far_call *)context)->released, true);
 }
 
-static void rest(unsigned times)
-{
-    const struct timespec pause = {.tv_nsec = 20000000};
-    for (; times > 0; times--) {
-        (void)nanosleep(&pause, NULL);
-    }
-}
-
 /* Proposes, and waits until it is answered and given back. */
 static int fate_of(struct dgraft_node *node, struct far_call *call)
 {
@@ -168,9 +160,7 @@ static int fate_of(struct dgraft_node *node, struct far_call *call)
     call->proposal = (struct dgraft_proposal){
         .pieces = &call->piece, .piece_count = 1, .context = call, .answered = on_fate, .released = on_gone};
     cr_assert_eq(dgraft_node_propose(node, &call->proposal), DGRAFT_OK);
-    while (atomic_load(&call->fate) == 0 || !atomic_load(&call->released)) {
-        rest(1);
-    }
+    AWAIT(atomic_load(&call->fate) != 0 && atomic_load(&call->released));
     return atomic_load(&call->fate);
 }
 
@@ -182,7 +172,7 @@ static bool commits(struct dgraft_node *node)
         if (fate_of(node, &call) == DGRAFT_PROPOSAL_COMMITTED) {
             return true;
         }
-        rest(1);
+        nap_ms(20);
     }
     return false;
 }
@@ -210,11 +200,8 @@ Test(poison, a_node_with_threads_resumes_after_a_full_disk_by_itself)
     failing.full = true;
     static struct far_call call;
     cr_assert_eq(fate_of(node, &call), DGRAFT_PROPOSAL_UNKNOWN);
-    do {
-        rest(1);
-        dgraft_node_status(node, &status);
-    } while (!status.poisoned);
-    rest(150); /* it tries to resume, in vain */
+    AWAIT((dgraft_node_status(node, &status), status.poisoned));
+    nap_ms(3000); /* it tries to resume, in vain */
     dgraft_node_status(node, &status);
     cr_assert(status.poisoned && status.waits_for_room, "%s", status.poisoned_why.text);
     failing.full = false;
