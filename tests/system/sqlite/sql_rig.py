@@ -1,17 +1,15 @@
 """Processes and clusters for the tests of replicated SQLite. The environment's DGRAFT_BUILD is the build folder."""
 
-import contextlib
 import json
 import os
 import pickle
-import signal
 import subprocess
 import sys
-import tempfile
 import textwrap
-import time
-import unittest
 from pathlib import Path
+
+import harness
+from harness import DIALOGUE, PATIENCE, Process, address, member_list, run
 
 HERE = Path(__file__).resolve().parent
 BUILD = Path(os.environ["DGRAFT_BUILD"]).resolve()
@@ -19,8 +17,8 @@ EXTENSION = BUILD / "tools/sqlite/libdgraft_sqlite.so"
 PRELOAD = BUILD / "tools/sqlite/libdgraft_sqlite_preload.so"
 TOOL = BUILD / "tools/sqlite/dgraft-sqlite"
 RAFTCTL = BUILD / "tools/raftctl/raftctl"
-HOST = "127.%d.%d.%d" % tuple((os.getpid() + 0x10000).to_bytes(3, "big"))  # no other process has this address
-MEMBERS = ",".join(f"{n}={HOST}:{7000 + n}" for n in (1, 2, 3))
+MEMBERS = member_list()
+BEHIND_RELAY = 7010  # the base port of members whose listed addresses the relay has
 NOT_DONE, UNKNOWN = "SQLITE_IOERR_LOCK", "SQLITE_IOERR_FSYNC"
 DAY_MS = 86400000
 
@@ -38,27 +36,11 @@ def data(name):
     return Path(f"{name}.dgraft/data")
 
 
-def until(what, condition, seconds=60):
-    end = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < end, f"timed out waiting for {what}"
-        time.sleep(0.02)
-    return result
-
-
-def run(*command, code=0, **options):
-    """Returns all of its output."""
-    done = subprocess.run(list(map(str, command)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=300, **options)
-    assert code is None or done.returncode == code, f"{command} ended with {done.returncode}: {done.stdout}"
-    return done.stdout
-
-
 class Failure(Exception):
     """Has SQLite's code and message."""
 
 
-class Worker(subprocess.Popen):
+class Worker(Process):
     """A process of sql_worker.py. Its usual connection is `db`."""
 
     def send(self, source):
@@ -97,34 +79,16 @@ class Worker(subprocess.Popen):
         except Failure as failure:
             return failure.args[0]
 
-    def pause(self):
-        self.send_signal(signal.SIGSTOP)
-        os.waitpid(self.pid, os.WUNTRACED)
-
-    def resume(self):
-        self.send_signal(signal.SIGCONT)
-
-    def crash(self):
-        self.kill()
-        self.wait()
-
     def end(self):
         self.stdin.close()
-        assert self.wait(120) == 0
+        assert self.wait(PATIENCE) == 0
 
 
-class Case(unittest.TestCase):
-    """Each test runs in an empty folder."""
-
+class Case(harness.Case):
     def setUp(self):
-        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        super().setUp()
         self.relay = None
         self.environment = dict(os.environ)
-
-    def spawn(self, *command, kind=subprocess.Popen, **options):
-        process = self.enterContext(kind(list(map(str, command)), **options))
-        self.addCleanup(process.kill)
-        return process
 
     def worker(self, *arguments, **options):
         return self.spawn(sys.executable, "-B", HERE / "sql_worker.py", EXTENSION, *arguments, kind=Worker,
@@ -146,7 +110,7 @@ class Case(unittest.TestCase):
         run(RAFTCTL, "key", "new", "key")
         members = [self.worker() for _ in range(3)]
         for n, member in enumerate(members, 1):
-            listen = f"{HOST}:{7010 + n}" if self.relay else ""
+            listen = address(n, BEHIND_RELAY) if self.relay else ""
             member.send(f"db = connect({uri(f'm{n}', id=n, members=MEMBERS, key='key', listen=listen, **settings)!r})")
         for member in members:
             member.receive()
@@ -156,19 +120,17 @@ class Case(unittest.TestCase):
         return members
 
     def raftctl(self, *arguments, **options):
-        servers = MEMBERS.replace(":700", ":701") if self.relay else MEMBERS
+        servers = member_list(base=BEHIND_RELAY) if self.relay else MEMBERS
         return run(RAFTCTL, *arguments, "--servers", servers, "--key", "key", "--timeout", "60", **options)
 
     def start_relay(self):
-        ways = [f"{n}={HOST}:{7000 + n},{HOST}:{7010 + n}" for n in (1, 2, 3)]
-        self.relay = self.spawn(BUILD / "tests/system/cluster/dgraft_relay", *ways, stdin=subprocess.PIPE,
-                                stdout=subprocess.PIPE, text=True)
+        ways = [f"{n}={address(n)},{address(n, BEHIND_RELAY)}" for n in (1, 2, 3)]
+        self.relay = self.spawn(BUILD / "tests/system/cluster/dgraft_relay", *ways, **DIALOGUE)
         self.assertEqual(self.relay.stdout.readline(), "ready\n")
 
     def network(self, *rules):
         for rule in rules:
-            print(rule, file=self.relay.stdin, flush=True)
-            self.assertEqual(self.relay.stdout.readline(), "ok\n")
+            self.assertEqual(self.relay.ask(rule), "ok")
 
     def fails(self, code):
         return self.assertRaisesRegex(Failure, f"'{code}'")

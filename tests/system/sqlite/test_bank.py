@@ -8,7 +8,8 @@ import sys
 import time
 from pathlib import Path
 
-from sql_rig import EXTENSION, HERE, Case, rows, until, uri
+from harness import PATIENCE, until
+from sql_rig import EXTENSION, HERE, Case, rows, uri
 
 
 def history():
@@ -41,7 +42,7 @@ class Bank(Case):
 
     def await_transfers(self):
         size = Path("history").stat().st_size
-        until("transfers", lambda: Path("history").read_bytes()[size:].count(b"done") > 30, 120)
+        until("transfers", lambda: Path("history").read_bytes()[size:].count(b"done") > 30)
 
     def check_history(self, stored):
         events = history()
@@ -78,7 +79,7 @@ class Bank(Case):
             faults[number % len(faults)](self.draw.randint(1, 3))
         self.await_transfers()
         Path("stop").touch()
-        self.assertEqual([teller.wait(120) for teller in self.tellers.values()], [0] * 6)
+        self.assertEqual([teller.wait(PATIENCE) for teller in self.tellers.values()], [0] * 6)
         members = [self.worker().open(f"m{n}") for n in (1, 2, 3)]
         for member in members:
             member.sql("SELECT count(*) FROM t")  # settles its last commit

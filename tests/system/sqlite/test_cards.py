@@ -4,7 +4,8 @@ import shutil
 import sqlite3
 from pathlib import Path
 
-from sql_rig import HOST, MEMBERS, Case
+from harness import member_list
+from sql_rig import MEMBERS, Case
 
 
 class Cards(Case):
@@ -68,9 +69,9 @@ class Cards(Case):
             self.alone().open(mode="ro").sql("INSERT INTO t VALUES (1)")
 
     def test_a_removed_database_can_be_made_again_at_its_port(self):
-        member = self.alone("--log", members=f"1={HOST}:7001")
+        member = self.alone("--log", members=member_list(1))
         self.assertIn("no key", member.logged())
         member("db.close()")
         Path("m1").unlink()
         shutil.rmtree("m1.dgraft")
-        self.assertEqual(member.open(members=f"1={HOST}:7001").sql("SELECT name FROM sqlite_master"), [])
+        self.assertEqual(member.open(members=member_list(1)).sql("SELECT name FROM sqlite_master"), [])

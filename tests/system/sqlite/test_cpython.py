@@ -3,7 +3,8 @@
 import os
 import sys
 
-from sql_rig import EXTENSION, HERE, Case, run
+from harness import run
+from sql_rig import EXTENSION, HERE, Case
 
 TESTS = os.path.abspath(os.environ["DGRAFT_CPYTHON"])
 

@@ -4,7 +4,8 @@ import resource
 import shutil
 from pathlib import Path
 
-from sql_rig import Case, data, rows, until
+from harness import until
+from sql_rig import Case, data, rows
 
 
 def flip_bit(path, offset):

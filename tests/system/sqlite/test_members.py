@@ -2,7 +2,8 @@
 
 import time
 
-from sql_rig import DAY_MS, NOT_DONE, UNKNOWN, Case, Failure, until
+from harness import until
+from sql_rig import DAY_MS, NOT_DONE, UNKNOWN, Case, Failure
 
 
 class Members(Case):

@@ -8,7 +8,8 @@ import struct
 import subprocess
 from pathlib import Path
 
-from sql_rig import EXTENSION, NOT_DONE, PRELOAD, TOOL, Case, Failure, rows, run, until, uri
+from harness import run, until
+from sql_rig import EXTENSION, NOT_DONE, PRELOAD, TOOL, Case, Failure, rows, uri
 
 
 class Processes(Case):
@@ -150,5 +151,4 @@ class Processes(Case):
         self.assertEqual(run("sqlite3", "m1", "INSERT INTO t VALUES (2)", env=preloaded), "")
         self.assertEqual(run("sqlite3", "plain", "CREATE TABLE p(x)", env=preloaded), "")
         self.assertEqual((guest.sql("SELECT x FROM t"), run("sqlite3", "plain", ".tables")), ([1, 2], "p\n"))
-        serve.terminate()
-        self.assertEqual(serve.wait(), 0)
+        self.assertEqual(serve.stop(), 0)

@@ -10,7 +10,8 @@ import sys
 import time
 from pathlib import Path
 
-from sql_rig import HERE, HOST, PRELOAD, TOOL, Case, run, until
+from harness import HOST, address, run, until
+from sql_rig import HERE, PRELOAD, TOOL, Case
 
 PRELOADED = os.environ | {"LD_PRELOAD": str(PRELOAD), "PYTHONDONTWRITEBYTECODE": "1"}
 
@@ -24,7 +25,7 @@ def request(n, name):
 
 class Programs(Case):
     def start_site(self, n):
-        site = self.spawn(sys.executable, "-m", "gunicorn", "--workers", 3, "--bind", f"{HOST}:{8000 + n}",
+        site = self.spawn(sys.executable, "-m", "gunicorn", "--workers", 3, "--bind", address(n, 8000),
                           "--log-level", "error", "--pythonpath", HERE, *["--preload"] * (n % 2), "django_site",
                           env=PRELOADED | {"DATABASE": f"m{n}"}, process_group=0)
         self.addCleanup(lambda: site.returncode is None and os.killpg(site.pid, signal.SIGKILL))

@@ -7,14 +7,15 @@ import signal
 import subprocess
 from pathlib import Path
 
-from sql_rig import EXTENSION, HERE, HOST, RAFTCTL, Case, run, until
+from harness import HOST, TOP, Process, run, until
+from sql_rig import EXTENSION, RAFTCTL, Case
 
-SECTION = re.search(r"^## Replicate SQLite\n(.*?)^## ", (HERE / "../../../README.md").read_text(), re.M | re.S)[1]
+SECTION = re.search(r"^## Replicate SQLite\n(.*?)^## ", (TOP / "README.md").read_text(), re.M | re.S)[1]
 MAKE_KEY = re.search(r"`(\S*raftctl key new .*?)`", SECTION)[1]
 START_SHELL = "\n".join(re.findall(r"^    (.*)", SECTION, re.M)).replace("127.0.0.1", HOST)
 
 
-class Shell(subprocess.Popen):
+class Shell(Process):
     def ask(self, line):
         """Returns the shell's output and errors."""
         print(line, ".print END", sep="\n", file=self.stdin, flush=True)

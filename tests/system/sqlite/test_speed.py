@@ -2,7 +2,8 @@
 
 import statistics
 
-from sql_rig import Case, rows, until
+from harness import until
+from sql_rig import Case, rows
 
 LOADS = {"insert": "INSERT INTO t VALUES (randomblob(100))", "read": "SELECT x FROM t WHERE rowid = 1",
          "1,000 rows": f"INSERT INTO t {rows(1000, 100)}"}

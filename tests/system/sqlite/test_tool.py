@@ -6,7 +6,8 @@ import sqlite3
 import time
 from pathlib import Path
 
-from sql_rig import HERE, MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, data, rows, run
+from harness import run
+from sql_rig import HERE, MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, data, rows
 
 
 def values_in(path):
