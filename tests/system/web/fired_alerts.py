@@ -2,12 +2,11 @@
 
 import json
 import re
-import subprocess
-from pathlib import Path
 
-from web_cluster import get, until
+from harness import TOP, run, until
+from web_cluster import get
 
-RULES = Path(__file__).resolve().parents[3] / "tools/prometheus/dgraft.rules.yml"
+RULES = TOP / "tools/prometheus/dgraft.rules.yml"
 OF_THE_MACHINE = {"DiskFilling", "SlowSyncs", "SlowCommits"}  # true or not, whatever a test stages
 STEPS = 24  # of 30 s
 
@@ -75,8 +74,7 @@ def fired(scrapes, file):
         "promql_expr_test": [{
             "expr": 'group by (alertname, cluster) (max_over_time(ALERTS{alertstate="firing"}[1h])) or vector(0)',
             "eval_time": f"{30 * (len(scrapes) + STEPS)}s", "exp_samples": []}]}]}))
-    said = subprocess.run(["promtool", "test", "rules", file], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, timeout=120).stdout
+    said = run("promtool", "test", "rules", file, code=None)
     assert "got:" in said, said
     alerts = re.findall(r'alertname="Dgraft(\w+)"(?:, cluster="([^"]*)")?', said)
     return {alert for alert in alerts if alert[0] not in OF_THE_MACHINE}

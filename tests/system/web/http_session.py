@@ -6,7 +6,8 @@ import select
 import socket
 import subprocess
 
-from web_cluster import HOST, RAFTCTL, Cluster, get, state, until
+from harness import PATIENCE, until
+from web_cluster import RAFTCTL, Cluster, get, state
 
 
 def connect(cluster, address):
@@ -47,12 +48,12 @@ def nodes_with(address, family, value=r"\d+"):
 
 def has_rate(cluster, address):
     """Writes again, because a poll that misses the leader has no rate."""
-    cluster.raftctl("put", "a", "b", "-s", f"{HOST}:7001", "-k", "key", "-t", "120")
+    cluster.ask("put", "a", "b")
     return any(point["rate"] for point in state(address)["history"])
 
 
 with Cluster() as cluster:
-    cluster.start("demo")
+    cluster.begin()
     serve = cluster.address
     check_requests(cluster, serve)
     check_requests(cluster, cluster.http[1])
@@ -64,11 +65,11 @@ with Cluster() as cluster:
     (cluster.directory / "files").mkdir()
     for i in range(256):
         (cluster.directory / "files" / str(i)).write_text("x")
-    cluster.raftctl("load", "files", "-s", f"{HOST}:7001", "-k", "key", "-t", "120")
+    cluster.ask("load", "files")
     until("the load to show", lambda: all((member.get("applied") or 0) > 256 for member in state(serve)["members"]))
     until("a rate to show", lambda: has_rate(cluster, serve))
-    taken = subprocess.run([RAFTCTL, "serve", "--http", serve, "-s", f"{HOST}:7001", "-t", "0.1"], capture_output=True,
-                           text=True, timeout=120)
+    taken = subprocess.run([RAFTCTL, "serve", "--http", serve, "-s", cluster.at[1], "-t", "0.1"], capture_output=True,
+                           text=True, timeout=PATIENCE)
     assert taken.returncode == 1 and "cannot listen" in taken.stderr, taken
 
     # The only server that serve was given dies. The cluster is not healthy, but each of the other members is.
@@ -82,10 +83,8 @@ with Cluster() as cluster:
 
     cluster.nodes[3].kill()
     until("node 2 to be unhealthy", lambda: get(cluster.http[2], "/health").status == 503)
-    cluster.nodes[2].terminate()
-    assert cluster.nodes[2].wait(120) == 0
+    assert cluster.nodes[2].stop() == 0
     until("all nodes to be down", lambda: nodes_with(serve, "dgraft_up", "0") == {1, 2, 3})
     assert not nodes_with(serve, "dgraft_term")
     until("the slow client to be disconnected", lambda: is_closed(slow))
-    cluster.serve.terminate()
-    assert cluster.serve.wait(120) == 0
+    assert cluster.serve.stop() == 0

@@ -10,7 +10,8 @@ import subprocess
 import threading
 import urllib.parse
 
-from web_cluster import HOST, Cluster, get, state, until
+from harness import HOST, until
+from web_cluster import Cluster, get, state
 
 MARKUP = "<img/src=x>&amp;"
 PROMETHEUS = f"{HOST}:9090"
@@ -51,7 +52,7 @@ def open_page(cluster):
 
 
 def has_latency(cluster):
-    cluster.raftctl("put", "a", "b", "-s", f"{HOST}:7001", "-k", "key", "-t", "60")
+    cluster.ask("put", "a", "b")
     return any(point["p50"] and point["rate"] for point in state(cluster.address)["history"])
 
 
@@ -64,7 +65,7 @@ def shows_the_loss(cluster):
 
 
 with Cluster() as cluster:
-    cluster.start("demo")
+    cluster.begin()
     targets = {"serve": cluster.address, "raftd": cluster.http[1]}
     (cluster.directory / "prometheus.yml").write_text(json.dumps({
         "global": {"scrape_interval": "1s"},

@@ -12,25 +12,23 @@ import sys
 import time
 
 from fired_alerts import fired, scrape, scrape_all, scrape_settled
-from web_cluster import HOST, RAFTCTL, RAFTD, Cluster, get, state, until
+from harness import PATIENCE, Nodes, address, until
+from web_cluster import RAFTCTL, RAFTD, get, state
 
 STEADY = "60s"  # a timeout that no pause reaches
 
 
-class Stage(Cluster):
+class Stage(Nodes):
     """Three nodes, of which node 1 leads, and a monitor."""
 
     def begin(self, port, election_timeout=STEADY, write_stall=STEADY):
         self.election_timeout, self.write_stall = election_timeout, write_stall
-        self.make_directory()
-        self.at = {n: f"{HOST}:{port + n}" for n in (1, 2, 3)}
-        self.http = {**self.at, "serve": f"{HOST}:{port}"}
+        self.format(base=port)
+        self.http = {**self.at, "serve": address(0, port)}
         for n in self.at:
-            self.raftctl("format", f"n{n}", "--cluster", "demo", "--node", str(n),
-                         "--members", ",".join(f"{n}={at}" for n, at in self.at.items()))
             self.start_node(n, "1200" if n == 3 else None)  # to be elected soon, and hand over
         self.make_node_1_lead()
-        self.stop_node(3)
+        self.nodes[3].stop()
         self.start_node(3)
         self.make_node_1_lead()
         self.serve = self.spawn("serve", RAFTCTL, "serve", "--http", self.http["serve"], "-s", self.at[1])
@@ -40,15 +38,10 @@ class Stage(Cluster):
     def make_node_1_lead(self):
         until("node 1 to lead", lambda: self.run("transfer", "1").returncode == 0)
 
-    def stop_node(self, n):
-        self.nodes[n].terminate()
-        self.nodes[n].wait()
-
     def start_node(self, n, election_timeout=None):
-        self.nodes[n] = self.spawn(f"n{n}", "env", f"LD_PRELOAD={os.path.abspath(sys.argv[3])}", f"FAULTS=n{n}",
-                                   RAFTD, f"n{n}", "--spares", "0", "--http", self.at[n], "--store-mib", "8",
-                                   "--election-timeout", election_timeout or self.election_timeout,
-                                   "--heartbeat", "200", "--write-stall", self.write_stall)
+        self.start(n, "--spares", "0", "--http", self.at[n], "--store-mib", "8", "--heartbeat", "200",
+                   "--election-timeout", election_timeout or self.election_timeout, "--write-stall", self.write_stall,
+                   env=os.environ | {"LD_PRELOAD": os.path.abspath(sys.argv[3]), "FAULTS": f"n{n}"})
 
     def await_health(self):
         assert self.run("status", "--wait").returncode == 0
@@ -59,15 +52,12 @@ class Stage(Cluster):
 
     def run(self, *arguments, stdout=subprocess.PIPE, **options):
         return subprocess.run(self.command(*arguments, **options), cwd=self.directory, stdout=stdout,
-                              stderr=subprocess.PIPE, text=True, timeout=120)
+                              stderr=subprocess.PIPE, text=True, timeout=PATIENCE)
 
     def await_cause(self, cause):
         """`status` waits for members that are down, so it is asked briefly and often."""
         until(f"the status to say {cause}",
               lambda: f'"cause": "{cause}"' in self.run("status", "--json", seconds="1").stdout)
-
-    def log(self, name):
-        return (self.directory / f"{name}.log").read_text()
 
     def spoil(self, fault, *nodes):
         for n in nodes:
@@ -88,7 +78,7 @@ class Stage(Cluster):
     def expect(self, n, cause, words, *, status, alerts, writes="work", live=200):
         """Checks that everything names node n's cause, and returns the table's row."""
         until(f"/health to say {words}", lambda: words in get(self.at[n], "/health").text)
-        until(f"the log to say {words}", lambda: words in self.log(f"n{n}"))
+        until(f"the log to say {words}", lambda: words in self.nodes[n].log())
         assert writes != "work" or self.run("put", "a", "c").returncode == 0  # any handover is over after this
         until(f"the page to say {writes}", lambda: state(self.http["serve"]).get("writes") == writes)
         self.await_cause(status)
@@ -175,8 +165,7 @@ def store_is_full(stage):
 
 
 def monitor_has_a_wrong_key(stage):
-    stage.serve.kill()
-    stage.serve.wait()
+    stage.serve.crash()
     stage.raftctl("key", "new", "key")
     stage.spawn("blind", RAFTCTL, "serve", "--http", stage.http["serve"], "-s", stage.at[1], "-k", "key")
     until("the monitor", lambda: "ready" in stage.log("blind"))
@@ -190,12 +179,12 @@ def rolling_restart(stage):
     scrapes = [scrape_all(stage.http)]
     for n in stage.at:
         assert stage.run("transfer", str(n % 3 + 1)).returncode == 0  # a leader would stay for a third of STEADY
-        stage.stop_node(n)
+        stage.nodes[n].stop()
         until("the monitor to miss it", lambda: get(stage.http["serve"], "/health").status == 503)
         scrapes.append(scrape(stage.http))
         (stage.directory / f"n{n}.hang").touch()  # so that its start lasts
         stage.start_node(n)
-        until("its server", lambda: "serves HTTP" in stage.log(f"n{n}"))
+        until("its server", lambda: "serves HTTP" in stage.nodes[n].log())
         live, health = get(stage.at[n], "/live"), get(stage.at[n], "/health")
         assert (live.status, health.status) == (200, 503) and "loading" in health.text, (live.text, health.text)
         (stage.directory / f"n{n}.hang").unlink()
@@ -232,7 +221,7 @@ TIMEOUTS = {disks_of_both_followers_hang: {"election_timeout": "4s", "write_stal
 
 
 def try_fault(fault):
-    with Stage() as stage:
+    with Stage(RAFTCTL, RAFTD) as stage:
         stage.begin(7000 + 10 * FAULTS.index(fault), **TIMEOUTS.get(fault, {}))
         *cells, alerts = fault(stage)
     return [fault.__name__.replace("_", " "), *map(str, cells), ", ".join(sorted(alerts)) or "none"]
