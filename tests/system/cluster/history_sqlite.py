@@ -38,7 +38,7 @@ def arm(member, fault):
 
 def inflict(cluster, member, fault):
     path = arm(member, fault)
-    cluster.wait_until(lambda: not path.exists(), f'{path} strikes')
+    cluster.await_while_running(f'{path} to strike', lambda: not path.exists())
 
 
 def restart_after_kill(cluster, member):
@@ -57,8 +57,8 @@ def history_text(cluster, member):
 
 def lose_state(cluster, member, fault):
     inflict(cluster, member, fault)
-    cluster.wait_until(lambda: 'loaded ' in history_text(cluster, member).partition(fault)[2],
-                       f'member {member} replaces its state')
+    cluster.await_while_running(f'member {member} to replace its state',
+                                lambda: 'loaded ' in history_text(cluster, member).partition(fault)[2])
 
 
 def newest_index(cluster, member):
@@ -72,9 +72,9 @@ def leave_behind(cluster, absent):
     goal = newest_index(cluster, cluster.progress(present)) + TAIL_ENTRIES + 200
     time.sleep(HEARD_SECONDS)
     for member in present:
-        cluster.wait_until(lambda: newest_index(cluster, member) > goal, 'the log grows')
+        cluster.await_while_running('the log to grow', lambda: newest_index(cluster, member) > goal)
         inflict(cluster, member, 'save-now')
-    cluster.wait_until(lambda: min(map(snapshot_index, present)) > goal, 'the others save')
+    cluster.await_while_running('the others to save', lambda: min(map(snapshot_index, present)) > goal)
     cluster.progress(present)
 
 
@@ -110,7 +110,8 @@ def pause_until_behind(cluster, member):
     cluster.start(*others(member))
     leave_behind(cluster, member)
     cluster.send(signal.SIGCONT, member)
-    cluster.wait_until(lambda: history_text(cluster, member).count('loaded ') > loads, f'member {member} loads')
+    cluster.await_while_running(f'member {member} to load',
+                                lambda: history_text(cluster, member).count('loaded ') > loads)
 
 
 def prepare(cluster):
@@ -138,7 +139,7 @@ def strike(cluster):
         cluster.progress()
         lose_state(cluster, member, loss)
     member = victim()
-    cluster.wait_until(lambda: snapshot_index(member) > 0, f'member {member} saves')
+    cluster.await_while_running(f'member {member} to save', lambda: snapshot_index(member) > 0)
     arm(member, 'kill-in-load')
     arm(member, 'lose-in-commit')
     restart_after_kill(cluster, member)
@@ -155,7 +156,7 @@ def strike(cluster):
 
 def await_equal_databases(cluster):
     cluster.rest(MEMBERS)
-    cluster.wait_until(lambda: rows(1) == rows(2) == rows(3) != [], 'the databases are equal')
+    cluster.await_while_running('the databases to be equal', lambda: rows(1) == rows(2) == rows(3) != [])
     print(f'the databases have the same {len(rows(1))} rows')
     cluster.rest([])
 
@@ -168,5 +169,6 @@ def violations(history):
             stored.pop()
         if stored != applied[:len(stored)]:
             yield f'the database of member {member} does not have the commands that were applied'
-        yield from (line for line in pathlib.Path(f'log-{member}').read_text().splitlines() if ' differ' in line)
+        log = pathlib.Path(f'member-{member}.log').read_text()
+        yield from (line for line in log.splitlines() if ' differ' in line)
     yield from (f'the history has no line "{kind}"' for kind in REQUIRED if history.counts[kind] == 0)

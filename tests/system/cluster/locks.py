@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 """locks.py PART LOCKS RAFTCTL: tests docs/examples/locks.c. LOCKS_BUG is that program with a bug of locks_plant.cmake.
 
     upgrade  a cluster of three goes from version 1 to 2, and reports no difference
@@ -11,13 +11,13 @@ import re
 import shutil
 import subprocess
 import sys
-import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Callable
+from typing import Any
+
+from harness import DIALOGUE, Process, Room, address, member_list, run, until
 
 MEMBERS = 1, 2, 3
-PATIENCE_SECONDS = 60
 HOUR_MS = 3600000
 TAIL_ENTRIES = 1024  # a member that lacks more than these receives a snapshot
 
@@ -37,13 +37,6 @@ def expect(text: str, pattern: str) -> None:
     assert re.search(pattern, text), f"{text!r} does not match {pattern!r}"
 
 
-def until(what: str, holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not holds():
-        assert time.monotonic() < deadline, f"timed out: {what}"
-        time.sleep(0.05)
-
-
 def check(program: str, pattern: str, *directory: str) -> str:
     done = subprocess.run([program, "--check", *directory], stdout=subprocess.PIPE, text=True)
     expect(done.stdout, pattern)
@@ -51,31 +44,17 @@ def check(program: str, pattern: str, *directory: str) -> str:
     return done.stdout.strip()
 
 
-class Cluster:
+class Cluster(Room):
     def __init__(self, program: str, number: int = 0) -> None:
-        pid = os.getpid()
-        host = f"127.{1 + pid // 62500}.{pid // 250 % 250}.{1 + pid % 250}"
+        super().__init__()
         self.program = program
-        self.members = ",".join(f"{member}={host}:{7000 + 10 * number + member}" for member in MEMBERS)
-        self.room = tempfile.TemporaryDirectory(prefix="locks-")
-        self.running: dict[int, subprocess.Popen[str]] = {}
-
-    def __enter__(self) -> "Cluster":
-        return self
-
-    def __exit__(self, failure: object, *_: object) -> None:
-        for member, process in self.running.items():
-            process.kill()
-            process.wait()
-            if failure or "Sanitizer" in self.log(member) or "runtime error" in self.log(member):
-                print(f"{self.program} {member}:\n{self.log(member)}")
-        self.room.cleanup()
+        self.base = 7000 + 10 * number
+        self.members = member_list(base=self.base)
+        self.running: dict[int, Process] = {}
 
     def start(self, member: int, *words: str) -> None:
-        with open(f"{self.room.name}/log.{member}", "a") as log:
-            self.running[member] = subprocess.Popen(
-                [self.program, str(member), *words], cwd=self.room.name, text=True, bufsize=1, stderr=log,
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, env={**os.environ, "LOCKS_MEMBERS": self.members})
+        self.running[member] = self.spawn(member, self.program, member, *words, **DIALOGUE,
+                                          env=os.environ | {"LOCKS_MEMBERS": self.members})
 
     def stop(self, member: int) -> int:
         self.running[member].communicate()
@@ -85,20 +64,12 @@ class Cluster:
         assert self.stop(member) == 0
         self.start(member, *words)
 
-    def log(self, member: int) -> str:
-        with open(f"{self.room.name}/log.{member}") as log:
-            return log.read()
-
     def ask(self, member: int, line: str) -> str:
-        process = self.running[member]
-        assert process.stdin and process.stdout
-        process.stdin.write(line + "\n")
-        answer = process.stdout.readline()
-        assert answer, f"member {member} has ended"
-        return answer.strip()
+        return self.running[member].ask(line)
 
     def until_says(self, member: int, line: str, pattern: str) -> None:
-        until(f"member {member} answers {line!r} with {pattern!r}", lambda: re.search(pattern, self.ask(member, line)))
+        until(f"member {member} to answer {line!r} with {pattern!r}",
+              lambda: re.search(pattern, self.ask(member, line)))
 
     def acquire(self, member: int, name: str, ms: int = HOUR_MS) -> int:
         answer = self.ask(member, f"acquire {name} {ms}")
@@ -109,17 +80,13 @@ class Cluster:
         self.until_says(member, "nothing", "^unknown command$")
 
     def status(self, member: int) -> dict[str, Any]:
-        address = self.members.split(",")[member - 1].partition("=")[2]
+        def answer() -> dict[str, Any] | None:
+            done = subprocess.run([sys.argv[3], "status", "--json", "--servers", address(member, self.base)],
+                                  stdout=subprocess.PIPE)
+            return next((server["status"] for server in json.loads(done.stdout)["servers"]
+                         if server["status"] and server["status"]["node"] == member), None)
 
-        def has_answered() -> bool:
-            done = subprocess.run([sys.argv[3], "status", "--json", "--servers", address], stdout=subprocess.PIPE)
-            found.extend(server["status"] for server in json.loads(done.stdout)["servers"]
-                         if server["status"] and server["status"]["node"] == member)
-            return bool(found)
-
-        found: list[dict[str, Any]] = []
-        until(f"member {member} tells its status", has_answered)
-        return found[0]
+        return until(f"the status of member {member}", answer)
 
 
 def test_upgrade(program: str) -> None:
@@ -149,12 +116,12 @@ def test_upgrade(program: str) -> None:
         time.sleep(2.5)  # long enough for a comparison
         for member in MEMBERS:
             cluster.until_says(member, "status", "^version 2; members understand 2 2 2; healthy; no difference$")
-        check(program, r"^no difference in [1-9]\d* commands", f"{cluster.room.name}/locks-3")
-        check(program, r"^no difference in [1-9]\d* commands", f"{cluster.room.name}/locks-1")
-        check(program + "_pid", r"states first differ after entry \d+.* `apply`", f"{cluster.room.name}/locks-3")
+        check(program, r"^no difference in [1-9]\d* commands", f"{cluster.directory}/locks-3")
+        check(program, r"^no difference in [1-9]\d* commands", f"{cluster.directory}/locks-1")
+        check(program + "_pid", r"states first differ after entry \d+.* `apply`", f"{cluster.directory}/locks-3")
 
         cluster.restart(3, "old")
-        until("the old program stops", lambda: "this program is too old: it understands version 1" in cluster.log(3))
+        until("the old program to stop", lambda: "this program is too old: it understands version 1" in cluster.log(3))
         expect(cluster.ask(1, f"release door {door}"), "^ok$")
         cluster.stop(3)
         cluster.start(3)
@@ -167,15 +134,13 @@ def test_upgrade(program: str) -> None:
 
 def test_restore(program: str) -> None:
     def raftctl(*words: str, code: int = 0) -> str:
-        done = subprocess.run([sys.argv[3], *words], cwd=cluster.room.name, text=True, capture_output=True)
-        assert done.returncode == code, done
-        return done.stdout + done.stderr
+        return run(sys.argv[3], *words, cwd=cluster.directory, code=code)
 
     def restore(*words: str) -> None:
-        shutil.rmtree(f"{cluster.room.name}/old", ignore_errors=True)
+        shutil.rmtree(f"{cluster.directory}/old", ignore_errors=True)
         assert [cluster.stop(member) for member in MEMBERS] == [0, 0, 0]
         for member in MEMBERS:
-            os.renames(f"{cluster.room.name}/locks-{member}", f"{cluster.room.name}/old/{member}")
+            os.renames(f"{cluster.directory}/locks-{member}", f"{cluster.directory}/old/{member}")
         for member in MEMBERS:
             raftctl("restore", f"locks-{member}", "--node", str(member), *again, *words)
             cluster.start(member)
@@ -187,7 +152,7 @@ def test_restore(program: str) -> None:
             cluster.start(member)
         cluster.catch_up(1)
         for name in "door", "gate":  # from entry 1, and then from a backup that precedes the directory's snapshot
-            raftctl("backup", "night", "--servers", cluster.members.rpartition("=")[2])
+            raftctl("backup", "night", "--servers", address(3))
             fence = cluster.acquire(1, name, 60000)
             cluster.until_says(1, "upgrade", "^ok$")
             expect(cluster.ask(1, f"renew {name} {fence} {HOUR_MS}"), "^ok$")
@@ -228,7 +193,7 @@ def leave_behind(cluster: Cluster, door: int) -> None:
         cluster.catch_up(member)
         expect(cluster.ask(member, "save"), "^ok$")
     for member in 1, 2:  # a leader keeps them until member 3 has been silent for an election timeout
-        until(f"member {member} drops entry {lacked}",
+        until(f"member {member} to drop entry {lacked}",
               lambda: cluster.status(member)["snapshots"]["compacted"] >= lacked)
 
 
@@ -263,7 +228,7 @@ def watch_bug(program: str, number: int, bug: str) -> str:
                     seen.setdefault(member, time.monotonic() - began)
             return len(seen) == len(MEMBERS)
 
-        until(f"all members log the bug {bug!r}", all_have_logged)
+        until(f"all members to log the bug {bug!r}", all_have_logged)
         lines = [f"{bug}: logged after " + ", ".join(f"{seen[member]:.1f} s" for member in MEMBERS)]
         verdict = "node 3 is in the minority" if bug in ("save", "load", "early") else "no majority is known to agree"
         for member in MEMBERS:

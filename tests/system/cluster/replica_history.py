@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 """Runs three members of a program with replica.h (history_member.c) while they are killed, closed and paused, and
 checks what their callers were told (history_rules.py). A failure keeps the directories, logs and histories."""
 import argparse
@@ -13,60 +13,40 @@ import sys
 import tempfile
 import time
 
-sys.dont_write_bytecode = True
-import history_rules  # noqa: E402
-import history_sqlite  # noqa: E402
+import history_rules
+import history_sqlite
+from harness import DIALOGUE, PATIENCE, Room, address, member_list, until
 
 MEMBERS = 1, 2, 3
-PATIENCE_SECONDS = 120
-
-
-class Failure(Exception):
-    pass
+BEHIND_RELAY = 7010  # the base port of members whose listed addresses the relay has
 
 
 def others(member):
     return [other for other in MEMBERS if other != member]
 
 
-class Cluster:
-    def __init__(self, options):
-        pid = os.getpid()
-        self.host = f'127.{1 + pid // 62500 % 250}.{pid // 250 % 250}.{1 + pid % 250}'  # as in own_address.h
+class Cluster(Room):
+    def __init__(self, options, directory):
+        super().__init__(directory)
         self.options = options
         self.programs = dict.fromkeys(MEMBERS, options.old or options.member)
         self.processes, self.start_of, self.starts, self.relay = {}, {}, 0, None
 
-    def listed(self, member):
-        return f'{self.host}:{17000 + member}'
-
-    def listen(self, member):
-        return f'{self.host}:{17010 + member}' if self.relay else self.listed(member)
-
     def start_relay(self):
-        ways = [f'{member}={self.listed(member)},{self.host}:{17010 + member}' for member in MEMBERS]
-        self.relay = subprocess.Popen([self.options.relay, '--seed', str(self.options.seed), *ways],
-                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        if self.relay.stdout.readline() != 'ready\n':
-            raise Failure('the relay does not start')
-
-    def ask_relay(self, command):
-        print(command, file=self.relay.stdin, flush=True)
-        return self.relay.stdout.readline().strip()
+        ways = [f'{member}={address(member)},{address(member, BEHIND_RELAY)}' for member in MEMBERS]
+        self.relay = self.spawn('relay', self.options.relay, '--seed', self.options.seed, *ways, **DIALOGUE)
+        assert self.relay.stdout.readline() == 'ready\n', 'the relay does not start'
 
     def set_way(self, rule):
-        answer = self.ask_relay(rule)
-        if answer != 'ok':
-            raise Failure(f'{rule}: {answer}')
+        answer = self.relay.ask(rule)
+        assert answer == 'ok', f'{rule}: {answer}'
 
     def start(self, *members):
-        listed = ','.join(f'{member}={self.listed(member)}' for member in MEMBERS)
         for member in members:
             self.start_of[member] = self.starts = self.starts + 1
-            with open(f'log-{member}', 'a') as log:
-                self.processes[member] = subprocess.Popen(
-                    ['setpriv', '--pdeathsig', 'KILL', self.programs[member], str(member), str(self.starts), listed,
-                     self.listen(member), *(['key'] if self.options.key else [])], stderr=log)
+            listen = address(member, BEHIND_RELAY) if self.relay else address(member)
+            self.processes[member] = self.spawn(f'member-{member}', self.programs[member], member, self.starts,
+                                                member_list(), listen, *(['key'] if self.options.key else []))
 
     def send(self, number, *members):
         for member in members:
@@ -78,10 +58,9 @@ class Cluster:
             self.await_end(member, -signal.SIGKILL if number == signal.SIGKILL else 0)
 
     def await_end(self, member, expected):
-        code = self.processes[member].wait(2 * PATIENCE_SECONDS)
+        code = self.processes[member].wait(2 * PATIENCE)
         del self.processes[member]
-        if code != expected:
-            raise Failure(f'member {member} ended with {code}')
+        assert code == expected, f'member {member} ended with {code}'
 
     def status(self, member):
         """Returns the leader that a member knows, and how many commands it got done since its start."""
@@ -92,15 +71,14 @@ class Cluster:
         except (FileNotFoundError, ValueError):
             return 0, 0
 
-    def wait_until(self, condition, what):
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while not condition():
+    def await_while_running(self, what, condition):
+        """As `until`, but fails at once if a member ends."""
+        def holds():
+            if condition():
+                return True
             for member, process in self.processes.items():
-                if process.poll() is not None:
-                    raise Failure(f'member {member} ended with {process.returncode}')
-            if time.monotonic() > deadline:
-                raise Failure(f'waited in vain until {what}')
-            time.sleep(0.01)
+                assert process.poll() is None, f'member {member} ended with {process.returncode}'
+        until(what, holds)
 
     def rest(self, members):
         """Lets only the other members begin calls."""
@@ -124,14 +102,9 @@ class Cluster:
             leaders.update(leader for leader, _ in statuses.values())
             return (len(leaders) == 1 and leaders <= set(members) and
                     all(done >= goals[member] for member, (_, done) in statuses.items()))
-        self.wait_until(reached, f'members {members} get commands done')
+        self.await_while_running(f'members {members} to get commands done', reached)
         self.rest([])
         return leaders.pop()
-
-    def end(self):
-        for process in [*self.processes.values(), *([self.relay] if self.relay else [])]:
-            process.kill()
-            process.wait()
 
 
 def kill_leader(cluster, leader):
@@ -191,7 +164,7 @@ def make_leader(cluster, wanted):
         cluster.progress([leader, wanted])
         kill_leader(cluster, leader)
         cluster.set_way(f'{leader} {third} cut=0')
-    raise Failure(f'member {wanted} does not become the leader')
+    raise AssertionError(f'member {wanted} does not become the leader')
 
 
 def replace(cluster, member, program):
@@ -233,10 +206,10 @@ def run(cluster, options):
         # version may apply the duplicate of a command that has ended as NOT_DONE.
         for way in '0 *', '* 0':
             cluster.set_way(f'{way} lose=3 reorder=10')
-    until = time.monotonic() + options.seconds
+    end = time.monotonic() + options.seconds
     while True:
         (history_sqlite.strike if options.sqlite else upgrade if options.old else strike)(cluster)
-        if time.monotonic() >= until:
+        if time.monotonic() >= end:
             break
     cluster.progress()
     if options.sqlite:
@@ -246,7 +219,7 @@ def run(cluster, options):
     cluster.progress()
     cluster.stop(signal.SIGUSR1, 2)
     if options.relay:
-        print('relay:', cluster.ask_relay('counts'))
+        print('relay:', cluster.relay.ask('counts'))
     cluster.stop(signal.SIGKILL, 1, 3)
 
 
@@ -258,8 +231,7 @@ def check(options):
                    for kind in ('done', 'done by a retry', 'unknown', 'read') if history.counts[kind] == 0]
     if options.sqlite:
         violations += history_sqlite.violations(history)
-    if violations:
-        raise Failure('\n'.join(violations[:10]))
+    assert not violations, '\n'.join(violations[:10])
 
 
 def main():
@@ -279,15 +251,12 @@ def main():
     random.seed(options.seed)
     work = tempfile.mkdtemp(prefix='dgraft-history-')
     os.chdir(work)
-    cluster = Cluster(options)
     try:
-        run(cluster, options)
-        check(options)
-    except (Failure, subprocess.SubprocessError) as failure:
-        subprocess.run(['tail', '-n', '20', *sorted(glob.glob('log-*'))], stdin=subprocess.DEVNULL)
+        with Cluster(options, work) as cluster:
+            run(cluster, options)
+            check(options)
+    except (AssertionError, subprocess.SubprocessError) as failure:
         sys.exit(f'FAILED: {failure}\nthe files are kept in {work}')
-    finally:
-        cluster.end()
     shutil.rmtree(work)
 
 

@@ -1,50 +1,30 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 """Measures what a large SQLite database costs behind replica.h (sqlite_member.c), and ends with 1 if a figure misses
 its goal. It needs seven times the database's size in TMPDIR. Every start follows a SIGKILL. Memory is the process's
 peak (VmHWM), and bytes read are all that it has read (rchar), including SQLite's and those from the page cache."""
 import argparse
 import os
 import re
-import subprocess
 import sys
 import tempfile
+
+from harness import DIALOGUE, Process, address, member_list
 
 MB = 1e6
 NOTE_BYTES = 1000
 RECORD_BYTES = 1056  # of a note in the log
-PID = os.getpid()
-HOST = f'127.{1 + PID // 62500 % 250}.{PID // 250 % 250}.{1 + PID % 250}'  # as in own_address.h
 misses = []
 
 
-def address(member):
-    return f'{HOST}:{17000 + member}'
-
-
-class Member:
+class Member(Process):
     def __init__(self, options, number=1):
-        members = ','.join(f'{member}={address(member)}' for member in range(1, number + 1))
-        self.process = subprocess.Popen(
-            ['setpriv', '--pdeathsig', 'KILL', f'{options.build}/tests/system/cluster/sqlite_member', str(number),
-             members],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
+        super().__init__(f'{options.build}/tests/system/cluster/sqlite_member', number, member_list(number), **DIALOGUE)
 
     def ask(self, *words):
-        print(*words, file=self.process.stdin, flush=True)
-        line = self.process.stdout.readline()
-        if not line:
-            sys.exit(f'a member ended during `{words[0]}`')
-        return [int(word) for word in line.split()]
+        return [int(word) for word in super().ask(*words).split()]
 
     def counter(self, file, name):
-        with open(f'/proc/{self.process.pid}/{file}') as text:
+        with open(f'/proc/{self.pid}/{file}') as text:
             return int(re.search(rf'{name}:\s*(\d+)', text.read())[1])
 
     def peak_mb(self):
