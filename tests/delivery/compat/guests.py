@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/python3 -B
 """guests.py MEMBER GUEST: this process, with the SQLite extension that is installed in GUEST, makes every kind of call
 as a guest of the `dgraft-sqlite serve` that is installed in MEMBER. When that ends, it becomes the member."""
 import json
@@ -8,6 +8,8 @@ import subprocess
 import sys
 import tempfile
 import unittest
+
+from harness import Process, run
 
 MEMBER, GUEST = map(os.path.abspath, sys.argv[1:])
 check = unittest.TestCase()
@@ -57,14 +59,13 @@ def check_calls(database, member):
 
 def check_takeover(database, member):
     database.executescript("BEGIN IMMEDIATE; UPDATE t SET x = 'never committed'")
-    member.kill()
-    member.wait()
+    member.crash()
     fails('SQLITE_IOERR_LOCK', database, 'COMMIT')
     database.rollback()
     database.execute("UPDATE t SET x = x || ' again'")
     check.assertEqual(member_process(database), os.getpid())
     check.assertEqual(value(database, 'PRAGMA integrity_check'), 'ok')
-    subprocess.run([f'{MEMBER}/bin/dgraft-sqlite', 'export', 'app.db', 'plain.db'], check=True)  # a guest, too
+    run(f'{MEMBER}/bin/dgraft-sqlite', 'export', 'app.db', 'plain.db')  # a guest, too
     check.assertEqual(value(sqlite3.connect('plain.db'), 'SELECT x FROM t'), 'small again')
 
 
@@ -73,14 +74,11 @@ def main():
     loader.enable_load_extension(True)
     loader.load_extension(f'{GUEST}/lib/libdgraft_sqlite.so')
     serve = [f'{MEMBER}/bin/dgraft-sqlite', 'serve', 'app.db', '--id', '1', '--wait-ms', '60000']
-    with subprocess.Popen(serve, stderr=subprocess.PIPE, text=True) as member:
-        try:
-            check.assertTrue(any('ready' in line for line in member.stderr), 'the member does not start')
-            database = connect()
-            check_calls(database, member)
-            check_takeover(database, member)
-        finally:
-            member.kill()
+    with Process(*serve, stderr=subprocess.PIPE, text=True) as member:
+        check.assertTrue(any('ready' in line for line in member.stderr), 'the member does not start')
+        database = connect()
+        check_calls(database, member)
+        check_takeover(database, member)
 
 
 with tempfile.TemporaryDirectory() as work:

@@ -3,8 +3,9 @@ this part."""
 import fnmatch
 import pathlib
 import sys
-import time
 import unittest
+
+from harness import until
 
 
 def flatten(suite):
@@ -17,13 +18,8 @@ def make_transfers_patient(dgraft):
     transfer = dgraft.Replica.transfer
 
     def transfer_patiently(replica, *arguments, timeout):
-        end = time.monotonic() + timeout
-        while True:
-            try:
-                return transfer(replica, *arguments, timeout=timeout)
-            except (dgraft.NotDone, dgraft.Unknown):
-                if time.monotonic() > end:
-                    raise
+        until('a transfer', lambda: transfer(replica, *arguments, timeout=timeout) is None, timeout,
+              despite=(dgraft.NotDone, dgraft.Unknown))
     dgraft.Replica.transfer = transfer_patiently
 
 

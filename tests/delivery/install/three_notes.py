@@ -1,15 +1,15 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 """three_notes.py PROGRAM: docs/examples/sqlite.c does what its first lines say."""
 import contextlib
 import glob
 import os
-import pathlib
 import shutil
 import sqlite3
 import subprocess
 import sys
-import tempfile
 import time
+
+from harness import PATIENCE, Room, until
 
 PROGRAM = os.path.abspath(sys.argv[1])
 MEMBERS = 1, 2, 3
@@ -18,9 +18,7 @@ notes = []
 
 
 def start(member, *arguments):
-    with open(f'said-{member}', 'w') as said:
-        processes[member] = subprocess.Popen([PROGRAM, str(member), *arguments], stdin=subprocess.PIPE, stdout=said,
-                                             stderr=said, text=True)
+    processes[member] = room.spawn(member, PROGRAM, member, *arguments, stdin=subprocess.PIPE, text=True)
 
 
 def kill(*members):
@@ -28,17 +26,6 @@ def kill(*members):
         processes[member].kill()
     for member in members:
         processes.pop(member).wait()
-
-
-def said(member):
-    return pathlib.Path(f'said-{member}').read_text()
-
-
-def wait_until(condition, what):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline, f'waited in vain until {what}: {[said(m)[-900:] for m in MEMBERS]}'
-        time.sleep(0.02)
 
 
 def execute(member, sql):
@@ -56,8 +43,8 @@ def has_all_notes(member):
 def store(member, *texts):
     notes.extend(texts)
     print(*texts, sep='\n', file=processes[member].stdin, flush=True)
-    wait_until(lambda: f'stored as note {len(notes)}\n' in said(member), f'member {member} answers')
-    wait_until(lambda: all(map(has_all_notes, MEMBERS)), 'all databases have each note once')
+    until(f'member {member} to answer', lambda: f'stored as note {len(notes)}\n' in processes[member].log())
+    until('all databases to have each note once', lambda: all(map(has_all_notes, MEMBERS)))
 
 
 def damage(member):
@@ -76,7 +63,7 @@ def remove_database(member):
 
 
 def refusal(*arguments):
-    ended = subprocess.run([PROGRAM, *arguments], input='', capture_output=True, text=True, timeout=60)
+    ended = subprocess.run([PROGRAM, *arguments], input='', capture_output=True, text=True, timeout=PATIENCE)
     assert ended.returncode > 0, ended
     return ended.stderr
 
@@ -91,7 +78,7 @@ def run():
     damage(2)
     store(2, 'rebuilt from the log')
     store(3, *(letter * 1000000 for letter in 'abcde'))
-    wait_until(lambda: all(glob.glob(f'sqlite-{member}/snapshot-*') for member in MEMBERS), 'all have saved')
+    until('all to save', lambda: all(glob.glob(f'sqlite-{member}/snapshot-*') for member in MEMBERS))
     damage(3)
     store(3, 'rebuilt from the snapshot')
 
@@ -111,13 +98,10 @@ def run():
     start(2, 'directory_lost')
     store(2, 'with a new directory')
     processes[2].stdin.close()
-    assert processes[2].wait(60) == 0
+    assert processes[2].wait(PATIENCE) == 0
 
 
-with tempfile.TemporaryDirectory() as work:
-    os.chdir(work)
-    try:
-        run()
-    finally:
-        kill(*processes)
+with Room() as room:
+    os.chdir(room.directory)
+    run()
 print('three databases store the same notes once, through kills, damage and the loss of a directory')

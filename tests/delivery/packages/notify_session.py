@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 """raftd tells a service manager when it serves clients, how it is and when it stops, and runs on if nobody listens.
 
     notify_session.py RAFTCTL RAFTD
@@ -6,35 +6,19 @@
 
 import os
 import shutil
-import signal
 import socket
 import subprocess
 import sys
-import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager
 
-RAFTCTL, RAFTD = sys.argv[1:3]
-PID = os.getpid()
-ADDRESS = f"127.{1 + PID // 62500}.{PID // 250 % 250}.{1 + PID % 250}:7001"  # as in tests/system/sessions/session.sh
-PATIENCE_S = 60
+from harness import PATIENCE, Nodes, Process
 
 
-@contextmanager
-def raftd(directory: str, name: str) -> Iterator[subprocess.Popen[str]]:
-    with subprocess.Popen([RAFTD, directory], env=os.environ | {"NOTIFY_SOCKET": name}, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+def raftd(directory: str, name: str) -> Process:
+    return Process(sys.argv[2], directory, env=os.environ | {"NOTIFY_SOCKET": name}, text=True, stdout=subprocess.PIPE,
+                   stderr=subprocess.PIPE)
 
 
-def serves() -> None:
-    subprocess.run([RAFTCTL, "put", "k", "v", "--servers", ADDRESS, "--timeout", str(PATIENCE_S)], check=True)
-
-
-def stop(process: subprocess.Popen[str]) -> str:
+def stop(process: Process) -> str:
     process.terminate()
     log = process.communicate()[1]
     assert process.returncode == 0, log
@@ -48,7 +32,7 @@ def is_silent(manager: socket.socket) -> bool:
     except BlockingIOError:
         return True
     finally:
-        manager.settimeout(PATIENCE_S)
+        manager.settimeout(PATIENCE)
     return False
 
 
@@ -57,7 +41,8 @@ def await_state(manager: socket.socket, beginning: bytes) -> None:
         assert state.startswith(b"STATUS="), state
 
 
-def reports_to(room: str, name: str) -> None:
+def reports_to(cluster: Nodes, name: str) -> None:
+    room = cluster.directory
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind("\0" + name[1:] if name[0] == "@" else name)
         with raftd(f"{room}/missing", name) as process:
@@ -65,25 +50,24 @@ def reports_to(room: str, name: str) -> None:
         assert is_silent(manager), "a node that cannot start is not ready"
         with raftd(f"{room}/n1", name) as process:
             assert manager.recv(100) == b"READY=1"
-            serves()
+            cluster.raftctl("put", "k", "v", "--servers", cluster.at[1], "--timeout", PATIENCE)
             await_state(manager, b"STATUS=node 1 is healthy")
-            process.send_signal(signal.SIGSTOP)  # or it could rename a file while that is copied
-            os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+            process.pause()  # or it could rename a file while that is copied
             shutil.move(f"{room}/n1", f"{room}/away")
             shutil.copytree(f"{room}/away", f"{room}/n1")
             shutil.rmtree(f"{room}/away")
-            process.send_signal(signal.SIGCONT)
+            process.resume()
             await_state(manager, b"STATUS=node 1 is not healthy: ")
             assert "NOTIFY_SOCKET" not in stop(process)
             await_state(manager, b"STOPPING=1")
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as room:
-        subprocess.run([RAFTCTL, "format", f"{room}/n1", "--cluster", "notify", "--node", "1",
-                        "--members", f"1={ADDRESS}"], check=True)
-        reports_to(room, f"{room}/socket")
-        reports_to(room, f"@{room}")
+    with Nodes(*sys.argv[1:3]) as cluster:
+        cluster.format(1)
+        room = cluster.directory
+        reports_to(cluster, f"{room}/socket")
+        reports_to(cluster, f"@{room}")
         for name in f"{room}/socket", f"{room}/{'x' * 200}", "relative":
             with raftd(f"{room}/n1", name) as process:
                 assert process.stdout is not None and "ready" in process.stdout.readline()

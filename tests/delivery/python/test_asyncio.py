@@ -7,7 +7,8 @@ from typing import Any
 
 import dgraft
 from dgraft import _calls
-from support import PATIENCE, Case, Notes, alone, make_leader, member, notes_of, until
+from harness import PATIENCE, until
+from support import Case, Notes, alone, make_leader, member, notes_of
 
 CALLS_MAX = 4096
 
@@ -45,7 +46,8 @@ class Asyncio(Case):
                 with self.assertRaisesRegex(dgraft.NotDone, 'too many'):
                     replica.submit(b'no room', timeout=0.01)
                 state.gate.set()
-                until(lambda: len(_calls.under_way) < 1000)  # newcomers find room before the others have run again
+                # Newcomers find room before the others have run again.
+                until('room for calls', lambda: len(_calls.under_way) < 1000)
                 tasks += await started(replica, commands[-100:])
                 self.assertEqual(await asyncio.gather(*tasks), commands)
                 self.assertEqual(await replica.read_async(notes_of), commands)

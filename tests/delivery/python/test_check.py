@@ -11,7 +11,8 @@ from typing import Any, BinaryIO
 
 import dgraft
 from dgraft import Finding
-from support import PATIENCE, Case, Notes, alone
+from harness import PATIENCE
+from support import Case, Notes, alone
 
 COMMANDS = [b'note\0%d' % number for number in range(1, 11)]
 
@@ -85,6 +86,6 @@ class Check(Case):
         for guard, said in ('__name__ == "__main__"', 'CRASH.*index=2'), ('True', 'NOT_CHECKED.*__main__'):
             Path('script.py').write_text('from support import *\n'
                                          'class Own(Notes):\n'
-                                         '    def apply(self, command): return members(int(command)).encode()\n'
+                                         '    def apply(self, command): return member_list(int(command)).encode()\n'
                                          f'if {guard}: print(dgraft.check(Own, [b"1", b"x"]))\n')
             self.assertRegex(self.ends(self.spawn(sys.executable, '-B', 'script.py'), 0)[0], said)

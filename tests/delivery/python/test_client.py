@@ -4,32 +4,29 @@ import asyncio
 import gc
 import os
 import signal
-import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import dgraft
 from dgraft._kv import WORKERS_MAX
-from support import HOST, PATIENCE, Case, members, until
+from harness import PATIENCE, Nodes, address, until
+from support import Case
 
 RAFTCTL, RAFTD = (f'{os.environ["DGRAFT_BUILD"]}/tools/{name}/{name}' for name in ('raftctl', 'raftd'))
-SERVER = f'{HOST}:7001'
-
-
-def raftctl(*arguments: str) -> bytes:
-    return subprocess.check_output([RAFTCTL, *arguments], stderr=subprocess.STDOUT)
+SERVER = address(1)
 
 
 class Client(Case):
     def serve(self) -> dgraft.Client:
-        raftctl('key', 'new', 'key')
-        raftctl('format', 'data', '--cluster', 'python', '--node', '1', '--members', members(1))
-        self.raftd = self.spawn(RAFTD, 'data', '--key', 'key', '--spares', '0')
-        self.raftd.stdout.readline()
+        self.room = self.enterContext(Nodes(RAFTCTL, RAFTD, '.'))
+        self.room.raftctl('key', 'new', 'key')
+        self.room.format(1)
+        self.raftd = self.room.start(1, '--key', 'key', '--spares', '0')
+        until('raftd', lambda: ' ready on ' in self.raftd.log())
         return self.enterContext(dgraft.Client([SERVER], key_file='key', timeout=PATIENCE))
 
-    def ask(self, *arguments: str) -> bytes:
-        return raftctl(*arguments, '--servers', SERVER, '--key', 'key', '--timeout', str(PATIENCE))
+    def ask(self, *arguments: str) -> str:
+        return self.room.raftctl(*arguments, '--servers', SERVER, '--key', 'key', '--timeout', PATIENCE)
 
     def test_blocking_calls(self) -> None:
         client = self.serve()
@@ -39,7 +36,7 @@ class Client(Case):
             client.put(key, value)
             self.assertEqual(client.get(key), value)
         self.assertEqual(client.get('a/ü'), b'\0zero')
-        self.assertEqual(self.ask('get', 'b').strip(), b'other')
+        self.assertEqual(self.ask('get', 'b').strip(), 'other')
         self.assertEqual(list(client.list('a/').items()), list(pairs.items()))
         self.assertEqual(client.keys(limit=2), list(pairs)[:2])
         self.assertEqual(client.keys(limit=0), [])
@@ -80,27 +77,20 @@ class Client(Case):
     def test_a_change_without_an_answer_is_unknown(self) -> None:
         self.serve().put('key', 'leader elected')
         with dgraft.Client(SERVER, key_file='key', timeout=0.5) as client:
-            def stored() -> bool:
-                try:
-                    return client.put('key', 'value') is None
-                except dgraft.Error:
-                    return False
-
             def unknown() -> bool:
                 """Returns False if the time was up before the change was sent."""
-                self.raftd.send_signal(signal.SIGCONT)
-                until(stored)
-                self.raftd.send_signal(signal.SIGSTOP)
-                os.waitpid(self.raftd.pid, os.WUNTRACED)
+                self.raftd.resume()
+                until('a stored value', lambda: client.put('key', 'value') is None, despite=dgraft.Error)
+                self.raftd.pause()
                 with self.assertRaises(dgraft.Error) as raised:
                     client.put('key', 'perhaps')
                 if isinstance(raised.exception, dgraft.Unknown):
                     return True
-                self.raftd.send_signal(signal.SIGCONT)
-                self.assertEqual(self.ask('get', 'key').strip(), b'value')
+                self.raftd.resume()
+                self.assertEqual(self.ask('get', 'key').strip(), 'value')
                 return False
 
-            until(unknown)
+            until('a change that was sent', unknown)
 
     def test_a_blocking_call_does_not_wait_for_queued_async_calls(self) -> None:
         async def run() -> None:
@@ -118,7 +108,7 @@ class Client(Case):
             async with dgraft.Client(SERVER, timeout=999) as client:
                 cancelled, waiting = (asyncio.create_task(client.get_async('key')) for _ in range(2))
                 await asyncio.sleep(0)
-                until(client._connection.workers.jobs.empty)  # both have begun
+                until('both calls to begin', client._connection.workers.jobs.empty)
                 cancelled.cancel()
             with self.assertRaises(dgraft.NotDone):
                 await asyncio.wait_for(waiting, PATIENCE)
@@ -126,7 +116,8 @@ class Client(Case):
 
         self.assertRaises(dgraft.OpenError, dgraft.Client, SERVER, key_file='missing')
         asyncio.run(run())
-        until(lambda: gc.collect() >= 0 and 'dgraft' not in [thread.name for thread in threading.enumerate()])
+        until('the threads to end',
+              lambda: gc.collect() >= 0 and 'dgraft' not in [thread.name for thread in threading.enumerate()])
 
     def test_ctrl_c_and_fork(self) -> None:
         process = self.program(f'''

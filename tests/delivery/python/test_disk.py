@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, BinaryIO
 
 import dgraft
-from support import PATIENCE, Case, Notes, alone, notes_of, until
+from harness import PATIENCE, until
+from support import Case, Notes, alone, notes_of
 
 
 class Table(dgraft.Durable, dgraft.Clearable):
@@ -84,7 +85,7 @@ class Disk(Case):
             self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a', b'b'])
             self.assertEqual(table.calls.count('clear'), 3)
             replica.state_lost('found by another thread')
-            until(lambda: table.calls.count('clear') == 4 and replica.status().healthy)
+            until('the rebuilt state', lambda: table.calls.count('clear') == 4 and replica.status().healthy)
             self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a', b'b'])
 
     def test_commands_go_on_while_a_view_is_saved(self) -> None:
@@ -139,7 +140,7 @@ class Disk(Case):
         class Cancelled(Lines):
             def load_from(self, saved: BinaryIO) -> None:
                 threading.Thread(target=replica.close).start()
-                until(lambda: replica._cancel_start.value)
+                until('the start to be cancelled', lambda: replica._cancel_start.value)
                 super().load_from(saved)
 
         with alone(Notes()) as replica:

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import dgraft
 from dgraft import _kv_h, _replica_h
-from support import TOP, Case
+from harness import TOP
+from support import Case
 
 
 class Package(Case):

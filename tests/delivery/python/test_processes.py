@@ -2,16 +2,16 @@
 
 import re
 import signal
-import subprocess
 import sys
 
-from support import TOP, Case, Notes, alone, members, notes_of
+from harness import TOP, Process, member_list
+from support import Case, Notes, alone, notes_of
 
 
 class Processes(Case):
     def test_three_processes_keep_a_counter_while_one_is_killed(self) -> None:
-        def start(id: int) -> subprocess.Popen[str]:
-            return self.spawn(sys.executable, TOP / 'docs/examples/counter.py', str(id), members(3))
+        def start(id: int) -> Process:
+            return self.spawn(sys.executable, TOP / 'docs/examples/counter.py', str(id), member_list(3))
 
         processes = [start(id) for id in (1, 2, 3)]
         sums = [int(process.stdout.readline()) for process in processes]
@@ -94,7 +94,7 @@ class Processes(Case):
     def test_ctrl_c_ends_a_first_start_that_waits_for_others(self) -> None:
         process = self.program(f'''
             signal_the_wait(signal.SIGINT, signal.default_int_handler)
-            dgraft.Replica(Notes(), 'data', members={members(2)!r}, first_start_ms=999000).open()
+            dgraft.Replica(Notes(), 'data', members={member_list(2)!r}, first_start_ms=999000).open()
         ''')
         self.ends(process, -signal.SIGINT)
 
@@ -118,7 +118,7 @@ class Processes(Case):
                     pass
             for _ in range(4):
                 threading.Thread(target=load, daemon=True).start()
-            until(lambda: len(replica.read(notes_of)) > 20)
+            until('some commands', lambda: len(replica.read(notes_of)) > 20)
         ''', first='import atexit; atexit.register(lambda: print(replica.status().why))'), 0)
         self.assertIn('closed', output)
         self.assertEqual(errors, '')

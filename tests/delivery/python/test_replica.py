@@ -9,7 +9,8 @@ from typing import Any
 from unittest import mock
 
 import dgraft
-from support import PATIENCE, Case, Notes, alone, make_leader, member, members, notes_of, until
+from harness import PATIENCE, address, member_list, until
+from support import Case, Notes, alone, make_leader, member, notes_of
 
 
 class Faulty(Notes):
@@ -56,7 +57,7 @@ class Calls(Case):
         self.assertRaises(ValueError, alone, Notes(), 'da\0ta')
         self.assertRaises(ValueError, alone, Notes(), id=2**32 + 1)
         self.assertRaises(RuntimeError, alone(Notes()).submit, b'not open')
-        self.assertRaisesRegex(dgraft.OpenError, 'member 4', alone(Notes(), members=members(3), id=4).open)
+        self.assertRaisesRegex(dgraft.OpenError, 'member 4', alone(Notes(), members=member_list(3), id=4).open)
         with alone(Notes()) as replica:
             self.assertRaises(TypeError, replica.submit, 5)
             self.assertRaises(ValueError, replica.submit, bytes(2**20 + 1))
@@ -72,7 +73,7 @@ class Calls(Case):
         gc.collect()
         self.assertEqual(reference().submit(b'alive'), b'alive')
         reference().close()
-        until(lambda: gc.collect() >= 0 and reference() is None)
+        until('the replica to be freed', lambda: gc.collect() >= 0 and reference() is None)
 
     def unknown_without_majority(self, command: bytes) -> tuple[dgraft.Replica[Any], dgraft.Unknown]:
         """Returns a member that has just sent a command in vain, because the only other member is closed."""
@@ -137,7 +138,7 @@ class Operating(Case):
             replica.submit(b'new')
             replica.backup('backup')
             self.assertEqual(replica.status().version, 2)
-            until(lambda: 1 in leaders)
+            until('leader_changed', lambda: 1 in leaders)
         self.assertRaises(dgraft.OpenError, alone(Versions(), 'copy').restore, 'missing')
         with self.assertLogs('dgraft', 'WARNING'):
             alone(Versions(), 'copy').restore('backup')
@@ -152,7 +153,7 @@ class Operating(Case):
         with alone(Indexes(), 'old', keep_log_seconds=3600) as replica:
             indexes = [replica.submit(bytes(2**20)) for _ in range(45)]
             replica.save()
-            until(lambda: os.path.exists('old/kept/log-0000000000000002'))
+            until('a kept segment', lambda: os.path.exists('old/kept/log-0000000000000002'))
         alone(Indexes(), 'new').restore('old', last_index=int(indexes[1]), continue_log=True, skip=1000)
         with alone(Indexes(), 'new') as replica:
             self.assertEqual(replica.read(notes_of), indexes[:2])
@@ -161,23 +162,23 @@ class Operating(Case):
     def test_members_are_added_and_removed(self) -> None:
         first, = self.cluster(Notes())
         first.submit(b'early')
-        address = members(2).rpartition('=')[2]
-        first.add_member(2, address, timeout=PATIENCE)
+        first.add_member(2, address(2), timeout=PATIENCE)
         with member(Notes(), 2, 2) as second:
             self.assertEqual(second.read(notes_of, timeout=PATIENCE), [b'early'])
-            until(lambda: [(one.id, one.votes) for one in second.status().members] == [(1, True), (2, True)])
-            self.assertEqual(second.status().members[1].address, address)
+            until('two voters',
+                  lambda: [(one.id, one.votes) for one in second.status().members] == [(1, True), (2, True)])
+            self.assertEqual(second.status().members[1].address, address(2))
             first.remove_member(2, timeout=PATIENCE)
-            until(lambda: 'was removed' in second.status().why)
+            until('the removal', lambda: 'was removed' in second.status().why)
             late = second.submit_future(b'late', timeout=999)  # it is refused at once, not when its time is up
             self.assertRaisesRegex(dgraft.NotDone, 'was removed', late.result, PATIENCE)
-        until(lambda: len(first.status().members) == 1)
+        until('one member', lambda: len(first.status().members) == 1)
 
     def test_another_member_stands_in_while_the_preferred_one_has_no_vote(self) -> None:
         first, _ = self.cluster(Notes(), Notes(), leaders='2')
         for votes, leader in (True, 2), (False, 1), (True, 2):
             first.set_votes(2, votes, timeout=PATIENCE)
-            until(lambda: ((status := first.status()).leader, status.members[1].votes, status.stands_in)
+            until('the roles', lambda: ((status := first.status()).leader, status.members[1].votes, status.stands_in)
                   == (leader, votes, not votes))
 
 
@@ -209,16 +210,16 @@ class Exceptions(Case):
             replica.backup('backup')
         member(Faulty(), 1, 1).restore('backup')  # its log begins after the snapshot, so a new member is sent that
         with member(Faulty(), 1, 1) as first, self.assertLogs('dgraft', 'ERROR') as logs:
-            first.add_member(2, members(2).rpartition('=')[2], timeout=PATIENCE)
+            first.add_member(2, address(2), timeout=PATIENCE)
             with member(Faulty('load'), 2, 2) as second:
-                until(lambda: logs.output and 'snapshot' in second.status().why)
+                until('the failure to load', lambda: logs.output and 'snapshot' in second.status().why)
                 self.assertRaises(dgraft.NotDone, second.read, notes_of, local=True)
 
     def test_a_failing_digest_is_logged_and_stops_nothing(self) -> None:
         with self.assertLogs('dgraft', 'ERROR') as logs, alone(Faulty('digest')) as replica:
             replica.submit(b'one')
             replica.save()
-            until(lambda: logs.output)
+            until('the log', lambda: logs.output)
             self.assertEqual(replica.submit(b'two'), b'two')
         self.assertIn("KeyError: 'in digest'", logs.output[0])
         with alone(Faulty()) as corrected:
@@ -229,5 +230,6 @@ class Exceptions(Case):
     def test_different_digests_are_reported(self) -> None:
         with self.assertLogs('dgraft', 'WARNING') as logs:
             first, second = self.cluster(Faulty(), Faulty('differs'))
-            until(lambda: first.submit(b'x', timeout=PATIENCE) and second.status().states_differ)
-            until(lambda: 'differ' in ''.join(logs.output))
+            until('the status to differ',
+                  lambda: first.submit(b'x', timeout=PATIENCE) and second.status().states_differ)
+            until('the log', lambda: 'differ' in ''.join(logs.output))

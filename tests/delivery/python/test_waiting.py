@@ -5,12 +5,13 @@ import threading
 import time
 
 import dgraft
-from support import HOST, PATIENCE, Case, Notes, alone, notes_of
+from harness import HOST, PATIENCE
+from support import Case, Notes, alone, notes_of
 
 PATCH = "import sys; sys.path.append('/usr/lib/python3/dist-packages'); from gevent import monkey; monkey.patch_all()"
 
 GREENLETS = """
-    import concurrent.futures, gevent
+    import concurrent.futures, gevent, unittest
 
     with alone(Notes(), 'quiet') as replica:  # the hub has nothing else to wait for
         replica.submit(b'', timeout=PATIENCE)
@@ -26,18 +27,18 @@ GREENLETS = """
     logging.getLogger('dgraft').addFilter(lambda _: told.append(gevent.get_hub().main_hub))
     with alone(type('Faulty', (Notes,), {'digest': lambda *_: 1 / 0})(), 'told',
                leader_changed=lambda _: told.append(gevent.get_hub().main_hub) or gevent.sleep(3600)) as replica:
-        until(lambda: told)  # a long leader_changed holds back no log line
+        until('leader_changed', lambda: told)  # a long leader_changed holds back no log line
         replica.submit(b'z', timeout=PATIENCE)
         replica.save(timeout=PATIENCE)
-        until(lambda: len(told) >= 2)
+        until('a log line', lambda: len(told) >= 2)
     assert all(told), 'log handlers and leader_changed run in greenlets'
     order = []
     for pause in 0.1, 0:
         dgraft._waiting.tell_program(lambda pause=pause: gevent.sleep(pause) or order.append(pause))
-    assert until(lambda: len(order) == 2 and order) == [0.1, 0]
+    assert until('both calls', lambda: len(order) == 2 and order) == [0.1, 0]
     replicas[1].backup('backup', timeout=PATIENCE)
     replicas[1].close()
-    client = dgraft.Client(f'{HOST}:7009', timeout=999)
+    client = dgraft.Client(harness.address(9), timeout=999)
     for owner, call in [(replicas[0], lambda: replicas[0].read(notes_of, timeout=999)),
                         (client, lambda: client.get('key'))]:
         job = gevent.spawn(unittest.TestCase().assertRaises, dgraft.NotDone, call)
