@@ -10,7 +10,6 @@
 
 #define COMMIT_UNKNOWN UINT64_MAX
 
-#define NS_PER_S  UINT64_C(1000000000)
 #define LAG_NS    (2 * NS_PER_S)
 #define START_NS  (2 * NS_PER_S) /* a member usually knows the leader by then */
 #define LATELY_NS NS_PER_S       /* or two election timeouts, if that is longer */

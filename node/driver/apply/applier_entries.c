@@ -94,7 +94,7 @@ static void adapt_batch(struct applier *applier, size_t commands, dgraft_time_ns
     if (took_ns > base->options.core.election_timeout_ns / 2 && base->now_ns >= applier->warn_at_ns) {
         applier->warn_at_ns = base->now_ns + WARN_EVERY_NS;
         dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "the state machine took %llu ms to apply %zu command%s",
-                        (unsigned long long)(took_ns / 1000000), commands, commands == 1 ? "" : "s");
+                        (unsigned long long)(took_ns / NS_PER_MS), commands, commands == 1 ? "" : "s");
     }
 }
 

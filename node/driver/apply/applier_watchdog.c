@@ -30,7 +30,7 @@ static bool ask_voters(struct applier *applier, dgraft_time_ns took_ns, struct d
     if (watchdog->ask_at_ns == 0) {
         dgraft_base_log(applier->base, DGRAFT_LOG_WARNING,
                         "a function of the program has not returned for %llu ms: another node is to lead",
-                        (unsigned long long)(took_ns / 1000000));
+                        (unsigned long long)(took_ns / NS_PER_MS));
     }
     watchdog->ask_at_ns = applier->base->now_ns +
                           2 * applier->base->options.core.election_timeout_ns; /* the transfer has ended by then */

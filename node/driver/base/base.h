@@ -5,6 +5,7 @@
 
 #include "driver_private.h"
 #include "metrics_record.h"
+#include "time_units.h"
 
 #include <pthread.h>
 #include <stdarg.h>

@@ -6,8 +6,6 @@
 #include <string.h>
 #include <xxhash.h>
 
-#define NS_PER_S UINT64_C(1000000000)
-
 /* Gives a session up if it has ended, or may end soon. */
 static void retire_if_spent(const struct forwarder *forwarder, struct forward_session *session)
 {

@@ -29,7 +29,6 @@
  * and the listed address answers this often again, both processes run: one has not merely followed the other. */
 #define SUSPECT_AFTER_ANSWERS 3u
 
-#define NS_PER_MS     UINT64_C(1000000)
 #define TRIP_EVERY_NS (1000 * NS_PER_MS)
 #define FAR_LOOKS     3u
 #define TIMEOUT_TRIPS 5u

@@ -7,8 +7,6 @@
 
 #include <dgraft/advice.h>
 
-#define NS_PER_S UINT64_C(1000000000)
-
 /* A member is silent after ten rounds of probes, which loss alone hardly explains. With a long election timeout an idle
  * node seldom wakes to send them, so it gets longer. */
 #define SILENT_NS       (5 * NS_PER_S)

@@ -5,8 +5,6 @@
 /* How much a step reads, approximately: see storage.h. */
 #define STEP_BYTES UINT64_C(262144)
 
-#define NS_PER_S UINT64_C(1000000000)
-
 /* Steps are never more frequent than this. */
 #define STEP_LEAST_NS UINT64_C(1000000)
 
