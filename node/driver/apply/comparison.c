@@ -12,17 +12,17 @@
 static void add_checkpoint(struct compared_member *member, const struct dgraft_checkpoint *checkpoint)
 {
     struct dgraft_checkpoint *all = member->checkpoints;
-    uint32_t place = 0;
-    while (place < CHECKPOINTS_KEPT && all[place].last > checkpoint->last) {
-        place++;
+    uint32_t slot = 0;
+    while (slot < CHECKPOINTS_KEPT && all[slot].last > checkpoint->last) {
+        slot++;
     }
-    if (place == CHECKPOINTS_KEPT || checkpoint->last == 0) {
+    if (slot == CHECKPOINTS_KEPT || checkpoint->last == 0) {
         return;
     }
-    if (all[place].last != checkpoint->last) {
-        memmove(&all[place + 1], &all[place], (CHECKPOINTS_KEPT - 1 - place) * sizeof *all);
+    if (all[slot].last != checkpoint->last) {
+        memmove(&all[slot + 1], &all[slot], (CHECKPOINTS_KEPT - 1 - slot) * sizeof *all);
     }
-    all[place] = *checkpoint;
+    all[slot] = *checkpoint;
 }
 
 void dgraft_comparison_add_own(struct comparison *comparison, const struct dgraft_checkpoint *checkpoint)

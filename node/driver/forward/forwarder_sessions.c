@@ -81,12 +81,12 @@ struct forward_session *dgraft_forwarder_choose_session(struct forwarder *forwar
         return &sessions->all[sessions->current];
     }
     for (uint32_t i = 0; i < sessions->count; i++) {
-        const uint32_t place = (sessions->current + i) % sessions->count;
-        retire_if_spent(forwarder, &sessions->all[place]);
-        if (has_free_sequence(&sessions->all[place])) {
-            sessions->current = place;
+        const uint32_t slot = (sessions->current + i) % sessions->count;
+        retire_if_spent(forwarder, &sessions->all[slot]);
+        if (has_free_sequence(&sessions->all[slot])) {
+            sessions->current = slot;
             sessions->checked_in_turn = forwarder->base->turns;
-            return &sessions->all[place];
+            return &sessions->all[slot];
         }
     }
     open_more(forwarder);
@@ -125,10 +125,10 @@ void dgraft_forwarder_end_opening(struct forwarder *forwarder, struct forward_se
     session->used_at_ns = forwarder->base->now_ns;
 }
 
-/* Returns the sessions that were ever used, for `place` from 0 to their count. The last is the blank one. */
-static struct forward_session *session_at(struct forwarder *forwarder, uint32_t place)
+/* Returns the sessions that were ever used, for `slot` from 0 to their count. The last is the blank one. */
+static struct forward_session *session_at(struct forwarder *forwarder, uint32_t slot)
 {
-    return place < forwarder->sessions.count ? &forwarder->sessions.all[place] : &forwarder->sessions.blank;
+    return slot < forwarder->sessions.count ? &forwarder->sessions.all[slot] : &forwarder->sessions.blank;
 }
 
 void dgraft_forwarder_stop_opening(struct forwarder *forwarder)

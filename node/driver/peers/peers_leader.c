@@ -17,9 +17,12 @@
 /* A heartbeat may always be this late, because a busy machine delays threads so long. */
 #define SLACK_MIN_NS UINT64_C(10000000)
 
-#define REPEAT_DOUBLINGS_MAX 2u
-#define FALSE_REPORTS_MAX    6u
-#define FORGIVE_TIMEOUTS     10u /* election timeouts after which one false report is forgotten */
+#define MOMENTS_PER_HEARTBEAT      8u
+#define ROUNDS_AVERAGED            8u /* a round's length is a moving average, in which the newest has one part in so many */
+#define DOUBLINGS_PER_FALSE_REPORT 2u /* each false report makes the waits four times as long */
+#define REPEAT_DOUBLINGS_MAX       2u
+#define FALSE_REPORTS_MAX          6u
+#define FORGIVE_TIMEOUTS           10u /* election timeouts after which one false report is forgotten */
 
 static dgraft_time_ns later(dgraft_time_ns a, dgraft_time_ns b)
 {
@@ -34,7 +37,13 @@ static dgraft_time_ns earlier(dgraft_time_ns a, dgraft_time_ns b)
 /* Returns the shortest time between two probes. */
 static dgraft_time_ns moment_ns(const struct peers *peers)
 {
-    return peers->base->options.core.heartbeat_interval_ns / 8 + 1;
+    return peers->base->options.core.heartbeat_interval_ns / MOMENTS_PER_HEARTBEAT + 1;
+}
+
+/* Returns a moment, lengthened for each report of a closed port that has turned out to be false. */
+static dgraft_time_ns backoff_ns(const struct peers *peers)
+{
+    return moment_ns(peers) << (DOUBLINGS_PER_FALSE_REPORT * peers->watch.false_reports);
 }
 
 static bool can_probe(const struct peers *peers)
@@ -111,7 +120,8 @@ static void hear_leader(struct peers *peers, uint64_t round)
     const dgraft_time_ns slack_ns = later(config->heartbeat_interval_ns / 4, SLACK_MIN_NS);
     if (round != watch->round) {
         const dgraft_time_ns took_ns = earlier(now_ns - watch->round_at_ns, config->election_timeout_ns);
-        watch->round_ns = (7 * watch->round_ns + later(took_ns, config->heartbeat_interval_ns)) / 8;
+        watch->round_ns =
+            ((ROUNDS_AVERAGED - 1) * watch->round_ns + later(took_ns, config->heartbeat_interval_ns)) / ROUNDS_AVERAGED;
         watch->round_at_ns = now_ns;
         watch->round = round;
     }
@@ -167,9 +177,9 @@ static dgraft_time_ns next_probe_at(const struct peers *peers)
     if (!watch->follows || watch->closed) {
         return UINT64_MAX;
     }
-    const uint64_t doublings = earlier(watch->probes / 2, REPEAT_DOUBLINGS_MAX) + UINT64_C(2) * watch->false_reports;
+    const uint64_t doublings = earlier(watch->probes / 2, REPEAT_DOUBLINGS_MAX);
     const dgraft_time_ns at_ns =
-        later(watch->due_ns, watch->probed_at_ns == 0 ? 0 : watch->probed_at_ns + (moment_ns(peers) << doublings));
+        later(watch->due_ns, watch->probed_at_ns == 0 ? 0 : watch->probed_at_ns + (backoff_ns(peers) << doublings));
     const dgraft_time_ns end_ns = watch->heard_at_ns + 2 * peers->base->options.core.election_timeout_ns;
     return later(at_ns, peers->base->now_ns) < end_ns ? at_ns : UINT64_MAX;
 }
@@ -180,12 +190,19 @@ static dgraft_time_ns refusal_counts_at(const struct peers *peers)
     const struct leader_watch *watch = &peers->watch;
     const bool waits = watch->follows && !watch->closed && watch->refused_at_ns != 0;
     const dgraft_time_ns since_ns = later(watch->refused_at_ns, watch->heard_at_ns);
-    return waits ? since_ns + (moment_ns(peers) << 2 * watch->false_reports) : UINT64_MAX;
+    return waits ? since_ns + backoff_ns(peers) : UINT64_MAX;
 }
 
 dgraft_time_ns dgraft_peers_probe_at(const struct peers *peers)
 {
     return earlier(next_probe_at(peers), refusal_counts_at(peers));
+}
+
+/* Returns the round trip to the leader, and a quarter more because it varies. */
+static dgraft_time_ns slow_trip_ns(const struct peers *peers)
+{
+    const dgraft_time_ns quarter_ns = dgraft_peers_trip_ns(peers, peers->watch.leader) / 4;
+    return 5 * quarter_ns;
 }
 
 /* A refused datagram must have reached the leader's host after the leader sent its last message. The two have then
@@ -200,7 +217,7 @@ static void watch_datagrams(struct peers *peers)
     }
     const dgraft_time_ns sent_ns = transport->ops->port_watch(transport, watch->follows ? watch->leader : 0, now_ns);
     if (sent_ns != 0 && watch->refused_at_ns == 0 &&
-        sent_ns + dgraft_peers_trip_ns(peers, watch->leader) / 4 * 5 + SLACK_MIN_NS >= watch->heard_at_ns) {
+        sent_ns + slow_trip_ns(peers) + SLACK_MIN_NS >= watch->heard_at_ns) {
         watch->refused_at_ns = now_ns;
         watch->due_ns = 0;
     }

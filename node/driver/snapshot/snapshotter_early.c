@@ -20,20 +20,20 @@ void dgraft_snapshotter_keep_early(struct snapshotter *snapshotter, const struct
 {
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     const struct dgraft_snapshot_chunk *chunk = &message->u.snapshot_chunk;
-    struct early_chunk *place = NULL;
+    struct early_chunk *unused = NULL;
     if (!is_wanted(receiving, chunk) || chunk->offset == receiving->next_offset) {
         return;
     }
     for (uint32_t i = 0; i < SNAPSHOT_EARLY_MAX; i++) {
         struct early_chunk *early = &receiving->early[i];
         if (early->records.buffer == NULL) {
-            place = early;
+            unused = early;
         } else if (early->message.u.snapshot_chunk.offset == chunk->offset) {
             return;
         }
     }
-    if (place != NULL) {
-        *place = (struct early_chunk){
+    if (unused != NULL) {
+        *unused = (struct early_chunk){
             .message = *message, .records = {.bytes = records->bytes, .buffer = dgraft_buffer_keep(records->buffer)}};
     }
 }
