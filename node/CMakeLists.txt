@@ -17,6 +17,7 @@ node_folder(flight flight_codec.c flight_describe.c flight_fields.c flight_finge
 node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c quick_start.c session_cache.c)
 node_folder(driver/private)
 node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c base_lines.c early_frames.c)
+node_folder(driver/jobs jobs.c)
 node_folder(driver/log log.c log_append.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c
     record_arena.c)
 node_folder(driver/peers peers_admission.c peers_configured.c peers_fingerprint.c peers_leader.c peers_members.c
@@ -29,13 +30,17 @@ node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c for
     forwarder_stream.c)
 node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_checkpoints.c applier_entries.c
     applier_rebuild.c applier_watchdog.c comparison.c)
+node_folder(driver/compact compactor.c)
+node_folder(driver/quarantine)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
     snapshotter_cache.c snapshotter_history.c snapshotter_rebuild.c
-    snapshotter_jobs.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_quarantine.c
-    snapshotter_receive.c snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c)
+    snapshotter_publish.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_quarantine.c
+    snapshotter_receive.c snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c
+    snapshotter_verify.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_flight.c driver_forward.c driver_health.c
-    driver_leave.c driver_receive.c driver_reopen.c driver_stalls.c driver_standing.c driver_start.c driver_status.c
-    driver_step.c driver_stop.c driver_turn.c driver_watch.c driver_leaders.c driver_reorder.c options_check.c)
+    driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c driver_reorder.c driver_stalls.c
+    driver_standing.c driver_start.c driver_status.c driver_step.c driver_stop.c driver_turn.c driver_watch.c
+    options_check.c)
 node_folder(restore node_format.c restore.c restore_source.c restore_state.c stored_base.c stored_state.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c
     admin_upgrade.c admin_verdicts.c)

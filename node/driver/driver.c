@@ -29,6 +29,7 @@ static enum dgraft_status open_modules(struct dgraft_driver *driver, const struc
 {
     dgraft_base_open(&driver->base, options, now_ns, driver);
     driver->progress.opened_at_ns = now_ns;
+    dgraft_jobs_open(&driver->jobs, &driver->base);
     dgraft_log_open(&driver->log, &driver->base);
     dgraft_peers_open(&driver->peers, &driver->log, options->addresses);
     const enum dgraft_status sending = dgraft_sender_open(&driver->sender, &driver->peers, why);
@@ -36,7 +37,10 @@ static enum dgraft_status open_modules(struct dgraft_driver *driver, const struc
     const bool forwarder = dgraft_forwarder_open(&driver->forwarder, &driver->requests, &driver->applier.sessions,
                                                  &driver->applier.applied);
     const bool applier = dgraft_applier_open(&driver->applier, &driver->forwarder);
-    dgraft_snapshotter_open(&driver->snapshotter, &driver->applier);
+    dgraft_compactor_open(&driver->compactor, &driver->log, &driver->jobs);
+    dgraft_quarantine_open(&driver->quarantine, &driver->applier, &driver->jobs);
+    dgraft_snapshotter_open(&driver->snapshotter, &driver->quarantine, &driver->compactor);
+    dgraft_scrubber_open(&driver->scrubber, &driver->snapshotter);
     const enum dgraft_status status = requests && forwarder && applier ? make_core(driver) : DGRAFT_STATUS_NO_MEMORY;
     return status == DGRAFT_OK ? sending : dgraft_why_set(why, status, "%s", dgraft_status_text(status));
 }
@@ -86,6 +90,7 @@ void dgraft_driver_abandon(struct dgraft_driver *driver)
     }
     dgraft_driver_drop_early(driver, UINT64_MAX);
     dgraft_snapshotter_close(&driver->snapshotter);
+    dgraft_compactor_close(&driver->compactor);
     dgraft_applier_close(&driver->applier);
     dgraft_forwarder_close(&driver->forwarder);
     dgraft_requests_close(&driver->requests);

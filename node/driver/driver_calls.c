@@ -109,19 +109,19 @@ dgraft_time_ns dgraft_driver_busy_until(const struct dgraft_driver *driver)
 
 bool dgraft_driver_file_work_ready(const struct dgraft_driver *driver)
 {
-    return dgraft_snapshotter_job_state(&driver->snapshotter) == FILE_READY;
+    return dgraft_jobs_state(&driver->jobs) == JOB_READY;
 }
 
 bool dgraft_driver_file_work(struct dgraft_driver *driver)
 {
-    return dgraft_snapshotter_do_job(&driver->snapshotter);
+    return dgraft_jobs_work(&driver->jobs);
 }
 
 enum dgraft_status dgraft_driver_copy_snapshot(struct dgraft_driver *driver, uint64_t offset, void *bytes, size_t size,
                                                size_t *got, dgraft_index *index, struct dgraft_why *why)
 {
     *index = dgraft_storage_snapshot(driver->log.storage).position.index;
-    if (dgraft_quarantine_withholds(&driver->snapshotter)) {
+    if (dgraft_quarantine_withholds(&driver->quarantine)) {
         *got = 0;
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "its snapshot may hold a wrong state: ask another member");
     }

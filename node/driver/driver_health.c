@@ -259,8 +259,7 @@ void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraf
     } else if (dgraft_applier_rebuilds(&driver->applier)) {
         conclude(status, DGRAFT_HEALTH_STATE_LOST, "this member's state is lost, and not rebuilt yet: %.400s",
                  driver->applier.rebuild.why.text);
-    } else if (dgraft_quarantine_withholds(&driver->snapshotter) &&
-               dgraft_driver_commits_stall(driver, status->unfit)) {
+    } else if (dgraft_quarantine_withholds(&driver->quarantine) && dgraft_driver_commits_stall(driver, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
                  "this member leads with a wrong state, and commits nothing, because it sends no snapshot of that "
                  "state to members that are behind: start a member whose state is right");

@@ -56,7 +56,8 @@ void dgraft_driver_damaged(struct dgraft_driver *driver, const struct dgraft_why
 static void reset_modules(struct dgraft_driver *driver)
 {
     dgraft_requests_reset(&driver->requests);
-    dgraft_snapshotter_reset(&driver->snapshotter);
+    dgraft_snapshotter_release(&driver->snapshotter);
+    dgraft_compactor_reset(&driver->compactor);
     dgraft_applier_reset(&driver->applier);
     dgraft_peers_reset(&driver->peers);
     dgraft_log_reset(&driver->log);

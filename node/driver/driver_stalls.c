@@ -21,7 +21,7 @@ dgraft_time_ns dgraft_driver_hang_ns(const struct dgraft_driver *driver)
 dgraft_time_ns dgraft_driver_disk_wait_ns(const struct dgraft_driver *driver, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns write_ns = dgraft_log_waits_since(&driver->log);
-    const dgraft_time_ns job_ns = dgraft_snapshotter_waits_since(&driver->snapshotter);
+    const dgraft_time_ns job_ns = dgraft_jobs_waits_since(&driver->jobs);
     const dgraft_time_ns since_ns = write_ns < job_ns ? write_ns : job_ns;
     return now_ns > since_ns ? now_ns - since_ns : 0;
 }

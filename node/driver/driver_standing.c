@@ -66,7 +66,7 @@ bool dgraft_driver_is_removed(const struct dgraft_driver *driver)
 
 bool dgraft_driver_compacts(const struct dgraft_driver *driver)
 {
-    return !driver->base.health.poisoned && (driver->log.forget != 0 || driver->snapshotter.drop);
+    return !driver->base.health.poisoned && (driver->log.forget != 0 || driver->compactor.drop_due);
 }
 
 bool dgraft_driver_rebuilds(const struct dgraft_driver *driver)

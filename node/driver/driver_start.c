@@ -181,6 +181,7 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
         status = dgraft_peers_load_marks(&driver->peers, driver->applier.disk_id, why);
     }
     if (status == DGRAFT_OK) {
+        dgraft_compactor_load(&driver->compactor, &found);
         status = dgraft_snapshotter_load_stored(&driver->snapshotter, &found, why);
     }
     if (status == DGRAFT_OK) {

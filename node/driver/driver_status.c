@@ -29,7 +29,7 @@ static void report_standing(const struct dgraft_driver *driver, struct dgraft_dr
     status->removed = dgraft_driver_is_removed(driver);
     status->restart_helps = status->poisoned && driver->stop.restart_helps && !status->removed;
     status->wrong_from = driver->applier.checkpoints.wrong_from;
-    status->keeps_snapshot = dgraft_quarantine_holds(&driver->snapshotter);
+    status->keeps_snapshot = dgraft_quarantine_holds(&driver->quarantine);
 }
 
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
@@ -39,7 +39,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     memset(status, 0, sizeof *status);
     dgraft_core_status(driver->core, &status->core);
     dgraft_driver_status_catch_up(driver, status);
-    status->history = driver->snapshotter.history.known;
+    status->history = driver->compactor.history.known;
     status->identity = driver->base.identity;
     status->members = driver->peers.members.now;
     dgraft_peers_report_addresses(&driver->peers, &status->members);
@@ -77,7 +77,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     if (driver->recorder.flight != NULL) {
         dgraft_flight_stats(driver->recorder.flight, &status->flight);
     }
-    status->scrub_found = driver->snapshotter.scrub.found;
+    status->scrub_found = driver->scrubber.found;
     report_standing(driver, status);
     status->strangers = dgraft_peers_foreign(&driver->peers);
     status->remembered_by = driver->peers.admission.remembered_by;

@@ -8,6 +8,7 @@
  *   driver_receive.c  turns datagrams into events and clients' requests
  *   driver_reorder.c  keeps appends and forwarded commands that come early
  *   driver_forward.c  steps forwarded commands, and serves the layer above the node
+ *   driver_jobs.c     the order of the jobs on files
  *   driver_start.c    starts the core with the contents of the storage
  *   driver_reopen.c   opens the storage again, after damage or when a full disk has free space
  *   driver_stop.c     stops a node whose disk fails or is full
@@ -26,7 +27,7 @@
 
 #include "early_frames.h"
 #include "health_cause.h"
-#include "snapshotter.h"
+#include "scrubber.h"
 
 /* How many answers the core may wait for. They are stepped after the actions that requested them. */
 #define DRIVER_ANSWERS_MAX 64u
@@ -181,20 +182,23 @@ struct dgraft_driver {
 
     /* The modules, from the bottom up. */
     struct base base;
+    struct jobs jobs;
     struct log log;
     struct peers peers;
     struct sender sender;
     struct requests requests;
     struct forwarder forwarder;
     struct applier applier;
+    struct compactor compactor;
+    struct quarantine quarantine;
     struct snapshotter snapshotter;
+    struct scrubber scrubber;
 };
 
 /* Returns whether no other thread uses the storage for a write or a job. */
 static inline bool dgraft_driver_files_idle(const struct dgraft_driver *driver)
 {
-    return dgraft_log_write_state(&driver->log) == WRITE_IDLE &&
-           dgraft_snapshotter_job_state(&driver->snapshotter) == FILE_IDLE;
+    return dgraft_log_write_state(&driver->log) == WRITE_IDLE && dgraft_jobs_idle(&driver->jobs);
 }
 
 /* driver_leave.c: continues what dgraft_driver_leave has begun. */
@@ -213,6 +217,13 @@ void dgraft_driver_report_leaders(const struct dgraft_driver *driver, struct dgr
 void dgraft_driver_complete_write(struct dgraft_driver *driver);
 void dgraft_driver_begin_write(struct dgraft_driver *driver);
 void dgraft_driver_apply(struct dgraft_driver *driver);
+
+/* driver_jobs.c */
+
+/* Early in a turn: takes the result of a job that is done, and does what had to wait for that. */
+void dgraft_driver_complete_job(struct dgraft_driver *driver);
+/* Late in a turn: begins or continues a snapshot if that is due, and plans the next job. */
+void dgraft_driver_begin_job(struct dgraft_driver *driver);
 
 /* driver_forward.c */
 

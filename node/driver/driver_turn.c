@@ -39,30 +39,6 @@ void dgraft_driver_begin_write(struct dgraft_driver *driver)
     }
 }
 
-static void complete_file_work(struct dgraft_driver *driver)
-{
-    struct dgraft_why why;
-    struct dgraft_event event;
-    if (dgraft_snapshotter_job_state(&driver->snapshotter) == FILE_DONE) {
-        if (dgraft_snapshotter_take_result(&driver->snapshotter, &event)) {
-            dgraft_driver_step(driver, &event);
-        }
-        if (!dgraft_snapshotter_end_job(&driver->snapshotter, &why)) {
-            dgraft_driver_poison(driver, &why);
-        }
-    }
-    dgraft_snapshotter_compact(&driver->snapshotter);
-    dgraft_snapshotter_rebuild(&driver->snapshotter);
-}
-
-static void begin_file_work(struct dgraft_driver *driver)
-{
-    struct dgraft_why why;
-    if (!dgraft_snapshotter_plan(&driver->snapshotter, &why)) {
-        dgraft_driver_poison(driver, &why);
-    }
-}
-
 /* Steps the next `count` proposals, as far as *budget lasts. */
 static void step_next_proposals(struct dgraft_driver *driver, uint32_t count, size_t *budget)
 {
@@ -206,7 +182,7 @@ static void whole_turn(struct dgraft_driver *driver)
         return;
     }
     dgraft_driver_watch_fitness(driver);
-    complete_file_work(driver);
+    dgraft_driver_complete_job(driver);
     dgraft_peers_handshake(&driver->peers);
     dgraft_peers_probe_routes(&driver->peers);
     dgraft_driver_receive(driver);
@@ -233,7 +209,7 @@ static void whole_turn(struct dgraft_driver *driver)
     }
     dgraft_driver_begin_write(driver);
     dgraft_reads_answer(&driver->requests, driver->applier.applied);
-    begin_file_work(driver);
+    dgraft_driver_begin_job(driver);
     dgraft_driver_watch_health(driver);
     dgraft_sender_flush_all(&driver->sender);
 }
@@ -273,7 +249,10 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
     at = earlier(at, dgraft_requests_wake_at(&driver->requests));
     at = earlier(at, dgraft_forwarder_wake_at(&driver->forwarder));
     at = earlier(at, dgraft_applier_wake_at(&driver->applier));
+    at = earlier(at, dgraft_jobs_wake_at(&driver->jobs));
+    at = earlier(at, dgraft_compactor_wake_at(&driver->compactor));
     at = earlier(at, dgraft_snapshotter_wake_at(&driver->snapshotter));
+    at = earlier(at, dgraft_scrubber_wake_at(&driver->scrubber));
     at = driver->leaving.until_ns > driver->base.now_ns ? earlier(at, driver->leaving.until_ns) : at;
     /* Not while files are being worked on: the end of that work wakes the loop, and until then nothing could be
      * done. */

@@ -11,7 +11,8 @@ shopt -s nullglob
 cd "$(dirname "$0")/../.."
 export LC_ALL=C
 build=$1
-FOLDERS=(metrics protocol state flight directory driver/{private,base,log,peers,send,requests,forward,apply,snapshot} driver
+FOLDERS=(metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
+    driver/{compact,quarantine,snapshot} driver
     restore admin client runtime replica/{base,calls,bootstrap,operate} replica replica/{check,abi}) # from the bottom up
 FOLDERS=("${FOLDERS[@]/#/node/}")
 PRIVATE=tests/checks/private_headers.txt
@@ -91,7 +92,7 @@ complain < <(in_order '
 
 sources=(node/driver/*.[ch] node/driver/*/*.[ch])
 [ "${2:-}" != --source ] || sources+=("$3")
-owners='(base|log|peers|sender|requests|forwarder|applier|snapshotter)'
+owners='(base|jobs|log|peers|sender|requests|forwarder|applier|compactor|quarantine|snapshotter|scrubber)'
 complain < <(grep -nE "(driver->$owners\.|[a-z]->$owners->)[][a-z_.>-]+( [-+|&]?= |\+\+|--;)" "${sources[@]}" |
     sed 's/$/  <- assigns to another module/')
 exit $status

@@ -34,6 +34,7 @@ void dgraft_applier_close(struct applier *applier)
     free(applier->remembered);
     free(applier->awaiting);
     free(applier->scratch.bytes);
+    free(applier->cache.writer.bytes);
 }
 
 void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply)

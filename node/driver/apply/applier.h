@@ -4,6 +4,7 @@
 
 #include "comparison.h"
 #include "forwarder.h"
+#include "jobs.h"
 #include "snapshot_loader.h"
 
 /* The most commands that the state machine gets at once. */
@@ -74,6 +75,12 @@ struct apply_cost {
     dgraft_time_ns slow_ns; /* how long the last call took, if the batch was halved for that; otherwise 0 */
 };
 
+/* The copy of the session table on the disk, with which the next start begins. */
+struct apply_cache {
+    dgraft_index index;                   /* of the newest one */
+    struct dgraft_snapshot_writer writer; /* its bytes, for the job */
+};
+
 struct applier {
     struct base *base;
     struct log *log;
@@ -107,6 +114,7 @@ struct applier {
     struct apply_watchdog watchdog;
     struct apply_rebuild rebuild;
     struct apply_cost cost;
+    struct apply_cache cache;
     struct apply_checkpoints checkpoints;
 };
 
@@ -204,6 +212,13 @@ enum dgraft_status dgraft_applier_bookmark_differs(const struct applier *applier
 /* Checks the bookmark against the storage's contents. */
 enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const struct dgraft_found *found,
                                                  struct dgraft_why *why);
+
+/* applier_cache.c */
+
+/* Plans a job that renews the cache of the sessions, if that is due. Returns whether it has. */
+bool dgraft_applier_plan_cache(struct applier *applier, struct jobs *jobs);
+/* During a start, after the stored snapshot: advances to the cache, if that fits the log and the bookmark. */
+void dgraft_applier_load_cache(struct applier *applier);
 
 /* applier_checkpoints.c */
 

@@ -29,19 +29,10 @@ static struct backup *find_backup(struct snapshotter *snapshotter, uint64_t id)
     return NULL;
 }
 
-static void close_later(struct snapshotter *snapshotter, int file)
-{
-    struct dgraft_fs *fs = snapshotter->base->options.fs;
-    const int earlier = atomic_exchange(&snapshotter->backups.closing, file);
-    if (earlier >= 0) {
-        (void)fs->ops->close(fs, earlier);
-    }
-}
-
 static void release_backup(struct snapshotter *snapshotter, struct backup *backup)
 {
     if (backup->stage == BACKUP_READY && backup->method == BACKUP_FROM_DISK) {
-        close_later(snapshotter, backup->file);
+        dgraft_compactor_close_later(snapshotter->compactor, backup->file);
     } else if (backup == snapshotter->backups.streamed) {
         dgraft_backup_stream_end(snapshotter);
         snapshotter->backups.streamed = NULL;
@@ -156,7 +147,7 @@ static void prepare_on_disk(struct snapshotter *snapshotter, struct backup *back
     if (snapshotter->base->health.poisoned) {
         fail_backup(snapshotter, backup, DGRAFT_STATUS_IO, "it has stopped taking part in the cluster");
     } else if (newest.position.index >= backup->index && newest.size > 0 && !snapshotter->making.replace) {
-        if (dgraft_extras_will_follow(snapshotter) || dgraft_quarantine_withholds(snapshotter)) {
+        if (dgraft_extras_will_follow(snapshotter) || dgraft_quarantine_withholds(snapshotter->quarantine)) {
             return;
         }
         offer_file(snapshotter, backup, &newest, dgraft_backup_file_open(snapshotter->log->storage));
@@ -180,16 +171,40 @@ void dgraft_backups_open_draft(struct snapshotter *snapshotter)
     }
 }
 
+static void discard_draft(void *owner, struct job_result *result)
+{
+    struct snapshotter *snapshotter = owner;
+    (void)result;
+    dgraft_backup_file_discard(snapshotter->log->storage);
+}
+
+static bool finish_discard(void *owner, const struct job_result *result, struct dgraft_event *event)
+{
+    struct snapshotter *snapshotter = owner;
+    (void)result;
+    (void)event;
+    snapshotter->backups.steps++;
+    snapshotter->failed = false;
+    dgraft_snapshotter_drop_made(snapshotter);
+    return false;
+}
+
+void dgraft_backups_plan_discard(struct snapshotter *snapshotter)
+{
+    static const struct job_kind discard_job = {.work = discard_draft, .finish = finish_discard};
+    dgraft_jobs_plan(snapshotter->jobs, &discard_job, snapshotter);
+}
+
 /* A state machine saves one state at a time, so this waits for a snapshot or another backup from memory. */
 static void prepare_in_memory(struct snapshotter *snapshotter, struct backup *backup)
 {
     struct backups *backups = &snapshotter->backups;
     end_silent_stream(snapshotter);
-    if (snapshotter->base->health.poisoned && snapshotter->making.next != FILE_NONE &&
-        dgraft_snapshotter_job_state(snapshotter) == FILE_IDLE) {
+    if (snapshotter->base->health.poisoned && snapshotter->making.next != MAKE_NONE &&
+        dgraft_jobs_idle(snapshotter->jobs)) {
         dgraft_snapshotter_drop_made(snapshotter); /* it would never be finished */
     }
-    if (backups->streamed != NULL || snapshotter->making.next != FILE_NONE) {
+    if (backups->streamed != NULL || snapshotter->making.next != MAKE_NONE) {
         return;
     }
     backups->streamed = backup;
@@ -327,8 +342,5 @@ void dgraft_backups_close(struct snapshotter *snapshotter)
 {
     for (uint32_t i = 0; i < BACKUPS_MAX; i++) {
         release_backup(snapshotter, &snapshotter->backups.items[i]);
-    }
-    if (snapshotter->base != NULL) { /* otherwise it was never opened */
-        close_later(snapshotter, -1);
     }
 }

@@ -21,7 +21,7 @@ bool dgraft_extras_lack_room(const struct snapshotter *snapshotter)
 bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
-    return has_extras(&snapshotter->aside) && dgraft_machine_saves(&base->options.machine) &&
+    return has_extras(&snapshotter->newest_lacks) && dgraft_machine_saves(&base->options.machine) &&
            (!snapshotter->failed || base->now_ns >= snapshotter->making.replace_at_ns);
 }
 
@@ -67,15 +67,15 @@ static dgraft_node_set missing_from(const struct snapshot_state *state, dgraft_n
 size_t dgraft_extras_encode_frame(const struct snapshotter *snapshotter, dgraft_node_set receiver,
                                   uint8_t frame[DGRAFT_FRAME_HEAD_MAX])
 {
-    const struct snapshot_extras *aside = &snapshotter->aside;
-    if (!has_extras(aside)) {
+    const struct snapshot_extras *lacked = &snapshotter->newest_lacks;
+    if (!has_extras(lacked)) {
         return 0;
     }
     const struct dgraft_frame_header header = dgraft_base_frame_header(snapshotter->base, receiver);
     const struct dgraft_extras extras = {.snapshot = dgraft_storage_snapshot(snapshotter->log->storage).digest,
-                                         .removed = aside->removed,
-                                         .index = aside->saved.index,
-                                         .digest = aside->saved.value};
+                                         .removed = lacked->removed,
+                                         .index = lacked->saved.index,
+                                         .digest = lacked->saved.value};
     return dgraft_frame_encode_extras(&header, &extras, frame);
 }
 
@@ -99,7 +99,7 @@ static struct snapshot_extras lacked_by(const struct snapshot_loader *loader, co
 
 /* The mark is written before the snapshot gets its name. A crash may leave it beside the older snapshot, so it keeps
  * all former and present members that this node knows. */
-static struct snapshot_extras extras_of_received(const struct snapshotter *snapshotter)
+struct snapshot_extras dgraft_extras_of_received(const struct snapshotter *snapshotter)
 {
     const struct snapshot_receiving *receiving = &snapshotter->receiving;
     struct snapshot_extras known = {.removed = 0};
@@ -114,22 +114,14 @@ static struct snapshot_extras extras_of_received(const struct snapshotter *snaps
     return has_extras(&lacked) ? known : lacked;
 }
 
-struct snapshot_extras dgraft_extras_for_job(const struct snapshotter *snapshotter, enum file_job job)
-{
-    if (job == FILE_TAKE) {
-        return extras_of_received(snapshotter);
-    }
-    return job == FILE_PUBLISH ? snapshotter->making.aside : (struct snapshot_extras){.removed = 0};
-}
-
 void dgraft_extras_add(struct snapshotter *snapshotter, struct snapshot_loader *loader,
                        const struct snapshot_extras *extras)
 {
     struct sessions *sessions = &loader->state.sessions;
-    snapshotter->aside = lacked_by(loader, extras);
-    sessions->removed |= snapshotter->aside.removed;
-    if (snapshotter->aside.saved.index != 0) {
-        sessions->saved = snapshotter->aside.saved;
+    snapshotter->newest_lacks = lacked_by(loader, extras);
+    sessions->removed |= snapshotter->newest_lacks.removed;
+    if (snapshotter->newest_lacks.saved.index != 0) {
+        sessions->saved = snapshotter->newest_lacks.saved;
     }
 }
 

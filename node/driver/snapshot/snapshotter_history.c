@@ -1,6 +1,6 @@
 /* Looks after the segments that are kept when the log drops them (kept_segments.h), and says when some go early. */
+#include "compactor.h"
 #include "file_names.h"
-#include "snapshotter_parts.h"
 
 /* How often the free space is checked while the log grows, and otherwise. */
 #define LOOK_BUSY_NS UINT64_C(100000000)
@@ -12,35 +12,26 @@
 /* The next snapshot and the log before it must fit this many times. */
 #define RESERVE_TIMES 2u
 
-bool dgraft_history_is_due(struct snapshotter *snapshotter)
+static void tend_history(void *owner, struct job_result *result)
 {
-    const struct base *base = snapshotter->base;
-    struct snapshot_history *history = &snapshotter->history;
-    struct dgraft_storage *storage = snapshotter->log->storage;
-    const dgraft_time_ns pause_ns = history->durable != snapshotter->log->durable ? LOOK_BUSY_NS : LOOK_IDLE_NS;
-    if (!history->is_stale && (history->known.kept_segments == 0 || base->now_ns < history->looked_at_ns + pause_ns)) {
-        return false;
-    }
-    const uint64_t snapshot_bytes = dgraft_storage_snapshot(storage).size;
-    history->limits = (struct kept_limits){
-        .wall_ns = base->wall_ns,
-        .reserve_bytes = RESERVE_TIMES * (snapshot_bytes + dgraft_snapshotter_log_bytes(snapshotter)),
-        .restart = dgraft_kept_restart(storage)};
-    history->looked_at_ns = base->now_ns;
-    history->durable = snapshotter->log->durable;
-    return true;
+    struct compactor *compactor = owner;
+    (void)result;
+    dgraft_kept_tend(compactor->log->storage, &compactor->history.limits, &compactor->history.report);
 }
 
-void dgraft_history_tended(struct snapshotter *snapshotter)
+static bool finish_history(void *owner, const struct job_result *result, struct dgraft_event *event)
 {
     static const char *const causes[] = {
         [KEPT_NO_SPACE] = "were removed early, because the disk is low on space",
         [KEPT_CUT_OFF] = "were removed, because this node has received a snapshot instead of the entries after them",
         [KEPT_UNWANTED] = "were removed, because this node is no longer set to keep them",
         [KEPT_NOT_MOVED] = "are incomplete, because a segment could not be moved into that folder"};
-    struct base *base = snapshotter->base;
-    struct snapshot_history *history = &snapshotter->history;
+    struct compactor *compactor = owner;
+    struct base *base = compactor->base;
+    struct compactor_history *history = &compactor->history;
     const enum kept_loss loss = history->report.loss;
+    (void)result;
+    (void)event;
     history->known = history->report.history;
     history->is_stale = history->report.has_more;
     if (loss != KEPT_ALL && (loss != history->warned_of || base->now_ns >= history->warned_at_ns + WARN_EVERY_NS)) {
@@ -51,10 +42,31 @@ void dgraft_history_tended(struct snapshotter *snapshotter)
                         " %s: this node's history begins with entry %llu",
                         base->options.directory, causes[loss], (unsigned long long)history->known.first);
     }
+    return false;
 }
 
-dgraft_time_ns dgraft_history_wake_at(const struct snapshotter *snapshotter)
+bool dgraft_compactor_plan_history(struct compactor *compactor, uint64_t log_bytes)
 {
-    const dgraft_time_ns at_ns = snapshotter->history.looked_at_ns + LOOK_IDLE_NS;
-    return snapshotter->history.known.kept_segments != 0 && at_ns > snapshotter->base->now_ns ? at_ns : UINT64_MAX;
+    static const struct job_kind history_job = {.work = tend_history, .finish = finish_history};
+    const struct base *base = compactor->base;
+    struct compactor_history *history = &compactor->history;
+    struct dgraft_storage *storage = compactor->log->storage;
+    const dgraft_time_ns pause_ns = history->durable != compactor->log->durable ? LOOK_BUSY_NS : LOOK_IDLE_NS;
+    if (!history->is_stale && (history->known.kept_segments == 0 || base->now_ns < history->looked_at_ns + pause_ns)) {
+        return false;
+    }
+    const uint64_t snapshot_bytes = dgraft_storage_snapshot(storage).size;
+    history->limits = (struct kept_limits){.wall_ns = base->wall_ns,
+                                           .reserve_bytes = RESERVE_TIMES * (snapshot_bytes + log_bytes),
+                                           .restart = dgraft_kept_restart(storage)};
+    history->looked_at_ns = base->now_ns;
+    history->durable = compactor->log->durable;
+    dgraft_jobs_plan(compactor->jobs, &history_job, compactor);
+    return true;
+}
+
+dgraft_time_ns dgraft_compactor_wake_at(const struct compactor *compactor)
+{
+    const dgraft_time_ns at_ns = compactor->history.looked_at_ns + LOOK_IDLE_NS;
+    return compactor->history.known.kept_segments != 0 && at_ns > compactor->base->now_ns ? at_ns : UINT64_MAX;
 }

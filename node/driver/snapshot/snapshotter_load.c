@@ -143,7 +143,6 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
 enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                   struct dgraft_why *why)
 {
-    snapshotter->history.is_stale = found->snapshot.position.index != 0;
     if (snapshotter->applier->state_lost && dgraft_applier_rebuilds(snapshotter->applier)) {
         dgraft_applier_rewind(snapshotter->applier); /* the snapshot may be an older one now */
         dgraft_applier_forget_cluster(snapshotter->applier);
@@ -160,7 +159,7 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
         return status;
     }
     if (found->damage_count == 0) {
-        dgraft_snapshotter_load_cache(snapshotter);
+        dgraft_applier_load_cache(snapshotter->applier);
     }
-    return dgraft_quarantine_load(snapshotter, why);
+    return dgraft_quarantine_load(snapshotter->quarantine, why);
 }

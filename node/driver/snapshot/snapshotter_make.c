@@ -43,10 +43,10 @@ static enum dgraft_status may_begin(const struct snapshotter *snapshotter)
     if (snapshotter->base->closing || snapshotter->base->health.poisoned) {
         return DGRAFT_STATUS_CLOSED;
     }
-    if (dgraft_quarantine_holds(snapshotter) || dgraft_applier_rebuilds(snapshotter->applier)) {
+    if (dgraft_quarantine_holds(snapshotter->quarantine) || dgraft_applier_rebuilds(snapshotter->applier)) {
         return DGRAFT_STATUS_DAMAGED;
     }
-    if (snapshotter->making.wanted || (snapshotter->making.next != FILE_NONE && !snapshotter->making.for_backup) ||
+    if (snapshotter->making.wanted || (snapshotter->making.next != MAKE_NONE && !snapshotter->making.for_backup) ||
         too_early(snapshotter)) {
         return DGRAFT_STATUS_BUSY;
     }
@@ -65,14 +65,6 @@ static void end_saving(struct snapshotter *snapshotter)
     }
 }
 
-void dgraft_snapshotter_trust(struct snapshotter *snapshotter)
-{
-    snapshotter->making.replace = false;
-    snapshotter->unverified = false;
-    snapshotter->verify_at_ns = 0;
-    snapshotter->sent = 0;
-}
-
 void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
@@ -80,7 +72,7 @@ void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter)
     dgraft_backups_stop_stream(snapshotter, "its state was replaced, or its directory was opened again");
     free(making->made.bytes);
     making->made = (struct dgraft_snapshot_writer){.bytes = NULL};
-    making->next = FILE_NONE;
+    making->next = MAKE_NONE;
 }
 
 uint64_t dgraft_snapshotter_log_bytes(const struct snapshotter *snapshotter)
@@ -153,7 +145,7 @@ static bool log_is_long(struct snapshotter *snapshotter)
 /* Returns whether a state machine that writes the file itself (snapshotter_save.c) cannot do so now. */
 static bool files_unavailable(const struct snapshotter *snapshotter)
 {
-    return dgraft_snapshotter_saves_in_one_call(snapshotter) && dgraft_snapshotter_job_state(snapshotter) != FILE_IDLE;
+    return dgraft_snapshotter_saves_in_one_call(snapshotter) && !dgraft_jobs_idle(snapshotter->jobs);
 }
 
 static bool is_due(struct snapshotter *snapshotter)
@@ -177,9 +169,9 @@ static bool is_due(struct snapshotter *snapshotter)
 /* The state machine saves one state at a time. */
 static bool cannot_save(const struct snapshotter *snapshotter)
 {
-    return snapshotter->backups.streamed != NULL || too_early(snapshotter) || snapshotter->making.next != FILE_NONE ||
+    return snapshotter->backups.streamed != NULL || too_early(snapshotter) || snapshotter->making.next != MAKE_NONE ||
            files_unavailable(snapshotter) || atomic_load(&snapshotter->making.stopped) ||
-           dgraft_snapshotter_is_frozen(snapshotter) || dgraft_quarantine_holds(snapshotter);
+           dgraft_snapshotter_is_frozen(snapshotter) || dgraft_quarantine_holds(snapshotter->quarantine);
 }
 
 /* Returns whether to begin a snapshot in this turn. */
@@ -207,9 +199,9 @@ static void not_made(struct snapshotter *snapshotter)
     dgraft_snapshotter_drop_made(snapshotter);
 }
 
-static void not_stored(struct snapshotter *snapshotter)
+static void not_stored(struct snapshotter *snapshotter, const struct dgraft_why *why)
 {
-    dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "a snapshot was not stored: %s", snapshotter->job.why.text);
+    dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "a snapshot was not stored: %s", why->text);
     snapshotter->stats.failed++;
     snapshotter->failed = true;
     dgraft_snapshotter_drop_made(snapshotter);
@@ -218,13 +210,14 @@ static void not_stored(struct snapshotter *snapshotter)
 static void save_in_one_call(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
-    making->next = dgraft_snapshotter_save_unlocked(snapshotter);
+    struct job_result written = {.status = DGRAFT_OK};
+    making->next = dgraft_snapshotter_save_unlocked(snapshotter, &written);
     making->replace_at_ns = snapshotter->base->now_ns + REPLACE_AGAIN_NS; /* the call may have taken that long */
-    if (making->next != FILE_NONE) {
+    if (making->next != MAKE_NONE) {
         return;
     }
-    if (snapshotter->job.status != DGRAFT_OK) {
-        not_stored(snapshotter);
+    if (written.status != DGRAFT_OK) {
+        not_stored(snapshotter, &written.why);
     } else if (atomic_load(&making->stopped)) {
         dgraft_snapshotter_drop_made(snapshotter);
     } else {
@@ -248,7 +241,7 @@ static void make(struct snapshotter *snapshotter)
     dgraft_applier_save_bookmark(snapshotter->applier, position); /* or the next start would find the snapshot newer */
     const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
-    dgraft_quarantine_begin_save(snapshotter);
+    dgraft_quarantine_begin_save(snapshotter->quarantine, position.index);
     making->members_sum =
         dgraft_snapshot_members_sum(snapshotter->peers->members.applied_index, &snapshotter->peers->members.applied);
     making->begun_ns = base->now_ns;
@@ -256,9 +249,9 @@ static void make(struct snapshotter *snapshotter)
     making->made_written = 0;
     struct sessions sessions = applier->sessions; /* a view */
     sessions.saved = digest;
-    making->aside = (struct snapshot_extras){.removed = 0};
+    making->lacks = (struct snapshot_extras){.removed = 0};
     if (!dgraft_sessions_have_room(&sessions)) {
-        making->aside = (struct snapshot_extras){sessions.removed, digest};
+        making->lacks = (struct snapshot_extras){sessions.removed, digest};
     }
     if (!dgraft_snapshot_state_begin(&making->made, snapshotter->peers->members.applied_index,
                                      &snapshotter->peers->members.applied, &sessions)) {
@@ -277,7 +270,7 @@ static void make(struct snapshotter *snapshotter)
         not_made(snapshotter);
         return;
     }
-    making->next = FILE_BEGIN;
+    making->next = MAKE_BEGIN;
 }
 
 /* Waits because the state machine has no more to write yet, or has used up its time. It is asked again in the next turn
@@ -289,7 +282,7 @@ static void await_piece(struct snapshotter *snapshotter, size_t written)
     making->ask_after_ns = making->ask_after_ns < ASK_EVERY_NS ? making->ask_after_ns : ASK_EVERY_NS;
     making->ask_after_ns = written > 0 ? 0 : making->ask_after_ns;
     making->ask_at_ns = snapshotter->base->now_ns + (written > 0 ? 1 : making->ask_after_ns);
-    making->next = FILE_AWAIT;
+    making->next = MAKE_AWAIT;
 }
 
 /* Makes the state machine fill the buffer again, after it was written to the disk, until there is enough for a write.
@@ -299,7 +292,7 @@ static void make_further(struct snapshotter *snapshotter)
     struct snapshot_making *making = &snapshotter->making;
     const size_t rest = making->made.size - making->made_written;
     if (rest >= SNAPSHOT_SLICE_BYTES || (rest > 0 && making->saving == NULL)) {
-        making->next = FILE_WRITE;
+        making->next = MAKE_WRITE;
         return;
     }
     /* All writes but the last have the same size, so that storage can bypass the page cache. */
@@ -329,24 +322,7 @@ static void make_further(struct snapshotter *snapshotter)
         return;
     }
     making->ask_after_ns = 0;
-    making->next = making->made.size > 0 ? FILE_WRITE : FILE_SEAL;
-}
-
-void dgraft_snapshotter_replace(struct snapshotter *snapshotter, const struct dgraft_why *why)
-{
-    struct snapshot_making *making = &snapshotter->making;
-    snapshotter->unverified = false;
-    if (!dgraft_machine_saves(&snapshotter->base->options.machine) ||
-        snapshotter->applier->rebuild.stage == REBUILD_WAITS) {
-        dgraft_health_notice_damage(snapshotter->base, why); /* other members must supply what it holds */
-        dgraft_base_request_turn(snapshotter->base);
-        return;
-    }
-    if (!making->replace) {
-        making->replace = true;
-        making->replace_at_ns = 0;
-        dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "%s; a new snapshot takes its place", why->text);
-    }
+    making->next = making->made.size > 0 ? MAKE_WRITE : MAKE_SEAL;
 }
 
 /* Returns the index up to which the log before an entry takes more space than it may; 0: it does not. */
@@ -375,13 +351,14 @@ static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
     event->u.snapshot.snapshot = making->snapshot;
     event->u.snapshot.tail_begins = tail_begins(snapshotter, making->snapshot.position.index);
     dgraft_snapshotter_drop_made(snapshotter);
-    dgraft_quarantine_end_save(snapshotter, dgraft_storage_snapshot(snapshotter->log->storage).position.index);
+    dgraft_quarantine_end_save(snapshotter->quarantine,
+                               dgraft_storage_snapshot(snapshotter->log->storage).position.index);
     dgraft_storage_snapshot_adopt(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN);
     dgraft_snapshotter_trust(snapshotter);
     dgraft_health_snapshot_made(snapshotter->base);
-    snapshotter->drop = true;
+    dgraft_compactor_want_drop(snapshotter->compactor);
     dgraft_snapshotter_rest(snapshotter, making->begun_ns);
-    snapshotter->aside = snapshotter->job.aside;
+    snapshotter->newest_lacks = snapshotter->marks.extras;
     snapshotter->stats.made++;
     snapshotter->failed = false;
     dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO, "a snapshot of all up to entry %llu is stored: %llu bytes",
@@ -389,29 +366,94 @@ static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
                     (unsigned long long)event->u.snapshot.snapshot.size);
 }
 
-bool dgraft_snapshotter_made_further(struct snapshotter *snapshotter, struct dgraft_event *event)
+static enum dgraft_status write_slice(struct snapshotter *snapshotter, struct dgraft_why *why)
 {
-    struct snapshot_job *job = &snapshotter->job;
+    struct snapshot_making *making = &snapshotter->making;
+    const size_t left = making->made.size - making->made_written;
+    const size_t size = left < SNAPSHOT_SLICE_BYTES ? left : SNAPSHOT_SLICE_BYTES;
+    enum dgraft_status status =
+        dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN, making->written,
+                                      making->made.bytes + making->made_written, size, why);
+    making->written += status == DGRAFT_OK ? size : 0;
+    making->made_written += status == DGRAFT_OK ? size : 0;
+    return status;
+}
+
+static void do_step(void *owner, struct job_result *result)
+{
+    struct snapshotter *snapshotter = owner;
+    struct snapshot_making *making = &snapshotter->making;
+    struct dgraft_storage *storage = snapshotter->log->storage;
+    struct dgraft_why *why = &result->why;
+    switch (making->job) {
+    case MAKE_NONE:
+    case MAKE_AWAIT:
+    case MAKE_DISCARD:
+        break;
+    case MAKE_BEGIN:
+        result->status =
+            dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &making->snapshot, SNAPSHOT_SLICE_BYTES, why);
+        break;
+    case MAKE_WRITE:
+        result->status = write_slice(snapshotter, why);
+        break;
+    case MAKE_SEAL:
+        result->status = dgraft_storage_snapshot_seal(storage, DGRAFT_SNAPSHOT_OWN, &making->snapshot, why);
+        break;
+    case MAKE_CHECK:
+        result->status = dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &result->complete, why);
+        break;
+    case MAKE_PUBLISH:
+        result->status = dgraft_snapshotter_publish(snapshotter, DGRAFT_SNAPSHOT_OWN, why);
+        if (result->status == DGRAFT_OK) {
+            dgraft_quarantine_set_aside(snapshotter->quarantine);
+        }
+        break;
+    }
+}
+
+/* Returns an event if the snapshot is complete. */
+static bool finish_step(void *owner, const struct job_result *result, struct dgraft_event *event)
+{
+    struct snapshotter *snapshotter = owner;
+    struct snapshot_making *making = &snapshotter->making;
     snapshotter->backups.steps++;
-    if (job->status != DGRAFT_OK) {
-        not_stored(snapshotter);
-    } else if (job->kind == FILE_BEGIN || job->kind == FILE_WRITE) {
+    if (result->status != DGRAFT_OK) {
+        not_stored(snapshotter, &result->why);
+    } else if (making->job == MAKE_BEGIN || making->job == MAKE_WRITE) {
         make_further(snapshotter);
-    } else if (job->kind == FILE_SEAL) {
-        snapshotter->making.next = FILE_CHECK;
-    } else if (job->kind == FILE_CHECK && job->done && snapshotter->making.for_backup) {
+    } else if (making->job == MAKE_SEAL) {
+        making->next = MAKE_CHECK;
+    } else if (making->job == MAKE_CHECK && result->complete && making->for_backup) {
         dgraft_backups_open_draft(snapshotter);
-        snapshotter->making.next = FILE_DISCARD;
-    } else if (job->kind == FILE_DISCARD) {
-        snapshotter->failed = false;
-        dgraft_snapshotter_drop_made(snapshotter);
-    } else if (job->kind == FILE_CHECK) {
-        snapshotter->making.next = job->done ? FILE_PUBLISH : FILE_CHECK;
+        making->next = MAKE_DISCARD;
+    } else if (making->job == MAKE_CHECK) {
+        making->next = result->complete ? MAKE_PUBLISH : MAKE_CHECK;
     } else {
         made(snapshotter, event);
         return true;
     }
     return false;
+}
+
+bool dgraft_snapshotter_plan_made(struct snapshotter *snapshotter)
+{
+    static const struct job_kind make_job = {.work = do_step, .finish = finish_step};
+    struct snapshot_making *making = &snapshotter->making;
+    if (making->next == MAKE_NONE || making->next == MAKE_AWAIT) {
+        return false;
+    }
+    if (making->next == MAKE_DISCARD) {
+        dgraft_backups_plan_discard(snapshotter);
+        return true;
+    }
+    if (making->next == MAKE_PUBLISH) {
+        dgraft_snapshotter_prepare_publish(snapshotter, &making->lacks, making->members_sum);
+        dgraft_quarantine_prepare_publish(snapshotter->quarantine, making->snapshot.position.index);
+    }
+    making->job = making->next;
+    dgraft_jobs_plan(snapshotter->jobs, &make_job, snapshotter);
+    return true;
 }
 
 void dgraft_snapshotter_want(struct snapshotter *snapshotter)
@@ -460,7 +502,7 @@ void dgraft_snapshotter_make(struct snapshotter *snapshotter)
     if (!cannot_save(snapshotter)) {
         begin_if_due(snapshotter);
     }
-    if (snapshotter->making.next == FILE_AWAIT && base->now_ns >= snapshotter->making.ask_at_ns) {
+    if (snapshotter->making.next == MAKE_AWAIT && base->now_ns >= snapshotter->making.ask_at_ns) {
         make_further(snapshotter);
     }
 }

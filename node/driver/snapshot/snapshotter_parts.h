@@ -39,6 +39,8 @@ static inline bool dgraft_snapshotter_piece_failed(enum dgraft_save_step step,
 void dgraft_backups_tend(struct snapshotter *snapshotter);
 /* Gives the checked draft to the backups that wait for it. */
 void dgraft_backups_open_draft(struct snapshotter *snapshotter);
+/* Plans the job that removes that draft's name. */
+void dgraft_backups_plan_discard(struct snapshotter *snapshotter);
 /* Makes the backup from memory fail, if there is one. */
 void dgraft_backups_stop_stream(struct snapshotter *snapshotter, const char *cause);
 dgraft_time_ns dgraft_backups_wake_at(const struct snapshotter *snapshotter);
@@ -59,8 +61,8 @@ bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter);
 bool dgraft_extras_await_room(struct snapshotter *snapshotter);
 /* The same without a time limit. */
 bool dgraft_extras_make_room(struct snapshotter *snapshotter);
-/* Returns the extras that the snapshot of a job lacks, if the job gives it its name. */
-struct snapshot_extras dgraft_extras_for_job(const struct snapshotter *snapshotter, enum file_job job);
+/* Returns the extras to store beside the snapshot that was received and loaded. */
+struct snapshot_extras dgraft_extras_of_received(const struct snapshotter *snapshotter);
 /* Adds those extras to a loaded snapshot that it lacks. It is, or becomes, the newest snapshot. */
 void dgraft_extras_add(struct snapshotter *snapshotter, struct snapshot_loader *loader,
                        const struct snapshot_extras *extras);
@@ -71,29 +73,14 @@ size_t dgraft_extras_encode_frame(const struct snapshotter *snapshotter, dgraft_
 enum dgraft_status dgraft_extras_load(struct snapshotter *snapshotter, struct snapshot_loader *loader,
                                       struct dgraft_why *why);
 
-/* snapshotter_quarantine.c */
+/* snapshotter_publish.c */
 
-/* Reads the marker file, after the stored snapshot was loaded. Returns OK, or why it cannot be read. */
-enum dgraft_status dgraft_quarantine_load(struct snapshotter *snapshotter, struct dgraft_why *why);
-/* Once a turn, before a snapshot may begin. */
-void dgraft_quarantine_tend(struct snapshotter *snapshotter);
-/* Called when a snapshot of this node is begun, and when it has replaced the one at an index. */
-void dgraft_quarantine_begin_save(struct snapshotter *snapshotter);
-void dgraft_quarantine_end_save(struct snapshotter *snapshotter, dgraft_index replaced);
-
-/* snapshotter_cache.c */
-
-/* Returns whether to plan a FILE_CACHE, and prepares its bytes. */
-bool dgraft_snapshotter_prepare_cache(struct snapshotter *snapshotter);
-/* During a start, after the stored snapshot: advances to the cache, if that fits the log and the bookmark. */
-void dgraft_snapshotter_load_cache(struct snapshotter *snapshotter);
-
-/* snapshotter_history.c */
-
-/* Returns whether to plan a FILE_HISTORY, and sets its limits. */
-bool dgraft_history_is_due(struct snapshotter *snapshotter);
-void dgraft_history_tended(struct snapshotter *snapshotter);
-dgraft_time_ns dgraft_history_wake_at(const struct snapshotter *snapshotter);
+/* Sets the marks for the job that is about to be planned, which gives a snapshot its name. */
+void dgraft_snapshotter_prepare_publish(struct snapshotter *snapshotter, const struct snapshot_extras *extras,
+                                        uint64_t members_sum);
+/* Within that job: stores the marks, and then gives the draft its name. */
+enum dgraft_status dgraft_snapshotter_publish(struct snapshotter *snapshotter, enum dgraft_snapshot_draft which,
+                                              struct dgraft_why *why);
 
 /* snapshotter_stream.c */
 
@@ -106,10 +93,10 @@ void dgraft_backup_stream_end(struct snapshotter *snapshotter);
 
 /* snapshotter_save.c */
 
-/* Calls the state machine's `snapshot` while another thread runs brief turns. No job may be under way. Returns the job
- * that continues with the bytes left in `making.made`. Returns FILE_NONE after a failure; if that was the disk's,
- * `job.status` is not OK, and `job.why` has the cause. */
-enum file_job dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter);
+/* Calls the state machine's `snapshot` while another thread runs brief turns. No job may be under way. Returns the step
+ * that continues with the bytes left in `making.made`. Returns MAKE_NONE after a failure; if that was the disk's,
+ * `written` has the cause. */
+enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter, struct job_result *written);
 
 /* As dgraft_machine_save_begin, for the applied state. If `in_snapshot_call` is set then, dgraft_applier_resume must
  * follow. */
@@ -119,28 +106,17 @@ void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter);
 
 /* Begins a snapshot if one is requested or due, or continues one that has paused. */
 void dgraft_snapshotter_make(struct snapshotter *snapshotter);
-/* Returns how many bytes of the log justify a snapshot. */
-uint64_t dgraft_snapshotter_log_bytes(const struct snapshotter *snapshotter);
 /* Requests a snapshot. */
 void dgraft_snapshotter_want(struct snapshotter *snapshotter);
-/* Takes the result of a job for this node's snapshot. Returns an event if it is complete. */
-bool dgraft_snapshotter_made_further(struct snapshotter *snapshotter, struct dgraft_event *event);
 void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter);
+
+/* snapshotter_verify.c */
+
 /* Stops checking the newest snapshot for damage, because it is a new one, or the storage is opened again. */
 void dgraft_snapshotter_trust(struct snapshotter *snapshotter);
 
 /* snapshotter_receive.c */
 
-/* Take the results of WRITE_CHUNK; and of RECHECK, LOAD and TAKE. The first always has an event, the second may have
- * one. */
-void dgraft_snapshotter_chunk_stored(struct snapshotter *snapshotter, struct dgraft_event *event);
-bool dgraft_snapshotter_received_further(struct snapshotter *snapshotter, struct dgraft_event *event);
-/* Follows the second. Returns false if the state machine has refused the snapshot. */
-bool dgraft_snapshotter_end_received(struct snapshotter *snapshotter, struct dgraft_why *why);
-/* Returns false if a snapshot arrives that this program cannot load. */
-bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struct dgraft_why *why);
-/* Returns the next job for a leader's snapshot. */
-enum file_job dgraft_snapshotter_next_received(struct snapshotter *snapshotter);
 void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter);
 
 /* snapshotter_load.c */
@@ -158,14 +134,5 @@ enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, str
 void dgraft_snapshotter_rest(struct snapshotter *snapshotter, dgraft_time_ns begun_ns);
 /* Returns whether a snapshot should wait, although the `log_bytes` since the last one justify it. */
 bool dgraft_snapshotter_postpones(struct snapshotter *snapshotter, uint64_t log_bytes);
-
-/* snapshotter_scrub.c */
-
-/* Plans a step of the scrub if it is time for one. */
-bool dgraft_snapshotter_scrub_due(struct snapshotter *snapshotter);
-/* Takes the result of a step. */
-void dgraft_snapshotter_scrubbed(struct snapshotter *snapshotter);
-/* Returns when the next step is due; UINT64_MAX: there is none, or other work on files is under way. */
-dgraft_time_ns dgraft_snapshotter_scrub_wake_at(const struct snapshotter *snapshotter);
 
 #endif

@@ -15,7 +15,7 @@ static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_s
     dgraft_applier_resume(applier);
     if (read && dgraft_extras_load(snapshotter, &loader, &why) == DGRAFT_OK) {
         (void)dgraft_applier_restore_unlocked(applier, &loader); /* it plans the next attempt if it fails */
-        (void)dgraft_quarantine_load(snapshotter, &why);
+        (void)dgraft_quarantine_load(snapshotter->quarantine, &why);
     } else {
         dgraft_applier_note_not_replaced(applier, loader.unreadable ? snapshotter->unread.text : why.text);
     }
@@ -44,7 +44,7 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
     if (applier->rebuild.stage == REBUILD_REPLAYS && applier->applied < snapshot.position.index) {
         dgraft_applier_note_not_replaced(applier, "a newer snapshot has replaced the log");
     }
-    if (applier->rebuild.stage != REBUILD_WAITS || dgraft_snapshotter_job_state(snapshotter) != FILE_IDLE) {
+    if (applier->rebuild.stage != REBUILD_WAITS || !dgraft_jobs_idle(snapshotter->jobs)) {
         return;
     }
     dgraft_snapshotter_drop_made(snapshotter);

@@ -29,7 +29,7 @@ void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter)
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     const bool loaded = receiving->loader.machine != NULL;
     dgraft_loader_end(&receiving->loader);
-    receiving->next = FILE_NONE;
+    receiving->next = RECEIVE_NONE;
     if (loaded && dgraft_machine_state_is_lost(&snapshotter->base->options.machine)) {
         dgraft_applier_lose_state(snapshotter->applier);
     }
@@ -61,25 +61,41 @@ static struct dgraft_event begin_anew(struct snapshotter *snapshotter, const str
     return stored_event(snapshot, 0);
 }
 
-void dgraft_snapshotter_chunk_stored(struct snapshotter *snapshotter, struct dgraft_event *event)
+static void write_chunk(void *owner, struct job_result *result)
 {
+    struct snapshotter *snapshotter = owner;
+    struct dgraft_storage *storage = snapshotter->log->storage;
+    const struct queued_chunk *chunk = &snapshotter->receiving.queue[snapshotter->receiving.queue_first];
+    if (chunk->offset == 0) {
+        result->status = dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_RECEIVED, &chunk->snapshot, chunk->size,
+                                                       &result->why);
+    }
+    if (result->status == DGRAFT_OK) {
+        result->status = dgraft_storage_snapshot_write(storage, DGRAFT_SNAPSHOT_RECEIVED, chunk->offset, chunk->bytes,
+                                                       chunk->size, &result->why);
+    }
+}
+
+static bool finish_chunk(void *owner, const struct job_result *result, struct dgraft_event *event)
+{
+    struct snapshotter *snapshotter = owner;
     struct snapshot_receiving *receiving = &snapshotter->receiving;
-    struct snapshot_job *job = &snapshotter->job;
     const struct queued_chunk chunk = receiving->queue[receiving->queue_first];
     receiving->queue_first = (receiving->queue_first + 1) % SNAPSHOT_QUEUE_MAX;
     receiving->queue_count--;
     dgraft_buffer_release(chunk.buffer);
-    if (job->status != DGRAFT_OK) {
-        receiving->no_space_at = job->status == DGRAFT_STATUS_FULL ? snapshotter->applier->applied + 1 : 0;
-        *event = begin_anew(snapshotter, &chunk.snapshot, job->why.text);
-        return;
+    if (result->status != DGRAFT_OK) {
+        receiving->no_space_at = result->status == DGRAFT_STATUS_FULL ? snapshotter->applier->applied + 1 : 0;
+        *event = begin_anew(snapshotter, &chunk.snapshot, result->why.text);
+        return true;
     }
     snapshotter->stats.chunks_stored++;
     if (chunk.offset + chunk.size == chunk.snapshot.size) {
         receiving->snapshot = chunk.snapshot;
-        receiving->next = FILE_RECHECK;
+        receiving->next = RECEIVE_RECHECK;
     }
     *event = stored_event(&chunk.snapshot, chunk.offset + chunk.size);
+    return true;
 }
 
 /* Loads a snapshot later that cannot be loaded now. Its file is intact, and stays. */
@@ -89,7 +105,7 @@ static void load_later(struct snapshotter *snapshotter, const char *why)
     warn_once(snapshotter, &receiving->snapshot, "is to be loaded later", why);
     snapshotter->stats.failed++;
     dgraft_loader_end(&receiving->loader);
-    receiving->next = FILE_AWAIT;
+    receiving->next = RECEIVE_AWAIT;
     receiving->load_at_ns = snapshotter->base->now_ns + LOAD_AGAIN_NS;
 }
 
@@ -97,7 +113,7 @@ static void load_later(struct snapshotter *snapshotter, const char *why)
 static void begin_load(struct snapshotter *snapshotter)
 {
     struct snapshot_receiving *receiving = &snapshotter->receiving;
-    receiving->next = FILE_LOAD;
+    receiving->next = RECEIVE_LOAD;
     if (!dgraft_loader_begin(&receiving->loader, &snapshotter->base->options.machine, &receiving->snapshot)) {
         load_later(snapshotter, "out of memory");
     } else if (snapshotter->base->options.clock != NULL) {
@@ -128,7 +144,7 @@ static bool load_further(struct snapshotter *snapshotter, struct dgraft_event *e
         adapt_piece(&receiving->loader, dgraft_base_clock_ns(snapshotter->base) - begun_ns);
         break;
     case LOADER_DONE:
-        receiving->next = FILE_TAKE;
+        receiving->next = RECEIVE_TAKE;
         break;
     case LOADER_REFUSED:
         dgraft_snapshotter_drop_received(snapshotter);
@@ -162,30 +178,55 @@ static void received(struct snapshotter *snapshotter, struct dgraft_event *event
     dgraft_membership_of(&state->members, state->members_index, &event->u.snapshot_received.membership);
     snapshotter->receiving.loader.source = dgraft_snapshotter_source(snapshotter);
     dgraft_storage_snapshot_adopt(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED);
-    snapshotter->drop = true;
-    dgraft_extras_add(snapshotter, &snapshotter->receiving.loader, &snapshotter->job.aside);
+    dgraft_compactor_want_drop(snapshotter->compactor);
+    dgraft_extras_add(snapshotter, &snapshotter->receiving.loader, &snapshotter->marks.extras);
     snapshotter->stats.received++;
 }
 
-bool dgraft_snapshotter_received_further(struct snapshotter *snapshotter, struct dgraft_event *event)
+static void do_step(void *owner, struct job_result *result)
 {
-    const struct snapshot_job *job = &snapshotter->job;
-    if (snapshotter->receiving.next == FILE_NONE) {
+    struct snapshotter *snapshotter = owner;
+    struct dgraft_storage *storage = snapshotter->log->storage;
+    struct snapshot_loader *loader = &snapshotter->receiving.loader;
+    switch (snapshotter->receiving.job) {
+    case RECEIVE_NONE:
+    case RECEIVE_AWAIT:
+        break;
+    case RECEIVE_RECHECK:
+        result->status =
+            dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_RECEIVED, &result->complete, &result->why);
+        break;
+    case RECEIVE_LOAD:
+        result->status = dgraft_storage_snapshot_reread(storage, DGRAFT_SNAPSHOT_RECEIVED, loader->at, loader->bytes,
+                                                        loader->size, &result->why);
+        break;
+    case RECEIVE_TAKE:
+        result->status = dgraft_snapshotter_publish(snapshotter, DGRAFT_SNAPSHOT_RECEIVED, &result->why);
+        break;
+    }
+}
+
+static bool finish_receive_step(void *owner, const struct job_result *result, struct dgraft_event *event)
+{
+    struct snapshotter *snapshotter = owner;
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    receiving->restored = LOADER_DONE;
+    if (receiving->next == RECEIVE_NONE) {
         return false; /* another one has begun meanwhile */
     }
-    if (job->status != DGRAFT_OK) {
+    if (result->status != DGRAFT_OK) {
         dgraft_snapshotter_drop_received(snapshotter);
-        *event = begin_anew(snapshotter, &snapshotter->receiving.snapshot, job->why.text);
+        *event = begin_anew(snapshotter, &receiving->snapshot, result->why.text);
         return true;
     }
-    if (job->kind == FILE_TAKE) {
+    if (receiving->job == RECEIVE_TAKE) {
         received(snapshotter, event);
         return true;
     }
-    if (job->kind == FILE_RECHECK && job->done) {
+    if (receiving->job == RECEIVE_RECHECK && result->complete) {
         begin_load(snapshotter);
     }
-    return job->kind == FILE_LOAD && load_further(snapshotter, event);
+    return receiving->job == RECEIVE_LOAD && load_further(snapshotter, event);
 }
 
 /* Explains that the disk is fine, but this program cannot use the snapshot. Returns false. */
@@ -196,8 +237,10 @@ static bool cannot_use(struct dgraft_why *why, const char *text, const char *rem
     return false;
 }
 
-bool dgraft_snapshotter_end_received(struct snapshotter *snapshotter, struct dgraft_why *why)
+/* Returns false if the state machine has refused the snapshot. */
+static bool end_step(void *owner, struct dgraft_why *why)
 {
+    struct snapshotter *snapshotter = owner;
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     if (receiving->restore_due) {
         receiving->restore_due = false;
@@ -207,9 +250,10 @@ bool dgraft_snapshotter_end_received(struct snapshotter *snapshotter, struct dgr
     }
     const enum loader_step restored = receiving->restored;
     const bool unreadable = receiving->loader.unreadable;
-    if (snapshotter->job.kind == FILE_TAKE) { /* it is installed, or the log has gone on without it */
+    if (receiving->job == RECEIVE_TAKE) { /* it is installed, or the log has gone on without it */
         dgraft_snapshotter_drop_received(snapshotter);
     }
+    receiving->job = RECEIVE_NONE;
     if (restored != LOADER_DONE && unreadable) {
         *why = snapshotter->unread;
         return false;
@@ -248,29 +292,46 @@ static bool may_take(const struct snapshotter *snapshotter)
     return status.durable_term == status.term && status.term >= snapshotter->receiving.snapshot.position.term;
 }
 
-enum file_job dgraft_snapshotter_next_received(struct snapshotter *snapshotter)
+static void prepare_take(struct snapshotter *snapshotter)
 {
+    const struct snapshot_state *state = &snapshotter->receiving.loader.state;
+    const struct snapshot_extras extras = dgraft_extras_of_received(snapshotter);
+    dgraft_snapshotter_prepare_publish(snapshotter, &extras,
+                                       dgraft_snapshot_members_sum(state->members_index, &state->members));
+}
+
+bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
+{
+    static const struct job_kind chunk_job = {.work = write_chunk, .finish = finish_chunk};
+    static const struct job_kind step_job = {.work = do_step, .finish = finish_receive_step, .end = end_step};
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     if (receiving->queue_count > 0) {
         if (receiving->queue[receiving->queue_first].offset == 0) {
             dgraft_snapshotter_drop_received(snapshotter);
         }
-        return FILE_WRITE_CHUNK;
+        dgraft_jobs_plan(snapshotter->jobs, &chunk_job, snapshotter);
+        return true;
     }
-    if (receiving->next == FILE_AWAIT && snapshotter->base->now_ns >= receiving->load_at_ns) {
+    if (receiving->next == RECEIVE_AWAIT && snapshotter->base->now_ns >= receiving->load_at_ns) {
         begin_load(snapshotter);
     }
-    if (receiving->next == FILE_AWAIT || (receiving->next == FILE_TAKE && !may_take(snapshotter))) {
-        return FILE_NONE;
+    if (receiving->next == RECEIVE_NONE || receiving->next == RECEIVE_AWAIT ||
+        (receiving->next == RECEIVE_TAKE && !may_take(snapshotter))) {
+        return false;
     }
-    return receiving->next;
+    if (receiving->next == RECEIVE_TAKE) {
+        prepare_take(snapshotter);
+    }
+    receiving->job = receiving->next;
+    dgraft_jobs_plan(snapshotter->jobs, &step_job, snapshotter);
+    return true;
 }
 
 void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install)
 {
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     const struct dgraft_position position = install->position;
-    assert(dgraft_position_equal(position, receiving->snapshot.position) && snapshotter->job.kind == FILE_TAKE);
+    assert(dgraft_position_equal(position, receiving->snapshot.position) && receiving->job == RECEIVE_TAKE);
     /* The snapshot may or may not include the proposals made here. */
     dgraft_proposals_drop(snapshotter->requests);
     dgraft_log_take_install(snapshotter->log, install);

@@ -10,13 +10,15 @@
 
 struct save_call {
     struct snapshotter *snapshotter;
+    struct job_result *written; /* of the writes so far */
     bool has_file; /* a state that fits one slice is written by jobs afterwards, so that no command waits for that */
 };
 
-static enum dgraft_status begin_file(struct snapshotter *snapshotter)
+static enum dgraft_status begin_file(const struct save_call *call)
 {
+    struct snapshotter *snapshotter = call->snapshotter;
     return dgraft_storage_snapshot_begin(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN, &snapshotter->making.snapshot,
-                                         SNAPSHOT_SLICE_BYTES, &snapshotter->job.why);
+                                         SNAPSHOT_SLICE_BYTES, &call->written->why);
 }
 
 /* Writes the buffer's whole slices. It has several only if the sessions before the machine's state are large. */
@@ -26,11 +28,11 @@ static enum dgraft_status store_slices(struct save_call *call)
     struct snapshot_making *making = &snapshotter->making;
     const size_t rest = making->made.size % SNAPSHOT_SLICE_BYTES;
     const size_t size = making->made.size - rest;
-    enum dgraft_status status = call->has_file ? DGRAFT_OK : begin_file(snapshotter);
+    enum dgraft_status status = call->has_file ? DGRAFT_OK : begin_file(call);
     call->has_file = true;
     if (status == DGRAFT_OK) {
         status = dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN, making->written,
-                                               making->made.bytes, size, &snapshotter->job.why);
+                                               making->made.bytes, size, &call->written->why);
     }
     memmove(making->made.bytes, making->made.bytes + size, rest);
     making->made.size = rest;
@@ -38,9 +40,10 @@ static enum dgraft_status store_slices(struct save_call *call)
     return status;
 }
 
-static bool is_abandoned(const struct snapshotter *snapshotter)
+static bool is_abandoned(const struct save_call *call)
 {
-    return snapshotter->job.status != DGRAFT_OK || snapshotter->making.made.failed ||
+    const struct snapshotter *snapshotter = call->snapshotter;
+    return call->written->status != DGRAFT_OK || snapshotter->making.made.failed ||
            atomic_load(&snapshotter->making.stopped);
 }
 
@@ -51,13 +54,13 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
     struct dgraft_snapshot_writer *buffer = &snapshotter->making.made;
     while (size > 0) {
         dgraft_applier_note_progress(snapshotter->applier);
-        if (is_abandoned(snapshotter)) {
+        if (is_abandoned(call)) {
             return false;
         }
         if (buffer->size >= SNAPSHOT_SLICE_BYTES) {
-            atomic_store(&snapshotter->job.since_ns, dgraft_base_clock_ns(snapshotter->base));
-            snapshotter->job.status = store_slices(call);
-            atomic_store(&snapshotter->job.since_ns, 0);
+            dgraft_jobs_begin_wait(snapshotter->jobs);
+            call->written->status = store_slices(call);
+            dgraft_jobs_end_wait(snapshotter->jobs);
             continue;
         }
         const size_t room = SNAPSHOT_SLICE_BYTES - buffer->size;
@@ -66,28 +69,28 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
         bytes += part;
         size -= part;
     }
-    return !is_abandoned(snapshotter);
+    return !is_abandoned(call);
 }
 
-enum file_job dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter)
+enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter, struct job_result *written)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    struct save_call call = {.snapshotter = snapshotter};
+    struct save_call call = {.snapshotter = snapshotter, .written = written};
     struct dgraft_snapshot_writer writer = {
         .pass_on = take_bytes, .context = &call, .version = dgraft_sessions_version(&snapshotter->applier->sessions)};
-    assert(dgraft_snapshotter_job_state(snapshotter) == FILE_IDLE);
-    snapshotter->job.status = DGRAFT_OK;
+    assert(dgraft_jobs_idle(snapshotter->jobs));
+    written->status = DGRAFT_OK;
     dgraft_applier_begin_snapshot_call(snapshotter->applier);
-    const bool saved = machine->snapshot(machine->context, &writer) && !is_abandoned(snapshotter);
-    if (!saved && call.has_file && snapshotter->job.status == DGRAFT_OK) {
-        snapshotter->job.status = begin_file(snapshotter); /* frees the file's space, as a failed write does */
+    const bool saved = machine->snapshot(machine->context, &writer) && !is_abandoned(&call);
+    if (!saved && call.has_file && written->status == DGRAFT_OK) {
+        written->status = begin_file(&call); /* frees the file's space, as a failed write does */
     }
     dgraft_applier_end_snapshot_call(snapshotter->applier);
     dgraft_applier_resume(snapshotter->applier);
     if (!saved) {
-        return FILE_NONE;
+        return MAKE_NONE;
     }
-    return call.has_file ? FILE_WRITE : FILE_BEGIN;
+    return call.has_file ? MAKE_WRITE : MAKE_BEGIN;
 }
 
 void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter)

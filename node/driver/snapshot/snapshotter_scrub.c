@@ -1,6 +1,5 @@
-/* Scrubbing: reads a little of the stored data now and then, so that damage is found while other nodes still have the
- * data. It uses the files only if no other work needs them. Damage is handled as if a normal read had found it. */
-#include "snapshotter_parts.h"
+/* Paces the steps of the scrub, and reports what they find (scrubber.h). */
+#include "scrubber.h"
 
 /* How much a step reads, approximately: see storage.h. */
 #define STEP_BYTES UINT64_C(262144)
@@ -8,42 +7,62 @@
 /* Steps are never more frequent than this. */
 #define STEP_LEAST_NS UINT64_C(1000000)
 
-static bool scrubs(const struct snapshotter *snapshotter)
+void dgraft_scrubber_open(struct scrubber *scrubber, struct snapshotter *snapshotter)
 {
-    const struct base *base = snapshotter->base;
+    scrubber->base = snapshotter->base;
+    scrubber->log = snapshotter->log;
+    scrubber->jobs = snapshotter->jobs;
+    scrubber->snapshotter = snapshotter;
+}
+
+static bool scrubs(const struct scrubber *scrubber)
+{
+    const struct base *base = scrubber->base;
     return base->options.scrub_bytes_per_s != 0 && !base->health.poisoned && !base->closing &&
            !base->health.damage.reported && !base->health.reopen_wanted;
 }
 
-bool dgraft_snapshotter_scrub_due(struct snapshotter *snapshotter)
+static void scrub_step(void *owner, struct job_result *result)
 {
-    const struct base *base = snapshotter->base;
-    if (!scrubs(snapshotter) || base->now_ns < snapshotter->scrub.at_ns) {
+    struct scrubber *scrubber = owner;
+    result->status = dgraft_storage_scrub(scrubber->log->storage, &result->why);
+}
+
+static bool finish_step(void *owner, const struct job_result *result, struct dgraft_event *event)
+{
+    struct scrubber *scrubber = owner;
+    const bool snapshot = dgraft_storage_scrubs_snapshot(scrubber->log->storage);
+    (void)event;
+    if (snapshot && (result->status == DGRAFT_STATUS_DAMAGED || result->status == DGRAFT_STATUS_IO)) {
+        scrubber->found++;
+        dgraft_snapshotter_replace(scrubber->snapshotter, &result->why);
+    } else if (result->status == DGRAFT_STATUS_DAMAGED) {
+        scrubber->found++;
+        dgraft_health_notice_damage(scrubber->base, &result->why);
+        dgraft_base_request_turn(scrubber->base);
+    } else if (result->status != DGRAFT_OK) {
+        dgraft_base_log(scrubber->base, DGRAFT_LOG_WARNING, "stored data could not be checked: %s", result->why.text);
+    }
+    return false;
+}
+
+bool dgraft_scrubber_plan(struct scrubber *scrubber)
+{
+    static const struct job_kind scrub_job = {.work = scrub_step, .finish = finish_step};
+    const struct base *base = scrubber->base;
+    if (!scrubs(scrubber) || base->now_ns < scrubber->at_ns) {
         return false;
     }
     const uint64_t pause_ns = STEP_BYTES * NS_PER_S / base->options.scrub_bytes_per_s;
-    snapshotter->scrub.at_ns = base->now_ns + (pause_ns > STEP_LEAST_NS ? pause_ns : STEP_LEAST_NS);
-    return dgraft_storage_scrub_plan(snapshotter->log->storage);
-}
-
-void dgraft_snapshotter_scrubbed(struct snapshotter *snapshotter)
-{
-    struct snapshot_job *job = &snapshotter->job;
-    const bool snapshot = dgraft_storage_scrubs_snapshot(snapshotter->log->storage);
-    if (snapshot && (job->status == DGRAFT_STATUS_DAMAGED || job->status == DGRAFT_STATUS_IO)) {
-        snapshotter->scrub.found++;
-        dgraft_snapshotter_replace(snapshotter, &job->why);
-    } else if (job->status == DGRAFT_STATUS_DAMAGED) {
-        snapshotter->scrub.found++;
-        dgraft_health_notice_damage(snapshotter->base, &job->why);
-        dgraft_base_request_turn(snapshotter->base);
-    } else if (job->status != DGRAFT_OK) {
-        dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "stored data could not be checked: %s", job->why.text);
+    scrubber->at_ns = base->now_ns + (pause_ns > STEP_LEAST_NS ? pause_ns : STEP_LEAST_NS);
+    if (!dgraft_storage_scrub_plan(scrubber->log->storage)) {
+        return false;
     }
+    dgraft_jobs_plan(scrubber->jobs, &scrub_job, scrubber);
+    return true;
 }
 
-dgraft_time_ns dgraft_snapshotter_scrub_wake_at(const struct snapshotter *snapshotter)
+dgraft_time_ns dgraft_scrubber_wake_at(const struct scrubber *scrubber)
 {
-    const bool idle = atomic_load_explicit(&snapshotter->job.state, memory_order_relaxed) == FILE_IDLE;
-    return scrubs(snapshotter) && idle ? snapshotter->scrub.at_ns : UINT64_MAX;
+    return scrubs(scrubber) && dgraft_jobs_idle(scrubber->jobs) ? scrubber->at_ns : UINT64_MAX;
 }

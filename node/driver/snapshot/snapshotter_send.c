@@ -30,7 +30,7 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     const struct dgraft_snapshot stored = dgraft_storage_snapshot(storage);
     struct dgraft_why why;
     size_t got = 0;
-    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) || dgraft_quarantine_withholds(snapshotter) ||
+    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) || dgraft_quarantine_withholds(snapshotter->quarantine) ||
         !dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {
         return;
     }

@@ -398,7 +398,7 @@ Test(comparing, a_wrong_state_stays_wrong_until_a_majority_has_it)
     work(1);
     rig_run(&cluster, 8000);
     cr_assert(rig_status(&cluster, wrong).wrong_from == 0 && snapshot_of(wrong) > suspect);
-    cr_assert_not(dgraft_quarantine_withholds(&cluster.nodes[wrong].driver->snapshotter));
+    cr_assert_not(dgraft_quarantine_withholds(&cluster.nodes[wrong].driver->quarantine));
 }
 
 Test(comparing, members_that_have_loaded_wrongly_do_not_outvote_the_right_one)

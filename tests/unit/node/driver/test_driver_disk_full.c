@@ -269,10 +269,10 @@ Test(full_disks, do_not_keep_the_loop_busy_while_files_are_worked_on)
     cr_assert(rig_status(&cluster, NODE).waits_for_room);
     struct dgraft_driver *driver = cluster.nodes[NODE].driver;
     const dgraft_time_ns later = driver->base.now_ns + 2 * DRIVER_RESUME_NS;
-    atomic_store(&driver->snapshotter.job.state, FILE_READY);
+    atomic_store(&driver->jobs.state, JOB_READY);
     dgraft_driver_turn(driver, later, 0);
     cr_assert_gt(dgraft_driver_wake_at(driver), later);
-    atomic_store(&driver->snapshotter.job.state, FILE_IDLE);
+    atomic_store(&driver->jobs.state, JOB_IDLE);
     cr_assert_leq(dgraft_driver_wake_at(driver), later);
     rig_close(&cluster);
 }

@@ -24,7 +24,7 @@ static uint64_t made(void)
 
 static bool is_making(void)
 {
-    return cluster.nodes[1].driver->snapshotter.making.next != FILE_NONE;
+    return cluster.nodes[1].driver->snapshotter.making.next != MAKE_NONE;
 }
 
 static uint64_t log_bytes(void)

@@ -78,7 +78,7 @@ Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_o
     propose(lone.driver, &calls[2], 2000);
     lone_run(&lone, 10);
     failing.fails = false;
-    lone.driver->snapshotter.drop =
+    lone.driver->compactor.drop_due =
         true; /* an old snapshot was being freed: that must end, because its room may be needed */
     dgraft_driver_turn(lone.driver, lone.now_ns, 0);
     cr_assert(dgraft_driver_file_work(lone.driver));

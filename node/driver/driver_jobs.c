@@ -1,0 +1,58 @@
+/* The phases of a turn that concern jobs on files (jobs.h): takes the result of one, and decides which comes next. */
+#include "driver_top.h"
+
+void dgraft_driver_complete_job(struct dgraft_driver *driver)
+{
+    struct dgraft_why why;
+    struct dgraft_event event;
+    if (dgraft_jobs_state(&driver->jobs) == JOB_DONE) {
+        if (dgraft_jobs_finish(&driver->jobs, &event)) {
+            dgraft_driver_step(driver, &event);
+        }
+        if (!dgraft_jobs_end(&driver->jobs, &why)) {
+            dgraft_driver_poison(driver, &why);
+        }
+    }
+    dgraft_compactor_forget(&driver->compactor);
+    dgraft_snapshotter_rebuild(&driver->snapshotter);
+}
+
+static bool plan_history(struct dgraft_driver *driver)
+{
+    return dgraft_compactor_plan_history(&driver->compactor, dgraft_snapshotter_log_bytes(&driver->snapshotter));
+}
+
+/* Plans the most urgent job that is due, if any. A leader's snapshot comes early, because only a node that is behind
+ * receives one. The suspect snapshots are marked before this node's next one can get its name. */
+static bool plan_job(struct dgraft_driver *driver)
+{
+    struct snapshotter *snapshotter = &driver->snapshotter;
+    return plan_history(driver) || dgraft_snapshotter_plan_received(snapshotter) ||
+           dgraft_quarantine_plan_mark(&driver->quarantine) || dgraft_compactor_plan_drop(&driver->compactor) ||
+           dgraft_applier_plan_cache(&driver->applier, &driver->jobs) || dgraft_snapshotter_plan_made(snapshotter) ||
+           dgraft_snapshotter_plan_verify(snapshotter) || dgraft_snapshotter_plan_fingerprint(snapshotter) ||
+           dgraft_scrubber_plan(&driver->scrubber);
+}
+
+/* A poisoned node only finishes removing files, because it may be waiting for that space. */
+static bool plan_poisoned_job(struct dgraft_driver *driver)
+{
+    return (dgraft_storage_ran_full(driver->log.storage) && plan_history(driver)) ||
+           dgraft_compactor_plan_drop(&driver->compactor);
+}
+
+void dgraft_driver_begin_job(struct dgraft_driver *driver)
+{
+    struct dgraft_why why;
+    const bool poisoned = driver->base.health.poisoned;
+    dgraft_snapshotter_tend(&driver->snapshotter);
+    if (driver->base.closing || !dgraft_jobs_idle(&driver->jobs)) {
+        return;
+    }
+    if (!poisoned && !dgraft_snapshotter_can_receive(&driver->snapshotter, &why)) {
+        dgraft_driver_poison(driver, &why);
+        return;
+    }
+    dgraft_compactor_note_unclosed(&driver->compactor);
+    (void)(poisoned ? plan_poisoned_job(driver) : plan_job(driver));
+}

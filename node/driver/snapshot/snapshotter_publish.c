@@ -1,0 +1,54 @@
+/* Gives a complete snapshot its name. The marker files come first, because they hold what the snapshot lacks and the log
+ * is about to lose. */
+#include "snapshotter_parts.h"
+
+static enum dgraft_status save_fingerprint(const struct snapshotter *snapshotter, struct dgraft_why *why)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    return dgraft_fingerprint_save(options->fs, options->directory, snapshotter->applier->disk_id,
+                                   snapshotter->marks.fingerprint, why);
+}
+
+void dgraft_snapshotter_prepare_publish(struct snapshotter *snapshotter, const struct snapshot_extras *extras,
+                                        uint64_t members_sum)
+{
+    const bool starts_quickly = dgraft_machine_starts_quickly(&snapshotter->base->options.machine);
+    snapshotter->marks = (struct snapshot_marks){.extras = *extras,
+                                                 .fingerprint = dgraft_peers_fingerprint(snapshotter->peers),
+                                                 .members_sum = starts_quickly ? members_sum : 0};
+}
+
+enum dgraft_status dgraft_snapshotter_publish(struct snapshotter *snapshotter, enum dgraft_snapshot_draft which,
+                                              struct dgraft_why *why)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    const struct snapshot_marks *marks = &snapshotter->marks;
+    const uint64_t disk_id = snapshotter->applier->disk_id;
+    enum dgraft_status status = save_fingerprint(snapshotter, why);
+    if (status == DGRAFT_OK) {
+        status = dgraft_members_sum_save(options->fs, options->directory, disk_id, marks->members_sum, why);
+    }
+    if (status == DGRAFT_OK && has_extras(&marks->extras)) {
+        status = dgraft_extras_write(options->fs, options->directory, disk_id, &marks->extras, why);
+    }
+    return status == DGRAFT_OK ? dgraft_storage_snapshot_publish(snapshotter->log->storage, which, why) : status;
+}
+
+static void write_fingerprint(void *owner, struct job_result *result)
+{
+    result->status = save_fingerprint(owner, &result->why);
+}
+
+/* If the job fails, the next snapshot tries again. */
+bool dgraft_snapshotter_plan_fingerprint(struct snapshotter *snapshotter)
+{
+    static const struct job_kind fingerprint_job = {.work = write_fingerprint};
+    const uint64_t fingerprint = dgraft_peers_fingerprint(snapshotter->peers);
+    if (snapshotter->marked == fingerprint || snapshotter->stats.installed == 0) {
+        return false;
+    }
+    snapshotter->marked = fingerprint;
+    snapshotter->marks = (struct snapshot_marks){.fingerprint = fingerprint};
+    dgraft_jobs_plan(snapshotter->jobs, &fingerprint_job, snapshotter);
+    return true;
+}
