@@ -28,15 +28,14 @@ node_folder(driver/requests change_check.c requests.c requests_changes.c request
     requests_proposals.c requests_reads.c requests_sessions.c requests_target.c requests_transfer.c requests_upgrade.c)
 node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c forwarder_proposals.c forwarder_sessions.c
     forwarder_stream.c)
-node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_checkpoints.c applier_entries.c
-    applier_rebuild.c applier_watchdog.c comparison.c)
-node_folder(driver/compact compactor.c)
-node_folder(driver/quarantine)
+node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_cache.c applier_checkpoints.c
+    applier_entries.c applier_rebuild.c applier_watchdog.c comparison.c)
+node_folder(driver/compact compactor.c compactor_history.c)
+node_folder(driver/quarantine quarantine.c)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
-    snapshotter_cache.c snapshotter_history.c snapshotter_rebuild.c
-    snapshotter_publish.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_quarantine.c
-    snapshotter_receive.c snapshotter_save.c snapshotter_scrub.c snapshotter_send.c snapshotter_stream.c
-    snapshotter_verify.c)
+    snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_publish.c snapshotter_rebuild.c
+    snapshotter_receive.c snapshotter_save.c snapshotter_send.c snapshotter_stream.c snapshotter_verify.c)
+node_folder(driver/scrub scrubber.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_flight.c driver_forward.c driver_health.c
     driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c driver_reorder.c driver_stalls.c
     driver_standing.c driver_start.c driver_status.c driver_step.c driver_stop.c driver_turn.c driver_watch.c

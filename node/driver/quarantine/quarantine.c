@@ -1,6 +1,6 @@
 /* Decides which snapshots are suspect, and when a node with a wrong state must save it (quarantine.h). */
-#include "backup_file.h"
 #include "quarantine.h"
+#include "backup_file.h"
 
 /* The log is too long at this many times the length at which a snapshot is usually made. */
 #define LONG_LOG_TIMES 4u
