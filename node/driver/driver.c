@@ -28,7 +28,6 @@ static enum dgraft_status open_modules(struct dgraft_driver *driver, const struc
                                        dgraft_time_ns now_ns, struct dgraft_why *why)
 {
     dgraft_base_open(&driver->base, options, now_ns, driver);
-    driver->progress.opened_at_ns = now_ns;
     dgraft_jobs_open(&driver->jobs, &driver->base);
     dgraft_log_open(&driver->log, &driver->base);
     dgraft_peers_open(&driver->peers, &driver->log, options->addresses);
@@ -41,6 +40,7 @@ static enum dgraft_status open_modules(struct dgraft_driver *driver, const struc
     dgraft_quarantine_open(&driver->quarantine, &driver->applier, &driver->jobs);
     dgraft_snapshotter_open(&driver->snapshotter, &driver->quarantine, &driver->compactor);
     dgraft_scrubber_open(&driver->scrubber, &driver->snapshotter);
+    dgraft_assessor_open(&driver->assessor, &driver->quarantine);
     const enum dgraft_status status = requests && forwarder && applier ? make_core(driver) : DGRAFT_STATUS_NO_MEMORY;
     return status == DGRAFT_OK ? sending : dgraft_why_set(why, status, "%s", dgraft_status_text(status));
 }

@@ -224,3 +224,49 @@ bool dgraft_driver_found_new(const struct dgraft_driver *driver)
     dgraft_storage_found(driver->log.storage, &found);
     return found.last.index <= 1 && found.snapshot.position.index == 0;
 }
+
+bool dgraft_driver_compacts(const struct dgraft_driver *driver)
+{
+    return !driver->base.health.poisoned && (driver->log.forget != 0 || driver->compactor.drop_due);
+}
+
+bool dgraft_driver_rebuilds(const struct dgraft_driver *driver)
+{
+    return dgraft_applier_rebuilds(&driver->applier);
+}
+
+bool dgraft_driver_hears_leader(const struct dgraft_driver *driver)
+{
+    return dgraft_assessor_hears_leader(&driver->assessor);
+}
+
+void dgraft_driver_status_age(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
+                              dgraft_time_ns now_ns)
+{
+    dgraft_assessor_status_age(&driver->assessor, status, now_ns);
+}
+
+dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver)
+{
+    return dgraft_assessor_removed(&driver->assessor);
+}
+
+dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft_node_id id, uint64_t disk_id)
+{
+    return dgraft_assessor_removal_of(&driver->assessor, id, disk_id);
+}
+
+void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index)
+{
+    dgraft_assessor_note_removal(&driver->assessor, index);
+}
+
+void dgraft_driver_note_joined(struct dgraft_driver *driver, dgraft_index index)
+{
+    dgraft_assessor_note_joined(&driver->assessor, index);
+}
+
+enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver)
+{
+    return dgraft_assessor_standing(&driver->assessor);
+}

@@ -4,7 +4,7 @@
  * Under load a node is always a few entries behind, so lag is measured in time. The node takes the commit index as its
  * goal, and a new goal whenever it has applied the old one. It has caught up if that took less than LAG_NS. After a
  * start, a snapshot or a time without a leader, it is behind until it has proved that. */
-#include "driver_top.h"
+#include "assessor.h"
 
 #include <stdio.h>
 
@@ -14,57 +14,57 @@
 #define START_NS  (2 * NS_PER_S) /* a member usually knows the leader by then */
 #define LATELY_NS NS_PER_S       /* or two election timeouts, if that is longer */
 
-static bool is_recent(const struct dgraft_driver *driver, dgraft_time_ns at_ns, dgraft_time_ns now_ns)
+static bool is_recent(const struct assessor *assessor, dgraft_time_ns at_ns, dgraft_time_ns now_ns)
 {
     return at_ns != 0 &&
-           (now_ns <= at_ns + LATELY_NS || now_ns <= at_ns + 2 * driver->base.options.core.election_timeout_ns);
+           (now_ns <= at_ns + LATELY_NS || now_ns <= at_ns + 2 * assessor->base->options.core.election_timeout_ns);
 }
 
-bool dgraft_driver_hears_leader(const struct dgraft_driver *driver)
+bool dgraft_assessor_hears_leader(const struct assessor *assessor)
 {
-    return is_recent(driver, driver->progress.led_at_ns, driver->base.now_ns);
+    return is_recent(assessor, assessor->progress.led_at_ns, assessor->base->now_ns);
 }
 
-static void note_leader(struct dgraft_driver *driver, dgraft_index commit)
+static void note_leader(struct assessor *assessor, dgraft_index commit)
 {
-    struct driver_progress *progress = &driver->progress;
-    const bool heard = dgraft_driver_hears_leader(driver);
+    struct assessor_progress *progress = &assessor->progress;
+    const bool heard = dgraft_assessor_hears_leader(assessor);
     if (commit == COMMIT_UNKNOWN || !heard) {
-        *progress = (struct driver_progress){.opened_at_ns = progress->opened_at_ns,
-                                             .led_since_ns = heard ? progress->led_since_ns : driver->base.now_ns,
-                                             .goal = commit,
-                                             .goal_at_ns = driver->base.now_ns};
+        *progress = (struct assessor_progress){.opened_at_ns = progress->opened_at_ns,
+                                               .led_since_ns = heard ? progress->led_since_ns : assessor->base->now_ns,
+                                               .goal = commit,
+                                               .goal_at_ns = assessor->base->now_ns};
     }
-    progress->led_at_ns = driver->base.now_ns;
+    progress->led_at_ns = assessor->base->now_ns;
     progress->leader_commit = commit;
 }
 
-void dgraft_driver_note_message(struct dgraft_driver *driver, const struct dgraft_message *message)
+void dgraft_assessor_note_message(struct assessor *assessor, const struct dgraft_message *message)
 {
     if (message->type == DGRAFT_MESSAGE_APPEND) {
-        note_leader(driver, message->u.append.commit);
+        note_leader(assessor, message->u.append.commit);
     } else if (message->type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK && message->u.snapshot_chunk.given == 0 &&
-               message->u.snapshot_chunk.snapshot.position.index > driver->applier.applied) {
-        note_leader(driver, COMMIT_UNKNOWN); /* any number of entries may follow the snapshot */
+               message->u.snapshot_chunk.snapshot.position.index > assessor->applier->applied) {
+        note_leader(assessor, COMMIT_UNKNOWN); /* any number of entries may follow the snapshot */
     }
 }
 
 /* A new leader knows what is committed only when an entry of its own term is [§6.4]. */
-bool dgraft_driver_applied_this_term(const struct dgraft_driver *driver)
+bool dgraft_assessor_applied_this_term(const struct assessor *assessor)
 {
     struct dgraft_core_status core;
-    dgraft_core_status(driver->core, &core);
-    const dgraft_index applied = driver->applier.applied;
+    dgraft_core_status(assessor->base->core, &core);
+    const dgraft_index applied = assessor->applier->applied;
     return core.term == (applied == core.snapshot.position.index ? core.snapshot.position.term
-                                                                 : dgraft_core_term_at(driver->core, applied));
+                                                                 : dgraft_core_term_at(assessor->base->core, applied));
 }
 
-static struct driver_progress progress_at(const struct dgraft_driver *driver, dgraft_time_ns now_ns)
+static struct assessor_progress progress_at(const struct assessor *assessor, dgraft_time_ns now_ns)
 {
-    struct driver_progress progress = driver->progress;
-    const dgraft_index applied = driver->applier.applied;
+    struct assessor_progress progress = assessor->progress;
+    const dgraft_index applied = assessor->applier->applied;
     const dgraft_index commit =
-        progress.leader_commit > driver->base.commit ? progress.leader_commit : driver->base.commit;
+        progress.leader_commit > assessor->base->commit ? progress.leader_commit : assessor->base->commit;
     const bool in_time = progress.idle || now_ns - progress.goal_at_ns < LAG_NS;
     progress.goal = progress.goal < commit ? progress.goal : commit;
     if (applied < progress.goal) {
@@ -72,7 +72,7 @@ static struct driver_progress progress_at(const struct dgraft_driver *driver, dg
         return progress;
     }
     progress.caught_up =
-        (in_time || applied >= commit) && (progress.caught_up || dgraft_driver_applied_this_term(driver));
+        (in_time || applied >= commit) && (progress.caught_up || dgraft_assessor_applied_this_term(assessor));
     progress.idle = applied >= commit;
     progress.goal = commit;
     progress.goal_at_ns = now_ns;
@@ -80,18 +80,18 @@ static struct driver_progress progress_at(const struct dgraft_driver *driver, dg
 }
 
 /* Returns whether the state is being replaced or rebuilt. */
-static bool awaits_snapshot(const struct dgraft_driver *driver, const struct dgraft_core_status *core)
+static bool awaits_snapshot(const struct assessor *assessor, const struct dgraft_core_status *core)
 {
-    return core->receiving.position.index > driver->applier.applied ||
-           core->snapshot.position.index > driver->applier.applied || driver->applier.state_lost;
+    return core->receiving.position.index > assessor->applier->applied ||
+           core->snapshot.position.index > assessor->applier->applied || assessor->applier->state_lost;
 }
 
-void dgraft_driver_note_progress(struct dgraft_driver *driver)
+void dgraft_assessor_note_progress(struct assessor *assessor)
 {
-    if (driver->base.leads) {
-        note_leader(driver, driver->base.commit);
+    if (assessor->base->leads) {
+        note_leader(assessor, assessor->base->commit);
     }
-    driver->progress = progress_at(driver, driver->base.now_ns);
+    assessor->progress = progress_at(assessor, assessor->base->now_ns);
 }
 
 static bool has_majority(dgraft_node_set voters, dgraft_node_set heard)
@@ -100,16 +100,16 @@ static bool has_majority(dgraft_node_set voters, dgraft_node_set heard)
 }
 
 /* Returns whether a follower has heard its leader lately, or a leader a majority. */
-static bool is_in_contact(const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+static bool is_in_contact(const struct assessor *assessor, const struct dgraft_driver_status *status)
 {
     const struct dgraft_core_status *core = &status->core;
     dgraft_node_set heard = dgraft_node_set_of(core->self);
     if (core->leader != core->self) {
-        return is_recent(driver, driver->progress.led_at_ns, status->at_ns);
+        return is_recent(assessor, assessor->progress.led_at_ns, status->at_ns);
     }
     for (uint32_t i = 0; i < core->peer_count; i++) {
         heard |=
-            is_recent(driver, core->peers[i].heard_at_ns, status->at_ns) ? dgraft_node_set_of(core->peers[i].id) : 0;
+            is_recent(assessor, core->peers[i].heard_at_ns, status->at_ns) ? dgraft_node_set_of(core->peers[i].id) : 0;
     }
     return has_majority(core->membership.voters, heard) && has_majority(core->membership.outgoing, heard);
 }
@@ -122,12 +122,12 @@ static bool is_accepted(const struct dgraft_driver_status *status)
 }
 
 /* Returns whether this node's state may be the wrong one. */
-static bool state_is_in_doubt(const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+static bool state_is_in_doubt(const struct assessor *assessor, const struct dgraft_driver_status *status)
 {
     const struct dgraft_difference *states = &status->comparison.states;
     const bool in_majority = states->minority != 0 && !dgraft_node_set_has(states->minority, status->core.self);
     return status->wrong_from != 0 ||
-           ((states->members & ~driver->applier.checkpoints.comparison.discredited) != 0 && !in_majority);
+           ((states->members & ~assessor->applier->checkpoints.comparison.discredited) != 0 && !in_majority);
 }
 
 __attribute__((format(printf, 3, 4))) static void conclude(struct dgraft_driver_status *status,
@@ -149,7 +149,7 @@ static void conclude_stuck(struct dgraft_driver_status *status, dgraft_time_ns f
              (unsigned long long)(for_ns / NS_PER_S));
 }
 
-static void explain_no_leader(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+static void explain_no_leader(const struct assessor *assessor, struct dgraft_driver_status *status)
 {
     const bool alone = status->members.count == 1 && status->members.items[0].id == status->core.self;
     if (status->members.count > 0 && dgraft_members_find(&status->members, status->core.self) == NULL) {
@@ -168,7 +168,7 @@ static void explain_no_leader(const struct dgraft_driver *driver, struct dgraft_
     } else if (alone && status->core.disk_alarm && !status->lacks_room) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "this member is the only one, and still cannot write: its disk is very slow; look at its load");
-    } else if (alone || status->at_ns - driver->progress.opened_at_ns < START_NS) {
+    } else if (alone || status->at_ns - assessor->progress.opened_at_ns < START_NS) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member has only just started to take part: wait a moment");
     } else {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
@@ -179,18 +179,18 @@ static void explain_no_leader(const struct dgraft_driver *driver, struct dgraft_
 
 /* Returns whether the leader says that it does not hear this node. That is old news if this node has only just begun to
  * answer. */
-static bool is_unheard(const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+static bool is_unheard(const struct assessor *assessor, const struct dgraft_driver_status *status)
 {
-    return dgraft_peers_says_unheard(&driver->peers, status->core.leader) &&
-           status->at_ns - driver->progress.led_since_ns >= dgraft_peers_silence_ns(&driver->peers) / 2;
+    return dgraft_peers_says_unheard(assessor->peers, status->core.leader) &&
+           status->at_ns - assessor->progress.led_since_ns >= dgraft_peers_silence_ns(assessor->peers) / 2;
 }
 
-static dgraft_node_set find_unfit(const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+static dgraft_node_set find_unfit(const struct assessor *assessor, const struct dgraft_driver_status *status)
 {
     const bool unfit = status->poisoned || status->core.repairing || status->core.recovering ||
-                       status->disk_wait_ns >= dgraft_driver_hang_ns(driver) || is_unheard(driver, status);
-    return (unfit ? dgraft_node_set_of(status->core.self) : 0) | dgraft_peers_unfit(&driver->peers) |
-           (driver->base.leads ? driver->stalls.stalled | driver->stalls.unheard : 0);
+                       status->disk_wait_ns >= dgraft_assessor_hang_ns(assessor) || is_unheard(assessor, status);
+    return (unfit ? dgraft_node_set_of(status->core.self) : 0) | dgraft_peers_unfit(assessor->peers) |
+           (assessor->base->leads ? assessor->stalls.stalled | assessor->stalls.unheard : 0);
 }
 
 static void conclude_disk(struct dgraft_driver_status *status)
@@ -212,18 +212,18 @@ static void conclude_no_commits(struct dgraft_driver_status *status)
 }
 
 /* Judges a node that has no fault of its own, and is in contact with a leader. */
-static void judge_progress(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+static void judge_progress(const struct assessor *assessor, struct dgraft_driver_status *status)
 {
-    const dgraft_time_ns called_at_ns = driver->applier.watchdog.since_ns;
-    if (is_unheard(driver, status) && is_accepted(status)) {
+    const dgraft_time_ns called_at_ns = assessor->applier->watchdog.since_ns;
+    if (is_unheard(assessor, status) && is_accepted(status)) {
         conclude(status, DGRAFT_HEALTH_UNHEARD,
                  "the leader, member %u, does not hear this member: check the network and firewalls in that direction",
                  status->core.leader);
-    } else if (awaits_snapshot(driver, &status->core)) {
+    } else if (awaits_snapshot(assessor, &status->core)) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP, "this member is receiving or loading a snapshot: wait for it");
     } else if (called_at_ns != 0 && status->at_ns - called_at_ns > LAG_NS) {
         conclude_stuck(status, status->at_ns - called_at_ns);
-    } else if (!progress_at(driver, status->at_ns).caught_up) {
+    } else if (!progress_at(assessor, status->at_ns).caught_up) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member has not applied all committed commands: wait if it has only just started or was away; "
                  "otherwise its program, its disk or its network is too slow for so many");
@@ -240,54 +240,55 @@ static void judge_progress(const struct dgraft_driver *driver, struct dgraft_dri
     }
 }
 
-void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft_driver_status *status)
 {
     const struct dgraft_core_status *core = &status->core;
-    const dgraft_time_ns clock_ns = dgraft_base_clock_ns(&driver->base);
-    status->at_ns = clock_ns > driver->base.now_ns ? clock_ns : driver->base.now_ns;
+    const dgraft_time_ns clock_ns = dgraft_base_clock_ns(assessor->base);
+    status->at_ns = clock_ns > assessor->base->now_ns ? clock_ns : assessor->base->now_ns;
     /* By the turn's time, because a write that it has planned begins only after it, however long it lasts. */
-    status->disk_wait_ns = dgraft_driver_disk_wait_ns(driver, driver->base.now_ns);
-    status->commit_wait_ns = driver->base.leads ? driver->stalls.uncommitted_ns : 0;
-    status->unfit = find_unfit(driver, status);
+    status->disk_wait_ns = dgraft_assessor_disk_wait_ns(assessor, assessor->base->now_ns);
+    status->commit_wait_ns = assessor->base->leads ? assessor->stalls.uncommitted_ns : 0;
+    status->unfit = find_unfit(assessor, status);
     if (status->removed) {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
                  "member %u was removed from the cluster, and takes no part: stop it, or add it again", core->self);
     } else if (status->poisoned || core->poisoned) {
         conclude(status, DGRAFT_HEALTH_POISONED, "this member takes no part: %.400s", status->poisoned_why.text);
-    } else if (status->disk_wait_ns >= dgraft_driver_hang_ns(driver)) {
+    } else if (status->disk_wait_ns >= dgraft_assessor_hang_ns(assessor)) {
         conclude_disk(status);
-    } else if (dgraft_applier_rebuilds(&driver->applier)) {
+    } else if (dgraft_applier_rebuilds(assessor->applier)) {
         conclude(status, DGRAFT_HEALTH_STATE_LOST, "this member's state is lost, and not rebuilt yet: %.400s",
-                 driver->applier.rebuild.why.text);
-    } else if (dgraft_quarantine_withholds(&driver->quarantine) && dgraft_driver_commits_stall(driver, status->unfit)) {
+                 assessor->applier->rebuild.why.text);
+    } else if (dgraft_quarantine_withholds(assessor->quarantine) &&
+               dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
                  "this member leads with a wrong state, and commits nothing, because it sends no snapshot of that "
                  "state to members that are behind: start a member whose state is right");
-    } else if (state_is_in_doubt(driver, status) && !dgraft_driver_commits_stall(driver, status->unfit)) {
+    } else if (state_is_in_doubt(assessor, status) && !dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_DIFFERS, "%s", status->comparison.why);
     } else if (core->repairing) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member's log is damaged, and it fetches the entries from other members: keep them running");
     } else if (core->leader == 0) {
-        explain_no_leader(driver, status);
-    } else if (!is_in_contact(driver, status)) {
+        explain_no_leader(assessor, status);
+    } else if (!is_in_contact(assessor, status)) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "this member has not heard %s lately: check that the other members run, and the network to them",
                  core->leader == core->self ? "a majority" : "the leader");
-    } else if (dgraft_driver_commits_stall(driver, status->unfit)) {
+    } else if (dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude_no_commits(status);
     } else {
-        judge_progress(driver, status);
+        judge_progress(assessor, status);
     }
 }
 
-void dgraft_driver_status_age(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
-                              dgraft_time_ns now_ns)
+void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_driver_status *status,
+                                dgraft_time_ns now_ns)
 {
     if (now_ns <= status->at_ns + LAG_NS) {
         return;
     }
-    if (atomic_load(&driver->base.health.turn_reads) && !status->poisoned) {
+    if (atomic_load(&assessor->base->health.turn_reads) && !status->poisoned) {
         status->disk_wait_ns += now_ns - status->at_ns;
         conclude_disk(status);
     } else if (status->healthy) {

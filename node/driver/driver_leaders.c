@@ -77,14 +77,14 @@ static void mark_commit(struct dgraft_driver *driver, const struct dgraft_core_s
     const dgraft_time_ns commits_ns = driver->base.leads ? 0 : 3 * driver->applier.cost.fixed_ns;
     if (driver->base.now_ns - leaders->marked_at_ns >= moment_ns(driver) + commits_ns) {
         leaders->due = leaders->next_due;
-        leaders->next_due = driver->base.leads ? core->commit : driver->progress.leader_commit;
+        leaders->next_due = driver->base.leads ? core->commit : driver->assessor.progress.leader_commit;
         leaders->marked_at_ns = driver->base.now_ns;
     }
 }
 
 static bool is_fit_to_lead(const struct dgraft_driver *driver, const struct dgraft_core_status *core)
 {
-    const bool is_healthy = driver->watch.cause == HEALTH_CAUSE_NONE && driver->progress.caught_up;
+    const bool is_healthy = driver->assessor.watch.cause == HEALTH_CAUSE_NONE && driver->assessor.progress.caught_up;
     const bool avoids_leading = core->disk_alarm || driver->base.health.reluctant ||
                                 dgraft_applier_refuses_to_lead(&driver->applier) || atomic_load(&driver->leaving.asked);
     return is_healthy && !avoids_leading && dgraft_node_set_has(core->membership.voters, core->self) &&
@@ -224,5 +224,6 @@ struct driver_leadership dgraft_driver_leadership(const struct dgraft_driver *dr
     const bool rebuilds = driver->applier.state_lost || driver->applier.applied < core.applied;
     return (struct driver_leadership){.leader = core.leader,
                                       .own_term = leads ? core.term : 0,
-                                      .is_behind = leads && (rebuilds || !dgraft_driver_applied_this_term(driver))};
+                                      .is_behind =
+                                          leads && (rebuilds || !dgraft_assessor_applied_this_term(&driver->assessor))};
 }

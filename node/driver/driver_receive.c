@@ -104,7 +104,7 @@ void dgraft_driver_step_message(struct dgraft_driver *driver, const struct dgraf
         step_early_chunks(driver);
         dgraft_snapshotter_keep_early(&driver->snapshotter, &frame->message, &taken.records);
     }
-    dgraft_driver_note_message(driver, &frame->message);
+    dgraft_assessor_note_message(&driver->assessor, &frame->message);
 }
 
 static void take_peer_frame(struct dgraft_driver *driver, struct dgraft_frame *frame,
@@ -192,6 +192,17 @@ static void take_request(struct dgraft_driver *driver, const struct dgraft_reque
     dgraft_base_call_request(&driver->base, request);
 }
 
+static void take_about(struct dgraft_driver *driver, const struct dgraft_frame *frame,
+                       const struct dgraft_address *source)
+{
+    dgraft_peers_take_about(&driver->peers, frame, source);
+    if (dgraft_peers_started_at(&driver->peers, frame->header.from) == driver->base.now_ns) {
+        struct dgraft_event event = {.kind = DGRAFT_EVENT_PEER_STARTED, .u.peer_started.peer = frame->header.from};
+        dgraft_driver_step(driver, &event);
+    }
+    dgraft_assessor_note_about(&driver->assessor, frame->header.from);
+}
+
 static void take_frame(struct dgraft_driver *driver, const struct endpoint *endpoint, struct dgraft_frame *frame,
                        const struct dgraft_datagram *datagram)
 {
@@ -238,7 +249,7 @@ static void take_frame(struct dgraft_driver *driver, const struct endpoint *endp
         dgraft_driver_take_forward(driver, frame, datagram);
     } else if (frame->header.type == DGRAFT_FRAME_ABOUT) {
         driver->counts.frames_received++;
-        dgraft_driver_take_about(driver, frame, &datagram->source);
+        take_about(driver, frame, &datagram->source);
     } else if (frame->header.type == DGRAFT_FRAME_REPORT) {
         driver->counts.frames_received++;
         dgraft_applier_take_report(&driver->applier, frame);

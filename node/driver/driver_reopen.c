@@ -87,7 +87,7 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
     if (poisoned && started != DGRAFT_OK) {
         dgraft_health_stop(&driver->base);
     }
-    driver->stop.resume_at_ns = driver->base.health.poisoned ? driver->stop.resume_at_ns : 0;
+    dgraft_assessor_note_restart(&driver->assessor);
     return started;
 }
 
@@ -158,21 +158,11 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
 void dgraft_driver_resume(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};
-    if (driver->stop.resume_at_ns == 0 || driver->base.now_ns < driver->stop.resume_at_ns || driver->base.closing ||
-        !dgraft_driver_files_idle(driver)) {
-        return;
-    }
-    driver->stop.resume_at_ns = driver->base.now_ns + DRIVER_RESUME_NS;
-    if (!dgraft_storage_room_again(driver->log.storage)) {
+    if (!dgraft_driver_files_idle(driver) || !dgraft_assessor_may_resume(&driver->assessor)) {
         return;
     }
     const enum dgraft_status status = open_again(driver, &why);
-    if (status == DGRAFT_OK) {
-        driver->stop.came_back++;
-        dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "there is room on the disk: this node takes part again");
-    } else if (!driver->stop.files_lost && dgraft_storage_ran_full(driver->log.storage)) {
-        driver->stop.why = why;
-    } else {
+    if (!dgraft_assessor_end_resume(&driver->assessor, status, &why)) {
         dgraft_driver_poison(driver, &why);
     }
 }

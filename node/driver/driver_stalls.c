@@ -7,63 +7,62 @@
  *   3/4 S       a follower that does not answer is unheard
  *   W           a disk hangs, and a follower that stores nothing is stalled
  *   W + 2/5 S   a leader commits nothing */
-#include "driver_top.h"
+#include "assessor.h"
 
 #define HANG_MIN_NS     UINT64_C(2000000000)
 #define HANG_DEFAULT_NS UINT64_C(10000000000) /* without a write-stall time */
 
-dgraft_time_ns dgraft_driver_hang_ns(const struct dgraft_driver *driver)
+dgraft_time_ns dgraft_assessor_hang_ns(const struct assessor *assessor)
 {
-    const dgraft_time_ns stall_ns = driver->base.options.core.write_stall_ns;
+    const dgraft_time_ns stall_ns = assessor->base->options.core.write_stall_ns;
     return stall_ns == 0 ? HANG_DEFAULT_NS : stall_ns < HANG_MIN_NS ? HANG_MIN_NS : stall_ns;
 }
 
-dgraft_time_ns dgraft_driver_disk_wait_ns(const struct dgraft_driver *driver, dgraft_time_ns now_ns)
+dgraft_time_ns dgraft_assessor_disk_wait_ns(const struct assessor *assessor, dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns write_ns = dgraft_log_waits_since(&driver->log);
-    const dgraft_time_ns job_ns = dgraft_jobs_waits_since(&driver->jobs);
+    const dgraft_time_ns write_ns = dgraft_log_waits_since(assessor->log);
+    const dgraft_time_ns job_ns = dgraft_jobs_waits_since(assessor->jobs);
     const dgraft_time_ns since_ns = write_ns < job_ns ? write_ns : job_ns;
     return now_ns > since_ns ? now_ns - since_ns : 0;
 }
 
 /* The time in which a large message is arriving does not count. It does not begin again either, because a follower that
  * drops such messages may be sent them again and again. */
-static void watch_follower(struct dgraft_driver *driver, const struct dgraft_peer_status *peer,
-                           dgraft_time_ns passed_ns)
+static void watch_follower(struct assessor *assessor, const struct dgraft_peer_status *peer, dgraft_time_ns passed_ns)
 {
-    struct driver_stalls *stalls = &driver->stalls;
+    struct assessor_stalls *stalls = &assessor->stalls;
     struct follower_stall *follower = &stalls->of[peer->id];
     const bool stores = peer->match >= stalls->last || peer->match > follower->match ||
                         peer->snapshot_offset > follower->snapshot_offset;
     if (stores) {
         follower->stalled_ns = 0;
-    } else if (!dgraft_sender_flow_advances(&driver->sender, peer->id)) {
+    } else if (!dgraft_sender_flow_advances(assessor->sender, peer->id)) {
         follower->stalled_ns += passed_ns;
     }
     follower->unheard_ns = peer->answered_round != follower->round ? 0 : follower->unheard_ns + passed_ns;
     follower->match = peer->match;
     follower->snapshot_offset = peer->snapshot_offset;
     follower->round = peer->answered_round;
-    if (follower->stalled_ns >= dgraft_driver_hang_ns(driver)) {
+    if (follower->stalled_ns >= dgraft_assessor_hang_ns(assessor)) {
         stalls->stalled |= dgraft_node_set_of(peer->id);
     }
-    if (follower->unheard_ns >= dgraft_peers_silence_ns(&driver->peers) / 4 * 3) {
+    if (follower->unheard_ns >= dgraft_peers_silence_ns(assessor->peers) / 4 * 3) {
         stalls->unheard |= dgraft_node_set_of(peer->id);
     }
 }
 
-void dgraft_driver_watch_stalls(struct dgraft_driver *driver, const struct dgraft_core_status *core,
-                                dgraft_time_ns passed_ns)
+void dgraft_assessor_watch_stalls(struct assessor *assessor, const struct dgraft_core_status *core,
+                                  dgraft_time_ns passed_ns)
 {
-    struct driver_stalls *stalls = &driver->stalls;
-    const dgraft_node_set watched = driver->base.leads && stalls->term == core->term ? stalls->watched : 0;
+    struct assessor_stalls *stalls = &assessor->stalls;
+    const dgraft_node_set watched = assessor->base->leads && stalls->term == core->term ? stalls->watched : 0;
     const bool commits = watched == 0 || core->commit > stalls->commit || core->commit >= stalls->last;
     stalls->uncommitted_ns = commits ? 0 : stalls->uncommitted_ns + passed_ns;
-    stalls->watched = driver->base.leads ? dgraft_membership_all(&core->membership) : 0;
+    stalls->watched = assessor->base->leads ? dgraft_membership_all(&core->membership) : 0;
     stalls->stalled = stalls->unheard = 0;
     for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
         if (dgraft_node_set_has(watched, peer->id)) {
-            watch_follower(driver, peer, passed_ns);
+            watch_follower(assessor, peer, passed_ns);
         } else {
             stalls->of[peer->id] = (struct follower_stall){.match = 0};
         }
@@ -73,11 +72,12 @@ void dgraft_driver_watch_stalls(struct dgraft_driver *driver, const struct dgraf
     stalls->last = core->last.index;
 }
 
-bool dgraft_driver_commits_stall(const struct dgraft_driver *driver, dgraft_node_set unfit)
+bool dgraft_assessor_commits_stall(const struct assessor *assessor, dgraft_node_set unfit)
 {
-    const struct driver_stalls *stalls = &driver->stalls;
-    const struct dgraft_membership *members = dgraft_core_membership(driver->core);
-    return driver->base.leads && driver->base.commit == stalls->commit &&
-           stalls->uncommitted_ns >= dgraft_driver_hang_ns(driver) + dgraft_peers_silence_ns(&driver->peers) / 5 * 2 &&
+    const struct assessor_stalls *stalls = &assessor->stalls;
+    const struct dgraft_membership *members = dgraft_core_membership(assessor->base->core);
+    return assessor->base->leads && assessor->base->commit == stalls->commit &&
+           stalls->uncommitted_ns >=
+               dgraft_assessor_hang_ns(assessor) + dgraft_peers_silence_ns(assessor->peers) / 5 * 2 &&
            !(dgraft_node_set_majority(~unfit, members->voters) && dgraft_node_set_majority(~unfit, members->outgoing));
 }

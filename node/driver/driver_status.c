@@ -20,14 +20,14 @@ void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dg
 static void report_standing(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
 {
     status->poisoned = driver->base.health.poisoned;
-    status->files_lost = driver->stop.files_lost;
-    status->poisoned_why = driver->stop.why;
-    status->waits_for_room = driver->stop.resume_at_ns != 0;
-    status->came_back = driver->stop.came_back;
-    status->poisoned_at_ns = driver->base.health.poisoned ? driver->stop.poisoned_at_ns : 0;
-    status->too_old = status->poisoned && driver->stop.why.code == DGRAFT_STATUS_TOO_NEW;
-    status->removed = dgraft_driver_is_removed(driver);
-    status->restart_helps = status->poisoned && driver->stop.restart_helps && !status->removed;
+    status->files_lost = driver->assessor.stop.files_lost;
+    status->poisoned_why = driver->assessor.stop.why;
+    status->waits_for_room = driver->assessor.stop.resume_at_ns != 0;
+    status->came_back = driver->assessor.stop.came_back;
+    status->poisoned_at_ns = driver->base.health.poisoned ? driver->assessor.stop.poisoned_at_ns : 0;
+    status->too_old = status->poisoned && driver->assessor.stop.why.code == DGRAFT_STATUS_TOO_NEW;
+    status->removed = dgraft_assessor_is_removed(&driver->assessor);
+    status->restart_helps = status->poisoned && driver->assessor.stop.restart_helps && !status->removed;
     status->wrong_from = driver->applier.checkpoints.wrong_from;
     status->keeps_snapshot = dgraft_quarantine_holds(&driver->quarantine);
 }
@@ -92,7 +92,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     dgraft_applier_report_comparison(&driver->applier, &status->comparison);
     dgraft_peers_report_silence(&driver->peers, status);
     dgraft_driver_report_leaders(driver, status);
-    dgraft_driver_judge_health(driver, status);
+    dgraft_assessor_judge_health(&driver->assessor, status);
 }
 
 bool dgraft_driver_has_address(const struct dgraft_driver *driver, const struct dgraft_member *member,

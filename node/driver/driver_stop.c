@@ -1,4 +1,4 @@
-/* Handles space on the disk: tells the core about it, and stops a node whose disk fails or is full.
+/* Notes why a node stops, and when it may resume. Tells when its disk or its state makes it unfit to lead.
  *
  *   takes part --a write fails--> poisoned, for good
  *       |   ^
@@ -8,79 +8,76 @@
  *
  * A write that found no space may have succeeded partly. Its proposals are answered UNKNOWN, and the node continues
  * with what is on the disk, as after a crash. Other nodes may have the entries. */
-#include "driver_top.h"
+#include "assessor.h"
 
 #include <remedies.h>
 #include <string.h>
 
 #define CAUSE_BYTES_MAX 350u /* leaves space for DGRAFT_ADVICE_LAST_COPY */
 
-/* Stops if somebody deleted the directory: everything acknowledged would be lost when the process ends. A node
- * that is poisoned already checks, too, because it has advised a restart. */
-static void watch_files(struct dgraft_driver *driver)
+/* Everything acknowledged would then be lost when the process ends. A node that is poisoned already checks, too,
+ * because it has advised a restart. */
+bool dgraft_assessor_finds_deletion(struct assessor *assessor, struct dgraft_why *why)
 {
-    struct dgraft_why why;
-    if (driver->stop.files_lost || driver->base.now_ns < driver->stop.look_at_ns) {
-        return;
+    if (assessor->stop.files_lost || assessor->base->now_ns < assessor->stop.look_at_ns) {
+        return false;
     }
-    driver->stop.look_at_ns = driver->base.now_ns + DRIVER_RESUME_NS;
-    atomic_store(&driver->base.health.turn_reads, true);
-    const bool deleted = dgraft_storage_deleted(driver->log.storage, &why);
-    atomic_store(&driver->base.health.turn_reads, false);
-    if (deleted) {
-        dgraft_driver_lose_files(driver, &why);
-    }
+    assessor->stop.look_at_ns = assessor->base->now_ns + DRIVER_RESUME_NS;
+    atomic_store(&assessor->base->health.turn_reads, true);
+    const bool deleted = dgraft_storage_deleted(assessor->log->storage, why);
+    atomic_store(&assessor->base->health.turn_reads, false);
+    return deleted;
 }
 
-void dgraft_driver_watch_fitness(struct dgraft_driver *driver)
+bool dgraft_assessor_disk_event(struct assessor *assessor, struct dgraft_event *event)
 {
-    watch_files(driver);
-    const bool lacks = dgraft_log_lacks_space(&driver->log);
-    if (lacks != driver->base.health.reported_full) {
-        struct dgraft_event event = dgraft_health_disk_event(&driver->base);
-        dgraft_driver_step(driver, &event);
+    if (dgraft_log_lacks_space(assessor->log) == assessor->base->health.reported_full) {
+        return false;
     }
-    dgraft_applier_watch_loss(&driver->applier);
-    if ((driver->applier.checkpoints.wrong_from != 0 || dgraft_applier_rebuilds(&driver->applier)) !=
-        driver->base.health.reluctant) {
-        struct dgraft_event event = dgraft_health_reluctance_event(&driver->base);
-        dgraft_driver_step(driver, &event);
-    }
+    *event = dgraft_health_disk_event(assessor->base);
+    return true;
 }
 
-static void stop_taking_part(struct dgraft_driver *driver, const struct dgraft_why *why)
+bool dgraft_assessor_reluctance_event(struct assessor *assessor, struct dgraft_event *event)
 {
-    const bool again = driver->base.health.poisoned;
+    const bool reluctant = assessor->applier->checkpoints.wrong_from != 0 || dgraft_applier_rebuilds(assessor->applier);
+    if (reluctant == assessor->base->health.reluctant) {
+        return false;
+    }
+    *event = dgraft_health_reluctance_event(assessor->base);
+    return true;
+}
+
+/* Returns whether the node took part until now. */
+static bool stop_taking_part(struct assessor *assessor, const struct dgraft_why *why)
+{
+    const bool again = assessor->base->health.poisoned;
     struct dgraft_core_status core;
-    dgraft_core_status(driver->core, &core);
+    dgraft_core_status(assessor->base->core, &core);
     const bool full =
-        !again && !core.poisoned && !driver->stop.files_lost && dgraft_storage_ran_full(driver->log.storage);
-    driver->stop.poisoned_at_ns = again ? driver->stop.poisoned_at_ns : driver->base.now_ns;
-    dgraft_health_stop(&driver->base);
-    driver->stop.why = *why;
-    driver->stop.restart_helps = !full && !driver->stop.files_lost && (again || !core.poisoned) &&
-                                 why->code != DGRAFT_STATUS_TOO_NEW && why->code != DGRAFT_STATUS_FULL;
-    driver->stop.resume_at_ns = full ? driver->base.now_ns + DRIVER_RESUME_NS : 0;
+        !again && !core.poisoned && !assessor->stop.files_lost && dgraft_storage_ran_full(assessor->log->storage);
+    assessor->stop.poisoned_at_ns = again ? assessor->stop.poisoned_at_ns : assessor->base->now_ns;
+    dgraft_health_stop(assessor->base);
+    assessor->stop.why = *why;
+    assessor->stop.restart_helps = !full && !assessor->stop.files_lost && (again || !core.poisoned) &&
+                                   why->code != DGRAFT_STATUS_TOO_NEW && why->code != DGRAFT_STATUS_FULL;
+    assessor->stop.resume_at_ns = full ? assessor->base->now_ns + DRIVER_RESUME_NS : 0;
     const char *remedy = full                  ? "; it tries again when there is room"
                          : why->remedy != NULL ? ""
                          : core.poisoned
                              ? DGRAFT_REMEDY_REPLACE("; to follow that leader, give this node a new directory with ",
                                                      "; keep the old one until nothing in it is missed")
                              : "; repair the disk and start it again";
-    dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR, "this node stops taking part, and acknowledges nothing more: %s%s",
-                    why->text, remedy);
-    if (!again) {
-        struct dgraft_event event = {.kind = DGRAFT_EVENT_POISONED};
-        dgraft_driver_step(driver, &event);
-        dgraft_proposals_give_up_after(&driver->requests, driver->log.durable);
-    }
+    dgraft_base_log(assessor->base, DGRAFT_LOG_ERROR,
+                    "this node stops taking part, and acknowledges nothing more: %s%s", why->text, remedy);
+    return !again;
 }
 
-void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_why *why)
+bool dgraft_assessor_lose_files(struct assessor *assessor, const struct dgraft_why *why)
 {
     struct dgraft_why lost;
-    if (driver->stop.files_lost) {
-        return;
+    if (assessor->stop.files_lost) {
+        return false;
     }
     /* Any other remedy would end this process. */
     const size_t cause_bytes = why->remedy != NULL ? why->cause_bytes : strlen(why->text);
@@ -88,15 +85,45 @@ void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_
                          why->text);
     dgraft_why_remedy(&lost, "; ", DGRAFT_ADVICE_LAST_COPY);
     dgraft_why_place(&lost, why->path, why->offset, why->index);
-    driver->stop.files_lost = true;
-    stop_taking_part(driver, &lost);
+    assessor->stop.files_lost = true;
+    return stop_taking_part(assessor, &lost);
 }
 
-void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why)
+bool dgraft_assessor_poison(struct assessor *assessor, const struct dgraft_why *why)
 {
     if (why->code == DGRAFT_STATUS_NOT_FOUND) {
-        dgraft_driver_lose_files(driver, why);
-    } else if (!driver->base.health.poisoned || driver->stop.resume_at_ns != 0) {
-        stop_taking_part(driver, why);
+        return dgraft_assessor_lose_files(assessor, why);
     }
+    const bool stopped_for_good = assessor->base->health.poisoned && assessor->stop.resume_at_ns == 0;
+    return !stopped_for_good && stop_taking_part(assessor, why);
+}
+
+bool dgraft_assessor_may_resume(struct assessor *assessor)
+{
+    if (assessor->stop.resume_at_ns == 0 || assessor->base->now_ns < assessor->stop.resume_at_ns ||
+        assessor->base->closing) {
+        return false;
+    }
+    assessor->stop.resume_at_ns = assessor->base->now_ns + DRIVER_RESUME_NS;
+    return dgraft_storage_room_again(assessor->log->storage);
+}
+
+void dgraft_assessor_note_restart(struct assessor *assessor)
+{
+    assessor->stop.resume_at_ns = assessor->base->health.poisoned ? assessor->stop.resume_at_ns : 0;
+}
+
+/* Success is a warning, too: a log that has only warnings and errors would otherwise end with the fault. */
+bool dgraft_assessor_end_resume(struct assessor *assessor, enum dgraft_status status, const struct dgraft_why *why)
+{
+    if (status == DGRAFT_OK) {
+        assessor->stop.came_back++;
+        dgraft_base_log(assessor->base, DGRAFT_LOG_WARNING, "there is room on the disk: this node takes part again");
+        return true;
+    }
+    if (assessor->stop.files_lost || !dgraft_storage_ran_full(assessor->log->storage)) {
+        return false;
+    }
+    assessor->stop.why = *why;
+    return true;
 }

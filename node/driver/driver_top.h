@@ -11,29 +11,22 @@
  *   driver_jobs.c     the order of the jobs on files
  *   driver_start.c    starts the core with the contents of the storage
  *   driver_reopen.c   opens the storage again, after damage or when a full disk has free space
- *   driver_stop.c     stops a node whose disk fails or is full
+ *   driver_fitness.c  tells the core what the assessor finds, and stops the node
  *   driver_step.c     passes one event through the core
  *   driver_actions.c  hands each action to its module
  *   driver_leave.c    closes sessions and hands over, before the node closes
  *   driver_leaders.c  hands over to the members that should lead
  *   driver_status.c   the status for people and programs
- *   driver_health.c   judges whether the node is healthy
- *   driver_stalls.c   measures for how long its disk, its followers and its commits have been hanging
- *   driver_watch.c    tells the members and the log about its health
- *   driver_standing.c decides whether it was removed, or has stopped for good
  *   driver_flight.c   the flight recorder */
 #ifndef DGRAFT_NODE_DRIVER_TOP_H
 #define DGRAFT_NODE_DRIVER_TOP_H
 
+#include "assessor.h"
 #include "early_frames.h"
-#include "health_cause.h"
 #include "scrubber.h"
 
 /* How many answers the core may wait for. They are stepped after the actions that requested them. */
 #define DRIVER_ANSWERS_MAX 64u
-
-/* How often a node whose disk ran full checks whether it can continue. This reads its log, so not more often. */
-#define DRIVER_RESUME_NS UINT64_C(1000000000)
 
 /* A peer's frame that is being handled. */
 struct driver_frame {
@@ -77,61 +70,11 @@ struct driver_reopening {
     dgraft_time_ns quiet_since_ns; /* time of the first turn after the storage was opened; 0: not yet */
 };
 
-struct driver_stop {
-    bool files_lost; /* poisoned, and the directory no longer holds what the state machine has applied */
-    bool restart_helps;
-    struct dgraft_why why;
-    dgraft_time_ns poisoned_at_ns;
-    dgraft_time_ns resume_at_ns; /* poisoned because the disk is full: when to check again; 0: it is not */
-    uint64_t came_back;
-    dgraft_time_ns look_at_ns; /* when to check whether the directory still exists */
-};
-
 struct driver_counts {
     uint64_t refused[DGRAFT_REFUSAL_TOTAL];
     struct dgraft_address refused_last;
     uint64_t frames_received;
     uint64_t frames_overheard;
-};
-
-/* How closely the node follows the leader (driver_health.c). */
-struct driver_progress {
-    dgraft_time_ns opened_at_ns;
-    dgraft_time_ns led_at_ns;    /* when a leader was last heard, or this node led; 0: never */
-    dgraft_index leader_commit;  /* as it was then */
-    dgraft_time_ns led_since_ns; /* since when without a long pause */
-    dgraft_index goal;           /* the commit index at goal_at_ns */
-    dgraft_time_ns goal_at_ns;
-    bool idle; /* the goal was applied already when it was set */
-    bool caught_up;
-    bool reported_removed; /* by another node, since a leader was last heard */
-};
-
-/* A follower, as its leader last saw it (driver_stalls.c). */
-struct follower_stall {
-    dgraft_index match;
-    uint64_t snapshot_offset;
-    uint64_t round;
-    dgraft_time_ns stalled_ns; /* for how long it has stored nothing, although it lacks entries */
-    dgraft_time_ns unheard_ns; /* for how long it has answered no new round */
-};
-
-struct driver_stalls {
-    dgraft_term term; /* this and the next three are as of the last look */
-    dgraft_index commit;
-    dgraft_index last;
-    dgraft_node_set watched; /* the members, if this node led */
-    dgraft_node_set stalled;
-    dgraft_node_set unheard;
-    dgraft_time_ns uncommitted_ns;
-    struct follower_stall of[DGRAFT_NODE_ID_MAX + 1];
-};
-
-struct driver_watch {
-    dgraft_time_ns looked_at_ns;
-    enum health_cause cause; /* at that time */
-    dgraft_time_ns lasted_ns;
-    enum health_cause logged;
 };
 
 /* The recent handovers to a member, whether they succeeded or not. */
@@ -171,12 +114,7 @@ struct dgraft_driver {
     struct driver_scratch scratch;
     struct driver_reorder reorder;
     struct driver_reopening reopening;
-    struct driver_stop stop;
     struct driver_counts counts;
-    struct driver_progress progress;
-    dgraft_index joined_by; /* see dgraft_driver_note_joined; 0: unknown */
-    struct driver_stalls stalls;
-    struct driver_watch watch;
     struct driver_leaving leaving;
     struct driver_leaders leaders;
 
@@ -193,6 +131,7 @@ struct dgraft_driver {
     struct quarantine quarantine;
     struct snapshotter snapshotter;
     struct scrubber scrubber;
+    struct assessor assessor;
 };
 
 /* Returns whether no other thread uses the storage for a write or a job. */
@@ -272,8 +211,10 @@ void dgraft_driver_reopen(struct dgraft_driver *driver);
 /* Resumes after the disk was full, if it has free space again. */
 void dgraft_driver_resume(struct dgraft_driver *driver);
 
-/* driver_stop.c */
+/* driver_fitness.c */
 
+/* Once a turn, before what was sent is flushed. */
+void dgraft_driver_watch_health(struct dgraft_driver *driver);
 /* Tells the core when the disk becomes short of space or the state wrong, and when that ends. */
 void dgraft_driver_watch_fitness(struct dgraft_driver *driver);
 /* Stops taking part, because the disk failed, or because of another error after which this node's messages cannot be
@@ -294,42 +235,6 @@ void dgraft_driver_step_frame(struct dgraft_driver *driver, struct dgraft_event 
 
 /* Carries out the core's actions after a step. */
 void dgraft_driver_carry_out(struct dgraft_driver *driver, const struct driver_frame *frame);
-
-/* driver_health.c */
-
-/* Notes what a peer's message says about the leader. */
-void dgraft_driver_note_message(struct dgraft_driver *driver, const struct dgraft_message *message);
-/* Returns whether the state machine has applied an entry of the current term. */
-bool dgraft_driver_applied_this_term(const struct dgraft_driver *driver);
-/* Once a turn, after receiving and applying. */
-void dgraft_driver_note_progress(struct dgraft_driver *driver);
-/* Adds the judgement to a status that is otherwise complete. */
-void dgraft_driver_judge_health(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
-
-/* driver_stalls.c */
-
-/* Returns after how long a write counts as hanging. */
-dgraft_time_ns dgraft_driver_hang_ns(const struct dgraft_driver *driver);
-dgraft_time_ns dgraft_driver_disk_wait_ns(const struct dgraft_driver *driver, dgraft_time_ns now_ns);
-/* Compares the followers and the commit index with those of the last call. */
-void dgraft_driver_watch_stalls(struct dgraft_driver *driver, const struct dgraft_core_status *core,
-                                dgraft_time_ns passed_ns);
-/* Returns whether this node leads, has committed nothing for too long, and has no majority without these members. */
-bool dgraft_driver_commits_stall(const struct dgraft_driver *driver, dgraft_node_set unfit);
-
-/* driver_watch.c */
-
-/* Once a turn, before what was sent is flushed. */
-void dgraft_driver_watch_health(struct dgraft_driver *driver);
-/* Returns when a turn is needed for that; UINT64_MAX: never. */
-dgraft_time_ns dgraft_driver_watch_at(const struct dgraft_driver *driver);
-
-/* driver_standing.c */
-
-bool dgraft_driver_is_removed(const struct dgraft_driver *driver);
-/* Handles an ABOUT, in which a leader may say that this node is no member. */
-void dgraft_driver_take_about(struct dgraft_driver *driver, const struct dgraft_frame *frame,
-                              const struct dgraft_address *source);
 
 /* driver_flight.c */
 

@@ -237,7 +237,7 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
     dgraft_time_ns at = earlier(driver->actions->wake_at_ns, driver->sender.fragments_at_ns);
     at = earlier(at, dgraft_peers_probe_at(&driver->peers));
     at = earlier(at, dgraft_driver_gaps_due_at(driver));
-    at = earlier(at, dgraft_driver_watch_at(driver));
+    at = earlier(at, dgraft_assessor_wake_at(&driver->assessor));
     if (driver->base.calls.machine_runs) {
         return at;
     }
@@ -256,6 +256,6 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
     at = driver->leaving.until_ns > driver->base.now_ns ? earlier(at, driver->leaving.until_ns) : at;
     /* Not while files are being worked on: the end of that work wakes the loop, and until then nothing could be
      * done. */
-    const bool resumes = driver->stop.resume_at_ns != 0 && dgraft_driver_files_idle(driver);
-    return resumes ? earlier(at, driver->stop.resume_at_ns) : at;
+    const bool resumes = driver->assessor.stop.resume_at_ns != 0 && dgraft_driver_files_idle(driver);
+    return resumes ? earlier(at, driver->assessor.stop.resume_at_ns) : at;
 }

@@ -1,11 +1,23 @@
 /* Looks at the node's health ten times a second, tells the other members what concerns them, and logs changes. */
-#include "driver_top.h"
+#include "assessor.h"
 
 #define LOOK_EVERY_NS UINT64_C(100000000)
 #define WAKE_EVERY_NS UINT64_C(1000000000)
 
+void dgraft_assessor_open(struct assessor *assessor, const struct quarantine *quarantine)
+{
+    assessor->base = quarantine->base;
+    assessor->jobs = quarantine->jobs;
+    assessor->log = quarantine->log;
+    assessor->peers = quarantine->applier->peers;
+    assessor->sender = quarantine->applier->sender;
+    assessor->applier = quarantine->applier;
+    assessor->quarantine = quarantine;
+    assessor->progress.opened_at_ns = assessor->base->now_ns;
+}
+
 /* Returns how long a cause must last before it is logged. Each start and each election passes through some of them. */
-static dgraft_time_ns patience_ns(const struct dgraft_driver *driver, enum dgraft_health health)
+static dgraft_time_ns patience_ns(const struct assessor *assessor, enum dgraft_health health)
 {
     switch (health) {
     case DGRAFT_HEALTH_POISONED:
@@ -16,7 +28,7 @@ static dgraft_time_ns patience_ns(const struct dgraft_driver *driver, enum dgraf
     case DGRAFT_HEALTH_NOT_ACCEPTED:
     case DGRAFT_HEALTH_CATCHING_UP:
     case DGRAFT_HEALTH_STUCK:
-        return dgraft_peers_silence_ns(&driver->peers);
+        return dgraft_peers_silence_ns(assessor->peers);
     case DGRAFT_HEALTH_OK:
     case DGRAFT_HEALTH_DISK_HANGS:
     case DGRAFT_HEALTH_NOT_COMMITTING:
@@ -27,46 +39,48 @@ static dgraft_time_ns patience_ns(const struct dgraft_driver *driver, enum dgraf
 }
 
 /* Both lines are warnings, so that every log with the first has the second, too. */
-static void log_health(struct dgraft_driver *driver, const struct dgraft_driver_status *status,
-                       dgraft_time_ns passed_ns)
+static void log_health(struct assessor *assessor, const struct dgraft_driver_status *status, dgraft_time_ns passed_ns)
 {
-    struct driver_watch *watch = &driver->watch;
+    struct assessor_watch *watch = &assessor->watch;
     const enum health_cause cause = dgraft_health_cause(status);
     watch->lasted_ns = cause == watch->cause ? watch->lasted_ns + passed_ns : 0;
     watch->cause = cause;
-    if (cause == watch->logged || watch->lasted_ns < patience_ns(driver, status->health)) {
+    if (cause == watch->logged || watch->lasted_ns < patience_ns(assessor, status->health)) {
         return;
     }
     watch->logged = cause;
-    dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "node %u is %s%s", status->identity.node,
+    dgraft_base_log(assessor->base, DGRAFT_LOG_WARNING, "node %u is %s%s", status->identity.node,
                     status->healthy ? "healthy again" : "not healthy: ", status->unhealthy_why);
 }
 
-void dgraft_driver_watch_health(struct dgraft_driver *driver)
+dgraft_time_ns dgraft_assessor_begin_look(struct assessor *assessor)
 {
-    struct dgraft_driver_status status;
-    const dgraft_time_ns most_ns = dgraft_peers_silence_ns(&driver->peers) / 2;
-    const dgraft_time_ns since_ns = driver->base.now_ns - driver->watch.looked_at_ns;
+    const dgraft_time_ns most_ns = dgraft_peers_silence_ns(assessor->peers) / 2;
+    const dgraft_time_ns since_ns = assessor->base->now_ns - assessor->watch.looked_at_ns;
     const dgraft_time_ns passed_ns = since_ns < most_ns ? since_ns : most_ns; /* this node may have been paused */
-    dgraft_driver_note_progress(driver);
-    dgraft_driver_prefer_leaders(driver);
     if (passed_ns < LOOK_EVERY_NS) {
-        return;
+        return 0;
     }
-    driver->watch.looked_at_ns = driver->base.now_ns;
-    dgraft_peers_watch_silence(&driver->peers, passed_ns);
-    dgraft_driver_status(driver, &status);
-    dgraft_driver_watch_stalls(driver, &status.core, passed_ns);
-    const struct own_notices notices = {.unheard = driver->stalls.unheard,
-                                        .unfit = dgraft_node_set_has(status.unfit, status.identity.node),
-                                        .wrong = status.wrong_from != 0};
-    dgraft_peers_send_notices(&driver->peers, &notices);
-    log_health(driver, &status, passed_ns);
+    assessor->watch.looked_at_ns = assessor->base->now_ns;
+    dgraft_peers_watch_silence(assessor->peers, passed_ns);
+    return passed_ns;
+}
+
+void dgraft_assessor_end_look(struct assessor *assessor, const struct dgraft_driver_status *status,
+                              dgraft_time_ns passed_ns)
+{
+    dgraft_assessor_watch_stalls(assessor, &status->core, passed_ns);
+    const struct own_notices notices = {.unheard = assessor->stalls.unheard,
+                                        .unfit = dgraft_node_set_has(status->unfit, status->identity.node),
+                                        .wrong = status->wrong_from != 0};
+    dgraft_peers_send_notices(assessor->peers, &notices);
+    log_health(assessor, status, passed_ns);
 }
 
 /* Heartbeats and reports wake a node with peers often enough. One that is alone must wake to see that its disk hangs. */
-dgraft_time_ns dgraft_driver_watch_at(const struct dgraft_driver *driver)
+dgraft_time_ns dgraft_assessor_wake_at(const struct assessor *assessor)
 {
-    const bool waits = !dgraft_driver_files_idle(driver) || driver->watch.logged != HEALTH_CAUSE_NONE;
-    return waits ? driver->base.now_ns + WAKE_EVERY_NS : UINT64_MAX;
+    const bool waits = dgraft_log_write_state(assessor->log) != WRITE_IDLE || !dgraft_jobs_idle(assessor->jobs) ||
+                       assessor->watch.logged != HEALTH_CAUSE_NONE;
+    return waits ? assessor->base->now_ns + WAKE_EVERY_NS : UINT64_MAX;
 }

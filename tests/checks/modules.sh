@@ -12,8 +12,8 @@ cd "$(dirname "$0")/../.."
 export LC_ALL=C
 build=$1
 FOLDERS=(metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
-    driver/{compact,quarantine,snapshot,scrub} driver
-    restore admin client runtime replica/{base,calls,bootstrap,operate} replica replica/{check,abi}) # from the bottom up
+    driver/{compact,quarantine,snapshot,scrub,health} driver restore admin client runtime
+    replica/{base,calls,bootstrap,operate} replica replica/{check,abi}) # from the bottom up
 FOLDERS=("${FOLDERS[@]/#/node/}")
 PRIVATE=tests/checks/private_headers.txt
 status=0
@@ -92,7 +92,8 @@ complain < <(in_order '
 
 sources=(node/driver/*.[ch] node/driver/*/*.[ch])
 [ "${2:-}" != --source ] || sources+=("$3")
-owners='(base|jobs|log|peers|sender|requests|forwarder|applier|compactor|quarantine|snapshotter|scrubber)'
+owners='(base|jobs|log|peers|sender|requests|forwarder|applier'
+owners+='|compactor|quarantine|snapshotter|scrubber|assessor)'
 complain < <(grep -nE "(driver->$owners\.|[a-z]->$owners->)[][a-z_.>-]+( [-+|&]?= |\+\+|--;)" "${sources[@]}" |
     sed 's/$/  <- assigns to another module/')
 exit $status

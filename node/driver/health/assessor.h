@@ -1,0 +1,146 @@
+/* The node's health and standing: whether it can do its part, whether it is still a member, and why it has stopped.
+ * The modules below report their faults to `base`, or show them in their fields. This one reads all that, adds what only
+ * time can tell, and comes to one judgement. It steps nothing: driver_fitness.c passes its events to the core. */
+#ifndef DGRAFT_NODE_ASSESSOR_H
+#define DGRAFT_NODE_ASSESSOR_H
+
+#include "health_cause.h"
+#include "quarantine.h"
+
+/* How often a node whose disk ran full checks whether it can continue. This reads its log, so not more often. */
+#define DRIVER_RESUME_NS UINT64_C(1000000000)
+
+/* Why the node has stopped taking part. */
+struct assessor_stop {
+    bool files_lost; /* poisoned, and the directory no longer holds what the state machine has applied */
+    bool restart_helps;
+    struct dgraft_why why;
+    dgraft_time_ns poisoned_at_ns;
+    dgraft_time_ns resume_at_ns; /* poisoned because the disk is full: when to check again; 0: it is not */
+    uint64_t came_back;          /* how often it has resumed */
+    dgraft_time_ns look_at_ns;   /* when to check whether the directory still exists */
+};
+
+/* How closely the node follows the leader. */
+struct assessor_progress {
+    dgraft_time_ns opened_at_ns;
+    dgraft_time_ns led_at_ns;    /* when a leader was last heard, or this node led; 0: never */
+    dgraft_index leader_commit;  /* as it was then */
+    dgraft_time_ns led_since_ns; /* since when without a long pause */
+    dgraft_index goal;           /* the commit index at goal_at_ns */
+    dgraft_time_ns goal_at_ns;
+    bool idle; /* the goal was applied already when it was set */
+    bool caught_up;
+    bool reported_removed; /* by another node, since a leader was last heard */
+};
+
+/* A follower, as its leader last saw it. */
+struct follower_stall {
+    dgraft_index match;
+    uint64_t snapshot_offset;
+    uint64_t round;
+    dgraft_time_ns stalled_ns; /* for how long it has stored nothing, although it lacks entries */
+    dgraft_time_ns unheard_ns; /* for how long it has answered no new round */
+};
+
+struct assessor_stalls {
+    dgraft_term term; /* this and the next three are as of the last look */
+    dgraft_index commit;
+    dgraft_index last;
+    dgraft_node_set watched; /* the members, if this node led */
+    dgraft_node_set stalled;
+    dgraft_node_set unheard;
+    dgraft_time_ns uncommitted_ns;
+    struct follower_stall of[DGRAFT_NODE_ID_MAX + 1];
+};
+
+struct assessor_watch {
+    dgraft_time_ns looked_at_ns;
+    enum health_cause cause; /* at that time */
+    dgraft_time_ns lasted_ns;
+    enum health_cause logged;
+};
+
+struct assessor {
+    struct base *base;
+    const struct jobs *jobs;
+    struct log *log;
+    struct peers *peers;
+    const struct sender *sender;
+    const struct applier *applier;
+    const struct quarantine *quarantine;
+    struct assessor_progress progress;
+    struct assessor_stalls stalls;
+    struct assessor_watch watch;
+    struct assessor_stop stop;
+    dgraft_index joined_by; /* see dgraft_driver_note_joined; 0: unknown */
+};
+
+/* assessor_watch.c */
+
+void dgraft_assessor_open(struct assessor *assessor, const struct quarantine *quarantine);
+/* Returns the time since the last look at the node's health if the next one is due, and otherwise 0. */
+dgraft_time_ns dgraft_assessor_begin_look(struct assessor *assessor);
+/* Follows it, with a status that was taken after it: tells the members and the log. */
+void dgraft_assessor_end_look(struct assessor *assessor, const struct dgraft_driver_status *status,
+                              dgraft_time_ns passed_ns);
+/* Returns when a turn is needed for a look; UINT64_MAX: never. */
+dgraft_time_ns dgraft_assessor_wake_at(const struct assessor *assessor);
+
+/* assessor_judge.c */
+
+/* Notes what a peer's message says about the leader. */
+void dgraft_assessor_note_message(struct assessor *assessor, const struct dgraft_message *message);
+/* Once a turn, after receiving and applying. */
+void dgraft_assessor_note_progress(struct assessor *assessor);
+/* Returns whether the state machine has applied an entry of the current term. */
+bool dgraft_assessor_applied_this_term(const struct assessor *assessor);
+/* Adds the judgement to a status that is otherwise complete. */
+void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft_driver_status *status);
+/* As the functions of driver_private.h. */
+bool dgraft_assessor_hears_leader(const struct assessor *assessor);
+void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_driver_status *status,
+                                dgraft_time_ns now_ns);
+
+/* assessor_stalls.c */
+
+/* Returns after how long a write counts as hanging. */
+dgraft_time_ns dgraft_assessor_hang_ns(const struct assessor *assessor);
+dgraft_time_ns dgraft_assessor_disk_wait_ns(const struct assessor *assessor, dgraft_time_ns now_ns);
+/* Compares the followers and the commit index with those of the last call. */
+void dgraft_assessor_watch_stalls(struct assessor *assessor, const struct dgraft_core_status *core,
+                                  dgraft_time_ns passed_ns);
+/* Returns whether this node leads, has committed nothing for too long, and has no majority without these members. */
+bool dgraft_assessor_commits_stall(const struct assessor *assessor, dgraft_node_set unfit);
+
+/* assessor_standing.c */
+
+bool dgraft_assessor_is_removed(const struct assessor *assessor);
+/* Follows a peer's ABOUT, in which a leader may say that this node is no member. */
+void dgraft_assessor_note_about(struct assessor *assessor, dgraft_node_id from);
+/* As the functions of driver_private.h. */
+dgraft_node_set dgraft_assessor_removed(const struct assessor *assessor);
+dgraft_index dgraft_assessor_removal_of(const struct assessor *assessor, dgraft_node_id id, uint64_t disk_id);
+void dgraft_assessor_note_removal(struct assessor *assessor, dgraft_index index);
+void dgraft_assessor_note_joined(struct assessor *assessor, dgraft_index index);
+enum driver_standing dgraft_assessor_standing(const struct assessor *assessor);
+
+/* assessor_stop.c */
+
+/* Looks now and then whether the directory was deleted. Returns true and the cause if it was. */
+bool dgraft_assessor_finds_deletion(struct assessor *assessor, struct dgraft_why *why);
+/* Return an event if the disk has become short of space, or the state wrong or lost; and when that ends. */
+bool dgraft_assessor_disk_event(struct assessor *assessor, struct dgraft_event *event);
+bool dgraft_assessor_reluctance_event(struct assessor *assessor, struct dgraft_event *event);
+/* As dgraft_driver_poison and dgraft_driver_lose_files. They return whether the node took part until now: then the core
+ * must be told. */
+bool dgraft_assessor_poison(struct assessor *assessor, const struct dgraft_why *why);
+bool dgraft_assessor_lose_files(struct assessor *assessor, const struct dgraft_why *why);
+/* Returns whether a node whose disk ran full has space again. No other thread may be using the storage. */
+bool dgraft_assessor_may_resume(struct assessor *assessor);
+/* Called when the core was started again with the storage's contents, or that has failed. */
+void dgraft_assessor_note_restart(struct assessor *assessor);
+/* Takes the result of an attempt to resume. Returns false if it has failed for another reason than lack of space. */
+bool dgraft_assessor_end_resume(struct assessor *assessor, enum dgraft_status status, const struct dgraft_why *why);
+
+#endif
