@@ -1,5 +1,5 @@
 /* Measures what hangs instead of failing: this node's disk and, on a leader, its followers and its commits. Nothing is
- * written to probe them. driver_health.c judges by these times.
+ * written to probe them. assessor_judge.c judges by these times.
  *
  * The limits are staggered, so that a cause is known before its effect is reported. With the write-stall time W, but
  * two seconds at least, and the silence limit S:
