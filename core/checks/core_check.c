@@ -133,7 +133,7 @@ static const char *check_role(const struct dgraft_core *core)
     return NULL;
 }
 
-/* The rule I-CFG, as far as a single core can check it. */
+/* The rules for the membership, as far as a single core can check them. */
 static const char *check_members(const struct dgraft_core *core)
 {
     const dgraft_node_set all = dgraft_membership_all(&core->membership);

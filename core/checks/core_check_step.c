@@ -92,7 +92,7 @@ static bool adjacent(const struct dgraft_membership *a, const struct dgraft_memb
     return a->outgoing == 0 ? b->outgoing == a->voters : b->outgoing == 0 && b->voters == a->voters;
 }
 
-/* The rule I-CFG: the membership changes only with the log, and a leader changes only a committed one. */
+/* The membership changes only with the log, and a leader changes only a committed one. */
 static const char *check_members(const struct dgraft_core *before, const struct dgraft_core *after,
                                  const struct dgraft_event *event)
 {

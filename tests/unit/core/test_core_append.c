@@ -58,7 +58,7 @@ Test(appends, share_one_acknowledgement)
     rig_close(&rig);
 }
 
-Test(appends, are_acknowledged_only_as_far_as_they_reach) /* bug 43: 4 and 5 may not be the leader's */
+Test(appends, are_acknowledged_only_as_far_as_they_reach) /* 4 and 5 may not be the leader's */
 {
     struct rig rig;
     open_follower(&rig, 0);
@@ -70,7 +70,7 @@ Test(appends, are_acknowledged_only_as_far_as_they_reach) /* bug 43: 4 and 5 may
     rig_close(&rig);
 }
 
-Test(heartbeats, are_answered_at_once_while_the_disk_is_busy) /* bug 26 */
+Test(heartbeats, are_answered_at_once_while_the_disk_is_busy)
 {
     struct rig rig;
     open_follower(&rig, 0);
@@ -85,7 +85,7 @@ Test(heartbeats, are_answered_at_once_while_the_disk_is_busy) /* bug 26 */
     rig_close(&rig);
 }
 
-Test(heartbeats, without_a_position_commit_nothing) /* bugs 34, 35 */
+Test(heartbeats, without_a_position_commit_nothing)
 {
     struct rig rig;
     open_follower(&rig, 0);
@@ -121,7 +121,7 @@ Test(appends, of_an_older_term_are_refused_with_the_newer)
     rig_close(&rig);
 }
 
-Test(appends, with_a_gap_are_refused_with_the_last_entry_as_hint) /* bug 34: a missing entry equals no term */
+Test(appends, with_a_gap_are_refused_with_the_last_entry_as_hint) /* a missing entry equals no term */
 {
     struct rig rig;
     open_follower(&rig, 0);
@@ -161,7 +161,7 @@ Test(appends, that_mismatch_are_refused_term_by_term)
     rig_close(&rig);
 }
 
-Test(appends, shorten_the_log_at_a_conflict_only) /* bug 37 */
+Test(appends, shorten_the_log_at_a_conflict_only)
 {
     struct rig rig;
     open_follower(&rig, 0);
@@ -203,7 +203,7 @@ Test(appends, that_are_repeated_write_nothing_and_are_acknowledged_again)
     rig_close(&rig);
 }
 
-Test(appends, against_a_committed_entry_halt_the_node) /* bug 40: never below commit */
+Test(appends, against_a_committed_entry_halt_the_node) /* never below commit */
 {
     for (uint32_t by_prev = 0; by_prev <= 1; by_prev++) {
         struct rig rig;
@@ -287,7 +287,7 @@ Test(commit, never_falls_and_never_passes_what_was_verified)
     rig_close(&rig);
 }
 
-Test(apply, waits_for_the_own_disk) /* bug 46 */
+Test(apply, waits_for_the_own_disk)
 {
     struct rig rig;
     open_follower(&rig, 5);

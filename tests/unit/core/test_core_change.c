@@ -103,7 +103,7 @@ Test(changes, of_learners_are_one_entry_that_is_in_force_when_appended)
     rig_close(&rig);
 }
 
-Test(changes, of_voters_are_joint_and_then_leave_exactly_once) /* bug 83 */
+Test(changes, of_voters_are_joint_and_then_leave_exactly_once)
 {
     struct rig rig;
     open_leader(&rig, (struct dgraft_membership){.voters = SET(1, 2, 3)});
@@ -129,7 +129,7 @@ Test(changes, of_voters_are_joint_and_then_leave_exactly_once) /* bug 83 */
     rig_close(&rig);
 }
 
-Test(changes, that_are_joint_need_a_majority_of_each_half) /* bugs 47 and 82 */
+Test(changes, that_are_joint_need_a_majority_of_each_half)
 {
     struct rig rig;
     open_leader(&rig, (struct dgraft_membership){.voters = SET(1, 2, 3), .learners = SET(4, 5)});
@@ -146,7 +146,7 @@ Test(changes, that_are_joint_need_a_majority_of_each_half) /* bugs 47 and 82 */
     rig_close(&rig);
 }
 
-Test(changes, are_made_one_at_a_time) /* bug 77 */
+Test(changes, are_made_one_at_a_time)
 {
     struct rig rig;
     const struct dgraft_membership more = {.voters = SET(1, 2, 3), .learners = SET(4)};
@@ -166,7 +166,8 @@ Test(changes, are_made_one_at_a_time) /* bug 77 */
     rig_close(&rig);
 }
 
-/* Bug 74: {1,2,3,4}; leader 1 adds 5 and tells nobody; leader 2 removes 1 and commits it with 3 alone; leader 1 then
+/* The bug of single-server changes:
+ * {1,2,3,4}; leader 1 adds 5 and tells nobody; leader 2 removes 1 and commits it with 3 alone; leader 1 then
  * wins with 4 and 5 and overwrites what was committed. Here a leader must first commit an entry of its own term, and
  * then has every change before it in its log. */
 Test(changes, wait_for_a_committed_entry_of_the_own_term)
@@ -220,7 +221,7 @@ Test(changes, whose_leader_is_deposed_are_of_unknown_fate)
     rig_close(&rig);
 }
 
-Test(learners, that_lag_become_no_voters) /* bug 80 */
+Test(learners, that_lag_become_no_voters)
 {
     struct rig rig;
     open_leader(&rig, (struct dgraft_membership){.voters = SET(1, 2, 3), .learners = SET(4)});
@@ -304,7 +305,7 @@ Test(voters, that_are_demoted_vote_in_the_old_half_until_it_is_left)
     rig_close(&rig);
 }
 
-/* Bug 79: {1,2,3}, leader 1 removes itself; from then on it does not count. */
+/* {1,2,3}, leader 1 removes itself; from then on it does not count. */
 Test(leaders, that_are_removed_do_not_count_themselves_and_go_when_that_is_committed_and_told)
 {
     struct rig rig;
@@ -396,7 +397,7 @@ Test(nodes, that_are_removed_and_silent_are_told_until_a_deadline)
     rig_close(&rig);
 }
 
-/* Bug 85: 3 had acknowledged entry 8 when it was removed; it comes back with another disk. */
+/* 3 had acknowledged entry 8 when it was removed; it comes back with another disk. */
 Test(nodes, that_come_back_under_an_old_id_begin_with_nothing)
 {
     struct rig rig;
@@ -467,7 +468,7 @@ Test(sent, of_a_node_that_came_back_meanwhile_is_not_that_of_its_new_entries)
     rig_close(&rig);
 }
 
-Test(followers, use_a_membership_when_it_is_appended_and_the_one_before_when_it_is_truncated) /* bug 76 */
+Test(followers, use_a_membership_when_it_is_appended_and_the_one_before_when_it_is_truncated)
 {
     struct rig rig;
     struct dgraft_entry entries[2];
@@ -512,7 +513,7 @@ Test(followers, put_one_uncommitted_membership_in_the_place_of_another)
     rig_close(&rig);
 }
 
-/* Bug 77: what a new leader finds in its log is in force, committed or not. */
+/* What a new leader finds in its log is in force, committed or not. */
 Test(leaders, go_by_an_uncommitted_membership_that_they_find)
 {
     struct rig rig;
@@ -538,7 +539,7 @@ Test(leaders, go_by_an_uncommitted_membership_that_they_find)
     rig_close(&rig);
 }
 
-/* Bug 7: {1,2}; leader 2 removes itself. Node 1 holds the entry after which it is the only voter, uncommitted. */
+/* {1,2}; leader 2 removes itself. Node 1 holds the entry after which it is the only voter, uncommitted. */
 Test(sole_voters, are_elected_in_a_new_term_like_anybody)
 {
     struct rig rig;
@@ -571,7 +572,7 @@ Test(learners, that_become_voters_may_campaign_and_the_other_way_round)
     rig_close(&rig);
 }
 
-Test(joiners, neither_vote_nor_campaign) /* bug 8 */
+Test(joiners, neither_vote_nor_campaign)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 4, .joins = true});
@@ -677,7 +678,7 @@ Test(disk_ids, are_written_down_by_the_first_leader_that_hears_them)
     rig_close(&rig);
 }
 
-/* Bug 8: 3 was wiped and started again under its old id; its acknowledgement and its vote are of somebody who forgot.
+/* 3 was wiped and started again under its old id; its acknowledgement and its vote are of somebody who forgot.
  */
 Test(disk_ids, that_are_not_the_known_ones_count_for_nothing_and_are_named)
 {

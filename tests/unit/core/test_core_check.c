@@ -85,7 +85,7 @@ Test(rules_between_steps, each_can_be_broken)
                 core->peers[0].next = 10, "when all is committed, no bytes are uncommitted");
 }
 
-Test(rules_of_the_members, each_can_be_broken) /* I-CFG */
+Test(rules_of_the_members, each_can_be_broken)
 {
     BREAK_STATE(core->membership.learners = 2, "a membership has a voter, and each of its learners is no voter");
     BREAK_STATE(core->membership.promote = 8, "a membership has a voter, and each of its learners is no voter");

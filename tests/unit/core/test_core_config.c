@@ -50,7 +50,7 @@ AT_BOUND(snapshot_chunk_bytes, DGRAFT_SNAPSHOT_CHUNK_MAX + 1, bad)
 AT_BOUND(compact_slow_max, config->compact_tail, good)
 AT_BOUND(compact_slow_max, config->compact_tail - 1, bad)
 
-Test(configurations, are_checked_at_their_bounds) /* bug 14: and at equality */
+Test(configurations, are_checked_at_their_bounds) /* equal values included */
 {
 #define BOTH(field)                                                                                                    \
     cr_assert_eq(check(set_good_##field), DGRAFT_OK);                                                                  \

@@ -16,7 +16,7 @@ static void hear_leader(struct rig *rig, dgraft_node_id leader)
     cr_assert_eq(rig_status(rig).leader, leader);
 }
 
-Test(votes, wait_until_term_and_vote_are_durable) /* bugs 1 and 2 */
+Test(votes, wait_until_term_and_vote_are_durable)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1, .voters = 3, .term = 2});
@@ -35,7 +35,7 @@ Test(votes, wait_until_term_and_vote_are_durable) /* bugs 1 and 2 */
     rig_close(&rig);
 }
 
-Test(votes, that_never_become_durable_are_never_sent) /* bug 2 */
+Test(votes, that_never_become_durable_are_never_sent)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1, .voters = 3, .term = 2});
@@ -48,7 +48,7 @@ Test(votes, that_never_become_durable_are_never_sent) /* bug 2 */
     rig_close(&rig);
 }
 
-Test(votes, are_requested_only_when_the_own_one_is_durable) /* bug 1 */
+Test(votes, are_requested_only_when_the_own_one_is_durable)
 {
     struct rig rig;
     const struct rig_start start = three(1);
@@ -73,7 +73,7 @@ Test(votes, are_requested_only_when_the_own_one_is_durable) /* bug 1 */
     rig_close(&rig);
 }
 
-Test(votes, are_repeated_to_the_same_candidate) /* bug 11 */
+Test(votes, are_repeated_to_the_same_candidate)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1, .voters = 3, .term = 2});
@@ -85,7 +85,7 @@ Test(votes, are_repeated_to_the_same_candidate) /* bug 11 */
     rig_close(&rig);
 }
 
-Test(votes, go_to_one_candidate_in_a_term) /* bug 5: even when the request says transfer */
+Test(votes, go_to_one_candidate_in_a_term) /* even when the request says transfer */
 {
     for (uint32_t transfer = 0; transfer <= 1; transfer++) {
         struct rig rig;
@@ -114,7 +114,7 @@ Test(votes, survive_a_restart)
     rig_close(&rig);
 }
 
-Test(votes, compare_logs_by_term_then_index) /* bug 10; the voter's log ends in (5, term 2) */
+Test(votes, compare_logs_by_term_then_index) /* the voter's log ends in (5, term 2) */
 {
     static const struct {
         dgraft_index index;
@@ -135,7 +135,7 @@ Test(votes, compare_logs_by_term_then_index) /* bug 10; the voter's log ends in 
     }
 }
 
-Test(votes, are_refused_while_a_leader_is_heard) /* bugs 14 and 17, at the boundary and one before */
+Test(votes, are_refused_while_a_leader_is_heard) /* at the boundary and one before */
 {
     for (uint32_t at_timeout = 0; at_timeout <= 1; at_timeout++) {
         struct rig rig;
@@ -165,7 +165,7 @@ Test(votes, asked_for_by_the_old_leader_need_not_wait)
     rig_close(&rig);
 }
 
-Test(votes, are_not_given_by_a_leader) /* bug 14 */
+Test(votes, are_not_given_by_a_leader)
 {
     struct rig rig;
     const struct rig_start start = three(1);
@@ -196,7 +196,7 @@ Test(pre_votes, change_nothing_at_the_voter)
     rig_close(&rig);
 }
 
-Test(pre_votes, consider_the_log) /* bug 23 */
+Test(pre_votes, consider_the_log)
 {
     struct rig rig;
     const struct rig_start start = three(1);
@@ -208,7 +208,7 @@ Test(pre_votes, consider_the_log) /* bug 23 */
     rig_close(&rig);
 }
 
-Test(pre_votes, that_are_refused_by_term_teach_it) /* bug 19 */
+Test(pre_votes, that_are_refused_by_term_teach_it)
 {
     struct rig rig;
     const struct rig_start start = three(1);
@@ -271,7 +271,7 @@ Test(elections, count_the_votes_of_this_term_only)
     rig_close(&rig);
 }
 
-Test(elections, count_one_voter_once) /* bug 47 */
+Test(elections, count_one_voter_once)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1, .voters = 5, .term = 2});
@@ -357,7 +357,7 @@ Test(elections, are_left_to_the_candidate_whose_vote_is_being_written)
     rig_close(&rig);
 }
 
-Test(elections, of_a_sole_voter_take_a_durable_vote_in_a_new_term) /* bug 7 */
+Test(elections, of_a_sole_voter_take_a_durable_vote_in_a_new_term)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1, .voters = 1, .term = 2});
@@ -408,7 +408,7 @@ Test(elections, keep_time_apart_by_chance)
 }
 
 /* Ids at both ends of their range. */
-Test(elections, work_with_node_ids_1_and_64) /* bug 13 */
+Test(elections, work_with_node_ids_1_and_64)
 {
     struct dgraft_config config;
     dgraft_config_defaults(&config, 64);
@@ -431,7 +431,7 @@ Test(elections, work_with_node_ids_1_and_64) /* bug 13 */
 }
 
 /* Every start of three nodes: any log of at most two runs, any current term that allows it. */
-Test(elections, succeed_from_any_restored_logs_and_terms) /* L-ELECT; bugs 16, 19, 20 */
+Test(elections, succeed_from_any_restored_logs_and_terms)
 {
     for (uint64_t seed = 1; seed <= 400; seed++) {
         struct cluster *cluster = calloc(1, sizeof *cluster);
@@ -464,7 +464,7 @@ Test(elections, succeed_from_any_restored_logs_and_terms) /* L-ELECT; bugs 16, 1
     }
 }
 
-Test(elections, do_not_disturb_a_healthy_cluster) /* L-QUIET; bug 17 */
+Test(elections, do_not_disturb_a_healthy_cluster)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct cluster *cluster = calloc(1, sizeof *cluster);
@@ -508,7 +508,7 @@ Test(elections, bring_back_a_node_with_a_newer_term)
     free(cluster);
 }
 
-Test(elections, replace_a_dead_leader_within_a_few_timeouts) /* bug 20 */
+Test(elections, replace_a_dead_leader_within_a_few_timeouts)
 {
     for (uint64_t seed = 1; seed <= 50; seed++) {
         struct cluster *cluster = calloc(1, sizeof *cluster);
@@ -525,7 +525,7 @@ Test(elections, replace_a_dead_leader_within_a_few_timeouts) /* bug 20 */
 
 /* Every link between two of three nodes is cut in turn, in both directions or one: with three nodes someone still reaches both.
  */
-Test(elections, stabilize_whatever_single_link_is_cut) /* bug 16 */
+Test(elections, stabilize_whatever_single_link_is_cut)
 {
     for (uint64_t seed = 1; seed <= 36; seed++) {
         struct cluster *cluster = calloc(1, sizeof *cluster);

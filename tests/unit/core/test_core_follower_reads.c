@@ -40,7 +40,7 @@ static uint64_t asked(const struct rig *rig)
     return send == NULL ? 0 : send->message.u.read_request.token;
 }
 
-Test(follower_reads, that_come_while_one_is_asked_share_the_next_request) /* bug 89 */
+Test(follower_reads, that_come_while_one_is_asked_share_the_next_request)
 {
     struct rig rig;
     open_follower(&rig);
@@ -137,7 +137,7 @@ static void open_leader(struct rig *rig)
     rig_lead_and_commit(rig);
 }
 
-Test(read_requests, are_confirmed_by_a_round_that_began_after_them) /* bug 88 */
+Test(read_requests, are_confirmed_by_a_round_that_began_after_them)
 {
     struct rig rig;
     open_leader(&rig);

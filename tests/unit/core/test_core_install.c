@@ -87,7 +87,7 @@ Test(chunks, of_another_snapshot_begin_at_its_beginning)
     rig_stored(&rig, snapshot_at(20, 2), 400);
     other.digest++; /* the same state in other bytes, from the next leader */
     rig_receive(&rig, rig_chunk(3, 4, other, 400, 400));
-    cr_assert_null(stored_by(&rig), "bug 64: never the end of one behind the beginning of another");
+    cr_assert_null(stored_by(&rig), "never the end of one behind the beginning of another");
     rig_durable(&rig);
     cr_assert_eq(acknowledged(&rig), 0u);
     rig_receive(&rig, rig_chunk(3, 4, other, 0, 400));
@@ -194,7 +194,7 @@ Test(chunks, of_a_damaged_snapshot_make_way_for_any_other)
     rig_close(&rig);
 }
 
-Test(chunks, keep_their_receiver_from_campaigning) /* bugs 22 and 25 */
+Test(chunks, keep_their_receiver_from_campaigning)
 {
     struct rig rig;
     const struct dgraft_snapshot snapshot = snapshot_at(20, 2);
@@ -209,7 +209,7 @@ Test(chunks, keep_their_receiver_from_campaigning) /* bugs 22 and 25 */
     rig_close(&rig);
 }
 
-Test(chunks, make_a_candidate_follow) /* bug 71 */
+Test(chunks, make_a_candidate_follow)
 {
     struct rig rig;
     open_follower(&rig);
@@ -272,11 +272,11 @@ Test(installs, replace_a_log_that_ends_before_the_snapshot)
     rig_durable(&rig);
     struct dgraft_entry entries[2];
     rig_receive(&rig, rig_append(2, 3, (struct dgraft_position){20, 3}, entries, 2, 3));
-    cr_assert_eq(rig_action(&rig, DGRAFT_ACTION_WRITE, 0)->u.write.keep, 20u, "no gap behind it"); /* bug 62 */
+    cr_assert_eq(rig_action(&rig, DGRAFT_ACTION_WRITE, 0)->u.write.keep, 20u, "no gap behind it");
     rig_close(&rig);
 }
 
-Test(installs, leave_no_conflicting_entry_behind) /* bug 61 */
+Test(installs, leave_no_conflicting_entry_behind)
 {
     struct rig rig;
     open_follower(&rig);
@@ -306,7 +306,7 @@ Test(installs, keep_a_log_that_holds_the_snapshots_last_entry)
     rig_close(&rig);
 }
 
-Test(installs, lower_neither_term_nor_vote) /* bugs 4 and 59 */
+Test(installs, lower_neither_term_nor_vote)
 {
     struct rig rig;
     open_follower(&rig);
@@ -328,7 +328,7 @@ Test(installs, are_acknowledged_as_a_match)
     rig_close(&rig);
 }
 
-Test(installs, make_nothing_of_late_completions) /* bug 70 */
+Test(installs, make_nothing_of_late_completions)
 {
     struct rig rig;
     struct dgraft_entry entries[3];
@@ -351,7 +351,7 @@ Test(installs, make_nothing_of_late_completions) /* bug 70 */
     rig_close(&rig);
 }
 
-Test(installs, bring_the_configuration_in_force_at_the_snapshot) /* bug 67: both halves of a joint one */
+Test(installs, bring_the_configuration_in_force_at_the_snapshot) /* both halves of a joint one */
 {
     struct rig rig;
     struct dgraft_event event = {.kind = DGRAFT_EVENT_SNAPSHOT_RECEIVED};
@@ -510,7 +510,7 @@ Test(stored, more_than_there_is_or_of_nothing_is_misuse)
     rig_close(&rig);
 }
 
-Test(restarts, begin_with_what_the_snapshot_holds) /* bug 73 */
+Test(restarts, begin_with_what_the_snapshot_holds)
 {
     struct rig rig;
     struct dgraft_event event = {.kind = DGRAFT_EVENT_START};

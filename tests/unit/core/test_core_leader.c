@@ -62,7 +62,7 @@ Test(leaders, announce_themselves_and_append_a_noop)
     rig_close(&rig);
 }
 
-Test(leaders, do_not_commit_older_entries_by_counting) /* bug 31 */
+Test(leaders, do_not_commit_older_entries_by_counting)
 {
     struct rig rig;
     open_leader(&rig, 3);
@@ -78,7 +78,7 @@ Test(leaders, do_not_commit_older_entries_by_counting) /* bug 31 */
     rig_close(&rig);
 }
 
-Test(leaders, count_their_own_disk_and_may_do_without_it) /* bug 46 */
+Test(leaders, count_their_own_disk_and_may_do_without_it)
 {
     struct rig rig;
     open_leader(&rig, 3);
@@ -103,7 +103,7 @@ Test(leaders, count_their_own_disk_and_may_do_without_it) /* bug 46 */
     rig_close(&rig);
 }
 
-Test(leaders, need_a_majority_of_every_size) /* bug 47 */
+Test(leaders, need_a_majority_of_every_size)
 {
     for (uint32_t voters = 1; voters <= 5; voters++) {
         struct rig rig;
@@ -123,7 +123,7 @@ Test(leaders, need_a_majority_of_every_size) /* bug 47 */
     }
 }
 
-Test(learners, are_sent_everything_and_count_for_nothing) /* bug 80 */
+Test(learners, are_sent_everything_and_count_for_nothing)
 {
     struct dgraft_config config;
     dgraft_config_defaults(&config, 1);
@@ -356,7 +356,7 @@ Test(replication, goes_on_at_a_position_that_both_logs_have)
     rig_close(&rig);
 }
 
-Test(refusals, never_commit_and_never_lower_what_matched) /* bugs 41, 44 */
+Test(refusals, never_commit_and_never_lower_what_matched)
 {
     struct rig rig;
     const dgraft_index last = open_steady(&rig, 3);
@@ -373,7 +373,7 @@ Test(refusals, never_commit_and_never_lower_what_matched) /* bugs 41, 44 */
     rig_close(&rig);
 }
 
-Test(acknowledgements, that_come_in_disorder_do_not_lower_match) /* bug 41 */
+Test(acknowledgements, that_come_in_disorder_do_not_lower_match)
 {
     struct rig rig;
     const dgraft_index last = open_steady(&rig, 3);
@@ -447,7 +447,7 @@ Test(followers, learn_a_commit_with_the_next_append_when_there_is_one)
     rig_close(&rig);
 }
 
-Test(lookups, are_asked_for_terms_that_are_forgotten_and_never_guessed) /* bug 34 */
+Test(lookups, are_asked_for_terms_that_are_forgotten_and_never_guessed)
 {
     struct rig rig;
     rig_open(&rig,

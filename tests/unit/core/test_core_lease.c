@@ -34,7 +34,7 @@ static void ack(struct rig *rig, dgraft_node_id from)
     rig_receive(rig, rig_ack(from, 3, 1, rig_status(rig).round));
 }
 
-Test(leases, run_from_when_the_round_was_sent_not_from_when_it_was_answered) /* bug 28 */
+Test(leases, run_from_when_the_round_was_sent_not_from_when_it_was_answered)
 {
     struct rig rig;
     open_leader(&rig, 3);
@@ -80,7 +80,7 @@ Test(leases, need_a_majority)
     rig_close(&rig);
 }
 
-Test(leases, are_none_before_a_commit_in_the_own_term) /* bug 86 */
+Test(leases, are_none_before_a_commit_in_the_own_term)
 {
     struct rig rig;
     struct dgraft_config config;

@@ -25,7 +25,7 @@ static struct dgraft_core *make(uint32_t runs_max, uint32_t inflight_max)
     return dgraft_core_init(malloc(dgraft_core_size(&config)), &config);
 }
 
-Test(quorum, of_every_subset_of_up_to_seven_is_a_majority_of_each_half) /* bugs 47, 82 */
+Test(quorum, of_every_subset_of_up_to_seven_is_a_majority_of_each_half)
 {
     struct dgraft_core *core = make(8, 1);
     for (dgraft_node_set voters = 1; voters < 128; voters++) {

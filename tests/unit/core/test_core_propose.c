@@ -131,7 +131,7 @@ Test(proposals, at_a_node_whose_disk_failed_say_so)
     rig_close(&rig);
 }
 
-Test(reads, wait_for_a_round_that_began_after_they_came) /* bug 88 */
+Test(reads, wait_for_a_round_that_began_after_they_came)
 {
     struct rig rig;
     open_leader(&rig, 3, 1 << 20);
@@ -150,7 +150,7 @@ Test(reads, wait_for_a_round_that_began_after_they_came) /* bug 88 */
     rig_close(&rig);
 }
 
-Test(reads, need_a_majority_of_every_size) /* bug 88 */
+Test(reads, need_a_majority_of_every_size)
 {
     for (uint32_t voters = 1; voters <= 5; voters++) {
         struct rig rig;
@@ -182,7 +182,7 @@ Test(reads, at_a_sole_voter_are_answered_in_the_step_of_a_heartbeat)
     rig_close(&rig);
 }
 
-Test(reads, wait_for_a_commit_in_the_own_term) /* bug 86 */
+Test(reads, wait_for_a_commit_in_the_own_term)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){

@@ -183,13 +183,13 @@ Test(who_lags, is_sent_entries_as_long_as_the_one_before_them_is_known)
     cr_assert_eq(rig_status(&rig).compacted.index, 50u);
     rig_receive(&rig, rig_refuse(3, 4, 100, (struct dgraft_position){50, 3}, 1));
     const struct dgraft_action_send *append = rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 3);
-    cr_assert_not_null(append, "bug 35: right at the boundary");
+    cr_assert_not_null(append, "right at the boundary");
     cr_assert_eq(append->message.u.append.prev.index, 50u);
     cr_assert_null(chunk_to(&rig, 3));
     rig_close(&rig);
 }
 
-Test(who_lags, by_more_is_sent_the_snapshot_and_no_append_after_an_unknown_entry) /* bugs 34 and 35 */
+Test(who_lags, by_more_is_sent_the_snapshot_and_no_append_after_an_unknown_entry)
 {
     struct rig rig;
     open_leader(&rig, 49, 51, 51);
@@ -275,7 +275,7 @@ Test(transfers, ask_what_became_of_a_snapshot_that_is_there_whole)
     rig_close(&rig);
 }
 
-Test(transfers, count_beyond_32_bits) /* bug 104 */
+Test(transfers, count_beyond_32_bits)
 {
     struct rig rig;
     struct dgraft_event event = {.kind = DGRAFT_EVENT_SNAPSHOT};
@@ -291,7 +291,7 @@ Test(transfers, count_beyond_32_bits) /* bug 104 */
     rig_close(&rig);
 }
 
-Test(transfers, end_with_a_match_and_go_on_with_entries) /* bug 65: also when none follows */
+Test(transfers, end_with_a_match_and_go_on_with_entries) /* also when none follows */
 {
     struct rig rig;
     open_transfer(&rig);

@@ -62,7 +62,7 @@ Test(transfers, wait_until_the_target_has_everything)
     rig_close(&rig);
 }
 
-Test(transfers, refuse_proposals_while_they_last) /* bug 115 */
+Test(transfers, refuse_proposals_while_they_last)
 {
     struct rig rig;
     open_leader(&rig, 3);
@@ -143,7 +143,7 @@ Test(transfers, say_so_when_somebody_else_leads)
     rig_close(&rig);
 }
 
-Test(transfers, give_no_second_vote_to_the_target) /* bug 5 */
+Test(transfers, give_no_second_vote_to_the_target)
 {
     struct rig rig;
     open_leader(&rig, 3);
@@ -396,7 +396,7 @@ Test(timeout_now, makes_a_candidate_at_once_that_says_why)
     rig_close(&rig);
 }
 
-Test(timeout_now, of_another_term_sender_or_log_does_nothing) /* bugs 25, 118 */
+Test(timeout_now, of_another_term_sender_or_log_does_nothing)
 {
     const struct dgraft_message useless[] = {timeout_now(3, 1, AT(4, 2)), timeout_now(3, 3, AT(4, 2)),
                                              timeout_now(2, 2, AT(4, 2)), timeout_now(3, 2, AT(5, 2)),
@@ -412,7 +412,7 @@ Test(timeout_now, of_another_term_sender_or_log_does_nothing) /* bugs 25, 118 */
     }
 }
 
-Test(timeout_now, waits_for_nothing_that_is_not_durable) /* bug 25 */
+Test(timeout_now, waits_for_nothing_that_is_not_durable)
 {
     struct rig rig;
     struct dgraft_entry entries[1];
@@ -426,7 +426,7 @@ Test(timeout_now, waits_for_nothing_that_is_not_durable) /* bug 25 */
     rig_close(&rig);
 }
 
-Test(votes, are_given_during_a_transfer_though_a_leader_is_heard) /* bug 116 */
+Test(votes, are_given_during_a_transfer_though_a_leader_is_heard)
 {
     struct rig rig;
     open_follower(&rig);

@@ -110,7 +110,7 @@ Test(dropping, removes_whole_segments_that_a_snapshot_holds)
     end(&store);
 }
 
-Test(dropping, never_passes_the_snapshot) /* bug 62 */
+Test(dropping, never_passes_the_snapshot)
 {
     struct store store;
     make(&store);
@@ -181,7 +181,7 @@ Test(installing, makes_the_log_begin_anew)
         append(&store, 3, 2);
         judge(&store);
         again(&store);
-        cr_assert_eq(found_in(&store).term, 3u, "term and vote are another file's affair"); /* bugs 59 and 68 */
+        cr_assert_eq(found_in(&store).term, 3u, "term and vote are another file's affair");
         cr_assert_eq(found_in(&store).vote, 2u);
         end(&store);
     }
@@ -237,7 +237,7 @@ Test(receiving, goes_on_after_a_restart_but_for_the_newest_write)
     cr_assert_eq(dgraft_storage_snapshot_write(store.storage, DGRAFT_SNAPSHOT_RECEIVED, 300, wrong, 400, &why),
                  DGRAFT_OK);
     cr_assert_eq(dgraft_storage_snapshot_check(store.storage, DGRAFT_SNAPSHOT_RECEIVED, &done, &why),
-                 DGRAFT_STATUS_DAMAGED, "bug 64: what is whole is checked");
+                 DGRAFT_STATUS_DAMAGED, "what is whole is checked");
     cr_assert(!done);
     end(&store);
 }
@@ -322,7 +322,7 @@ Test(snapshots, that_rotted_leave_damage_where_the_log_was_compacted)
     free(store.log);
 }
 
-Test(a_log, that_begins_behind_its_snapshot_lacks_what_lies_between) /* bug 62 */
+Test(a_log, that_begins_behind_its_snapshot_lacks_what_lies_between)
 {
     struct store store;
     struct dgraft_why why = {.text = ""};
