@@ -4,7 +4,7 @@
  *     script_main.c      options, files
  *     script_file.c      a transcript: commands in, output compared or written anew
  *     script_command.c   words to commands; script_faults.c, script_work.c, script_time.c: what they do
- *     script_check.c     `check` lines, which people write and nothing rewrites
+ *     script_check.c     `check` lines, which --write never changes
  *     script_cluster.c   a host: one event of a core, and its actions carried out
  *     script_disk.c      logs, disks and snapshots
  *     script_damage.c    entries that rot on a disk, and are repaired

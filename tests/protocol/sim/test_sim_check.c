@@ -1,4 +1,4 @@
-/* Each rule of the checker trips when it is broken by hand: three nodes, of which only the ghosts exist. */
+/* Each rule of the checker trips when a test breaks it: three nodes, of which only the ghosts exist. */
 #include "sim_check.h"
 
 #include <criterion/criterion.h>

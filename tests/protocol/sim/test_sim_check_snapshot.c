@@ -1,4 +1,4 @@
-/* Each rule about snapshots trips when it is broken by hand: three nodes, of which only the ghosts exist. All hold a
+/* Each rule about snapshots trips when a test breaks it: three nodes, of which only the ghosts exist. All hold a
  * membership and two commands, and node 1 leads term 2. */
 #include "sim_check.h"
 #include "snapshot_state.h"

@@ -1,4 +1,4 @@
-/* The checker of clients' histories finds what is wrong, and nothing else: histories written by hand, and then many
+/* The checker of clients' histories finds what is wrong, and nothing else: a table of fixed histories, and then many
  * small ones drawn by chance, of which all orders are tried one by one. */
 #include "harness.h"
 #include "key_history.h"

@@ -1,4 +1,4 @@
-/* No oracle without something that trips it: every rule of rule C11 is broken once, by hand, and must say so. */
+/* No oracle without something that trips it: every rule of rule C11 is broken once on purpose, and must say so. */
 #include "core_rig.h"
 #include "parts.h"
 

@@ -10,7 +10,7 @@ target_link_libraries(driver_rig PUBLIC dgraft::node storage_rig PRIVATE temp_di
 dgraft_test_program(admin_fake_driver FOLDER admin FILES admin SOURCES admin/fake_driver.c
                     LINKS dgraft::node PkgConfig::JANSSON)
 dgraft_test_program(client_names FOLDER client FILES kv_client_names SOURCES client/fake_servers.c LINKS dgraft::node)
-dgraft_test_program(runtime_names FOLDER runtime FILES listen_default SOURCES ../wire/names_by_hand.c
+dgraft_test_program(runtime_names FOLDER runtime FILES listen_default SOURCES ../wire/fake_names.c
                     LINKS dgraft::node INCLUDES ../wire)
 
 dgraft_test_program(metrics FOLDER metrics LINKS driver_rig)

@@ -1,4 +1,4 @@
-/* What sessions put into records: bytes by hand, and what is refused. */
+/* What sessions put into records: the exact bytes, and what is refused. */
 #include <dgraft/record.h>
 #include <dgraft/session_entry.h>
 

@@ -12,7 +12,7 @@ static uint8_t payload_byte(dgraft_index index, dgraft_term term, uint32_t at)
     return (uint8_t)(index * 31 + term * 7 + at);
 }
 
-/* Frames one record by hand, field by field. Returns its size. */
+/* Frames one record field by field, without the encoder. Returns its size. */
 static size_t frame(const struct rig_log *log, dgraft_index index, uint8_t *out)
 {
     struct dgraft_record record = {

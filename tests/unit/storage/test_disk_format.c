@@ -1,4 +1,4 @@
-/* The bytes on disk, worked out by hand from docs/log-format.md; every single bit of them counts. */
+/* The bytes on disk, as docs/log-format.md describes them; every single bit of them counts. */
 #include "disk_format.h"
 
 #include <criterion/criterion.h>
@@ -79,7 +79,7 @@ Test(disk_format, a_batch_is_none_at_another_place)
 static const struct dgraft_identity identity = {
     .cluster = 0x1112131415161718, .store = 0x2122232425262728, .node = 5, .group = 9, .cluster_name = "berlin"};
 
-/* Little-endian by hand. */
+/* Little-endian, without the library's functions. */
 static void put(uint8_t *at, uint64_t value, size_t width)
 {
     for (size_t i = 0; i < width; i++) {

@@ -11,9 +11,9 @@ target_compile_definitions(held_clock PRIVATE _GNU_SOURCE)
 target_link_libraries(held_clock PRIVATE dgraft::wire)
 target_link_options(held_clock INTERFACE -Wl,--wrap=clock_gettime)
 
-# names_by_hand.c replaces getaddrinfo and bind.
-dgraft_test_program(wire_names FILES ${with_names} SOURCES names_by_hand.c LINKS held_clock dgraft::wire)
-dgraft_test_program(wire SPLIT transports closing SOURCES frame_by_hand.c lossy_net.c transport_kinds.c
+# fake_names.c replaces getaddrinfo and bind.
+dgraft_test_program(wire_names FILES ${with_names} SOURCES fake_names.c LINKS held_clock dgraft::wire)
+dgraft_test_program(wire SPLIT transports closing SOURCES raw_frame.c lossy_net.c transport_kinds.c
                     LINKS held_clock dgraft::wire PkgConfig::XXHASH
                     INCLUDES ${DGRAFT_WIRE_FOLDERS}
                     DEFINES WIRE_FORMAT_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/wire-format.md"

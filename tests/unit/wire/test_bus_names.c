@@ -1,7 +1,7 @@
 /* Peers of the transports bus and survey that are given by name. */
+#include "fake_names.h"
 #include "harness.h"
 #include "held_clock.h"
-#include "names_by_hand.h"
 
 #include <dgraft/transport.h>
 

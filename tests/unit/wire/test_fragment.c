@@ -43,7 +43,7 @@ static void close_all(struct fixture *fixture)
     free(fixture);
 }
 
-/* A fragment's datagram, written by hand. */
+/* A fragment's datagram, built without the encoder. */
 struct forged {
     uint8_t bytes[2048];
     size_t size;

@@ -1,5 +1,5 @@
 /* Frames that are well sealed and yet not what dgraft writes: each is refused, and the reason names what is wrong. */
-#include "frame_by_hand.h"
+#include "raw_frame.h"
 
 #include <dgraft/frame.h>
 
@@ -10,150 +10,150 @@
 #define ENTRIES_MAX 8
 #define BODY        64u
 
-static enum dgraft_refusal decode(const struct by_hand *hand, size_t entries_max)
+static enum dgraft_refusal decode(const struct raw_frame *raw, size_t entries_max)
 {
     struct dgraft_frame frame;
     struct dgraft_entry *entries = calloc(entries_max > 0 ? entries_max : 1, sizeof *entries);
-    uint8_t *copy = malloc(hand->size);
+    uint8_t *copy = malloc(raw->size);
     cr_assert(entries != NULL && copy != NULL);
-    memcpy(copy, hand->bytes, hand->size);
-    const enum dgraft_refusal refusal = dgraft_frame_decode(copy, hand->size, entries, entries_max, &frame);
+    memcpy(copy, raw->bytes, raw->size);
+    const enum dgraft_refusal refusal = dgraft_frame_decode(copy, raw->size, entries, entries_max, &frame);
     free(copy);
     free(entries);
     return refusal;
 }
 
 /* An APPEND after (41, 7) of term 9 that says `count`. */
-static struct by_hand append(uint32_t count)
+static struct raw_frame append(uint32_t count)
 {
-    struct by_hand hand = {.size = 0};
-    by_hand_header(&hand, 7);
-    by_hand_u64(&hand, 41);
-    by_hand_u64(&hand, 7);
-    by_hand_u64(&hand, 40);
-    by_hand_u64(&hand, 1);
-    by_hand_u32(&hand, count);
-    by_hand_u32(&hand, 0);
-    return hand;
+    struct raw_frame raw = {.size = 0};
+    raw_header(&raw, 7);
+    raw_u64(&raw, 41);
+    raw_u64(&raw, 7);
+    raw_u64(&raw, 40);
+    raw_u64(&raw, 1);
+    raw_u32(&raw, count);
+    raw_u32(&raw, 0);
+    return raw;
 }
 
-static struct by_hand vote_request(void)
+static struct raw_frame vote_request(void)
 {
-    struct by_hand hand = {.size = 0};
-    by_hand_header(&hand, 4);
-    by_hand_u64(&hand, 9);
-    by_hand_u64(&hand, 1000);
-    by_hand_u64(&hand, 8);
-    by_hand_u32(&hand, 0);
-    by_hand_u32(&hand, 0);
-    return hand;
+    struct raw_frame raw = {.size = 0};
+    raw_header(&raw, 4);
+    raw_u64(&raw, 9);
+    raw_u64(&raw, 1000);
+    raw_u64(&raw, 8);
+    raw_u32(&raw, 0);
+    raw_u32(&raw, 0);
+    return raw;
 }
 
 /* A chunk of 5 bytes at offset 10 of a snapshot at (500, 8) of 15 bytes. */
-static struct by_hand chunk(void)
+static struct raw_frame chunk(void)
 {
-    struct by_hand hand = {.size = 0};
-    by_hand_header(&hand, 11);
-    by_hand_u64(&hand, 500);
-    by_hand_u64(&hand, 8);
-    by_hand_u64(&hand, 15);
-    by_hand_u64(&hand, 77);
-    by_hand_u64(&hand, 10);
-    by_hand_u64(&hand, 1);
-    by_hand_u32(&hand, 5);
-    by_hand_u32(&hand, 0);
-    by_hand_bytes(&hand, "bytes\0\0\0", 8);
-    return hand;
+    struct raw_frame raw = {.size = 0};
+    raw_header(&raw, 11);
+    raw_u64(&raw, 500);
+    raw_u64(&raw, 8);
+    raw_u64(&raw, 15);
+    raw_u64(&raw, 77);
+    raw_u64(&raw, 10);
+    raw_u64(&raw, 1);
+    raw_u32(&raw, 5);
+    raw_u32(&raw, 0);
+    raw_bytes(&raw, "bytes\0\0\0", 8);
+    return raw;
 }
 
-static struct by_hand chunk_ack(void)
+static struct raw_frame chunk_ack(void)
 {
-    struct by_hand hand = {.size = 0};
-    by_hand_header(&hand, 12);
-    by_hand_u64(&hand, 500);
-    by_hand_u64(&hand, 8);
-    by_hand_u64(&hand, 15);
-    by_hand_u64(&hand, 77);
-    by_hand_u64(&hand, 15);
-    by_hand_u64(&hand, 1);
-    return hand;
+    struct raw_frame raw = {.size = 0};
+    raw_header(&raw, 12);
+    raw_u64(&raw, 500);
+    raw_u64(&raw, 8);
+    raw_u64(&raw, 15);
+    raw_u64(&raw, 77);
+    raw_u64(&raw, 15);
+    raw_u64(&raw, 1);
+    return raw;
 }
 
 /* A FETCH of 7 to 8, before (9, 3). */
-static struct by_hand fetch(void)
+static struct raw_frame fetch(void)
 {
-    struct by_hand hand = {.size = 0};
-    by_hand_header(&hand, 13);
-    by_hand_u64(&hand, 7);
-    by_hand_u64(&hand, 8);
-    by_hand_u64(&hand, 9);
-    by_hand_u64(&hand, 3);
-    return hand;
+    struct raw_frame raw = {.size = 0};
+    raw_header(&raw, 13);
+    raw_u64(&raw, 7);
+    raw_u64(&raw, 8);
+    raw_u64(&raw, 9);
+    raw_u64(&raw, 3);
+    return raw;
 }
 
 /* The answer that 7, before (9, 3), is damaged (4); the rest of that log is known up to (8, 2). */
-static struct by_hand fetch_answer(void)
+static struct raw_frame fetch_answer(void)
 {
-    struct by_hand hand = {.size = 0};
-    by_hand_header(&hand, 14);
-    by_hand_u64(&hand, 7);
-    by_hand_u64(&hand, 9);
-    by_hand_u64(&hand, 3);
-    by_hand_u64(&hand, 8);
-    by_hand_u64(&hand, 2);
-    by_hand_u32(&hand, DGRAFT_FETCH_DAMAGED);
-    by_hand_u32(&hand, 0);
-    return hand;
+    struct raw_frame raw = {.size = 0};
+    raw_header(&raw, 14);
+    raw_u64(&raw, 7);
+    raw_u64(&raw, 9);
+    raw_u64(&raw, 3);
+    raw_u64(&raw, 8);
+    raw_u64(&raw, 2);
+    raw_u32(&raw, DGRAFT_FETCH_DAMAGED);
+    raw_u32(&raw, 0);
+    return raw;
 }
 
-static struct by_hand request(uint32_t payload_bytes)
+static struct raw_frame request(uint32_t payload_bytes)
 {
-    struct by_hand hand = {.size = 0};
-    by_hand_request_header(&hand);
-    by_hand_u64(&hand, 1);
-    by_hand_u64(&hand, 1);
-    by_hand_u32(&hand, payload_bytes);
-    by_hand_u32(&hand, 1);
-    return hand;
+    struct raw_frame raw = {.size = 0};
+    raw_request_header(&raw);
+    raw_u64(&raw, 1);
+    raw_u64(&raw, 1);
+    raw_u32(&raw, payload_bytes);
+    raw_u32(&raw, 1);
+    return raw;
 }
 
-static struct by_hand answer(uint32_t result, uint32_t leader)
+static struct raw_frame answer(uint32_t result, uint32_t leader)
 {
-    struct by_hand hand = {.size = 0};
-    by_hand_header(&hand, 33);
-    memset(hand.bytes + 40, 0, 8);
-    by_hand_u64(&hand, 1);
-    by_hand_u64(&hand, 1);
-    by_hand_u64(&hand, 0);
-    by_hand_u32(&hand, 0);
-    by_hand_u32(&hand, 1);
-    by_hand_u32(&hand, result);
-    by_hand_u32(&hand, leader);
-    return hand;
+    struct raw_frame raw = {.size = 0};
+    raw_header(&raw, 33);
+    memset(raw.bytes + 40, 0, 8);
+    raw_u64(&raw, 1);
+    raw_u64(&raw, 1);
+    raw_u64(&raw, 0);
+    raw_u32(&raw, 0);
+    raw_u32(&raw, 1);
+    raw_u32(&raw, result);
+    raw_u32(&raw, leader);
+    return raw;
 }
 
 /* Overwrites a number at a place, seals, decodes. */
-static enum dgraft_refusal with(struct by_hand hand, size_t at, size_t width, uint64_t value)
+static enum dgraft_refusal with(struct raw_frame raw, size_t at, size_t width, uint64_t value)
 {
     for (size_t i = 0; i < width; i++) {
-        hand.bytes[at + i] = (uint8_t)(value >> 8 * i);
+        raw.bytes[at + i] = (uint8_t)(value >> 8 * i);
     }
-    by_hand_seal(&hand);
-    return decode(&hand, ENTRIES_MAX);
+    raw_seal(&raw);
+    return decode(&raw, ENTRIES_MAX);
 }
 
-static enum dgraft_refusal sealed(struct by_hand hand)
+static enum dgraft_refusal sealed(struct raw_frame raw)
 {
-    by_hand_seal(&hand);
-    return decode(&hand, ENTRIES_MAX);
+    raw_seal(&raw);
+    return decode(&raw, ENTRIES_MAX);
 }
 
 Test(frame_refusals, begin_with_none_for_what_is_right)
 {
-    struct by_hand hand = append(2);
-    by_hand_record(&hand, 42, 7, "a");
-    by_hand_record(&hand, 43, 9, "b");
-    cr_assert_eq(sealed(hand), DGRAFT_ACCEPT);
+    struct raw_frame raw = append(2);
+    raw_record(&raw, 42, 7, "a");
+    raw_record(&raw, 43, 9, "b");
+    cr_assert_eq(sealed(raw), DGRAFT_ACCEPT);
     cr_assert_eq(sealed(append(0)), DGRAFT_ACCEPT);
     cr_assert_eq(sealed(vote_request()), DGRAFT_ACCEPT);
     cr_assert_eq(sealed(chunk()), DGRAFT_ACCEPT);
@@ -189,8 +189,8 @@ Test(frame_refusals, name_what_is_wrong_with_a_part_of_a_snapshot)
     cr_assert_eq(with(chunk(), BODY + 48, 4, 4), DGRAFT_REFUSAL_PADDING, "fewer bytes than follow");
     cr_assert_eq(with(chunk(), BODY + 48, 4, 1048577), DGRAFT_REFUSAL_FIELD);
     cr_assert_eq(with(chunk(), BODY + 16, 8, 100), DGRAFT_ACCEPT);
-    struct by_hand longer = chunk();
-    by_hand_u64(&longer, 0);
+    struct raw_frame longer = chunk();
+    raw_u64(&longer, 0);
     cr_assert_eq(sealed(longer), DGRAFT_REFUSAL_LENGTH);
     cr_assert_eq(with(chunk_ack(), BODY + 32, 8, 16), DGRAFT_REFUSAL_FIELD, "more than there is");
     cr_assert_eq(with(chunk_ack(), BODY + 16, 8, 0), DGRAFT_REFUSAL_FIELD);
@@ -224,20 +224,20 @@ Test(frame_refusals, keep_clients_and_peers_apart)
 
 Test(frame_refusals, name_a_length_that_is_none)
 {
-    struct by_hand hand = vote_request();
-    by_hand_u64(&hand, 0);
-    cr_assert_eq(sealed(hand), DGRAFT_REFUSAL_LENGTH, "longer than its body");
-    hand = vote_request();
-    hand.size -= 8;
-    cr_assert_eq(sealed(hand), DGRAFT_REFUSAL_LENGTH, "shorter than its body");
-    hand.size = BODY;
-    cr_assert_eq(sealed(hand), DGRAFT_REFUSAL_LENGTH, "no body");
+    struct raw_frame raw = vote_request();
+    raw_u64(&raw, 0);
+    cr_assert_eq(sealed(raw), DGRAFT_REFUSAL_LENGTH, "longer than its body");
+    raw = vote_request();
+    raw.size -= 8;
+    cr_assert_eq(sealed(raw), DGRAFT_REFUSAL_LENGTH, "shorter than its body");
+    raw.size = BODY;
+    cr_assert_eq(sealed(raw), DGRAFT_REFUSAL_LENGTH, "no body");
     const uint32_t lengths[] = {0, 8, 56, 97, 100, DGRAFT_FRAME_BYTES_MAX + 8, UINT32_MAX - 7, UINT32_MAX};
     for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
-        hand = vote_request();
-        by_hand_seal(&hand);
-        dgraft_put_u32(hand.bytes + 4, lengths[i]);
-        cr_assert_eq(decode(&hand, 0), DGRAFT_REFUSAL_LENGTH, "%u", lengths[i]);
+        raw = vote_request();
+        raw_seal(&raw);
+        dgraft_put_u32(raw.bytes + 4, lengths[i]);
+        cr_assert_eq(decode(&raw, 0), DGRAFT_REFUSAL_LENGTH, "%u", lengths[i]);
     }
 }
 
@@ -268,13 +268,13 @@ Test(frame_refusals, bound_reasons_by_what_they_answer)
             continue;
         }
         for (uint32_t reason = 0; reason < 10; reason++) {
-            struct by_hand hand = {.size = 0};
-            by_hand_header(&hand, type);
-            by_hand_u64(&hand, 9);
-            by_hand_u32(&hand, reason);
-            by_hand_u32(&hand, 0);
+            struct raw_frame raw = {.size = 0};
+            raw_header(&raw, type);
+            raw_u64(&raw, 9);
+            raw_u32(&raw, reason);
+            raw_u32(&raw, 0);
             const bool right = grant ? reason == 0 : reason >= 1 && reason <= 7;
-            cr_assert_eq(sealed(hand), right ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_FIELD, "type %u reason %u", type, reason);
+            cr_assert_eq(sealed(raw), right ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_FIELD, "type %u reason %u", type, reason);
         }
     }
 }
@@ -284,28 +284,28 @@ Test(frame_refusals, name_a_count_that_lies)
 {
     const uint32_t counts[] = {1, 3, 8, 9, 65535, 65536, 0x40000001, 0x80000000, UINT32_MAX};
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
-        struct by_hand hand = append(counts[i]);
-        by_hand_record(&hand, 42, 7, "a");
-        by_hand_record(&hand, 43, 9, "b");
-        by_hand_seal(&hand);
+        struct raw_frame raw = append(counts[i]);
+        raw_record(&raw, 42, 7, "a");
+        raw_record(&raw, 43, 9, "b");
+        raw_seal(&raw);
         const enum dgraft_refusal expected = counts[i] > 65536 ? DGRAFT_REFUSAL_FIELD : DGRAFT_REFUSAL_COUNT;
-        cr_assert_eq(decode(&hand, ENTRIES_MAX), expected, "%u", counts[i]);
+        cr_assert_eq(decode(&raw, ENTRIES_MAX), expected, "%u", counts[i]);
     }
-    struct by_hand hand = append(2);
-    by_hand_record(&hand, 42, 7, "a");
-    by_hand_record(&hand, 43, 9, "b");
-    by_hand_seal(&hand);
-    cr_assert_eq(decode(&hand, 2), DGRAFT_ACCEPT);
-    cr_assert_eq(decode(&hand, 1), DGRAFT_REFUSAL_COUNT, "more than the caller has space for");
-    cr_assert_eq(decode(&hand, 0), DGRAFT_REFUSAL_COUNT);
-    hand = append(0);
-    by_hand_record(&hand, 42, 7, "a");
-    cr_assert_eq(sealed(hand), DGRAFT_REFUSAL_COUNT, "records that no count names");
+    struct raw_frame raw = append(2);
+    raw_record(&raw, 42, 7, "a");
+    raw_record(&raw, 43, 9, "b");
+    raw_seal(&raw);
+    cr_assert_eq(decode(&raw, 2), DGRAFT_ACCEPT);
+    cr_assert_eq(decode(&raw, 1), DGRAFT_REFUSAL_COUNT, "more than the caller has space for");
+    cr_assert_eq(decode(&raw, 0), DGRAFT_REFUSAL_COUNT);
+    raw = append(0);
+    raw_record(&raw, 42, 7, "a");
+    cr_assert_eq(sealed(raw), DGRAFT_REFUSAL_COUNT, "records that no count names");
     /* 2^32 + 1 entries in a field of 32 bits would look like one. */
-    hand = append(1);
-    hand.bytes[BODY + 36] = 1;
-    by_hand_record(&hand, 42, 7, "a");
-    cr_assert_eq(sealed(hand), DGRAFT_REFUSAL_FIELD);
+    raw = append(1);
+    raw.bytes[BODY + 36] = 1;
+    raw_record(&raw, 42, 7, "a");
+    cr_assert_eq(sealed(raw), DGRAFT_REFUSAL_FIELD);
 }
 
 Test(frame_refusals, name_entries_out_of_order)
@@ -325,25 +325,25 @@ Test(frame_refusals, name_entries_out_of_order)
         {{42, 43}, {7, 10}, DGRAFT_REFUSAL_ORDER}, /* newer than the leader's */
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct by_hand hand = append(2);
-        by_hand_record(&hand, cases[i].index[0], cases[i].term[0], "payload");
-        by_hand_record(&hand, cases[i].index[1], cases[i].term[1], "");
-        cr_assert_eq(sealed(hand), cases[i].refusal, "case %zu", i);
+        struct raw_frame raw = append(2);
+        raw_record(&raw, cases[i].index[0], cases[i].term[0], "payload");
+        raw_record(&raw, cases[i].index[1], cases[i].term[1], "");
+        cr_assert_eq(sealed(raw), cases[i].refusal, "case %zu", i);
     }
 }
 
 /* The frame's own checksum may fit what a broken sender made: each record is checked for itself. */
 Test(frame_refusals, look_into_each_record)
 {
-    struct by_hand hand = append(1);
-    by_hand_record(&hand, 42, 7, "payload"); /* 7 bytes and 1 of padding */
-    cr_assert_eq(with(hand, hand.size - 1, 1, 1), DGRAFT_REFUSAL_PADDING);
-    cr_assert_eq(with(hand, hand.size - 2, 1, 1), DGRAFT_REFUSAL_CHECKSUM);
-    cr_assert_eq(with(hand, 104 + 8, 1, 43), DGRAFT_REFUSAL_CHECKSUM);
-    hand = append(1);
-    by_hand_record(&hand, 42, 7, "a payload of more than eight bytes");
-    hand.size -= 8;
-    cr_assert_eq(sealed(hand), DGRAFT_REFUSAL_COUNT, "a record longer than the frame");
+    struct raw_frame raw = append(1);
+    raw_record(&raw, 42, 7, "payload"); /* 7 bytes and 1 of padding */
+    cr_assert_eq(with(raw, raw.size - 1, 1, 1), DGRAFT_REFUSAL_PADDING);
+    cr_assert_eq(with(raw, raw.size - 2, 1, 1), DGRAFT_REFUSAL_CHECKSUM);
+    cr_assert_eq(with(raw, 104 + 8, 1, 43), DGRAFT_REFUSAL_CHECKSUM);
+    raw = append(1);
+    raw_record(&raw, 42, 7, "a payload of more than eight bytes");
+    raw.size -= 8;
+    cr_assert_eq(sealed(raw), DGRAFT_REFUSAL_COUNT, "a record longer than the frame");
 }
 
 Test(frame_refusals, bound_a_clients_payload_by_the_bytes)
@@ -351,17 +351,17 @@ Test(frame_refusals, bound_a_clients_payload_by_the_bytes)
     const uint32_t lies[] = {
         1, 8, 9, 17, DGRAFT_FRAME_PAYLOAD_MAX, DGRAFT_FRAME_PAYLOAD_MAX + 1, UINT32_MAX - 6, UINT32_MAX};
     for (size_t i = 0; i < sizeof lies / sizeof lies[0]; i++) {
-        struct by_hand hand = request(lies[i]);
-        by_hand_u64(&hand, 0);
-        by_hand_u64(&hand, 0);
+        struct raw_frame raw = request(lies[i]);
+        raw_u64(&raw, 0);
+        raw_u64(&raw, 0);
         const enum dgraft_refusal expected = lies[i] == 9                         ? DGRAFT_ACCEPT
                                              : lies[i] > DGRAFT_FRAME_PAYLOAD_MAX ? DGRAFT_REFUSAL_FIELD
                                                                                   : DGRAFT_REFUSAL_LENGTH;
-        cr_assert_eq(sealed(hand), expected, "%u", lies[i]);
+        cr_assert_eq(sealed(raw), expected, "%u", lies[i]);
     }
-    struct by_hand hand = request(3);
-    by_hand_bytes(&hand, "abc\0\0\0\0\1", 8);
-    cr_assert_eq(sealed(hand), DGRAFT_REFUSAL_PADDING);
+    struct raw_frame raw = request(3);
+    raw_bytes(&raw, "abc\0\0\0\0\1", 8);
+    cr_assert_eq(sealed(raw), DGRAFT_REFUSAL_PADDING);
 }
 
 Test(frame_check, tells_who_a_frame_concerns)

@@ -1,6 +1,6 @@
 /* A host gets another address while a transport listens at its name. */
+#include "fake_names.h"
 #include "harness.h"
-#include "names_by_hand.h"
 #include "udp_ends.h"
 
 #include <unistd.h>

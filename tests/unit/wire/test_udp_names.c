@@ -1,5 +1,5 @@
 /* Peers of the udp transport whose names have several addresses, or others than before. */
-#include "names_by_hand.h"
+#include "fake_names.h"
 #include "udp_ends.h"
 
 TestSuite(udp_names, .init = hold_rounds);

@@ -2,7 +2,7 @@
 #include "harness.h"
 #include "listen_default.h"
 
-#include "names_by_hand.h"
+#include "fake_names.h"
 
 #include <criterion/criterion.h>
 #include <dlfcn.h>

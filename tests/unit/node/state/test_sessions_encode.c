@@ -1,4 +1,4 @@
-/* The table of sessions as bytes: written by hand once, and what is refused. */
+/* The table of sessions as bytes: one table spelled out byte by byte, and what is refused. */
 #include "sessions.h"
 
 #include <dgraft/record.h>

@@ -1,4 +1,4 @@
-#include "names_by_hand.h"
+#include "fake_names.h"
 
 #include <arpa/inet.h>
 #include <dlfcn.h>

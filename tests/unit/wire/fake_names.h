@@ -1,7 +1,7 @@
 /* A name service for tests: getaddrinfo of this program answers from a table, and asks the system for other hosts. And
  * a host that loses an address: bind of this program refuses it. */
-#ifndef DGRAFT_TEST_NAMES_BY_HAND_H
-#define DGRAFT_TEST_NAMES_BY_HAND_H
+#ifndef DGRAFT_TEST_FAKE_NAMES_H
+#define DGRAFT_TEST_FAKE_NAMES_H
 
 #include <stddef.h>
 
