@@ -44,8 +44,8 @@ node_folder(restore node_format.c restore.c restore_source.c restore_state.c sto
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c
     admin_upgrade.c admin_verdicts.c)
 node_folder(client kv_address.c kv_calls.c kv_client.c kv_client_answer.c kv_client_check.c kv_client_expire.c
-    kv_client_servers.c kv_client_socket.c kv_client_survey.c kv_cluster.c kv_host.c kv_page.c kv_report.c kv_request.c
-    kv_threads.c name_lookup.c)
+    kv_client_servers.c kv_client_socket.c kv_client_status_poll.c kv_cluster.c kv_host.c kv_page.c kv_report.c
+    kv_request.c kv_threads.c name_lookup.c)
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
     node_machine.c stall_timer.c)
 node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c

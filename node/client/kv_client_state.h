@@ -57,7 +57,7 @@ struct kv_new_disks {
     struct dgraft_frame_header sender; /* one of `nodes` */
 };
 
-/* See kv_client_survey.c. A time of 0 means never. */
+/* See kv_client_status_poll.c. A time of 0 means never. */
 struct kv_survey {
     uint64_t round;
     uint64_t void_round;                /* the sequences of this round and earlier ones name old indexes */
@@ -242,7 +242,7 @@ bool dgraft_client_check_again(struct kv_client *client, const struct dgraft_add
 void dgraft_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
                               const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns);
 
-/* kv_client_survey.c. Sends the survey that is due, and may change the cluster. Returns when the next step is due. */
+/* kv_client_status_poll.c. Sends the survey that is due, and may change the cluster. Returns when the next step is due. */
 dgraft_time_ns dgraft_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Notes that a request begins. Call it before the request is in the list. */

@@ -9,8 +9,8 @@ dgraft_fuzzer(limits INPUT_BYTES_MAX 512 COVERS "the cgroup and /proc files that
               LINKS Threads::Threads INCLUDES "${tools}/raftd")
 dgraft_fuzzer(answer INPUT_BYTES_MAX 512 COVERS "answers and other datagrams that a client of raftd receives"
               SOURCES fuzz_answer.c RIG numeric_hosts.c LINKS kv_client PkgConfig::XXHASH)
-dgraft_fuzzer(survey INPUT_BYTES_MAX 1024 COVERS "the servers' JSON from which a client of kv.h learns the members"
-              SOURCES fuzz_survey.c LINKS kv_client PkgConfig::JANSSON)
+dgraft_fuzzer(status_poll INPUT_BYTES_MAX 1024 COVERS "the servers' JSON from which a client of kv.h learns the members"
+              SOURCES fuzz_status_poll.c LINKS kv_client PkgConfig::JANSSON)
 dgraft_fuzzer(export INPUT_BYTES_MAX 256 COVERS "the exports that raftctl load --json imports"
               SOURCES fuzz_export.c LINKS raftctl_store)
 dgraft_fuzzer(address INPUT_BYTES_MAX 320 COVERS "network addresses, parsed from text and printed"

@@ -49,7 +49,7 @@ raftctl_folder(inspect LINKS raftctl_format
 dgraft_uses_private(raftctl_inspect PUBLIC directory state) # the table of sessions, marker files
 raftctl_folder(log LINKS raftctl_inspect PkgConfig::DGRAFT_XXHASH
     SOURCES command_log.c log_conditions.c log_decoder.c log_filter.c log_grep.c log_pending.c log_print.c log_raw.c
-            log_reader.c log_show.c log_stats.c log_survey.c)
+            log_reader.c log_show.c log_stats.c log_summary.c)
 target_include_directories(raftctl_log PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(verify LINKS raftctl_common
     SOURCES command_verify.c verify_backups.c verify_findings.c verify_json.c verify_logs.c verify_members.c

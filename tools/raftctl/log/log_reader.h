@@ -4,7 +4,7 @@
 #define LOG_READER_H
 
 #include "log_print.h"
-#include "log_survey.h"
+#include "log_summary.h"
 
 /* Names a record: an index alone may occur in several batches. */
 struct log_mark {

@@ -1,6 +1,6 @@
 /* Reads the log of one path for `raftctl log` (log_show.h).
  *
- * The survey (log_survey.h) comes first. The reader (log_reader.h) runs only if something may have to be printed, and
+ * The survey (log_summary.h) comes first. The reader (log_reader.h) runs only if something may have to be printed, and
  * twice for --last. --follow repeats both for the newest segments. */
 #include "log_show.h"
 

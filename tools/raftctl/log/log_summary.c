@@ -1,5 +1,5 @@
-/* The first pass over a log (log_survey.h). */
-#include "log_survey.h"
+/* The first pass over a log (log_summary.h). */
+#include "log_summary.h"
 
 #include "log_print.h"
 
