@@ -204,7 +204,7 @@ void dgraft_client_encode(const struct kv_client *client, struct kv_ask *ask)
     const bool in_session = kv_kind_changes(ask->kind) || ask->kind == KV_CLOSE;
     /* While another cluster may take over, a change waits for an OPEN's answer. Once sent, it would be in doubt. */
     ask->opens =
-        in_session && (client->session == 0 || (client->survey.successor_since_ns != 0 && ask->kind != KV_CLOSE));
+        in_session && (client->session == 0 || (client->status_poll.successor_since_ns != 0 && ask->kind != KV_CLOSE));
     ask->name = in_session && !ask->opens ? client->session : client->id;
     const struct dgraft_client_request request = {.client = ask->name,
                                                   .sequence = ask->sequence,
@@ -363,7 +363,7 @@ bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->silent = 0;
     ask->wait_ns = KV_WAIT_FIRST_NS;
     ask->searching_since_ns = 0;
-    ask->turned_away = 0;
+    ask->rebuffs = 0;
     ask->asked = 0;
     ask->awaiting = false;
     ask->checks = false;
@@ -374,19 +374,19 @@ bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->timed_out = false;
     ask->may_be_done = false;
     dgraft_client_encode(client, ask);
-    dgraft_client_survey_resume(client, now);
+    dgraft_client_status_poll_resume(client, now);
     client->asks[client->ask_count++] = ask;
     if (ask->kind == DGRAFT_ADMIN_STATUS) {
-        dgraft_client_survey_expect(client, now);
+        dgraft_client_status_poll_expect(client, now);
     }
     dgraft_client_servers_refresh(client, now);
     dgraft_client_send(client, ask, now);
     return true;
 }
 
-/* If the server has sent nothing since the request, turns to its next address, or to another server. A server that is
+/* If the server has sent nothing since the request, moves on to its next address, or to another server. A server that is
  * alive, but slow, is asked again. */
-static void turn_from_silence(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
+static void leave_silent_address(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     struct kv_server *server = &client->servers[ask->sent_to];
     if (!ask->awaiting || server->heard_at_ns >= ask->sent_at_ns) {
@@ -411,7 +411,7 @@ static void retry_ask(struct kv_client *client, struct kv_ask *ask, dgraft_time_
     const dgraft_time_ns silent_at_ns =
         server->fragment_at_ns + KV_WAIT_FIRST_NS + (dgraft_time_ns)ask->payload_bytes * WAIT_PER_BYTE_NS;
     if (!ask->awaiting || now_ns >= silent_at_ns) {
-        turn_from_silence(client, ask, now_ns);
+        leave_silent_address(client, ask, now_ns);
     } else if (needs_fragments(client, ask) && !ask->checks && server->heard_at_ns <= ask->sent_at_ns) {
         ask->retry_at_ns = silent_at_ns;
         return;
@@ -421,12 +421,12 @@ static void retry_ask(struct kv_client *client, struct kv_ask *ask, dgraft_time_
 
 /* Calls may be too short for a second try, so their silence adds up, and the next call begins at another server. A try
  * that was sent just before its deadline says nothing about the server. */
-static void turn_at_deadline(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
+static void move_on_at_deadline(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     const struct kv_server *server = &client->servers[ask->sent_to];
     const dgraft_time_ns since_ns = server->unanswered_since_ns[ask->sent_address];
     if (server->foreign || (since_ns != 0 && now_ns - since_ns >= KV_WAIT_FIRST_NS)) {
-        turn_from_silence(client, ask, now_ns);
+        leave_silent_address(client, ask, now_ns);
     }
 }
 
@@ -453,7 +453,7 @@ static dgraft_time_ns asks_wake(struct kv_client *client, dgraft_time_ns now_ns)
             next = now_ns;
         }
         if (now_ns >= ask->deadline_ns) {
-            turn_at_deadline(client, ask, now_ns);
+            move_on_at_deadline(client, ask, now_ns);
             dgraft_client_expire(client, ask); /* removes it from the list */
             continue;
         }
@@ -479,13 +479,13 @@ static dgraft_time_ns send_due(struct kv_client *client, dgraft_time_ns now_ns)
 {
     client->waited_ns = 0;
     dgraft_client_servers_wake(client, now_ns);
-    const dgraft_time_ns survey_ns = dgraft_client_survey_wake(client, now_ns);
+    const dgraft_time_ns status_poll_ns = dgraft_client_status_poll_wake(client, now_ns);
     const dgraft_time_ns asks_ns = asks_wake(client, now_ns);
     if (now_ns >= client->fragments_at_ns) {
         client->fragments_at_ns = dgraft_fragments_wake(client->fragments, now_ns);
     }
     client->transport->ops->flush(client->transport);
-    const dgraft_time_ns until_ns = survey_ns < asks_ns ? survey_ns : asks_ns;
+    const dgraft_time_ns until_ns = status_poll_ns < asks_ns ? status_poll_ns : asks_ns;
     return client->fragments_at_ns < until_ns ? client->fragments_at_ns : until_ns;
 }
 
@@ -526,11 +526,11 @@ void dgraft_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
 
 void dgraft_client_linger(struct kv_client *client)
 {
-    const struct kv_survey *survey = &client->survey;
+    const struct kv_status_poll *status_poll = &client->status_poll;
     struct pollfd ready = {.fd = client->transport->ops->descriptor(client->transport), .events = POLLIN};
     dgraft_time_ns now_ns = kv_client_now(client);
-    while (survey->unanswered > 0 && now_ns < survey->answered_by_ns) {
-        (void)poll(&ready, 1, (int)((survey->answered_by_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS));
+    while (status_poll->unanswered > 0 && now_ns < status_poll->answered_by_ns) {
+        (void)poll(&ready, 1, (int)((status_poll->answered_by_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS));
         now_ns = kv_client_now(client);
         dgraft_client_receive(client, now_ns);
         (void)dgraft_fragments_wake(client->fragments, now_ns);

@@ -70,7 +70,7 @@ struct kv_ask {
     dgraft_time_ns probe_at_ns; /* when to ask silent servers whether they run */
     bool probed;
     dgraft_time_ns searching_since_ns; /* when it first missed the leader; 0: it has not */
-    unsigned turned_away;              /* consecutive answers that did not carry out the request */
+    unsigned rebuffs;                  /* consecutive answers that did not carry out the request */
     bool awaiting;                     /* the last try has no answer yet */
     bool checks;                       /* the last try only asked for the server's status: see kv_client_check.c */
     bool answered;                     /* some server has answered at all */

@@ -25,8 +25,8 @@ static struct kv_ask *find(struct kv_client *client, const struct dgraft_client_
 
 static void back_off(struct kv_ask *ask, dgraft_time_ns now_ns)
 {
-    unsigned doublings = ask->turned_away < DOUBLINGS_MAX ? ask->turned_away : DOUBLINGS_MAX;
-    ask->turned_away++;
+    unsigned doublings = ask->rebuffs < DOUBLINGS_MAX ? ask->rebuffs : DOUBLINGS_MAX;
+    ask->rebuffs++;
     ask->retry_at_ns = now_ns + (BACK_OFF_NS << doublings);
 }
 
@@ -66,7 +66,7 @@ static void note_leader(struct kv_client *client, const struct kv_ask *ask, cons
     leader->text[answer->payload_bytes] = 0;
 }
 
-/* Turns to the next server. The target's name may stand for several nodes, so its next address is used from now on,
+/* Moves on to the next server. The target's name may stand for several nodes, so its next address is used from now on,
  * unless the present one is that of `leader`; 0: unknown. */
 static void leave_target(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns)
 {
@@ -76,15 +76,15 @@ static void leave_target(struct kv_client *client, dgraft_node_id leader, dgraft
     dgraft_client_aim_next(client, now_ns);
 }
 
-/* Turns to the leader that a server names, or to the next server if it names none. */
+/* Moves on to the leader that a server names, or to the next server if it names none. */
 static void follow(struct kv_client *client, struct kv_ask *ask, const struct dgraft_client_answer *answer,
                    dgraft_time_ns now_ns)
 {
     const int place = leader_named(client, answer, now_ns);
     note_leader(client, ask, answer, place, now_ns);
     dgraft_client_look_up(client, &client->servers[ask->sent_to], KV_NAME_DOUBTED_NS, now_ns);
-    client->turned_away |= UINT64_C(1) << ask->sent_to;
-    const bool leads_on = is_ready(client, place, now_ns) && (client->turned_away >> place & 1) == 0;
+    client->not_leading |= UINT64_C(1) << ask->sent_to;
+    const bool leads_on = is_ready(client, place, now_ns) && (client->not_leading >> place & 1) == 0;
     if (client->target == ask->sent_to) { /* otherwise another request has already changed the target */
         if (leads_on) {
             client->target = (unsigned)place;
@@ -115,8 +115,9 @@ static void note_done(struct kv_client *client, struct kv_ask *ask, const struct
     if (ask->server != KV_LEADER) {
         return;
     }
-    client->turned_away = 0;
-    client->turn = client->life == KV_LASTING ? client->server_count - 1 : client->turn; /* given servers come next */
+    client->not_leading = 0;
+    client->last_in_order =
+        client->life == KV_LASTING ? client->server_count - 1 : client->last_in_order; /* given servers come next */
     for (unsigned i = 0; i < client->server_count; i++) {
         const int address = dgraft_client_server_address(&client->servers[i], source);
         if (address >= 0) {
@@ -226,7 +227,7 @@ static void meet_cluster(struct kv_client *client, const struct kv_ask *ask, con
     }
     if (frame->answer.result == DGRAFT_CLIENT_NOT_LEADER) {
         const int place = dgraft_client_server_at(client, source);
-        dgraft_client_survey_follower(client, place >= 0 ? (unsigned)place : ask->sent_to, now_ns);
+        dgraft_client_status_poll_follower(client, place >= 0 ? (unsigned)place : ask->sent_to, now_ns);
     }
 }
 
@@ -256,7 +257,7 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
         note_done(client, ask, &message->source, frame->header.from);
     }
     if (answer->result == DGRAFT_CLIENT_OK && ask->server == KV_LEADER) {
-        dgraft_client_survey_leader(client, frame->header.from, now_ns);
+        dgraft_client_status_poll_leader(client, frame->header.from, now_ns);
     }
     if (answer->result == DGRAFT_CLIENT_OK && ask->opens) {
         if (answer->index != 0) { /* otherwise the answer is invalid: ask again */
@@ -298,7 +299,7 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
     }
     back_off(ask, now_ns);
     /* A follower that lags answers BUSY, too. If this server leads, the next one says so. */
-    if (ask->turned_away % 2 == 0 && ask->server == KV_LEADER && ask->sent_to == client->target) {
+    if (ask->rebuffs % 2 == 0 && ask->server == KV_LEADER && ask->sent_to == client->target) {
         leave_target(client, 0, now_ns);
     }
 }
@@ -309,14 +310,14 @@ static void sort_answer(struct kv_client *client, const struct dgraft_frame *fra
 {
     struct kv_ask *ask = find(client, &frame->answer);
     const bool takes_any = client->life == KV_BRIEF && ask != NULL && ask->server != KV_LEADER;
-    const enum kv_sender sender = dgraft_client_survey_take(client, frame, now_ns);
+    const enum kv_sender sender = dgraft_client_status_poll_take(client, frame, now_ns);
     const bool is_own = sender == KV_SENDER_OWN || sender == KV_SENDER_LIKELY;
     dgraft_client_check_take(client, frame, &message->source, sender, now_ns);
     if (is_own && dgraft_client_key_confirm(client, &message->source)) {
         dgraft_client_resend(client, now_ns);
     }
-    if (dgraft_client_survey_asked(client, &frame->answer)) {
-        return; /* a server that answers only surveys must not seem to work on a request */
+    if (dgraft_client_status_poll_asked(client, &frame->answer)) {
+        return; /* a server that answers only status polls must not seem to work on a request */
     }
     if (sender == KV_SENDER_LIKELY && ask != NULL && ask->server == KV_LEADER &&
         dgraft_client_check_again(client, &message->source, frame->header.from)) {

@@ -26,7 +26,7 @@ void dgraft_client_check_begin(struct kv_client *client, const struct kv_ask *as
             return;
         }
     }
-    dgraft_client_survey_one(client, ask->sent_to);
+    dgraft_client_status_poll_one(client, ask->sent_to);
 }
 
 /* A server with several addresses may answer from another one than it was asked at. */
@@ -40,8 +40,8 @@ static void note_address(struct kv_client *client, const struct dgraft_frame *fr
         }
     }
     unsigned asked = 0;
-    struct kv_server *server = dgraft_client_survey_asked(client, &frame->answer)
-                                   ? dgraft_client_survey_server(client, frame->answer.sequence, &asked)
+    struct kv_server *server = dgraft_client_status_poll_asked(client, &frame->answer)
+                                   ? dgraft_client_status_poll_server(client, frame->answer.sequence, &asked)
                                    : NULL;
     if (server != NULL) {
         server->own_at_ns[asked] = own_at_ns;
@@ -64,13 +64,13 @@ bool dgraft_client_check_again(struct kv_client *client, const struct dgraft_add
 }
 
 /* Returns the server of the last leader if this is the answer for which its check waited; otherwise -1. On a long way
- * the requests have turned to other servers by then, and would check each of those, too. */
+ * the requests have moved on to other servers by then, and would check each of those, too. */
 static int checked_leader(const struct kv_client *client, const struct dgraft_frame *frame,
                           const struct dgraft_address *source, dgraft_time_ns now_ns)
 {
     const int place = dgraft_client_server_at(client, source);
-    if (place < 0 || frame->header.from != client->survey.leader ||
-        !dgraft_client_survey_asked(client, &frame->answer)) {
+    if (place < 0 || frame->header.from != client->status_poll.leader ||
+        !dgraft_client_status_poll_asked(client, &frame->answer)) {
         return -1;
     }
     const struct kv_server *server = &client->servers[place];
@@ -85,7 +85,7 @@ void dgraft_client_check_take(struct kv_client *client, const struct dgraft_fram
     }
     const int leader = sender == KV_SENDER_OWN ? checked_leader(client, frame, source, now_ns) : -1;
     note_address(client, frame, source, sender == KV_SENDER_OWN ? client->emptied_at_ns : 0);
-    dgraft_client_survey_confirm(client);
+    dgraft_client_status_poll_confirm(client);
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
         const bool returns = leader >= 0 && ask->server == KV_LEADER && ask->sent_to != (unsigned)leader &&

@@ -53,7 +53,7 @@ int dgraft_client_server_at(const struct kv_client *client, const struct dgraft_
 }
 
 /* Returns how good a choice a server is: the larger, the better. */
-static unsigned promise(const struct kv_server *server, dgraft_time_ns now_ns)
+static unsigned server_rank(const struct kv_server *server, dgraft_time_ns now_ns)
 {
     return server->address_count == 0 ? 0 : server->silent_until_ns > now_ns ? 1 : server->doubted ? 2 : 3;
 }
@@ -63,8 +63,8 @@ static bool is_better(const struct kv_client *client, unsigned place, unsigned e
 {
     const struct kv_server *server = &client->servers[place];
     const struct kv_server *other = &client->servers[earlier];
-    if (promise(server, now_ns) != promise(other, now_ns)) {
-        return promise(server, now_ns) > promise(other, now_ns);
+    if (server_rank(server, now_ns) != server_rank(other, now_ns)) {
+        return server_rank(server, now_ns) > server_rank(other, now_ns);
     }
     return (place < client->given_count || earlier >= client->given_count) && server->heard_at_ns > other->heard_at_ns;
 }
@@ -146,7 +146,7 @@ static void take_lookup(struct kv_client *client, struct kv_server *server, dgra
             client->asks[i]->name_moved = true;
         }
         replace_addresses(server, &found);
-        dgraft_client_survey_void(client);
+        dgraft_client_status_poll_void(client);
     }
     if (found.count > 0) {
         server->found_at_ns = server->looked_up_at_ns;
@@ -181,7 +181,8 @@ void dgraft_client_servers_wake(struct kv_client *client, dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         struct kv_server *server = &client->servers[i];
-        const bool is_missed = server->address_count == 0 && client->life != KV_LASTING; /* or surveys look for it */
+        const bool is_missed =
+            server->address_count == 0 && client->life != KV_LASTING; /* or status polls look for it */
         take_lookup(client, server, now_ns);
         dgraft_client_look_up(client, server, is_missed ? KV_NAME_DOUBTED_NS : KV_NAME_TRUSTED_NS, now_ns);
     }
@@ -214,8 +215,8 @@ void dgraft_client_server_remove(struct kv_client *client, unsigned place)
     release_lookup(client, &client->servers[place]);
     client->servers[place] = client->servers[last];
     client->target = index_after_move(client->target, last, place);
-    client->turn = index_after_move(client->turn, last, place);
-    client->turned_away = set_after_move(client->turned_away, last, place);
+    client->last_in_order = index_after_move(client->last_in_order, last, place);
+    client->not_leading = set_after_move(client->not_leading, last, place);
     client->leader = (struct kv_leader){.place = -1};
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
@@ -373,7 +374,7 @@ int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char
 }
 
 /* Removes the servers whose names do not exist, and those that have the address of an earlier one. */
-static void drop_useless(struct kv_client *client)
+static void remove_unknown_and_duplicate_servers(struct kv_client *client)
 {
     const unsigned count = client->server_count;
     client->server_count = 0;
@@ -416,7 +417,7 @@ enum dgraft_status dgraft_client_servers_await(struct kv_client *client, dgraft_
         return DGRAFT_STATUS_ADDRESS;
     }
     if (client->life != KV_LASTING) { /* otherwise every name may matter later, and no call waits for another's name */
-        drop_useless(client);
+        remove_unknown_and_duplicate_servers(client);
         client->patience_ns = PATIENCE_NS;
     }
     client->given_count = client->server_count;
@@ -461,7 +462,7 @@ void dgraft_client_server_learn(struct kv_server *server, const struct dgraft_ad
 bool dgraft_client_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns now_ns)
 {
     if (address != server->address) {
-        return true; /* another request has turned to the next address already */
+        return true; /* another request has moved on to the next address already */
     }
     server->address = (server->address + 1) % server->address_count;
     server->silent_addresses++;
@@ -478,16 +479,16 @@ void dgraft_client_aim_next(struct kv_client *client, dgraft_time_ns now_ns)
     assert(client->server_count > 0);
     const unsigned left = client->target;
     unsigned best = left;
-    unsigned best_promise = promise(&client->servers[left], now_ns);
+    unsigned best_rank = server_rank(&client->servers[left], now_ns);
     for (unsigned i = 1; i <= client->server_count; i++) {
-        const unsigned next = (client->turn + i) % client->server_count;
-        const unsigned next_promise = promise(&client->servers[next], now_ns);
-        if (next != left && (next_promise > best_promise || (next_promise == best_promise && best == left))) {
+        const unsigned next = (client->last_in_order + i) % client->server_count;
+        const unsigned next_rank = server_rank(&client->servers[next], now_ns);
+        if (next != left && (next_rank > best_rank || (next_rank == best_rank && best == left))) {
             best = next;
-            best_promise = next_promise;
+            best_rank = next_rank;
         }
     }
-    client->turn = best;
+    client->last_in_order = best;
     client->target = best;
-    client->turned_away = 0;
+    client->not_leading = 0;
 }

@@ -108,7 +108,7 @@ static bool is_recent(dgraft_time_ns at_ns, dgraft_time_ns now_ns)
 static bool is_transferring(const struct kv_client *client, const struct kv_server *server, dgraft_time_ns now_ns)
 {
     return is_recent(server->fragment_at_ns, now_ns) &&
-           (server->nodes[server->address] == client->survey.leader || !is_recent(server->heard_at_ns, now_ns));
+           (server->nodes[server->address] == client->status_poll.leader || !is_recent(server->heard_at_ns, now_ns));
 }
 
 /* Returns whether a new socket would lose something: a transfer that advances, or the answer of a certain server. */

@@ -18,17 +18,18 @@
 struct kv_server {
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
     struct dgraft_address addresses[NAME_ADDRESSES_MAX];
-    dgraft_node_id nodes[NAME_ADDRESSES_MAX];    /* which node answered from there; 0: unknown */
-    uint64_t other_clusters[NAME_ADDRESSES_MAX]; /* the other cluster that answered the last survey there; 0: none */
+    dgraft_node_id nodes[NAME_ADDRESSES_MAX]; /* which node answered from there; 0: unknown */
+    uint64_t
+        other_clusters[NAME_ADDRESSES_MAX]; /* the other cluster that answered the last status poll there; 0: none */
     dgraft_time_ns unanswered_since_ns[NAME_ADDRESSES_MAX]; /* the oldest request since its last datagram; 0: none */
     dgraft_time_ns own_at_ns[NAME_ADDRESSES_MAX]; /* when the own cluster last answered there; 0: never, or not last */
     unsigned found_count;      /* the first addresses are its own; the others are those that it has answered from */
     unsigned address_count;    /* 0: its name has not been found */
     unsigned address;          /* the one in use */
     unsigned silent_addresses; /* addresses asked since the last answer */
-    struct dgraft_frame_header stranger; /* of its last answer to a survey for another cluster */
+    struct dgraft_frame_header stranger; /* of its last answer to a status poll for another cluster */
     bool is_name;
-    bool doubted;                    /* it was learned, and has not answered since, or since the last survey */
+    bool doubted;                    /* it was learned, and has not answered since, or since the last status poll */
     bool foreign;                    /* its last answer was for another cluster */
     void *lookup;                    /* NULL: none is under way */
     char lookup_why[NAME_WHY_BYTES]; /* empty unless the last one has failed */
@@ -48,7 +49,7 @@ struct kv_leader {
     dgraft_time_ns at_ns; /* 0: never */
 };
 
-/* What the answers to a survey say about whether all disks of the own cluster were replaced. */
+/* What the answers to a status poll say about whether all disks of the own cluster were replaced. */
 struct kv_new_disks {
     dgraft_node_set nodes;             /* those that have a replacement disk and a leader */
     unsigned count;                    /* of `nodes` */
@@ -58,7 +59,7 @@ struct kv_new_disks {
 };
 
 /* See kv_client_status_poll.c. A time of 0 means never. */
-struct kv_survey {
+struct kv_status_poll {
     uint64_t round;
     uint64_t void_round;                /* the sequences of this round and earlier ones name old indexes */
     dgraft_time_ns all_at_ns;           /* when all servers were last asked */
@@ -87,7 +88,7 @@ struct kv_client {
     const struct kv_host *host;
     enum kv_life life;
     struct kv_cluster cluster;
-    struct kv_survey survey;
+    struct kv_status_poll status_poll;
     struct dgraft_key key;      /* kind 0: none */
     struct dgraft_key next_key; /* from the file, until a server has answered with it; kind 0: none */
     char *key_file;             /* NULL: it cannot be read again */
@@ -99,8 +100,8 @@ struct kv_client {
     unsigned given_count;   /* the first servers were given at opening; the others were learned */
     unsigned unknown_count; /* given servers that were left out, because their names did not exist */
     unsigned target;        /* the server that is believed to lead */
-    unsigned turn;          /* the last server that was asked because it was next, not because another named it */
-    uint64_t turned_away;   /* a bit for each server that has said since then that it does not lead */
+    unsigned last_in_order; /* the last server that was asked because it was next, not because another named it */
+    uint64_t not_leading;   /* a bit for each server that has said since then that it does not lead */
     struct kv_leader leader;
     struct dgraft_address watched; /* the leader's presumed address; the transport reports if its port is closed */
     uint64_t id;                   /* identifies requests that belong to no session */
@@ -200,11 +201,11 @@ void dgraft_client_server_heard(struct kv_client *client, const struct dgraft_ad
 void dgraft_client_server_learn(struct kv_server *server, const struct dgraft_address *source, dgraft_node_id node,
                                 dgraft_time_ns now_ns);
 
-/* Notes that a server did not answer at one of its addresses, and turns to the next one. Returns false if all of them
+/* Notes that a server did not answer at one of its addresses, and moves on to the next one. Returns false if all of them
  * were tried: then other servers are preferred for a while. */
 bool dgraft_client_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns now_ns);
 
-/* Turns to the next server: servers that others wrongly named as leader do not change the order. Those that did not
+/* Moves on to the next server: servers that others wrongly named as leader do not change the order. Those that did not
  * answer are skipped, unless none of them did. */
 void dgraft_client_aim_next(struct kv_client *client, dgraft_time_ns now_ns);
 
@@ -242,38 +243,38 @@ bool dgraft_client_check_again(struct kv_client *client, const struct dgraft_add
 void dgraft_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
                               const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns);
 
-/* kv_client_status_poll.c. Sends the survey that is due, and may change the cluster. Returns when the next step is due. */
-dgraft_time_ns dgraft_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns);
+/* kv_client_status_poll.c. Sends the status poll that is due, and may change the cluster. Returns when the next step is due. */
+dgraft_time_ns dgraft_client_status_poll_wake(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Notes that a request begins. Call it before the request is in the list. */
-void dgraft_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns);
+void dgraft_client_status_poll_resume(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Notes that the client waits for a sign of a leader. */
-void dgraft_client_survey_expect(struct kv_client *client, dgraft_time_ns now_ns);
+void dgraft_client_status_poll_expect(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Notes that the target has carried out a request as the leader. */
-void dgraft_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns);
+void dgraft_client_status_poll_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns);
 
-/* Returns whether an answer is to a survey. */
-bool dgraft_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer);
+/* Returns whether an answer is to a status poll. */
+bool dgraft_client_status_poll_asked(const struct kv_client *client, const struct dgraft_client_answer *answer);
 
-/* Makes the answers to all surveys so far count for no address, because the indexes have changed. */
-void dgraft_client_survey_void(struct kv_client *client);
+/* Makes the answers to all status polls so far count for no address, because the indexes have changed. */
+void dgraft_client_status_poll_void(struct kv_client *client);
 
 /* Notes if most given servers have answered for the own cluster. */
-void dgraft_client_survey_confirm(struct kv_client *client);
+void dgraft_client_status_poll_confirm(struct kv_client *client);
 
 /* Asks a server for its status, at the address in use. */
-void dgraft_client_survey_one(struct kv_client *client, unsigned place);
+void dgraft_client_status_poll_one(struct kv_client *client, unsigned place);
 
 /* Asks the follower through which the client has just met its cluster for the disks of the other members. */
-void dgraft_client_survey_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns);
+void dgraft_client_status_poll_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns);
 
-/* Returns the server that a survey's answer was asked from, and *address; NULL: it is no longer known. */
-struct kv_server *dgraft_client_survey_server(struct kv_client *client, uint64_t sequence, unsigned *address);
+/* Returns the server that a status poll's answer was asked from, and *address; NULL: it is no longer known. */
+struct kv_server *dgraft_client_status_poll_server(struct kv_client *client, uint64_t sequence, unsigned *address);
 
 /* Returns which cluster an answer comes from, and learns from it if it is a status. */
-enum kv_sender dgraft_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame,
-                                         dgraft_time_ns now_ns);
+enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const struct dgraft_frame *frame,
+                                              dgraft_time_ns now_ns);
 
 #endif

@@ -1,8 +1,8 @@
 /* Keeps a client that stays open up to date, by asking servers for their status beside its requests.
  *
- * A *survey* asks the leader every two seconds, for the members. It asks all servers when the client has met its
+ * A *status poll* asks the leader every two seconds, for the members. It asks all servers when the client has met its
  * cluster, and every second while the leader is missing or a new key waits. The answers show which node is at which
- * address, which servers are worth trying, and which of them belong to another cluster. No request waits for a survey,
+ * address, which servers are worth trying, and which of them belong to another cluster. No request waits for a status poll,
  * and an idle client sends none. */
 #include "kv_client_state.h"
 #include "time_units.h"
@@ -14,11 +14,11 @@
 #define BUSY_NS          (5 * NS_PER_MS)
 #define MISSING_NS       (200 * NS_PER_MS)   /* the leader counts as missing after this */
 #define ABANDON_NS       (10000 * NS_PER_MS) /* and its cluster may be left after this */
-#define ANSWER_NS        (500 * NS_PER_MS)   /* how long the client's own cluster has to answer a survey */
-#define STALE_NS         (2000 * NS_PER_MS)  /* answers to an older survey decide nothing */
+#define ANSWER_NS        (500 * NS_PER_MS)   /* how long the client's own cluster has to answer a status poll */
+#define STALE_NS         (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
 #define NAME_STALE_NS    (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
 
-/* A survey's sequences have its round, the server and the address. They stay below those of requests, and take nothing
+/* A status poll's sequences have its round, the server and the address. They stay below those of requests, and take nothing
  * from a session's window. */
 #define PLACES     ((uint64_t)KV_SERVERS_MAX * NAME_ADDRESSES_MAX)
 #define ROUNDS_MAX (UINT64_C(1) << 30)
@@ -26,11 +26,11 @@
 /* Allows for twice the last round trip, and for servers that are busy for a moment. */
 static void expect_answer(struct kv_client *client)
 {
-    struct kv_survey *survey = &client->survey;
+    struct kv_status_poll *status_poll = &client->status_poll;
     const dgraft_time_ns now_ns = kv_client_now(client);
     const dgraft_time_ns wait_ns = 2 * client->trip_ns + BUSY_NS;
-    survey->unanswered = now_ns < survey->answered_by_ns ? survey->unanswered + 1 : 1;
-    survey->answered_by_ns = now_ns + (wait_ns < ANSWER_NS ? wait_ns : ANSWER_NS);
+    status_poll->unanswered = now_ns < status_poll->answered_by_ns ? status_poll->unanswered + 1 : 1;
+    status_poll->answered_by_ns = now_ns + (wait_ns < ANSWER_NS ? wait_ns : ANSWER_NS);
 }
 
 /* Asks for the brief status. The whole one needs fragments, which the server keeps until they are acknowledged, and a
@@ -43,7 +43,7 @@ static void ask_status(struct kv_client *client, unsigned place, unsigned addres
     const struct dgraft_client_request request = {.client = client->id,
                                                   .payload = payload,
                                                   .payload_bytes = sizeof(uint32_t),
-                                                  .sequence = client->survey.round * PLACES +
+                                                  .sequence = client->status_poll.round * PLACES +
                                                               (uint64_t)place * NAME_ADDRESSES_MAX + address,
                                                   .kind = DGRAFT_ADMIN_STATUS};
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
@@ -59,23 +59,23 @@ static void ask_status(struct kv_client *client, unsigned place, unsigned addres
     (void)client->transport->ops->send(client->transport, &outgoing);
 }
 
-static void next_round(struct kv_survey *survey)
+static void next_round(struct kv_status_poll *status_poll)
 {
-    survey->void_round = survey->round == ROUNDS_MAX ? 0 : survey->void_round;
-    survey->round = survey->round % ROUNDS_MAX + 1;
-    survey->judge_at_ns = 0;
+    status_poll->void_round = status_poll->round == ROUNDS_MAX ? 0 : status_poll->void_round;
+    status_poll->round = status_poll->round % ROUNDS_MAX + 1;
+    status_poll->judge_at_ns = 0;
 }
 
-void dgraft_client_survey_void(struct kv_client *client)
+void dgraft_client_status_poll_void(struct kv_client *client)
 {
-    client->survey.void_round = client->survey.round;
-    next_round(&client->survey);
+    client->status_poll.void_round = client->status_poll.round;
+    next_round(&client->status_poll);
 }
 
-void dgraft_client_survey_one(struct kv_client *client, unsigned place)
+void dgraft_client_status_poll_one(struct kv_client *client, unsigned place)
 {
-    if (client->survey.round == 0) {
-        next_round(&client->survey);
+    if (client->status_poll.round == 0) {
+        next_round(&client->status_poll);
     }
     ask_status(client, place, client->servers[place].address, 0);
 }
@@ -85,28 +85,28 @@ static dgraft_time_ns answer_due_ns(const struct kv_client *client, dgraft_time_
     return now_ns + (client->timeout_ns / 2 < ANSWER_NS ? client->timeout_ns / 2 : ANSWER_NS);
 }
 
-void dgraft_client_survey_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns)
+void dgraft_client_status_poll_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns)
 {
     if (dgraft_client_cluster_has_disks(&client->cluster)) {
-        client->survey.list_until_ns = answer_due_ns(client, now_ns);
-        dgraft_client_survey_one(client, place);
+        client->status_poll.list_until_ns = answer_due_ns(client, now_ns);
+        dgraft_client_status_poll_one(client, place);
     }
 }
 
-static void end_search(struct kv_survey *survey)
+static void end_search(struct kv_status_poll *status_poll)
 {
-    survey->leaderless_since_ns = 0;
-    survey->successor_since_ns = 0;
+    status_poll->leaderless_since_ns = 0;
+    status_poll->successor_since_ns = 0;
 }
 
-static void survey_all(struct kv_client *client, dgraft_time_ns now_ns)
+static void poll_all(struct kv_client *client, dgraft_time_ns now_ns)
 {
-    struct kv_survey *survey = &client->survey;
-    next_round(survey);
-    survey->new_disks = (struct kv_new_disks){.nodes = 0};
-    survey->all_at_ns = now_ns;
-    survey->leader_at_ns = now_ns;
-    survey->judge_at_ns = answer_due_ns(client, now_ns);
+    struct kv_status_poll *status_poll = &client->status_poll;
+    next_round(status_poll);
+    status_poll->new_disks = (struct kv_new_disks){.nodes = 0};
+    status_poll->all_at_ns = now_ns;
+    status_poll->leader_at_ns = now_ns;
+    status_poll->judge_at_ns = answer_due_ns(client, now_ns);
     for (unsigned i = 0; i < client->server_count; i++) {
         struct kv_server *server = &client->servers[i];
         server->doubted = i >= client->given_count;
@@ -168,14 +168,14 @@ static void forget_servers(struct kv_client *client, uint64_t kept)
         }
     }
     if (client->server_count != count) {
-        dgraft_client_survey_void(client);
+        dgraft_client_status_poll_void(client);
     }
 }
 
 static void forget_cluster(struct kv_client *client)
 {
     client->cluster = (struct kv_cluster){.number = 0};
-    client->survey.all_at_ns = 0;
+    client->status_poll.all_at_ns = 0;
     for (struct kv_server *server = client->servers; server < client->servers + client->server_count; server++) {
         memset(server->nodes, 0, sizeof server->nodes);
         memset(server->own_at_ns, 0, sizeof server->own_at_ns);
@@ -197,10 +197,10 @@ static void withdraw_meeting(struct kv_client *client)
 /* A change that was sent is not repeated in the new cluster, whose backup may include it. */
 static void change_cluster(struct kv_client *client, uint64_t number, dgraft_time_ns now_ns)
 {
-    client->survey.is_confirmed = true;
+    client->status_poll.is_confirmed = true;
     client->session = 0;
     client->leader.at_ns = 0;
-    end_search(&client->survey);
+    end_search(&client->status_poll);
     forget_servers(client, 0);
     for (unsigned i = 0; i < client->server_count; i++) {
         client->target = answers_for(&client->servers[i], number) ? i : client->target;
@@ -230,17 +230,17 @@ static bool may_be_astray(const struct kv_client *client)
     for (unsigned i = 0; i < client->given_count; i++) {
         has_foreign = has_foreign || client->servers[i].foreign;
     }
-    return has_foreign && client->life == KV_WATCHING && !client->survey.is_confirmed;
+    return has_foreign && client->life == KV_WATCHING && !client->status_poll.is_confirmed;
 }
 
-void dgraft_client_survey_confirm(struct kv_client *client)
+void dgraft_client_status_poll_confirm(struct kv_client *client)
 {
     unsigned count = 0;
     for (const struct kv_server *server = client->servers; server < client->servers + client->given_count; server++) {
         count += server->address_count > 0 && server->own_at_ns[server->address] != 0 ? 1 : 0;
     }
-    client->survey.is_confirmed =
-        client->survey.is_confirmed || count > (client->given_count + client->unknown_count) / 2;
+    client->status_poll.is_confirmed =
+        client->status_poll.is_confirmed || count > (client->given_count + client->unknown_count) / 2;
 }
 
 /* If all disks were replaced while the client was idle, no status names a known one. But a disk made by `format
@@ -248,7 +248,7 @@ void dgraft_client_survey_confirm(struct kv_client *client)
 static void note_new_disk(struct kv_client *client, const struct dgraft_frame_header *sender,
                           const struct kv_report *report)
 {
-    struct kv_new_disks *disks = &client->survey.new_disks;
+    struct kv_new_disks *disks = &client->status_poll.new_disks;
     if (!dgraft_client_cluster_has_new_disk(&client->cluster, sender)) {
         return;
     }
@@ -265,14 +265,14 @@ static void note_new_disk(struct kv_client *client, const struct dgraft_frame_he
 /* Goes on with the new disks if most members have one. The cluster is the same, so the session stays. */
 static bool accept_new_disks(struct kv_client *client, dgraft_time_ns now_ns)
 {
-    const struct kv_new_disks *disks = &client->survey.new_disks;
+    const struct kv_new_disks *disks = &client->status_poll.new_disks;
     if (disks->is_refuted || disks->member_count == 0 || 2 * disks->count <= disks->member_count) {
         return false;
     }
     client->cluster = (struct kv_cluster){.number = 0};
     dgraft_client_cluster_meet(&client->cluster, &disks->sender);
-    end_search(&client->survey);
-    survey_all(client, now_ns);
+    end_search(&client->status_poll);
+    poll_all(client, now_ns);
     dgraft_client_resend(client, now_ns);
     return true;
 }
@@ -281,11 +281,11 @@ static bool accept_new_disks(struct kv_client *client, dgraft_time_ns now_ns)
  * slower. Only then does a missing answer count. */
 enum judgement { JUDGE_EARLY, JUDGE_AT_END };
 
-static void judge_survey(struct kv_client *client, enum judgement judgement, dgraft_time_ns now_ns)
+static void judge_round(struct kv_client *client, enum judgement judgement, dgraft_time_ns now_ns)
 {
-    struct kv_survey *survey = &client->survey;
-    survey->judge_at_ns = 0;
-    if (now_ns - survey->all_at_ns >= STALE_NS || accept_new_disks(client, now_ns)) {
+    struct kv_status_poll *status_poll = &client->status_poll;
+    status_poll->judge_at_ns = 0;
+    if (now_ns - status_poll->all_at_ns >= STALE_NS || accept_new_disks(client, now_ns)) {
         return;
     }
     const uint64_t number = successor(client);
@@ -293,17 +293,17 @@ static void judge_survey(struct kv_client *client, enum judgement judgement, dgr
         change_cluster(client, number, now_ns);
         return;
     }
-    if (survey->leaderless_since_ns == 0 || (number == 0 && judgement == JUDGE_EARLY)) {
+    if (status_poll->leaderless_since_ns == 0 || (number == 0 && judgement == JUDGE_EARLY)) {
         return;
     }
-    if (number == 0 || survey->successor_since_ns == 0) {
-        survey->successor_since_ns = number != 0 ? now_ns : 0;
+    if (number == 0 || status_poll->successor_since_ns == 0) {
+        status_poll->successor_since_ns = number != 0 ? now_ns : 0;
         return;
     }
     /* The members may only have moved, and left their addresses to another cluster: the names must confirm these. */
-    const bool is_recent = now_ns - survey->successor_since_ns < NAME_STALE_NS;
-    const dgraft_time_ns found_since_ns = is_recent ? survey->successor_since_ns : now_ns - NAME_STALE_NS;
-    if (now_ns - survey->leaderless_since_ns >= ABANDON_NS && most_answer_for(client, number, found_since_ns)) {
+    const bool is_recent = now_ns - status_poll->successor_since_ns < NAME_STALE_NS;
+    const dgraft_time_ns found_since_ns = is_recent ? status_poll->successor_since_ns : now_ns - NAME_STALE_NS;
+    if (now_ns - status_poll->leaderless_since_ns >= ABANDON_NS && most_answer_for(client, number, found_since_ns)) {
         change_cluster(client, number, now_ns);
     }
 }
@@ -311,77 +311,77 @@ static void judge_survey(struct kv_client *client, enum judgement judgement, dgr
 /* Returns when to ask all servers next; UINT64_MAX: there is no need. */
 static dgraft_time_ns all_due_ns(const struct kv_client *client)
 {
-    const struct kv_survey *survey = &client->survey;
-    const dgraft_time_ns next_ns = survey->all_at_ns != 0 ? survey->all_at_ns + SEARCH_EVERY_NS : 0;
-    const bool is_new = client->cluster.number != 0 && survey->all_at_ns == 0;
+    const struct kv_status_poll *status_poll = &client->status_poll;
+    const dgraft_time_ns next_ns = status_poll->all_at_ns != 0 ? status_poll->all_at_ns + SEARCH_EVERY_NS : 0;
+    const bool is_new = client->cluster.number != 0 && status_poll->all_at_ns == 0;
     if (is_new || client->next_key.kind != 0 || may_be_astray(client)) {
         return next_ns;
     }
-    if (survey->leaderless_since_ns == 0) {
+    if (status_poll->leaderless_since_ns == 0) {
         return UINT64_MAX;
     }
-    const dgraft_time_ns missing_ns = survey->leaderless_since_ns + MISSING_NS;
+    const dgraft_time_ns missing_ns = status_poll->leaderless_since_ns + MISSING_NS;
     return missing_ns > next_ns ? missing_ns : next_ns;
 }
 
 /* The cluster may have had a leader while the client was idle or suspended, so that time does not count as leaderless.
  * The time before it still does: otherwise a client with rare, short calls would never follow a restore. A watch asks
  * all the time, with short pauses. */
-void dgraft_client_survey_resume(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_status_poll_resume(struct kv_client *client, dgraft_time_ns now_ns)
 {
-    struct kv_survey *survey = &client->survey;
-    const dgraft_time_ns pause_ns = now_ns - survey->asking_at_ns;
+    struct kv_status_poll *status_poll = &client->status_poll;
+    const dgraft_time_ns pause_ns = now_ns - status_poll->asking_at_ns;
     const bool was_idle = client->life == KV_LASTING && client->ask_count == 0;
-    if (survey->leaderless_since_ns != 0 && (was_idle || pause_ns >= STALE_NS)) {
-        survey->leaderless_since_ns += pause_ns;
+    if (status_poll->leaderless_since_ns != 0 && (was_idle || pause_ns >= STALE_NS)) {
+        status_poll->leaderless_since_ns += pause_ns;
     }
-    survey->asking_at_ns = now_ns;
+    status_poll->asking_at_ns = now_ns;
 }
 
-dgraft_time_ns dgraft_client_survey_wake(struct kv_client *client, dgraft_time_ns now_ns)
+dgraft_time_ns dgraft_client_status_poll_wake(struct kv_client *client, dgraft_time_ns now_ns)
 {
-    struct kv_survey *survey = &client->survey;
+    struct kv_status_poll *status_poll = &client->status_poll;
     if (client->life == KV_BRIEF || client->ask_count == 0) {
         return UINT64_MAX;
     }
-    dgraft_client_survey_resume(client, now_ns);
-    if (survey->judge_at_ns != 0 && now_ns >= survey->judge_at_ns) {
-        judge_survey(client, JUDGE_EARLY, now_ns);
+    dgraft_client_status_poll_resume(client, now_ns);
+    if (status_poll->judge_at_ns != 0 && now_ns >= status_poll->judge_at_ns) {
+        judge_round(client, JUDGE_EARLY, now_ns);
     }
     if (now_ns >= all_due_ns(client)) {
-        judge_survey(client, JUDGE_AT_END, now_ns);
+        judge_round(client, JUDGE_AT_END, now_ns);
     }
     if (client->life == KV_LASTING && client->ask_count > 0) {
-        dgraft_client_survey_expect(client, now_ns);
+        dgraft_client_status_poll_expect(client, now_ns);
     }
     if (dgraft_client_key_reread(client, now_ns) || now_ns >= all_due_ns(client)) {
-        survey_all(client, now_ns);
+        poll_all(client, now_ns);
     }
     const dgraft_time_ns due_ns = all_due_ns(client);
-    return survey->judge_at_ns != 0 && survey->judge_at_ns < due_ns ? survey->judge_at_ns : due_ns;
+    return status_poll->judge_at_ns != 0 && status_poll->judge_at_ns < due_ns ? status_poll->judge_at_ns : due_ns;
 }
 
-void dgraft_client_survey_expect(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_status_poll_expect(struct kv_client *client, dgraft_time_ns now_ns)
 {
-    if (client->survey.leaderless_since_ns == 0) {
-        client->survey.leaderless_since_ns = now_ns;
+    if (client->status_poll.leaderless_since_ns == 0) {
+        client->status_poll.leaderless_since_ns = now_ns;
     }
 }
 
-void dgraft_client_survey_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns)
+void dgraft_client_status_poll_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns)
 {
-    struct kv_survey *survey = &client->survey;
-    const bool is_new = leader != survey->leader;
-    end_search(survey);
-    survey->leader = leader;
+    struct kv_status_poll *status_poll = &client->status_poll;
+    const bool is_new = leader != status_poll->leader;
+    end_search(status_poll);
+    status_poll->leader = leader;
     if (client->life != KV_LASTING) {
         return;
     }
-    if (survey->all_at_ns == 0) {
-        survey_all(client, now_ns); /* now, because the program may not call again before this server dies */
-    } else if (is_new || now_ns - survey->leader_at_ns >= MEMBERS_EVERY_NS) {
-        survey->leader_at_ns = now_ns;
-        dgraft_client_survey_one(client, client->target);
+    if (status_poll->all_at_ns == 0) {
+        poll_all(client, now_ns); /* now, because the program may not call again before this server dies */
+    } else if (is_new || now_ns - status_poll->leader_at_ns >= MEMBERS_EVERY_NS) {
+        status_poll->leader_at_ns = now_ns;
+        dgraft_client_status_poll_one(client, client->target);
     }
 }
 
@@ -400,20 +400,20 @@ static void learn_members(struct kv_client *client, const struct kv_report *repo
     }
 }
 
-struct kv_server *dgraft_client_survey_server(struct kv_client *client, uint64_t sequence, unsigned *address)
+struct kv_server *dgraft_client_status_poll_server(struct kv_client *client, uint64_t sequence, unsigned *address)
 {
     const unsigned place = (unsigned)(sequence % PLACES / NAME_ADDRESSES_MAX);
     *address = (unsigned)(sequence % NAME_ADDRESSES_MAX);
-    return sequence / PLACES > client->survey.void_round && place < client->server_count ? &client->servers[place]
-                                                                                         : NULL;
+    return sequence / PLACES > client->status_poll.void_round && place < client->server_count ? &client->servers[place]
+                                                                                              : NULL;
 }
 
 /* Notes who has answered at an address of the present round. The answer may come from another address. */
-static void note_surveyed(struct kv_client *client, const struct dgraft_frame *frame, bool is_own)
+static void note_polled(struct kv_client *client, const struct dgraft_frame *frame, bool is_own)
 {
     unsigned address = 0;
-    struct kv_server *server = dgraft_client_survey_server(client, frame->answer.sequence, &address);
-    if (server == NULL || frame->answer.sequence / PLACES != client->survey.round) {
+    struct kv_server *server = dgraft_client_status_poll_server(client, frame->answer.sequence, &address);
+    if (server == NULL || frame->answer.sequence / PLACES != client->status_poll.round) {
         return;
     }
     server->other_clusters[address] = is_own ? 0 : frame->header.cluster;
@@ -424,7 +424,7 @@ static void note_surveyed(struct kv_client *client, const struct dgraft_frame *f
     server->stranger = is_own ? server->stranger : frame->header;
 }
 
-bool dgraft_client_survey_asked(const struct kv_client *client, const struct dgraft_client_answer *answer)
+bool dgraft_client_status_poll_asked(const struct kv_client *client, const struct dgraft_client_answer *answer)
 {
     return answer->client == client->id && answer->sequence / PLACES <= ROUNDS_MAX;
 }
@@ -443,8 +443,8 @@ static enum kv_sender judge_header(const struct kv_client *client, const struct 
     return is_own ? KV_SENDER_OWN : KV_SENDER_LIKELY;
 }
 
-enum kv_sender dgraft_client_survey_take(struct kv_client *client, const struct dgraft_frame *frame,
-                                         dgraft_time_ns now_ns)
+enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const struct dgraft_frame *frame,
+                                              dgraft_time_ns now_ns)
 {
     const struct dgraft_client_answer *answer = &frame->answer;
     struct kv_report report;
@@ -452,18 +452,19 @@ enum kv_sender dgraft_client_survey_take(struct kv_client *client, const struct 
         return judge_header(client, frame);
     }
     const bool is_of_first =
-        client->survey.list_until_ns != 0 && dgraft_client_cluster_knows(&client->cluster, &frame->header);
-    client->survey.list_until_ns = is_of_first ? 0 : client->survey.list_until_ns;
-    client->survey.unanswered -= client->survey.unanswered > 0 && dgraft_client_survey_asked(client, answer) ? 1 : 0;
+        client->status_poll.list_until_ns != 0 && dgraft_client_cluster_knows(&client->cluster, &frame->header);
+    client->status_poll.list_until_ns = is_of_first ? 0 : client->status_poll.list_until_ns;
+    client->status_poll.unanswered -=
+        client->status_poll.unanswered > 0 && dgraft_client_status_poll_asked(client, answer) ? 1 : 0;
     if (answer->result != DGRAFT_CLIENT_OK ||
         !dgraft_client_report_read(answer->payload, answer->payload_bytes, &report)) {
         return judge_header(client, frame);
     }
-    if (is_of_first && report.leader == 0 && client->survey.leader == 0) {
+    if (is_of_first && report.leader == 0 && client->status_poll.leader == 0) {
         withdraw_meeting(client);
         return KV_SENDER_UNDECIDED;
     }
-    if (now_ns < client->survey.list_until_ns &&
+    if (now_ns < client->status_poll.list_until_ns &&
         !dgraft_client_cluster_is_named(&client->cluster, &frame->header, &report)) {
         return KV_SENDER_UNDECIDED;
     }
@@ -471,14 +472,14 @@ enum kv_sender dgraft_client_survey_take(struct kv_client *client, const struct 
         dgraft_client_cluster_meet(&client->cluster, &frame->header);
     }
     const bool is_own = dgraft_client_cluster_take_report(&client->cluster, &frame->header, &report);
-    note_surveyed(client, frame, is_own);
+    note_polled(client, frame, is_own);
     if (is_own) {
-        client->survey.new_disks.is_refuted = true;
+        client->status_poll.new_disks.is_refuted = true;
     } else {
         note_new_disk(client, &frame->header, &report);
     }
     if (is_own && report.leader != 0) {
-        end_search(&client->survey);
+        end_search(&client->status_poll);
     }
     if (is_own && client->life == KV_LASTING && client->cluster.number != 0) {
         learn_members(client, &report, frame->header.from);
@@ -504,10 +505,10 @@ void dgraft_client_watch(struct kv_client *client, const struct kv_client *befor
     if (before != NULL) {
         dgraft_client_key_inherit(client, before);
         client->cluster = before->cluster;
-        client->survey.is_confirmed = before->survey.is_confirmed;
-        client->survey.leaderless_since_ns = before->survey.leaderless_since_ns;
-        client->survey.asking_at_ns = before->survey.asking_at_ns;
-        client->survey.successor_since_ns = before->survey.successor_since_ns;
+        client->status_poll.is_confirmed = before->status_poll.is_confirmed;
+        client->status_poll.leaderless_since_ns = before->status_poll.leaderless_since_ns;
+        client->status_poll.asking_at_ns = before->status_poll.asking_at_ns;
+        client->status_poll.successor_since_ns = before->status_poll.successor_since_ns;
         for (unsigned i = 0; i < client->server_count; i++) {
             inherit_addresses(&client->servers[i], before);
         }

@@ -5,7 +5,7 @@
  *   1 byte   which: of the sources (0 to 3; 3 is no server); kind of request; 10 ms; place of the request
  *   0 to 2:  2 bytes size, then the datagram
  *   3:       request u8, result u8, leader u8, payload size u8, then the payload. From source 128 on the answer is to
- *            the survey, and `request` is its server and address. Bits 2 to 6 of the source choose the cluster, the
+ *            the status poll, and `request` is its server and address. Bits 2 to 6 of the source choose the cluster, the
  *            node and its disk
  *
  * The size of the input chooses the life of the client.
@@ -145,21 +145,21 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
     uint8_t bytes[DGRAFT_FRAME_HEAD_MAX + 264] = {0};
     size_t padding = 0;
     const struct kv_ask *ask = size < 4 ? NULL : &scene->asks[data[0] % ASKS];
-    const bool surveyed = which >= 128;
-    if (ask == NULL || (ask->sequence == 0 && !surveyed)) {
+    const bool polled = which >= 128;
+    if (ask == NULL || (ask->sequence == 0 && !polled)) {
         return size < 4 ? size : 4;
     }
     const size_t length = data[3] < size - 4 ? data[3] : size - 4;
     memcpy(bytes + DGRAFT_FRAME_HEAD_MAX, data + 4, length);
     const struct dgraft_frame_header header = {
         .cluster = 5 + (which >> 2 & 1), .from = 1 + (which >> 3 & 3), .store = which >> 5 & 3};
-    const uint64_t round = scene->client->survey.round * KV_SERVERS_MAX * NAME_ADDRESSES_MAX;
-    const struct dgraft_client_answer made = {.client = surveyed ? scene->client->id : ask->name,
-                                              .sequence = surveyed ? round + data[0] : ask->sequence,
+    const uint64_t round = scene->client->status_poll.round * KV_SERVERS_MAX * NAME_ADDRESSES_MAX;
+    const struct dgraft_client_answer made = {.client = polled ? scene->client->id : ask->name,
+                                              .sequence = polled ? round + data[0] : ask->sequence,
                                               .index = 9,
                                               .payload = bytes + DGRAFT_FRAME_HEAD_MAX,
                                               .payload_bytes = (uint32_t)length,
-                                              .kind = surveyed     ? DGRAFT_ADMIN_STATUS
+                                              .kind = polled       ? DGRAFT_ADMIN_STATUS
                                                       : ask->opens ? KV_OPEN
                                                                    : ask->kind,
                                               .result = 1 + data[1] % 6u,

@@ -318,8 +318,8 @@ static void watch_request(struct source *source, dgraft_time_ns now_ns)
         now_ns - source->asked_ns < PIECE_LIMIT_NS) {
         source->advanced_ns = fragment_ns;
     }
-    if (source->ask.kind == DGRAFT_ADMIN_BACKUP && source->ask.turned_away != source->busy_answers) {
-        source->busy_answers = source->ask.turned_away;
+    if (source->ask.kind == DGRAFT_ADMIN_BACKUP && source->ask.rebuffs != source->busy_answers) {
+        source->busy_answers = source->ask.rebuffs;
         source->advanced_ns = now_ns;
     }
 }

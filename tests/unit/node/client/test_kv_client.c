@@ -158,7 +158,7 @@ Test(kv_client, follows_a_pointer_to_a_leader_it_did_not_know_and_stays_there)
     close_all(client, 3);
 }
 
-Test(kv_client, turns_from_a_silent_server_to_the_next_with_the_same_sequence)
+Test(kv_client, moves_from_a_silent_server_to_the_next_with_the_same_sequence)
 {
     struct kv_client *client = open_all(3, 3, 5000 * MS);
     fakes[0].manner = IS_SILENT;
@@ -612,7 +612,7 @@ Test(kv_client, lingers_until_it_has_acknowledged_the_status_that_it_asked_for)
     struct kv_client *client = open_new(1, 1, 5000 * MS);
     struct dgraft_fragments_stats stats = {.messages_sent = 0};
     fakes[0].value_bytes = 3000;
-    dgraft_client_survey_one(client, 0);
+    dgraft_client_status_poll_one(client, 0);
     dgraft_client_flush(client);
     while (fakes[0].requests == 0) {
         fake_turn(&fakes[0]);
@@ -632,8 +632,8 @@ Test(kv_client, lingers_only_for_a_moment_for_a_silent_server)
 {
     struct kv_client *client = open_new(1, 1, 60000 * MS);
     const dgraft_time_ns begun_ns = fake_now_ns;
-    dgraft_client_survey_one(client, 0);
-    cr_assert_leq(client->survey.answered_by_ns, fake_now_ns + 5 * MS);
+    dgraft_client_status_poll_one(client, 0);
+    cr_assert_leq(client->status_poll.answered_by_ns, fake_now_ns + 5 * MS);
     fake_tick_ns = MS;
     dgraft_client_linger(client);
     cr_assert_geq(fake_now_ns - begun_ns, 5 * MS);

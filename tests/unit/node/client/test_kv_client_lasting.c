@@ -89,7 +89,7 @@ Test(lasting, prefers_a_given_address_of_the_leader)
     cr_assert(world.servers[2].puts == 1 && world.servers[4].puts == 1);
 }
 
-Test(lasting, leaves_a_server_that_answers_only_surveys)
+Test(lasting, leaves_a_server_that_answers_only_status_polls)
 {
     open_client(ALL, 2 * SECOND, KV_LASTING);
     world.servers[1].is_stuck = true;
@@ -600,7 +600,7 @@ Test(lasting, knows_its_cluster_by_the_fingerprint_when_no_known_disk_is_left)
     SUCCEEDS(KV_PUT);
 }
 
-Test(lasting, surveys_with_the_brief_status)
+Test(lasting, polls_for_the_brief_status)
 {
     open_client(ALL, 2 * SECOND, KV_LASTING);
     keep_reading(5 * SECOND);
@@ -765,7 +765,7 @@ Test(lasting, is_not_bound_by_a_learner_that_names_a_leader_which_it_does_not_he
 Test(lasting, does_not_trust_a_status_that_has_waited_in_its_socket)
 {
     open_client("10.0.0.1:7001", 2 * SECOND, KV_LASTING);
-    SUCCEEDS(KV_GET); /* the answer to the survey that follows stays unread */
+    SUCCEEDS(KV_GET); /* the answer to the status poll that follows stays unread */
     world.now_ns += 60 * SECOND;
     start_other(1, OWN);
     world.servers[2].is_down = world.servers[3].is_down = true;

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A client has so long to succeed, in addition to the waits that kv.h names: an election, a survey, a lookup, the
+/* A client has so long to succeed, in addition to the waits that kv.h names: an election, a status poll, a lookup, the
  * longest pause between two tries, and enough calls to have a put and a get among them. */
 #define SETTLE_NS (8 * NS_PER_S)
 #define STUCK_NS  (5 * NS_PER_S)
