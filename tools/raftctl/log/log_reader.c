@@ -10,21 +10,21 @@
 static bool report_range(const struct log_reader *reader, struct inspect_place place, const char *type,
                          struct dgraft_inspect_stretch range, const char *text)
 {
-    const struct log_survey *survey = reader->survey;
-    const struct log_filter *filter = &survey->options->filter;
+    const struct log_summary *summary = reader->summary;
+    const struct log_filter *filter = &summary->options->filter;
     range.first = range.first > filter->from ? range.first : filter->from;
     range.last = range.last < filter->to ? range.last : filter->to;
     if (reader->counting || !inspect_place_before(reader->begin.place, place) || range.first > range.last) {
         return false;
     }
-    log_print_range(survey->options, survey->path, type, range, text);
+    log_print_range(summary->options, summary->path, type, range, text);
     return true;
 }
 
 /* The log's time never falls, so a gap outside of --since and --until hides no match. */
 static void report_gap(struct log_reader *reader, struct inspect_place place, dgraft_index last, const char *text)
 {
-    if (!reader->passed_until && inspect_place_before(reader->survey->before_since, place)) {
+    if (!reader->passed_until && inspect_place_before(reader->summary->before_since, place)) {
         reader->has_gap |=
             report_range(reader, place, "gap", (struct dgraft_inspect_stretch){reader->next, last}, text);
     }
@@ -42,7 +42,7 @@ static void report_jump(struct log_reader *reader, const struct dgraft_batch *ba
     if (batch->first < reader->next && reader->following) {
         (void)report_range(reader, place, "replaced", (struct dgraft_inspect_stretch){batch->first, reader->next - 1},
                            "were replaced: a new leader truncated them");
-    } else if (batch->restart && batch->keep <= reader->survey->inherited && reader->next == 2) {
+    } else if (batch->restart && batch->keep <= reader->summary->inherited && reader->next == 2) {
         (void)report_range(reader, place, "restored", (struct dgraft_inspect_stretch){reader->next, batch->keep},
                            "belong to the cluster from which this one was restored");
     } else if (batch->first > reader->next && reader->next != 0) {
@@ -56,10 +56,10 @@ static void report_jump(struct log_reader *reader, const struct dgraft_batch *ba
 static void read_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
 {
     struct log_reader *reader = context;
-    const struct log_survey *survey = reader->survey;
-    inspect_judge_snapshot(&reader->judge, survey->fs, path, header);
+    const struct log_summary *summary = reader->summary;
+    inspect_judge_snapshot(&reader->judge, summary->fs, path, header);
     if (header->refusal == DGRAFT_ACCEPT) {
-        log_conditions_load(survey->conditions, survey->fs, path, &header->snapshot);
+        log_conditions_load(summary->conditions, summary->fs, path, &header->snapshot);
     }
 }
 
@@ -74,7 +74,7 @@ static void read_segment(void *context, const char *path, const struct dgraft_se
  * may have replaced the entry. */
 static void judge_batch(struct log_reader *reader, const struct dgraft_batch *batch)
 {
-    struct inspect_history later = reader->survey->history;
+    struct inspect_history later = reader->summary->history;
     struct inspect_judge later_judge = {.history = &later, .reading = reader->judge.reading};
     later.commit = UINT64_MAX;
     inspect_judge_batch(&later_judge, batch);
@@ -87,21 +87,21 @@ static void read_batch(void *context, const char *path, const struct dgraft_batc
 {
     struct log_reader *reader = context;
     const struct inspect_place place = {reader->judge.reading.sequence, batch->offset};
-    const bool surveyed = !inspect_place_before(reader->survey->history.end, place);
+    const bool summarized = !inspect_place_before(reader->summary->history.end, place);
     const bool intact = batch->refusal == DGRAFT_ACCEPT;
     (void)path;
     reader->batch = *batch;
     if (intact) {
-        reader->skipping = !surveyed || !inspect_place_before(reader->judged_to, place);
+        reader->skipping = !summarized || !inspect_place_before(reader->judged_to, place);
     } else { /* at the end, it is an unfinished write, unless damage was found */
-        reader->skipping = reader->following || !(surveyed || reader->survey->damaged);
+        reader->skipping = reader->following || !(summarized || reader->summary->damaged);
     }
     if (reader->skipping) {
         return;
     }
     if (batch->restart || (intact && batch->keep == 1 && batch->number != reader->number + 1)) {
         /* A restored cluster has entry 1, and then restarts with a state that no entry describes. That batch may be lost. */
-        log_conditions_forget(reader->survey->conditions);
+        log_conditions_forget(reader->summary->conditions);
     }
     reader->number = intact ? batch->number : reader->number;
     judge_batch(reader, batch);
@@ -120,12 +120,12 @@ static void judge_line(struct log_reader *reader, struct log_line *line, enum dg
     const bool applied = status == INSPECT_STATUS_OK || status == INSPECT_STATUS_UNVERIFIED;
     enum log_condition condition = status == INSPECT_STATUS_REPLACED ? LOG_CONDITION_NONE : LOG_CONDITION_UNKNOWN;
     if (status != INSPECT_STATUS_REPLACED && status != INSPECT_STATUS_DAMAGED && !reader->batch.mends) {
-        const struct log_filter *filter = &reader->survey->options->filter;
+        const struct log_filter *filter = &reader->summary->options->filter;
         const bool late = record->log_time_ns > filter->until_ns;
         reader->passed_end = late || record->entry.index >= filter->to;
         if (record->entry.index <= reader->judge.committed_to) {
             reader->passed_until = late;
-            condition = log_conditions_apply(reader->survey->conditions, &line->entry, status);
+            condition = log_conditions_apply(reader->summary->conditions, &line->entry, status);
         }
     }
     line->condition = log_entry_has_condition(&line->entry) ? condition : LOG_CONDITION_NONE;
@@ -135,10 +135,10 @@ static void judge_line(struct log_reader *reader, struct log_line *line, enum dg
 
 static void offer_line(struct log_reader *reader, struct log_line *line)
 {
-    const struct log_options *options = reader->survey->options;
+    const struct log_options *options = reader->summary->options;
     const struct log_entry *entry = &line->entry;
     if (!log_filter_selects(&options->filter, entry) ||
-        !log_filter_finds(&reader->survey->needle, entry->bytes, entry->size)) {
+        !log_filter_finds(&reader->summary->needle, entry->bytes, entry->size)) {
         return;
     }
     if (options->decoder != NULL && entry->record->entry.kind == DGRAFT_ENTRY_COMMAND && entry->bytes != NULL &&
@@ -169,7 +169,7 @@ static void read_record(void *context, const char *path, uint64_t offset, const 
         return;
     }
     readable.payload = refusal == DGRAFT_ACCEPT ? record->payload : NULL;
-    log_entry_view(&readable, reader->survey->owner, &line.entry);
+    log_entry_view(&readable, reader->summary->owner, &line.entry);
     judge_line(reader, &line, refusal);
     const struct inspect_place place = reader->judge.reading;
     const bool begun =
@@ -192,20 +192,20 @@ static struct dgraft_inspect_visitor reader_visitor(struct log_reader *reader)
 
 static enum dgraft_status replay_log(struct log_reader *reader, struct dgraft_why *why)
 {
-    const struct log_survey *survey = reader->survey;
+    const struct log_summary *summary = reader->summary;
     const struct dgraft_inspect_visitor visitor = reader_visitor(reader);
-    struct dgraft_inspect_summary summary;
+    struct dgraft_inspect_summary inspected;
     inspect_judge_free(&reader->judge);
-    reader->judge = (struct inspect_judge){.history = &survey->history};
+    reader->judge = (struct inspect_judge){.history = &summary->history};
     reader->judged_to = (struct inspect_place){0, 0};
-    log_conditions_rewind(survey->conditions);
-    return dgraft_inspect(survey->fs, survey->path, &visitor, &summary, why);
+    log_conditions_rewind(summary->conditions);
+    return dgraft_inspect(summary->fs, summary->path, &visitor, &inspected, why);
 }
 
 enum dgraft_status log_reader_read(struct log_reader *reader, struct dgraft_why *why)
 {
-    const struct inspect_history *history = &reader->survey->history;
-    reader->next = reader->survey->first;
+    const struct inspect_history *history = &reader->summary->history;
+    reader->next = reader->summary->first;
     const enum dgraft_status status = replay_log(reader, why);
     if (status == DGRAFT_OK && inspect_place_before(reader->shown_to, history->end) && reader->next != 0) {
         const struct inspect_place after = {history->end.sequence, history->end.offset + 1};
@@ -217,16 +217,16 @@ enum dgraft_status log_reader_read(struct log_reader *reader, struct dgraft_why 
 
 enum dgraft_status log_reader_poll(struct log_reader *reader, struct dgraft_why *why)
 {
-    const struct log_survey *survey = reader->survey;
+    const struct log_summary *summary = reader->summary;
     const struct dgraft_inspect_visitor visitor = reader_visitor(reader);
     reader->following = true;
-    if (!inspect_place_before(reader->shown_to, survey->history.end)) {
+    if (!inspect_place_before(reader->shown_to, summary->history.end)) {
         return DGRAFT_OK;
     }
-    if (survey->interrupted) { /* sessions and values rest on entries that were replaced, or lack some */
+    if (summary->interrupted) { /* sessions and values rest on entries that were replaced, or lack some */
         return replay_log(reader, why);
     }
-    return inspect_segments_from(survey->fs, survey->path, reader->judged_to.sequence, &visitor, why);
+    return inspect_segments_from(summary->fs, summary->path, reader->judged_to.sequence, &visitor, why);
 }
 
 void log_reader_free(struct log_reader *reader)

@@ -1,5 +1,5 @@
 /* The second pass over a log. It gives each entry its status, hands on those that match, and reports gaps. It ends where
- * the survey did, because a running node may have written more. */
+ * the summary did, because a running node may have written more. */
 #ifndef LOG_READER_H
 #define LOG_READER_H
 
@@ -14,7 +14,7 @@ struct log_mark {
 
 struct log_reader {
     /* Set by the caller, who leaves the rest zero */
-    const struct log_survey *survey;
+    const struct log_summary *summary;
     void (*found)(void *context, const struct log_line *line, struct inspect_place place);
     void *context;
     struct log_mark begin; /* nothing before it is handed on or reported */
@@ -38,7 +38,7 @@ struct log_reader {
     dgraft_index next;
 };
 
-/* Read the whole log, or what the survey has found since the last call. Both return as dgraft_inspect does. */
+/* Read the whole log, or what the summary has found since the last call. Both return as dgraft_inspect does. */
 enum dgraft_status log_reader_read(struct log_reader *reader, struct dgraft_why *why);
 enum dgraft_status log_reader_poll(struct log_reader *reader, struct dgraft_why *why);
 

@@ -1,6 +1,6 @@
 /* Reads the log of one path for `raftctl log` (log_show.h).
  *
- * The survey (log_summary.h) comes first. The reader (log_reader.h) runs only if something may have to be printed, and
+ * The summary (log_summary.h) comes first. The reader (log_reader.h) runs only if something may have to be printed, and
  * twice for --last. --follow repeats both for the newest segments. */
 #include "log_show.h"
 
@@ -18,7 +18,7 @@
 struct show {
     const struct log_options *options;
     const char *path;
-    struct log_survey survey;
+    struct log_summary summary;
     struct log_reader reader;
     struct log_stats *stats;
     struct log_raw raw;
@@ -39,9 +39,9 @@ static bool check_read(struct show *show, enum dgraft_status status, const struc
 {
     if (status != DGRAFT_OK) {
         log_print_message(show->options, "", "%s", why->text);
-    } else if (show->no_memory || show->survey.history.no_memory) {
+    } else if (show->no_memory || show->summary.history.no_memory) {
         log_print_message(show->options, show->path, "out of memory");
-    } else if (show->survey.other_store) {
+    } else if (show->summary.other_store) {
         log_print_message(show->options, show->path, "the directory was replaced while it was followed");
     } else {
         return true;
@@ -71,24 +71,24 @@ static void take_line(void *context, const struct log_line *line, struct inspect
         show->no_memory |= !log_raw_add(&show->raw, line);
     } else if (show->options->mode != LOG_MODE_STATS) {
         show->no_memory |= !print_line(show, line, place);
-    } else if (show->survey.stats == NULL && line->entry.bytes != NULL) {
+    } else if (show->summary.stats == NULL && line->entry.bytes != NULL) {
         log_stats_add(show->stats, &line->entry);
     }
     show->shown++;
 }
 
-static bool survey_log(struct show *show)
+static bool summarize_log(struct show *show)
 {
     struct dgraft_why why = {.text = ""};
-    inspect_history_free(&show->survey.history);
+    inspect_history_free(&show->summary.history);
     if (show->options->mode == LOG_MODE_STATS) {
         free(show->stats);
         show->stats = log_stats_new(&show->options->filter);
         show->no_memory = show->stats == NULL;
         /* Only the reader knows the lines, and which of them are the last. */
-        show->survey.stats = show->options->filter.text == NULL && show->options->last == 0 ? show->stats : NULL;
+        show->summary.stats = show->options->filter.text == NULL && show->options->last == 0 ? show->stats : NULL;
     }
-    return check_read(show, log_survey_read(&show->survey, &why), &why);
+    return check_read(show, log_summary_read(&show->summary, &why), &why);
 }
 
 static void count_line(void *context, const struct log_line *line, struct inspect_place place)
@@ -101,7 +101,7 @@ static void count_line(void *context, const struct log_line *line, struct inspec
 static bool skip_to_last(struct show *show)
 {
     struct ring ring = {.marks = calloc(show->options->last, sizeof *ring.marks), .size = show->options->last};
-    struct log_reader counter = {.survey = &show->survey, .found = count_line, .context = &ring, .counting = true};
+    struct log_reader counter = {.summary = &show->summary, .found = count_line, .context = &ring, .counting = true};
     struct dgraft_why why = {.text = ""};
     if (ring.marks == NULL) {
         show->no_memory = true;
@@ -115,35 +115,35 @@ static bool skip_to_last(struct show *show)
 }
 
 /* Says if the log does not reach back as far as the filter does. */
-static void report_beginning(const struct log_survey *survey)
+static void report_beginning(const struct log_summary *summary)
 {
-    const struct log_filter *filter = &survey->options->filter;
-    const dgraft_index first = survey->first != 0 ? survey->first : survey->history.snapshot.index + 1;
+    const struct log_filter *filter = &summary->options->filter;
+    const dgraft_index first = summary->first != 0 ? summary->first : summary->history.snapshot.index + 1;
     char time[CLI_RFC3339_BYTES];
-    if (first <= filter->from || (survey->first_ns != 0 && filter->since_ns > survey->first_ns)) {
+    if (first <= filter->from || (summary->first_ns != 0 && filter->since_ns > summary->first_ns)) {
         return;
     }
-    if (survey->first == 0) {
-        log_print_message(survey->options, survey->path,
+    if (summary->first == 0) {
+        log_print_message(summary->options, summary->path,
                           "entries up to %" PRIu64 " are only in a snapshot, which has their result but no history",
                           first - 1);
         return;
     }
-    log_print_message(survey->options, survey->path,
+    log_print_message(summary->options, summary->path,
                       "the log begins at entry %" PRIu64 " (%s); earlier entries are not here", first,
-                      cli_rfc3339(survey->first_ns, time));
+                      cli_rfc3339(summary->first_ns, time));
 }
 
-static void report_no_match(const struct log_survey *survey)
+static void report_no_match(const struct log_summary *summary)
 {
     char first[CLI_RFC3339_BYTES];
-    if (survey->first == 0) {
-        log_print_message(survey->options, survey->path, "there are no entries");
+    if (summary->first == 0) {
+        log_print_message(summary->options, summary->path, "there are no entries");
         return;
     }
-    log_print_message(survey->options, survey->path,
-                      "no entry matches; the log has entries %" PRIu64 " to %" PRIu64 ", from %s on", survey->first,
-                      survey->history.last.index, cli_rfc3339(survey->first_ns, first));
+    log_print_message(summary->options, summary->path,
+                      "no entry matches; the log has entries %" PRIu64 " to %" PRIu64 ", from %s on", summary->first,
+                      summary->history.last.index, cli_rfc3339(summary->first_ns, first));
 }
 
 static void follow_log(struct show *show)
@@ -151,18 +151,18 @@ static void follow_log(struct show *show)
     const struct log_options *options = show->options;
     const uint64_t deadline = inspect_follow_deadline(options->duration_ns);
     struct dgraft_why why = {.text = ""};
-    if (show->survey.owner == LOG_OWNER_RAFTD) {
-        log_conditions_watch_all(show->survey.conditions, &options->filter);
+    if (show->summary.owner == LOG_OWNER_RAFTD) {
+        log_conditions_watch_all(show->summary.conditions, &options->filter);
     }
     show->reader.begin.place.sequence = options->only_new ? UINT64_MAX : show->reader.begin.place.sequence;
     bool good = check_read(show, log_reader_read(&show->reader, &why), &why);
     if (good && options->only_new) {
-        log_print_message(options, show->path, "following after entry %" PRIu64, show->survey.history.last.index);
+        log_print_message(options, show->path, "following after entry %" PRIu64, show->summary.history.last.index);
     }
     show->reader.begin = (struct log_mark){.index = 0};
     while (good && !show->reader.passed_end && inspect_follow_wait(options->stream, deadline) &&
-           check_read(show, log_survey_poll(&show->survey, &why), &why)) {
-        log_pending_confirm(&show->pending, options, show->path, &show->survey.history);
+           check_read(show, log_summary_poll(&show->summary, &why), &why)) {
+        log_pending_confirm(&show->pending, options, show->path, &show->summary.history);
         good = check_read(show, log_reader_poll(&show->reader, &why), &why);
     }
 }
@@ -170,17 +170,17 @@ static void follow_log(struct show *show)
 static void print_log(struct show *show)
 {
     const struct log_options *options = show->options;
-    const struct log_survey *survey = &show->survey;
+    const struct log_summary *summary = &show->summary;
     struct dgraft_why why = {.text = ""};
-    const bool needs_reader = survey->has_gap || (survey->stats == NULL && (survey->may_match || survey->damaged));
+    const bool needs_reader = summary->has_gap || (summary->stats == NULL && (summary->may_match || summary->damaged));
     if (needs_reader && !check_read(show, log_reader_read(&show->reader, &why), &why)) {
         return;
     }
     if (options->mode == LOG_MODE_STATS) {
-        log_stats_add_files(show->stats, survey->fs, show->path);
+        log_stats_add_files(show->stats, summary->fs, show->path);
         (options->json ? log_stats_print_json : log_stats_print_text)(show->stats, options->stream, show->path);
     } else if (show->shown == 0) {
-        report_no_match(survey);
+        report_no_match(summary);
     }
     show->failed |= options->mode == LOG_MODE_RAW && !log_raw_write(&show->raw, options, show->path);
 }
@@ -189,13 +189,14 @@ static void show_log(struct show *show)
 {
     const struct log_options *options = show->options;
     const bool follows = options->mode == LOG_MODE_FOLLOW;
-    /* The survey is repeated if it took the first commands of another program for raftd's. */
-    if (!survey_log(show) || (show->survey.has_keys && show->survey.owner == LOG_OWNER_OTHER && !survey_log(show)) ||
+    /* The summary is repeated if it took the first commands of another program for raftd's. */
+    if (!summarize_log(show) ||
+        (show->summary.has_keys && show->summary.owner == LOG_OWNER_OTHER && !summarize_log(show)) ||
         (options->last != 0 && !skip_to_last(show))) {
         return;
     }
     if (options->mode != LOG_MODE_STATS && !(follows && options->only_new) && show->reader.begin.index == 0) {
-        report_beginning(&show->survey);
+        report_beginning(&show->summary);
     }
     (follows ? follow_log : print_log)(show);
 }
@@ -203,27 +204,28 @@ static void show_log(struct show *show)
 bool log_show(const struct log_options *options, struct dgraft_fs *fs, const char *path)
 {
     struct show show = {.options = options, .path = path};
-    show.reader = (struct log_reader){.survey = &show.survey, .found = take_line, .context = &show};
-    show.survey = (struct log_survey){.options = options,
-                                      .fs = fs,
-                                      .path = path,
-                                      .needle = log_grep_needle(options),
-                                      .conditions = log_conditions_new(),
-                                      .owner = kv_foreign_apart_from_log(fs, path) ? LOG_OWNER_OTHER : LOG_OWNER_RAFTD};
-    if (show.survey.conditions == NULL) {
+    show.reader = (struct log_reader){.summary = &show.summary, .found = take_line, .context = &show};
+    show.summary =
+        (struct log_summary){.options = options,
+                             .fs = fs,
+                             .path = path,
+                             .needle = log_grep_needle(options),
+                             .conditions = log_conditions_new(),
+                             .owner = kv_foreign_apart_from_log(fs, path) ? LOG_OWNER_OTHER : LOG_OWNER_RAFTD};
+    if (show.summary.conditions == NULL) {
         log_print_message(options, path, "out of memory");
         return false;
     }
     show_log(&show);
-    const bool damaged = show.survey.damaged || show.reader.damaged;
+    const bool damaged = show.summary.damaged || show.reader.damaged;
     if (damaged) {
         log_print_message(options, path,
                           "parts cannot be read, so entries may be missing; `raftctl inspect` says what to do");
     }
     log_reader_free(&show.reader);
     log_pending_free(&show.pending);
-    log_conditions_free(show.survey.conditions);
-    inspect_history_free(&show.survey.history);
+    log_conditions_free(show.summary.conditions);
+    inspect_history_free(&show.summary.history);
     free(show.stats);
     free(show.raw.bytes);
     return !show.failed && !damaged && !show.reader.has_gap;

@@ -9,126 +9,128 @@
 
 enum { RECORD_KIND_AT = 4 }; /* in a record's header */
 
-static void survey_finding(void *context, const char *path, uint64_t offset, enum dgraft_severity severity,
-                           const char *text, const char *remedy)
+static void summarize_finding(void *context, const char *path, uint64_t offset, enum dgraft_severity severity,
+                              const char *text, const char *remedy)
 {
-    struct log_survey *survey = context;
+    struct log_summary *summary = context;
     (void)remedy;
     if (severity != DGRAFT_SEVERITY_NOTE) {
-        log_print_message(survey->options, path, "at offset %" PRIu64 ": %s", offset, text);
-        survey->damaged = true;
+        log_print_message(summary->options, path, "at offset %" PRIu64 ": %s", offset, text);
+        summary->damaged = true;
     }
 }
 
-static void survey_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
+static void summarize_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
 {
-    struct log_survey *survey = context;
+    struct log_summary *summary = context;
     (void)path;
-    inspect_history_snapshot(&survey->history, header);
+    inspect_history_snapshot(&summary->history, header);
 }
 
-static void survey_segment(void *context, const char *path, const struct dgraft_segment_header *header)
+static void summarize_segment(void *context, const char *path, const struct dgraft_segment_header *header)
 {
-    struct log_survey *survey = context;
+    struct log_summary *summary = context;
     (void)path;
-    inspect_history_segment(&survey->history, header);
-    if (survey->following && header->refusal == DGRAFT_ACCEPT && header->identity.store != survey->store) {
-        survey->other_store = survey->stalled = true;
+    inspect_history_segment(&summary->history, header);
+    if (summary->following && header->refusal == DGRAFT_ACCEPT && header->identity.store != summary->store) {
+        summary->other_store = summary->stalled = true;
     }
 }
 
 /* A batch that is being written cannot be read, while the one after it may be readable a moment later. So a gap is
  * accepted only on the second try. */
-static bool is_new(struct log_survey *survey, const struct dgraft_batch *batch)
+static bool is_new(struct log_summary *summary, const struct dgraft_batch *batch)
 {
-    const struct inspect_history *history = &survey->history;
+    const struct inspect_history *history = &summary->history;
     const struct inspect_place place = {history->reading.sequence, batch->offset};
-    if (survey->stalled || batch->refusal != DGRAFT_ACCEPT || !inspect_place_before(history->end, place)) {
+    if (summary->stalled || batch->refusal != DGRAFT_ACCEPT || !inspect_place_before(history->end, place)) {
         return false;
     }
-    survey->stalled = batch->number > history->number + 1 && !survey->accepts_gap;
-    survey->accepts_gap = false;
-    return !survey->stalled;
+    summary->stalled = batch->number > history->number + 1 && !summary->accepts_gap;
+    summary->accepts_gap = false;
+    return !summary->stalled;
 }
 
-static void survey_batch(void *context, const char *path, const struct dgraft_batch *batch)
+static void summarize_batch(void *context, const char *path, const struct dgraft_batch *batch)
 {
-    struct log_survey *survey = context;
+    struct log_summary *summary = context;
     (void)path;
-    survey->batch = *batch;
-    survey->skipping = survey->following && !is_new(survey, batch);
-    if (survey->skipping) {
+    summary->batch = *batch;
+    summary->skipping = summary->following && !is_new(summary, batch);
+    if (summary->skipping) {
         return;
     }
-    if (batch->refusal == DGRAFT_ACCEPT && survey->history.number != 0 && batch->keep > survey->history.last.index) {
-        survey->has_gap = true;
+    if (batch->refusal == DGRAFT_ACCEPT && summary->history.number != 0 && batch->keep > summary->history.last.index) {
+        summary->has_gap = true;
     }
-    survey->interrupted |=
-        batch->keep != survey->history.last.index || batch->restart || batch->number != survey->history.number + 1;
-    inspect_history_batch(&survey->history, batch);
+    summary->interrupted |=
+        batch->keep != summary->history.last.index || batch->restart || batch->number != summary->history.number + 1;
+    inspect_history_batch(&summary->history, batch);
 }
 
 /* Notes whose command an entry is, and whether it matches. */
-LOG_INLINE void examine(struct log_survey *survey, const struct dgraft_record *record, const struct log_filter *filter)
+LOG_INLINE void examine(struct log_summary *summary, const struct dgraft_record *record,
+                        const struct log_filter *filter)
 {
     struct log_entry entry;
-    log_entry_view(record, survey->owner, &entry);
+    log_entry_view(record, summary->owner, &entry);
     if (entry.kind == LOG_KIND_COMMAND) {
-        survey->owner = LOG_OWNER_OTHER;
+        summary->owner = LOG_OWNER_OTHER;
     } else if (log_entry_has_key(&entry)) {
-        survey->has_keys = true;
+        summary->has_keys = true;
     }
-    const bool watch = log_entry_has_condition(&entry) && !survey->following && survey->stats == NULL;
-    if ((survey->may_match && survey->stats == NULL && !watch) || !log_filter_selects(filter, &entry) ||
-        (survey->needle.text != NULL && !log_filter_finds(&survey->needle, entry.bytes, entry.size))) {
+    const bool watch = log_entry_has_condition(&entry) && !summary->following && summary->stats == NULL;
+    if ((summary->may_match && summary->stats == NULL && !watch) || !log_filter_selects(filter, &entry) ||
+        (summary->needle.text != NULL && !log_filter_finds(&summary->needle, entry.bytes, entry.size))) {
         return;
     }
-    survey->may_match = true;
+    summary->may_match = true;
     if (watch) {
-        log_conditions_watch(survey->conditions, &entry.command);
+        log_conditions_watch(summary->conditions, &entry.command);
     }
-    if (survey->stats != NULL) {
-        log_stats_add(survey->stats, &entry);
-    }
-}
-
-static void note_record(struct log_survey *survey, const struct dgraft_record *record)
-{
-    inspect_history_record(&survey->history, record);
-    if (survey->history.intact && record->log_time_ns != 0 && record->log_time_ns < survey->options->filter.since_ns) {
-        survey->before_since = survey->history.reading;
-    }
-    if (survey->first_ns == 0) {
-        survey->first = survey->first == 0 ? record->entry.index : survey->first;
-        survey->first_ns = record->log_time_ns;
+    if (summary->stats != NULL) {
+        log_stats_add(summary->stats, &entry);
     }
 }
 
-static void survey_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
-                          enum dgraft_refusal refusal)
+static void note_record(struct log_summary *summary, const struct dgraft_record *record)
 {
-    struct log_survey *survey = context;
+    inspect_history_record(&summary->history, record);
+    if (summary->history.intact && record->log_time_ns != 0 &&
+        record->log_time_ns < summary->options->filter.since_ns) {
+        summary->before_since = summary->history.reading;
+    }
+    if (summary->first_ns == 0) {
+        summary->first = summary->first == 0 ? record->entry.index : summary->first;
+        summary->first_ns = record->log_time_ns;
+    }
+}
+
+static void summarize_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
+                             enum dgraft_refusal refusal)
+{
+    struct log_summary *summary = context;
     (void)path, (void)offset;
-    if (!survey->skipping && refusal == DGRAFT_ACCEPT && log_batch_has(&survey->batch, record)) {
-        note_record(survey, record);
-        examine(survey, record, &survey->options->filter);
+    if (!summary->skipping && refusal == DGRAFT_ACCEPT && log_batch_has(&summary->batch, record)) {
+        note_record(summary, record);
+        examine(summary, record, &summary->options->filter);
     }
 }
 
 /* The same for a whole batch, faster. The history needs only its first record and the snapshot's. If nothing
  * in the batch can match, only those are examined. */
-static void survey_records(void *context, const uint8_t *bytes, size_t size, dgraft_term last_term)
+static void summarize_records(void *context, const uint8_t *bytes, size_t size, dgraft_term last_term)
 {
-    struct log_survey *survey = context;
-    const struct log_filter filter = survey->options->filter;
+    struct log_summary *summary = context;
+    const struct log_filter filter = summary->options->filter;
     const struct log_filter prefix = {.text = filter.prefix, .text_bytes = filter.prefix_bytes};
     const struct log_filter key = {.text = filter.key, .text_bytes = filter.key_bytes};
-    const dgraft_index last = survey->batch.first + survey->batch.count - 1;
-    const dgraft_index snapshot = survey->history.snapshot.index;
-    const bool may_match = last >= filter.from && survey->batch.first <= filter.to &&
+    const dgraft_index last = summary->batch.first + summary->batch.count - 1;
+    const dgraft_index snapshot = summary->history.snapshot.index;
+    const bool may_match = last >= filter.from && summary->batch.first <= filter.to &&
                            log_filter_finds(&prefix, bytes, size) && log_filter_finds(&key, bytes, size) &&
-                           log_filter_finds(&survey->needle, bytes, size);
-    dgraft_index index = survey->batch.first;
+                           log_filter_finds(&summary->needle, bytes, size);
+    dgraft_index index = summary->batch.first;
     const bool whole = may_match || (snapshot > index && snapshot <= last);
     const dgraft_index end = whole || last < index ? last : index;
     for (const uint8_t *at = bytes; index <= end; index++) {
@@ -136,7 +138,7 @@ static void survey_records(void *context, const uint8_t *bytes, size_t size, dgr
         if (at == bytes || index == snapshot || at[RECORD_KIND_AT] != DGRAFT_ENTRY_COMMAND) {
             struct dgraft_record record;
             dgraft_record_view(at, &record);
-            survey_record(survey, survey->path, 0, &record, DGRAFT_ACCEPT);
+            summarize_record(summary, summary->path, 0, &record, DGRAFT_ACCEPT);
         } else if (may_match) {
             const struct dgraft_record command = {
                 .entry = {.index = index, .kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = payload_bytes},
@@ -144,62 +146,62 @@ static void survey_records(void *context, const uint8_t *bytes, size_t size, dgr
                 .flags = dgraft_record_flags(at),
                 .log_time_ns = dgraft_record_log_time_ns(at),
                 .payload = at + DGRAFT_RECORD_HEADER_BYTES};
-            examine(survey, &command, &filter);
+            examine(summary, &command, &filter);
         }
         at += dgraft_record_bytes(payload_bytes);
     }
-    if (size > 0 && survey->history.intact) {
-        survey->history.last.term = last_term;
+    if (size > 0 && summary->history.intact) {
+        summary->history.last.term = last_term;
     }
 }
 
-static void survey_slot(void *context, const char *path, const struct dgraft_state_slot *slot)
+static void summarize_slot(void *context, const char *path, const struct dgraft_state_slot *slot)
 {
-    struct log_survey *survey = context;
+    struct log_summary *summary = context;
     (void)path;
-    survey->inherited = slot->refusal == DGRAFT_ACCEPT && slot->inherited != 0 ? slot->inherited : survey->inherited;
+    summary->inherited = slot->refusal == DGRAFT_ACCEPT && slot->inherited != 0 ? slot->inherited : summary->inherited;
 }
 
-static struct dgraft_inspect_visitor survey_visitor(struct log_survey *survey)
+static struct dgraft_inspect_visitor summary_visitor(struct log_summary *summary)
 {
-    return (struct dgraft_inspect_visitor){.context = survey,
-                                           .state_slot = survey_slot,
-                                           .snapshot = survey_snapshot,
-                                           .segment = survey_segment,
-                                           .batch = survey_batch,
-                                           .record = survey_record,
-                                           .finding = survey->following ? NULL : survey_finding,
+    return (struct dgraft_inspect_visitor){.context = summary,
+                                           .state_slot = summarize_slot,
+                                           .snapshot = summarize_snapshot,
+                                           .segment = summarize_segment,
+                                           .batch = summarize_batch,
+                                           .record = summarize_record,
+                                           .finding = summary->following ? NULL : summarize_finding,
                                            .trust_batches = true};
 }
 
-enum dgraft_status log_survey_read(struct log_survey *survey, struct dgraft_why *why)
+enum dgraft_status log_summary_read(struct log_summary *summary, struct dgraft_why *why)
 {
-    const struct dgraft_inspect_visitor visitor = survey_visitor(survey);
-    struct dgraft_inspect_summary summary;
+    const struct dgraft_inspect_visitor visitor = summary_visitor(summary);
+    struct dgraft_inspect_summary inspected;
     const enum dgraft_status status =
-        dgraft_inspect_bulk(survey->fs, survey->path, &visitor, survey_records, &summary, why);
+        dgraft_inspect_bulk(summary->fs, summary->path, &visitor, summarize_records, &inspected, why);
     if (status != DGRAFT_OK) {
         return status;
     }
-    survey->store = summary.identity.store;
-    if (summary.torn_bytes != 0 && !summary.running && survey->options->mode != LOG_MODE_FOLLOW) {
-        log_print_message(survey->options, survey->path, "an unfinished write after entry %" PRIu64 " is not shown",
-                          survey->history.last.index);
+    summary->store = inspected.identity.store;
+    if (inspected.torn_bytes != 0 && !inspected.running && summary->options->mode != LOG_MODE_FOLLOW) {
+        log_print_message(summary->options, summary->path, "an unfinished write after entry %" PRIu64 " is not shown",
+                          summary->history.last.index);
     }
     return DGRAFT_OK;
 }
 
-enum dgraft_status log_survey_poll(struct log_survey *survey, struct dgraft_why *why)
+enum dgraft_status log_summary_poll(struct log_summary *summary, struct dgraft_why *why)
 {
-    survey->following = true;
-    survey->interrupted = false;
-    const struct dgraft_inspect_visitor visitor = survey_visitor(survey);
+    summary->following = true;
+    summary->interrupted = false;
+    const struct dgraft_inspect_visitor visitor = summary_visitor(summary);
     enum dgraft_status status = DGRAFT_OK;
-    survey->stalled = false;
-    for (int attempt = 0; attempt < 2 && status == DGRAFT_OK && (attempt == 0 || survey->stalled); attempt++) {
-        survey->accepts_gap = survey->stalled;
-        survey->stalled = false;
-        status = inspect_segments_from(survey->fs, survey->path, survey->history.end.sequence, &visitor, why);
+    summary->stalled = false;
+    for (int attempt = 0; attempt < 2 && status == DGRAFT_OK && (attempt == 0 || summary->stalled); attempt++) {
+        summary->accepts_gap = summary->stalled;
+        summary->stalled = false;
+        status = inspect_segments_from(summary->fs, summary->path, summary->history.end.sequence, &visitor, why);
     }
     return status;
 }

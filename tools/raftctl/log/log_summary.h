@@ -1,13 +1,13 @@
-/* The first pass over a log. It learns the history (inspect_history.h), reports damage, counts, and finds out whether
- * any entry can match. */
-#ifndef LOG_SURVEY_H
-#define LOG_SURVEY_H
+/* The summary is the first pass over a log. It learns the history (inspect_history.h), reports damage, counts, and
+ * finds out whether any entry can match. */
+#ifndef LOG_SUMMARY_H
+#define LOG_SUMMARY_H
 
 #include "log_conditions.h"
 #include "log_show.h"
 #include "log_stats.h"
 
-struct log_survey {
+struct log_summary {
     /* Set by the caller, who leaves the rest zero */
     const struct log_options *options;
     struct dgraft_fs *fs;
@@ -39,8 +39,8 @@ struct log_survey {
 };
 
 /* Read the whole log, or what was written since the last call. Both return as dgraft_inspect does. */
-enum dgraft_status log_survey_read(struct log_survey *survey, struct dgraft_why *why);
-enum dgraft_status log_survey_poll(struct log_survey *survey, struct dgraft_why *why);
+enum dgraft_status log_summary_read(struct log_summary *summary, struct dgraft_why *why);
+enum dgraft_status log_summary_poll(struct log_summary *summary, struct dgraft_why *why);
 
 /* A damaged batch may show records from an earlier use of its file. */
 static inline bool log_batch_has(const struct dgraft_batch *batch, const struct dgraft_record *record)
