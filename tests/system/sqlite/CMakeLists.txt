@@ -12,9 +12,9 @@ add_test(NAME threads/sqlite COMMAND sqlite_threads)
 set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
 
-dgraft_test_helper(sqlite_turn LINKS harness sql_state)
-add_test(NAME sqlite/turn COMMAND sqlite_turn)
-set_tests_properties(sqlite/turn PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
+dgraft_test_helper(sqlite_write_token LINKS harness sql_state)
+add_test(NAME sqlite/write_token COMMAND sqlite_write_token)
+set_tests_properties(sqlite/write_token PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
