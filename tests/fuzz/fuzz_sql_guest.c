@@ -1,5 +1,5 @@
-/* No calls of a guest of replicated SQLite harm its member: the file stays readable, the turn is freed, and a guest
- * that may only read changes nothing. The replica is replaced by one that applies each command at once.
+/* No calls of a guest of replicated SQLite harm its member: the file stays readable, the write token is freed, and a
+ * guest that may only read changes nothing. The replica is replaced by one that applies each command at once.
  *
  * The input is a byte for the hello, and then what the guest sends. */
 #include "input_reader.h"

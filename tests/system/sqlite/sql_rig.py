@@ -95,7 +95,7 @@ class Case(harness.Case):
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=self.environment, **options)
 
     def stop_log_time(self):
-        """Stops the log's time for later workers, so that no delay costs a writer its turn."""
+        """Stops the log's time for later workers, so that no delay costs a writer its write token."""
         self.environment["LD_PRELOAD"] = str(BUILD / "tests/system/sqlite/libstopped_log_time.so")
         assert Path(self.environment["LD_PRELOAD"]).exists(), "the loader would only warn of a missing library"
 

@@ -40,7 +40,7 @@ static int keep_number(void *number, int count, char **values, char **names)
     return 0;
 }
 
-/* On a busy machine a writer can lose its turn, and then tries again. */
+/* On a busy machine a writer can lose its write token, and then tries again. */
 static long run_sql(sqlite3 *db, const char *sql)
 {
     long number = 0;

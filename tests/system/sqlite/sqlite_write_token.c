@@ -1,4 +1,4 @@
-/* A holder keeps the turn for as long as it answers each TAKE within two seconds of log time. */
+/* A holder keeps the write token for as long as it answers each TAKE within two seconds of log time. */
 #include "harness.h"
 #include "sql_rules.h"
 
@@ -13,13 +13,13 @@ static unsigned holder_after(enum sql_command_kind kind, unsigned member, uint64
 
 int main(void)
 {
-    CHECK(holder_after(SQL_COMMAND_TAKE, 1, 1000) == 1, "a free turn is taken at once");
+    CHECK(holder_after(SQL_COMMAND_TAKE, 1, 1000) == 1, "a free write token is taken at once");
     for (uint64_t ms = 10000; ms < 40000; ms += 10000) {
         CHECK(holder_after(SQL_COMMAND_TAKE, 2, ms) == 1, "the time to answer begins with the TAKE");
         CHECK(holder_after(SQL_COMMAND_TAKE, 3, ms + 2000) == 1, "the holder has two seconds");
-        CHECK(holder_after(SQL_COMMAND_KEEP, 1, ms + 2000) == 1, "KEEP keeps the turn");
+        CHECK(holder_after(SQL_COMMAND_KEEP, 1, ms + 2000) == 1, "KEEP keeps the write token");
     }
     CHECK(holder_after(SQL_COMMAND_TAKE, 3, 40000) == 1, "the time to answer begins with the TAKE");
-    CHECK(holder_after(SQL_COMMAND_TAKE, 3, 42001) == 2, "a silent holder loses the turn to the next in line");
+    CHECK(holder_after(SQL_COMMAND_TAKE, 3, 42001) == 2, "a silent holder loses the write token to the next in line");
     return 0;
 }

@@ -1,4 +1,4 @@
-"""Three members: the turn, and commits without a majority."""
+"""Three members: the write token, and commits without a majority."""
 
 import time
 
@@ -15,7 +15,7 @@ class Members(Case):
             members[n % 3].open(f"m{n % 3 + 1}", timeout=0).sql("INSERT INTO t VALUES (random())")
             self.assertEqual(members[(n + 1) % 3].sql("SELECT count(*) FROM f('word')"), [n + 1])
         self.assert_equal_files(members)
-        members[2].crash()  # with the turn
+        members[2].crash()  # with the write token
         members[0].sql("DELETE FROM t")
 
     def test_a_long_transaction_is_not_overtaken(self):
@@ -23,7 +23,7 @@ class Members(Case):
         first, second, third = self.cluster()
 
         def ask_in_vain():
-            """BUSY comes only after the holder has answered. sqlite_write_token.c shows that this saves its turn."""
+            """BUSY comes only after the holder has answered. So it keeps the token: see sqlite_write_token.c."""
             for pause in 0, 0.3:  # after which the member asks again
                 time.sleep(pause)
                 with self.fails("SQLITE_BUSY"):
@@ -56,7 +56,7 @@ class Members(Case):
         for _ in range(3):
             until("a program that sleeps by itself", try_once)
 
-    def test_a_paused_writer_loses_the_turn_and_its_commit(self):
+    def test_a_paused_writer_loses_the_write_token_and_its_commit(self):
         members = first, second, _ = self.cluster()
         first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)")
         first.pause()

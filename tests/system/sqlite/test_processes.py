@@ -32,7 +32,7 @@ class Processes(Case):
         self.assertEqual(guest.sql("INSERT INTO t VALUES (3)", "SELECT x FROM t"), [1, 3])
         self.assertEqual(guest.status()["pid"], guest.pid)
 
-    def test_a_dead_guest_frees_its_turn_although_its_child_lives(self):
+    def test_a_dead_guest_frees_its_write_token_although_its_child_lives(self):
         member, guest = self.alone(), self.worker().open()
         guest.sql("BEGIN", "INSERT INTO t VALUES (1)")
         self.addCleanup(os.kill, guest("import os, time; os.fork() or time.sleep(200)"), signal.SIGKILL)
@@ -87,7 +87,7 @@ class Processes(Case):
         member.sql("CREATE TABLE t(x)", "BEGIN", f"INSERT INTO t {rows(2000, 3000)}")
         self.assertNotIn(".dgraft", str(Path(f"/proc/{member.pid}/fd/2").resolve()))
 
-    def test_connections_that_take_turns_need_no_busy_handler(self):
+    def test_connections_that_alternate_need_no_busy_handler(self):
         self.alone()
         guest = self.worker().open(timeout=0).open(db="other", timeout=0)
         guest("""

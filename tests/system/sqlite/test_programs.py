@@ -54,7 +54,7 @@ class Programs(Case):
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 waits = pool.map(browse, [n for n in sites if n != leader] * 2)
                 run(*manage, "migrate", env=PRELOADED | {"DATABASE": f"m{leader}"})
-                self.assertEqual(request(leader, next(names)), 200)  # so it often has the turn
+                self.assertEqual(request(leader, next(names)), 200)  # so it often has the write token
                 os.killpg(sites[leader].pid, signal.SIGKILL)
                 sites[leader].wait()
             print(f"leader {leader} killed: {len(answers)} requests so far, the longest {max(waits):.2f} s")

@@ -1,5 +1,6 @@
 /* What the extension needs to live in another program's process: a clock, threads that take no signals, and descriptors
- * that a child of fork does not keep. Otherwise a worker would keep a dead member's lock, or a dead guest's turn. */
+ * that a child of fork does not keep. Otherwise a worker would keep a dead member's lock, or a dead guest's write
+ * token. */
 #ifndef SQL_PROCESS_H
 #define SQL_PROCESS_H
 

@@ -1,4 +1,4 @@
-/* Queues a member's writers, and asks for, keeps and gives the turn (sql_queue.h). */
+/* Queues a member's writers, and asks for, keeps and gives the write token (sql_queue.h). */
 #include "sql_queue.h"
 
 #include "sql_process.h"
@@ -22,26 +22,26 @@ static pthread_mutex_t *lock_of(const struct sql_queue *queue)
     return &queue->cluster->machine.lock;
 }
 
-static bool holds_turn(const struct sql_queue *queue)
+static bool holds_write_token(const struct sql_queue *queue)
 {
     return ledger_of(queue)->holder == queue->cluster->id;
 }
 
-static bool owes_turn(const struct sql_queue *queue)
+static bool owes_write_token(const struct sql_queue *queue)
 {
-    return holds_turn(queue) && ledger_of(queue)->waiting != 0;
+    return holds_write_token(queue) && ledger_of(queue)->waiting != 0;
 }
 
 static bool must_ask(const struct sql_queue *queue)
 {
-    return !holds_turn(queue) && !queue->taking &&
+    return !holds_write_token(queue) && !queue->taking &&
            (!sql_rules_is_waiting(ledger_of(queue), queue->cluster->id) ||
             sql_now_ns() > queue->asked_ns + ASK_EVERY_NS);
 }
 
 static bool may_write(const struct sql_queue *queue)
 {
-    return holds_turn(queue) && queue->writer == NULL && !queue->giving && queue->streak < STREAK_MAX;
+    return holds_write_token(queue) && queue->writer == NULL && !queue->giving && queue->streak < STREAK_MAX;
 }
 
 static void remove_waiter(struct sql_queue *queue, struct sql_waiter *waiter)
@@ -92,7 +92,7 @@ static void advance_queue(void *context)
 {
     struct sql_queue *queue = context;
     struct sql_waiter *first = first_waiter(queue);
-    if (!owes_turn(queue)) {
+    if (!owes_write_token(queue)) {
         queue->streak = 0;
     } else if (queue->writer == NULL && (first == NULL || queue->streak >= STREAK_MAX)) {
         answer_others(queue, SQL_COMMAND_GIVE);
@@ -100,7 +100,7 @@ static void advance_queue(void *context)
     if (first != NULL && queue->writer == NULL) {
         (void)pthread_cond_signal(&first->woken);
     }
-    if (queue->timer_sleeps && owes_turn(queue)) {
+    if (queue->timer_sleeps && owes_write_token(queue)) {
         queue->timer_sleeps = false;
         (void)pthread_cond_signal(&queue->timer_woken);
     }
@@ -113,14 +113,14 @@ static void *run_timer(void *argument)
     (void)pthread_mutex_lock(lock_of(queue));
     while (!queue->cluster->closed) {
         const uint64_t answer_by_ns = ledger_of(queue)->answer_by_ns;
-        queue->timer_sleeps = !owes_turn(queue);
+        queue->timer_sleeps = !owes_write_token(queue);
         if (queue->timer_sleeps) {
             (void)pthread_cond_wait(&queue->timer_woken, lock_of(queue));
             continue;
         }
         sql_wait_until(&queue->timer_woken, lock_of(queue), sql_now_ns() + TICK_NS);
         advance_queue(queue);
-        if (owes_turn(queue) && answer_by_ns != 0 && ledger_of(queue)->answer_by_ns == answer_by_ns &&
+        if (owes_write_token(queue) && answer_by_ns != 0 && ledger_of(queue)->answer_by_ns == answer_by_ns &&
             queue->writer != NULL) {
             answer_others(queue, SQL_COMMAND_KEEP);
         }
@@ -139,7 +139,7 @@ bool sql_queue_start(struct sql_queue *queue, struct sql_cluster *cluster)
     return sql_thread_start(run_timer, queue);
 }
 
-static int ask_for_turn(struct sql_queue *queue, unsigned wait_ms, struct sql_why *why)
+static int ask_for_write_token(struct sql_queue *queue, unsigned wait_ms, struct sql_why *why)
 {
     queue->taking = true;
     (void)pthread_mutex_unlock(lock_of(queue));
@@ -152,8 +152,8 @@ static int ask_for_turn(struct sql_queue *queue, unsigned wait_ms, struct sql_wh
 
 /* A program without a busy handler must not fail unless somebody really writes. So this waits for a holder that is idle
  * or dead, and for a waiter that may have given up. */
-static int await_turn(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t version, unsigned wait_ms,
-                      struct sql_why *why)
+static int await_write_token(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t version, unsigned wait_ms,
+                             struct sql_why *why)
 {
     const uint64_t end_ns = sql_now_ns() + wait_ms * NS_PER_MS;
     for (;;) {
@@ -161,7 +161,7 @@ static int await_turn(struct sql_queue *queue, struct sql_waiter *waiter, uint64
         if (queue->writer != NULL || (first != NULL && first != waiter && first->insists) || sql_now_ns() > end_ns) {
             return SQLITE_BUSY;
         }
-        const int code = must_ask(queue) ? ask_for_turn(queue, wait_ms, why) : SQLITE_OK;
+        const int code = must_ask(queue) ? ask_for_write_token(queue, wait_ms, why) : SQLITE_OK;
         const struct sql_ledger *ledger = ledger_of(queue);
         const bool is_kept = sql_rules_is_waiting(ledger, queue->cluster->id) && ledger->answer_by_ns == 0;
         if (code != SQLITE_OK || ledger->version != version || is_kept) {
@@ -200,7 +200,7 @@ int sql_queue_acquire(struct sql_queue *queue, struct sql_waiter *waiter, uint64
     (void)pthread_mutex_lock(lock_of(queue));
     const bool has_slept = waiter->insists;
     join_queue(queue, waiter);
-    const int code = await_turn(queue, waiter, version, wait_ms, why);
+    const int code = await_write_token(queue, waiter, version, wait_ms, why);
     waiter->insists = false;
     if (code == SQLITE_BUSY) {
         keep_place(waiter);
@@ -211,7 +211,7 @@ int sql_queue_acquire(struct sql_queue *queue, struct sql_waiter *waiter, uint64
     if (code == SQLITE_OK) {
         queue->writer = waiter;
         queue->writer_slept = has_slept;
-        queue->streak += owes_turn(queue);
+        queue->streak += owes_write_token(queue);
     }
     (void)pthread_mutex_unlock(lock_of(queue));
     return code;
@@ -237,7 +237,7 @@ void sql_queue_stamp(struct sql_queue *queue, struct sql_command *command)
     command->member = queue->cluster->id;
     command->epoch = (uint32_t)queue->cluster->settled_epoch;
     if (first_waiter(queue) != NULL) {
-        command->flags = queue->streak < STREAK_MAX ? SQL_KEEPS_TURN : SQL_WANTS_AGAIN;
+        command->flags = queue->streak < STREAK_MAX ? SQL_KEEPS_WRITE_TOKEN : SQL_WANTS_AGAIN;
     } else {
         command->flags = queue->writer_slept ? SQL_WANTS_AGAIN : 0;
     }

@@ -1,4 +1,4 @@
-/* Lets one connection of a member write at a time, while the member has the turn (sql_rules.h).
+/* Lets one connection of a member write at a time, while the member has the write token (sql_rules.h).
  *
  * SQLite waits for a lock by trying again and again, with a new view each time. A connection keeps its place in the
  * queue between these tries, so that a steady writer cannot starve it. All fields are under the machine's lock. */
@@ -22,7 +22,7 @@ struct sql_queue {
     struct sql_waiter *waiters;
     struct sql_waiter *writer;
     bool writer_slept; /* the database is busy, so this member will probably write again, and can save that TAKE */
-    unsigned streak;   /* transactions in this turn while another member waited */
+    unsigned streak;   /* transactions under this write token while another member waited */
     uint64_t asked_ns; /* of the last TAKE */
     bool taking;       /* these commands are under way */
     bool giving;

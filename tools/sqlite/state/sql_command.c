@@ -47,7 +47,7 @@ static long count_changes(const struct sql_command *command)
 bool sql_command_decode(const uint8_t *bytes, size_t size, struct sql_command *command)
 {
     if (size < SHORT_HEAD_BYTES || bytes[0] != FORMAT || bytes[1] < SQL_COMMAND_TAKE || bytes[1] > SQL_COMMAND_COMMIT ||
-        bytes[2] < 1 || bytes[2] > SQL_MEMBERS_MAX || bytes[3] > (SQL_KEEPS_TURN | SQL_WANTS_AGAIN)) {
+        bytes[2] < 1 || bytes[2] > SQL_MEMBERS_MAX || bytes[3] > (SQL_KEEPS_WRITE_TOKEN | SQL_WANTS_AGAIN)) {
         return false;
     }
     const uint8_t *at = bytes + 4;

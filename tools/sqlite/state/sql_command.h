@@ -29,8 +29,8 @@ enum sql_command_kind {
     SQL_COMMAND_COMMIT = 6
 };
 
-#define SQL_KEEPS_TURN  1u /* COMMIT: the turn is not passed on */
-#define SQL_WANTS_AGAIN 2u /* COMMIT and GIVE: the member queues for another turn */
+#define SQL_KEEPS_WRITE_TOKEN 1u /* COMMIT: the write token is not passed on */
+#define SQL_WANTS_AGAIN       2u /* COMMIT and GIVE: the member queues for the token again */
 
 struct sql_command {
     enum sql_command_kind kind;

@@ -14,8 +14,8 @@ bool sql_rules_is_waiting(const struct sql_ledger *ledger, unsigned member)
     return (ledger->waiting & bit_of(member)) != 0;
 }
 
-/* The turn goes round in the order of the ids. */
-static void pass_turn(struct sql_ledger *ledger, unsigned flags, uint64_t time_ns)
+/* The write token goes round in the order of the ids. */
+static void pass_write_token(struct sql_ledger *ledger, unsigned flags, uint64_t time_ns)
 {
     ledger->waiting |= (flags & SQL_WANTS_AGAIN) != 0 ? bit_of(ledger->holder) : 0;
     if (ledger->waiting == 0) {
@@ -29,14 +29,14 @@ static void pass_turn(struct sql_ledger *ledger, unsigned flags, uint64_t time_n
     ledger->answer_by_ns = ledger->waiting != 0 ? time_ns + ANSWER_NS : 0;
 }
 
-static void take_turn(struct sql_ledger *ledger, unsigned member, uint64_t time_ns)
+static void take_write_token(struct sql_ledger *ledger, unsigned member, uint64_t time_ns)
 {
     ledger->waiting |= bit_of(member);
     if (ledger->answer_by_ns == 0) {
         ledger->answer_by_ns = time_ns + ANSWER_NS;
     }
     if (ledger->holder == 0 || time_ns > ledger->answer_by_ns) {
-        pass_turn(ledger, 0, time_ns);
+        pass_write_token(ledger, 0, time_ns);
     }
 }
 
@@ -84,12 +84,12 @@ bool sql_rules_apply(struct sql_ledger *ledger, const struct sql_command *comman
     switch (command->kind) {
     case SQL_COMMAND_TAKE:
         if (!holds) {
-            take_turn(ledger, command->member, time_ns);
+            take_write_token(ledger, command->member, time_ns);
         }
         return true;
     case SQL_COMMAND_GIVE:
         if (holds) {
-            pass_turn(ledger, command->flags, time_ns);
+            pass_write_token(ledger, command->flags, time_ns);
         }
         return holds;
     case SQL_COMMAND_KEEP:
@@ -100,8 +100,8 @@ bool sql_rules_apply(struct sql_ledger *ledger, const struct sql_command *comman
     case SQL_COMMAND_PART:
         break;
     case SQL_COMMAND_COMMIT:
-        if (holds && ledger->waiting != 0 && (command->flags & SQL_KEEPS_TURN) == 0) {
-            pass_turn(ledger, command->flags, time_ns);
+        if (holds && ledger->waiting != 0 && (command->flags & SQL_KEEPS_WRITE_TOKEN) == 0) {
+            pass_write_token(ledger, command->flags, time_ns);
         }
         break;
     }

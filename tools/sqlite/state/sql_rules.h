@@ -4,9 +4,9 @@
  * may be preceded by those of PARTs, which are staged until then. A FENCE ends its member's epoch, and so makes sure
  * that a commit of unknown outcome either has been applied or never will be.
  *
- * The turn only avoids refusals. A member keeps it until another one submits TAKE. The holder must then answer within
- * two seconds of log time: it passes the turn on with COMMIT or GIVE, or says KEEP because it is inside a transaction.
- * If it does not, the next TAKE takes the turn from it. */
+ * The write token only avoids refusals. A member keeps it until another one submits TAKE. The holder must then answer
+ * within two seconds of log time: it passes the write token on with COMMIT or GIVE, or says KEEP because it is inside a
+ * transaction. If it does not, the next TAKE takes the write token from it. */
 #ifndef SQL_RULES_H
 #define SQL_RULES_H
 
@@ -20,7 +20,7 @@ struct sql_ledger {
     uint64_t file_bytes;
     uint64_t staged_transaction;
     uint64_t staged_bytes;
-    uint64_t waiting;      /* a bit for each member that wants the turn */
+    uint64_t waiting;      /* a bit for each member that wants the write token */
     uint64_t answer_by_ns; /* 0: the holder owes no answer */
     uint8_t holder;        /* 0: nobody */
     uint8_t staged_member;
