@@ -384,8 +384,8 @@ bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
     return true;
 }
 
-/* If the server has sent nothing since the request, moves on to its next address, or to another server. A server that is
- * alive, but slow, is asked again. */
+/* If the server has sent nothing since the request, moves on to its next address, or to another server. A server that
+ * is alive, but slow, is asked again. */
 static void leave_silent_address(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     struct kv_server *server = &client->servers[ask->sent_to];

@@ -116,8 +116,8 @@ static void note_done(struct kv_client *client, struct kv_ask *ask, const struct
         return;
     }
     client->not_leading = 0;
-    client->last_in_order =
-        client->life == KV_LASTING ? client->server_count - 1 : client->last_in_order; /* given servers come next */
+    /* The given servers come next. */
+    client->last_in_order = client->life == KV_LASTING ? client->server_count - 1 : client->last_in_order;
     for (unsigned i = 0; i < client->server_count; i++) {
         const int address = dgraft_client_server_address(&client->servers[i], source);
         if (address >= 0) {

@@ -181,8 +181,7 @@ void dgraft_client_servers_wake(struct kv_client *client, dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         struct kv_server *server = &client->servers[i];
-        const bool is_missed =
-            server->address_count == 0 && client->life != KV_LASTING; /* or status polls look for it */
+        const bool is_missed = server->address_count == 0 && client->life != KV_LASTING; /* or polls look for it */
         take_lookup(client, server, now_ns);
         dgraft_client_look_up(client, server, is_missed ? KV_NAME_DOUBTED_NS : KV_NAME_TRUSTED_NS, now_ns);
     }

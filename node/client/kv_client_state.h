@@ -18,9 +18,8 @@
 struct kv_server {
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
     struct dgraft_address addresses[NAME_ADDRESSES_MAX];
-    dgraft_node_id nodes[NAME_ADDRESSES_MAX]; /* which node answered from there; 0: unknown */
-    uint64_t
-        other_clusters[NAME_ADDRESSES_MAX]; /* the other cluster that answered the last status poll there; 0: none */
+    dgraft_node_id nodes[NAME_ADDRESSES_MAX];    /* which node answered from there; 0: unknown */
+    uint64_t other_clusters[NAME_ADDRESSES_MAX]; /* the other cluster that answered the last poll there; 0: none */
     dgraft_time_ns unanswered_since_ns[NAME_ADDRESSES_MAX]; /* the oldest request since its last datagram; 0: none */
     dgraft_time_ns own_at_ns[NAME_ADDRESSES_MAX]; /* when the own cluster last answered there; 0: never, or not last */
     unsigned found_count;      /* the first addresses are its own; the others are those that it has answered from */
@@ -201,8 +200,8 @@ void dgraft_client_server_heard(struct kv_client *client, const struct dgraft_ad
 void dgraft_client_server_learn(struct kv_server *server, const struct dgraft_address *source, dgraft_node_id node,
                                 dgraft_time_ns now_ns);
 
-/* Notes that a server did not answer at one of its addresses, and moves on to the next one. Returns false if all of them
- * were tried: then other servers are preferred for a while. */
+/* Notes that a server did not answer at one of its addresses, and moves on to the next one. Returns false if all of
+ * them were tried: then other servers are preferred for a while. */
 bool dgraft_client_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns now_ns);
 
 /* Moves on to the next server: servers that others wrongly named as leader do not change the order. Those that did not
@@ -243,7 +242,8 @@ bool dgraft_client_check_again(struct kv_client *client, const struct dgraft_add
 void dgraft_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,
                               const struct dgraft_address *source, enum kv_sender sender, dgraft_time_ns now_ns);
 
-/* kv_client_status_poll.c. Sends the status poll that is due, and may change the cluster. Returns when the next step is due. */
+/* kv_client_status_poll.c. Sends the status poll that is due, and may change the cluster. Returns when the next step is
+ * due. */
 dgraft_time_ns dgraft_client_status_poll_wake(struct kv_client *client, dgraft_time_ns now_ns);
 
 /* Notes that a request begins. Call it before the request is in the list. */

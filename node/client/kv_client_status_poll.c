@@ -2,8 +2,8 @@
  *
  * A *status poll* asks the leader every two seconds, for the members. It asks all servers when the client has met its
  * cluster, and every second while the leader is missing or a new key waits. The answers show which node is at which
- * address, which servers are worth trying, and which of them belong to another cluster. No request waits for a status poll,
- * and an idle client sends none. */
+ * address, which servers are worth trying, and which of them belong to another cluster. No request waits for a status
+ * poll, and an idle client sends none. */
 #include "kv_client_state.h"
 #include "time_units.h"
 
@@ -18,8 +18,8 @@
 #define STALE_NS         (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
 #define NAME_STALE_NS    (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
 
-/* A status poll's sequences have its round, the server and the address. They stay below those of requests, and take nothing
- * from a session's window. */
+/* A status poll's sequences have its round, the server and the address. They stay below those of requests, and take
+ * nothing from a session's window. */
 #define PLACES     ((uint64_t)KV_SERVERS_MAX * NAME_ADDRESSES_MAX)
 #define ROUNDS_MAX (UINT64_C(1) << 30)
 
