@@ -275,7 +275,7 @@ struct dgraft_core {
     uint32_t marks_count;
     struct byte_mark marks[DGRAFT_CORE_MARKS];
     struct transfer transfer;
-    dgraft_node_set told_to_lead; /* in transfers to any voter: the others have their turn first */
+    dgraft_node_set told_to_lead; /* in transfers to any voter: the others are tried first */
     bool lease_void;              /* a TIMEOUT_NOW was sent in this term: another node may be elected at any time */
     dgraft_time_ns round_sent_ns[DGRAFT_CORE_ROUNDS]; /* the time of round r is at r % DGRAFT_CORE_ROUNDS */
     uint32_t reads_head;

@@ -79,7 +79,7 @@ static enum dgraft_status failed(const struct dgraft_storage *storage, int error
 }
 
 /* Opens the segment, unless it is already open. */
-static enum dgraft_status turn_to(struct dgraft_storage *storage, uint64_t sequence, struct dgraft_why *why)
+static enum dgraft_status switch_to_segment(struct dgraft_storage *storage, uint64_t sequence, struct dgraft_why *why)
 {
     struct dgraft_reader *reader = &storage->reader;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
@@ -98,7 +98,7 @@ static enum dgraft_status turn_to(struct dgraft_storage *storage, uint64_t seque
                    : DGRAFT_STATUS_IO;
     }
     dgraft_disk_close(&storage->disk, reader->window.file);
-    dgraft_window_turn(&reader->window, file, INT64_MAX);
+    dgraft_window_switch(&reader->window, file, INT64_MAX);
     reader->sequence = sequence;
     return DGRAFT_OK;
 }
@@ -112,7 +112,7 @@ static enum dgraft_status find_batch(struct dgraft_storage *storage, dgraft_inde
     if (extent == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND, "no entry of index %" PRIu64 " is in the log", index);
     }
-    const enum dgraft_status status = turn_to(storage, extent->sequence, why);
+    const enum dgraft_status status = switch_to_segment(storage, extent->sequence, why);
     if (status != DGRAFT_OK) {
         return status;
     }

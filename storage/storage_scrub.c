@@ -105,7 +105,7 @@ static enum dgraft_status failed(struct dgraft_storage *storage, int error, stru
 }
 
 /* Opens the segment, unless it is open already, and then checks its header. */
-static enum dgraft_status turn_to(struct dgraft_storage *storage, struct dgraft_why *why)
+static enum dgraft_status switch_to_segment(struct dgraft_storage *storage, struct dgraft_why *why)
 {
     struct dgraft_scrub *scrub = &storage->scrub;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
@@ -120,7 +120,7 @@ static enum dgraft_status turn_to(struct dgraft_storage *storage, struct dgraft_
         return file == -ENOENT ? damaged(storage, 0, "the file is missing", why) : failed(storage, file, why);
     }
     dgraft_disk_close(&storage->disk, scrub->window.file);
-    dgraft_window_turn(&scrub->window, file, INT64_MAX);
+    dgraft_window_switch(&scrub->window, file, INT64_MAX);
     scrub->sequence = scrub->extent.sequence;
     scrub->cursor.valid = false;
     struct dgraft_segment_header header = {.refusal = DGRAFT_REFUSAL_SHORT};
@@ -211,7 +211,7 @@ static enum dgraft_status check_log(struct dgraft_storage *storage, struct dgraf
 {
     struct dgraft_scrub *scrub = &storage->scrub;
     uint64_t used = 0;
-    enum dgraft_status status = turn_to(storage, why);
+    enum dgraft_status status = switch_to_segment(storage, why);
     while (status == DGRAFT_OK && scrub->next <= scrub->last && used < DGRAFT_SCRUB_BYTES) {
         status = find_batch(storage, why);
         if (status == DGRAFT_OK) {

@@ -163,7 +163,7 @@ static bool choose_target(struct dgraft_core *core)
         return false;
     }
     if ((ready & ~core->told_to_lead) == 0 && transfer->next_ns != 0) {
-        core->told_to_lead = 0; /* each has had its turn */
+        core->told_to_lead = 0; /* each has been tried */
     }
     const dgraft_node_set untried = ready & ~core->told_to_lead;
     const dgraft_node_set choice = untried != 0 ? untried : ready;

@@ -64,7 +64,7 @@ struct dgraft_history dgraft_history_from(struct dgraft_disk *disk, uint64_t dis
     const int file = open_segment(disk, sequence);
     const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
     dgraft_window_init(&window, disk, DGRAFT_BLOCK_BYTES);
-    dgraft_window_turn(&window, file, size > 0 ? (uint64_t)size : 0);
+    dgraft_window_switch(&window, file, size > 0 ? (uint64_t)size : 0);
     while ((bytes = dgraft_window_view(&window, place.offset, DGRAFT_BATCH_HEADER_BYTES, &error)) != NULL &&
            dgraft_batch_decode(bytes, &place, &batch) == DGRAFT_ACCEPT && dgraft_scan_fields(&batch) == DGRAFT_ACCEPT &&
            batch.length <= window.file_bytes) {

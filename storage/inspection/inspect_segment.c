@@ -64,7 +64,8 @@ void dgraft_inspect_tell_newer(struct dgraft_inspect_pass *pass, const char *pat
                         "written by a newer version of dgraft");
 }
 
-static enum dgraft_status turn_to(struct dgraft_inspect_pass *pass, const struct dgraft_inspect_segment *segment)
+static enum dgraft_status switch_to_segment(struct dgraft_inspect_pass *pass,
+                                            const struct dgraft_inspect_segment *segment)
 {
     const int error = dgraft_scan_open(&pass->scan, segment->name, segment->sequence);
     return error == 0 ? DGRAFT_OK : dgraft_why_errno(pass->why, &pass->disk, "open", segment->name, error);
@@ -90,7 +91,7 @@ static void begin_behind(struct dgraft_inspect_pass *pass)
 enum dgraft_status dgraft_inspect_header(struct dgraft_inspect_pass *pass, uint64_t older,
                                          struct dgraft_inspect_segment *segment)
 {
-    enum dgraft_status status = turn_to(pass, segment);
+    enum dgraft_status status = switch_to_segment(pass, segment);
     segment->gone = was_dropped(pass, status);
     if (segment->gone) {
         segment->header.refusal = DGRAFT_REFUSAL_EMPTY;
@@ -110,7 +111,7 @@ enum dgraft_status dgraft_inspect_first(struct dgraft_inspect_pass *pass, struct
                                         bool *whole)
 {
     struct dgraft_scanned scanned;
-    enum dgraft_status status = turn_to(pass, segment);
+    enum dgraft_status status = switch_to_segment(pass, segment);
     *whole = false;
     if (was_dropped(pass, status)) {
         segment->gone = true;
@@ -262,8 +263,8 @@ static int look(struct dgraft_inspect_pass *pass, uint64_t offset, uint64_t numb
             break;
         }
         const int64_t size = dgraft_disk_size(&pass->disk, pass->scan.window.file);
-        dgraft_window_turn(&pass->scan.window, pass->scan.window.file,
-                           size < 0 ? pass->scan.window.file_bytes : (uint64_t)size);
+        dgraft_window_switch(&pass->scan.window, pass->scan.window.file,
+                             size < 0 ? pass->scan.window.file_bytes : (uint64_t)size);
     }
     return error;
 }
@@ -592,7 +593,7 @@ static int show_segment(struct dgraft_inspect_pass *pass, const struct dgraft_in
 enum dgraft_status dgraft_inspect_segment(struct dgraft_inspect_pass *pass,
                                           const struct dgraft_inspect_segment *segment)
 {
-    const enum dgraft_status status = segment->gone ? DGRAFT_STATUS_NOT_FOUND : turn_to(pass, segment);
+    const enum dgraft_status status = segment->gone ? DGRAFT_STATUS_NOT_FOUND : switch_to_segment(pass, segment);
     if (was_dropped(pass, status)) {
         begin_behind(pass);
         return DGRAFT_OK;

@@ -44,7 +44,7 @@ static const struct held *find_held(const struct dgraft_walk *walk, uint64_t seq
 static void close_file(struct dgraft_walk *walk)
 {
     if (find_held(walk, walk->scan.sequence) != NULL) {
-        dgraft_window_turn(&walk->scan.window, -1, 0);
+        dgraft_window_switch(&walk->scan.window, -1, 0);
     }
     dgraft_scan_close(&walk->scan);
     walk->scan.sequence = 0;
@@ -173,7 +173,7 @@ static int open_file(struct dgraft_walk *walk, uint64_t sequence)
     const struct held *held = find_held(walk, sequence);
     if (held != NULL) {
         walk->scan.sequence = sequence;
-        dgraft_window_turn(&walk->scan.window, held->file, held->bytes);
+        dgraft_window_switch(&walk->scan.window, held->file, held->bytes);
         return 0;
     }
     dgraft_segment_name(sequence, name);

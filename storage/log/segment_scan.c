@@ -17,7 +17,7 @@ void dgraft_window_init(struct dgraft_window *window, struct dgraft_disk *disk, 
     window->read_ahead = read_ahead;
 }
 
-void dgraft_window_turn(struct dgraft_window *window, int file, uint64_t file_bytes)
+void dgraft_window_switch(struct dgraft_window *window, int file, uint64_t file_bytes)
 {
     window->file = file;
     window->file_bytes = file_bytes;
@@ -146,14 +146,14 @@ int dgraft_scan_open(struct dgraft_scan *scan, const char *name, uint64_t sequen
         return (int)size;
     }
     scan->sequence = sequence;
-    dgraft_window_turn(&scan->window, file, (uint64_t)size);
+    dgraft_window_switch(&scan->window, file, (uint64_t)size);
     return 0;
 }
 
 void dgraft_scan_close(struct dgraft_scan *scan)
 {
     dgraft_disk_close(scan->window.disk, scan->window.file);
-    dgraft_window_turn(&scan->window, -1, 0);
+    dgraft_window_switch(&scan->window, -1, 0);
 }
 
 int dgraft_scan_torn(struct dgraft_scan *scan, const struct dgraft_scanned *torn, uint64_t *end)

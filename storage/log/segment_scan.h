@@ -23,7 +23,7 @@ struct dgraft_window {
 void dgraft_window_init(struct dgraft_window *window, struct dgraft_disk *disk, size_t read_ahead);
 
 /* Switches the window to another file, and discards the old contents. */
-void dgraft_window_turn(struct dgraft_window *window, int file, uint64_t file_bytes);
+void dgraft_window_switch(struct dgraft_window *window, int file, uint64_t file_bytes);
 void dgraft_window_free(struct dgraft_window *window);
 
 /* Reads `size` bytes at `offset`, which are not in the window, and returns a view of them. */

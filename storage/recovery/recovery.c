@@ -113,7 +113,7 @@ int dgraft_recover_list(struct dgraft_disk *disk, uint64_t **out, size_t *count)
 }
 
 /* Opens a segment and switches the window to it. */
-static enum dgraft_status turn_to(struct dgraft_pass *pass, struct dgraft_segment *segment)
+static enum dgraft_status switch_to_segment(struct dgraft_pass *pass, struct dgraft_segment *segment)
 {
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     dgraft_segment_name(segment->sequence, name);
@@ -127,7 +127,7 @@ static enum dgraft_status read_header(struct dgraft_pass *pass, size_t at, uint6
 {
     struct dgraft_recovery *out = pass->out;
     struct dgraft_segment *segment = &out->segments[at];
-    const enum dgraft_status status = turn_to(pass, segment);
+    const enum dgraft_status status = switch_to_segment(pass, segment);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -290,7 +290,7 @@ static enum dgraft_status find_top(struct dgraft_pass *pass, size_t *top)
         if (spare || segment->use == DGRAFT_USE_LOST) {
             continue;
         }
-        enum dgraft_status status = turn_to(pass, segment);
+        enum dgraft_status status = switch_to_segment(pass, segment);
         if (status != DGRAFT_OK) {
             return status;
         }
@@ -662,7 +662,7 @@ static enum dgraft_status read_log(struct dgraft_pass *pass, size_t top)
             break;
         }
         pass->chain = segment->header.chain;
-        status = turn_to(pass, segment);
+        status = switch_to_segment(pass, segment);
         if (status == DGRAFT_OK) {
             status = read_batches(pass, i, limits[i]);
             dgraft_scan_close(&pass->scan);

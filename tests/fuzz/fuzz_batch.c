@@ -53,7 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     dgraft_disk_init(&disk, memory_fs_seam(memory), "node");
     dgraft_window_init(&scan.window, &disk, 4096);
     const int file = dgraft_disk_open(&disk, "log-0000000000000001", DGRAFT_FS_READ);
-    dgraft_window_turn(&scan.window, file, file_size);
+    dgraft_window_switch(&scan.window, file, file_size);
     must(dgraft_scan_later(&scan, DGRAFT_BLOCK_BYTES, 0, &later) == 0);
     must(dgraft_scan_zeros(&scan, DGRAFT_BLOCK_BYTES, &end) == 0 && end <= file_size);
     for (uint64_t offset = DGRAFT_BLOCK_BYTES; offset <= file_size;) {

@@ -16,8 +16,8 @@
 
 #define BURST_BYTES_MAX   (60u * 1024)
 #define BURST_COUNT_MAX   64u
-#define TURN_BYTES        (16u * 1024)      /* sent of one message before another one of the same lane gets its turn */
-#define ROUND_BYTES       (8u * TURN_BYTES) /* in each round of this size, one turn does not go to the oldest message */
+#define SLICE_BYTES       (16u * 1024)       /* sent of one message before the lane may change to another */
+#define ROUND_BYTES       (8u * SLICE_BYTES) /* in each round of this size, one slice does not go to the oldest message */
 #define REORDER_TOLERANCE 3u
 #define SHORT_TRIP_NS     NS_PER_MS
 #define PROBES            2u
@@ -80,12 +80,12 @@ static struct outgoing *active_message(const struct dgraft_lane *lane, uint32_t 
     return message;
 }
 
-/* Returns the message whose turn it is. Usually that is the oldest, because entries are of no use before the earlier
+/* Returns the message that sends next. Usually that is the oldest, because entries are of no use before the earlier
  * ones have arrived. Now and then it is another one, so that small messages need not wait for all of a very large
  * one; but not for a peer, which stores the chunks of a snapshot in order. */
-static uint32_t next_turn(const struct dgraft_lane *lane, uint32_t active)
+static uint32_t next_message(const struct dgraft_lane *lane, uint32_t active)
 {
-    if (active <= 1 || lane->peer || lane->round_bytes % ROUND_BYTES < ROUND_BYTES - TURN_BYTES) {
+    if (active <= 1 || lane->peer || lane->round_bytes % ROUND_BYTES < ROUND_BYTES - SLICE_BYTES) {
         return 0;
     }
     return 1 + (uint32_t)(lane->round_bytes / ROUND_BYTES % (active - 1));
@@ -205,17 +205,17 @@ static void send_window(struct dgraft_fragments *fragments, struct dgraft_lane *
     flow->shared = fragments->stats.outgoing_bytes > lane->memory_bytes;
     flow->limit_bytes = dgraft_path_window(&lane->path);
     const uint32_t active = active_count(fragments, lane);
-    const size_t turn = TURN_BYTES > lane->bounds.unit_bytes ? TURN_BYTES : lane->bounds.unit_bytes;
+    const size_t slice_bytes = SLICE_BYTES > lane->bounds.unit_bytes ? SLICE_BYTES : lane->bounds.unit_bytes;
     bool more = true;
     while (more) {
-        const uint32_t first = next_turn(lane, active);
+        const uint32_t first = next_message(lane, active);
         struct outgoing *message = active_message(lane, first);
         more = false;
         for (uint32_t i = 0; i < active && !more; i++) {
             assert(message != NULL); /* the lane has at least `active` messages */
             size_t space = sendable_now(fragments, lane, now_ns);
-            if (active > 1 && space > turn) {
-                space = turn;
+            if (active > 1 && space > slice_bytes) {
+                space = slice_bytes;
             }
             const struct run run = next_run(fragments, lane, message, space);
             if (run.count > 0) {

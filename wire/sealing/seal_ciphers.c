@@ -12,7 +12,7 @@
 _Static_assert(DGRAFT_SEAL_BYTES == DGRAFT_SEAL_HEADER_BYTES + AES_AUTHENTICATOR_BYTES, "as large as version 1");
 
 /* Gives a cipher the key for one start of a sender. */
-static bool turn_to(struct seal_cipher *cipher, const struct dgraft_sealer *sealer, const uint8_t start[16])
+static bool set_key_of_start(struct seal_cipher *cipher, const struct dgraft_sealer *sealer, const uint8_t start[16])
 {
     uint8_t key[DGRAFT_KEY_BYTES];
     if (cipher->aes != NULL && memcmp(cipher->start, start, sizeof cipher->start) == 0) {
@@ -31,7 +31,7 @@ static bool turn_to(struct seal_cipher *cipher, const struct dgraft_sealer *seal
 
 bool dgraft_seal_cipher_begin(struct seal_cipher *cipher, const struct dgraft_sealer *sealer)
 {
-    return turn_to(cipher, sealer, sealer->start);
+    return set_key_of_start(cipher, sealer, sealer->start);
 }
 
 void dgraft_seal_cipher_end(struct seal_cipher *cipher)
@@ -53,7 +53,7 @@ size_t dgraft_seal_cipher_seal(struct seal_cipher *cipher, struct dgraft_sealer 
 {
     const struct aes_text text = text_of(bytes, size);
     dgraft_sealer_write_header(sealer, SEAL_VERSION_AES, bytes);
-    if (!turn_to(cipher, sealer, bytes + START_AT) || !dgraft_aes_seal(cipher->aes, &text)) {
+    if (!set_key_of_start(cipher, sealer, bytes + START_AT) || !dgraft_aes_seal(cipher->aes, &text)) {
         explicit_bzero(text.bytes, size); /* nothing leaves unencrypted: the datagram is lost */
     }
     return size + DGRAFT_SEAL_BYTES;
@@ -90,7 +90,7 @@ static enum dgraft_refusal open_aes(struct seal_senders *senders, const struct d
     const struct aes_text text = text_of(bytes, size - DGRAFT_SEAL_BYTES);
     struct seal_sender *known = known_sender(senders, bytes + START_AT);
     struct seal_cipher *cipher = known != NULL ? &known->cipher : &senders->unknown;
-    if (!turn_to(cipher, sealer, bytes + START_AT)) {
+    if (!set_key_of_start(cipher, sealer, bytes + START_AT)) {
         return DGRAFT_REFUSAL_VERSION;
     }
     if (!dgraft_aes_open(cipher->aes, &text)) {

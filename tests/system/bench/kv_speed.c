@@ -167,12 +167,12 @@ int main(int count, char **words)
     const int poller = open_generator(words[1], threads);
     for (unsigned round = 0; round < ROUNDS; round++) {
         double rates[2];
-        for (unsigned turn = round; turn < round + 2; turn++) {
+        for (unsigned nth = round; nth < round + 2; nth++) {
             const dgraft_time_ns begun_ns = dgraft_client_clock();
             const unsigned before = puts_begun;
             end_ns = begun_ns + ROUND_NS;
-            turn % 2 == 0 ? run_threads(kv, threads) : run_generator(poller, threads);
-            rates[turn % 2] = (puts_begun - before) * 1e9 / (double)(dgraft_client_clock() - begun_ns);
+            nth % 2 == 0 ? run_threads(kv, threads) : run_generator(poller, threads);
+            rates[nth % 2] = (puts_begun - before) * 1e9 / (double)(dgraft_client_clock() - begun_ns);
         }
         ratios[round] = rates[0] / rates[1];
         (void)printf("puts a second: kv.h %.0f, generator %.0f\n", rates[0], rates[1]);

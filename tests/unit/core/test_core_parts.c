@@ -51,7 +51,7 @@ Test(quorum, of_every_subset_of_up_to_seven_is_a_majority_of_each_half)
 Test(quorum, of_match_is_the_largest_index_that_a_majority_of_each_half_holds)
 {
     struct dgraft_core *core = make(8, 1);
-    for (uint32_t turn = 0; turn < 20000; turn++) {
+    for (uint32_t round = 0; round < 20000; round++) {
         uint64_t match[8] = {0};
         core->membership.voters = 1 + below(127);
         core->membership.outgoing = below(2) == 0 ? 0 : 1 + below(127);
@@ -82,7 +82,7 @@ Test(runs_of_terms, answer_as_an_array_of_terms_would)
 {
     enum { LAST = 2000 };
     static dgraft_term terms[LAST + 2];
-    for (uint32_t turn = 0; turn < 200; turn++) {
+    for (uint32_t round = 0; round < 200; round++) {
         struct dgraft_core *core = make(8, 1);
         dgraft_term term = 1;
         for (uint32_t operation = 0; operation < 600; operation++) {
@@ -124,7 +124,7 @@ Test(uncommitted_bytes, are_never_forgotten_and_end_at_zero)
 {
     struct dgraft_core *core = make(8, 1);
     static uint64_t bytes_of[20001];
-    for (uint32_t turn = 0; turn < 20000; turn++) {
+    for (uint32_t round = 0; round < 20000; round++) {
         if (below(5) != 0) {
             const uint64_t bytes = below(1000);
             bytes_of[++core->last.index] = bytes;
@@ -153,14 +153,14 @@ Test(window, holds_what_was_pushed_and_not_freed)
     uint64_t bytes[5001];
     uint32_t first = 0;
     uint32_t end = 0;
-    for (dgraft_index turn = 1; turn <= 5000; turn++) {
+    for (dgraft_index round = 1; round <= 5000; round++) {
         if (dgraft_core_inflight_has_space(core, peer) && below(3) != 0) {
-            pushed[end] = turn;
+            pushed[end] = round;
             bytes[end] = below(100);
-            dgraft_core_inflight_push(core, peer, turn, bytes[end]);
+            dgraft_core_inflight_push(core, peer, round, bytes[end]);
             end++;
         } else {
-            const dgraft_index match = turn - below(10 < turn ? 10 : turn);
+            const dgraft_index match = round - below(10 < round ? 10 : round);
             dgraft_core_inflight_free(core, peer, match);
             while (first < end && pushed[first] <= match) {
                 first++;

@@ -11,7 +11,7 @@ static struct cluster *make(uint32_t count, uint64_t seed)
     return cluster;
 }
 
-static void trouble(struct cluster *cluster, uint32_t turn)
+static void trouble(struct cluster *cluster, uint32_t round)
 {
     const dgraft_node_id id = 1 + (dgraft_node_id)cluster_random(cluster, cluster->count);
     switch (cluster_random(cluster, 12)) {
@@ -38,7 +38,7 @@ static void trouble(struct cluster *cluster, uint32_t turn)
         break;
     default:
         for (dgraft_node_id at = 1; at <= cluster->count; at++) {
-            cluster_propose(cluster, at, 1 + turn % 20);
+            cluster_propose(cluster, at, 1 + round % 20);
             cluster_read(cluster, at);
         }
     }
@@ -83,8 +83,8 @@ static void campaign(uint32_t count, uint64_t first_seed, uint32_t seeds)
         cluster->delay_max = MS * (1 + cluster_random(cluster, 40));
         cluster->snapshot_percent = seed % 2 == 0 ? (uint32_t)cluster_random(cluster, 400) : 0;
         const uint32_t write_percent = 5 + (uint32_t)cluster_random(cluster, 95);
-        for (uint32_t turn = 0; turn < 60; turn++) {
-            trouble(cluster, turn);
+        for (uint32_t round = 0; round < 60; round++) {
+            trouble(cluster, round);
             cluster_run(cluster, MS * (1 + cluster_random(cluster, 100)), write_percent);
         }
         heal_and_demand(cluster, seed);
@@ -144,7 +144,7 @@ Test(random_schedules, of_any_number_of_elections_without_a_commit_end_with_a_le
         cluster->runs_max = 8;
         cluster->snapshot_percent = seed % 3 == 0 ? 100 : 0;
         cluster->delay_max = MS * (1 + cluster_random(cluster, 10));
-        for (uint32_t turn = 0; turn < 6; turn++) {
+        for (uint32_t round = 0; round < 6; round++) {
             const dgraft_node_id away = 1 + (dgraft_node_id)cluster_random(cluster, cluster->count);
             cluster_isolate(cluster, away);
             crash_leaders(cluster, seed, 4 + (uint32_t)cluster_random(cluster, 12));

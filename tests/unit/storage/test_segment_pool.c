@@ -254,7 +254,7 @@ Test(pool, what_another_process_left_is_used_or_removed)
     cr_assert_eq(stats_now().spares, 2);
     (void)fill();
     cr_assert_not(there("node/spare.new"));
-    /* The one of another size is found out when its turn comes. */
+    /* The one of another size is found out when it is taken. */
     begin_segment(100);
     cr_assert_not(there("node/spare.0000000000000009"));
     cr_assert_not(there("node/spare.0000000000000004"));

@@ -19,7 +19,7 @@ static void open_storage(void)
     cr_assert_eq(dgraft_storage_open(memory_fs_seam(memory), "node", NULL, &storage, &why), DGRAFT_OK, "%s", why.text);
 }
 
-/* Writes entries from an index on as one batch; of the one SPOILED a bit was turned at `offset`; 0: none. */
+/* Writes entries from an index on as one batch; of the one SPOILED a bit was flipped at `offset`; 0: none. */
 static void append(dgraft_index first, uint32_t count, size_t offset)
 {
     uint8_t bytes[BATCH_MAX * RECORD_BYTES] = {0};

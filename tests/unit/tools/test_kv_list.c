@@ -157,17 +157,17 @@ Test(kv_list, goes_on_where_it_was_while_keys_change)
         char key[16];
         change(KV_PUT, key, (uint32_t)snprintf(key, sizeof key, "stays%05u", i), "1", 1);
     }
-    uint32_t turn = 0;
-    for (; place.more; turn++) {
+    uint32_t pages = 0;
+    for (; place.more; pages++) {
         next_page(&place, KV_LIST, "stays", 5, NULL);
         for (uint32_t i = 0; i < KEYS; i++) {
             char key[16];
             change(KV_PUT, key, (uint32_t)snprintf(key, sizeof key, "stays%05u", i), "22", 2);
         }
-        change(turn % 2 == 0 ? KV_PUT : KV_DELETE, "other", 5, "", 0);
+        change(pages % 2 == 0 ? KV_PUT : KV_DELETE, "other", 5, "", 0);
     }
     cr_assert_eq(place.keys, KEYS);
-    cr_assert_eq(turn, (KEYS + KV_LIST_KEYS_MAX - 1) / KV_LIST_KEYS_MAX);
+    cr_assert_eq(pages, (KEYS + KV_LIST_KEYS_MAX - 1) / KV_LIST_KEYS_MAX);
 }
 
 static void expect_large(const struct kv_pair *pair)

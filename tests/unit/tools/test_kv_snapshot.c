@@ -320,7 +320,7 @@ Test(kv_snapshot, cut_at_any_byte_is_refused_and_changes_nothing)
     kv_free(other);
 }
 
-Test(kv_snapshot, with_any_bit_turned_is_refused_or_a_store)
+Test(kv_snapshot, with_any_bit_flipped_is_refused_or_a_store)
 {
     struct kv *other = kv_new();
     for (size_t bit = 0; bit < 8 * writer.size; bit += 1 + bit / 3000) {

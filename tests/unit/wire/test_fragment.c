@@ -1,4 +1,4 @@
-/* Fragments, rule by rule: hostile pieces and acknowledgements, bounds, repetitions, turns. */
+/* Fragments, rule by rule: hostile pieces and acknowledgements, bounds, repetitions, slices. */
 #include "lossy_net.h"
 
 #include <dgraft/record.h>

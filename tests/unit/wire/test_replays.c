@@ -83,7 +83,7 @@ static uint32_t accepted_of(uint32_t first, uint32_t end, uint64_t count)
     return accepted;
 }
 
-Test(replays, of_senders_that_take_turns_are_refused)
+Test(replays, of_senders_that_alternate_are_refused)
 {
     for (uint64_t count = 0; count < 3; count++) {
         cr_assert_eq(accepted_of(0, 5000, count), 5000);

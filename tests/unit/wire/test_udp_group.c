@@ -138,7 +138,7 @@ Test(udp_group, who_moved_is_asked_anew)
     uint8_t *bytes = pattern(LARGE);
     open_all(ends, 0, -1);
     send_until(ends, EVERYONE, 1, heard);
-    for (int turn = 0; turn < 2; turn++) { /* nobody is asked meanwhile, and all have answered */
+    for (int round = 0; round < 2; round++) { /* nobody is asked meanwhile, and all have answered */
         for (int i = ENDS - 1; i >= 0; i--) {
             (void)hear(ends[i]);
         }

@@ -244,8 +244,8 @@ static bool measure_appends(const struct bench_arguments *arguments, struct benc
         struct bench_append_row *row = &rows[i % count];
         const uint32_t round = i / count;
         progress(i, (uint32_t)arguments->rounds * count, "appending");
-        for (uint32_t turn = 0; turn < 2; turn++) {
-            const bool store = (turn + round) % 2 == 0;
+        for (uint32_t nth = 0; nth < 2; nth++) {
+            const bool store = (nth + round) % 2 == 0;
             if (stop != 0) {
                 return refused("stopped", "");
             }
@@ -330,8 +330,8 @@ static bool measure_transports(const struct bench_arguments *arguments, struct b
         struct bench_transport_row *row = &rows[i % count];
         const uint32_t round = i / count;
         progress(i, (uint32_t)arguments->rounds * count, "messages");
-        for (uint32_t turn = 0; turn < BENCH_DRESS_COUNT; turn++) {
-            const enum bench_dress dress = (enum bench_dress)((turn + round) % BENCH_DRESS_COUNT);
+        for (uint32_t nth = 0; nth < BENCH_DRESS_COUNT; nth++) {
+            const enum bench_dress dress = (enum bench_dress)((nth + round) % BENCH_DRESS_COUNT);
             if (stop != 0) {
                 return refused("stopped", "");
             }

@@ -180,8 +180,8 @@ class Lane:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
-        self.turn = asyncio.Lock()
-        self.waiting = 0  # calls that have or wait for the turn
+        self.start_lock = asyncio.Lock()
+        self.waiting = 0  # calls that hold or wait for the lock
         self.ended: deque[asyncio.Future[None]] = deque()
         self.woken = False
 
@@ -192,14 +192,14 @@ class Lane:
             while not call.start():
                 await asyncio.sleep(BUSY_PAUSE)
         elif self.waiting or not call.start():
-            await self.start_in_turn(call)
+            await self.start_in_order(call)
         await future
         return call.outcome()
 
-    async def start_in_turn(self, call: Call) -> None:
+    async def start_in_order(self, call: Call) -> None:
         self.waiting += 1
         try:
-            async with asyncio.timeout(call.deadline - time.monotonic()), self.turn:
+            async with asyncio.timeout(call.deadline - time.monotonic()), self.start_lock:
                 while not call.start():
                     await asyncio.sleep(BUSY_PAUSE)
         except TimeoutError:

@@ -131,7 +131,7 @@ class Client:
     Keys have 1 to 4,096 bytes, and values up to 1 MiB. A str is encoded as UTF-8; results are always bytes.
 
     Threads and event loops may share a client. Of the `_async` calls 64 are under way at a time, in no certain order,
-    and the timeout of the others begins when their turn comes. For greenlets that limit is 1,024. A child made by fork
+    and the timeout of the others begins when they are started. For greenlets that limit is 1,024. A child made by fork
     needs a client of its own.
     """
 

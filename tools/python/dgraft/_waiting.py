@@ -44,7 +44,7 @@ def in_main_hub() -> bool:
     return gevent is not None and bool(gevent.get_hub().main_hub)
 
 
-def _tell_in_turn(action: Callable[[], object], queue: object) -> None:
+def _tell_in_order(action: Callable[[], object], queue: object) -> None:
     actions = _queues.setdefault(queue, deque())
     actions.append(action)
     if len(actions) > 1:
@@ -61,7 +61,7 @@ def tell_program(action: Callable[[], object], queue: object = 'log') -> None:
     if _main_hub is None:
         action()
     else:
-        _main_hub.loop.run_callback_threadsafe(sys.modules['gevent'].spawn, _tell_in_turn, action, queue)
+        _main_hub.loop.run_callback_threadsafe(sys.modules['gevent'].spawn, _tell_in_order, action, queue)
 
 
 def courier(action: Callable[[], object]) -> Callable[[], object]:

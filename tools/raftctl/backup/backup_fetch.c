@@ -97,7 +97,7 @@ static bool is_better(const struct fetch *fetch, const struct source *source, co
     if (fetch->last_resort && source->status.applied != than->status.applied) {
         return source->status.applied > than->status.applied;
     }
-    return source->begun_ns < than->begun_ns; /* so each has its turn */
+    return source->begun_ns < than->begun_ns; /* so each is tried */
 }
 
 /* Begins a try at the next server, unless one is working. */

@@ -7,7 +7,7 @@
 static pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER; /* locked while `held` */
 static atomic_bool held;
 
-static const struct dgraft_fs_ops *wait_for_turn(void)
+static const struct dgraft_fs_ops *wait_for_release(void)
 {
     if (atomic_load_explicit(&held, memory_order_relaxed)) {
         (void)pthread_mutex_lock(&gate);
@@ -18,12 +18,12 @@ static const struct dgraft_fs_ops *wait_for_turn(void)
 
 static int held_sync(struct dgraft_fs *fs, int file)
 {
-    return wait_for_turn()->sync(fs, file);
+    return wait_for_release()->sync(fs, file);
 }
 
 static int held_unlink(struct dgraft_fs *fs, const char *path)
 {
-    return wait_for_turn()->unlink(fs, path);
+    return wait_for_release()->unlink(fs, path);
 }
 
 struct dgraft_fs *bench_hold_files(void)

@@ -1,5 +1,5 @@
-/* The system's files, which a node of the bench can be kept from using. While the floor has its turn, the nodes must not
- * prepare segments or finish a snapshot: that would slow the floor down, and save them work in their own turn. */
+/* The system's files, which a node of the bench can be kept from using. While the floor is measured, the nodes must not
+ * prepare segments or finish a snapshot: that would slow the floor down, and save them work while they are measured. */
 #ifndef BENCH_HOLD_H
 #define BENCH_HOLD_H
 

@@ -24,7 +24,7 @@
 /* raftd makes a snapshot after this much log. */
 #define SNAPSHOT_LOG_BYTES (UINT64_C(64) * 1024 * 1024)
 
-/* A write that is held during the floor's turn must not end the leadership. */
+/* A write that is held while the floor is measured must not end the leadership. */
 #define HELD_WRITE_NS (3600 * NS_PER_S)
 
 /* 1,024 MiB an hour, as in raftd */

@@ -9,7 +9,7 @@
 
 #define TRIES_MAX 4 /* while nothing was measured yet: a port may have been taken, or the floor lost a datagram */
 
-/* A turn of the floor takes this part of a round, and at most this long. */
+/* A run of the floor takes this part of a round, and at most this long. */
 #define FLOOR_PART   6u
 #define FLOOR_NS_MAX (5 * NS_PER_S)
 
@@ -62,7 +62,7 @@ static uint64_t round_end_ns(const struct bench_sustained *sustained, uint32_t r
     return round + 1 == sustained->rounds ? all_ns : all_ns / NS_PER_S * (round + 1) / sustained->rounds * NS_PER_S;
 }
 
-/* Runs the rounds of a cluster, each followed by a turn of the floor. */
+/* Runs the rounds of a cluster, each followed by a run of the floor. */
 static bool measure_rounds(const struct bench_sustained *sustained, struct bench_cluster *cluster,
                            struct bench_sustained_row *row, struct dgraft_why *why)
 {

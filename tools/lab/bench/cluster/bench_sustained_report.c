@@ -23,7 +23,7 @@ static double slowest_second(const struct bench_seconds *seconds)
     return least;
 }
 
-/* Returns the mean of the floor's turns. */
+/* Returns the mean of the floor's runs. */
 static double floor_rate(const struct bench_sustained_row *row, uint32_t rounds)
 {
     double sum = 0.0;

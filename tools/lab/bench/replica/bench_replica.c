@@ -100,8 +100,8 @@ bool bench_replica_measure(struct bench_replica *bench, struct dgraft_why *why)
     replica.cluster.side = BENCH_REPLICA;
     bool done = true;
     for (uint32_t round = 0; done && round < bench->rounds; round++) {
-        for (int turn = 0; done && turn < BENCH_LOADS; turn++) {
-            const int i = round % 2 == 0 ? turn : BENCH_LOADS - 1 - turn; /* every second round goes backwards */
+        for (int nth = 0; done && nth < BENCH_LOADS; nth++) {
+            const int i = round % 2 == 0 ? nth : BENCH_LOADS - 1 - nth; /* every second round goes backwards */
             struct side *side = bench_loads[i].side == BENCH_NODE ? &node : &replica;
             done = (bench->only >= 0 && i != bench->only) ||
                    measure_load(bench, side, &bench_loads[i], &bench->results[i][round], why);
