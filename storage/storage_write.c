@@ -24,8 +24,8 @@ static bool repair_fits(const struct dgraft_storage *storage, const struct dgraf
     return plan->last.index == last.index ? plan->last.term == last.term : behind == 0 || plan->last.term <= behind;
 }
 
-/* Checks the last entry that a write keeps. */
-static bool keeps_well(const struct dgraft_storage *storage, const struct dgraft_storage_write *write)
+/* Returns whether the log, or the snapshot for a restart, has the last entry that a write keeps. */
+static bool can_keep_entry(const struct dgraft_storage *storage, const struct dgraft_storage_write *write)
 {
     const struct dgraft_log_index *log = &storage->log;
     if (write->restart != 0) { /* nothing but this snapshot holds the log's entries then */
@@ -108,7 +108,7 @@ static enum dgraft_status plan_entries(struct dgraft_plan *plan, const struct dg
 static enum dgraft_status plan_log(struct dgraft_storage *storage, const struct dgraft_storage_write *write)
 {
     struct dgraft_plan *plan = &storage->plan;
-    if (!keeps_well(storage, write) ||
+    if (!can_keep_entry(storage, write) ||
         (write->mends ? !valid_repair(storage, write) : write->first != write->keep + 1) ||
         (write->count > 0 && (write->entries == NULL || write->records == NULL))) {
         return DGRAFT_STATUS_MISUSE;

@@ -484,7 +484,7 @@ static bool judge_header(struct dgraft_inspect_pass *pass, const char *path,
         .behind = segment->behind,
         .own =
             !pass->summary->has_identity || dgraft_identity_equal(&segment->header.identity, &pass->summary->identity),
-        .named_well = segment->header.sequence == segment->sequence,
+        .matches_name = segment->header.sequence == segment->sequence,
     };
     switch (dgraft_decide_segment(&facts)) {
     case DGRAFT_SEGMENT_READ:

@@ -145,7 +145,7 @@ static enum dgraft_status read_header(struct dgraft_pass *pass, size_t at, uint6
         .only = out->segment_count == 1,
         .behind = behind,
         .own = dgraft_identity_equal(&segment->header.identity, &out->identity),
-        .named_well = segment->header.sequence == segment->sequence,
+        .matches_name = segment->header.sequence == segment->sequence,
     };
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     char path[DGRAFT_DISK_PATH_BYTES];

@@ -51,7 +51,7 @@ enum dgraft_segment_verdict dgraft_decide_segment(const struct dgraft_segment_fa
         if (!facts->own) {
             return DGRAFT_SEGMENT_FOREIGN;
         }
-        return facts->named_well ? DGRAFT_SEGMENT_READ : DGRAFT_SEGMENT_DAMAGED;
+        return facts->matches_name ? DGRAFT_SEGMENT_READ : DGRAFT_SEGMENT_DAMAGED;
     }
     if (facts->header == DGRAFT_REFUSAL_FIELD || facts->header == DGRAFT_REFUSAL_PADDING) {
         return DGRAFT_SEGMENT_DAMAGED; /* its checksum is correct, so this is not a torn write */

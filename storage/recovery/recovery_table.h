@@ -58,11 +58,11 @@ enum dgraft_gap_verdict dgraft_decide_gap(const struct dgraft_gap_facts *facts);
 
 struct dgraft_segment_facts {
     enum dgraft_refusal header;
-    bool newest;     /* there is no segment with a higher sequence */
-    bool only;       /* nor one with a lower sequence */
-    bool behind;     /* batches were written after the header */
-    bool own;        /* its identity is that of the state file */
-    bool named_well; /* its sequence is that in its name */
+    bool newest;       /* there is no segment with a higher sequence */
+    bool only;         /* nor one with a lower sequence */
+    bool behind;       /* batches were written after the header */
+    bool own;          /* its identity is that of the state file */
+    bool matches_name; /* its sequence is that in its name */
 };
 
 enum dgraft_segment_verdict {

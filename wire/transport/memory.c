@@ -11,7 +11,7 @@
 #define NAME_BYTES_MAX 31u
 #define RETAINED_MAX   64u /* how many sends may wait for a flush; one more flushes them */
 
-struct letter {
+struct queued_datagram {
     struct dgraft_buffer *buffer;
     size_t size;
     struct dgraft_address source;
@@ -27,10 +27,10 @@ struct endpoint {
     uint8_t *gathered;                             /* datagram_bytes_max bytes, to join the pieces of a datagram */
     struct dgraft_outgoing retained[RETAINED_MAX]; /* their arrays of pieces are on the heap */
     size_t retained_count;
-    struct letter *letters; /* a ring */
-    size_t letters_max;
-    size_t letters_first;
-    size_t letters_count;
+    struct queued_datagram *inbox; /* a ring */
+    size_t inbox_max;
+    size_t inbox_first;
+    size_t inbox_count;
 };
 
 struct dgraft_memory_hub {
@@ -107,7 +107,7 @@ void dgraft_memory_hub_inject(struct dgraft_memory_hub *hub, const struct dgraft
         return;
     }
     struct dgraft_buffer *buffer = NULL;
-    if (endpoint->letters_count < endpoint->letters_max) {
+    if (endpoint->inbox_count < endpoint->inbox_max) {
         buffer = dgraft_buffer_new(size);
     }
     if (buffer == NULL) {
@@ -117,9 +117,9 @@ void dgraft_memory_hub_inject(struct dgraft_memory_hub *hub, const struct dgraft
     if (size > 0) {
         memcpy(buffer->bytes, bytes, size);
     }
-    size_t at = (endpoint->letters_first + endpoint->letters_count) % endpoint->letters_max;
-    endpoint->letters[at] = (struct letter){.buffer = buffer, .size = size, .source = *from};
-    endpoint->letters_count++;
+    size_t at = (endpoint->inbox_first + endpoint->inbox_count) % endpoint->inbox_max;
+    endpoint->inbox[at] = (struct queued_datagram){.buffer = buffer, .size = size, .source = *from};
+    endpoint->inbox_count++;
 }
 
 static enum dgraft_status memory_peer_add(struct dgraft_transport *transport, dgraft_node_id id, const char *text)
@@ -246,14 +246,14 @@ static size_t memory_receive(struct dgraft_transport *transport, struct dgraft_d
 {
     struct endpoint *endpoint = endpoint_of(transport);
     size_t taken = 0;
-    for (; taken < count && endpoint->letters_count > 0; taken++) {
-        const struct letter *letter = &endpoint->letters[endpoint->letters_first];
+    for (; taken < count && endpoint->inbox_count > 0; taken++) {
+        const struct queued_datagram *queued = &endpoint->inbox[endpoint->inbox_first];
         out[taken] = (struct dgraft_datagram){
-            .bytes = letter->buffer->bytes, .size = letter->size, .buffer = letter->buffer, .source = letter->source};
+            .bytes = queued->buffer->bytes, .size = queued->size, .buffer = queued->buffer, .source = queued->source};
         endpoint->stats.received_datagrams++;
-        endpoint->stats.received_bytes += letter->size;
-        endpoint->letters_first = (endpoint->letters_first + 1) % endpoint->letters_max;
-        endpoint->letters_count--;
+        endpoint->stats.received_bytes += queued->size;
+        endpoint->inbox_first = (endpoint->inbox_first + 1) % endpoint->inbox_max;
+        endpoint->inbox_count--;
     }
     return taken;
 }
@@ -289,14 +289,14 @@ static void memory_close(struct dgraft_transport *transport)
     if (endpoint->hub != NULL) {
         hub_forget(endpoint);
     }
-    for (; endpoint->letters_count > 0; endpoint->letters_count--) {
-        dgraft_buffer_release(endpoint->letters[endpoint->letters_first].buffer);
-        endpoint->letters_first = (endpoint->letters_first + 1) % endpoint->letters_max;
+    for (; endpoint->inbox_count > 0; endpoint->inbox_count--) {
+        dgraft_buffer_release(endpoint->inbox[endpoint->inbox_first].buffer);
+        endpoint->inbox_first = (endpoint->inbox_first + 1) % endpoint->inbox_max;
     }
     while (endpoint->retained_count > 0) {
         retained_free(&endpoint->retained[--endpoint->retained_count]);
     }
-    free(endpoint->letters);
+    free(endpoint->inbox);
     free(endpoint->gathered);
     free(endpoint);
 }
@@ -316,7 +316,7 @@ static const struct dgraft_transport_ops memory_ops = {.name = "memory",
 enum dgraft_status dgraft_memory_open(struct dgraft_memory_hub *hub, const char *name, size_t datagram_bytes_max,
                                       size_t inbox_max, struct dgraft_transport **out)
 {
-    if (datagram_bytes_max == 0 || inbox_max == 0 || inbox_max > SIZE_MAX / sizeof(struct letter)) {
+    if (datagram_bytes_max == 0 || inbox_max == 0 || inbox_max > SIZE_MAX / sizeof(struct queued_datagram)) {
         return DGRAFT_STATUS_CONFIG;
     }
     if (!name_valid(name)) {
@@ -329,11 +329,11 @@ enum dgraft_status dgraft_memory_open(struct dgraft_memory_hub *hub, const char 
     }
     struct endpoint *endpoint = malloc(sizeof *endpoint);
     uint8_t *gathered = malloc(datagram_bytes_max);
-    struct letter *letters = calloc(inbox_max, sizeof *letters);
-    if (endpoint == NULL || gathered == NULL || letters == NULL) {
+    struct queued_datagram *inbox = calloc(inbox_max, sizeof *inbox);
+    if (endpoint == NULL || gathered == NULL || inbox == NULL) {
         free(endpoint);
         free(gathered);
-        free(letters);
+        free(inbox);
         return DGRAFT_STATUS_NO_MEMORY;
     }
     *endpoint = (struct endpoint){.transport = {.ops = &memory_ops, .datagram_bytes_max = datagram_bytes_max},
@@ -341,8 +341,8 @@ enum dgraft_status dgraft_memory_open(struct dgraft_memory_hub *hub, const char 
                                   .next = hub->endpoints,
                                   .self = self,
                                   .gathered = gathered,
-                                  .letters = letters,
-                                  .letters_max = inbox_max};
+                                  .inbox = inbox,
+                                  .inbox_max = inbox_max};
     hub->endpoints = endpoint;
     *out = &endpoint->transport;
     return DGRAFT_OK;

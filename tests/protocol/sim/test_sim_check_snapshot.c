@@ -134,7 +134,7 @@ Test(snapshots, that_are_whole_and_replayed_pass)
         1; /* a log that ends before counts up to the snapshot's end, and holds what is in it */
     name_whole(&world, 2);
     cr_assert_eq(sim_ghost_last(&world.check.ghosts[2]), 3u);
-    cr_assert(sim_ghost_holds(&world.check, &world.check.ghosts[2], (struct dgraft_position){2, 2}));
+    cr_assert(sim_ghost_any_disk_holds(&world.check, &world.check.ghosts[2], (struct dgraft_position){2, 2}));
     sim_check_close(&world.check);
 }
 

@@ -153,7 +153,7 @@ enum header_look { GOOD, NEWER, NONSENSE, UNREADABLE };
 
 struct segment_row {
     enum header_look look;
-    enum answer newest, only, behind, own, named_well;
+    enum answer newest, only, behind, own, matches_name;
     enum dgraft_segment_verdict verdict;
 };
 
@@ -191,13 +191,13 @@ Test(recovery_table, every_segment_has_one_verdict)
                                                    .only = (bits & 2) != 0,
                                                    .behind = (bits & 4) != 0,
                                                    .own = (bits & 8) != 0,
-                                                   .named_well = (bits & 16) != 0};
+                                                   .matches_name = (bits & 16) != 0};
         unsigned matched = 0;
         for (size_t i = 0; i < sizeof segment_rows / sizeof segment_rows[0]; i++) {
             const struct segment_row *row = &segment_rows[i];
             if (row->look == look_of(facts.header) && matches(row->newest, facts.newest) &&
                 matches(row->only, facts.only) && matches(row->behind, facts.behind) && matches(row->own, facts.own) &&
-                matches(row->named_well, facts.named_well)) {
+                matches(row->matches_name, facts.matches_name)) {
                 matched++;
                 cr_assert_eq(dgraft_decide_segment(&facts), row->verdict, "facts %u", bits);
             }

@@ -18,7 +18,7 @@
 #define CORES          BENCH_NODES
 #define CLUSTER        UINT64_C(0x62656e6368)
 #define TURN_NS        1000u /* added to the cores' clock for each batch */
-#define LETTERS        64u   /* messages under way; a power of two */
+#define QUEUE_SLOTS    64u   /* messages under way; a power of two */
 #define ANSWERS        64u
 #define LOG_SLOTS      (1u << 10) /* newest entries kept; a power of two */
 #define BATCH_MAX      64u
@@ -27,7 +27,7 @@
 #define WRITE_EVERY_US 500u  /* interval for the thread that writes the flight records */
 
 /* A message under way, stored once for all its receivers. `frame` holds its encoded form, if it is encoded. */
-struct letter {
+struct queued_message {
     dgraft_node_set to;
     const uint8_t *frame; /* NULL: use `arrival` */
     size_t frame_bytes;
@@ -60,10 +60,10 @@ struct bench_cores {
     struct dgraft_entry *proposed;
     struct dgraft_entry *decoded;
 
-    struct letter letters[LETTERS];
-    uint32_t letters_first;
-    uint32_t letters_count;
-    uint8_t *frames; /* LETTERS frames */
+    struct queued_message queue[QUEUE_SLOTS];
+    uint32_t queue_first;
+    uint32_t queue_count;
+    uint8_t *frames; /* QUEUE_SLOTS frames */
     size_t frame_bytes_max;
     uint32_t frames_next;
 
@@ -131,7 +131,7 @@ static struct dgraft_event *answer(struct bench_cores *cores, enum dgraft_event_
 static const uint8_t *encode(struct bench_cores *cores, const struct dgraft_action_send *send,
                              const struct dgraft_message *message, size_t *bytes)
 {
-    uint8_t *frame = cores->frames + (size_t)(cores->frames_next++ % LETTERS) * cores->frame_bytes_max;
+    uint8_t *frame = cores->frames + (size_t)(cores->frames_next++ % QUEUE_SLOTS) * cores->frame_bytes_max;
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     struct dgraft_frame_header header = {.cluster = CLUSTER, .to = send->receivers};
     struct iovec tail[2] = {{.iov_len = 0}, {.iov_len = 0}};
@@ -156,16 +156,16 @@ static const uint8_t *encode(struct bench_cores *cores, const struct dgraft_acti
 
 static void take_send(struct bench_cores *cores, const struct dgraft_action_send *send)
 {
-    if (cores->letters_count == LETTERS) {
+    if (cores->queue_count == QUEUE_SLOTS) {
         cores->lost++;
         return;
     }
-    struct letter *letter = &cores->letters[(cores->letters_first + cores->letters_count++) % LETTERS];
-    struct dgraft_message *message = &letter->arrival.u.receive;
+    struct queued_message *queued = &cores->queue[(cores->queue_first + cores->queue_count++) % QUEUE_SLOTS];
+    struct dgraft_message *message = &queued->arrival.u.receive;
     struct dgraft_append *append = &message->u.append;
-    letter->to = send->receivers;
-    letter->frame = NULL;
-    letter->arrival.kind = DGRAFT_EVENT_RECEIVE;
+    queued->to = send->receivers;
+    queued->frame = NULL;
+    queued->arrival.kind = DGRAFT_EVENT_RECEIVE;
     *message = send->message;
     if (message->type == DGRAFT_MESSAGE_APPEND && send->last.index > append->prev.index) {
         append->count = (uint32_t)(send->last.index - append->prev.index);
@@ -178,7 +178,7 @@ static void take_send(struct bench_cores *cores, const struct dgraft_action_send
                                                   .bytes = (uint64_t)append->count * cores->record_bytes};
     }
     if (cores->framed) {
-        letter->frame = encode(cores, send, message, &letter->frame_bytes);
+        queued->frame = encode(cores, send, message, &queued->frame_bytes);
     }
 }
 
@@ -251,13 +251,13 @@ static void step(struct bench_cores *cores, unsigned self, struct dgraft_event *
     cores->wake_at_ns[self] = actions->wake_at_ns;
 }
 
-static void deliver(struct bench_cores *cores, struct letter *letter, dgraft_node_id to)
+static void deliver(struct bench_cores *cores, struct queued_message *queued, dgraft_node_id to)
 {
-    struct dgraft_event *event = &letter->arrival;
-    if (letter->frame != NULL) {
+    struct dgraft_event *event = &queued->arrival;
+    if (queued->frame != NULL) {
         struct dgraft_frame frame;
         struct dgraft_frame_expect expect = {.cluster = CLUSTER, .self = to, .members = 7};
-        if (dgraft_frame_decode(letter->frame, letter->frame_bytes, cores->decoded, LOG_SLOTS, &frame) !=
+        if (dgraft_frame_decode(queued->frame, queued->frame_bytes, cores->decoded, LOG_SLOTS, &frame) !=
                 DGRAFT_ACCEPT ||
             dgraft_frame_check(&frame, &expect) != DGRAFT_ACCEPT) {
             cores->lost++;
@@ -272,14 +272,14 @@ static void deliver(struct bench_cores *cores, struct letter *letter, dgraft_nod
 
 static void deliver_all(struct bench_cores *cores)
 {
-    while (cores->letters_count > 0) {
+    while (cores->queue_count > 0) {
         /* It is removed only after the messages that it causes were sent. */
-        struct letter *letter = &cores->letters[cores->letters_first];
-        for (dgraft_node_set left = letter->to; left != 0; left &= left - 1) {
-            deliver(cores, letter, dgraft_node_set_first(left));
+        struct queued_message *queued = &cores->queue[cores->queue_first];
+        for (dgraft_node_set left = queued->to; left != 0; left &= left - 1) {
+            deliver(cores, queued, dgraft_node_set_first(left));
         }
-        cores->letters_first = (cores->letters_first + 1) % LETTERS;
-        cores->letters_count--;
+        cores->queue_first = (cores->queue_first + 1) % QUEUE_SLOTS;
+        cores->queue_count--;
     }
 }
 
@@ -383,7 +383,7 @@ static bool cores_open(struct bench_cores *cores, const struct bench_core_setup 
     cores->payloads = calloc(setup->batch, setup->bytes);
     cores->proposed = calloc(setup->batch, sizeof *cores->proposed);
     cores->decoded = calloc(LOG_SLOTS, sizeof *cores->decoded);
-    cores->frames = calloc(LETTERS, cores->frame_bytes_max);
+    cores->frames = calloc(QUEUE_SLOTS, cores->frame_bytes_max);
     if (cores->log == NULL || cores->records == NULL || cores->payloads == NULL || cores->proposed == NULL ||
         cores->decoded == NULL || cores->frames == NULL) {
         return false;

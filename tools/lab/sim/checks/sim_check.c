@@ -202,7 +202,7 @@ static bool commit_more(struct sim_check *check, dgraft_index upto, dgraft_term 
     return true;
 }
 
-bool sim_ghost_held(const struct sim_ghost *ghost, struct dgraft_position position)
+bool sim_ghost_lost_disk_holds(const struct sim_ghost *ghost, struct dgraft_position position)
 {
     return position.index <= ghost->lost_last && ghost->lost_terms[position.index] == position.term;
 }
@@ -228,10 +228,11 @@ dgraft_term sim_ghost_term(const struct sim_check *check, const struct sim_ghost
     return index <= ghost->last && log_counts(ghost) ? ghost->terms[index] : 0;
 }
 
-bool sim_ghost_holds(const struct sim_check *check, const struct sim_ghost *ghost, struct dgraft_position position)
+bool sim_ghost_any_disk_holds(const struct sim_check *check, const struct sim_ghost *ghost,
+                              struct dgraft_position position)
 {
     return (position.index != 0 && sim_ghost_term(check, ghost, position.index) == position.term) ||
-           sim_ghost_held(ghost, position);
+           sim_ghost_lost_disk_holds(ghost, position);
 }
 
 /* Returns the nodes whose disks hold an entry. */
@@ -239,7 +240,7 @@ static dgraft_node_set holders_of(const struct sim_check *check, struct dgraft_p
 {
     dgraft_node_set holders = 0;
     for (uint32_t node = 1; node <= check->node_count; node++) {
-        if (sim_ghost_holds(check, &check->ghosts[node], position)) {
+        if (sim_ghost_any_disk_holds(check, &check->ghosts[node], position)) {
             holders |= dgraft_node_set_of(node);
         }
     }

@@ -164,9 +164,12 @@ void sim_check_close(struct sim_check *check);
 dgraft_index sim_ghost_last(const struct sim_ghost *ghost);
 dgraft_term sim_ghost_term(const struct sim_check *check, const struct sim_ghost *ghost, dgraft_index index);
 
-/* Return whether a node's disk, or its previous one, holds an entry. */
-bool sim_ghost_holds(const struct sim_check *check, const struct sim_ghost *ghost, struct dgraft_position position);
-bool sim_ghost_held(const struct sim_ghost *ghost, struct dgraft_position position);
+/* Returns whether a node's present disk, or the one that it has lost, holds an entry. */
+bool sim_ghost_any_disk_holds(const struct sim_check *check, const struct sim_ghost *ghost,
+                              struct dgraft_position position);
+
+/* The same for the lost disk alone. */
+bool sim_ghost_lost_disk_holds(const struct sim_ghost *ghost, struct dgraft_position position);
 
 /* Notes a broken rule; only the first one counts. Returns false, so that the caller can return that. */
 bool sim_check_fail(struct sim_check *check, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -60,7 +60,7 @@ static bool majority_besides(const struct sim_check *check, dgraft_node_id node,
 {
     dgraft_node_set holders = 0;
     for (dgraft_node_id id = 1; id <= check->node_count; id++) {
-        if (id != node && sim_ghost_holds(check, &check->ghosts[id], (struct dgraft_position){index, term})) {
+        if (id != node && sim_ghost_any_disk_holds(check, &check->ghosts[id], (struct dgraft_position){index, term})) {
             holders |= dgraft_node_set_of(id);
         }
     }

@@ -121,7 +121,7 @@ static bool decides(const struct sim_check *check, const struct dgraft_membershi
         const struct sim_ghost *ghost = &check->ghosts[id];
         const uint64_t store = sim_members_disk_id(check, membership, id);
         const bool known = store == 0 || ghost->store == 0 || store == ghost->store ||
-                           (store == ghost->lost_disk_id && sim_ghost_held(ghost, position));
+                           (store == ghost->lost_disk_id && sim_ghost_lost_disk_holds(ghost, position));
         set &= known ? ~UINT64_C(0) : ~dgraft_node_set_of(id);
     }
     return sim_members_majority(membership, set);

@@ -14,7 +14,7 @@
 #define CLIENTS        0u /* their place in the simulated network, which partitions leave out */
 
 /* A datagram on its way. */
-struct letter {
+struct datagram {
     struct dgraft_address from;
     struct dgraft_address to;
     uint32_t generation;
@@ -121,35 +121,35 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
 static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *packet)
 {
     struct sim_kv *world = context;
-    struct letter *letter = malloc(sizeof *letter + packet->size);
+    struct datagram *datagram = malloc(sizeof *datagram + packet->size);
     const struct sim_planned planned = {
-        .at_ns = world->now_ns + delay_ns, .kind = SIM_KV_ARRIVE, .node = packet->to, .data = letter};
-    if (letter != NULL) {
-        *letter = (struct letter){world->from, world->to, world->generation, packet->size};
-        memcpy(letter->bytes, packet->bytes, packet->size);
+        .at_ns = world->now_ns + delay_ns, .kind = SIM_KV_ARRIVE, .node = packet->to, .data = datagram};
+    if (datagram != NULL) {
+        *datagram = (struct datagram){world->from, world->to, world->generation, packet->size};
+        memcpy(datagram->bytes, packet->bytes, packet->size);
     }
-    if (letter != NULL && !sim_queue_push(&world->queue, &planned)) {
-        free(letter);
+    if (datagram != NULL && !sim_queue_push(&world->queue, &planned)) {
+        free(datagram);
     }
     free(packet);
 }
 
-static void arrive(struct sim_kv *world, uint32_t slot, struct letter *letter)
+static void arrive(struct sim_kv *world, uint32_t slot, struct datagram *datagram)
 {
     /* Sealed bytes differ from run to run, so only the size is traced. */
-    sim_trace_event(&world->run->trace, slot, SIM_EVENT_DELIVER, &letter->size, sizeof letter->size);
-    if (letter->generation == world->generation) { /* a restore takes longer than any datagram */
-        dgraft_memory_hub_inject(world->hub, &letter->from, &letter->to, letter->bytes, letter->size);
+    sim_trace_event(&world->run->trace, slot, SIM_EVENT_DELIVER, &datagram->size, sizeof datagram->size);
+    if (datagram->generation == world->generation) { /* a restore takes longer than any datagram */
+        dgraft_memory_hub_inject(world->hub, &datagram->from, &datagram->to, datagram->bytes, datagram->size);
     }
     if (slot != CLIENTS) {
         sim_kv_node_wake(&world->nodes[slot], world->now_ns);
     }
     for (uint32_t i = 0; i < SIM_KV_CLIENTS && slot == CLIENTS; i++) {
-        if (world->clients[i].port == socket_number(&letter->to)) {
+        if (world->clients[i].port == socket_number(&datagram->to)) {
             sim_kv_client_wake(&world->clients[i], world->now_ns);
         }
     }
-    free(letter);
+    free(datagram);
 }
 
 void sim_kv_plan(struct sim_kv *world, uint64_t at_ns, enum sim_kv_event event, uint32_t subject)
