@@ -47,8 +47,8 @@ void dgraft_core_runs_truncate(struct dgraft_core *core, dgraft_index keep);
 dgraft_index dgraft_core_runs_floor(const struct dgraft_core *core, dgraft_index index, dgraft_term term);
 /* Forgets the runs up to this index. */
 void dgraft_core_runs_drop(struct dgraft_core *core, dgraft_index index);
-/* Returns the place of the nth oldest run in the ring. */
-static inline uint32_t dgraft_core_run_place(const struct dgraft_core *core, uint32_t nth)
+/* Returns the slot of the nth oldest run in the ring. */
+static inline uint32_t dgraft_core_run_slot(const struct dgraft_core *core, uint32_t nth)
 {
     const uint32_t runs_most = dgraft_config_runs(&core->config);
     const uint32_t at = core->runs_head + nth;
@@ -56,7 +56,7 @@ static inline uint32_t dgraft_core_run_place(const struct dgraft_core *core, uin
 }
 static inline const struct dgraft_term_run *dgraft_core_run(const struct dgraft_core *core, uint32_t nth)
 {
-    return &dgraft_core_runs_const(core)[dgraft_core_run_place(core, nth)];
+    return &dgraft_core_runs_const(core)[dgraft_core_run_slot(core, nth)];
 }
 
 /* log_match.c: compares this log with the leader's. */

@@ -7,12 +7,12 @@
 
 static struct dgraft_term_run *run_at(struct dgraft_core *core, uint32_t nth)
 {
-    return &dgraft_core_runs(core)[dgraft_core_run_place(core, nth)];
+    return &dgraft_core_runs(core)[dgraft_core_run_slot(core, nth)];
 }
 
 static void drop_oldest(struct dgraft_core *core)
 {
-    core->runs_head = dgraft_core_run_place(core, 1);
+    core->runs_head = dgraft_core_run_slot(core, 1);
     core->runs_count--;
 }
 

@@ -172,12 +172,12 @@ static void cancel_transfers(struct kv_client *client, const struct kv_ask *ende
 
 void dgraft_client_finish(struct kv_client *client, struct kv_ask *ask, enum kv_fate fate, const char *format, ...)
 {
-    unsigned place = 0;
-    while (place < client->ask_count && client->asks[place] != ask) {
-        place++;
+    unsigned index = 0;
+    while (index < client->ask_count && client->asks[index] != ask) {
+        index++;
     }
-    assert(place < client->ask_count);
-    memmove(&client->asks[place], &client->asks[place + 1], (client->ask_count - place - 1) * sizeof(client->asks[0]));
+    assert(index < client->ask_count);
+    memmove(&client->asks[index], &client->asks[index + 1], (client->ask_count - index - 1) * sizeof(client->asks[0]));
     client->ask_count--;
     cancel_transfers(client, ask);
     ask->fate = fate;

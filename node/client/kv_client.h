@@ -166,13 +166,13 @@ void dgraft_client_ask_clear(struct kv_ask *ask);
 
 /* Return the known servers: those given at opening, and those that servers have named since. */
 unsigned dgraft_client_server_count(const struct kv_client *client);
-const char *dgraft_client_server(const struct kv_client *client, unsigned place);
+const char *dgraft_client_server(const struct kv_client *client, unsigned index);
 
 /* Returns whether a server's address is known, not only its name. */
-bool dgraft_client_server_found(const struct kv_client *client, unsigned place);
+bool dgraft_client_server_found(const struct kv_client *client, unsigned index);
 
 /* Returns when a fragment of a large answer last arrived from a server; 0: never. */
-dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned place);
+dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned index);
 
 /* Adds a server unless a server for that host alone is known. Returns its index; -1 if the text is not an address, its
  * host is unknown or there is no room. A name that is not found at once is looked up in the background: the server is

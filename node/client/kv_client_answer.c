@@ -31,9 +31,9 @@ static void back_off(struct kv_ask *ask, dgraft_time_ns now_ns)
 }
 
 /* Returns whether a server may be asked now. A follower keeps naming a dead leader until another one is elected. */
-static bool is_ready(const struct kv_client *client, int place, dgraft_time_ns now_ns)
+static bool is_ready(const struct kv_client *client, int index, dgraft_time_ns now_ns)
 {
-    return place >= 0 && client->servers[place].address_count > 0 && client->servers[place].silent_until_ns <= now_ns;
+    return index >= 0 && client->servers[index].address_count > 0 && client->servers[index].silent_until_ns <= now_ns;
 }
 
 /* Returns the index of the server that an answer names as leader; -1: none. The leader's address may be a name that is
@@ -52,14 +52,14 @@ static int leader_named(struct kv_client *client, const struct dgraft_client_ans
 
 /* Notes whom a server names as leader, for the message if that one never answers. */
 static void note_leader(struct kv_client *client, const struct kv_ask *ask, const struct dgraft_client_answer *answer,
-                        int place, dgraft_time_ns now_ns)
+                        int index, dgraft_time_ns now_ns)
 {
     struct kv_leader *leader = &client->leader;
     if (answer->payload_bytes == 0 || answer->payload_bytes >= sizeof leader->text) {
         return;
     }
     leader->node = answer->leader;
-    leader->place = place;
+    leader->server = index;
     leader->by = ask->sent_to;
     leader->at_ns = now_ns;
     memcpy(leader->text, answer->payload, answer->payload_bytes);
@@ -80,14 +80,14 @@ static void leave_target(struct kv_client *client, dgraft_node_id leader, dgraft
 static void follow(struct kv_client *client, struct kv_ask *ask, const struct dgraft_client_answer *answer,
                    dgraft_time_ns now_ns)
 {
-    const int place = leader_named(client, answer, now_ns);
-    note_leader(client, ask, answer, place, now_ns);
+    const int index = leader_named(client, answer, now_ns);
+    note_leader(client, ask, answer, index, now_ns);
     dgraft_client_look_up(client, &client->servers[ask->sent_to], KV_NAME_DOUBTED_NS, now_ns);
     client->not_leading |= UINT64_C(1) << ask->sent_to;
-    const bool leads_on = is_ready(client, place, now_ns) && (client->not_leading >> place & 1) == 0;
+    const bool leads_on = is_ready(client, index, now_ns) && (client->not_leading >> index & 1) == 0;
     if (client->target == ask->sent_to) { /* otherwise another request has already changed the target */
         if (leads_on) {
-            client->target = (unsigned)place;
+            client->target = (unsigned)index;
         } else {
             leave_target(client, answer->leader, now_ns);
         }
@@ -226,8 +226,8 @@ static void meet_cluster(struct kv_client *client, const struct kv_ask *ask, con
         dgraft_client_encode(client, client->asks[i]);
     }
     if (frame->answer.result == DGRAFT_CLIENT_NOT_LEADER) {
-        const int place = dgraft_client_server_at(client, source);
-        dgraft_client_status_poll_follower(client, place >= 0 ? (unsigned)place : ask->sent_to, now_ns);
+        const int index = dgraft_client_server_at(client, source);
+        dgraft_client_status_poll_follower(client, index >= 0 ? (unsigned)index : ask->sent_to, now_ns);
     }
 }
 

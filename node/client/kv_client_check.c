@@ -68,13 +68,13 @@ bool dgraft_client_check_again(struct kv_client *client, const struct dgraft_add
 static int checked_leader(const struct kv_client *client, const struct dgraft_frame *frame,
                           const struct dgraft_address *source, dgraft_time_ns now_ns)
 {
-    const int place = dgraft_client_server_at(client, source);
-    if (place < 0 || frame->header.from != client->status_poll.leader ||
+    const int index = dgraft_client_server_at(client, source);
+    if (index < 0 || frame->header.from != client->status_poll.leader ||
         !dgraft_client_status_poll_asked(client, &frame->answer)) {
         return -1;
     }
-    const struct kv_server *server = &client->servers[place];
-    return now_ns >= server->own_at_ns[dgraft_client_server_address(server, source)] + TRUSTED_NS ? place : -1;
+    const struct kv_server *server = &client->servers[index];
+    return now_ns >= server->own_at_ns[dgraft_client_server_address(server, source)] + TRUSTED_NS ? index : -1;
 }
 
 void dgraft_client_check_take(struct kv_client *client, const struct dgraft_frame *frame,

@@ -77,7 +77,7 @@ static void list_servers(const struct kv_client *client, const struct kv_ask *as
 static bool hidden_leader(const struct kv_client *client, const struct kv_ask *ask, char *text, size_t bytes)
 {
     const struct kv_leader *leader = &client->leader;
-    const struct kv_server *server = leader->place >= 0 ? &client->servers[leader->place] : NULL;
+    const struct kv_server *server = leader->server >= 0 ? &client->servers[leader->server] : NULL;
     const dgraft_time_ns recent_ns = ask->deadline_ns - RECENT_NS;
     const bool found = server != NULL && server->address_count > 0;
     char node[24] = "another node";

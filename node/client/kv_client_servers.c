@@ -17,19 +17,19 @@ unsigned dgraft_client_server_count(const struct kv_client *client)
     return client->server_count;
 }
 
-const char *dgraft_client_server(const struct kv_client *client, unsigned place)
+const char *dgraft_client_server(const struct kv_client *client, unsigned index)
 {
-    return client->servers[place].text;
+    return client->servers[index].text;
 }
 
-bool dgraft_client_server_found(const struct kv_client *client, unsigned place)
+bool dgraft_client_server_found(const struct kv_client *client, unsigned index)
 {
-    return client->servers[place].address_count > 0;
+    return client->servers[index].address_count > 0;
 }
 
-dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned place)
+dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned index)
 {
-    return client->servers[place].fragment_at_ns;
+    return client->servers[index].fragment_at_ns;
 }
 
 int dgraft_client_server_address(const struct kv_server *server, const struct dgraft_address *address)
@@ -59,14 +59,14 @@ static unsigned server_rank(const struct kv_server *server, dgraft_time_ns now_n
 }
 
 /* Compares a server with an earlier one of the same node. A given one is preferred, unless it does not answer. */
-static bool is_better(const struct kv_client *client, unsigned place, unsigned earlier, dgraft_time_ns now_ns)
+static bool is_better(const struct kv_client *client, unsigned index, unsigned earlier, dgraft_time_ns now_ns)
 {
-    const struct kv_server *server = &client->servers[place];
+    const struct kv_server *server = &client->servers[index];
     const struct kv_server *other = &client->servers[earlier];
     if (server_rank(server, now_ns) != server_rank(other, now_ns)) {
         return server_rank(server, now_ns) > server_rank(other, now_ns);
     }
-    return (place < client->given_count || earlier >= client->given_count) && server->heard_at_ns > other->heard_at_ns;
+    return (index < client->given_count || earlier >= client->given_count) && server->heard_at_ns > other->heard_at_ns;
 }
 
 int dgraft_client_server_of(struct kv_client *client, dgraft_node_id node, dgraft_time_ns now_ns)
@@ -194,38 +194,38 @@ void dgraft_client_servers_clear(struct kv_client *client)
     }
 }
 
-/* Returns a set of servers after `last` has taken the index `place`. */
-static uint64_t set_after_move(uint64_t set, unsigned last, unsigned place)
+/* Returns a set of servers after `last` has taken the index `freed`. */
+static uint64_t set_after_move(uint64_t set, unsigned last, unsigned freed)
 {
-    const uint64_t moved = (set & ~(UINT64_C(1) << place)) | (set >> last & 1) << place;
+    const uint64_t moved = (set & ~(UINT64_C(1) << freed)) | (set >> last & 1) << freed;
     return moved & ~(UINT64_C(1) << last);
 }
 
 /* The same for one index. That of the removed server becomes 0, which is a given one. */
-static unsigned index_after_move(unsigned index, unsigned last, unsigned place)
+static unsigned index_after_move(unsigned index, unsigned last, unsigned freed)
 {
-    return index == place ? 0 : index == last ? place : index;
+    return index == freed ? 0 : index == last ? freed : index;
 }
 
-void dgraft_client_server_remove(struct kv_client *client, unsigned place)
+void dgraft_client_server_remove(struct kv_client *client, unsigned index)
 {
-    assert(place >= client->given_count && place < client->server_count);
+    assert(index >= client->given_count && index < client->server_count);
     const unsigned last = --client->server_count;
-    release_lookup(client, &client->servers[place]);
-    client->servers[place] = client->servers[last];
-    client->target = index_after_move(client->target, last, place);
-    client->last_in_order = index_after_move(client->last_in_order, last, place);
-    client->not_leading = set_after_move(client->not_leading, last, place);
-    client->leader = (struct kv_leader){.place = -1};
+    release_lookup(client, &client->servers[index]);
+    client->servers[index] = client->servers[last];
+    client->target = index_after_move(client->target, last, index);
+    client->last_in_order = index_after_move(client->last_in_order, last, index);
+    client->not_leading = set_after_move(client->not_leading, last, index);
+    client->leader = (struct kv_leader){.server = -1};
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
-        if (ask->sent_to == place && ask->awaiting) {
+        if (ask->sent_to == index && ask->awaiting) {
             ask->may_be_done = ask->may_be_done || (!ask->opens && !ask->checks);
             ask->awaiting = false;
         }
-        ask->sent_to = index_after_move(ask->sent_to, last, place);
-        ask->asked = set_after_move(ask->asked, last, place);
-        ask->silent = set_after_move(ask->silent, last, place);
+        ask->sent_to = index_after_move(ask->sent_to, last, index);
+        ask->asked = set_after_move(ask->asked, last, index);
+        ask->silent = set_after_move(ask->silent, last, index);
     }
 }
 
@@ -267,10 +267,10 @@ static bool is_shared_name(const struct kv_server *server)
 static int server_like(const struct kv_client *client, const struct kv_server *server)
 {
     for (unsigned i = 0; i < server->address_count; i++) {
-        for (unsigned place = 0; place < client->server_count; place++) {
-            const struct kv_server *known = &client->servers[place];
+        for (unsigned index = 0; index < client->server_count; index++) {
+            const struct kv_server *known = &client->servers[index];
             if (dgraft_client_server_address(known, &server->addresses[i]) >= 0 && !is_shared_name(known)) {
-                return (int)place;
+                return (int)index;
             }
         }
     }
@@ -303,7 +303,7 @@ static int find_or_add(struct kv_client *client, const char *text)
 int dgraft_client_server_begin(struct kv_client *client, const char *text)
 {
     const unsigned count = client->server_count;
-    const int place = find_or_add(client, text);
+    const int index = find_or_add(client, text);
     if (client->server_count > count) {
         struct kv_server *server = &client->servers[count];
         dgraft_client_look_up(client, server, 0, kv_client_now(client));
@@ -311,38 +311,38 @@ int dgraft_client_server_begin(struct kv_client *client, const char *text)
             (void)snprintf(server->lookup_why, sizeof server->lookup_why, "the host in %.80s is unknown: %s", text,
                            gai_strerror(EAI_MEMORY));
         }
-    } else if (place >= 0 && client->servers[place].address_count == 0) {
-        dgraft_client_look_up(client, &client->servers[place], KV_NAME_DOUBTED_NS, kv_client_now(client));
+    } else if (index >= 0 && client->servers[index].address_count == 0) {
+        dgraft_client_look_up(client, &client->servers[index], KV_NAME_DOUBTED_NS, kv_client_now(client));
     }
-    return place;
+    return index;
 }
 
 int dgraft_client_server_note(struct kv_client *client, const char *text)
 {
     const unsigned count = client->server_count;
-    const int place = find_or_add(client, text);
+    const int index = find_or_add(client, text);
     if (client->server_count > count) {
         const dgraft_time_ns now_ns = kv_client_now(client);
         client->servers[count].doubted = true;
         client->servers[count].looked_up_at_ns = now_ns > KV_NAME_DOUBTED_NS ? now_ns - KV_NAME_DOUBTED_NS : 0;
     }
-    return place;
+    return index;
 }
 
 int dgraft_client_server_add(struct kv_client *client, const char *text)
 {
     const unsigned count = client->server_count;
-    const int place = dgraft_client_server_begin(client, text);
-    if (client->server_count == count || client->servers[place].lookup == NULL) {
-        return place;
+    const int index = dgraft_client_server_begin(client, text);
+    if (client->server_count == count || client->servers[index].lookup == NULL) {
+        return index;
     }
-    struct kv_server *server = &client->servers[place];
+    struct kv_server *server = &client->servers[index];
     await_name(client, server);
     client->server_count = count; /* the new one is the last: look for its addresses among the others */
     const int known = server_like(client, server);
     if (known < 0 && (server->lookup != NULL || server->address_count > 0)) {
         client->server_count++;
-        return place;
+        return index;
     }
     return known;
 }
@@ -363,13 +363,13 @@ int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char
         dgraft_client_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
         return dgraft_client_server_add(client, text);
     }
-    const int place = client->patience_ns > 0 ? dgraft_client_server_add(client, text) : known;
-    if (place >= (int)count && client->servers[place].address_count == 0) {
-        release_lookup(client, &client->servers[place]);
+    const int index = client->patience_ns > 0 ? dgraft_client_server_add(client, text) : known;
+    if (index >= (int)count && client->servers[index].address_count == 0) {
+        release_lookup(client, &client->servers[index]);
         client->server_count = count;
         return known;
     }
-    return place >= 0 ? place : known;
+    return index >= 0 ? index : known;
 }
 
 /* Removes the servers whose names do not exist, and those that have the address of an earlier one. */

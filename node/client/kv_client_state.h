@@ -43,7 +43,7 @@ struct kv_server {
 struct kv_leader {
     dgraft_node_id node; /* 0: unknown */
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
-    int place;            /* its server; -1: none */
+    int server;           /* the index of its server; -1: none */
     unsigned by;          /* the server that said so */
     dgraft_time_ns at_ns; /* 0: never */
 };
@@ -167,7 +167,7 @@ enum dgraft_status dgraft_client_servers_await(struct kv_client *client, dgraft_
                                                size_t why_bytes);
 
 /* Removes a learned server. The last one takes its index. */
-void dgraft_client_server_remove(struct kv_client *client, unsigned place);
+void dgraft_client_server_remove(struct kv_client *client, unsigned index);
 
 /* Begins to look up a server's name again, if the last lookup is at least so old. */
 void dgraft_client_look_up(struct kv_client *client, struct kv_server *server, dgraft_time_ns age_ns,
@@ -265,10 +265,10 @@ void dgraft_client_status_poll_void(struct kv_client *client);
 void dgraft_client_status_poll_confirm(struct kv_client *client);
 
 /* Asks a server for its status, at the address in use. */
-void dgraft_client_status_poll_one(struct kv_client *client, unsigned place);
+void dgraft_client_status_poll_one(struct kv_client *client, unsigned index);
 
 /* Asks the follower through which the client has just met its cluster for the disks of the other members. */
-void dgraft_client_status_poll_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns);
+void dgraft_client_status_poll_follower(struct kv_client *client, unsigned index, dgraft_time_ns now_ns);
 
 /* Returns the server that a status poll's answer was asked from, and *address; NULL: it is no longer known. */
 struct kv_server *dgraft_client_status_poll_server(struct kv_client *client, uint64_t sequence, unsigned *address);

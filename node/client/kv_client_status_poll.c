@@ -20,8 +20,8 @@
 
 /* A status poll's sequences have its round, the server and the address. They stay below those of requests, and take
  * nothing from a session's window. */
-#define PLACES     ((uint64_t)KV_SERVERS_MAX * NAME_ADDRESSES_MAX)
-#define ROUNDS_MAX (UINT64_C(1) << 30)
+#define SEQUENCES_PER_ROUND ((uint64_t)KV_SERVERS_MAX * NAME_ADDRESSES_MAX)
+#define ROUNDS_MAX          (UINT64_C(1) << 30)
 
 /* Allows for twice the last round trip, and for servers that are busy for a moment. */
 static void expect_answer(struct kv_client *client)
@@ -35,7 +35,7 @@ static void expect_answer(struct kv_client *client)
 
 /* Asks for the brief status. The whole one needs fragments, which the server keeps until they are acknowledged, and a
  * client that falls idle acknowledges nothing. */
-static void ask_status(struct kv_client *client, unsigned place, unsigned address, uint32_t key_name)
+static void ask_status(struct kv_client *client, unsigned index, unsigned address, uint32_t key_name)
 {
     const struct dgraft_frame_header header = {.cluster = 0}; /* other clusters shall answer, too */
     uint8_t payload[8] = {0};                                 /* with its padding */
@@ -43,14 +43,14 @@ static void ask_status(struct kv_client *client, unsigned place, unsigned addres
     const struct dgraft_client_request request = {.client = client->id,
                                                   .payload = payload,
                                                   .payload_bytes = sizeof(uint32_t),
-                                                  .sequence = client->status_poll.round * PLACES +
-                                                              (uint64_t)place * NAME_ADDRESSES_MAX + address,
+                                                  .sequence = client->status_poll.round * SEQUENCES_PER_ROUND +
+                                                              (uint64_t)index * NAME_ADDRESSES_MAX + address,
                                                   .kind = DGRAFT_ADMIN_STATUS};
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
     const struct iovec pieces[2] = {{head, dgraft_frame_encode_request(&header, &request, head, &padding)},
                                     {payload, sizeof payload}};
-    struct dgraft_outgoing outgoing = {.address = client->servers[place].addresses[address],
+    struct dgraft_outgoing outgoing = {.address = client->servers[index].addresses[address],
                                        .class_ = DGRAFT_SEND_ONE_WAY,
                                        .pieces = pieces,
                                        .piece_count = 2};
@@ -72,12 +72,12 @@ void dgraft_client_status_poll_void(struct kv_client *client)
     next_round(&client->status_poll);
 }
 
-void dgraft_client_status_poll_one(struct kv_client *client, unsigned place)
+void dgraft_client_status_poll_one(struct kv_client *client, unsigned index)
 {
     if (client->status_poll.round == 0) {
         next_round(&client->status_poll);
     }
-    ask_status(client, place, client->servers[place].address, 0);
+    ask_status(client, index, client->servers[index].address, 0);
 }
 
 static dgraft_time_ns answer_due_ns(const struct kv_client *client, dgraft_time_ns now_ns)
@@ -85,11 +85,11 @@ static dgraft_time_ns answer_due_ns(const struct kv_client *client, dgraft_time_
     return now_ns + (client->timeout_ns / 2 < ANSWER_NS ? client->timeout_ns / 2 : ANSWER_NS);
 }
 
-void dgraft_client_status_poll_follower(struct kv_client *client, unsigned place, dgraft_time_ns now_ns)
+void dgraft_client_status_poll_follower(struct kv_client *client, unsigned index, dgraft_time_ns now_ns)
 {
     if (dgraft_client_cluster_has_disks(&client->cluster)) {
         client->status_poll.list_until_ns = answer_due_ns(client, now_ns);
-        dgraft_client_status_poll_one(client, place);
+        dgraft_client_status_poll_one(client, index);
     }
 }
 
@@ -392,8 +392,8 @@ static void learn_members(struct kv_client *client, const struct kv_report *repo
     for (unsigned i = 0; i < report->member_count && !report->clients_apart; i++) {
         char text[DGRAFT_ADDRESS_TEXT_BYTES] = "";
         memcpy(text, report->members[i].address, report->members[i].address_bytes);
-        const int place = dgraft_client_server_note(client, text);
-        listed |= place >= 0 ? UINT64_C(1) << place : 0;
+        const int index = dgraft_client_server_note(client, text);
+        listed |= index >= 0 ? UINT64_C(1) << index : 0;
     }
     if (report->leader == sender && report->member_count > 0) {
         forget_servers(client, listed);
@@ -402,10 +402,11 @@ static void learn_members(struct kv_client *client, const struct kv_report *repo
 
 struct kv_server *dgraft_client_status_poll_server(struct kv_client *client, uint64_t sequence, unsigned *address)
 {
-    const unsigned place = (unsigned)(sequence % PLACES / NAME_ADDRESSES_MAX);
+    const unsigned index = (unsigned)(sequence % SEQUENCES_PER_ROUND / NAME_ADDRESSES_MAX);
     *address = (unsigned)(sequence % NAME_ADDRESSES_MAX);
-    return sequence / PLACES > client->status_poll.void_round && place < client->server_count ? &client->servers[place]
-                                                                                              : NULL;
+    return sequence / SEQUENCES_PER_ROUND > client->status_poll.void_round && index < client->server_count
+               ? &client->servers[index]
+               : NULL;
 }
 
 /* Notes who has answered at an address of the present round. The answer may come from another address. */
@@ -413,7 +414,7 @@ static void note_polled(struct kv_client *client, const struct dgraft_frame *fra
 {
     unsigned address = 0;
     struct kv_server *server = dgraft_client_status_poll_server(client, frame->answer.sequence, &address);
-    if (server == NULL || frame->answer.sequence / PLACES != client->status_poll.round) {
+    if (server == NULL || frame->answer.sequence / SEQUENCES_PER_ROUND != client->status_poll.round) {
         return;
     }
     server->other_clusters[address] = is_own ? 0 : frame->header.cluster;
@@ -426,7 +427,7 @@ static void note_polled(struct kv_client *client, const struct dgraft_frame *fra
 
 bool dgraft_client_status_poll_asked(const struct kv_client *client, const struct dgraft_client_answer *answer)
 {
-    return answer->client == client->id && answer->sequence / PLACES <= ROUNDS_MAX;
+    return answer->client == client->id && answer->sequence / SEQUENCES_PER_ROUND <= ROUNDS_MAX;
 }
 
 /* Judges an answer by its header alone. A server that refuses its status cannot show more than that. */
@@ -491,9 +492,9 @@ enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const st
 static void inherit_addresses(struct kv_server *server, const struct kv_client *before)
 {
     for (unsigned i = 0; i < server->address_count; i++) {
-        const int place = dgraft_client_server_at(before, &server->addresses[i]);
-        if (place >= 0) {
-            const struct kv_server *known = &before->servers[place];
+        const int index = dgraft_client_server_at(before, &server->addresses[i]);
+        if (index >= 0) {
+            const struct kv_server *known = &before->servers[index];
             server->own_at_ns[i] = known->own_at_ns[dgraft_client_server_address(known, &server->addresses[i])];
         }
     }

@@ -143,10 +143,10 @@ bool dgraft_flight_block_decode(const uint8_t bytes[FLIGHT_BLOCK_HEADER_BYTES], 
            out->used <= block_bytes;
 }
 
-static uint32_t record_sum(const uint8_t *body, size_t body_bytes, size_t place, uint64_t number)
+static uint32_t record_sum(const uint8_t *body, size_t body_bytes, size_t offset, uint64_t number)
 {
     /* XXH3's seed is not used, because it is slow beyond 240 bytes. */
-    return (uint32_t)XXH3_64bits(body, body_bytes) + (uint32_t)number * 0x9e3779b1u + (uint32_t)place * 0x85ebca77u;
+    return (uint32_t)XXH3_64bits(body, body_bytes) + (uint32_t)number * 0x9e3779b1u + (uint32_t)offset * 0x85ebca77u;
 }
 
 uint8_t *dgraft_flight_record_seal(uint8_t *at, size_t body_bytes, const uint8_t *block, uint64_t number)

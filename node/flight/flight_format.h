@@ -1,6 +1,6 @@
 /* The layout of a flight record, byte by byte. Private to node; docs/flight-format.md is its description.
  *
- *   file   = header (4,096 bytes), then a ring of blocks of one size; block number n is at place n modulo their count
+ *   file   = header (4,096 bytes), then a ring of blocks of one size; block number n is in slot n modulo their count
  *   header   0 magic "dgfl"   4 version u16   8 XXH3-64 of the header from 16 on, seeded with bytes 0 to 7
  *            16 bytes of a block u32   20 count of blocks u32   24 cluster   32 node u32   the rest is zero
  *   block  = header (512 bytes), image of the core (padded with zeros to 8), records
@@ -11,7 +11,7 @@
  *            96 bytes of the image u32   100 bytes of the block known written u32
  *            104 version of the library, 24 bytes   128 count of the config's numbers u32   136 these
  *   record = length of the body, body, sum u32: the low half of XXH3-64 of the body
- *            + number of the block * 0x9e3779b1 + place in it * 0x85ebca77
+ *            + number of the block * 0x9e3779b1 + offset in it * 0x85ebca77
  *   body   = 1, event
  *          | 2, status, count of actions, set of their kinds, low half of their hash (u32)
  *          | 3, XXH3-64 of the core's block

@@ -45,8 +45,8 @@ bool dgraft_sessions_reserve(struct sessions *sessions)
     return sessions->spare != NULL && dgraft_sessions_grow(sessions, sessions->count + 1);
 }
 
-/* Returns the place of a session, or of the first one with a larger id. */
-static uint32_t place_of(const struct sessions *sessions, dgraft_index id)
+/* Returns the slot of a session, or of the first one with a larger id. */
+static uint32_t slot_of(const struct sessions *sessions, dgraft_index id)
 {
     uint32_t begin = 0;
     uint32_t end = sessions->count;
@@ -66,8 +66,8 @@ static struct session *find(const struct sessions *sessions, dgraft_index id)
     if (sessions->latest != NULL && sessions->latest->id == id) {
         return sessions->latest; /* the commands of a session often follow each other */
     }
-    const uint32_t place = place_of(sessions, id);
-    return place < sessions->count && sessions->items[place]->id == id ? sessions->items[place] : NULL;
+    const uint32_t slot = slot_of(sessions, id);
+    return slot < sessions->count && sessions->items[slot]->id == id ? sessions->items[slot] : NULL;
 }
 
 static bool used_earlier(const struct session *a, const struct session *b)
@@ -125,13 +125,12 @@ bool dgraft_sessions_order(struct sessions *sessions)
     return true;
 }
 
-static void drop(struct sessions *sessions, uint32_t place)
+static void drop(struct sessions *sessions, uint32_t slot)
 {
-    take_out(sessions, sessions->items[place]);
-    free(sessions->items[place]);
+    take_out(sessions, sessions->items[slot]);
+    free(sessions->items[slot]);
     sessions->count--;
-    memmove(&sessions->items[place], &sessions->items[place + 1],
-            (sessions->count - place) * sizeof sessions->items[0]);
+    memmove(&sessions->items[slot], &sessions->items[slot + 1], (sessions->count - slot) * sizeof sessions->items[0]);
 }
 
 static uint64_t end_of(const struct session *session)
@@ -177,7 +176,7 @@ static void make_space(struct sessions *sessions)
 {
     if (sessions->count >= SESSIONS_MAX) {
         sessions->stats.evicted++;
-        drop(sessions, place_of(sessions, sessions->oldest->id));
+        drop(sessions, slot_of(sessions, sessions->oldest->id));
     }
 }
 
@@ -202,9 +201,9 @@ void dgraft_sessions_open(struct sessions *sessions, dgraft_index index, uint64_
 
 void dgraft_sessions_close(struct sessions *sessions, dgraft_index id)
 {
-    const uint32_t place = place_of(sessions, id);
-    if (place < sessions->count && sessions->items[place]->id == id) {
-        drop(sessions, place);
+    const uint32_t slot = slot_of(sessions, id);
+    if (slot < sessions->count && sessions->items[slot]->id == id) {
+        drop(sessions, slot);
         sessions->stats.closed++;
     }
 }

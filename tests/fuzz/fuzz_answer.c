@@ -2,7 +2,7 @@
  *
  *   1 byte   what: 0 a datagram, 1 the same sealed as a frame, 2 sealed as a fragment, 3 an answer to a request,
  *            4 begin a request, 5 time passes, 6 take a finished request's answer
- *   1 byte   which: of the sources (0 to 3; 3 is no server); kind of request; 10 ms; place of the request
+ *   1 byte   which: of the sources (0 to 3; 3 is no server); kind of request; 10 ms; index of the request
  *   0 to 2:  2 bytes size, then the datagram
  *   3:       request u8, result u8, leader u8, payload size u8, then the payload. From source 128 on the answer is to
  *            the status poll, and `request` is its server and address. Bits 2 to 6 of the source choose the cluster, the

@@ -148,8 +148,8 @@ static void as_headers(const uint8_t *data, size_t size)
 {
     uint8_t *file = make_file(NULL, 0);
     for (; size >= 3; data += 3, size -= 3) {
-        const size_t place = dgraft_get_u16(data) % (64 + FLIGHT_BLOCK_HEADER_BYTES);
-        file[place < 64 ? place : BLOCK_AT + place - 64] = data[2];
+        const size_t offset = dgraft_get_u16(data) % (64 + FLIGHT_BLOCK_HEADER_BYTES);
+        file[offset < 64 ? offset : BLOCK_AT + offset - 64] = data[2];
     }
     seal(file, FLIGHT_HEADER_BYTES);
     seal(file + BLOCK_AT, FLIGHT_BLOCK_HEADER_BYTES);

@@ -149,18 +149,18 @@ static void give_piece(struct dgraft_fragments *fragments, dgraft_time_ns now_ns
 static void give_ack(struct dgraft_fragments *fragments, dgraft_time_ns now_ns, unsigned message, const uint8_t come[2])
 {
     uint8_t bytes[DGRAFT_FRAGMENT_HEADER_BYTES + 8] = {0};
-    const unsigned place = message % SENT_MAX;
-    const unsigned number = come[0] % (sent[place].pieces + 1);
-    const unsigned behind = sent[place].pieces - number;
+    const unsigned slot = message % SENT_MAX;
+    const unsigned number = come[0] % (sent[slot].pieces + 1);
+    const unsigned behind = sent[slot].pieces - number;
     bytes[16] = 1;
     bytes[17] = KIND_ACKNOWLEDGEMENT;
     dgraft_put_u16(bytes + 18, (uint16_t)number);
-    dgraft_put_u32(bytes + 20, sent[place].message_bytes);
-    dgraft_put_u64(bytes + 24, sent[place].stream);
-    dgraft_put_u64(bytes + 32, sent[place].message);
+    dgraft_put_u32(bytes + 20, sent[slot].message_bytes);
+    dgraft_put_u64(bytes + 24, sent[slot].stream);
+    dgraft_put_u64(bytes + 32, sent[slot].message);
     dgraft_put_u32(bytes + 40, (DATAGRAM_BYTES - DGRAFT_FRAGMENT_HEADER_BYTES) / 8 * 8);
     bytes[DGRAFT_FRAGMENT_HEADER_BYTES] = behind >= 8 ? come[1] : come[1] & (uint8_t)((1u << behind) - 1);
-    give(fragments, now_ns, &sent[place].to, bytes, sizeof bytes, true);
+    give(fragments, now_ns, &sent[slot].to, bytes, sizeof bytes, true);
 }
 
 static void check_bounds(const struct dgraft_fragments *fragments)

@@ -66,16 +66,16 @@ static int keep_file(void *context, const char *name)
 {
     char path[MEMORY_PATH_BYTES];
     uint64_t size = 0;
-    const size_t place = strncmp(name, "log-", 4) == 0          ? SEGMENTS - 1 + strtoul(name + 4, NULL, 10)
-                         : strncmp(name, "snapshot-0", 10) == 0 ? SNAPSHOT
-                                                                : STATE;
+    const size_t slot = strncmp(name, "log-", 4) == 0          ? SEGMENTS - 1 + strtoul(name + 4, NULL, 10)
+                        : strncmp(name, "snapshot-0", 10) == 0 ? SNAPSHOT
+                                                               : STATE;
     (void)snprintf(path, sizeof path, "node/%s", name);
     const uint8_t *bytes = memory_fs_bytes(context, path, &size);
-    if (place != STATE || strcmp(name, "state") == 0) {
-        require(place < BACKUP && size <= FILE_BYTES);
-        (void)snprintf(intact[place].name, sizeof intact[place].name, "%s", name);
-        intact[place].size = size;
-        memcpy(intact[place].bytes, bytes, size);
+    if (slot != STATE || strcmp(name, "state") == 0) {
+        require(slot < BACKUP && size <= FILE_BYTES);
+        (void)snprintf(intact[slot].name, sizeof intact[slot].name, "%s", name);
+        intact[slot].size = size;
+        memcpy(intact[slot].bytes, bytes, size);
     }
     return 0;
 }

@@ -7,9 +7,9 @@
 
 static void compare_member(const struct kv_member *member, const json_t *members)
 {
-    size_t place;
+    size_t index;
     const json_t *other;
-    json_array_foreach(members, place, other)
+    json_array_foreach(members, index, other)
     {
         const json_t *address = json_object_get(other, "address");
         if (json_integer_value(json_object_get(other, "id")) == member->id &&

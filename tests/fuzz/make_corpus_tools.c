@@ -95,9 +95,9 @@ static size_t put_begin(uint8_t *at, enum request_kind kind)
     return 2;
 }
 
-static size_t put_answer(uint8_t *at, uint8_t source, uint8_t place, uint8_t result, const char *payload)
+static size_t put_answer(uint8_t *at, uint8_t source, uint8_t index, uint8_t result, const char *payload)
 {
-    const uint8_t head[] = {3, source, place, (uint8_t)(result - 1), 2, (uint8_t)strlen(payload)};
+    const uint8_t head[] = {3, source, index, (uint8_t)(result - 1), 2, (uint8_t)strlen(payload)};
     memcpy(at, head, sizeof head);
     memcpy(at + sizeof head, payload, strlen(payload));
     return sizeof head + strlen(payload);

@@ -43,16 +43,16 @@ int nanosleep(const struct timespec *requested_time, struct timespec *remaining)
 
 int dgraft_client_server_add(struct kv_client *client, const char *text)
 {
-    unsigned place = 0;
-    while (place < client->server_count && strcmp(client->servers[place], text) != 0) {
-        place++;
+    unsigned index = 0;
+    while (index < client->server_count && strcmp(client->servers[index], text) != 0) {
+        index++;
     }
-    if (place == SERVERS_MAX || strchr(text, ':') == NULL || strlen(text) >= DGRAFT_ADDRESS_TEXT_BYTES) {
+    if (index == SERVERS_MAX || strchr(text, ':') == NULL || strlen(text) >= DGRAFT_ADDRESS_TEXT_BYTES) {
         return -1;
     }
-    memmove(client->servers[place], text, strlen(text) + 1);
-    client->server_count += place == client->server_count ? 1 : 0;
-    return (int)place;
+    memmove(client->servers[index], text, strlen(text) + 1);
+    client->server_count += index == client->server_count ? 1 : 0;
+    return (int)index;
 }
 
 int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char *text)
@@ -211,21 +211,21 @@ unsigned dgraft_client_server_count(const struct kv_client *client)
     return client->server_count;
 }
 
-const char *dgraft_client_server(const struct kv_client *client, unsigned place)
+const char *dgraft_client_server(const struct kv_client *client, unsigned index)
 {
-    require(place < client->server_count);
-    return client->servers[place];
+    require(index < client->server_count);
+    return client->servers[index];
 }
 
-bool dgraft_client_server_found(const struct kv_client *client, unsigned place)
+bool dgraft_client_server_found(const struct kv_client *client, unsigned index)
 {
-    return place < client->server_count;
+    return index < client->server_count;
 }
 
-dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned place)
+dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned index)
 {
     (void)client;
-    return place == 1 && answers.left > 0 ? now_ns : 0;
+    return index == 1 && answers.left > 0 ? now_ns : 0;
 }
 
 size_t dgraft_client_payload_begin(uint8_t *out, const void *key, uint32_t key_bytes)

@@ -70,10 +70,10 @@ static uint32_t active_count(const struct dgraft_fragments *fragments, const str
     return lane->message_count < most ? lane->message_count : most;
 }
 
-static struct outgoing *active_message(const struct dgraft_lane *lane, uint32_t place)
+static struct outgoing *active_message(const struct dgraft_lane *lane, uint32_t index)
 {
     struct outgoing *message = lane->first;
-    for (uint32_t i = 0; i < place; i++) {
+    for (uint32_t i = 0; i < index; i++) {
         assert(message != NULL);
         message = message->next;
     }

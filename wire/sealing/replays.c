@@ -20,11 +20,11 @@ static uint64_t id_of(const uint8_t start[16])
 static struct replays_sender *slot_of(const struct replays_table *table, uint64_t id)
 {
     const uint32_t mask = table->capacity - 1;
-    uint32_t place = (uint32_t)(id * UINT64_C(0x9e3779b97f4a7c15) >> 32) & mask;
-    while (table->slots[place].id != 0 && table->slots[place].id != id) {
-        place = (place + 1) & mask;
+    uint32_t slot = (uint32_t)(id * UINT64_C(0x9e3779b97f4a7c15) >> 32) & mask;
+    while (table->slots[slot].id != 0 && table->slots[slot].id != id) {
+        slot = (slot + 1) & mask;
     }
-    return &table->slots[place];
+    return &table->slots[slot];
 }
 
 static const struct replays_sender *table_find(const struct replays_table *table, uint64_t id)
@@ -100,7 +100,7 @@ static enum dgraft_refusal take_window(struct dgraft_replays *replays, struct re
     return DGRAFT_ACCEPT;
 }
 
-/* Moves the window to a new number. The places of the numbers that leave the window are used again. */
+/* Moves the window to a new number. The slots of the numbers that leave the window are used again. */
 static void move_on(struct replays_window *window, uint64_t count)
 {
     if (count - window->sender.newest >= REPLAYS_WINDOW) {
@@ -108,8 +108,8 @@ static void move_on(struct replays_window *window, uint64_t count)
         window->sender.newest = count;
     }
     while (window->sender.newest < count) {
-        const uint64_t place = ++window->sender.newest % REPLAYS_WINDOW;
-        window->came[place / 64] &= ~(UINT64_C(1) << place % 64);
+        const uint64_t slot = ++window->sender.newest % REPLAYS_WINDOW;
+        window->came[slot / 64] &= ~(UINT64_C(1) << slot % 64);
     }
 }
 
@@ -122,15 +122,15 @@ enum dgraft_refusal dgraft_replays_note(struct dgraft_replays *replays, const ui
     if (refusal != DGRAFT_ACCEPT) {
         return refusal;
     }
-    const uint64_t place = count % REPLAYS_WINDOW;
-    const uint64_t bit = UINT64_C(1) << place % 64;
+    const uint64_t slot = count % REPLAYS_WINDOW;
+    const uint64_t bit = UINT64_C(1) << slot % 64;
     window->heard = ++replays->heard;
     if (count > window->sender.newest) {
         move_on(window, count);
-    } else if (window->sender.newest - count >= REPLAYS_WINDOW || (window->came[place / 64] & bit) != 0) {
+    } else if (window->sender.newest - count >= REPLAYS_WINDOW || (window->came[slot / 64] & bit) != 0) {
         return DGRAFT_REFUSAL_REPEATED;
     }
-    window->came[place / 64] |= bit;
+    window->came[slot / 64] |= bit;
     return DGRAFT_ACCEPT;
 }
 

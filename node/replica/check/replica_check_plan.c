@@ -37,15 +37,15 @@ static size_t draw_below(struct plan *plan, size_t bound)
 
 static void add_point(struct check *check, size_t point)
 {
-    size_t place = 0;
-    while (place < check->point_count && check->points[place] < point) {
-        place++;
+    size_t index = 0;
+    while (index < check->point_count && check->points[index] < point) {
+        index++;
     }
-    if (place == check->point_count || check->points[place] != point) {
-        for (size_t i = check->point_count++; i > place; i--) {
+    if (index == check->point_count || check->points[index] != point) {
+        for (size_t i = check->point_count++; i > index; i--) {
             check->points[i] = check->points[i - 1];
         }
-        check->points[place] = point;
+        check->points[index] = point;
     }
 }
 

@@ -140,14 +140,14 @@ static void compare_result(size_t point, const struct dgraft_remembered *result)
 
 /* Digests. */
 
-/* Returns the point's place among those at which the state is saved, or their number if it is not one of them. */
+/* Returns the point's index among those at which the state is saved, or their number if it is not one of them. */
 static size_t find_save(size_t point)
 {
-    size_t place = 0;
-    while (place < self.check->point_count && self.check->points[place] != point) {
-        place++;
+    size_t index = 0;
+    while (index < self.check->point_count && self.check->points[index] != point) {
+        index++;
     }
-    return place;
+    return index;
 }
 
 /* The first run spreads its time for digests evenly over the watched points. */
@@ -234,8 +234,8 @@ static bool take_saved_bytes(void *context, const uint8_t *bytes, size_t size)
 static void save_if_planned(size_t point)
 {
     struct check_shared *shared = self.check->shared;
-    const size_t place = find_save(point);
-    if (self.run->role != CHECK_SAVER || self.program->save == NULL || place == self.check->point_count) {
+    const size_t index = find_save(point);
+    if (self.run->role != CHECK_SAVER || self.program->save == NULL || index == self.check->point_count) {
         return;
     }
     struct dgraft_snapshot_writer writer = {.pass_on = take_saved_bytes, .version = version_at(point)};
@@ -245,7 +245,7 @@ static void save_if_planned(size_t point)
     const bool saved = dgraft_replica_call_save(self.check->replica, &writer);
     end_if_lost();
     write_buffer();
-    shared->saved[self.run->program][place] = (struct check_saved){
+    shared->saved[self.run->program][index] = (struct check_saved){
         .exists = saved, .point = point, .offset = offset, .size = (size_t)(shared->file_bytes - offset)};
 }
 

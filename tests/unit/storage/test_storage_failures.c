@@ -74,13 +74,13 @@ static void read_table(void)
 }
 
 /* Returns the place, from 1, of a word in a list, "a, b, c"; 0: it is not there. */
-static unsigned place_in(const char *list, const char *word)
+static unsigned number_in(const char *list, const char *word)
 {
-    unsigned place = 1;
-    for (const char *at = list; at != NULL; place++) {
+    unsigned number = 1;
+    for (const char *at = list; at != NULL; number++) {
         const size_t size = strcspn(at, ",");
         if (size == strlen(word) && strncmp(at, word, size) == 0) {
-            return place;
+            return number;
         }
         at = at[size] == ',' ? at + size + 2 : NULL;
     }
@@ -120,7 +120,7 @@ static struct row *declared(const char *operation, const char *call)
 {
     struct row *found = NULL;
     for (size_t i = 0; i < row_count; i++) {
-        if (place_in(rows[i].operation, operation) != 0 && place_in(rows[i].calls, call) != 0) {
+        if (number_in(rows[i].operation, operation) != 0 && number_in(rows[i].calls, call) != 0) {
             cr_assert_null(found, "%s: two rows for %s", operation, call);
             found = &rows[i];
         }
@@ -306,8 +306,8 @@ static struct row *deciding_row(struct fault *fault)
         name_call(&failed[i], name);
         struct row *row = declared(fault->operation.words, name);
         cr_assert_not_null(row, "%s: nothing is declared of %s", fault->operation.words, name);
-        row->met_calls |= UINT64_C(1) << place_in(row->calls, name);
-        row->met_operations |= UINT64_C(1) << place_in(row->operation, fault->operation.words);
+        row->met_calls |= UINT64_C(1) << number_in(row->calls, name);
+        row->met_operations |= UINT64_C(1) << number_in(row->operation, fault->operation.words);
         if (decides == NULL || row->outcomes != OUTCOME_NO_HARM) {
             decides = row;
             memcpy(fault->name, name, sizeof name);

@@ -59,9 +59,9 @@ static void judge(struct cluster cluster, const char *order)
         before = judged;
         view->count = SERVERS;
         for (int i = 0; i < SERVERS; i++, cluster.now++) {
-            const int place = order[i] - '1';
-            view->rows[place] = (struct status_row){.server = servers[place], .json = answer(&cluster, place + 1)};
-            status_row_read(&view->rows[place]);
+            const int index = order[i] - '1';
+            view->rows[index] = (struct status_row){.server = servers[index], .json = answer(&cluster, index + 1)};
+            status_row_read(&view->rows[index]);
         }
         status_judge(&views[0], view, &judged);
         looks++;

@@ -277,9 +277,9 @@ RULE(reach_a_whole_set_with_one_send)
     close_all(ends);
 }
 
-static uint8_t byte_at(size_t place)
+static uint8_t byte_at(size_t offset)
 {
-    return (uint8_t)((place * 2654435761u) >> 13);
+    return (uint8_t)((offset * 2654435761u) >> 13);
 }
 
 static uint8_t *pattern(size_t size)

@@ -128,9 +128,9 @@ static inline void send_bare(int bare, const char *to, const void *bytes, size_t
     cr_assert_eq(sendto(bare, bytes, size, 0, (struct sockaddr *)&at, sizeof at), (ssize_t)size);
 }
 
-static inline uint8_t byte_at(size_t place)
+static inline uint8_t byte_at(size_t offset)
 {
-    return (uint8_t)((place * 2654435761u) >> 13);
+    return (uint8_t)((offset * 2654435761u) >> 13);
 }
 
 static inline uint8_t *pattern(size_t size)

@@ -82,9 +82,9 @@ json_t *http_members_json(const struct status_view *view, struct status_judgemen
 {
     const struct status_check check = {.first = view, .now = view, .out = judged};
     json_t *members = json_array();
-    size_t place;
+    size_t index;
     const json_t *member;
-    json_array_foreach(json_object_get(judged->best->json, "members"), place, member)
+    json_array_foreach(json_object_get(judged->best->json, "members"), index, member)
     {
         const struct status_row *row = status_row_of(&check, view, status_number(member, "id"));
         const bool down = alone != 0 ? status_flag(member, "silent") : row == NULL;
@@ -95,11 +95,11 @@ json_t *http_members_json(const struct status_view *view, struct status_judgemen
 
 void http_members_mark_down(json_t *members)
 {
-    size_t place;
+    size_t index;
     const json_t *member;
-    json_array_foreach(members, place, member)
+    json_array_foreach(members, index, member)
     {
-        (void)json_array_set_new(members, place,
+        (void)json_array_set_new(members, index,
                                  json_pack("{sO? sO? sb}", "id", json_object_get(member, "id"), "address",
                                            json_object_get(member, "address"), "down", true));
     }

@@ -54,7 +54,7 @@ struct http_watch {
 static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
 {
     struct kv_client *client = NULL;
-    size_t place;
+    size_t index;
     const json_t *member;
     if (dgraft_client_open(watch->servers, watch->key_file, watch->timeout_ns, &client, why, why_bytes) != DGRAFT_OK) {
         return;
@@ -62,7 +62,7 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
     if (watch->node == 0) {
         dgraft_client_watch(client, watch->client);
     }
-    json_array_foreach(watch->members, place, member)
+    json_array_foreach(watch->members, index, member)
     {
         const char *address = status_string(member, "address", NULL);
         if (address != NULL && watch->node == 0) {
@@ -75,12 +75,12 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
 
 static bool has_same_addresses(const json_t *members, const json_t *others)
 {
-    size_t place;
+    size_t index;
     const json_t *member;
-    json_array_foreach(members, place, member)
+    json_array_foreach(members, index, member)
     {
         if (!json_equal(json_object_get(member, "address"),
-                        json_object_get(json_array_get(others, place), "address"))) {
+                        json_object_get(json_array_get(others, index), "address"))) {
             return false;
         }
     }
@@ -150,7 +150,7 @@ static void add_cluster_name(const struct http_watch *watch, json_t *families)
 static void add_own_metrics(const struct http_watch *watch, json_t *families)
 {
     char labels[64];
-    size_t place;
+    size_t index;
     const json_t *member;
     add_gauge(families, "dgraft_cluster_healthy", "", watch->judged.healthy,
               "1 if raftctl status finds the cluster healthy.");
@@ -159,7 +159,7 @@ static void add_own_metrics(const struct http_watch *watch, json_t *families)
     add_gauge(families, "dgraft_cluster_writes_stopped", "", watch->writes == STATUS_WRITES_STOPPED,
               "1 if the cluster has no leader, or its leader commits nothing.");
     add_cluster_name(watch, families);
-    json_array_foreach(watch->members, place, member)
+    json_array_foreach(watch->members, index, member)
     {
         (void)snprintf(labels, sizeof(labels), "{node=\"%" PRIu64 "\"}", status_number(member, "id"));
         add_gauge(families, "dgraft_up", labels, !status_flag(member, "down"),

@@ -73,10 +73,10 @@ void *kv_save_begin(void *context)
 static bool write_part(struct saving *saving, struct dgraft_snapshot_writer *writer)
 {
     uint8_t *record = saving->records + saving->parts / KV_PARTS_EACH * KV_SNAPSHOT_CLIENT_BYTES;
-    const uint64_t place = saving->parts % KV_PARTS_EACH;
-    uint8_t *entry = record + KV_PARTS_HEAD_BYTES + place * KV_PART_ENTRY_BYTES;
+    const uint64_t index = saving->parts % KV_PARTS_EACH;
+    uint8_t *entry = record + KV_PARTS_HEAD_BYTES + index * KV_PART_ENTRY_BYTES;
     const uint32_t size = saving->part_bytes;
-    if (place == 0) {
+    if (index == 0) {
         dgraft_put_u64(record + 48, saving->at);
     }
     dgraft_put_u32(entry, size);

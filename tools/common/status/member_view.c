@@ -20,7 +20,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
     const json_t *snapshots = json_object_get(json, "snapshots");
     const json_t *versions = json_object_get(json, "versions");
     const json_t *member;
-    size_t place;
+    size_t index;
     *view = (struct member_view){
         .node = status_number(json, "node"),
         .leader = status_number(json, "leader"),
@@ -47,7 +47,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
         .understands = versions != NULL ? status_number(versions, "understands") : 1,
         .membership = status_number(membership, "index"),
         .membership_checksum = (uint32_t)status_number(membership, "checksum")};
-    json_array_foreach(json_object_get(json, "members"), place, member)
+    json_array_foreach(json_object_get(json, "members"), index, member)
     {
         const uint64_t id = status_number(member, "id");
         const uint64_t understands = status_number(member, "understands");
@@ -81,9 +81,9 @@ bool member_view_read(const struct kv_ask *ask, struct member_view *view)
     return consume_status(status_parse(ask, JSON_REJECT_DUPLICATES), view);
 }
 
-bool member_view_ask(struct kv_client *client, int place, struct member_view *view)
+bool member_view_ask(struct kv_client *client, int index, struct member_view *view)
 {
-    struct kv_ask ask = {.kind = DGRAFT_ADMIN_STATUS, .server = place};
+    struct kv_ask ask = {.kind = DGRAFT_ADMIN_STATUS, .server = index};
     dgraft_client_call(client, &ask);
     const bool answered = member_view_read(&ask, view);
     dgraft_client_ask_clear(&ask);

@@ -52,7 +52,7 @@ void member_view_parse(const json_t *json, struct member_view *view);
 bool member_view_read(const struct kv_ask *ask, struct member_view *view);
 
 /* Asks the server with this index. Returns false if it does not answer. */
-bool member_view_ask(struct kv_client *client, int place, struct member_view *view);
+bool member_view_ask(struct kv_client *client, int index, struct member_view *view);
 
 /* Asks the server at an address, with a short timeout. Returns as member_view_ask; *why is not empty if the address or
  * the key is invalid. */

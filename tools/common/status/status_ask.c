@@ -81,17 +81,17 @@ static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id n
 static void add_members(struct kv_client *client, struct status_view *view)
 {
     const struct status_row *best = status_view_best(view);
-    size_t place;
+    size_t index;
     json_t *member;
     if (best == NULL) {
         return;
     }
-    json_array_foreach(json_object_get(best->json, "members"), place, member)
+    json_array_foreach(json_object_get(best->json, "members"), index, member)
     {
         const char *address = status_string(member, "address", NULL);
         const uint32_t id = (uint32_t)json_integer_value(json_object_get(member, "id"));
         const int server =
-            address != NULL && place < STATUS_ROWS_MAX ? dgraft_client_member_add(client, id, address) : -1;
+            address != NULL && index < STATUS_ROWS_MAX ? dgraft_client_member_add(client, id, address) : -1;
         if (server >= 0 && (unsigned)server < view->count) {
             view->rows[server].member_address = address;
         }

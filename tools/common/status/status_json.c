@@ -19,9 +19,9 @@ bool status_flag(const json_t *object, const char *name)
 
 const json_t *status_member_of(const json_t *status, uint64_t node)
 {
-    size_t place;
+    size_t index;
     const json_t *member;
-    json_array_foreach(json_object_get(status, "members"), place, member)
+    json_array_foreach(json_object_get(status, "members"), index, member)
     {
         if (status_number(member, "id") == node) {
             return member;
@@ -32,9 +32,9 @@ const json_t *status_member_of(const json_t *status, uint64_t node)
 
 bool status_set_has(const json_t *set, uint64_t node)
 {
-    size_t place;
+    size_t index;
     const json_t *item;
-    json_array_foreach(set, place, item)
+    json_array_foreach(set, index, item)
     {
         if (json_is_integer(item) && (uint64_t)json_integer_value(item) == node) {
             return true;

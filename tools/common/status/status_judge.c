@@ -69,9 +69,9 @@ static void judge_memory(struct status_check *check)
 {
     const struct status_row *best = check->out->best;
     const struct status_row *fullest = best;
-    size_t place;
+    size_t index;
     const json_t *member;
-    json_array_foreach(json_object_get(best->json, "members"), place, member)
+    json_array_foreach(json_object_get(best->json, "members"), index, member)
     {
         const struct status_row *row = status_row_of(check, check->now, status_number(member, "id"));
         fullest = row != NULL && memory_share(row) > memory_share(fullest) ? row : fullest;
@@ -241,7 +241,7 @@ static const struct status_row *first_foreign(const struct status_view *view)
 void status_judge(const struct status_view *first, const struct status_view *now, struct status_judgement *out)
 {
     struct status_check check = {.first = first, .now = now, .out = out};
-    size_t place;
+    size_t index;
     const json_t *member;
     memset(out, 0, sizeof(*out));
     status_check_note_refusals(&check);
@@ -264,7 +264,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
     }
     out->led = out->best->node != 0 && out->best->leader == out->best->node;
     out->count = out->led ? 0 : 1;
-    json_array_foreach(json_object_get(out->best->json, "members"), place, member)
+    json_array_foreach(json_object_get(out->best->json, "members"), index, member)
     {
         status_judge_member(&check, member);
     }

@@ -102,8 +102,8 @@ static void judge_keys(struct status_check *check, const struct status_row *row)
         const struct status_row *other = &check->now->rows[i];
         const char *sealed = json_string_value(json_array_get(json_object_get(other->json, "keys"), 0));
         bool opens = sealed == NULL;
-        for (size_t place = 0; place < json_array_size(keys) && !opens; place++) {
-            const char *key = json_string_value(json_array_get(keys, place));
+        for (size_t index = 0; index < json_array_size(keys) && !opens; index++) {
+            const char *key = json_string_value(json_array_get(keys, index));
             opens = key == NULL || strcmp(key, sealed) == 0;
         }
         if (!opens) {

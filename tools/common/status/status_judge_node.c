@@ -42,7 +42,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
 {
     struct status_check check = {.first = first, .now = now, .out = out};
     struct status_cause cause = {.kind = STATUS_CAUSE_NODE_ABSENT, .node = node, .since_ms = STATUS_UNKNOWN_MS};
-    size_t place;
+    size_t index;
     const json_t *member;
     memset(out, 0, sizeof(*out));
     out->node = node;
@@ -79,7 +79,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
         (void)status_judge_disk(&check, out->best);
     }
     status_judge_program(&check);
-    json_array_foreach(json_object_get(out->best->json, "members"), place, member)
+    json_array_foreach(json_object_get(out->best->json, "members"), index, member)
     {
         if (status_flag(member, "silent")) {
             status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_PEER_SILENT,

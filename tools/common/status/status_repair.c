@@ -15,9 +15,9 @@ bool status_repairs(const struct status_row *row)
 uint64_t status_repair_entries(const struct status_row *row)
 {
     uint64_t entries = 0;
-    size_t place;
+    size_t index;
     const json_t *stretch;
-    json_array_foreach(json_object_get(json_object_get(row->json, "repair"), "damage"), place, stretch)
+    json_array_foreach(json_object_get(json_object_get(row->json, "repair"), "damage"), index, stretch)
     {
         const uint64_t first = status_number(stretch, "first");
         const uint64_t last = status_number(stretch, "last");
@@ -29,12 +29,12 @@ uint64_t status_repair_entries(const struct status_row *row)
 /* "node 2", "nodes 2, 4". */
 static void print_nodes(const json_t *set, FILE *stream)
 {
-    size_t place;
+    size_t index;
     const json_t *item;
     (void)fputs(json_array_size(set) == 1 ? "node" : "nodes", stream);
-    json_array_foreach(set, place, item)
+    json_array_foreach(set, index, item)
     {
-        (void)fprintf(stream, "%s %" JSON_INTEGER_FORMAT, place == 0 ? "" : ",", json_integer_value(item));
+        (void)fprintf(stream, "%s %" JSON_INTEGER_FORMAT, index == 0 ? "" : ",", json_integer_value(item));
     }
 }
 
@@ -55,9 +55,9 @@ static unsigned print_silent(const struct status_view *view, const struct status
 {
     const json_t *waiting = json_object_get(stretch, "waiting");
     unsigned silent = 0;
-    size_t place;
+    size_t index;
     const json_t *member;
-    json_array_foreach(json_object_get(row->json, "members"), place, member)
+    json_array_foreach(json_object_get(row->json, "members"), index, member)
     {
         char escaped[DGRAFT_ADDRESS_TEXT_BYTES];
         const char *address = status_string(member, "address", NULL);
@@ -79,9 +79,9 @@ static bool majority_lacks_entries(const struct status_row *row, const json_t *s
     const json_t *have_not = json_object_get(stretch, "have_not");
     unsigned voters = 0;
     unsigned without = 0;
-    size_t place;
+    size_t index;
     const json_t *member;
-    json_array_foreach(json_object_get(row->json, "members"), place, member)
+    json_array_foreach(json_object_get(row->json, "members"), index, member)
     {
         const char *role = status_string(member, "role", NULL);
         if (role != NULL && (strcmp(role, roles[0]) == 0 || strcmp(role, roles[1]) == 0)) {
@@ -129,7 +129,7 @@ static void print_help(const struct status_view *view, const struct status_row *
 void status_repair_print(const struct status_view *view, const struct status_row *row, FILE *stream)
 {
     const json_t *damage = json_object_get(json_object_get(row->json, "repair"), "damage");
-    size_t place;
+    size_t index;
     const json_t *stretch;
     if (!status_repairs(row) || row->poisoned != NULL) {
         return;
@@ -137,7 +137,7 @@ void status_repair_print(const struct status_view *view, const struct status_row
     if (json_array_size(damage) == 0) {
         (void)fprintf(stream, "node %" PRIu64 " has all entries again, and is about to open its log anew\n", row->node);
     }
-    json_array_foreach(damage, place, stretch)
+    json_array_foreach(damage, index, stretch)
     {
         const uint64_t first = status_number(stretch, "first");
         const uint64_t last = status_number(stretch, "last");

@@ -109,27 +109,27 @@ void status_cause_text(const struct status_judgement *judged, const struct statu
     (void)snprintf(text, text_bytes, "%.*s%s", own.fault_bytes, own.fault, own.advice);
 }
 
-bool status_paragraph(const struct status_judgement *judged, unsigned place, char *text, size_t text_bytes)
+bool status_paragraph(const struct status_judgement *judged, unsigned index, char *text, size_t text_bytes)
 {
     struct line line = {.text = text, .capacity = text_bytes};
     struct described own;
     struct described other;
     bool shared = false;
-    describe_cause(judged, &judged->causes[place], &own);
+    describe_cause(judged, &judged->causes[index], &own);
     line_add(&line, "%.*s", own.fault_bytes, own.fault);
     for (unsigned i = 0; i < judged->count && own.advice[0] != '\0'; i++) {
         describe_cause(judged, &judged->causes[i], &other);
-        if (i == place || strcmp(own.advice, other.advice) != 0) {
+        if (i == index || strcmp(own.advice, other.advice) != 0) {
             continue;
         }
-        if (i < place) {
+        if (i < index) {
             return false;
         }
         line_add(&line, ", and %.*s", other.fault_bytes, other.fault);
         shared = true;
     }
     if (shared && own.advice[0] != '.' && own.advice[0] != ',' &&
-        judged->causes[place].kind != STATUS_CAUSE_UNHEALTHY) {
+        judged->causes[index].kind != STATUS_CAUSE_UNHEALTHY) {
         line_add(&line, "%.2sin each case, %s", own.advice, own.advice + SEPARATOR_BYTES);
     } else {
         line_add(&line, "%s", own.advice);

@@ -344,9 +344,9 @@ const struct status_row *status_view_find(const struct status_view *view, uint64
 
 uint64_t status_member_at(const struct status_row *row, const struct status_row *server)
 {
-    size_t place;
+    size_t index;
     const json_t *member;
-    json_array_foreach(json_object_get(row->json, "members"), place, member)
+    json_array_foreach(json_object_get(row->json, "members"), index, member)
     {
         if (status_row_is_at(server, status_string(member, "address", NULL))) {
             return status_number(member, "id");

@@ -13,9 +13,9 @@ static bool lacks_majority(const struct status_row *row)
 {
     const json_t *unfit = json_object_get(json_object_get(row->json, "health"), "unfit");
     int spare = 0;
-    size_t place;
+    size_t index;
     const json_t *member;
-    json_array_foreach(json_object_get(row->json, "members"), place, member)
+    json_array_foreach(json_object_get(row->json, "members"), index, member)
     {
         const bool is_silent = row->leader == row->node && status_flag(member, "silent");
         if (strcmp(status_string(member, "role", "voter"), "voter") == 0) {

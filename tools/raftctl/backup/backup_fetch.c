@@ -144,7 +144,7 @@ static bool step_sources(struct fetch *fetch, dgraft_time_ns now_ns)
     struct backup *backup = fetch->backup;
     const bool copies = fetch->writer != NULL && is_working(fetch, fetch->writer, now_ns);
     for (; fetch->count < dgraft_client_server_count(backup->client); fetch->count++) {
-        fetch->sources[fetch->count] = (struct source){.client = backup->client, .place = (int)fetch->count};
+        fetch->sources[fetch->count] = (struct source){.client = backup->client, .server = (int)fetch->count};
     }
     for (unsigned i = 0; i < fetch->count; i++) {
         struct source *source = &fetch->sources[i];

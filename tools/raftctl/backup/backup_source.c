@@ -47,7 +47,7 @@ static void send_request(struct source *source, uint32_t kind, size_t payload_by
     source->ask = (struct kv_ask){.kind = kind,
                                   .payload = source->payload,
                                   .payload_bytes = (uint32_t)payload_bytes,
-                                  .server = source->place,
+                                  .server = source->server,
                                   .until_ns = UINT64_MAX / 2};
     source->asks = dgraft_client_begin(source->client, &source->ask);
     dgraft_client_flush(source->client); /* the queue refers to `ask`, which may be used again before the next turn */
@@ -313,7 +313,7 @@ static bool take_answer(struct source *source, int file, dgraft_time_ns now_ns)
 /* Notes progress that shows before the answer: fragments of a piece, and BUSY from a server whose program saves. */
 static void watch_request(struct source *source, dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns fragment_ns = dgraft_client_fragment_at(source->client, (unsigned)source->place);
+    const dgraft_time_ns fragment_ns = dgraft_client_fragment_at(source->client, (unsigned)source->server);
     if (source->stage >= SOURCE_COPY && fragment_ns > source->advanced_ns &&
         now_ns - source->asked_ns < PIECE_LIMIT_NS) {
         source->advanced_ns = fragment_ns;

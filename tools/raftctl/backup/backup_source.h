@@ -28,7 +28,7 @@ enum source_stage {
 
 struct source {
     struct kv_client *client;
-    int place;
+    int server;
     enum source_stage stage;
     enum backup_method method;
     struct member_view status; /* node 0: it has not answered */

@@ -78,15 +78,15 @@ static json_t *answer_json(const char *server, const struct kv_ask *ask, const s
  * host may be gone, together with its name. */
 static int report_failure(const char *program, const struct kv_client *client, const struct kv_ask *ask)
 {
-    const unsigned place = (unsigned)ask->server;
+    const unsigned index = (unsigned)ask->server;
     if (ask->fate == KV_REFUSED) {
         char escaped[4 * sizeof ask->why];
-        (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, place),
+        (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, index),
                       cli_escape_text(ask->why, escaped, sizeof escaped));
         return EXIT_FAILURE;
     }
     const int exit_code = client_failed(program, ask);
-    return dgraft_client_server_found(client, place) ? exit_code : EXIT_SUCCESS;
+    return dgraft_client_server_found(client, index) ? exit_code : EXIT_SUCCESS;
 }
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { PIECE_PLACES = 256 };
+enum { PIECE_STARTS = 256 };
 
 typedef uint8_t block __attribute__((vector_size(16)));
 
@@ -53,16 +53,16 @@ static bool any(block hits)
 
 #if defined(__x86_64__)
 /* Returns how many places at the beginning cannot hold the text, by the test below on 32 places at a time. */
-__attribute__((target("avx2"))) static size_t skip_wide(const uint8_t *bytes, size_t places, const uint8_t *text,
+__attribute__((target("avx2"))) static size_t skip_wide(const uint8_t *bytes, size_t starts, const uint8_t *text,
                                                         size_t length)
 {
     typedef uint8_t wide __attribute__((vector_size(32), aligned(1), may_alias));
     typedef long long words __attribute__((vector_size(32)));
     size_t skipped = 0;
-    for (; places - skipped >= PIECE_PLACES; skipped += PIECE_PLACES) {
+    for (; starts - skipped >= PIECE_STARTS; skipped += PIECE_STARTS) {
         words hits = {0};
 #pragma GCC unroll 8
-        for (size_t i = 0; i < PIECE_PLACES; i += sizeof(wide)) {
+        for (size_t i = 0; i < PIECE_STARTS; i += sizeof(wide)) {
             const uint8_t *at = bytes + skipped + i;
             hits |= (words)((*(const wide *)at == text[0]) & (*(const wide *)(at + length / 2) == text[length / 2]) &
                             (*(const wide *)(at + length - 1) == text[length - 1]));
@@ -91,15 +91,15 @@ bool log_filter_finds(const struct log_filter *filter, const uint8_t *bytes, siz
     const block first = (block){0} + text[0];
     const block middle = (block){0} + text[length / 2];
     const block last = (block){0} + text[length - 1];
-    const size_t places = size - length + 1;
-    for (size_t begin = 0; begin < places; begin += PIECE_PLACES) {
+    const size_t starts = size - length + 1;
+    for (size_t begin = 0; begin < starts; begin += PIECE_STARTS) {
 #if defined(__x86_64__)
-        begin += __builtin_cpu_supports("avx2") ? skip_wide(bytes + begin, places - begin, text, length) : 0;
+        begin += __builtin_cpu_supports("avx2") ? skip_wide(bytes + begin, starts - begin, text, length) : 0;
 #endif
-        const size_t end = places - begin < PIECE_PLACES ? places : begin + PIECE_PLACES;
+        const size_t end = starts - begin < PIECE_STARTS ? starts : begin + PIECE_STARTS;
         block hits = {0};
-        for (size_t place = begin; place < end; place += sizeof(block)) {
-            const uint8_t *at = bytes + (place < places - sizeof(block) ? place : places - sizeof(block));
+        for (size_t start = begin; start < end; start += sizeof(block)) {
+            const uint8_t *at = bytes + (start < starts - sizeof(block) ? start : starts - sizeof(block));
             hits |= (block)((load(at) == first) & (load(at + length / 2) == middle) & (load(at + length - 1) == last));
         }
         if (any(hits) && memmem(bytes + begin, end - begin + length - 1, text, length) != NULL) {

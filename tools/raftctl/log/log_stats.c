@@ -42,7 +42,7 @@ struct log_stats {
     size_t name_bytes_max[2]; /* by `separated` */
     size_t group_count;
     struct group groups[GROUPS_MAX];
-    uint16_t slots[SLOTS]; /* a hash table of places in `groups`, plus 1 */
+    uint16_t slots[SLOTS]; /* a hash table of indexes in `groups`, plus 1 */
     struct amount tags[TAGS];
     struct dgraft_fs *fs;
     const char *directory;
@@ -192,7 +192,7 @@ void log_stats_add_files(struct log_stats *stats, struct dgraft_fs *fs, const ch
 /* One row of any table. */
 struct row {
     struct amount amount;
-    size_t number; /* its place in the array that the table was made from */
+    size_t number; /* its index in the array that the table was made from */
 };
 
 enum table { TABLE_FILE, TABLE_KIND, TABLE_TAG, TABLE_PREFIX, TABLES };

@@ -61,9 +61,9 @@ static void print_member(const json_t *member, uint64_t leader, uint64_t last)
 static void print_table(const json_t *json)
 {
     const json_t *member;
-    size_t place;
+    size_t index;
     (void)printf("%4s  %-24s %s\n", "node", "address", "role");
-    json_array_foreach(json_object_get(json, "members"), place, member)
+    json_array_foreach(json_object_get(json, "members"), index, member)
     {
         print_member(member, status_number(json, "leader"), status_number(json, "last"));
     }

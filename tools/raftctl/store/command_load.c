@@ -272,11 +272,11 @@ static int64_t find_difference(const struct load *load, const struct lane *lane,
     if (descriptor < 0) {
         return -2;
     }
-    const int64_t place = value_file_compare(descriptor, value, bytes);
+    const int64_t offset = value_file_compare(descriptor, value, bytes);
     const int error = errno;
     (void)close(descriptor);
     errno = error;
-    return place;
+    return offset;
 }
 
 /* Compares the answer to a GET with the file. Returns true if they are equal. */
@@ -293,16 +293,16 @@ static bool compare(struct load *load, struct lane *lane)
         say(load, lane->path, "is not stored");
         return false;
     }
-    const int64_t place = find_difference(load, lane, ask->answer + FOUND_BYTES, ask->answer_bytes - FOUND_BYTES);
-    if (place == -2) {
+    const int64_t offset = find_difference(load, lane, ask->answer + FOUND_BYTES, ask->answer_bytes - FOUND_BYTES);
+    if (offset == -2) {
         print_failed(load, lane->path, strerror(errno));
-    } else if (place != -1) {
+    } else if (offset != -1) {
         load->differ++;
         (void)snprintf(text, sizeof(text), "differs from byte %" PRId64 " on: %" PRIu64 " bytes here, %zu stored",
-                       place, lane->file_bytes, ask->answer_bytes - FOUND_BYTES);
+                       offset, lane->file_bytes, ask->answer_bytes - FOUND_BYTES);
         say(load, lane->path, text);
     }
-    return place == -1;
+    return offset == -1;
 }
 
 /* Handles the end of a request. */

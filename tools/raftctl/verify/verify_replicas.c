@@ -143,12 +143,12 @@ static dgraft_index highest_commit(const struct verify_report *report)
 static uint64_t disk_id_of(const struct dgraft_membership *members, dgraft_node_id node)
 {
     const dgraft_node_set all = members->voters | members->outgoing | members->learners;
-    unsigned place = 0;
+    unsigned slot = 0;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
-        if ((all >> (id - 1) & 1) != 0 && id == node && place < DGRAFT_MEMBERS_MAX) {
-            return members->stores[place];
+        if ((all >> (id - 1) & 1) != 0 && id == node && slot < DGRAFT_MEMBERS_MAX) {
+            return members->stores[slot];
         }
-        place += (all >> (id - 1) & 1) != 0 ? 1 : 0;
+        slot += (all >> (id - 1) & 1) != 0 ? 1 : 0;
     }
     return 0;
 }

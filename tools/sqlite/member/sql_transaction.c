@@ -37,20 +37,20 @@ static int read_base(struct sql_transaction *transaction, uint32_t block, uint8_
 
 static int read_block(struct sql_transaction *transaction, uint32_t block, uint8_t *bytes, struct sql_why *why)
 {
-    const uint32_t place = sql_map_get(&transaction->places, block);
-    if (place == 0) {
+    const uint32_t slot = sql_map_get(&transaction->slots, block);
+    if (slot == 0) {
         return read_base(transaction, block, bytes, why);
     }
-    return sql_fail_io(why, sql_spool_read(&transaction->written, sql_block_offset(place - 1), bytes, SQL_BLOCK_BYTES),
+    return sql_fail_io(why, sql_spool_read(&transaction->written, sql_block_offset(slot - 1), bytes, SQL_BLOCK_BYTES),
                        "cannot read the transaction's temporary file");
 }
 
 static int write_block(struct sql_transaction *transaction, uint32_t block, const uint8_t *bytes, struct sql_why *why)
 {
-    const uint32_t known = sql_map_get(&transaction->places, block);
-    const uint32_t place = known != 0 ? known : sql_block_count(transaction->written.size) + 1;
-    const int error = sql_spool_write(&transaction->written, sql_block_offset(place - 1), bytes, SQL_BLOCK_BYTES);
-    return sql_fail_io(why, error != 0 ? error : sql_map_set(&transaction->places, block, place),
+    const uint32_t known = sql_map_get(&transaction->slots, block);
+    const uint32_t slot = known != 0 ? known : sql_block_count(transaction->written.size) + 1;
+    const int error = sql_spool_write(&transaction->written, sql_block_offset(slot - 1), bytes, SQL_BLOCK_BYTES);
+    return sql_fail_io(why, error != 0 ? error : sql_map_set(&transaction->slots, block, slot),
                        "cannot write the transaction's temporary file");
 }
 
@@ -152,8 +152,7 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
     }
     command.transaction |= 1;
     const uint32_t count = sql_block_count(command.file_bytes);
-    for (uint32_t block = 0; code == SQLITE_OK && sql_map_find(&transaction->places, &block) && block < count;
-         block++) {
+    for (uint32_t block = 0; code == SQLITE_OK && sql_map_find(&transaction->slots, &block) && block < count; block++) {
         uint8_t before[SQL_BLOCK_BYTES];
         uint8_t after[SQL_BLOCK_BYTES];
         if (command.change_bytes + SQL_CHANGE_BYTES_MAX > room) {
@@ -174,5 +173,5 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
 void sql_transaction_discard(struct sql_transaction *transaction)
 {
     sql_spool_clear(&transaction->written);
-    sql_map_clear(&transaction->places);
+    sql_map_clear(&transaction->slots);
 }

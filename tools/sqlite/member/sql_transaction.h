@@ -11,7 +11,7 @@ struct sql_transaction {
     unsigned wait_ms;
     struct sql_view view;
     struct sql_spool written;
-    struct sql_map places; /* for each written block, 1 + its place in the spool */
+    struct sql_map slots; /* for each written block, 1 + its slot in the spool */
 };
 
 int sql_transaction_read(struct sql_transaction *transaction, uint64_t offset, uint8_t *bytes, size_t size,

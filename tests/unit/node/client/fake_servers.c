@@ -56,9 +56,9 @@ static void fake_close(struct fake *fake)
     free(fake->last_payload);
 }
 
-uint8_t pattern_at(size_t place)
+uint8_t pattern_at(size_t offset)
 {
-    return (uint8_t)((place * 40503u) >> 5);
+    return (uint8_t)((offset * 40503u) >> 5);
 }
 
 static void fake_send(struct fake *fake, const struct dgraft_address *to, const struct dgraft_client_answer *answer)

@@ -56,8 +56,8 @@ struct kv_host *fake_host(void);
 /* Opens a client on that host. */
 struct kv_client *open_client_of(const char *servers, dgraft_time_ns timeout_ns);
 
-/* Returns the byte at a place of the answers to GET. */
-uint8_t pattern_at(size_t place);
+/* Returns the byte at an offset in the answers to GET. */
+uint8_t pattern_at(size_t offset);
 
 void fake_open(struct fake *fake, const char *listen, enum manner manner);
 

@@ -654,7 +654,7 @@ Test(lasting, looks_up_the_names_of_members_only_when_it_needs_them)
 }
 
 /* Makes a large put that no server completes, while one of them keeps answering and acknowledging fragments. */
-static void put_while_acknowledged_by(unsigned place)
+static void put_while_acknowledged_by(unsigned index)
 {
     static const uint8_t payload[100000] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
     struct kv_ask ask = {.kind = KV_PUT, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
@@ -664,7 +664,7 @@ static void put_while_acknowledged_by(unsigned place)
     keep_reading(SECOND);
     stop_members();
     cr_assert(dgraft_client_begin(world.client, &ask));
-    for (struct kv_server *server = &world.client->servers[place]; ask.fate == KV_UNDER_WAY; world.now_ns += 5 * MS) {
+    for (struct kv_server *server = &world.client->servers[index]; ask.fate == KV_UNDER_WAY; world.now_ns += 5 * MS) {
         server->fragment_at_ns = world.now_ns;
         server->heard_at_ns = ask.sent_at_ns - 1;
         if (ask.sent_to != 0) { /* a follower names the leader */

@@ -46,8 +46,8 @@ static void fill_lists(struct lists *lists, uint64_t *random)
                                                            .outgoing = draw(random),
                                                            .learners = draw(random),
                                                            .promote = draw(random)};
-        for (uint32_t place = 0; place < DGRAFT_MEMBERS_MAX; place++) {
-            lists->memberships[i].stores[place] = draw(random);
+        for (uint32_t index = 0; index < DGRAFT_MEMBERS_MAX; index++) {
+            lists->memberships[i].stores[index] = draw(random);
         }
     }
 }

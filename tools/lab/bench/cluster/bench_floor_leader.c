@@ -174,9 +174,9 @@ static uint64_t lead_commit(struct floor_leader *leader)
     lead_window(leader, now);
     while (leader->committed < commit) {
         leader->committed++;
-        uint64_t place = leader->committed % leader->order.point.outstanding;
-        bench_meter_add(&leader->meter, now, now - leader->begun_ns[place]);
-        leader->begun_ns[place] = now;
+        uint64_t slot = leader->committed % leader->order.point.outstanding;
+        bench_meter_add(&leader->meter, now, now - leader->begun_ns[slot]);
+        leader->begun_ns[slot] = now;
     }
     return now;
 }
