@@ -5,7 +5,7 @@
  *   1 byte   which: of the sources (0 to 3; 3 is no server); kind of request; 10 ms; index of the request
  *   0 to 2:  2 bytes size, then the datagram
  *   3:       request u8, result u8, leader u8, payload size u8, then the payload. From source 128 on the answer is to
- *            the status poll, and `request` is its server and address. Bits 2 to 6 of the source choose the cluster, the
+ *            a status poll, and `request` is its server and address. Bits 2 to 6 of the source choose the cluster, the
  *            node and its disk
  *
  * The size of the input chooses the life of the client.

@@ -17,7 +17,7 @@
 #define BURST_BYTES_MAX   (60u * 1024)
 #define BURST_COUNT_MAX   64u
 #define SLICE_BYTES       (16u * 1024)       /* sent of one message before the lane may change to another */
-#define ROUND_BYTES       (8u * SLICE_BYTES) /* in each round of this size, one slice does not go to the oldest message */
+#define ROUND_BYTES       (8u * SLICE_BYTES) /* in each round of this size, one slice is not of the oldest message */
 #define REORDER_TOLERANCE 3u
 #define SHORT_TRIP_NS     NS_PER_MS
 #define PROBES            2u

@@ -1,4 +1,4 @@
-/* The search itself: counts that are known in advance, what two ways of counting agree on, and what a finding looks like. */
+/* The search itself: known counts, what two ways of counting agree on, and what a finding looks like. */
 #include <criterion/criterion.h>
 #include <explore.h>
 #include <string.h>
