@@ -5,6 +5,8 @@
  * So a single thread never waits for another one, and the requests of many share their system calls. */
 #include "kv_threads.h"
 
+#include "fork_count.h"
+
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -36,18 +38,6 @@ struct dgraft_kv {
     struct call_list begun;
 };
 
-static atomic_uint forks; /* between the first process and this one */
-
-static void count_fork(void)
-{
-    atomic_fetch_add(&forks, 1);
-}
-
-static void watch_forks(void)
-{
-    (void)pthread_atfork(NULL, NULL, count_fork);
-}
-
 static void list_add(struct call_list *list, struct kv_call *call)
 {
     call->next = NULL;
@@ -67,8 +57,7 @@ static void list_move(struct call_list *from, struct call_list *to)
 
 struct dgraft_kv *dgraft_client_share(struct kv_client *client, dgraft_time_ns timeout_ns)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, watch_forks);
+    (void)dgraft_fork_count_start();
     struct dgraft_kv *kv = calloc(1, sizeof *kv);
     const int interrupt = kv != NULL ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
     if (interrupt < 0) {
@@ -79,7 +68,7 @@ struct dgraft_kv *dgraft_client_share(struct kv_client *client, dgraft_time_ns t
         return NULL;
     }
     kv->timeout_ns = timeout_ns;
-    kv->forks = atomic_load(&forks);
+    kv->forks = dgraft_fork_count();
     kv->interrupt = interrupt;
     kv->client = client;
     atomic_init(&kv->users, 1);
@@ -90,7 +79,7 @@ struct dgraft_kv *dgraft_client_share(struct kv_client *client, dgraft_time_ns t
 
 bool dgraft_client_enter(struct dgraft_kv *kv)
 {
-    if (kv->forks != atomic_load(&forks)) {
+    if (kv->forks != dgraft_fork_count()) {
         return false;
     }
     atomic_fetch_add(&kv->users, 1);

@@ -1,14 +1,13 @@
 /* Derives keys, writes and checks headers, and seals and opens datagrams of version 1.
  * seal_ciphers.c does version 2. */
+#include "fork_count.h"
 #include "seal_ciphers.h"
 #include "sealer_parts.h"
 
 #include <dgraft/record.h>
 
 #include <assert.h>
-#include <pthread.h>
 #include <sodium.h>
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,21 +27,6 @@ static void derive(const uint8_t *from, const char *context, uint64_t number, ui
 {
     const int failed = crypto_kdf_derive_from_key(out, DGRAFT_KEY_BYTES, number, context, from);
     assert(failed == 0); /* it only checks sizes */
-    (void)failed;
-}
-
-/* How many forks lie between this process and the first one. */
-static atomic_uint forks;
-
-static void count_fork(void)
-{
-    atomic_fetch_add_explicit(&forks, 1, memory_order_relaxed);
-}
-
-static void watch_forks(void)
-{
-    const int failed = pthread_atfork(NULL, NULL, count_fork);
-    assert(failed == 0); /* there was memory for much more a moment ago */
     (void)failed;
 }
 
@@ -97,13 +81,12 @@ static void begin_start(struct dgraft_sealer *sealer)
 {
     randombytes_buf(sealer->start, sizeof sealer->start);
     sealer->count &= DGRAFT_SEAL_COUNT_OPENS_AES;
-    sealer->forks = atomic_load_explicit(&forks, memory_order_relaxed);
+    sealer->forks = dgraft_fork_count();
 }
 
 enum dgraft_status dgraft_sealer_init(struct dgraft_sealer *sealer, const struct dgraft_key *key,
                                       enum dgraft_seal_way way, uint64_t cluster)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct dgraft_key clients;
     uint8_t fingerprint[DGRAFT_KEY_BYTES];
     uint8_t marks[DGRAFT_KEY_BYTES];
@@ -128,7 +111,9 @@ enum dgraft_status dgraft_sealer_init(struct dgraft_sealer *sealer, const struct
     sealer->head[4] = SEAL_VERSION_XCHACHA;
     sealer->head[5] = (uint8_t)way;
     memcpy(sealer->head + 6, fingerprint, 2);
-    (void)pthread_once(&once, watch_forks);
+    const bool counts_forks = dgraft_fork_count_start();
+    assert(counts_forks); /* otherwise a child would repeat nonces; there was memory for much more a moment ago */
+    (void)counts_forks;
     sealer->count = 0;
     begin_start(sealer);
     return DGRAFT_OK;
@@ -147,7 +132,7 @@ void dgraft_sealer_key_for_aes(const struct dgraft_sealer *sealer, const uint8_t
 void dgraft_sealer_write_header(struct dgraft_sealer *sealer, uint8_t version, uint8_t *bytes)
 {
     const uint64_t sealed = sealer->count & ~DGRAFT_SEAL_COUNT_OPENS_AES;
-    if (sealed == DGRAFT_SEAL_COUNT_MAX || sealer->forks != atomic_load_explicit(&forks, memory_order_relaxed)) {
+    if (sealed == DGRAFT_SEAL_COUNT_MAX || sealer->forks != dgraft_fork_count()) {
         begin_start(sealer);
     }
     memcpy(bytes, sealer->head, sizeof sealer->head);

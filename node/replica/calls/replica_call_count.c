@@ -3,6 +3,7 @@
  * Counting is not enough: a thread may enter a function just before dgraft_replica_close returns, and be suspended
  * there before it is counted. So the struct of a closed replica, which is small, stays in memory. Such a call finds the
  * lock as it was, and that the replica is closed. */
+#include "fork_count.h"
 #include "node_private.h"
 #include "replica_call.h"
 
@@ -10,32 +11,18 @@
 static _Thread_local volatile unsigned held;
 static _Thread_local int cancel_state; /* what the first of them found */
 
-/* In a child made by fork: how many forks led from the first process to this one. */
-static atomic_uint forks;
-
 /* The closed replicas, for tools that look for lost memory. */
 static _Atomic(struct dgraft_replica *) closed_ones;
 
-static void count_fork(void)
-{
-    atomic_fetch_add(&forks, 1);
-}
-
-static void watch_forks(void)
-{
-    (void)pthread_atfork(NULL, NULL, count_fork); /* fails only without memory: then a child is not recognized */
-}
-
 void dgraft_replica_note_process(struct dgraft_replica *replica)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, watch_forks);
-    replica->forks = atomic_load(&forks);
+    (void)dgraft_fork_count_start(); /* fails only without memory: then a child is not recognized */
+    replica->forks = dgraft_fork_count();
 }
 
 bool dgraft_replica_in_child(const struct dgraft_replica *replica)
 {
-    return replica->forks != atomic_load(&forks);
+    return replica->forks != dgraft_fork_count();
 }
 
 bool dgraft_replica_hold(void)

@@ -1,6 +1,7 @@
 #include "sql_process.h"
 
 #include "clock.h"
+#include "fork_count.h"
 #include "sql_map.h"
 
 #include <signal.h>
@@ -9,7 +10,6 @@
 
 static pthread_mutex_t process_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct sql_map adopted; /* 1 for each descriptor */
-static unsigned generation;
 
 uint64_t sql_now_ns(void)
 {
@@ -43,7 +43,7 @@ bool sql_thread_start(void *(*run)(void *), void *argument)
 
 unsigned sql_process_generation(void)
 {
-    return generation;
+    return dgraft_fork_count();
 }
 
 void sql_process_lock(void)
@@ -62,12 +62,12 @@ static void forget_in_child(void)
         (void)close((int)descriptor);
         (void)sql_map_set(&adopted, descriptor, 0);
     }
-    generation++;
     sql_process_unlock();
 }
 
 __attribute__((constructor)) static void watch_forks(void)
 {
+    (void)dgraft_fork_count_start();
     (void)pthread_atfork(sql_process_lock, sql_process_unlock, forget_in_child);
 }
 
