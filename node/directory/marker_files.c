@@ -4,6 +4,7 @@
 #include "marker_files.h"
 
 #include "file_read.h"
+#include "file_write.h"
 
 #include <dgraft/advice.h>
 #include <dgraft/record.h>
@@ -156,23 +157,6 @@ static enum dgraft_status read_marker_file(struct dgraft_fs *fs, const char *dir
     return got >= 0 || missing ? DGRAFT_OK : fail_io("read", path, (int)-got, why);
 }
 
-/* Returns 0 or a negative errno. */
-static int fill_file(struct dgraft_fs *fs, int file, struct iovec rest)
-{
-    for (uint64_t offset = 0; rest.iov_len > 0;) {
-        const ssize_t wrote = fs->ops->pwritev(fs, file, &rest, 1, offset);
-        if (wrote == -EINTR) {
-            continue;
-        }
-        if (wrote <= 0) {
-            return wrote < 0 ? (int)wrote : -EIO;
-        }
-        offset += (uint64_t)wrote;
-        rest = (struct iovec){(uint8_t *)rest.iov_base + wrote, rest.iov_len - (size_t)wrote};
-    }
-    return fs->ops->sync(fs, file);
-}
-
 static enum dgraft_status write_marker_file(struct dgraft_fs *fs, const char *directory, const char *name,
                                             struct iovec marker, struct dgraft_why *why)
 {
@@ -182,7 +166,8 @@ static enum dgraft_status write_marker_file(struct dgraft_fs *fs, const char *di
     const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
     int result = file;
     if (file >= 0) {
-        result = fill_file(fs, file, marker);
+        result = dgraft_file_write_at(fs, file, marker.iov_base, marker.iov_len, 0);
+        result = result < 0 ? result : fs->ops->sync(fs, file);
         (void)fs->ops->close(fs, file);
     }
     result = result < 0 ? result : fs->ops->sync_directory(fs, directory);

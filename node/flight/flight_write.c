@@ -1,35 +1,12 @@
 /* Writes the notes to the file. Nothing here allocates or locks, because a signal handler may call it. */
+#include "file_write.h"
 #include "flight_recorder.h"
 
-#include <errno.h>
 #include <string.h>
-
-#define INTERRUPTIONS_MAX 1000
-
-static int write_whole(struct dgraft_fs *fs, int file, const uint8_t *bytes, size_t size, uint64_t offset)
-{
-    int interruptions = 0;
-    while (size > 0) {
-        struct iovec piece;
-        memcpy(&piece.iov_base, &bytes, sizeof bytes); /* the interface lacks a const; it only reads them */
-        piece.iov_len = size;
-        const ssize_t result = fs->ops->pwritev(fs, file, &piece, 1, offset);
-        if (result == -EINTR && ++interruptions < INTERRUPTIONS_MAX) {
-            continue;
-        }
-        if (result <= 0) {
-            return result < 0 ? (int)result : -EIO;
-        }
-        bytes += result;
-        offset += (uint64_t)result;
-        size -= (size_t)result;
-    }
-    return 0;
-}
 
 int dgraft_flight_file_write(struct dgraft_flight *flight, const uint8_t *bytes, size_t size, uint64_t offset)
 {
-    const int result = write_whole(flight->options.fs, flight->file, bytes, size, offset);
+    const int result = dgraft_file_write_at(flight->options.fs, flight->file, bytes, size, offset);
     if (result == 0) {
         atomic_fetch_add_explicit(&flight->bytes_written, size, memory_order_relaxed);
     }
@@ -99,9 +76,9 @@ void dgraft_flight_save(const struct dgraft_flight *flight)
         uint8_t bytes[FLIGHT_BLOCK_HEADER_BYTES];
         memcpy(bytes, buffer->bytes, sizeof bytes);
         dgraft_flight_block_update(bytes, FLIGHT_BLOCK_OPEN, used);
-        if (write_whole(flight->options.fs, flight->file, bytes, sizeof bytes, offset) != 0 ||
-            write_whole(flight->options.fs, flight->file, buffer->bytes + sizeof bytes, used - sizeof bytes,
-                        offset + sizeof bytes) != 0) {
+        if (dgraft_file_write_at(flight->options.fs, flight->file, bytes, sizeof bytes, offset) != 0 ||
+            dgraft_file_write_at(flight->options.fs, flight->file, buffer->bytes + sizeof bytes, used - sizeof bytes,
+                                 offset + sizeof bytes) != 0) {
             return;
         }
     }

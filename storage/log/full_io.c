@@ -1,10 +1,12 @@
 /* Reads, writes and other calls of the file system, with retries and counters (full_io.h). */
 #include "full_io.h"
 
+#include "write_all.h"
+
 #include <errno.h>
 #include <stdio.h>
 
-enum { INTERRUPTIONS_MAX = 1000, PIECES_MAX = 1024 };
+enum { INTERRUPTIONS_MAX = 1000 };
 
 /* The page cache keeps as one unit what was written at once. If that is larger, each small write to it takes longer:
  * 9 us instead of 2 for 2 MiB on ext4. */
@@ -255,38 +257,27 @@ int64_t dgraft_disk_read(struct dgraft_disk *disk, int file, void *bytes, size_t
     return (int64_t)done;
 }
 
+struct disk_file {
+    struct dgraft_disk *disk;
+    int file;
+};
+
+static ssize_t write_and_count(void *context, const struct iovec *pieces, int piece_count, uint64_t offset)
+{
+    const struct disk_file *to = context;
+    struct dgraft_disk *disk = to->disk;
+    const ssize_t result = disk->fs->ops->pwritev(disk->fs, to->file, pieces, piece_count, offset);
+    atomic_fetch_add_explicit(&disk->system_calls, 1, memory_order_relaxed);
+    if (result > 0) {
+        atomic_fetch_add_explicit(&disk->bytes_written, (uint64_t)result, memory_order_relaxed);
+    }
+    return result;
+}
+
 int dgraft_disk_write(struct dgraft_disk *disk, int file, struct iovec *pieces, size_t piece_count, uint64_t offset)
 {
-    int interruptions = 0;
-    while (piece_count > 0) {
-        if (pieces->iov_len == 0) {
-            pieces++;
-            piece_count--;
-            continue;
-        }
-        const int count = piece_count < PIECES_MAX ? (int)piece_count : PIECES_MAX;
-        const int64_t result = disk->fs->ops->pwritev(disk->fs, file, pieces, count, offset);
-        if (interrupted(disk, &interruptions, result)) {
-            continue;
-        }
-        if (result <= 0) {
-            return result < 0 ? (int)result : -EIO;
-        }
-        interruptions = 0;
-        offset += (uint64_t)result;
-        atomic_fetch_add_explicit(&disk->bytes_written, (uint64_t)result, memory_order_relaxed);
-        for (size_t left = (size_t)result; left > 0;) {
-            const size_t taken = left < pieces->iov_len ? left : pieces->iov_len;
-            pieces->iov_base = (uint8_t *)pieces->iov_base + taken;
-            pieces->iov_len -= taken;
-            left -= taken;
-            if (pieces->iov_len == 0) {
-                pieces++;
-                piece_count--;
-            }
-        }
-    }
-    return 0;
+    struct disk_file to = {disk, file};
+    return write_all_pieces((struct write_sink){write_and_count, &to}, pieces, piece_count, offset);
 }
 
 int dgraft_disk_zero(struct dgraft_disk *disk, int file, uint64_t begin, uint64_t end)

@@ -3,6 +3,7 @@
  * A backup is a copy of a file that the driver has made. The calling thread copies it through a descriptor of its own, so
  * the node neither waits for the copy, nor has to keep the file when it makes a newer one. */
 #include "replica_operate.h"
+#include "write_all.h"
 
 #include <dgraft/inspect.h>
 
@@ -93,12 +94,13 @@ static bool copy_snapshot(struct backup *backup, int snapshot)
     off_t synced = 0;
     while (!is_over(backup)) {
         const ssize_t got = pread(snapshot, backup->piece, PIECE_BYTES, offset);
-        const ssize_t wrote = got > 0 ? pwrite(backup->file, backup->piece, (size_t)got, offset) : got;
-        if (wrote < 0 && errno != EINTR) {
-            return got < 0 ? fail_file(backup, "read the snapshot in", backup->directory)
-                           : fail_file(backup, "write", backup->part);
+        if (got < 0 && errno != EINTR) {
+            return fail_file(backup, "read the snapshot in", backup->directory);
         }
-        offset += wrote > 0 ? wrote : 0;
+        if (got > 0 && !dgraft_write_all_at(backup->file, backup->piece, (size_t)got, (uint64_t)offset)) {
+            return fail_file(backup, "write", backup->part);
+        }
+        offset += got > 0 ? got : 0;
         if (got == 0 || offset - synced >= SYNC_BYTES) {
             if (fsync(backup->file) != 0) {
                 return fail_file(backup, "write", backup->part);

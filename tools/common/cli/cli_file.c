@@ -1,6 +1,8 @@
 /* Replaces files (cli_file.h). */
 #include "cli_file.h"
 
+#include "write_all.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -95,25 +97,12 @@ void cli_part_drop(void)
     errno = error;
 }
 
-static bool write_all(int file, const uint8_t *bytes, size_t size)
-{
-    while (size > 0) {
-        const ssize_t wrote = write(file, bytes, size);
-        if (wrote < 0 && errno != EINTR) {
-            return false;
-        }
-        bytes += wrote > 0 ? wrote : 0;
-        size -= wrote > 0 ? (size_t)wrote : 0;
-    }
-    return true;
-}
-
 bool cli_file_print(int file)
 {
     static uint8_t piece[65536];
     ssize_t size = 0;
     for (off_t offset = 0; (size = pread(file, piece, sizeof piece, offset)) > 0; offset += size) {
-        if (!write_all(STDOUT_FILENO, piece, (size_t)size)) {
+        if (!dgraft_write_all(STDOUT_FILENO, piece, (size_t)size)) {
             return false;
         }
     }
@@ -123,7 +112,7 @@ bool cli_file_print(int file)
 static bool write_directly(const char *path, const void *bytes, size_t size)
 {
     const int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-    const bool written = file >= 0 && write_all(file, bytes, size);
+    const bool written = file >= 0 && dgraft_write_all(file, bytes, size);
     const int error = errno;
     const bool closed = file >= 0 && close(file) == 0;
     errno = written ? errno : error;
@@ -169,7 +158,7 @@ bool cli_file_write(const char *path, const void *bytes, size_t size)
         return errno != ENOSPC && errno != EDQUOT && write_directly(path, bytes, size);
     }
     const bool replaceable = set_access(file, found.st_uid, found.st_gid, found.st_mode & 07777);
-    const bool written = replaceable && write_all(file, bytes, size) && fsync(file) == 0;
+    const bool written = replaceable && dgraft_write_all(file, bytes, size) && fsync(file) == 0;
     const int error = errno;
     (void)close(file);
     errno = error;

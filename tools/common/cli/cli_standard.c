@@ -1,6 +1,7 @@
 #include "cli_standard.h"
 
 #include "cli_escape.h"
+#include "write_all.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,12 +18,8 @@ static ssize_t write_escaped(void *cookie, const char *bytes, size_t size)
     (void)cookie;
     for (size_t at = 0; at < size; at += PIECE_BYTES) {
         const size_t length = cli_escape_lines(bytes + at, size - at < PIECE_BYTES ? size - at : PIECE_BYTES, text);
-        for (size_t done = 0; done < length;) {
-            const ssize_t written = write(STDERR_FILENO, text + done, length - done);
-            if (written < 0 && errno != EINTR) {
-                return 0;
-            }
-            done += written > 0 ? (size_t)written : 0;
+        if (!dgraft_write_all(STDERR_FILENO, text, length)) {
+            return 0;
         }
     }
     return (ssize_t)size;

@@ -3,6 +3,7 @@
 
 #include "sql_process.h"
 #include "sql_socket.h"
+#include "write_all.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -100,15 +101,28 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
     return code;
 }
 
+struct sending {
+    struct sql_guest *guest;
+    struct sql_why *why;
+};
+
+static ssize_t send_or_wait(void *context, const struct iovec *pieces, int piece_count, uint64_t offset)
+{
+    const struct sending *sending = context;
+    ssize_t sent;
+    (void)piece_count, (void)offset;
+    do {
+        sent = send(sending->guest->socket, pieces->iov_base, pieces->iov_len, MSG_NOSIGNAL);
+    } while (sent <= 0 && keeps_waiting(sending->guest, sent, sending->why));
+    return sent > 0 ? sent : -EPIPE;
+}
+
 static bool flush_calls(struct sql_guest *guest, struct sql_why *why)
 {
+    const struct write_sink member = {send_or_wait, &(struct sending){guest, why}};
     guest->probe_at_ns = sql_now_ns() + guest->wait_ns;
-    for (size_t done = 0; done < guest->unsent;) {
-        const ssize_t sent = send(guest->socket, guest->buffer + done, guest->unsent - done, MSG_NOSIGNAL);
-        if (sent <= 0 && !keeps_waiting(guest, sent, why)) {
-            return false;
-        }
-        done += sent > 0 ? (size_t)sent : 0;
+    if (write_all_bytes(member, guest->buffer, guest->unsent, 0) != 0) {
+        return false;
     }
     guest->unsent = 0;
     return true;

@@ -3,6 +3,7 @@
 
 #include "sql_process.h"
 #include "sql_socket.h"
+#include "write_all.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -50,7 +51,7 @@ static bool send_failure(int socket, struct sql_answer answer, const struct sql_
     uint8_t bytes[sizeof answer + sizeof *why] = {0};
     memcpy(bytes, &answer, sizeof answer);
     memcpy(bytes + sizeof answer, why->text, strlen(why->text) + 1);
-    return sql_socket_send(socket, bytes, sizeof bytes);
+    return dgraft_send_all(socket, bytes, sizeof bytes);
 }
 
 static bool refuse_guest(int socket, const char *text)
@@ -80,7 +81,7 @@ static bool admit_guest(const struct sql_host *host, int socket, struct sql_acce
         return refuse_guest(socket, "the member knows another file as its card; if that was moved, restart the member");
     }
     *access = (struct sql_access){.may_write = mode == O_RDWR, .local = hello.local != 0, .wait_ms = hello.wait_ms};
-    return sql_socket_send(socket, &(struct sql_answer){.code = SQLITE_OK}, sizeof(struct sql_answer));
+    return dgraft_send_all(socket, &(struct sql_answer){.code = SQLITE_OK}, sizeof(struct sql_answer));
 }
 
 static bool serve_call(struct visit *visit, const struct sql_call *call)
@@ -95,7 +96,7 @@ static bool serve_call(struct visit *visit, const struct sql_call *call)
         return true;
     }
     memcpy(visit->output, &answer, sizeof answer);
-    return code == SQLITE_OK ? sql_socket_send(visit->socket, visit->output, sizeof answer + call->size)
+    return code == SQLITE_OK ? dgraft_send_all(visit->socket, visit->output, sizeof answer + call->size)
                              : send_failure(visit->socket, answer, &visit->connection.why);
 }
 

@@ -60,18 +60,6 @@ void sql_socket_limit(int socket, unsigned ms)
     (void)setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
 }
 
-bool sql_socket_send(int socket, const void *bytes, size_t size)
-{
-    for (size_t done = 0; done < size;) {
-        const ssize_t sent = send(socket, (const uint8_t *)bytes + done, size - done, MSG_NOSIGNAL);
-        if (sent < 0 && errno != EINTR) {
-            return false;
-        }
-        done += sent > 0 ? (size_t)sent : 0;
-    }
-    return true;
-}
-
 union descriptor_message {
     struct cmsghdr head;
     uint8_t bytes[CMSG_SPACE(sizeof(int))];

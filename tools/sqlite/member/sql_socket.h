@@ -36,8 +36,6 @@ int sql_socket_connect(const char *directory);
 /* Limits the time that sending and receiving wait; 0: no limit. */
 void sql_socket_limit(int socket, unsigned ms);
 
-bool sql_socket_send(int socket, const void *bytes, size_t size);
-
 bool sql_socket_send_hello(int socket, struct sql_hello hello, int card);
 
 /* Returns the descriptor of the card, or -1. */

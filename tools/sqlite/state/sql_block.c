@@ -1,5 +1,7 @@
 #include "sql_block.h"
 
+#include "write_all.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -32,14 +34,7 @@ int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
 
 int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size)
 {
-    for (size_t done = 0; done < size;) {
-        const ssize_t written = pwrite(file, bytes + done, size - done, (off_t)(offset + done));
-        if (written < 0 && errno != EINTR) {
-            return errno;
-        }
-        done += written > 0 ? (size_t)written : 0;
-    }
-    return 0;
+    return dgraft_write_all_at(file, bytes, size, offset) ? 0 : errno;
 }
 
 int sql_above_stdio(int file)
