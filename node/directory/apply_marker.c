@@ -3,6 +3,7 @@
 #include "apply_marker.h"
 
 #include "file_read.h"
+#include "file_write.h"
 
 #include <dgraft/record.h>
 #include <limits.h>
@@ -100,9 +101,7 @@ int dgraft_apply_marker_create(const char *directory, const struct apply_marker 
 
 void dgraft_apply_marker_write(int file, const struct apply_marker *marker)
 {
-    struct dgraft_fs *fs = dgraft_fs_posix();
-    struct apply_marker copy = *marker; /* struct iovec has no const */
-    (void)fs->ops->pwritev(fs, file, &(struct iovec){&copy, sizeof copy}, 1, 0);
+    (void)dgraft_file_write_at(dgraft_fs_posix(), file, marker, sizeof *marker, 0);
 }
 
 char *dgraft_apply_marker_describe(const struct apply_interruption *interruption, char text[APPLY_MARKER_TEXT_BYTES])

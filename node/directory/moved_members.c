@@ -3,6 +3,7 @@
 
 #include "file_names.h"
 #include "file_read.h"
+#include "file_write.h"
 #include "only_voter.h"
 #include "snapshot_state.h"
 
@@ -112,7 +113,7 @@ static int copy_owner_and_mode(const char *directory, int file)
     return fchmod(file, state.st_mode & 0777) != 0 ? -errno : 0;
 }
 
-static int write_file(struct dgraft_fs *fs, const char *directory, uint8_t *bytes, size_t size)
+static int write_file(struct dgraft_fs *fs, const char *directory, const uint8_t *bytes, size_t size)
 {
     char path[PATH_MAX];
     char made[PATH_MAX];
@@ -124,10 +125,7 @@ static int write_file(struct dgraft_fs *fs, const char *directory, uint8_t *byte
         return file;
     }
     int result = copy_owner_and_mode(directory, file);
-    for (size_t done = 0; done < size && result >= 0; done += (size_t)result) {
-        const struct iovec piece = {.iov_base = bytes + done, .iov_len = size - done};
-        result = (int)fs->ops->pwritev(fs, file, &piece, 1, done);
-    }
+    result = result < 0 ? result : dgraft_file_write_at(fs, file, bytes, size, 0);
     result = result < 0 ? result : fs->ops->sync(fs, file);
     (void)fs->ops->close(fs, file);
     result = result < 0 ? result : fs->ops->rename(fs, made, path);

@@ -3,6 +3,8 @@
  * ends, spaces, a byte-order mark, a second byte for each letter. All of that is ignored. */
 #include <dgraft/sealing.h>
 
+#include "write_all.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -60,8 +62,7 @@ enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *k
     if (file < 0) {
         return refused_by_system(path, errno, why, why_bytes);
     }
-    errno = EIO; /* unless the system names another reason */
-    const bool written = write(file, line, LINE_BYTES) == (ssize_t)LINE_BYTES && fsync(file) == 0;
+    const bool written = dgraft_write_all(file, line, LINE_BYTES) && fsync(file) == 0;
     const int error = errno;
     explicit_bzero(line, sizeof line);
     (void)close(file);

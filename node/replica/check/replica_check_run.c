@@ -5,6 +5,7 @@
 #include "replica_call.h"
 #include "replica_save.h"
 #include "snapshot_state.h"
+#include "write_all.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -204,14 +205,10 @@ static void compare_digest(size_t point)
 static void write_buffer(void)
 {
     uint64_t *file_bytes = &self.check->shared->file_bytes;
-    for (size_t done = 0; done < self.buffered;) {
-        const ssize_t written = pwrite(self.check->file, self.buffer + done, self.buffered - done, (off_t)*file_bytes);
-        if (written <= 0) {
-            end_run(CHECK_NO_RESOURCES);
-        }
-        done += (size_t)written;
-        *file_bytes += (size_t)written;
+    if (!dgraft_write_all_at(self.check->file, self.buffer, self.buffered, *file_bytes)) {
+        end_run(CHECK_NO_RESOURCES);
     }
+    *file_bytes += self.buffered;
     self.buffered = 0;
 }
 

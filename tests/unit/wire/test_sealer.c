@@ -5,10 +5,13 @@
 #include <dgraft/sealing.h>
 
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -203,6 +206,20 @@ Test(key_files, come_back_as_they_were_written_and_are_for_their_owner_alone)
         cr_assert_eq(unlink(path), 0);
         dgraft_key_for_clients(&drawn, &drawn);
     }
+}
+
+/* The limit shortens the first write. Only the second one is told why. */
+Test(key_files, that_do_not_fit_are_refused_with_the_cause)
+{
+    const struct dgraft_key key = cluster_key(1);
+    struct rlimit limit;
+    cr_assert_eq(getrlimit(RLIMIT_FSIZE, &limit), 0);
+    (void)signal(SIGXFSZ, SIG_IGN);
+    cr_assert_eq(setrlimit(RLIMIT_FSIZE, &(struct rlimit){10, limit.rlim_max}), 0);
+    const enum dgraft_status status = dgraft_key_write(path, &key, why, sizeof why);
+    cr_assert_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
+    cr_assert(status != DGRAFT_OK && strstr(why, strerror(EFBIG)) != NULL, "%s", why);
+    cr_assert_neq(access(path, F_OK), 0);
 }
 
 Test(key_files, are_never_written_over)

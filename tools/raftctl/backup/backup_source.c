@@ -2,6 +2,7 @@
 #include "backup_source.h"
 
 #include "time_units.h"
+#include "write_all.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -180,16 +181,12 @@ static void take_old_look(struct source *source, dgraft_time_ns now_ns)
 
 static bool write_piece(struct source *source, int file, size_t head_bytes)
 {
-    const uint8_t *bytes = source->ask.answer + head_bytes;
-    for (size_t left = source->ask.answer_bytes - head_bytes; left > 0;) {
-        const ssize_t wrote = pwrite(file, bytes, left, (off_t)source->offset);
-        if (wrote <= 0) {
-            errno = wrote < 0 ? errno : ENOSPC;
-            return false;
-        }
-        bytes += wrote;
-        left -= (size_t)wrote;
-        source->offset += (uint64_t)wrote;
+    const size_t size = source->ask.answer_bytes - head_bytes;
+    if (!dgraft_write_all_at(file, source->ask.answer + head_bytes, size, source->offset)) {
+        return false;
+    }
+    if (size > 0) {
+        source->offset += size;
         source->advanced_ns = dgraft_client_clock();
     }
     return true;

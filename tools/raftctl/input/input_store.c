@@ -1,6 +1,8 @@
 /* Holds unpacked files (input_store.h). */
 #include "input_store.h"
 
+#include "write_all.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -90,15 +92,7 @@ int input_store_write(const void *bytes, size_t size, uint64_t offset)
     }
     file->size = offset + size > file->size ? offset + size : file->size;
     store.end = file->offset + file->size;
-    for (size_t done = 0; done < size;) {
-        const ssize_t written =
-            pwrite(store.temporary, from + done, size - done, (off_t)(file->offset + offset + done));
-        if (written <= 0) {
-            return written < 0 ? -errno : -ENOSPC;
-        }
-        done += (size_t)written;
-    }
-    return 0;
+    return dgraft_write_all_at(store.temporary, bytes, size, file->offset + offset) ? 0 : -errno;
 }
 
 int input_store_link(const char *path, const char *target)
