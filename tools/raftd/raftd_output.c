@@ -3,9 +3,9 @@
 #include "raftd_output.h"
 
 #include "clock.h"
+#include "write_all.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -15,18 +15,7 @@
 /* One system call for a line, so that those of several processes do not mix. */
 static bool write_line(int file, const char *line)
 {
-    for (size_t left = strlen(line); left > 0;) {
-        const ssize_t written = write(file, line, left);
-        if (written >= 0) {
-            line += written;
-            left -= (size_t)written;
-        } else if (errno == EAGAIN) { /* another process has made the pipe non-blocking */
-            (void)poll(&(struct pollfd){.fd = file, .events = POLLOUT}, 1, -1);
-        } else if (errno != EINTR) {
-            return false;
-        }
-    }
-    return true;
+    return dgraft_write_all(file, line, strlen(line));
 }
 
 /* The ring has each line with its terminating zero. */

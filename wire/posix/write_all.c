@@ -2,8 +2,15 @@
  * to a pipe may wait for hours while a timer sends signals. */
 #include "write_all.h"
 
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+/* Another process that shares a pipe may have made it non-blocking. */
+static bool await_room(int file)
+{
+    return poll(&(struct pollfd){.fd = file, .events = POLLOUT}, 1, -1) >= 0 || errno == EINTR;
+}
 
 static ssize_t write_to_stream(void *file, const struct iovec *pieces, int piece_count, uint64_t offset)
 {
@@ -11,7 +18,7 @@ static ssize_t write_to_stream(void *file, const struct iovec *pieces, int piece
     (void)piece_count, (void)offset;
     do {
         result = write(*(const int *)file, pieces->iov_base, pieces->iov_len);
-    } while (result < 0 && errno == EINTR);
+    } while (result < 0 && (errno == EINTR || (errno == EAGAIN && await_room(*(const int *)file))));
     return result < 0 ? -errno : result;
 }
 

@@ -60,7 +60,8 @@ static inline int write_all_bytes(struct write_sink sink, const void *bytes, siz
 }
 
 /* As write, pwrite and send, but for all bytes, however many signals arrive. They return false and errno on failure,
- * when some bytes may have been written. dgraft_send_all raises no SIGPIPE, and obeys the socket's time limit. */
+ * when some bytes may have been written. dgraft_write_all waits even if the descriptor is non-blocking.
+ * dgraft_send_all raises no SIGPIPE, and obeys the socket's time limit. */
 bool dgraft_write_all(int file, const void *bytes, size_t size);
 bool dgraft_write_all_at(int file, const void *bytes, size_t size, uint64_t offset);
 bool dgraft_send_all(int socket, const void *bytes, size_t size);

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 static char folder[] = "/tmp/cli_file.XXXXXX";
@@ -130,6 +131,31 @@ Test(cli_file, writes_directly_what_cannot_be_replaced)
     cr_assert_eq(pwrite(file, "newer", 5, 0), 5);
     close(file);
     expect("file", "newer");
+}
+
+/* The mode belongs to the pipe, so another process that shares it may have set it. */
+Test(cli_file, is_printed_whole_to_a_pipe_that_does_not_block)
+{
+    enum { FILE_BYTES = 4 * 1024 * 1024 };
+    char piece[512];
+    int ends[2];
+    int status;
+    ssize_t received = 0;
+    cr_assert_eq(truncate("file", FILE_BYTES), 0);
+    cr_assert_eq(pipe(ends), 0);
+    cr_assert_eq(fcntl(ends[1], F_SETFL, O_NONBLOCK), 0);
+    const pid_t child = fork();
+    if (child == 0) {
+        _exit(dup2(ends[1], STDOUT_FILENO) >= 0 && cli_file_print(open("file", O_RDONLY)) ? 0 : 1);
+    }
+    close(ends[1]);
+    for (ssize_t got; (got = read(ends[0], piece, sizeof piece)) > 0;) {
+        received += got;
+    }
+    close(ends[0]);
+    cr_assert_eq(waitpid(child, &status, 0), child);
+    cr_assert_eq(received, FILE_BYTES);
+    cr_assert_eq(status, 0);
 }
 
 /* Otherwise the new file could be missing after a power failure. */
