@@ -164,15 +164,17 @@ Test(cli_file, is_there_for_good_when_its_directory_was_synced)
     directories_synced = 0;
     cr_assert(cli_file_write("file", "new", 3));
     cr_assert_eq(directories_synced, 1);
-    close(cli_part_open("file"));
-    cr_assert(cli_part_keep("file"));
+    int file = cli_part_open("file");
+    cr_assert(cli_part_keep(file, "file"));
+    close(file);
     cr_assert_eq(directories_synced, 2);
     sync_error = EINVAL; /* a file system that cannot sync directories */
     cr_assert(cli_file_write("file", "newer", 5));
     sync_error = EIO;
     cr_assert_not(cli_file_write("file", "newest", 6));
     cr_assert_eq(errno, EIO);
-    close(cli_part_open("file"));
-    cr_assert_not(cli_part_keep("file"));
+    file = cli_part_open("file");
+    cr_assert_not(cli_part_keep(file, "file"));
     cr_assert_eq(errno, EIO);
+    close(file);
 }

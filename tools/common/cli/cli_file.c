@@ -1,6 +1,7 @@
 /* Replaces files (cli_file.h). */
 #include "cli_file.h"
 
+#include "draft_file.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -10,7 +11,6 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,13 +26,8 @@ static void remove_part_and_end(int signal_number)
 
 int cli_part_open(const char *target)
 {
-    static const char suffix[] = ".part";
     static const int ending[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
     const struct sigaction action = {.sa_handler = remove_part_and_end, .sa_flags = (int)SA_RESETHAND};
-    if ((size_t)snprintf(part, sizeof part, "%s.XXXXXX%s", target, suffix) >= sizeof part) {
-        errno = ENAMETOOLONG;
-        return -1;
-    }
     for (size_t i = 0; i < sizeof ending / sizeof ending[0]; i++) {
         struct sigaction old;
         if (sigaction(ending[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN) {
@@ -40,7 +35,7 @@ int cli_part_open(const char *target)
         }
     }
     (void)signal(SIGXFSZ, SIG_IGN); /* a write beyond `ulimit -f` fails instead */
-    return mkostemps(part, (int)strlen(suffix), O_CLOEXEC);
+    return dgraft_draft_open(target, part);
 }
 
 const char *cli_part_name(void)
@@ -48,46 +43,14 @@ const char *cli_part_name(void)
     return part;
 }
 
-static bool set_access(int file, uid_t owner, gid_t group, mode_t mode)
-{
-    return fchown(file, owner, group) == 0 && fchmod(file, mode) == 0;
-}
-
 bool cli_part_match(int file, const char *target)
 {
-    struct stat old;
-    if (stat(target, &old) != 0) {
-        return errno == ENOENT;
-    }
-    return set_access(file, old.st_uid, old.st_gid, old.st_mode & 07777) ||
-           set_access(file, (uid_t)-1, old.st_gid, old.st_mode & 0777);
+    return dgraft_draft_copy_access(file, target) || errno == ENOENT;
 }
 
-/* Makes a new name in a directory durable. */
-static bool sync_directory_of(const char *path)
+bool cli_part_keep(int file, const char *target)
 {
-    char directory[PATH_MAX];
-    const char *slash = strrchr(path, '/');
-    const size_t size = slash == NULL ? 0 : slash == path ? 1 : (size_t)(slash - path);
-    (void)snprintf(directory, sizeof directory, "%.*s", size > 0 ? (int)size : 1, size > 0 ? path : ".");
-    const int file = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (file < 0 && errno == EACCES) {
-        sync(); /* it may be written to, but not read */
-        return true;
-    }
-    if (file < 0) {
-        return false;
-    }
-    const bool synced = fsync(file) == 0 || errno == EINVAL; /* some file systems cannot sync a directory */
-    const int error = errno;
-    (void)close(file);
-    errno = error;
-    return synced;
-}
-
-bool cli_part_keep(const char *target)
-{
-    return rename(part, target) == 0 && sync_directory_of(target);
+    return dgraft_draft_publish(file, part, target) == DRAFT_PUBLISHED;
 }
 
 void cli_part_drop(void)
@@ -157,15 +120,16 @@ bool cli_file_write(const char *path, const void *bytes, size_t size)
     if (file < 0) {
         return errno != ENOSPC && errno != EDQUOT && write_directly(path, bytes, size);
     }
-    const bool replaceable = set_access(file, found.st_uid, found.st_gid, found.st_mode & 07777);
-    const bool written = replaceable && dgraft_write_all(file, bytes, size) && fsync(file) == 0;
+    const bool replaceable = dgraft_draft_set_access(file, found.st_uid, found.st_gid, found.st_mode & 07777);
+    const bool written = replaceable && dgraft_write_all(file, bytes, size);
+    const enum draft_end end = written ? dgraft_draft_publish(file, part, target) : DRAFT_NOT_SYNCED;
     const int error = errno;
     (void)close(file);
     errno = error;
-    if (written && rename(part, target) == 0) {
-        return sync_directory_of(target);
+    if (end == DRAFT_PUBLISHED || end == DRAFT_NOT_DURABLE) {
+        return end == DRAFT_PUBLISHED;
     }
     cli_part_drop();
     /* No file takes the place of a mount point, which a single file may be in a container. */
-    return (!replaceable || written) && write_directly(path, bytes, size);
+    return (!replaceable || end == DRAFT_NOT_RENAMED) && write_directly(path, bytes, size);
 }

@@ -19,7 +19,7 @@ bool cli_part_match(int file, const char *target);
 
 /* Puts the temporary file in the target's place, and makes that durable. Returns false and errno on failure; the target
  * may be the new file then. */
-bool cli_part_keep(const char *target);
+bool cli_part_keep(int file, const char *target);
 
 /* Copies a file from its beginning to standard output, and syncs that if it is a file. Returns false and errno on
  * failure. */

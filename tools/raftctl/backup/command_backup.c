@@ -207,7 +207,7 @@ static bool store_backup(struct backup *backup)
         (void)fprintf(stderr, "%s: note: only you can read %s now, because its group cannot be kept: %s\n",
                       backup->program, cli_escape_text(backup->target, escaped, sizeof escaped), strerror(errno));
     }
-    return cli_part_keep(backup->target) || backup_file_error(backup, "make", backup->target);
+    return cli_part_keep(backup->file, backup->target) || backup_file_error(backup, "make", backup->target);
 }
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};

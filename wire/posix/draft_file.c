@@ -1,0 +1,65 @@
+#include "draft_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SUFFIX ".part"
+
+int dgraft_draft_open(const char *target, char draft[PATH_MAX])
+{
+    if (strlen(target) + sizeof ".XXXXXX" SUFFIX > PATH_MAX) {
+        errno = ENAMETOOLONG;
+        return -1;
+    }
+    (void)snprintf(draft, PATH_MAX, "%s.XXXXXX" SUFFIX, target);
+    return mkostemps(draft, (int)strlen(SUFFIX), O_CLOEXEC);
+}
+
+bool dgraft_draft_set_access(int file, uid_t owner, gid_t group, mode_t mode)
+{
+    return fchown(file, owner, group) == 0 && fchmod(file, mode) == 0;
+}
+
+bool dgraft_draft_copy_access(int file, const char *model)
+{
+    struct stat old;
+    return stat(model, &old) == 0 && (dgraft_draft_set_access(file, old.st_uid, old.st_gid, old.st_mode & 07777) ||
+                                      dgraft_draft_set_access(file, (uid_t)-1, old.st_gid, old.st_mode & 0777));
+}
+
+/* Makes a file's new name durable. */
+static bool sync_name(const char *path)
+{
+    char name[PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    (void)snprintf(name, sizeof name, "%.*s.", slash != NULL ? (int)(slash - path) + 1 : 0, path);
+    const int directory = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0 && errno == EACCES) {
+        sync(); /* it may be written to, but not read */
+        return true;
+    }
+    if (directory < 0) {
+        return false;
+    }
+    const bool synced = fsync(directory) == 0 || errno == EINVAL; /* some file systems cannot sync a directory */
+    const int error = errno;
+    (void)close(directory);
+    errno = error;
+    return synced;
+}
+
+enum draft_end dgraft_draft_publish(int file, const char *draft, const char *target)
+{
+    if (fsync(file) != 0) {
+        return DRAFT_NOT_SYNCED;
+    }
+    if (rename(draft, target) != 0) {
+        return DRAFT_NOT_RENAMED;
+    }
+    return sync_name(target) ? DRAFT_PUBLISHED : DRAFT_NOT_DURABLE;
+}
