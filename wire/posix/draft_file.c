@@ -33,15 +33,14 @@ bool dgraft_draft_copy_access(int file, const char *model)
 }
 
 /* Makes a file's new name durable. */
-static bool sync_name(const char *path)
+static bool sync_name(int file, const char *path)
 {
     char name[PATH_MAX];
     const char *slash = strrchr(path, '/');
     (void)snprintf(name, sizeof name, "%.*s.", slash != NULL ? (int)(slash - path) + 1 : 0, path);
     const int directory = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0 && errno == EACCES) {
-        sync(); /* it may be written to, but not read */
-        return true;
+    if (directory < 0 && errno == EACCES) { /* it may be written to, but not read */
+        return syncfs(file) == 0;
     }
     if (directory < 0) {
         return false;
@@ -61,5 +60,5 @@ enum draft_end dgraft_draft_publish(int file, const char *draft, const char *tar
     if (rename(draft, target) != 0) {
         return DRAFT_NOT_RENAMED;
     }
-    return sync_name(target) ? DRAFT_PUBLISHED : DRAFT_NOT_DURABLE;
+    return sync_name(file, target) ? DRAFT_PUBLISHED : DRAFT_NOT_DURABLE;
 }

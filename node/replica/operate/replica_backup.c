@@ -2,21 +2,19 @@
  *
  * A backup is a copy of a file that the driver has made. The calling thread copies it through a descriptor of its own, so
  * the node neither waits for the copy, nor has to keep the file when it makes a newer one. */
+#include "draft_file.h"
 #include "replica_operate.h"
 #include "write_all.h"
 
 #include <dgraft/inspect.h>
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define PART_SUFFIX ".part"
 
 enum { PIECE_BYTES = 256 * 1024, FREED_BYTES = 1024 * 1024, SYNC_BYTES = 32 * 1024 * 1024 };
 
@@ -26,8 +24,7 @@ struct backup {
     struct dgraft_replica_result *result;
     const char *directory; /* the member's */
     char target[PATH_MAX];
-    char folder[PATH_MAX];
-    char part[PATH_MAX + sizeof ".XXXXXX" PART_SUFFIX]; /* takes the target's name when it is complete */
+    char part[PATH_MAX]; /* takes the target's name when it is complete */
     int file;
     uint8_t piece[PIECE_BYTES];
 };
@@ -49,6 +46,7 @@ static bool fail_file(const struct backup *backup, const char *verb, const char 
 /* Finds the file to replace, which a link may name, and opens a new one beside it. */
 static bool open_part(struct backup *backup, const char *file)
 {
+    char folder[PATH_MAX];
     struct stat found;
     struct stat own;
     if (realpath(file, backup->target) == NULL &&
@@ -56,10 +54,9 @@ static bool open_part(struct backup *backup, const char *file)
         return fail_file(backup, "write", file);
     }
     const char *slash = strrchr(backup->target, '/');
-    (void)snprintf(backup->folder, PATH_MAX, "%.*s.", slash != NULL ? (int)(slash - backup->target) + 1 : 0,
-                   backup->target);
-    const bool inside = stat(backup->folder, &found) == 0 && stat(backup->directory, &own) == 0 &&
-                        found.st_dev == own.st_dev && found.st_ino == own.st_ino;
+    (void)snprintf(folder, PATH_MAX, "%.*s.", slash != NULL ? (int)(slash - backup->target) + 1 : 0, backup->target);
+    const bool inside = stat(folder, &found) == 0 && stat(backup->directory, &own) == 0 && found.st_dev == own.st_dev &&
+                        found.st_ino == own.st_ino;
     const bool exists = lstat(backup->target, &found) == 0;
     if (inside || (exists && !S_ISREG(found.st_mode))) {
         (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_NOT_DONE,
@@ -67,11 +64,7 @@ static bool open_part(struct backup *backup, const char *file)
                                    inside ? "in this member's directory" : "not a regular file");
         return false;
     }
-    (void)snprintf(backup->part, sizeof backup->part, "%s.XXXXXX" PART_SUFFIX, backup->target);
-    backup->file = mkostemps(backup->part, (int)strlen(PART_SUFFIX), O_CLOEXEC);
-    if (backup->file >= 0 && exists && fchown(backup->file, (uid_t)-1, found.st_gid) == 0) {
-        (void)fchmod(backup->file, found.st_mode & 0777); /* otherwise only this user can read it */
-    }
+    backup->file = dgraft_draft_open(backup->target, backup->part);
     return backup->file >= 0 || fail_file(backup, "make a file beside", file);
 }
 
@@ -133,26 +126,38 @@ static bool check_copy(const struct backup *backup)
     return true;
 }
 
+static enum dgraft_replica_end publish_copy(const struct backup *backup)
+{
+    (void)dgraft_draft_copy_access(backup->file, backup->target); /* otherwise only this user can read it */
+    switch (dgraft_draft_publish(backup->file, backup->part, backup->target)) {
+    case DRAFT_PUBLISHED:
+        return DGRAFT_REPLICA_DONE;
+    case DRAFT_NOT_SYNCED:
+        (void)fail_file(backup, "write", backup->part);
+        break;
+    case DRAFT_NOT_RENAMED:
+        (void)fail_file(backup, "replace", backup->target);
+        break;
+    case DRAFT_NOT_DURABLE:
+        (void)fail_file(backup, "sync the directory of", backup->target);
+        return DGRAFT_REPLICA_UNKNOWN;
+    }
+    return DGRAFT_REPLICA_NOT_DONE;
+}
+
 static enum dgraft_replica_end fill_and_publish(struct backup *backup)
 {
-    struct dgraft_fs *fs = dgraft_fs_posix();
     int snapshot = -1;
     (void)dgraft_calls_read_and_save(backup->replica, backup->deadline_ns, &snapshot, backup->result);
     const bool copied = snapshot >= 0 && copy_snapshot(backup, snapshot);
     if (snapshot >= 0) {
         close_snapshot(snapshot);
     }
-    if (!copied || !check_copy(backup) ||
-        (rename(backup->part, backup->target) != 0 && !fail_file(backup, "replace", backup->target))) {
+    const enum dgraft_replica_end end = copied && check_copy(backup) ? publish_copy(backup) : DGRAFT_REPLICA_NOT_DONE;
+    if (end == DGRAFT_REPLICA_NOT_DONE) {
         (void)unlink(backup->part);
-        return DGRAFT_REPLICA_NOT_DONE;
     }
-    errno = -fs->ops->sync_directory(fs, backup->folder);
-    if (errno != 0 && errno != EINVAL && errno != EACCES) { /* not every directory can be synced, or read */
-        (void)fail_file(backup, "sync the directory of", backup->target);
-        return DGRAFT_REPLICA_UNKNOWN;
-    }
-    return DGRAFT_REPLICA_DONE;
+    return end;
 }
 
 static enum dgraft_replica_end back_up(struct dgraft_replica *replica, const char *file, dgraft_time_ns deadline_ns,

@@ -6,12 +6,13 @@ target_compile_definitions(driver_rig PRIVATE _GNU_SOURCE)
 target_include_directories(driver_rig PUBLIC driver)
 target_link_libraries(driver_rig PUBLIC dgraft::node storage_rig PRIVATE temp_directory dgraft_criterion)
 
-# These replace the driver or getaddrinfo.
+# These replace the driver, getaddrinfo or syncfs.
 dgraft_test_program(admin_fake_driver FOLDER admin FILES admin SOURCES admin/fake_driver.c
                     LINKS dgraft::node PkgConfig::JANSSON)
 dgraft_test_program(client_names FOLDER client FILES kv_client_names SOURCES client/fake_servers.c LINKS dgraft::node)
 dgraft_test_program(runtime_names FOLDER runtime FILES listen_default SOURCES ../wire/fake_names.c
                     LINKS dgraft::node INCLUDES ../wire)
+dgraft_test_program(replica_backup FOLDER replica FILES replica_backup LINKS dgraft::node)
 
 dgraft_test_program(metrics FOLDER metrics LINKS driver_rig)
 dgraft_test_program(protocol FOLDER protocol LINKS dgraft::node
