@@ -1,11 +1,12 @@
 /* Reads and writes the file with changed addresses of members (moved_members.h). */
 #include "moved_members.h"
 
+#include "draft_file.h"
 #include "file_names.h"
 #include "file_read.h"
-#include "file_write.h"
 #include "only_voter.h"
 #include "snapshot_state.h"
+#include "write_all.h"
 
 #include <dgraft/node.h>
 #include <dgraft/record.h>
@@ -97,39 +98,37 @@ enum dgraft_status dgraft_newest_members(struct dgraft_storage *storage, struct 
     return status;
 }
 
-/* Gives a new file the owner and the mode of `state`: the node often runs as another user than this program, and must
- * be able to read it. */
-static int copy_owner_and_mode(const char *directory, int file)
+/* Gives a new file the owner, the group and the mode of `state`: the node often runs as another user than this program,
+ * and must be able to read it. If this user may set neither owner nor group, the mode may still allow that. */
+static bool copy_access(const char *directory, int file)
 {
     char path[PATH_MAX];
     struct stat state;
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, directory);
-    if (stat(path, &state) != 0) {
-        return -errno;
-    }
-    if (fchown(file, state.st_uid, state.st_gid) != 0 && errno != EPERM) { /* only root may do that */
-        return -errno;
-    }
-    return fchmod(file, state.st_mode & 0777) != 0 ? -errno : 0;
+    return dgraft_draft_copy_access(file, path) ||
+           (errno == EPERM && stat(path, &state) == 0 && fchmod(file, state.st_mode & 0777) == 0);
 }
 
+/* Returns 0 or a negative errno. `fs` has the operating system's files. */
 static int write_file(struct dgraft_fs *fs, const char *directory, const uint8_t *bytes, size_t size)
 {
     char path[PATH_MAX];
-    char made[PATH_MAX];
+    char draft[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_MOVED_FILE, directory);
-    (void)snprintf(made, sizeof made, "%s/" DGRAFT_MOVED_DRAFT, directory);
-    (void)fs->ops->unlink(fs, made);
-    const int file = fs->ops->open(fs, made, DGRAFT_FS_CREATE);
+    (void)snprintf(draft, sizeof draft, "%s/" DGRAFT_MOVED_DRAFT, directory);
+    (void)fs->ops->unlink(fs, draft);
+    const int file = fs->ops->open(fs, draft, DGRAFT_FS_CREATE);
     if (file < 0) {
         return file;
     }
-    int result = copy_owner_and_mode(directory, file);
-    result = result < 0 ? result : dgraft_file_write_at(fs, file, bytes, size, 0);
-    result = result < 0 ? result : fs->ops->sync(fs, file);
+    int result = 0;
+    if (!copy_access(directory, file) || !dgraft_write_all(file, bytes, size) ||
+        dgraft_draft_publish(file, draft, path) != DRAFT_PUBLISHED) {
+        result = -errno;
+        (void)fs->ops->unlink(fs, draft);
+    }
     (void)fs->ops->close(fs, file);
-    result = result < 0 ? result : fs->ops->rename(fs, made, path);
-    return result < 0 ? result : fs->ops->sync_directory(fs, directory);
+    return result;
 }
 
 static bool same_address(const struct dgraft_member *a, const struct dgraft_member *b)
