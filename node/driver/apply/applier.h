@@ -222,8 +222,10 @@ void dgraft_applier_load_cache(struct applier *applier);
 
 /* applier_checkpoints.c */
 
-/* Takes a checkpoint before an entry whose log time ends the current period. All entries before it are applied. */
-void dgraft_applier_end_period(struct applier *applier, uint64_t log_time_ns);
+/* Returns whether the checkpoint before an entry whose log time ends the current period is worth a call of its own. */
+bool dgraft_applier_period_ends_batch(const struct applier *applier, uint64_t log_time_ns);
+/* Ends the current period with the entry `last`, and takes a checkpoint if that entry is applied. */
+void dgraft_applier_end_period(struct applier *applier, dgraft_index last, uint64_t log_time_ns);
 /* Leaves the results up to this entry out of the comparison, because this node has not computed that of the entry. */
 void dgraft_applier_omit_results(struct applier *applier, dgraft_index index);
 /* Begins again after the state and the sessions were replaced. */

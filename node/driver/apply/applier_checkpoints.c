@@ -5,7 +5,8 @@
  * an idle cluster is compared, too.
  *
  * A digest that takes long is computed only before every second, fourth, eighth ... period. Members that choose different
- * powers of two still share the checkpoints of the larger one. */
+ * powers of two still share the checkpoints of the larger one. In the same way, a durable machine whose commit takes
+ * long ends a batch only for some checkpoints, and leaves out the others. */
 #include "applier.h"
 
 #include <stdio.h>
@@ -14,6 +15,8 @@
 
 /* Digests take at most one part in so many of the time. */
 #define DIGEST_SHARE 20u
+/* And so do the commits that are made only because a period ends. */
+#define COMMIT_SHARE 4u
 
 #define IDLE_NS        UINT64_C(1000000000)
 #define JUDGE_EVERY_NS (REPORT_EVERY_NS / 4)
@@ -76,20 +79,31 @@ static void take_checkpoint(struct applier *applier, enum digest_wish wish)
     checkpoints->unreported = true;
 }
 
-static void begin_period(struct applier *applier, uint64_t log_time_ns)
+static void begin_period(struct applier *applier, dgraft_index after, uint64_t log_time_ns)
 {
-    applier->checkpoints.after = applier->applied;
-    applier->checkpoints.results = 0;
+    dgraft_applier_omit_results(applier, after);
     applier->checkpoints.period_end_ns = ((log_time_ns >> PERIOD_SHIFT) + 1) << PERIOD_SHIFT;
 }
 
-void dgraft_applier_end_period(struct applier *applier, uint64_t log_time_ns)
+/* Returns the longest period that ends before an entry: the highest bit in which its time differs from the last one. */
+static uint64_t longest_period_ns(const struct applier *applier, uint64_t log_time_ns)
 {
-    /* The highest bit in which the two times differ is the longest period that ends between them. */
     const uint64_t changed = log_time_ns ^ applier->sessions.log_time_ns;
-    const uint64_t longest_ns = changed != 0 ? UINT64_C(1) << (63 - __builtin_clzll(changed)) : 0;
-    take_checkpoint(applier, longest_ns >= applier->checkpoints.digest_every_ns ? WITH_DIGEST : WITHOUT_DIGEST);
-    begin_period(applier, log_time_ns);
+    return changed != 0 ? UINT64_C(1) << (63 - __builtin_clzll(changed)) : 0;
+}
+
+bool dgraft_applier_period_ends_batch(const struct applier *applier, uint64_t log_time_ns)
+{
+    return longest_period_ns(applier, log_time_ns) >= COMMIT_SHARE * applier->cost.fixed_ns;
+}
+
+void dgraft_applier_end_period(struct applier *applier, dgraft_index last, uint64_t log_time_ns)
+{
+    if (applier->applied == last) {
+        const bool digests = longest_period_ns(applier, log_time_ns) >= applier->checkpoints.digest_every_ns;
+        take_checkpoint(applier, digests ? WITH_DIGEST : WITHOUT_DIGEST);
+    }
+    begin_period(applier, last, log_time_ns);
 }
 
 /* Results are compared only between checkpoints that begin with the same entry. */
@@ -106,7 +120,7 @@ void dgraft_applier_restart_checkpoints(struct applier *applier)
     applier->checkpoints.wrong_from = 0;
     applier->sessions.saved = (struct saved_digest){.index = 0};
     dgraft_comparison_drop_own(&applier->checkpoints.comparison);
-    begin_period(applier, applier->sessions.log_time_ns);
+    begin_period(applier, applier->applied, applier->sessions.log_time_ns);
 }
 
 bool dgraft_applier_saves_digest(const struct applier *applier)

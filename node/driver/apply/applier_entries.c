@@ -208,7 +208,9 @@ static void finish_in_sessions(struct applier *applier, size_t commands)
             const struct dgraft_session_head head = {applied->session, applied->sequence};
             assert(applied->remembered->size <= DGRAFT_SESSION_ANSWER_BYTES_MAX);
             dgraft_sessions_remember(&applier->sessions, &head, applied->remembered);
-            applier->checkpoints.results += hash_answer(applied);
+            if (applied->position.index > applier->checkpoints.after) { /* a batch may span periods */
+                applier->checkpoints.results += hash_answer(applied);
+            }
         }
         if (applied->position.index <= applier->doubted.index) {
             dgraft_applier_omit_results(applier, applied->position.index);
@@ -397,10 +399,11 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
         return false;
     }
     if (log_time_ns >= applier->checkpoints.period_end_ns) {
-        if (!flush_batch(applier, pass, position.index - 1)) {
+        if ((pass->commands == 0 || dgraft_applier_period_ends_batch(applier, log_time_ns)) &&
+            !flush_batch(applier, pass, position.index - 1)) {
             return false;
         }
-        dgraft_applier_end_period(applier, log_time_ns);
+        dgraft_applier_end_period(applier, position.index - 1, log_time_ns);
     }
     dgraft_sessions_advance(&applier->sessions, log_time_ns);
     switch (entry->kind) {

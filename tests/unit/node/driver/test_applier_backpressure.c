@@ -249,6 +249,18 @@ Test(backpressure, a_slow_commit_is_not_taken_for_slow_commands)
     end();
 }
 
+Test(backpressure, a_commit_that_takes_longer_than_a_period_of_checkpoints_keeps_up)
+{
+    durable = true;
+    under_way = 0;
+    each_ms = offer_command;
+    begin_with_brief_turns(2000);
+    run_ms(35000);
+    cr_assert_geq(answered_within(10000), 199u);
+    cr_assert_leq(backlog(follower(0)), 160u); /* what arrives during four commits */
+    end();
+}
+
 static uint64_t answered_during_hang;
 
 static void hang(void)

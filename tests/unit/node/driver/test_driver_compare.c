@@ -1,5 +1,6 @@
 /* Members compare their results and states, and report a difference only if there is one. */
 #include "driver_rig.h"
+#include "machine_stream.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -118,6 +119,39 @@ Test(comparing, equal_members_are_not_reported_through_restarts_snapshots_and_lo
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
         cr_assert_eq(programs[id].lines, 0, "%s", programs[id].line);
         cr_assert_eq(comparison_of(id).compared, rig_status(&cluster, id).core.applied);
+    }
+}
+
+/* Takes 700 ms, by the node's clock. */
+static void commit_slowly(void *context, const struct dgraft_applied *entries, size_t count,
+                          const struct dgraft_bookmark *bookmark)
+{
+    (void)bookmark;
+    program_of(context)->delay_ns += 700 * RIG_MS;
+    rig_apply(context, entries, count);
+}
+
+Test(comparing, a_member_whose_batches_span_several_periods_is_compared_and_equal)
+{
+    static const struct dgraft_machine_extension remembers_answers;
+    prepare(0);
+    struct dgraft_driver_options *options = &cluster.nodes[3].options;
+    options->machine.apply = NULL;
+    options->machine.apply_durably = commit_slowly;
+    options->machine.extension = &remembers_answers;
+    options->clock = read_clock;
+    options->clock_context = &programs[3];
+    rig_start_all(&cluster);
+    for (unsigned round = 0; round < 4; round++) {
+        const dgraft_index compared = comparison_of(3).compared;
+        cluster.cut = dgraft_node_set_of(3);
+        work(3);
+        cluster.cut = 0;
+        work(3);
+        cr_assert_gt(comparison_of(3).compared, compared);
+    }
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        cr_assert_eq(programs[id].lines, 0, "%s", programs[id].line);
     }
 }
 
