@@ -229,10 +229,23 @@ static void *begin_unless_exiting(void)
     return context;
 }
 
+/* Keeps a context that can no longer be freed within reach, so that leak checkers do not report it. */
+static void abandon(void *context)
+{
+    static _Atomic(void **) newest;
+    void **link = malloc(2 * sizeof *link);
+    if (link != NULL) {
+        link[0] = context;
+        link[1] = atomic_exchange(&newest, link);
+    }
+}
+
 static void end_unless_exiting(void *context)
 {
     if (begin_call()) {
         libcrypto_end(context);
+    } else {
+        abandon(context);
     }
     atomic_fetch_sub(&calls, 1);
 }
