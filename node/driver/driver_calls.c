@@ -235,9 +235,9 @@ bool dgraft_driver_rebuilds(const struct dgraft_driver *driver)
     return dgraft_applier_rebuilds(&driver->applier);
 }
 
-bool dgraft_driver_hears_leader(const struct dgraft_driver *driver)
+bool dgraft_driver_misses_leader(const struct dgraft_driver *driver)
 {
-    return dgraft_assessor_hears_leader(&driver->assessor);
+    return dgraft_assessor_misses_leader(&driver->assessor);
 }
 
 void dgraft_driver_status_age(const struct dgraft_driver *driver, struct dgraft_driver_status *status,

@@ -97,8 +97,10 @@ void dgraft_assessor_note_progress(struct assessor *assessor);
 bool dgraft_assessor_applied_this_term(const struct assessor *assessor);
 /* Adds the judgement to a status that is otherwise complete. */
 void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft_driver_status *status);
-/* As the functions of driver_private.h. */
+/* Returns whether this node leads, or has heard a leader lately. */
 bool dgraft_assessor_hears_leader(const struct assessor *assessor);
+/* As the functions of driver_private.h. */
+bool dgraft_assessor_misses_leader(const struct assessor *assessor);
 void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_driver_status *status,
                                 dgraft_time_ns now_ns);
 

@@ -25,6 +25,12 @@ bool dgraft_assessor_hears_leader(const struct assessor *assessor)
     return is_recent(assessor, assessor->progress.led_at_ns, assessor->base->now_ns);
 }
 
+bool dgraft_assessor_misses_leader(const struct assessor *assessor)
+{
+    return !dgraft_assessor_hears_leader(assessor) &&
+           !is_recent(assessor, assessor->progress.opened_at_ns, assessor->base->now_ns);
+}
+
 static void note_leader(struct assessor *assessor, dgraft_index commit)
 {
     struct assessor_progress *progress = &assessor->progress;

@@ -170,8 +170,8 @@ void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index
  * this node's own log, or a member that lags, still ends with it. */
 void dgraft_driver_note_joined(struct dgraft_driver *driver, dgraft_index index);
 
-/* Returns whether this node leads, or has heard a leader lately. */
-bool dgraft_driver_hears_leader(const struct dgraft_driver *driver);
+/* Returns whether this node has heard no leader lately, although it has run long enough to hear one. */
+bool dgraft_driver_misses_leader(const struct dgraft_driver *driver);
 
 /* Returns whether the program has reported its state as lost, and that is not rebuilt yet. */
 bool dgraft_driver_rebuilds(const struct dgraft_driver *driver);

@@ -1,5 +1,6 @@
 /* Finds out that this member was removed (replica_operate.h). Its own log says so if it was running at the time.
- * Otherwise no leader talks to it any more, so a member that hears none asks the others. */
+ * Otherwise no leader talks to it any more, so a member that hears none asks the others. After a start it first
+ * listens for a leader: it may have been added again, and a member that lags may know only the removal. */
 #include "driver_private.h"
 #include "replica_operate.h"
 
@@ -39,7 +40,7 @@ void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *
             dgraft_driver_log(driver, DGRAFT_LOG_WARNING, REPLICA_REMOVED_TEXT, replica->id);
         }
     }
-    if (removed || dgraft_driver_hears_leader(driver)) {
+    if (removed || !dgraft_driver_misses_leader(driver)) {
         operating->query_at_ns = 0;
         return;
     }

@@ -530,6 +530,21 @@ Test(replica_calls, a_member_that_has_joined_again_believes_only_a_later_removal
     cr_assert_eq(end_within(&outcome, 3), DGRAFT_REPLICA_NOT_DONE);
 }
 
+Test(replica_calls, a_member_that_starts_listens_for_a_leader_before_it_believes_in_its_removal)
+{
+    struct outcome outcome;
+    cluster.cut = dgraft_node_set_of(caller);
+    cr_assert_eq(operate(third, OPERATION_REMOVE, caller), DGRAFT_REPLICA_DONE);
+    rig_run(&cluster, 2000);
+    cluster.cut = dgraft_node_set_of(leader); /* a leader's word would count at once */
+    start(caller);
+    submit(&outcome, caller, NULL);
+    rig_run(&cluster, 900);
+    cr_assert_eq(outcome.ends, 0, "%s", outcome.result.why);
+    cr_assert_eq(end_within(&outcome, 200), DGRAFT_REPLICA_NOT_DONE);
+    assert_refuses_at_once(caller, "was removed");
+}
+
 Test(replica_calls, a_member_that_has_missed_its_removal_gives_up_its_retries)
 {
     struct outcome outcome;
