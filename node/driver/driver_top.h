@@ -166,7 +166,7 @@ void dgraft_driver_begin_job(struct dgraft_driver *driver);
 
 /* driver_forward.c */
 
-/* Takes new commands, and sends or appends those whose turn has come, as far as *budget lasts, in bytes. */
+/* Takes new commands, and sends or appends those that are next, as far as *budget lasts, in bytes. */
 void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget);
 /* Handles a FORWARD or FORWARD_ACK. */
 void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraft_frame *frame,

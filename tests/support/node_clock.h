@@ -22,7 +22,7 @@ void node_clock_skip_ms(unsigned ms);
 unsigned node_clock_sleepers(void);
 
 /* Stops the clock, and skips time until one of three nodes leads, and all are in contact and have its log. It keeps
- * leading until the clock moves on. Returns its place in `nodes`, where NULL stands for a closed node. */
+ * leading until the clock moves on. Returns its index in `nodes`, where NULL stands for a closed node. */
 int node_clock_stop_with_leader(struct dgraft_node *const nodes[3], unsigned election_timeout_ms);
 
 /* Lets more than an election timeout pass on the stopped clock, in thirds. After each third it waits until the leader

@@ -1,4 +1,4 @@
-/* Keeps the frames of one sender that have overtaken an earlier one, until their turn has come. A frame's `after` is
+/* Keeps the frames of one sender that have overtaken an earlier one, until they are next. A frame's `after` is
  * the position that the receiver must have reached first: the index before an APPEND, or the offset before a FORWARD.
  *
  * A frame that is still early at its deadline is returned once, so that the gap is reported. It stays all the same, and

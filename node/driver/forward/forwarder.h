@@ -184,7 +184,7 @@ void dgraft_forwarder_make_room(struct forwarder *forwarder);
 
 /* forwarder_stream.c */
 
-/* Sends the items whose turn has come, and subtracts their size from *budget. If this node leads, it returns true and
+/* Sends the items that are next, and subtracts their size from *budget. If this node leads, it returns true and
  * some of them instead: append these, and call it again. */
 bool dgraft_forwarder_send(struct forwarder *forwarder, size_t *budget, struct dgraft_forward *own);
 /* Handles a FORWARD_ACK of the leader. */

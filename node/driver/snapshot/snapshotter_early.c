@@ -1,4 +1,4 @@
-/* Keeps the chunks of a snapshot that arrive before their predecessor, and returns them when their turn has come. The
+/* Keeps the chunks of a snapshot that arrive before their predecessor, and returns them when they are next. The
  * core accepts chunks only in order, so one lost datagram would otherwise cost all chunks in flight. To the core, a
  * chunk that is stepped again is one that the network has repeated. */
 #include "snapshotter_parts.h"

@@ -16,10 +16,10 @@ def function_facts(name: str, function: Any) -> Iterator[str]:
     parameters = [one for one in inspect.signature(function).parameters.values() if one.name != 'self']
     required = sum(parameter.default is parameter.empty for parameter in parameters)
     yield f'{"coroutine" if inspect.iscoroutinefunction(function) else "function"} {name}, {required} required'
-    for place, parameter in enumerate(parameters):
+    for index, parameter in enumerate(parameters):
         default = '' if parameter.default is parameter.empty else f'={parameter.default!r}'
         if parameter.kind == parameter.POSITIONAL_OR_KEYWORD:
-            yield f'parameter {name} {place} {parameter.name}{default}'
+            yield f'parameter {name} {index} {parameter.name}{default}'
         if parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY):
             yield f'keyword {name} {parameter.name}{default}'
 

@@ -83,7 +83,7 @@ static unsigned draw(struct caller *caller, unsigned bound)
     return (unsigned)rand_r(&caller->seed) % bound;
 }
 
-static void await_turn(struct caller *caller, unsigned bound_ms)
+static void pause_between_calls(struct caller *caller, unsigned bound_ms)
 {
     do {
         nap_ms(draw(caller, bound_ms));
@@ -353,7 +353,7 @@ static void *run_blocking(void *argument)
     bool again = false;
     while (!atomic_load(&caller->stop)) {
         if (!again) {
-            await_turn(caller, 12);
+            pause_between_calls(caller, 12);
             prepare_call(caller, call);
         }
         again = end_try(call, try_blocking(caller, call, &result, draw_timeout_ms(caller)), &result);
@@ -404,7 +404,7 @@ static void *run_async(void *argument)
 {
     struct caller *caller = argument;
     while (!atomic_load(&caller->stop)) {
-        await_turn(caller, 60);
+        pause_between_calls(caller, 60);
         unsigned burst = 1 + draw(caller, draw(caller, 8) == 0 ? CALLS_PER_THREAD : 8);
         for (struct call *call = caller->calls; call < caller->calls + CALLS_PER_THREAD && burst > 0; call++) {
             if (!atomic_exchange(&call->taken, true)) {

@@ -79,9 +79,9 @@ static bool take_effect(const struct search *search, const struct key_operation 
 }
 
 /* An operation ends: goes on with the orders in which it has taken effect. */
-static enum key_verdict end(struct search *search, unsigned place)
+static enum key_verdict end(struct search *search, unsigned slot)
 {
-    const uint64_t bit = UINT64_C(1) << place;
+    const uint64_t bit = UINT64_C(1) << slot;
     struct orders *now = &search->now;
     for (size_t i = 0; i < now->count; i++) { /* the list grows meanwhile */
         for (unsigned other = 0; other < KEY_HISTORY_PENDING_MAX && (now->list[i].done & bit) == 0; other++) {
@@ -104,7 +104,7 @@ static enum key_verdict end(struct search *search, unsigned place)
             (void)add(&search->next, order); /* no more than there were */
         }
     }
-    search->pending[place] = NULL;
+    search->pending[slot] = NULL;
     const struct orders old = search->now;
     search->now = search->next;
     search->next = old;
@@ -115,21 +115,21 @@ static enum key_verdict step(struct search *search, const struct moment *moment)
 {
     const struct key_operation *operation = &search->operations[moment->operation];
     const struct key_operation *wanted = moment->end ? operation : NULL;
-    unsigned place = 0;
+    unsigned slot = 0;
     if (operation->end == UINT64_MAX) { /* a delete */
         search->deletes++;
         return KEY_LINEARIZABLE;
     }
-    while (place < KEY_HISTORY_PENDING_MAX && search->pending[place] != wanted) {
-        place++;
+    while (slot < KEY_HISTORY_PENDING_MAX && search->pending[slot] != wanted) {
+        slot++;
     }
-    if (place == KEY_HISTORY_PENDING_MAX) {
+    if (slot == KEY_HISTORY_PENDING_MAX) {
         return KEY_NOT_CHECKED;
     }
     if (moment->end) {
-        return end(search, place);
+        return end(search, slot);
     }
-    search->pending[place] = operation;
+    search->pending[slot] = operation;
     return KEY_LINEARIZABLE;
 }
 

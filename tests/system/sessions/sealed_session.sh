@@ -75,7 +75,7 @@ format_three steady
 start_steadily 1 2 3
 
 # The cluster gets another key under load, without an outage: nodes open with both, seal with the new one, and forget the
-# old one. The second step restarts them. No write fails, and writes get through after each node's turn.
+# old one. The second step restarts them. No write fails, and writes get through after each node's restart.
 # A reload costs no election and no datagram.
 expect 0 "$raftctl" key client other.key next.key
 cp cluster.key old.key
