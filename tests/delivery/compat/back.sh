@@ -7,8 +7,8 @@
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 old=$(realpath "$1")/bin new=$(realpath "$2")/bin
@@ -20,7 +20,7 @@ printf 'large%.0s' {1..200000} >large
 # resume N BIN [OPTION...]: starts a node. It reports no damage, all is well, and one more file is stored.
 starts=0
 resume() {
-    start "$1" "$2" --spares 2 "${@:3}"
+    start_version "$1" "$2" --spares 2 "${@:3}"
     starts=$((starts + 1))
     echo "start $starts" >files/start-$starts
     patiently raftctl load files/start-$starts

@@ -1,6 +1,19 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2034 # `pids` belongs to nodes.sh
-# Sourced by the scripts of this folder, after tests/system/cluster/nodes.sh.
+# Sourced by the scripts of this folder, after tests/system/cluster/fixed_addresses.sh.
+
+# start_version N BIN [OPTION...]: as `start`, with the raftd in BIN.
+start_version() {
+    raftd=$2/raftd start "$1" --listen "$(at "$1")" "${@:3}"
+}
+
+# found COUNT BIN [OPTION...]: a new cluster; each node keeps a flight record.
+found() {
+    local node
+    for ((node = 1; node <= $1; node++)); do
+        "$2/raftctl" format "n$node" --cluster compat --node $node --members "$(members "$1")" >format.out
+        start_version $node "$2" --record "flight$node" "${@:3}"
+    done
+}
 
 # compile PREFIX SOURCE OBJECT: with the headers of the dgraft that is installed in PREFIX. A struct may have got more fields
 # at its end, so that no initializer is called incomplete.
@@ -46,8 +59,7 @@ build_disk_member() {
 
 # start_disk_member N STEP...: runs ./member, which was built so, on nN as one of three members.
 start_disk_member() {
-    ID=$1 MEMBERS=$(members 3) setpriv --pdeathsig KILL ./member "n$1" "${@:2}" >>"n$1.out" 2>>"n$1.err" &
-    pids[$1]=$!
+    ID=$1 MEMBERS=$(members 3) launch "$1" ./member "n$1" "${@:2}"
 }
 
 # sql PREFIX URI STATEMENT...: runs the sqlite3 shell with the extension that is installed in PREFIX.
@@ -57,8 +69,7 @@ sql() {
 
 # serve_sqlite N PREFIX [OPTION...]: runs the member of the database mN.
 serve_sqlite() {
-    setpriv --pdeathsig KILL "$2/bin/dgraft-sqlite" serve "m$1" "${@:3}" 2>>"n$1.err" &
-    pids[$1]=$!
+    launch "$1" "$2/bin/dgraft-sqlite" serve "m$1" "${@:3}"
 }
 
 # holds N CONDITION: on the status of node N.
@@ -68,7 +79,7 @@ holds() {
 
 # drops_segments N: a snapshot is asked for each time, because the node may not have applied enough for the last one.
 drops_segments() {
-    holds "$1" '.snapshots.segments_dropped > 0' || { raftctl snapshot --servers "$(address "$1")" && false; }
+    holds "$1" '.snapshots.segments_dropped > 0' || { raftctl snapshot --servers "$(at "$1")" && false; }
 }
 
 # options COMMAND: from `[-jqV] [-s SERVERS] [--json] [--servers=SERVERS]`.

@@ -6,8 +6,8 @@
 # RELEASE and TODAY are folders that dgraft was installed into. RELEASE has its version as its name.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 old=$(realpath "$1")/bin today=$(realpath "$2")
@@ -22,7 +22,7 @@ has_sessions() { # N COUNT
 
 # saves_alone N: it makes a snapshot while no other node answers, and is stopped.
 saves_alone() {
-    patiently raftctl snapshot --servers "$(address "$1")"
+    patiently raftctl snapshot --servers "$(at "$1")"
     patiently compgen -G "n$1/snapshot-*"
     [ -e "n$1/extras.mark" ] || die "node $1 has not kept its extras beside the snapshot"
     stop TERM "$1"
@@ -32,10 +32,10 @@ third=$old
 [ "${1##*/}" != 0.2.0 ] || third=$today/bin
 found 3 "$today/bin"
 stop TERM 3
-start 3 "$third"
+start_version 3 "$third"
 ./fill "$DGRAFT_SERVERS" 4100 || die 'the table cannot be filled'
 patiently has_sessions 1 4096
-patiently raftctl snapshot --servers "$(address 1)"
+patiently raftctl snapshot --servers "$(at 1)"
 patiently has_sessions 1 4095
 patiently compgen -G 'n1/snapshot-*'
 
@@ -48,12 +48,12 @@ kill -CONT "${pids[3]}"
 saves_alone 3
 
 # Each is opened alone, because a majority may close a session to make room.
-start 2 "$old"
+start_version 2 "$old"
 patiently has_sessions 2 4096
 stop TERM 2
-start 3 "$today/bin"
+start_version 3 "$today/bin"
 patiently has_sessions 3 4096
-for node in 1 2; do start $node "$old"; done
+for node in 1 2; do start_version $node "$old"; done
 patiently holds 1 '.sessions.open >= 4095'
 [ "$(raftctl get key --timeout 60)" = value ] || die 'the key is lost'
 ! grep -E 'differ|damaged' n?.err || die 'a node does not trust a snapshot'

@@ -7,8 +7,8 @@
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 old=$(realpath "$1") new=$(realpath "$2")
@@ -22,10 +22,8 @@ starts=0
 # start_writer N PREFIX DATABASE [PARAMETER]
 start_writer() {
     starts=$((starts + 1))
-    : >>"n$1.out"
-    setpriv --pdeathsig KILL /usr/bin/python3 -B "$here/sql_writer.py" "$2/lib/libdgraft_sqlite.so" \
-        "file:$3?vfs=dgraft${4:+&$4}" "$starts" >>"n$1.out" 2>>"n$1.err" &
-    pids[$1]=$!
+    launch "$1" /usr/bin/python3 -B "$here/sql_writer.py" "$2/lib/libdgraft_sqlite.so" \
+        "file:$3?vfs=dgraft${4:+&$4}" "$starts"
 }
 
 start_member() { # N PREFIX
@@ -63,7 +61,7 @@ refill() {
     local before
     patiently raftctl transfer "$2"
     before=$(compgen -G "m$2.dgraft/raft/snapshot-*")
-    patiently raftctl snapshot --servers "$(address "$2")"
+    patiently raftctl snapshot --servers "$(at "$2")"
     patiently test ! -e "$before"
     stop TERM 3
     rm -r m3.dgraft

@@ -6,8 +6,8 @@
 # RELEASE and TODAY are folders that dgraft was installed into. RELEASE has its version as its name.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 release=$1 today=$2

@@ -6,8 +6,8 @@
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 old=$(realpath "$1")/bin new=$(realpath "$2")/bin
@@ -35,7 +35,7 @@ try_pair() {
     local node PATH=$2:$PATH
     found 3 "$1" "${options[@]}"
     stop TERM 3
-    start 3 "$2" "${options[@]}"
+    start_version 3 "$2" "${options[@]}"
     patiently raftctl transfer 1
     patiently raftctl upgrade 2
     agree
@@ -43,15 +43,15 @@ try_pair() {
     stop TERM 3
     for _ in {1..10}; do patiently raftctl put large @large; done # a segment holds 8 MiB
     for node in 1 2; do patiently drops_segments $node; done
-    start 3 "$2" "${options[@]}"
+    start_version 3 "$2" "${options[@]}"
     patiently compgen -G 'n3/snapshot-*'
     agree
 
     patiently "$1/raftctl" backup backup
     raftctl format restored --cluster again --node 1 --members "$(members 1)" --from backup >format.out
     stop KILL 1 2 3
-    for node in 1 2; do start $node "$2" "${options[@]}"; done
-    start 3 "$1" "${options[@]}"
+    for node in 1 2; do start_version $node "$2" "${options[@]}"; done
+    start_version 3 "$1" "${options[@]}"
     agree
     stop TERM 1 2 3
     raftctl verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"

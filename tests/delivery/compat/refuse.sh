@@ -5,8 +5,8 @@
 # TODAY and RELEASE are folders that dgraft was installed into.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 today=$(realpath "$1")/bin
@@ -24,7 +24,7 @@ refused() {
     local release
     contents "$1" >before
     for release in "${releases[@]}"; do
-        ! timeout 60 "$release/bin/raftd" "$1" --listen "$(address 9)" >said 2>&1 || die "$2: $release starts"
+        ! timeout 60 "$release/bin/raftd" "$1" --listen "$(at 9)" >said 2>&1 || die "$2: $release starts"
         grep -q 'state.* newer' said || die "$2: $release does not call it too new: $(cat said)"
         contents "$1" | diff before - || die "$2: $release has changed the directory"
     done
@@ -38,11 +38,11 @@ raftctl snapshot >/dev/null
 patiently compgen -G 'n1/snapshot-*'
 stop KILL 1
 for release in "${releases[@]}"; do
-    start 1 "$release/bin"
+    start_version 1 "$release/bin"
     patiently raftctl get key
     stop TERM 1
 done
-start 1 "$today" "${options[@]}"
+start_version 1 "$today" "${options[@]}"
 patiently raftctl upgrade
 stop KILL 1
 refused n1 'killed after the entry'
@@ -57,19 +57,19 @@ found 3 "$today" "${options[@]}"
 patiently raftctl put key 1
 stop TERM 3
 cp -r n3 behind
-start 3 "$today" "${options[@]}"
+start_version 3 "$today" "${options[@]}"
 patiently raftctl upgrade
 patiently raftctl put key 2
 patiently holds 1 '.versions.cluster == 2'
 stop TERM 1 2 3
 refused n1 'closed after later entries'
-for node in 1 2; do start $node "$today" "${options[@]}"; done
+for node in 1 2; do start_version $node "$today" "${options[@]}"; done
 head -c 1000000 /dev/zero >large
 for _ in {1..10}; do patiently raftctl put large @large; done # a segment holds 8 MiB
 for node in 1 2; do patiently drops_segments $node; done
 rm -rf n3
 mv behind n3
-start 3 "$today" "${options[@]}"
+start_version 3 "$today" "${options[@]}"
 patiently compgen -G 'n3/snapshot-*'
 stop KILL 3 2 1
 refused n3 'killed after receiving a snapshot'
@@ -77,6 +77,6 @@ refused n2 'killed after dropping the entry'
 
 # A cluster that continues an old log is too new for 0.2.0, too.
 releases+=("$(realpath "$2")")
-raftctl restore again --from n2 --accept-loss --cluster again --node 1 --members "1=$(address 9)" >/dev/null
+raftctl restore again --from n2 --accept-loss --cluster again --node 1 --members "1=$(at 9)" >/dev/null
 refused again 'restored'
 echo 'directories are opened before an upgrade, and refused unchanged after it'

@@ -8,8 +8,8 @@
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 release=$(realpath "$1") today=$(realpath "$2")
@@ -24,12 +24,10 @@ latest() {
     awk -v column="$2" '$1 == "counted" && NF == 6 { value = $column } END { print value + 0 }' "n$1.out"
 }
 
-# begin N VERSION [lost]
-begin() {
+# launch_member N VERSION [lost]
+launch_member() {
     version[$1]=$2
-    : >>"n$1.out"
-    setpriv --pdeathsig KILL "./$2" "n$1" "$1" "$(members $size)" "$key" "${@:3}" >>"n$1.out" 2>>"n$1.err" &
-    pids[$1]=$!
+    launch "$1" "./$2" "n$1" "$1" "$(members $size)" "$key" "${@:3}"
 }
 
 counted() { # N COUNT
@@ -49,7 +47,7 @@ all_count() {
 
 restart() { # N VERSION
     stop TERM "$1"
-    begin "$@"
+    launch_member "$@"
     all_count
 }
 
@@ -68,7 +66,7 @@ led_by() {
 }
 
 if [ "$3" = upgrade ]; then
-    for node in 1 2 3; do begin $node old; done
+    for node in 1 2 3; do launch_member $node old; done
     all_count
     restart 1 new
     led_by old
@@ -85,18 +83,18 @@ else
         [ ${#pids[@]} -eq 0 ] || stop KILL "${!pids[@]}"
         rm -rf n? n?.*
         size=3
-        begin 1 "$first"
-        begin 2 "$second"
-        begin 3 "$second"
+        launch_member 1 "$first"
+        launch_member 2 "$second"
+        launch_member 3 "$second"
         all_count
         # A new directory, and a new member, with others that are all of the other version.
         stop TERM 1
         rm -rf n1
-        begin 1 "$first" lost
+        launch_member 1 "$first" lost
         all_count
         size=4
         for node in 1 2 3; do restart $node "$second"; done
-        begin 4 "$first"
+        launch_member 4 "$first"
         all_count
     done
 fi

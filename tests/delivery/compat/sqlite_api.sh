@@ -4,8 +4,8 @@
 # pragmas.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 export LC_ALL=C

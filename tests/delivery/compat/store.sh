@@ -32,8 +32,8 @@
 # Each also has the files that were loaded into it, as `files`.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 prefix=$(realpath "$1") version=$2
@@ -79,7 +79,7 @@ make_three() {
 
 make_five() {
     for node in {1..5}; do raftctl format "n$node" --cluster compat --node "$node" --members "$(members 5)"; done
-    for node in {1..4}; do start "$node" "$prefix/bin"; done
+    for node in {1..4}; do start_version "$node" "$prefix/bin"; done
     patiently raftctl load files
     stop TERM 4
     rm -rf n4
@@ -100,10 +100,10 @@ make_copy() {
 make_joined() {
     DGRAFT_SERVERS=$(servers 1 2 4)
     for node in {1..3}; do raftctl format "n$node" --cluster compat --node "$node" --members "$(members 3)"; done
-    for node in 1 2; do start "$node" "$prefix/bin"; done
+    for node in 1 2; do start_version "$node" "$prefix/bin"; done
     patiently raftctl load files
     raftctl format n4 --node 4 --join "$DGRAFT_SERVERS"
-    start 4 "$prefix/bin"
+    start_version 4 "$prefix/bin"
     patiently raftctl member add 4=127.83.0.4:7001
     patiently holds 1 'any(.members[]; .id == 4 and .role == "voter")'
     stop TERM 1 2 4
@@ -118,13 +118,19 @@ make_moved() {
     raftctl member move n1 1=127.83.0.1:7001
 }
 
+reuses_or_writes() {
+    reuses 1 && return
+    raftctl load files/large || die 'a write has failed'
+    return 1
+}
+
 # It reuses a segment only if it drops one before it has filled a new spare, which may take long on a busy machine.
 make_reused() {
     alone --snapshot-every 2 --snapshot-tail 1 --spares 1 --scrub 0 # the scrubber would hold the segment open
-    until reuses 1; do raftctl load files/large; done
+    patience=600 await reuses_or_writes
     for _ in {1..8}; do raftctl load files/large; done
     raftctl load files
-    until reuses 1; do raftctl load files/large; done
+    patience=600 await reuses_or_writes
     stop KILL 1
 }
 

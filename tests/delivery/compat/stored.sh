@@ -3,8 +3,8 @@
 # that these versions made, with all their data, and clusters of them become whole. store.sh says what happened to each.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 prefix=$(realpath "$1")
@@ -23,7 +23,7 @@ cluster() {
     local nodes node
     mapfile -t nodes < <(seq "$1")
     DGRAFT_SERVERS=$(servers "${nodes[@]}")
-    for node in "${nodes[@]}"; do start "$node" "$prefix/bin" --spares 1 "${@:2}"; done
+    for node in "${nodes[@]}"; do start_version "$node" "$prefix/bin" --spares 1 "${@:2}"; done
 }
 
 # restore 'COMMAND' N...: makes these nodes of a cluster of three from the backup, which has the files and no other key.
@@ -143,7 +143,6 @@ for version; do
             continue
         fi
         tar --extract --file "$archive"
-        : >>n1.err
         check "${name#*-}"
         stop TERM "${!pids[@]}"
         [ ! -e n2 ] || raftctl verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"

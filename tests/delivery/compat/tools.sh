@@ -6,8 +6,8 @@
 # The fields are those seen while three nodes work, and while one is damaged and alone.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 export LC_ALL=C
@@ -149,7 +149,7 @@ stop TERM 1
 if [ $# -eq 1 ]; then
     raftctl log n1 --json | fields log | sort -u
     raftctl log n1 --stats --json | fields log-stats | sort -u
-    start 1 "$servers" --http 127.0.0.1:7080
+    start_version 1 "$servers" --http 127.0.0.1:7080
     patiently raftctl put key value
     metrics 7080 | sort -u
     ! fetch 7080 live >/dev/null 2>&1 || echo 'http /live'
@@ -175,7 +175,7 @@ stop TERM 1 2 3
 # A byte in the middle of node 1's log changes; node 1 alone cannot repair it.
 read -r file offset < <(raftctl inspect --json n1 | jq -r 'select(.type == "record" and .kind == "COMMAND") | "\(.path) \(.offset)"' | tail -n 1)
 printf '\xff' | dd of="$file" bs=1 seek=$((offset + 41)) conv=notrunc status=none
-start 1 "$servers"
+start_version 1 "$servers"
 reports_damage() { # and is not healthy
     ! raftctl status --json >damaged && jq -ne 'input | .servers[0].status.repair.damage != null' damaged
 }

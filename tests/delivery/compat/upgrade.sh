@@ -6,8 +6,10 @@
 # RELEASE and TODAY are folders that dgraft was installed into. RELEASE has its version as its name.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
+# shellcheck source=tests/delivery/compat/common.sh
+source "$here/common.sh"
 old=$(realpath "$1")/bin new=$(realpath "$2")/bin order=$3
 # Under this load a busy machine may delay a node by more than the usual election timeout, again and again.
 options=(--snapshot-every 200 --snapshot-tail 20 --election-timeout 1000)
@@ -46,7 +48,7 @@ settled() {
 
 upgrade() { # N [BIN]
     stop TERM "$1"
-    start "$1" "${2:-$new}" "${options[@]}"
+    start_version "$1" "${2:-$new}" "${options[@]}"
     patiently settled "$old"
     patiently settled "$new"
 }
@@ -59,11 +61,11 @@ newcomers() {
         stop KILL "$node"
         rm -rf "n$node" flight*
         patiently "$bin/raftctl" format "n$node" --node "$node" --replace "$DGRAFT_SERVERS"
-        start "$node" "$bin" "${options[@]}"
+        start_version "$node" "$bin" "${options[@]}"
         patiently settled "$asks"
     done
     patiently "$old/raftctl" format n4 --node 4 --join "$DGRAFT_SERVERS"
-    start 4 "$old" "${options[@]}"
+    start_version 4 "$old" "${options[@]}"
     patiently "$new/raftctl" member add 4=127.83.0.4:7001
     DGRAFT_SERVERS+=,127.83.0.4:7001
     nodes+=(4)
@@ -79,7 +81,7 @@ stays() {
             return
         fi
         # Only an election meanwhile excuses this, because an old leader moves anybody.
-        patiently "$new/raftctl" member move "$node=$(address "$node")"
+        patiently "$new/raftctl" member move "$node=$(at "$node")"
         patiently leads "$node"
         [ "$(tail -n 1 patiently.out)" -gt "$term" ] || die "node $node leads, and was not kept from moving: $(cat moved)"
     done

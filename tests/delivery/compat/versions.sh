@@ -6,8 +6,10 @@
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/system/cluster/nodes.sh
-source "$here/../../system/cluster/nodes.sh"
+# shellcheck source=tests/system/cluster/fixed_addresses.sh
+source "$here/../../system/cluster/fixed_addresses.sh"
+# shellcheck source=tests/delivery/compat/common.sh
+source "$here/common.sh"
 old=$(realpath "$1")/bin new=$(realpath "$2")/bin
 options=(--spares 0 --snapshot-tail 1)
 PATH=$new:$PATH
@@ -15,7 +17,7 @@ cd "$work"
 
 restart() { # N BIN
     stop TERM "$1"
-    start "$1" "$2" "${options[@]}"
+    start_version "$1" "$2" "${options[@]}"
     patiently raftctl status
 }
 
@@ -50,9 +52,9 @@ says() { # WORDS COMMAND...
 # stays_learner N: the release is added by its own raftctl, which knows no versions.
 stays_learner() {
     patiently "$old/raftctl" format "n$1" --node "$1" --join "$DGRAFT_SERVERS"
-    start "$1" "$old" "${options[@]}"
-    refuses "node $1 .* is too old" raftctl member add "$1=$(address "$1")"
-    patiently "$old/raftctl" member add "$1=$(address "$1")" --no-wait
+    start_version "$1" "$old" "${options[@]}"
+    refuses "node $1 .* is too old" raftctl member add "$1=$(at "$1")"
+    patiently "$old/raftctl" member add "$1=$(at "$1")" --no-wait
     patiently says "$2" says_of "$1"
     patiently raftctl put "after$1" 1
     patiently says "^not healthy.*node $1 is too old: it understands version 1" raftctl status
@@ -63,7 +65,7 @@ stays_learner() {
 
 says_of() { # N
     cat "n$1.err"
-    raftctl status --servers "$(address "$1")"
+    raftctl status --servers "$(at "$1")"
 }
 
 found 3 "$old" "${options[@]}"
@@ -99,6 +101,6 @@ patiently raftctl snapshot
 stays_learner 5 "snapshot .*that arrived"
 stop TERM 3
 refuses 'newer version' timeout 60 "$old/raftd" n3
-start 3 "$new" "${options[@]}"
+start_version 3 "$new" "${options[@]}"
 patiently raftctl status
 echo "mixed, back and forth without a difference; after the upgrade the release stays outside"

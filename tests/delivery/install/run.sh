@@ -5,8 +5,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 build=$1
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+source tests/support/harness.sh
+make_work
 prefix=$work/prefix
 strict=(-Wall -Wextra -Wpedantic -Werror -D_POSIX_C_SOURCE=200809L)
 
@@ -14,9 +14,9 @@ say() {
     printf '\n== %s\n' "$*"
 }
 
-# example NAME: adds a program from standard input, with ports that no other test may have taken.
+# example NAME: adds a program from standard input, with this test's own address.
 example() {
-    sed "s/127\.0\.0\.1:700/127.0.0.1:$((2000 + RANDOM % 1000))/g" >"$work/examples/$1.c"
+    sed "s/127\.0\.0\.1:700/$host:700/g; s/htonl(INADDR_LOOPBACK)/inet_addr(\"$host\")/" >"$work/examples/$1.c"
     grep -q 'int main(' "$work/examples/$1.c" || { echo "$1 is no program" && exit 1; }
 }
 mkdir "$work/examples"

@@ -3,55 +3,38 @@
 # when the leader is killed, and all three go on from there when they are started again. The first start gets WORD, too.
 set -euo pipefail
 program=$(realpath "$1")
-first=("${@:2}")
-work=$(mktemp -d)
-declare -A processes=()
-finish() {
-    kill -9 "${processes[@]}" 2>/dev/null || true
-    rm -rf "$work"
-}
-trap finish EXIT
+# shellcheck source=tests/support/harness.sh
+source "$(dirname "$0")/../../support/harness.sh"
+make_work
 cd "$work"
 
-start() {
-    for id; do
-        "$program" "$id" "${first[@]}" >>"said-$id" 2>&1 &
-        processes[$id]=$!
-    done
-}
+last() { grep -oE '^[0-9]+' "n$1.out" | tail -n 1 | grep . || echo 0; }
 
-last() { grep -oE '^[0-9]+' "said-$1" | tail -n 1 | grep . || echo 0; }
+has_counted() { [ "$(last "$1")" -ge "$2" ]; }
 
 # reach NUMBER ID...: waits until these nodes have counted so far.
 reach() {
-    local id limit=$((SECONDS + 120))
-    for id in "${@:2}"; do
-        while [ "$(last "$id")" -lt "$1" ]; do
-            [ $SECONDS -lt $limit ] || { echo "node $id does not count to $1:" && tail -n 5 said-* && exit 1; }
-            sleep 0.1
-        done
-    done
+    local id
+    for id in "${@:2}"; do await has_counted "$id" "$1"; done
 }
 
-start 1 2 3
+for id in 1 2 3; do launch $id "$program" $id "${@:2}"; done
 reach 2 1 2 3
 # The newest line of a leader names it. After an election, there may be none yet.
 for ((count = 3; count < 60; count++)); do
-    leader=$(grep -H leads said-* | sort -t : -k 2n | tail -n 1 | cut -c 6) && break
+    leader=$(grep -H leads n?.out | sort -t : -k 2n | tail -n 1 | cut -c 2) && break
     reach $count 1 2 3
 done
-[ -n "$leader" ] || { echo 'no node says that it leads' && exit 1; }
+[ -n "$leader" ] || die 'no node says that it leads'
 others=(1 2 3)
 unset "others[leader - 1]"
-kill -9 "${processes[$leader]}"
-unset "processes[$leader]" # another process may get its number
+stop KILL "$leader"
 reach $(($(last "${others[@]:0:1}") + 2)) "${others[@]}"
 
-kill "${processes[@]}" 2>/dev/null || true
-wait "${processes[@]}" || true
+kill "${pids[@]}" 2>/dev/null || true
+wait "${pids[@]}" || true
 counted=$(last "${others[@]:0:1}")
-for id in 1 2 3; do : >"said-$id"; done
-first=()
-start 1 2 3
+rm n?.out
+for id in 1 2 3; do launch $id "$program" $id; done
 reach $((counted + 1)) 1 2 3
 echo "three processes count to $(last 1), through the end of their leader and of all"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Runs commands in a Debian that lies in a folder, with or without systemd. Each has namespaces of its own, so that no
-# mount and no process outlives it, and it cannot change the kernel's settings.
+# mount and no process outlives it, and it cannot change the kernel's settings. It needs tests/support/harness.sh.
 
 # mount_system ROOT: makes ROOT the root of this mount namespace, with a /dev that has no disks.
 mount_system() {
@@ -31,7 +31,6 @@ apt_install() {
 # boot ROOT: starts systemd in a new control group below ours. Its network has only loopback. Its own
 # mounts are shared among its services, or they would not see their credentials.
 boot() {
-    local tries
     group=$(findmnt --first-only --noheadings --types cgroup2 --output TARGET) || return 1
     group+=$(sed -n 's/^0:://p' /proc/self/cgroup)/dgraft-test-$$
     mkdir "$group" || return 1
@@ -46,14 +45,13 @@ boot() {
             systemd.mask=console-getty.service
     ) &
     keeper=$!
-    for ((tries = 0; tries < 600; tries++)); do
-        init=$(cat "/proc/$keeper/task/$keeper/children") || return 1
-        init=${init%% *}
-        [[ -n $init && $(<"/proc/$init/comm") == systemd ]] &&
-            booted systemctl is-active --quiet multi-user.target 2>/dev/null && return
-        sleep 0.2
-    done
-    echo 'systemd has not started after two minutes' && return 1
+    await has_booted
+}
+
+has_booted() {
+    init=$(cat "/proc/$keeper/task/$keeper/children") || die 'systemd has ended'
+    init=${init%% *}
+    [[ -n $init && $(<"/proc/$init/comm") == systemd ]] && booted systemctl is-active --quiet multi-user.target 2>/dev/null
 }
 
 # booted COMMAND...: runs a command in the system that was booted.

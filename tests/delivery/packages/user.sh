@@ -1,10 +1,13 @@
 #!/bin/bash
 # user.sh STEP: what a user does on a bare Debian. tests/delivery/packages/debian runs the steps in this order, in a /home that
-# has the packages, the README's program as example.c, and the repository as dgraft.git.
+# has the packages, harness.sh, the README's program as example.c, and the repository as dgraft.git.
 set -euo pipefail
 trap 'echo "FAIL: line $LINENO: $BASH_COMMAND"; [ ! -d /run/systemd/system ] || journalctl -n 25 --no-pager' ERR
 set -E
 cd /home
+# shellcheck source=tests/support/harness.sh
+source ./harness.sh
+patience=60
 MEMBERS=1=localhost:7001,2=localhost:7002,3=localhost:7003
 export DGRAFT_SERVERS=localhost:7001,localhost:7002,localhost:7003 DGRAFT_KEY=/home/cluster.key
 
@@ -118,7 +121,7 @@ step_manual() {
     echo 'directory = elsewhere' >>/etc/dgraft/n3.conf
     systemctl start raftd@n3
     raftctl status --wait
-    timeout 60 bash -c 'until systemctl status raftd@n3 | grep "Status: .node 3 is healthy"; do sleep 0.2; done'
+    (await unit_says 3 'Status: .node 3 is healthy') # in a subshell, so that the trap prints the journal
     journalctl --unit raftd@n3 | grep 'n3.conf is ignored'
 
     unset DGRAFT_KEY DGRAFT_SERVERS
@@ -155,6 +158,14 @@ step_upgrade_from_release() {
 # property N NAME: of node N's unit.
 property() {
     systemctl show --value --property "$2" "raftd@n$1"
+}
+
+unit_says() { # N PATTERN
+    grep "$2" < <(systemctl status "raftd@n$1")
+}
+
+has_restarted_once() { # N
+    [ "$(property "$1" NRestarts) $(property "$1" ActiveState)" = '1 active' ]
 }
 
 # all_hold TEXT: all three nodes run and have never crashed, and the cluster has this value.
@@ -198,8 +209,7 @@ step_serve() {
 
     # systemd restarts a node that was killed.
     systemctl kill --signal KILL raftd@n1
-    timeout 60 bash -c 'until systemctl show raftd@n1 | grep -cxE "NRestarts=1|ActiveState=active" | grep -qx 2; do
-        sleep 0.2; done'
+    (await has_restarted_once 1)
 }
 
 step_upgrade() {

@@ -13,14 +13,9 @@ own_names() {
     printf '%s\n' '127.0.0.1 localhost' "$@" >/etc/hosts
 }
 
-# begin N [OPTION...]: as `start`, but the node finds out by itself where it listens.
-begin() {
-    local node=$1
-    shift
-    : >"n$node.out"
-    setpriv --pdeathsig KILL "$build/tools/raftd/raftd" "n$node" "$@" >"n$node.out" 2>>"n$node.err" &
-    pids[$node]=$!
-    patiently grep -q ready "n$node.out"
+# start_at N [OPTION...]: as `start`, but the node is told where it listens.
+start_at() {
+    start "$1" --listen "$(at "$1")" "${@:2}"
 }
 
 # found_by_name: initial members alpha, beta and gamma, who run.
@@ -29,7 +24,7 @@ found_by_name() {
     own_names '127.83.0.1 alpha' '127.83.0.2 beta' '127.83.0.3 gamma'
     for n in 1 2 3; do
         raftctl format n$n --cluster names --node $n --members 1=alpha:7001,2=beta:7001,3=gamma:7001
-        begin $n
+        start $n
     done
     patiently raftctl put first 1
 }
@@ -39,7 +34,7 @@ case_a_name_is_gone() {
     found_by_name
     stop TERM 3 2
     own_names '127.83.0.1 alpha' '127.83.0.2 beta'
-    begin 2
+    start 2
     raftctl put second 2 --timeout 60
 }
 
@@ -53,12 +48,12 @@ case_names_are_long() {
     own_names "127.83.0.1 ${name[1]}" "127.83.0.2 ${name[2]}" "127.83.0.3 ${name[3]}"
     for n in 1 2; do
         raftctl format n$n --cluster names --node $n --members "1=${name[1]}:7001,2=${name[2]}:7001"
-        begin $n
+        start $n
     done
     export DGRAFT_SERVERS=${name[1]}:7001
     patiently raftctl put first 1
     raftctl format n3 --node 3 --join "${name[2]}:7001"
-    begin 3 --listen "${name[3]}:7001"
+    start 3 --listen "${name[3]}:7001"
     raftctl member add "3=${name[3]}:7001" --timeout 60
     patiently raftctl status
 }
@@ -68,7 +63,7 @@ case_a_name_has_moved() {
     found_by_name
     stop TERM 3
     own_names '127.83.0.1 alpha' '127.83.0.2 beta' '127.83.0.33 gamma'
-    begin 3
+    start 3
     DGRAFT_SERVERS=alpha:7001,beta:7001,gamma:7001 patiently raftctl status
 }
 
@@ -81,7 +76,7 @@ case_all_names_move() {
         stop TERM $n
         address[n]=127.83.1.$n
         own_names "${address[1]} ${name[1]}" "${address[2]} ${name[2]}" "${address[3]} ${name[3]}"
-        begin $n
+        start $n
         patiently raftctl status
     done
 }
@@ -101,11 +96,11 @@ while True:
     patiently grep -q listens questions
     for i in 1 2 3; do
         raftctl format n$i --cluster silent --node $i --members "$(members 3)"
-        start $i "$build/tools/raftd"
+        start_at $i
     done
     patiently raftctl put first 1
     raftctl format n4 --node 4 --join 127.83.0.1:7001,127.83.0.2:7001
-    start 4 "$build/tools/raftd"
+    start_at 4
     printf '127.0.0.1 localhost\n127.83.0.4 delta.example\n' >knows
     unshare -m sh -c 'mount --bind knows /etc/hosts && exec raftctl member add --learner 4=delta.example:7001 --timeout 60' &
     patiently grep -q delta questions
@@ -121,7 +116,7 @@ case_answers_come_from_another_address() {
     export DGRAFT_SERVERS=127.0.0.1:7001,127.0.0.2:7002,127.0.0.3:7003
     for n in 1 2 3; do
         raftctl format n$n --cluster many --node $n --members $list
-        begin $n --listen 0.0.0.0:700$n --election-timeout 2000
+        start $n --listen 0.0.0.0:700$n --election-timeout 2000
     done
     patiently raftctl put first 1
     patiently raftctl transfer 1 # all answers come from 127.0.0.1, which is the address of node 1
@@ -133,12 +128,12 @@ case_answers_come_from_another_address() {
 # The address of a cluster's only member has changed. The cluster can grow all the same.
 case_the_only_voter_has_moved() {
     raftctl format n1 --cluster grows --node 1 --members 1=127.83.0.1:7001
-    at[1]=127.83.0.11:7001
+    moved_to[1]=127.83.0.11:7001
     export DGRAFT_SERVERS=127.83.0.11:7001
-    start 1 "$build/tools/raftd"
+    start_at 1
     patiently raftctl put first 1
     raftctl format n2 --node 2 --join 127.83.0.11:7001
-    start 2 "$build/tools/raftd"
+    start_at 2
     patiently raftctl member add 2=127.83.0.2:7001
 }
 
@@ -147,7 +142,7 @@ case_members_are_moved() {
     local n
     for n in 1 2 3; do
         raftctl format n$n --cluster moves --node $n --members "$(members 3)"
-        start $n "$build/tools/raftd"
+        start_at $n
     done
     patiently raftctl put first 1
     patiently raftctl transfer 3
@@ -155,7 +150,7 @@ case_members_are_moved() {
         raftctl member move "$n=127.83.1.$n:7001" --timeout 60 | grep 'start it there'
         patiently raftctl status
         stop TERM $n
-        begin $n
+        start $n
         DGRAFT_SERVERS=127.83.1.$n:7001 patiently raftctl status
     done
     [ "$(raftctl member list --timeout 60 | grep -c ' 127.83.1.')" = 2 ]
@@ -166,13 +161,13 @@ case_members_are_moved_with_a_bus() {
     local n
     for n in 1 2 3; do
         raftctl format n$n --cluster moves --node $n --members "$(members 3)"
-        begin $n --carrier bus
+        start $n --carrier bus
     done
     patiently raftctl status
     for n in 2 3; do
         raftctl member move "$n=127.83.1.$n:7001" --timeout 60
         stop TERM $n
-        begin $n --carrier bus
+        start $n --carrier bus
         DGRAFT_SERVERS=127.83.1.$n:7001 patiently raftctl status
     done
 }
@@ -182,18 +177,18 @@ case_all_members_have_moved() {
     local n moved=1=127.83.1.1:7001,2=127.83.1.2:7001,3=127.83.1.3:7001
     for n in 1 2 3; do
         raftctl format n$n --cluster moves --node $n --members "$(members 3)"
-        start $n "$build/tools/raftd"
+        start_at $n
     done
     patiently raftctl put first 1
     stop TERM 1 2 3
     for n in 1 2 3; do raftctl member move n$n $moved; done
-    for n in 1 2 3; do begin $n; done
+    for n in 1 2 3; do start $n; done
     export DGRAFT_SERVERS=127.83.1.1:7001
     patiently raftctl status
     [ "$(raftctl get first --timeout 60)" = 1 ]
     [ "$(raftctl member list --timeout 60 | grep -c ' 127.83.1.')" = 3 ]
     stop TERM 1 2 3
-    for n in 1 2 3; do begin $n; done # the addresses are in the log by now
+    for n in 1 2 3; do start $n; done # the addresses are in the log by now
     patiently raftctl status
 }
 
@@ -208,14 +203,14 @@ case_the_network_is_slow() {
     echo '* * delay=175' >&3
     patiently grep -q ok answers
     for n in 1 2 3; do
-        at[$n]=127.83.0.10$n:7001
+        moved_to[$n]=127.83.0.10$n:7001
         raftctl format n$n --cluster far --node $n --members "$(members 3)"
-        start $n "$build/tools/raftd"
+        start_at $n
     done
     patiently grep -hoE -- '--election-timeout [0-9]+' n1.err n2.err n3.err
     advice=$(grep -hoE -- '--election-timeout [0-9]+' n1.err n2.err n3.err | sort | tail -n 1)
     stop TERM 1 2 3
     # shellcheck disable=SC2086
-    for n in 1 2 3; do start $n "$build/tools/raftd" $advice; done
+    for n in 1 2 3; do start_at $n $advice; done
     DGRAFT_SERVERS=$(servers 1 2 3) patiently raftctl put first 1
 }

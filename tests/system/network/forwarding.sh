@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2004,SC2034,SC2154 # build and pids belong to tests/system/cluster/nodes.sh
+# shellcheck disable=SC2154 # tests/system/network/one sets build and pids
 # Cases in which a follower of a program with replica.h forwards thousands of commands at once. They must be done in
 # order, cost no election, and be stored once (tests/system/cluster/forwarded_load.c).
 
@@ -7,10 +7,9 @@
 start_members() {
     local n
     for n in 1 2 3; do
-        nsenter --net=/run/netns/h$n "$build/tests/system/cluster/forwarded_load" $n "$1" "$2" 3000 "${@:3}" >n$n.out 2>n$n.err &
-        pids[$n]=$!
+        launch_on $n "$build/tests/system/cluster/forwarded_load" $n "$1" "$2" 3000 "${@:3}"
     done
-    for n in 1 2 3; do patiently grep -q '^leader' n$n.out; done
+    for n in 1 2 3; do ready $n '^leader'; done
 }
 
 has_passed() {

@@ -18,9 +18,14 @@ hosts() {
     done
 }
 
-# on N COMMAND...: runs it on host N. In the background use nsenter itself: clean_up then ends the command, not only a shell.
+# on N COMMAND...: runs it on host N.
 on() {
     nsenter --net="/run/netns/h$1" "${@:2}"
+}
+
+# launch_on N COMMAND...: as `launch`, on host N.
+launch_on() {
+    launch "$1" nsenter --net="/run/netns/h$1" "${@:2}"
 }
 
 # On a fresh Debian a host's own name means 127.0.1.1. Nodes that are given by name reach each other all the same, and
@@ -35,7 +40,7 @@ case_own_names_mean_loopback() {
             for m in 1 2 3; do [ $m = $n ] || echo "10.9.0.$m ${name[m]}"; done
         } >hosts$n
         raftctl format n$n --cluster hosts --node $n --members 1=alpha:7001,2=beta:7001,3=gamma:7001
-        nsenter --net=/run/netns/h$n unshare -m sh -c "mount --bind hosts$n /etc/hosts && exec '$build/tools/raftd/raftd' n$n" >n$n.out 2>n$n.err &
+        launch_on $n unshare -m sh -c "mount --bind hosts$n /etc/hosts && exec '$raftd' n$n"
     done
     export DGRAFT_SERVERS=10.9.0.1:7001,10.9.0.2:7001,10.9.0.3:7001
     patiently on 1 raftctl put first 1
@@ -50,7 +55,7 @@ case_a_client_is_behind_a_tunnel() {
     for n in 1 2; do ip -n h$n link set eth0 mtu 1420; done
     on 2 sh -c 'cd /proc/sys/net/ipv4 && echo 0 >ipfrag_low_thresh && echo 0 >ipfrag_high_thresh'
     raftctl format n1 --cluster tunnel --node 1 --members 1=10.9.0.2:7001
-    nsenter --net=/run/netns/h2 "$build/tools/raftd/raftd" n1 >n1.out 2>n1.err &
+    launch_on 2 "$raftd" n1
     export DGRAFT_SERVERS=10.9.0.2:7001
     patiently on 1 raftctl put key value
     for size in 1200 1300 1360 2000 100000; do
@@ -79,12 +84,11 @@ case_other_transports_on_a_slow_network() {
     for transport in bus survey; do
         for n in 1 2 3; do
             raftctl format $transport$n --cluster far --node $n --members 1=10.9.0.1:7001,2=10.9.0.2:7001,3=10.9.0.3:7001
-            nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" $transport$n --carrier $transport >n$n.out 2>$transport$n.err &
-            pids[$n]=$!
+            launch_on $n "$raftd" $transport$n --carrier $transport
         done
-        patiently grep -hE -- '--election-timeout (1[5-9]|[2-9][0-9]|[0-9]{3,})00$' "$transport"{1,2,3}.err
-        kill "${pids[@]}"
-        wait "${pids[@]}" || true
+        patiently grep -hE -- '--election-timeout (1[5-9]|[2-9][0-9]|[0-9]{3,})00$' n?.err
+        stop KILL 1 2 3
+        rm n?.err
     done
 }
 
@@ -95,15 +99,15 @@ case_other_transports_find_names() {
     own_names '127.83.0.1 alpha' '127.83.0.2 beta' '127.83.0.3 gamma'
     for n in 1 2 3; do
         raftctl format n$n --cluster names --node $n --members 1=alpha:7001,2=beta:7001,3=gamma:7001
-        begin $n --carrier survey
+        start $n --carrier survey
     done
     patiently raftctl put first 1
     stop TERM 3 2
     own_names '127.83.0.1 alpha' '127.83.0.2 beta'
-    begin 2 --carrier survey
+    start 2 --carrier survey
     raftctl put second 2 --timeout 60
     own_names '127.83.0.1 alpha' '127.83.0.2 beta' '127.83.0.33 gamma'
-    begin 3 --carrier survey
+    start 3 --carrier survey
     DGRAFT_SERVERS=alpha:7001,beta:7001,gamma:7001 patiently raftctl status
 }
 
@@ -114,7 +118,7 @@ hosts_move() {
     hosts 3
     for n in 1 2 3; do
         raftctl format n$n --cluster hosts --node $n --members 1=alpha:7001,2=beta:7001,3=gamma:7001
-        nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" n$n --carrier "$1" >n$n.out 2>n$n.err &
+        launch_on $n "$raftd" n$n --carrier "$1"
     done
     export DGRAFT_SERVERS=alpha:7001,beta:7001,gamma:7001
     patiently on 1 raftctl status
@@ -156,7 +160,7 @@ case_the_network_was_cut_with_surveys() {
         for m in 1 2 3; do
             [ $m = $n ] || ip -n h$n neighbour replace 10.9.0.$m lladdr 02:00:00:00:00:0$m dev eth0 nud permanent
         done
-        nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" n$n --carrier survey >n$n.out 2>n$n.err &
+        launch_on $n "$raftd" n$n --carrier survey
     done
     patiently on 1 raftctl status
     for n in 1 2 3; do ip link set port$n nomaster; done
@@ -204,8 +208,7 @@ case_addresses_are_translated() {
         else
             raftctl format n$n --cluster translated --node $n --members 1=10.96.0.1:7001,2=10.96.0.2:7001,3=10.96.0.3:7001
         fi
-        nsenter --net=/run/netns/h$n "$build/tools/raftd/raftd" n$n --listen 0.0.0.0:7001 >n$n.out 2>>n$n.err &
-        pids[$n]=$!
+        launch_on $n "$raftd" n$n --listen 0.0.0.0:7001
     done
     patiently on 4 raftctl put key last
     patiently on 4 raftctl status

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2034,SC2154 # build and pids belong to tests/system/cluster/nodes.sh
+# shellcheck disable=SC2154 # tests/system/network/one sets raftd
 # Cases with three hosts (hosts.sh) that each send through a slow link. Transfers over such links must complete, and
 # must not overrun the link's queue. Their bytes and elections are only printed, because a pause of any process adds to
 # both. The simulator limits them (L-LINK in tools/lab/sim/acts/sim_transfers.c).
@@ -28,8 +28,7 @@ shape() {
 }
 
 start_on_host() {
-    nsenter --net="/run/netns/h$1" "$build/tools/raftd/raftd" "n$1" "${node_options[@]}" >"n$1.out" 2>>"n$1.err" &
-    pids[$1]=$!
+    launch_on "$1" "$raftd" "n$1" "${node_options[@]}"
 }
 
 # ask_node N COMMAND...: raftctl on host N, for node N only.

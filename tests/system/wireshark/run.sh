@@ -14,30 +14,10 @@ if [ -z "${DGRAFT_NAMESPACE:-}" ]; then
     DGRAFT_NAMESPACE=own exec unshare "${users[@]}" --net -- "$0" "$build"
 fi
 ip link set lo up || exit 1
-room=$(mktemp -d) || exit 1
-pids=()
-clean_up() {
-    [ ${#pids[@]} -eq 0 ] || kill "${pids[@]}" 2>/dev/null
-    wait
-    rm -rf "$room"
-}
-trap clean_up EXIT
-cd "$room" || exit 1
-
-die() {
-    echo "FAILED: $1" >&2
-    tail -n 20 ./*.err >&2
-    exit 1
-}
-
-# until_true COMMAND...: for a minute at most.
-until_true() {
-    local limit=$((SECONDS + 60))
-    until "$@" >out 2>&1; do
-        [ $SECONDS -lt $limit ] || die "after a minute: $*"
-        sleep 0.1
-    done
-}
+# shellcheck source=tests/support/harness.sh
+source "$here/tests/support/harness.sh"
+make_work
+cd "$work" || exit 1
 
 listening() {
     [ -s "$transport.pcapng" ]
@@ -51,8 +31,8 @@ has_written_all() {
 
 # Wireshark 4.4 loads no scripts for root: tshark runs as nobody, or in a namespace without root.
 chmod a+rx . && cp "$here/tools/wireshark/dgraft.lua" . && chmod a+r dgraft.lua || exit 1
-nobody=(env HOME="$room" setpriv --reuid 65534 --regid 65534 --clear-groups)
-"${nobody[@]}" true 2>/dev/null || nobody=(env HOME="$room" unshare --user)
+nobody=(env HOME="$work" setpriv --reuid 65534 --regid 65534 --clear-groups)
+"${nobody[@]}" true 2>/dev/null || nobody=(env HOME="$work" unshare --user)
 
 # shark OPTION...: what tshark says of the capture.
 shark() {
@@ -60,29 +40,27 @@ shark() {
 }
 
 record() {
-    local members=1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 node
+    local node
     rm -rf n1 n2 n3
     dumpcap -q -i lo -B 64 -w "$transport.pcapng" 2>dumpcap.err & # 64 MiB hold all that comes while it does not run
     local listener=$!
-    pids=("$listener")
-    until_true listening
+    patiently listening
     for node in 1 2 3; do
-        "$raftctl" format n$node --cluster shark --node $node --members $members >out || die 'format'
-        "$raftd" n$node --carrier "${transport%-*}" "${key[@]}" >n$node.out 2>n$node.err &
-        pids+=($!)
+        "$raftctl" format n$node --cluster shark --node $node --members "$(members 3)" >out || die 'format'
+        begin $node --carrier "${transport%-*}" "${key[@]}"
     done
-    export DGRAFT_SERVERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
-    until_true "$raftctl" status
+    DGRAFT_SERVERS=$(servers 1 2 3)
+    export DGRAFT_SERVERS
+    patiently "$raftctl" status
     "$raftctl" put small value -t 60 >out 2>put.err && head -c 200000 /dev/urandom >large &&
         "$raftctl" put large - -t 60 <large >out 2>put.err && "$raftctl" get small -t 60 >out 2>put.err || die 'put and get'
     if [ "$transport" = udp ]; then
-        until_true "$raftctl" upgrade
+        patiently "$raftctl" upgrade
         "$raftctl" put small other --if-absent -t 60 >out 2>put.err
     fi
-    kill "${pids[@]:1}" && wait "${pids[@]:1}"
-    until_true has_written_all
+    stop 1 2 3
+    patiently has_written_all
     kill -INT "$listener" && wait "$listener"
-    pids=()
 }
 
 frames=0
@@ -115,7 +93,7 @@ done
 
 # Sealed: nobody sees more than that it is; with the key all of it is there.
 "$raftctl" key new cluster.key >out || die 'key'
-export DGRAFT_KEY=$room/cluster.key
+export DGRAFT_KEY=$work/cluster.key
 key=(--key cluster.key)
 transport=udp-sealed
 record
