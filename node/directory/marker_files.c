@@ -14,12 +14,24 @@
 #include <string.h>
 
 #define PROGRAM_MAGIC 0x67706764u /* "dgpg" */
-#define ORIGIN_MAGIC  0x726f6764u /* "dgor" */
-#define CLUSTER_MAGIC 0x6c636764u /* "dgcl" */
-#define EXTRAS_MAGIC  0x78656764u /* "dgex" */
 #define SUSPECT_MAGIC 0x75736764u /* "dgsu" */
 
-enum { HEAD_BYTES = 8, ORIGIN_BYTES = 8, CLUSTER_BYTES = 16, EXTRAS_BYTES = 32, SUSPECT_BYTES = 24 };
+enum { HEAD_BYTES = 8, NUMBER_BYTES = 8, SUSPECT_BYTES = 24 };
+
+/* The payload of these files is the first disk id of the directory, if they have it, and then the numbers. */
+static const struct marker_format {
+    const char *name;
+    const char *draft; /* is renamed when it is complete; NULL: the file is written in place */
+    char magic[5];
+    bool has_disk_id;
+    size_t number_count;
+} formats[] = {
+    [MARKER_ORIGIN] = {DGRAFT_ORIGIN_FILE, NULL, "dgor", false, 1},
+    [MARKER_CLUSTER] = {DGRAFT_CLUSTER_FILE, NULL, "dgcl", true, 1},
+    [MARKER_MEMBERS] = {DGRAFT_MEMBERS_FILE, NULL, "dgcl", true, 1},
+    [MARKER_EXTRAS] = {DGRAFT_EXTRAS_FILE, DGRAFT_EXTRAS_DRAFT, "dgex", true, 3},
+};
+_Static_assert(sizeof formats / sizeof formats[0] == MARKER_KINDS, "each kind has a row");
 
 static size_t put_head(uint32_t magic, size_t payload_bytes, uint8_t *out)
 {
@@ -50,45 +62,39 @@ size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARKER_BYTES_M
     return put_head(PROGRAM_MAGIC, length, out);
 }
 
-size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX])
+static uint32_t magic_of(const struct marker_format *format)
 {
-    dgraft_put_u64(out + HEAD_BYTES, fingerprint);
-    return put_head(ORIGIN_MAGIC, ORIGIN_BYTES, out);
+    return dgraft_get_u32((const uint8_t *)format->magic);
 }
 
-size_t dgraft_fingerprint_encode(uint64_t disk_id, uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX])
+/* Returns where a number begins in the file. With `number_count` it returns the file's size. */
+static size_t offset_of(const struct marker_format *format, size_t number)
 {
-    dgraft_put_u64(out + HEAD_BYTES, disk_id);
-    dgraft_put_u64(out + HEAD_BYTES + 8, fingerprint);
-    return put_head(CLUSTER_MAGIC, CLUSTER_BYTES, out);
+    return HEAD_BYTES + (format->has_disk_id ? number + 1 : number) * NUMBER_BYTES;
 }
 
-uint64_t dgraft_fingerprint_decode(uint64_t disk_id, const uint8_t *bytes, size_t size)
+size_t dgraft_marker_encode(const struct marker *marker, uint8_t out[DGRAFT_MARKER_BYTES_MAX])
 {
-    const bool valid = size == HEAD_BYTES + CLUSTER_BYTES && is_intact(CLUSTER_MAGIC, bytes, size) &&
-                       dgraft_get_u64(bytes + HEAD_BYTES) == disk_id;
-    return valid ? dgraft_get_u64(bytes + HEAD_BYTES + 8) : 0;
-}
-
-size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras,
-                            uint8_t out[DGRAFT_MARKER_BYTES_MAX])
-{
-    dgraft_put_u64(out + HEAD_BYTES, disk_id);
-    dgraft_put_u64(out + HEAD_BYTES + 8, extras->removed);
-    dgraft_put_u64(out + HEAD_BYTES + 16, extras->saved.index);
-    dgraft_put_u64(out + HEAD_BYTES + 24, extras->saved.value);
-    return put_head(EXTRAS_MAGIC, EXTRAS_BYTES, out);
-}
-
-struct snapshot_extras dgraft_extras_decode(uint64_t disk_id, const uint8_t *bytes, size_t size)
-{
-    if (size != HEAD_BYTES + EXTRAS_BYTES || !is_intact(EXTRAS_MAGIC, bytes, size) ||
-        dgraft_get_u64(bytes + HEAD_BYTES) != disk_id) {
-        return (struct snapshot_extras){.removed = 0};
+    const struct marker_format *format = &formats[marker->kind];
+    if (format->has_disk_id) {
+        dgraft_put_u64(out + HEAD_BYTES, marker->disk_id);
     }
-    return (struct snapshot_extras){
-        .removed = dgraft_get_u64(bytes + HEAD_BYTES + 8),
-        .saved = {.index = dgraft_get_u64(bytes + HEAD_BYTES + 16), .value = dgraft_get_u64(bytes + HEAD_BYTES + 24)}};
+    for (size_t i = 0; i < format->number_count; i++) {
+        dgraft_put_u64(out + offset_of(format, i), marker->numbers[i]);
+    }
+    return put_head(magic_of(format), offset_of(format, format->number_count) - HEAD_BYTES, out);
+}
+
+struct marker dgraft_marker_decode(enum marker_kind kind, uint64_t disk_id, const uint8_t *bytes, size_t size)
+{
+    const struct marker_format *format = &formats[kind];
+    struct marker marker = {.kind = kind, .disk_id = disk_id};
+    const bool valid = size == offset_of(format, format->number_count) && is_intact(magic_of(format), bytes, size) &&
+                       (!format->has_disk_id || dgraft_get_u64(bytes + HEAD_BYTES) == disk_id);
+    for (size_t i = 0; valid && i < format->number_count; i++) {
+        marker.numbers[i] = dgraft_get_u64(bytes + offset_of(format, i));
+    }
+    return marker;
 }
 
 size_t dgraft_suspects_encode(uint64_t disk_id, const struct suspect_snapshots *suspects,
@@ -117,12 +123,6 @@ struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size)
         memcpy(program.name, bytes + HEAD_BYTES, size - HEAD_BYTES);
     }
     return program;
-}
-
-uint64_t dgraft_origin_decode(const uint8_t *bytes, size_t size)
-{
-    const bool valid = size == HEAD_BYTES + ORIGIN_BYTES && is_intact(ORIGIN_MAGIC, bytes, size);
-    return valid ? dgraft_get_u64(bytes + HEAD_BYTES) : 0;
 }
 
 static enum dgraft_status fail_io(const char *verb, const char *path, int error, struct dgraft_why *why)
@@ -227,80 +227,6 @@ enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, const char *direct
     return write_marker_file(fs, directory, DGRAFT_PROGRAM_FILE, marker, why);
 }
 
-enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *directory, uint64_t *fingerprint,
-                                      struct dgraft_why *why)
-{
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    size_t size;
-    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_ORIGIN_FILE, bytes, &size, why);
-    *fingerprint = dgraft_origin_decode(bytes, size);
-    return status;
-}
-
-enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory, uint64_t fingerprint,
-                                       struct dgraft_why *why)
-{
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    const struct iovec marker = {bytes, dgraft_origin_encode(fingerprint, bytes)};
-    return write_marker_file(fs, directory, DGRAFT_ORIGIN_FILE, marker, why);
-}
-
-static enum dgraft_status read_hash(struct dgraft_fs *fs, const char *directory, const char *name, uint64_t disk_id,
-                                    uint64_t *hash, struct dgraft_why *why)
-{
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    size_t size;
-    const enum dgraft_status status = read_marker_file(fs, directory, name, bytes, &size, why);
-    *hash = dgraft_fingerprint_decode(disk_id, bytes, size);
-    return status;
-}
-
-static enum dgraft_status save_hash(struct dgraft_fs *fs, const char *directory, const char *name, uint64_t disk_id,
-                                    uint64_t hash, struct dgraft_why *why)
-{
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    uint64_t saved;
-    if (hash == 0 || (read_hash(fs, directory, name, disk_id, &saved, NULL) == DGRAFT_OK && saved == hash)) {
-        return DGRAFT_OK;
-    }
-    const struct iovec marker = {bytes, dgraft_fingerprint_encode(disk_id, hash, bytes)};
-    return write_marker_file(fs, directory, name, marker, why);
-}
-
-enum dgraft_status dgraft_fingerprint_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
-                                           uint64_t *fingerprint, struct dgraft_why *why)
-{
-    return read_hash(fs, directory, DGRAFT_CLUSTER_FILE, disk_id, fingerprint, why);
-}
-
-enum dgraft_status dgraft_fingerprint_save(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
-                                           uint64_t fingerprint, struct dgraft_why *why)
-{
-    return save_hash(fs, directory, DGRAFT_CLUSTER_FILE, disk_id, fingerprint, why);
-}
-
-enum dgraft_status dgraft_members_sum_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id, uint64_t *sum,
-                                           struct dgraft_why *why)
-{
-    return read_hash(fs, directory, DGRAFT_MEMBERS_FILE, disk_id, sum, why);
-}
-
-enum dgraft_status dgraft_members_sum_save(struct dgraft_fs *fs, const char *directory, uint64_t disk_id, uint64_t sum,
-                                           struct dgraft_why *why)
-{
-    return save_hash(fs, directory, DGRAFT_MEMBERS_FILE, disk_id, sum, why);
-}
-
-enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
-                                      struct snapshot_extras *extras, struct dgraft_why *why)
-{
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    size_t size;
-    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_EXTRAS_FILE, bytes, &size, why);
-    *extras = dgraft_extras_decode(disk_id, bytes, size);
-    return status;
-}
-
 /* Writes a draft, and renames it. */
 static enum dgraft_status replace_marker_file(struct dgraft_fs *fs, const char *directory, const char *draft_name,
                                               const char *name, struct iovec marker, struct dgraft_why *why)
@@ -318,12 +244,67 @@ static enum dgraft_status replace_marker_file(struct dgraft_fs *fs, const char *
     return result < 0 ? fail_io("write", path, -result, why) : DGRAFT_OK;
 }
 
+/* Fills in the numbers of `marker`, which has its kind and disk id. */
+static enum dgraft_status read_marker(struct dgraft_fs *fs, const char *directory, struct marker *marker,
+                                      struct dgraft_why *why)
+{
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
+    size_t size;
+    const enum dgraft_status status = read_marker_file(fs, directory, formats[marker->kind].name, bytes, &size, why);
+    *marker = dgraft_marker_decode(marker->kind, marker->disk_id, bytes, size);
+    return status;
+}
+
+static enum dgraft_status write_marker(struct dgraft_fs *fs, const char *directory, struct marker marker,
+                                       struct dgraft_why *why)
+{
+    const struct marker_format *format = &formats[marker.kind];
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
+    const struct iovec content = {bytes, dgraft_marker_encode(&marker, bytes)};
+    return format->draft != NULL ? replace_marker_file(fs, directory, format->draft, format->name, content, why)
+                                 : write_marker_file(fs, directory, format->name, content, why);
+}
+
+enum dgraft_status dgraft_marker_read_hash(struct dgraft_fs *fs, const char *directory, enum marker_kind kind,
+                                           uint64_t disk_id, uint64_t *hash, struct dgraft_why *why)
+{
+    struct marker marker = {.kind = kind, .disk_id = disk_id};
+    const enum dgraft_status status = read_marker(fs, directory, &marker, why);
+    *hash = marker.numbers[0];
+    return status;
+}
+
+enum dgraft_status dgraft_marker_save_hash(struct dgraft_fs *fs, const char *directory, enum marker_kind kind,
+                                           uint64_t disk_id, uint64_t hash, struct dgraft_why *why)
+{
+    struct marker saved = {.kind = kind, .disk_id = disk_id};
+    if (hash == 0 || (read_marker(fs, directory, &saved, NULL) == DGRAFT_OK && saved.numbers[0] == hash)) {
+        return DGRAFT_OK;
+    }
+    return write_marker(fs, directory, (struct marker){kind, disk_id, {hash}}, why);
+}
+
+enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *directory, uint64_t *fingerprint,
+                                      struct dgraft_why *why)
+{
+    return dgraft_marker_read_hash(fs, directory, MARKER_ORIGIN, 0, fingerprint, why);
+}
+
+enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                      struct snapshot_extras *extras, struct dgraft_why *why)
+{
+    struct marker marker = {.kind = MARKER_EXTRAS, .disk_id = disk_id};
+    const enum dgraft_status status = read_marker(fs, directory, &marker, why);
+    *extras = (struct snapshot_extras){.removed = marker.numbers[0],
+                                       .saved = {.index = marker.numbers[1], .value = marker.numbers[2]}};
+    return status;
+}
+
 enum dgraft_status dgraft_extras_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                        const struct snapshot_extras *extras, struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    const struct iovec marker = {bytes, dgraft_extras_encode(disk_id, extras, bytes)};
-    return replace_marker_file(fs, directory, DGRAFT_EXTRAS_DRAFT, DGRAFT_EXTRAS_FILE, marker, why);
+    const struct marker marker = {MARKER_EXTRAS, disk_id, {extras->removed, extras->saved.index, extras->saved.value}};
+    return write_marker(fs, directory, marker, why);
 }
 
 enum dgraft_status dgraft_suspects_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,

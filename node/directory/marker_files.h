@@ -11,6 +11,21 @@
 
 #define DGRAFT_MARKER_BYTES_MAX (8u + DGRAFT_PROGRAM_NAME_BYTES)
 
+/* The marker files that hold only numbers. Each has a row in the table of marker_files.c. */
+enum marker_kind {
+    MARKER_ORIGIN,  /* the fingerprint of the state that an initial member was restored with; it has no disk id */
+    MARKER_CLUSTER, /* the cluster fingerprint */
+    MARKER_MEMBERS, /* a hash of the members in the newest snapshot */
+    MARKER_EXTRAS,  /* the fields of struct snapshot_extras */
+    MARKER_KINDS
+};
+
+struct marker {
+    enum marker_kind kind;
+    uint64_t disk_id; /* the directory's first */
+    uint64_t numbers[3];
+};
+
 /* What a snapshot's session table carries besides the sessions. */
 struct snapshot_extras {
     dgraft_node_set removed;
@@ -32,17 +47,12 @@ static inline bool dgraft_suspects_have(const struct suspect_snapshots *suspects
 size_t dgraft_suspects_encode(uint64_t disk_id, const struct suspect_snapshots *suspects,
                               uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
-size_t dgraft_origin_encode(uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
-size_t dgraft_fingerprint_encode(uint64_t disk_id, uint64_t fingerprint, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
-size_t dgraft_extras_encode(uint64_t disk_id, const struct snapshot_extras *extras,
-                            uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
+size_t dgraft_marker_encode(const struct marker *marker, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 
 /* Decode a marker file. Invalid bytes count as none: not `marked`, or all zero. So does that of another disk. */
-uint64_t dgraft_fingerprint_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
-struct snapshot_extras dgraft_extras_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct suspect_snapshots dgraft_suspects_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size);
-uint64_t dgraft_origin_decode(const uint8_t *bytes, size_t size);
+struct marker dgraft_marker_decode(enum marker_kind kind, uint64_t disk_id, const uint8_t *bytes, size_t size);
 
 /* Checks a program's name, which may be NULL. Returns OK or CONFIG. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_check_name(const char *name, struct dgraft_why *why);
@@ -57,25 +67,15 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, co
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, const char *directory, const char *name,
                                                         struct dgraft_why *why);
 
-/* Writes a restored initial member's fingerprint durably. Returns OK, FULL or IO. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_origin_write(struct dgraft_fs *fs, const char *directory,
-                                                       uint64_t fingerprint, struct dgraft_why *why);
-
-/* Reads the cluster fingerprint, which is 0 if none was saved. Returns OK, or as dgraft_program_read. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_fingerprint_read(struct dgraft_fs *fs, const char *directory,
-                                                           uint64_t disk_id, uint64_t *fingerprint,
+/* Reads a marker file of one number, which is 0 if none was saved. Returns OK, or as dgraft_program_read. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_marker_read_hash(struct dgraft_fs *fs, const char *directory,
+                                                           enum marker_kind kind, uint64_t disk_id, uint64_t *hash,
                                                            struct dgraft_why *why);
 
-/* Saves the cluster fingerprint durably, unless it is 0 or saved already. Returns OK, FULL or IO. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_fingerprint_save(struct dgraft_fs *fs, const char *directory,
-                                                           uint64_t disk_id, uint64_t fingerprint,
+/* Saves that number durably, unless it is 0 or saved already. Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_marker_save_hash(struct dgraft_fs *fs, const char *directory,
+                                                           enum marker_kind kind, uint64_t disk_id, uint64_t hash,
                                                            struct dgraft_why *why);
-
-/* The same two for the checksum of the members in the newest snapshot. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_members_sum_read(struct dgraft_fs *fs, const char *directory,
-                                                           uint64_t disk_id, uint64_t *sum, struct dgraft_why *why);
-DGRAFT_MUST_USE enum dgraft_status dgraft_members_sum_save(struct dgraft_fs *fs, const char *directory,
-                                                           uint64_t disk_id, uint64_t sum, struct dgraft_why *why);
 
 /* Reads the extras, which are all zero if none were saved. Returns OK, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,

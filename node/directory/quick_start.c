@@ -34,8 +34,8 @@ struct dgraft_storage *dgraft_quick_start(struct dgraft_fs *fs, const char *dire
     options.complete = true;
     options.successor = 0;
     if (!dgraft_machine_starts_quickly(machine) ||
-        dgraft_members_sum_read(fs, directory, machine->bookmark.store, &sum, &why) != DGRAFT_OK || sum == 0 ||
-        dgraft_storage_open(fs, directory, &options, &storage, &why) != DGRAFT_OK) {
+        dgraft_marker_read_hash(fs, directory, MARKER_MEMBERS, machine->bookmark.store, &sum, &why) != DGRAFT_OK ||
+        sum == 0 || dgraft_storage_open(fs, directory, &options, &storage, &why) != DGRAFT_OK) {
         return NULL;
     }
     dgraft_storage_found(storage, &found);

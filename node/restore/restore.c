@@ -175,10 +175,8 @@ static enum dgraft_status prepare_directory(const char *directory, const char *p
 static enum dgraft_status write_marker_files(const struct dgraft_restore *what, const char *partial,
                                              struct dgraft_why *why)
 {
-    enum dgraft_status status = DGRAFT_OK;
-    if (what->fingerprint != 0) {
-        status = dgraft_origin_write(dgraft_fs_posix(), partial, what->fingerprint, why);
-    }
+    enum dgraft_status status =
+        dgraft_marker_save_hash(dgraft_fs_posix(), partial, MARKER_ORIGIN, 0, what->fingerprint, why);
     if (status == DGRAFT_OK && what->program != NULL && what->program[0] != '\0') {
         status = dgraft_program_claim(dgraft_fs_posix(), partial, what->program, why);
     }

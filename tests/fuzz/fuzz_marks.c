@@ -18,27 +18,21 @@ static void decode_marks(const uint8_t *bytes, size_t size)
 {
     uint8_t again[DGRAFT_MARKER_BYTES_MAX];
     const struct dgraft_program program = dgraft_program_decode(bytes, size);
-    const uint64_t fingerprint = dgraft_origin_decode(bytes, size);
     require(dgraft_program_check_name(program.name, NULL) == DGRAFT_OK);
-    require(program.marked ? fingerprint == 0 : program.name[0] == '\0');
+    require(program.marked || program.name[0] == '\0');
     if (program.marked) {
         require(dgraft_program_encode(program.name, again) == size && memcmp(again, bytes, size) == 0);
     }
     const uint64_t disk_id = size >= 16 ? dgraft_get_u64(bytes + 8) : 0;
-    const struct snapshot_extras extras = dgraft_extras_decode(disk_id, bytes, size);
-    if (extras.removed != 0 || extras.saved.index != 0) {
-        require(dgraft_extras_encode(disk_id, &extras, again) == size && memcmp(again, bytes, size) == 0);
+    for (enum marker_kind kind = 0; kind < MARKER_KINDS; kind++) {
+        const struct marker marker = dgraft_marker_decode(kind, disk_id, bytes, size);
+        if ((marker.numbers[0] | marker.numbers[1] | marker.numbers[2]) != 0) {
+            require(!program.marked && dgraft_marker_encode(&marker, again) == size && memcmp(again, bytes, size) == 0);
+        }
     }
     const struct suspect_snapshots suspects = dgraft_suspects_decode(disk_id, bytes, size);
     if (suspects.first != 0 || suspects.last != 0) {
         require(dgraft_suspects_encode(disk_id, &suspects, again) == size && memcmp(again, bytes, size) == 0);
-    }
-    const uint64_t cluster = dgraft_fingerprint_decode(disk_id, bytes, size);
-    if (cluster != 0) {
-        require(dgraft_fingerprint_encode(disk_id, cluster, again) == size && memcmp(again, bytes, size) == 0);
-    }
-    if (fingerprint != 0) {
-        require(dgraft_origin_encode(fingerprint, again) == size && memcmp(again, bytes, size) == 0);
     }
 }
 

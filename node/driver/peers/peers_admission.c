@@ -733,9 +733,9 @@ enum dgraft_status dgraft_peers_load_marks(struct peers *peers, uint64_t disk_id
     const struct dgraft_driver_options *options = &peers->base->options;
     struct admission_state *admission = &peers->admission;
     const enum dgraft_status status = dgraft_origin_read(options->fs, options->directory, &admission->origin, why);
-    return status != DGRAFT_OK
-               ? status
-               : dgraft_fingerprint_read(options->fs, options->directory, disk_id, &admission->fingerprint, why);
+    return status != DGRAFT_OK ? status
+                               : dgraft_marker_read_hash(options->fs, options->directory, MARKER_CLUSTER, disk_id,
+                                                         &admission->fingerprint, why);
 }
 
 uint64_t dgraft_peers_fingerprint(const struct peers *peers)

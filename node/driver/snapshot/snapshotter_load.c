@@ -42,8 +42,8 @@ static void follow_quick_start(struct snapshotter *snapshotter, const struct sna
     const struct dgraft_driver_options *options = &snapshotter->base->options;
     const uint64_t sum = dgraft_snapshot_members_sum(loader->state.members_index, &loader->state.members);
     struct dgraft_why why;
-    if (dgraft_members_sum_save(options->fs, options->directory, snapshotter->applier->disk_id, sum, &why) !=
-        DGRAFT_OK) {
+    if (dgraft_marker_save_hash(options->fs, options->directory, MARKER_MEMBERS, snapshotter->applier->disk_id, sum,
+                                &why) != DGRAFT_OK) {
         dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO, "the next start reads all of the snapshot: %s", why.text);
     }
     snapshotter->verify_at_ns = loader->machine == NULL ? snapshotter->base->now_ns + VERIFY_AFTER_NS : 0;

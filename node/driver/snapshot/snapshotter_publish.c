@@ -5,7 +5,7 @@
 static enum dgraft_status save_fingerprint(const struct snapshotter *snapshotter, struct dgraft_why *why)
 {
     const struct dgraft_driver_options *options = &snapshotter->base->options;
-    return dgraft_fingerprint_save(options->fs, options->directory, snapshotter->applier->disk_id,
+    return dgraft_marker_save_hash(options->fs, options->directory, MARKER_CLUSTER, snapshotter->applier->disk_id,
                                    snapshotter->marks.fingerprint, why);
 }
 
@@ -26,7 +26,8 @@ enum dgraft_status dgraft_snapshotter_publish(struct snapshotter *snapshotter, e
     const uint64_t disk_id = snapshotter->applier->disk_id;
     enum dgraft_status status = save_fingerprint(snapshotter, why);
     if (status == DGRAFT_OK) {
-        status = dgraft_members_sum_save(options->fs, options->directory, disk_id, marks->members_sum, why);
+        status =
+            dgraft_marker_save_hash(options->fs, options->directory, MARKER_MEMBERS, disk_id, marks->members_sum, why);
     }
     if (status == DGRAFT_OK && has_extras(&marks->extras)) {
         status = dgraft_extras_write(options->fs, options->directory, disk_id, &marks->extras, why);

@@ -1,4 +1,5 @@
 /* A directory says which program it belongs to. */
+#include "file_read.h"
 #include "harness.h"
 #include "marker_files.h"
 #include "temp_directory.h"
@@ -133,7 +134,8 @@ Test(marks, are_read_as_they_were_stored)
                                     "\x01\x02\x03\x04\x05\x06\x07\x08";
     const struct dgraft_program read = dgraft_program_decode(program, sizeof program - 1);
     cr_assert_str_eq(read.name, "raftd");
-    cr_assert_eq(dgraft_origin_decode(origin, sizeof origin - 1), UINT64_C(0x0807060504030201));
+    cr_assert_eq(dgraft_marker_decode(MARKER_ORIGIN, 0, origin, sizeof origin - 1).numbers[0],
+                 UINT64_C(0x0807060504030201));
     cr_assert_not(dgraft_program_decode(origin, sizeof origin - 1).marked);
 }
 
@@ -147,17 +149,32 @@ Test(extras_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
 {
     const uint64_t disk_id = UINT64_C(0x1122334455667788);
     uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    const struct snapshot_extras extras = dgraft_extras_decode(disk_id, stored_extras, sizeof stored_extras);
-    cr_assert(extras.removed == 6 && extras.saved.index == 4200 && extras.saved.value == UINT64_C(0x0123456789abcdef));
-    cr_assert_eq(dgraft_extras_encode(disk_id, &extras, bytes), sizeof stored_extras);
+    const struct marker extras = dgraft_marker_decode(MARKER_EXTRAS, disk_id, stored_extras, sizeof stored_extras);
+    cr_assert(extras.numbers[0] == 6 && extras.numbers[1] == 4200 && extras.numbers[2] == UINT64_C(0x0123456789abcdef));
+    cr_assert_eq(dgraft_marker_encode(&extras, bytes), sizeof stored_extras);
     cr_assert_arr_eq(bytes, stored_extras, sizeof stored_extras);
-    cr_assert_eq(dgraft_extras_decode(disk_id + 1, bytes, sizeof stored_extras).removed, 0);
+    cr_assert_eq(dgraft_marker_decode(MARKER_EXTRAS, disk_id + 1, bytes, sizeof stored_extras).numbers[0], 0);
     for (size_t i = 0; i < sizeof stored_extras; i++) {
-        cr_assert_eq(dgraft_extras_decode(disk_id, bytes, i).removed, 0);
+        cr_assert_eq(dgraft_marker_decode(MARKER_EXTRAS, disk_id, bytes, i).numbers[0], 0);
         bytes[i] ^= 1;
-        cr_assert_eq(dgraft_extras_decode(disk_id, bytes, sizeof stored_extras).removed, 0, "byte %zu", i);
+        cr_assert_eq(dgraft_marker_decode(MARKER_EXTRAS, disk_id, bytes, sizeof stored_extras).numbers[0], 0,
+                     "byte %zu", i);
         bytes[i] ^= 1;
     }
+}
+
+Test(marks, of_extras_have_the_fields_in_the_stored_order)
+{
+    const uint64_t disk_id = UINT64_C(0x1122334455667788);
+    struct dgraft_fs *fs = dgraft_fs_posix();
+    struct snapshot_extras extras = {.removed = 6, .saved = {.index = 4200, .value = UINT64_C(0x0123456789abcdef)}};
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
+    cr_assert_eq(dgraft_extras_write(fs, "n1", disk_id, &extras, &why), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(dgraft_file_read(fs, "n1/extras.mark", bytes, sizeof bytes, 0), sizeof stored_extras);
+    cr_assert_arr_eq(bytes, stored_extras, sizeof stored_extras);
+    memset(&extras, 0, sizeof extras);
+    cr_assert_eq(dgraft_extras_read(fs, "n1", disk_id, &extras, &why), DGRAFT_OK, "%s", why.text);
+    cr_assert(extras.removed == 6 && extras.saved.index == 4200 && extras.saved.value == UINT64_C(0x0123456789abcdef));
 }
 
 /* As version 0.3.0 writes it. */
@@ -168,15 +185,16 @@ Test(cluster_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
 {
     const uint64_t disk_id = UINT64_C(0x1122334455667788);
     uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    const uint64_t fingerprint = dgraft_fingerprint_decode(disk_id, stored_cluster, sizeof stored_cluster);
-    cr_assert_eq(fingerprint, UINT64_C(0x0123456789abcdef));
-    cr_assert_eq(dgraft_fingerprint_encode(disk_id, fingerprint, bytes), sizeof stored_cluster);
+    const struct marker cluster = dgraft_marker_decode(MARKER_CLUSTER, disk_id, stored_cluster, sizeof stored_cluster);
+    cr_assert_eq(cluster.numbers[0], UINT64_C(0x0123456789abcdef));
+    cr_assert_eq(dgraft_marker_encode(&cluster, bytes), sizeof stored_cluster);
     cr_assert_arr_eq(bytes, stored_cluster, sizeof stored_cluster);
-    cr_assert_eq(dgraft_fingerprint_decode(disk_id + 1, bytes, sizeof stored_cluster), 0);
+    cr_assert_eq(dgraft_marker_decode(MARKER_CLUSTER, disk_id + 1, bytes, sizeof stored_cluster).numbers[0], 0);
     for (size_t i = 0; i < sizeof stored_cluster; i++) {
-        cr_assert_eq(dgraft_fingerprint_decode(disk_id, bytes, i), 0);
+        cr_assert_eq(dgraft_marker_decode(MARKER_CLUSTER, disk_id, bytes, i).numbers[0], 0);
         bytes[i] ^= 1;
-        cr_assert_eq(dgraft_fingerprint_decode(disk_id, bytes, sizeof stored_cluster), 0, "byte %zu", i);
+        cr_assert_eq(dgraft_marker_decode(MARKER_CLUSTER, disk_id, bytes, sizeof stored_cluster).numbers[0], 0,
+                     "byte %zu", i);
         bytes[i] ^= 1;
     }
 }

@@ -19,6 +19,7 @@ Test(session_cache, has_a_hash_of_the_members_beside_it)
 {
     struct dgraft_why why;
     uint64_t sum = 0;
-    cr_assert_eq(dgraft_members_sum_read(dgraft_fs_posix(), STORED, DISK_ID, &sum, &why), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(dgraft_marker_read_hash(dgraft_fs_posix(), STORED, MARKER_MEMBERS, DISK_ID, &sum, &why), DGRAFT_OK,
+                 "%s", why.text);
     cr_assert_eq(sum, UINT64_C(0x1b5ef23654c7443b));
 }

@@ -137,7 +137,7 @@ Test(on_disk, a_start_is_quick_only_if_the_snapshot_has_the_marked_members)
     struct dgraft_storage *storage = dgraft_quick_start(fs, "node", node->options.storage, &node->options.machine);
     cr_assert_not_null(storage);
     dgraft_storage_abandon(storage);
-    cr_assert_eq(dgraft_members_sum_save(fs, "node", stores[1].bookmark.store, 1, NULL), DGRAFT_OK);
+    cr_assert_eq(dgraft_marker_save_hash(fs, "node", MARKER_MEMBERS, stores[1].bookmark.store, 1, NULL), DGRAFT_OK);
     cr_assert_null(dgraft_quick_start(fs, "node", node->options.storage, &node->options.machine));
 }
 
