@@ -1,6 +1,7 @@
 /* Makes error messages for storage, with a remedy for each kind of error (storage_why.h). */
 #include "storage_why.h"
 
+#include "file_errors.h"
 #include "storage_private.h"
 
 #include <errno.h>
@@ -64,66 +65,20 @@ enum dgraft_status dgraft_why_newer(struct dgraft_why *why, const char *path, ui
     return DGRAFT_STATUS_TOO_NEW;
 }
 
-static enum dgraft_status status_of(int error)
+/* Adds the errors that have a meaning of their own for a node's directory. */
+static struct file_error storage_error_of(int error)
 {
     switch (error) {
-    case ENOSPC:
-    case EDQUOT:
-    case EFBIG:
-        return DGRAFT_STATUS_FULL;
-    case EROFS:
-    case EACCES:
-    case EPERM:
-        return DGRAFT_STATUS_READ_ONLY;
     case ENOENT:
     case ENOTDIR:
+        return (struct file_error){DGRAFT_STATUS_NOT_FOUND, "check the path"};
     case EIDRM:
-        return DGRAFT_STATUS_NOT_FOUND;
+        return (struct file_error){DGRAFT_STATUS_NOT_FOUND, DGRAFT_ADVICE_LAST_COPY};
     case EWOULDBLOCK:
-        return DGRAFT_STATUS_LOCKED;
-    case ENOMEM:
-        return DGRAFT_STATUS_NO_MEMORY;
+        return (struct file_error){DGRAFT_STATUS_LOCKED, "stop that process first, or check the path"};
     default:
-        return DGRAFT_STATUS_IO;
+        return file_error_of(error, "check the disk and the kernel's messages before you start again");
     }
-}
-
-static const char *remedy_of(enum dgraft_status status)
-{
-    if (status == DGRAFT_STATUS_FULL) {
-        return "make room on this file system, then start again";
-    }
-    if (status == DGRAFT_STATUS_READ_ONLY) {
-        return "make the file system writable, or give this user access, then start again";
-    }
-    if (status == DGRAFT_STATUS_NOT_FOUND) {
-        return "check the path";
-    }
-    if (status == DGRAFT_STATUS_LOCKED) {
-        return "stop that process first, or check the path";
-    }
-    if (status == DGRAFT_STATUS_NO_MEMORY) {
-        return "give this process more memory";
-    }
-    return "check the disk and the kernel's messages before you start again";
-}
-
-/* Returns a remedy for errors that are not caused by the disk; NULL: the disk caused this one. */
-static const char *remedy_beside(int error)
-{
-    if (error == EMFILE) {
-        return DGRAFT_ADVICE_FILES;
-    }
-    if (error == EFBIG) {
-        return "let this process write larger files (`ulimit -f`, or LimitFSIZE= of its service), then start it again";
-    }
-    if (error == EIDRM) {
-        return DGRAFT_ADVICE_LAST_COPY;
-    }
-    if (error == ESPIPE || error == ENXIO) {
-        return "check the path, and put the right file there";
-    }
-    return error == ENFILE ? "let this system open more files: `sysctl fs.file-max`" : NULL;
 }
 
 /* Returns the operating system's text for an error, except where it would not say what happened to this directory. */
@@ -146,32 +101,27 @@ static const char *text_of(int error)
 #endif
 }
 
-static enum dgraft_status describe_error(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
-                                         const char *name, int64_t error, const char *remedy)
+enum dgraft_status dgraft_why_running(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
+                                      const char *name, int64_t error)
 {
     char path[DGRAFT_DISK_PATH_BYTES];
     const int number = (int)-error;
-    const char *beside = remedy_beside(number);
+    const struct file_error meaning = storage_error_of(number);
     dgraft_disk_path(disk, name, path);
-    const enum dgraft_status status =
-        dgraft_why_set(why, status_of(number), "cannot %s %.250s: %s", verb, path, text_of(number));
-    dgraft_why_remedy(why, "; ", beside != NULL ? beside : remedy);
+    (void)dgraft_why_set(why, meaning.status, "cannot %s %.250s: %s", verb, path, text_of(number));
+    dgraft_why_remedy(why, "; ", meaning.remedy);
     dgraft_why_place(why, path, 0, 0);
-    return status;
+    return meaning.status;
 }
 
 enum dgraft_status dgraft_why_errno(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
                                     const char *name, int64_t error)
 {
-    return describe_error(why, disk, verb, name, error, remedy_of(status_of((int)-error)));
-}
-
-enum dgraft_status dgraft_why_running(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,
-                                      const char *name, int64_t error)
-{
-    const enum dgraft_status status = status_of((int)-error);
-    return describe_error(why, disk, verb, name, error,
-                          status == DGRAFT_STATUS_FULL ? "make room on this file system" : remedy_of(status));
+    const enum dgraft_status status = dgraft_why_running(why, disk, verb, name, error);
+    if (error == -ENOSPC || error == -EDQUOT) {
+        dgraft_why_remedy(why, "; ", "make room on this file system, then start again");
+    }
+    return status;
 }
 
 enum dgraft_status dgraft_storage_failed(struct dgraft_storage *storage, struct dgraft_why *why)

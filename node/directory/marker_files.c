@@ -3,10 +3,10 @@
  * is written again. */
 #include "marker_files.h"
 
+#include "file_errors.h"
 #include "file_read.h"
 #include "file_write.h"
 
-#include <dgraft/advice.h>
 #include <dgraft/record.h>
 #include <errno.h>
 #include <limits.h>
@@ -127,22 +127,11 @@ struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size)
 
 static enum dgraft_status fail_io(const char *verb, const char *path, int error, struct dgraft_why *why)
 {
-    enum dgraft_status status = DGRAFT_STATUS_IO;
-    const char *remedy = error == EMFILE ? DGRAFT_ADVICE_FILES : "check the path and the disk";
-    if (error == EACCES || error == EPERM || error == EROFS) {
-        status = DGRAFT_STATUS_READ_ONLY;
-        remedy = "give this user access";
-    } else if (error == ENOSPC || error == EDQUOT) {
-        status = DGRAFT_STATUS_FULL;
-        remedy = "make room on this file system";
-    } else if (error == ENOMEM) {
-        status = DGRAFT_STATUS_NO_MEMORY;
-        remedy = "give this process more memory";
-    }
-    (void)dgraft_why_set(why, status, "cannot %s %.250s: %s", verb, path, strerror(error));
-    dgraft_why_remedy(why, "; ", remedy);
+    const struct file_error meaning = file_error_of(error, "check the path and the disk");
+    (void)dgraft_why_set(why, meaning.status, "cannot %s %.250s: %s", verb, path, strerror(error));
+    dgraft_why_remedy(why, "; ", meaning.remedy);
     dgraft_why_place(why, path, 0, 0);
-    return status;
+    return meaning.status;
 }
 
 /* *size is 0 if there is no such file. */

@@ -2,6 +2,7 @@
 #include "moved_members.h"
 
 #include "draft_file.h"
+#include "file_errors.h"
 #include "file_names.h"
 #include "file_read.h"
 #include "only_voter.h"
@@ -37,17 +38,14 @@ static size_t encode_moved(dgraft_index index, const struct dgraft_members *in_l
 
 static enum dgraft_status report_unreadable(const char *path, int error, struct dgraft_why *why)
 {
-    const bool denied = error == EACCES || error == EPERM;
-    const enum dgraft_status status = denied            ? DGRAFT_STATUS_READ_ONLY
-                                      : error == ENOMEM ? DGRAFT_STATUS_NO_MEMORY
-                                                        : DGRAFT_STATUS_IO;
-    (void)dgraft_why_set(why, status, "cannot read %.250s, which holds new addresses of members: %s", path,
+    const struct file_error meaning = file_error_of(error, "start the node again when the file can be read");
+    (void)dgraft_why_set(why, meaning.status, "cannot read %.250s, which holds new addresses of members: %s", path,
                          strerror(error));
     dgraft_why_remedy(why, "; ",
-                      denied            ? "give this file to the user that runs the node, then start it again"
-                      : error == EMFILE ? DGRAFT_ADVICE_FILES
-                                        : "start the node again when the file can be read");
-    return status;
+                      meaning.status == DGRAFT_STATUS_READ_ONLY
+                          ? "give this file to the user that runs the node, then start it again"
+                          : meaning.remedy);
+    return meaning.status;
 }
 
 enum dgraft_status dgraft_moved_members(struct dgraft_fs *fs, const char *directory, dgraft_index index,
@@ -206,8 +204,8 @@ static enum dgraft_status move_members(struct dgraft_fs *fs, const char *directo
         return status;
     }
     const int result = write_file(fs, directory, bytes, encode_moved(index, &in_log, members, bytes));
-    return result < 0 ? dgraft_why_set(why, result == -ENOSPC ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_IO,
-                                       "%s/moved cannot be written: %s", directory, strerror(-result))
+    return result < 0 ? dgraft_why_set(why, file_error_status(-result), "%s/moved cannot be written: %s", directory,
+                                       strerror(-result))
                       : DGRAFT_OK;
 }
 

@@ -1,4 +1,5 @@
 /* Opens a flight record's file and finds where to continue, or makes a new file. */
+#include "file_errors.h"
 #include "file_read.h"
 #include "flight_codec.h"
 #include "flight_recorder.h"
@@ -18,21 +19,7 @@ static enum dgraft_status refused(const struct dgraft_flight *flight, struct dgr
 {
     (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "cannot %s the flight record %.300s: %s", verb, flight->path,
                          strerror(error));
-    switch (error) {
-    case ENOENT:
-        return DGRAFT_STATUS_NOT_FOUND;
-    case EACCES:
-    case EPERM:
-    case EROFS:
-        return DGRAFT_STATUS_READ_ONLY;
-    case ENOSPC:
-    case EDQUOT:
-        return DGRAFT_STATUS_FULL;
-    case ENOMEM:
-        return DGRAFT_STATUS_NO_MEMORY;
-    default:
-        return DGRAFT_STATUS_IO;
-    }
+    return error == ENOENT ? DGRAFT_STATUS_NOT_FOUND : file_error_status(error);
 }
 
 /* Opens the file, and tries again after an interruption by a signal. */

@@ -3,6 +3,7 @@
  * ends, spaces, a byte-order mark, a second byte for each letter. All of that is ignored. */
 #include <dgraft/sealing.h>
 
+#include "file_errors.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -30,19 +31,10 @@ static enum dgraft_status refused_by_system(const char *path, int error, char *w
 {
     const char *remedy = error == ENOENT ? "; check the path" : error == EACCES ? "; give this user access to it" : "";
     (void)snprintf(why, why_bytes, "cannot open the key file %s: %s%s", path, strerror(error), remedy);
-    switch (error) {
-    case ENOENT:
-        return DGRAFT_STATUS_NOT_FOUND;
-    case EACCES:
-    case EPERM:
-    case EROFS:
-        return DGRAFT_STATUS_READ_ONLY;
-    case ENOSPC:
-    case EDQUOT:
-        return DGRAFT_STATUS_FULL;
-    default:
-        return DGRAFT_STATUS_IO;
+    if (error == ENOMEM) {
+        return DGRAFT_STATUS_IO; /* sealing.h does not list NO_MEMORY */
     }
+    return error == ENOENT ? DGRAFT_STATUS_NOT_FOUND : file_error_status(error);
 }
 
 enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *key, char *why, size_t why_bytes)

@@ -218,7 +218,7 @@ Test(key_files, that_do_not_fit_are_refused_with_the_cause)
     cr_assert_eq(setrlimit(RLIMIT_FSIZE, &(struct rlimit){10, limit.rlim_max}), 0);
     const enum dgraft_status status = dgraft_key_write(path, &key, why, sizeof why);
     cr_assert_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
-    cr_assert(status != DGRAFT_OK && strstr(why, strerror(EFBIG)) != NULL, "%s", why);
+    cr_assert(status == DGRAFT_STATUS_FULL && strstr(why, strerror(EFBIG)) != NULL, "%s", why);
     cr_assert_neq(access(path, F_OK), 0);
 }
 

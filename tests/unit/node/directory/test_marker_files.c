@@ -7,6 +7,7 @@
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -121,6 +122,31 @@ Test(marks, keep_two_replica_programs_apart)
     options.program = "queue";
     cr_assert_null(dgraft_replica_open(&options, why.text, sizeof why.text));
     cr_assert_not_null(strstr(why.text, "\"ledger\""), "%s", why.text);
+}
+
+static int open_error;
+
+static int refuse_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
+{
+    (void)fs, (void)path, (void)mode;
+    return -open_error;
+}
+
+Test(marks, that_cannot_be_written_have_the_status_and_remedy_of_the_log)
+{
+    static const int errors[] = {EACCES, EPERM, EROFS, EFBIG, ENOMEM, EMFILE, ENFILE, ESPIPE};
+    struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
+    struct dgraft_fs fs = {&ops};
+    ops.open = refuse_open;
+    for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
+        struct dgraft_storage *storage;
+        struct dgraft_why of_log;
+        open_error = errors[i];
+        const enum dgraft_status status =
+            dgraft_storage_open(&fs, "n1", &(struct dgraft_storage_options){.segment_bytes = 0}, &storage, &of_log);
+        cr_assert_eq(dgraft_marker_save_hash(&fs, "n1", MARKER_CLUSTER, 1, 1, &why), status, "%s", of_log.text);
+        cr_assert_str_eq(why.remedy, of_log.remedy);
+    }
 }
 
 /* Files as version 0.2.0 writes them. */

@@ -50,7 +50,7 @@ Test(moved_file, leaves_no_draft_if_there_is_no_room)
     cr_assert_eq(setrlimit(RLIMIT_FSIZE, &(struct rlimit){10, limit.rlim_max}), 0);
     const enum dgraft_status status = move_node();
     cr_assert_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
-    cr_assert_neq(status, DGRAFT_OK);
+    cr_assert_eq(status, DGRAFT_STATUS_FULL);
     cr_assert_neq(access("n1/" DGRAFT_MOVED_FILE, F_OK), 0);
     cr_assert_neq(access("n1/" DGRAFT_MOVED_DRAFT, F_OK), 0);
 }
