@@ -1,5 +1,6 @@
 /* `dgraft-sqlite import`, `restore` and `export`. Each works in a temporary directory beside its target, so that a
  * failure leaves no half of a database, and none replaces a file. */
+#include "draft_file.h"
 #include "sql_link.h"
 #include "sql_program.h"
 
@@ -232,11 +233,23 @@ static bool fetch_from_member(struct conversion *job)
     return code == SQLITE_OK && check_io(job, sql_image_resize(image, link.file_bytes), job->to);
 }
 
+/* Returns 0 or an errno. */
+static int publish_data(const struct conversion *job, mode_t mode)
+{
+    const int file = open(job->data, O_RDWR | O_CLOEXEC);
+    if (file < 0) {
+        return errno;
+    }
+    const bool done = fchmod(file, mode) == 0 && dgraft_draft_publish(file, job->data, job->to) == DRAFT_PUBLISHED;
+    const int error = done ? 0 : errno;
+    (void)close(file);
+    return error;
+}
+
 /* Checks every block, and gives the file its name. */
 static bool publish_plain(struct conversion *job)
 {
     struct sql_view view;
-    char parent[PATH_MAX];
     const mode_t mask = umask(0077);
     sql_view_open(&view, job->machine.state.image, 0);
     int error = sql_view_sync(&view);
@@ -245,10 +258,7 @@ static bool publish_plain(struct conversion *job)
         error = sql_view_read(&view, block, bytes);
     }
     sql_view_close(&view);
-    if (error == 0 && (chmod(job->data, job->mode & ~mask) != 0 || rename(job->data, job->to) != 0)) {
-        error = errno;
-    }
-    return check_io(job, error != 0 ? error : sql_directory_sync(sql_directory_path(job->work, "..", parent)), job->to);
+    return check_io(job, error != 0 ? error : publish_data(job, job->mode & ~mask), job->to);
 }
 
 static bool export_plain(struct conversion *job)

@@ -1,5 +1,8 @@
 #include "sql_directory.h"
 
+#include "draft_file.h"
+
+#include <dgraft/fs.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -35,13 +38,8 @@ bool sql_is_file_at(int file, const char *path)
 
 int sql_directory_sync(const char *directory)
 {
-    const int file = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (file < 0) {
-        return errno;
-    }
-    const int error = fsync(file) == 0 ? 0 : errno;
-    (void)close(file);
-    return error;
+    struct dgraft_fs *fs = dgraft_fs_posix();
+    return -fs->ops->sync_directory(fs, directory);
 }
 
 int sql_directory_remove(const char *directory, const char *name)
@@ -142,13 +140,13 @@ int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
     sql_put(&(uint8_t *){hash}, sizeof hash, XXH3_64bits_digest(file.hash));
     error = error != 0 ? error : write_bytes(&file, hash, sizeof hash);
     error = error != 0 ? error : flush_block(&file, file.offset % SQL_BLOCK_BYTES);
-    if (error == 0 && (fdatasync(file.descriptor) != 0 ||
-                       rename(draft, sql_directory_path(directory, SQL_CHECKPOINT_NAME, path)) != 0)) {
+    (void)sql_directory_path(directory, SQL_CHECKPOINT_NAME, path);
+    if (error == 0 && dgraft_draft_publish(file.descriptor, draft, path) != DRAFT_PUBLISHED) {
         error = errno;
     }
     close_checkpoint(&file);
     (void)unlink(draft);
-    return error != 0 ? error : sql_directory_sync(directory);
+    return error;
 }
 
 int sql_checkpoint_read(struct sql_state *state, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES])
