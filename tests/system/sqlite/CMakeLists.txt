@@ -14,7 +14,9 @@ set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT ${DGRAFT_H
 
 dgraft_test_helper(sqlite_write_token LINKS harness sql_state)
 add_test(NAME sqlite/write_token COMMAND sqlite_write_token)
-set_tests_properties(sqlite/write_token PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
+dgraft_test_helper(sqlite_signals LINKS harness sql_member)
+add_test(NAME sqlite/signals COMMAND sqlite_signals)
+set_tests_properties(sqlite/write_token sqlite/signals PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.

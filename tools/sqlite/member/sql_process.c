@@ -2,9 +2,9 @@
 
 #include "clock.h"
 #include "fork_count.h"
+#include "library_thread.h"
 #include "sql_map.h"
 
-#include <signal.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -30,15 +30,8 @@ void sql_wait_until(pthread_cond_t *condition, pthread_mutex_t *lock, uint64_t e
 
 bool sql_thread_start(void *(*run)(void *), void *argument)
 {
-    sigset_t all;
-    sigset_t before;
     pthread_t thread;
-    (void)sigfillset(&all);
-    (void)sigdelset(&all, SIGSEGV);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    const bool started = pthread_create(&thread, NULL, run, argument) == 0 && pthread_detach(thread) == 0;
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return started;
+    return dgraft_thread_create(&thread, NULL, run, argument) == 0 && pthread_detach(thread) == 0;
 }
 
 unsigned sql_process_generation(void)

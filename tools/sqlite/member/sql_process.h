@@ -14,7 +14,7 @@ uint64_t sql_now_ns(void);
 void sql_pause_ms(unsigned ms);
 void sql_wait_until(pthread_cond_t *condition, pthread_mutex_t *lock, uint64_t end_ns);
 
-/* Starts a detached thread. */
+/* Starts a detached thread that blocks the same signals as the library's threads. */
 bool sql_thread_start(void *(*run)(void *), void *argument);
 
 /* Returns a number that differs from that of this process's ancestors. */
