@@ -10,7 +10,7 @@
 
 # Addresses
 
-# host_of PID: the loopback address that belongs to a process. harness.py and harness.c use the same formula.
+# host_of PID: the loopback address that belongs to a process. harness.py and harness.h use the same formula.
 host_of() {
     echo "127.$((1 + $1 / 62500)).$(($1 / 250 % 250)).$((1 + $1 % 250))"
 }
