@@ -69,7 +69,8 @@ struct snapshot_making {
     enum make_step job;                 /* the step of the newest job */
     struct dgraft_snapshot_writer made; /* bytes to write next */
     void *saving;                       /* the state machine's, while it has more to write; otherwise NULL */
-    struct dgraft_snapshot snapshot;    /* its size and digest are set when it is sealed */
+    struct dgraft_snapshot snapshot;    /* its size and digest are set when it is sealed; only turns change it */
+    struct dgraft_snapshot sealed;      /* the result of the job that seals it */
     bool for_backup;                    /* it will not be published, so it changes nothing in the directory */
     uint64_t members_sum;
     dgraft_time_ns begun_ns;

@@ -398,7 +398,7 @@ static void do_step(void *owner, struct job_result *result)
         result->status = write_slice(snapshotter, why);
         break;
     case MAKE_SEAL:
-        result->status = dgraft_storage_snapshot_seal(storage, DGRAFT_SNAPSHOT_OWN, &making->snapshot, why);
+        result->status = dgraft_storage_snapshot_seal(storage, DGRAFT_SNAPSHOT_OWN, &making->sealed, why);
         break;
     case MAKE_CHECK:
         result->status = dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &result->complete, why);
@@ -423,6 +423,7 @@ static bool finish_step(void *owner, const struct job_result *result, struct dgr
     } else if (making->job == MAKE_BEGIN || making->job == MAKE_WRITE) {
         make_further(snapshotter);
     } else if (making->job == MAKE_SEAL) {
+        making->snapshot = making->sealed;
         making->next = MAKE_CHECK;
     } else if (making->job == MAKE_CHECK && result->complete && making->for_backup) {
         dgraft_backups_open_draft(snapshotter);
