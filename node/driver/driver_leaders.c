@@ -16,8 +16,8 @@
 #define DOUBLINGS_MAX  10u
 
 /* The attempts are forgotten when the member has led for a minute, or the last one is an hour older than its pause. */
-#define PROVEN_NS UINT64_C(60000000000)
-#define FORGET_NS UINT64_C(3600000000000)
+#define PROVEN_NS (60 * NS_PER_S)
+#define FORGET_NS (3600 * NS_PER_S)
 
 /* Returns a time that is longer than a round trip, and much shorter than a transfer may take. */
 static dgraft_time_ns moment_ns(const struct dgraft_driver *driver)

@@ -10,7 +10,7 @@
 #define DATAGRAMS_PER_TURN  512u
 #define DATAGRAMS_PER_BATCH 8u
 #define ENTRIES_PER_TURN    4096u
-#define RECEIVING_NS        UINT64_C(5000000)
+#define RECEIVING_NS        (5 * NS_PER_MS)
 
 /* A transport, and the kind of sender that may use it. */
 struct endpoint {

@@ -14,7 +14,7 @@
 
 /* After a quiet minute, damage is counted from zero again: a wrong bit now and then does not mean that the disk is
  * bad. */
-#define QUIET_NS UINT64_C(60000000000)
+#define QUIET_NS (60 * NS_PER_S)
 
 /* Forgets earlier damage after a quiet time. */
 static void reset_count_if_quiet(struct dgraft_driver *driver)

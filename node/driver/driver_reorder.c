@@ -4,10 +4,10 @@
 #include "driver_top.h"
 
 /* Datagrams on a short path overtake each other by this much, because different processors handle them. */
-#define GAP_WAIT_MIN_NS UINT64_C(200000)
+#define GAP_WAIT_MIN_NS (200 * NS_PER_US)
 
 /* For so long after a gap has closed by itself, the path is known to reorder. */
-#define REORDERS_NS UINT64_C(1000000000)
+#define REORDERS_NS NS_PER_S
 
 /* Returns how long a gap may stay open before it counts as a loss: a quarter of a round trip, or three on a path that
  * is known to reorder (RFC 8985). */

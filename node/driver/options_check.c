@@ -1,9 +1,10 @@
 /* Checks the options of a node and of a driver (options_check.h). */
 #include "options_check.h"
+#include "time_units.h"
 
 /* A shorter timeout is probably given in the wrong unit: no disk or network answers in time. */
-#define ELECTION_TIMEOUT_MIN_NS UINT64_C(1000000)
-#define HEARTBEAT_MIN_NS        UINT64_C(100000)
+#define ELECTION_TIMEOUT_MIN_NS NS_PER_MS
+#define HEARTBEAT_MIN_NS        (100 * NS_PER_US)
 
 #define SEGMENT_BYTES_MAX (UINT64_C(1) << 30)
 

@@ -6,6 +6,7 @@
 #include "driver_private.h"
 #include "library_thread.h"
 #include "node_keys.h"
+#include "time_units.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -19,16 +20,16 @@
 #define RECORD_EVERY_NS (50 * NS_PER_MS)
 
 /* How long a busy loop thread polls for work before it sleeps, at least: two round trips over loopback. */
-#define LOOK_NS UINT64_C(30000)
+#define LOOK_NS (30 * NS_PER_US)
 
 /* A loop thread that slept this long has time to spare, so polling would only cost CPU time. It counts as busy again
  * after this many shorter waits in a row, which is more than one command takes. */
-#define LONG_SLEEP_NS   UINT64_C(300000)
+#define LONG_SLEEP_NS   (300 * NS_PER_US)
 #define SHORT_WAITS_MIN 4u
 
 /* How long a thread may be without the processor after it yielded, and how long it does not yield again. */
 #define YIELD_MOST_NS  (2 * NS_PER_MS)
-#define YIELD_EVERY_NS UINT64_C(50000)
+#define YIELD_EVERY_NS (50 * NS_PER_US)
 
 /* How long a request for a status waits for the turn to end, before it gets an older one; and how often that is
  * updated. */

@@ -2,14 +2,15 @@
 #include "stall_timer.h"
 
 #include "clock.h"
+#include "time_units.h"
 
 #include <errno.h>
 #include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
 
-#define STALL_NS        4000000L
-#define ENDING_EVERY_NS 100000L
+#define STALL_NS        (4 * NS_PER_MS)
+#define ENDING_EVERY_NS (100 * NS_PER_US)
 
 bool dgraft_stall_timer_open(struct stall_timer *timer)
 {

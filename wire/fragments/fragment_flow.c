@@ -13,7 +13,7 @@
 #define WINDOWS_PER_MS    4u
 #define WINDOWS_MAX       128u
 #define PACE_LEAST        (16u * 1024)
-#define QUEUE_LEAST_NS    UINT64_C(250000) /* shorter delays are those of processes, not of a link */
+#define QUEUE_LEAST_NS    (250 * NS_PER_US) /* shorter delays are those of processes, not of a link */
 #define QUEUED_TRIPS_MAX  8u
 #define SINGLY_UNITS      16u
 #define OVERFLOW_LOSSES   4u   /* so many in one round trip show an overflow on a long path */

@@ -9,15 +9,15 @@
 #include "applier.h"
 
 /* How long the machine may need for its backlog. */
-#define LAG_NS UINT64_C(1000000000)
+#define LAG_NS NS_PER_S
 
 /* How long its speed is watched at least; also the time between two steps by which the log grows while it lags. */
-#define WATCH_NS UINT64_C(50000000)
+#define WATCH_NS (50 * NS_PER_MS)
 
 /* A durable machine pays mostly for each call, so fewer entries would not help it. It may have so many batches waiting. */
 #define DURABLE_BATCHES 4u
 
-#define LOG_EVERY_NS UINT64_C(10000000000)
+#define LOG_EVERY_NS (10 * NS_PER_S)
 
 static void begin_watch(struct applier *applier, dgraft_time_ns cost_ns)
 {

@@ -18,7 +18,7 @@
 /* And so do the commits that are made only because a period ends. */
 #define COMMIT_SHARE 4u
 
-#define IDLE_NS        UINT64_C(1000000000)
+#define IDLE_NS        NS_PER_S
 #define JUDGE_EVERY_NS (REPORT_EVERY_NS / 4)
 
 static bool has_others(const struct applier *applier)

@@ -12,16 +12,16 @@
  * heartbeat interval, and then hands over fewer commands at once. */
 #define APPLY_PER_TURN      4096u
 #define APPLY_SCRATCH_BYTES (256u * 1024)
-#define SHARE_LEAST_NS      UINT64_C(100000)
+#define SHARE_LEAST_NS      (100 * NS_PER_US)
 
 /* How many records ahead to prefetch. */
 #define APPLY_AHEAD UINT64_C(16)
 
 /* How often a slow state machine is reported in the log. */
-#define WARN_EVERY_NS UINT64_C(10000000000)
+#define WARN_EVERY_NS (10 * NS_PER_S)
 
 /* When to try again after entries could not be read. */
-#define READ_AGAIN_NS UINT64_C(200000000)
+#define READ_AGAIN_NS (200 * NS_PER_MS)
 
 /* An entry to apply, from the log cache or a segment. It must not point to a slot: a brief turn may move the slots while
  * the batch before the entry is applied. */

@@ -5,8 +5,8 @@
  *                 ^-------------------'                    snapshot does */
 #include "applier.h"
 
-#define PAUSE_FIRST_NS UINT64_C(250000000)
-#define PAUSE_MAX_NS   UINT64_C(30000000000)
+#define PAUSE_FIRST_NS (250 * NS_PER_MS)
+#define PAUSE_MAX_NS   (30 * NS_PER_S)
 
 /* A state that has lasted this long is rebuilt at once when it is lost again. */
 #define QUIET_NS (2 * PAUSE_MAX_NS)

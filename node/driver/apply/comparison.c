@@ -2,12 +2,13 @@
 #include "comparison.h"
 
 #include "base.h"
+#include "time_units.h"
 
 #include <stdio.h>
 #include <string.h>
 
 /* How long a difference is held back, so that the reports of further members can show the minority. */
-#define WAIT_NS UINT64_C(1000000000)
+#define WAIT_NS NS_PER_S
 
 static void add_checkpoint(struct compared_member *member, const struct dgraft_checkpoint *checkpoint)
 {

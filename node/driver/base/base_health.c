@@ -3,10 +3,10 @@
 
 /* How long entries may be unreadable before the disk counts as failed. The path to a disk may recover, or other parts
  * of the process may close some files. */
-#define UNREAD_NS UINT64_C(30000000000)
+#define UNREAD_NS (30 * NS_PER_S)
 
 /* After a pause of this length without a failed read, the time begins again. Failed reads are repeated more often. */
-#define READABLE_NS UINT64_C(5000000000)
+#define READABLE_NS (5 * NS_PER_S)
 
 void dgraft_health_notice_damage(struct base *base, const struct dgraft_why *why)
 {

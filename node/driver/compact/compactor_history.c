@@ -3,11 +3,11 @@
 #include "file_names.h"
 
 /* How often the free space is checked while the log grows, and otherwise. */
-#define LOOK_BUSY_NS UINT64_C(100000000)
-#define LOOK_IDLE_NS UINT64_C(1000000000)
+#define LOOK_BUSY_NS (100 * NS_PER_MS)
+#define LOOK_IDLE_NS NS_PER_S
 
 /* A disk that is too small for the wanted history is short after every snapshot. */
-#define WARN_EVERY_NS UINT64_C(600000000000)
+#define WARN_EVERY_NS (600 * NS_PER_S)
 
 /* The next snapshot and the log before it must fit this many times. */
 #define RESERVE_TIMES 2u

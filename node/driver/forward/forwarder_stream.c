@@ -19,7 +19,7 @@
 enum { HALF = 5, AFTER_ONE_LOSS = 7 };
 
 /* The leader may be syncing when a frame arrives. */
-#define TIMEOUT_MIN_NS UINT64_C(10000000)
+#define TIMEOUT_MIN_NS (10 * NS_PER_MS)
 
 /* By this factor a long round trip may raise the estimate at once. */
 #define TRIP_GROWTH 8u

@@ -8,7 +8,7 @@
 #include "quarantine.h"
 
 /* How often a node whose disk ran full checks whether it can continue. This reads its log, so not more often. */
-#define DRIVER_RESUME_NS UINT64_C(1000000000)
+#define DRIVER_RESUME_NS NS_PER_S
 
 /* Why the node has stopped taking part. */
 struct assessor_stop {

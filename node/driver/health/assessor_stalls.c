@@ -9,8 +9,8 @@
  *   W + 2/5 S   a leader commits nothing */
 #include "assessor.h"
 
-#define HANG_MIN_NS     UINT64_C(2000000000)
-#define HANG_DEFAULT_NS UINT64_C(10000000000) /* without a write-stall time */
+#define HANG_MIN_NS     (2 * NS_PER_S)
+#define HANG_DEFAULT_NS (10 * NS_PER_S) /* without a write-stall time */
 
 dgraft_time_ns dgraft_assessor_hang_ns(const struct assessor *assessor)
 {

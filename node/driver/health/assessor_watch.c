@@ -1,8 +1,8 @@
 /* Looks at the node's health ten times a second, tells the other members what concerns them, and logs changes. */
 #include "assessor.h"
 
-#define LOOK_EVERY_NS UINT64_C(100000000)
-#define WAKE_EVERY_NS UINT64_C(1000000000)
+#define LOOK_EVERY_NS (100 * NS_PER_MS)
+#define WAKE_EVERY_NS NS_PER_S
 
 void dgraft_assessor_open(struct assessor *assessor, const struct quarantine *quarantine)
 {

@@ -3,11 +3,11 @@
 
 /* After a write, the loop polls for work this long for each entry, and this long at most. Waking a thread takes tens of
  * microseconds, and all commands of the next batch would wait for it. */
-#define BUSY_PER_ENTRY_NS UINT64_C(1000)
-#define BUSY_MAX_NS       UINT64_C(400000)
+#define BUSY_PER_ENTRY_NS NS_PER_US
+#define BUSY_MAX_NS       (400 * NS_PER_US)
 
 /* How long a follower waits for the next datagram of a batch. */
-#define NEXT_DATAGRAM_NS UINT64_C(50000)
+#define NEXT_DATAGRAM_NS (50 * NS_PER_US)
 
 /* Datagrams with fewer entries often look full even at the end of a batch. */
 #define FULL_ENTRIES_MIN 8u

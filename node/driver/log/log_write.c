@@ -6,7 +6,7 @@
 
 /* If a write and its sync take less than this, a follower gains more by beginning early than the additional write
  * costs. */
-#define QUICK_WRITE_NS UINT64_C(50000)
+#define QUICK_WRITE_NS (50 * NS_PER_US)
 
 bool dgraft_log_take_write(struct log *log, const struct dgraft_action_write *write)
 {

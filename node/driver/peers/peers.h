@@ -327,7 +327,7 @@ bool dgraft_peers_wishes_handover(const struct peers *peers, dgraft_node_id id, 
 /* peers_reports.c */
 
 /* How often a member reports at least. */
-#define REPORT_EVERY_NS UINT64_C(1000000000)
+#define REPORT_EVERY_NS NS_PER_S
 
 /* Sends checkpoints, at most REPORT_CHECKPOINTS_MAX, to the members that understand them, and asks the others what they
  * understand. */

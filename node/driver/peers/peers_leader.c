@@ -15,7 +15,7 @@
 #include "peers.h"
 
 /* A heartbeat may always be this late, because a busy machine delays threads so long. */
-#define SLACK_MIN_NS UINT64_C(10000000)
+#define SLACK_MIN_NS (10 * NS_PER_MS)
 
 #define MOMENTS_PER_HEARTBEAT      8u
 #define ROUNDS_AVERAGED            8u /* a round's length is a moving average, in which the newest has one part in so many */

@@ -11,9 +11,11 @@
 #ifndef DGRAFT_NODE_DRIVER_BACKUP_H
 #define DGRAFT_NODE_DRIVER_BACKUP_H
 
+#include "time_units.h"
+
 #include <dgraft/driver.h>
 
-#define BACKUP_SILENCE_NS   UINT64_C(30000000000)
+#define BACKUP_SILENCE_NS   (30 * NS_PER_S)
 #define BACKUP_HEADER_BYTES 4096u
 #define BACKUPS_MAX         8u /* at once on one node */
 

@@ -3,6 +3,7 @@
 #define DGRAFT_NODE_DRIVER_PRIVATE_H
 
 #include "request_kinds.h"
+#include "time_units.h"
 
 #include <dgraft/driver.h>
 
@@ -54,7 +55,7 @@ void dgraft_driver_leave(struct dgraft_driver *driver, void (*left)(void *contex
                          void *context);
 
 /* How long the sessions of forwarded commands may stay unused. */
-#define FORWARD_SESSION_NS UINT64_C(3600000000000)
+#define FORWARD_SESSION_NS (3600 * NS_PER_S)
 
 /* How many commands can be sent and not yet applied. Further ones wait. */
 #define FORWARD_COMMANDS_MAX 4096u

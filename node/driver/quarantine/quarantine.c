@@ -8,7 +8,7 @@
 /* Stands for that length if a program sets no number of bytes. */
 #define USUAL_LOG_BYTES (UINT64_C(64) * 1024 * 1024)
 
-#define LOOK_EVERY_NS UINT64_C(100000000)
+#define LOOK_EVERY_NS (100 * NS_PER_MS)
 
 void dgraft_quarantine_open(struct quarantine *quarantine, struct applier *applier, struct jobs *jobs)
 {

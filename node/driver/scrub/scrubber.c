@@ -5,7 +5,7 @@
 #define STEP_BYTES UINT64_C(262144)
 
 /* Steps are never more frequent than this. */
-#define STEP_LEAST_NS UINT64_C(1000000)
+#define STEP_LEAST_NS NS_PER_MS
 
 void dgraft_scrubber_open(struct scrubber *scrubber, struct snapshotter *snapshotter)
 {

@@ -11,7 +11,7 @@
 #define CAUTION_FACTOR 16u
 
 /* A message advances if one of its fragments has arrived within this time. */
-#define ADVANCES_NS UINT64_C(2000000000)
+#define ADVANCES_NS (2 * NS_PER_S)
 
 static struct dgraft_fragments_stats fragments_stats(const struct sender *sender)
 {

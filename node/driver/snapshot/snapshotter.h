@@ -24,7 +24,7 @@
 #define SNAPSHOT_SLICE_BYTES (1024u * 1024)
 
 /* How long the state machine should write or read pieces of a snapshot in one go. Commands wait meanwhile. */
-#define SNAPSHOT_PIECES_NS UINT64_C(4000000)
+#define SNAPSHOT_PIECES_NS (4 * NS_PER_MS)
 
 /* The steps of a snapshot that is made here. */
 enum make_step {

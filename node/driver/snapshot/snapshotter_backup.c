@@ -13,10 +13,10 @@
 #include <assert.h>
 
 /* A backup whose reader has been silent for this long gives way to one that needs its place. */
-#define YIELD_NS UINT64_C(3000000000)
+#define YIELD_NS (3 * NS_PER_S)
 
 /* A save advances if it has written bytes within this time. Clients repeat their requests more often. */
-#define ADVANCES_NS UINT64_C(2000000000)
+#define ADVANCES_NS (2 * NS_PER_S)
 
 static struct backup *find_backup(struct snapshotter *snapshotter, uint64_t id)
 {

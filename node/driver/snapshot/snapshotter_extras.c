@@ -9,7 +9,7 @@
 #include "snapshotter_parts.h"
 
 /* Enough for two commits on a slow disk, and well below the time that `save` and backups wait by default. */
-#define ROOM_WAIT_NS UINT64_C(3000000000)
+#define ROOM_WAIT_NS (3 * NS_PER_S)
 
 bool dgraft_extras_lack_room(const struct snapshotter *snapshotter)
 {

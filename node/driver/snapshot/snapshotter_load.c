@@ -2,7 +2,7 @@
 #include "snapshotter_parts.h"
 
 /* A start has more urgent things to read than a snapshot that it does not need. */
-#define VERIFY_AFTER_NS UINT64_C(10000000000)
+#define VERIFY_AFTER_NS (10 * NS_PER_S)
 
 void dgraft_snapshotter_end_saves(struct snapshotter *snapshotter)
 {

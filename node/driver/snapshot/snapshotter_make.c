@@ -5,22 +5,22 @@
 #include <string.h>
 
 /* When to try again after replacing a damaged snapshot has failed. */
-#define REPLACE_AGAIN_NS UINT64_C(5000000000)
+#define REPLACE_AGAIN_NS (5 * NS_PER_S)
 
 /* While a follower is being sent a snapshot, the log may grow to this many times the size at which the next one is
  * made. */
 #define SENT_LOGS 4u
 
 /* A requested snapshot no longer waits for a follower that is silent for this long, or stores nothing. */
-#define SENT_PAUSE_NS UINT64_C(5000000000)
+#define SENT_PAUSE_NS (5 * NS_PER_S)
 
 /* How long a requested snapshot waits at most until a follower has received the last one. */
-#define WANTED_WAITS_NS UINT64_C(600000000000)
+#define WANTED_WAITS_NS (600 * NS_PER_S)
 
 /* A state machine that has nothing to write yet is asked again after the first time, then after twice as long, up to
  * the second. */
-#define ASK_FIRST_NS UINT64_C(1000000)
-#define ASK_EVERY_NS UINT64_C(50000000)
+#define ASK_FIRST_NS NS_PER_MS
+#define ASK_EVERY_NS (50 * NS_PER_MS)
 
 /* Returns whether it is too early for a snapshot. It would replace the cluster's first entries, by which the nodes
  * recognize each other until the members' list names their disks. The first leader makes it do so. It is also too early

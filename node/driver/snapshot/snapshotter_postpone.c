@@ -14,7 +14,7 @@
 #define FREE_TIMES 8u
 
 /* How often the free space is checked. */
-#define LOOK_EVERY_NS UINT64_C(100000000)
+#define LOOK_EVERY_NS (100 * NS_PER_MS)
 
 void dgraft_snapshotter_rest(struct snapshotter *snapshotter, dgraft_time_ns begun_ns)
 {

@@ -6,7 +6,7 @@
 #include <assert.h>
 
 /* How long to wait when the state machine cannot begin to load a snapshot, or there is no memory for it. */
-#define LOAD_AGAIN_NS UINT64_C(250000000)
+#define LOAD_AGAIN_NS (250 * NS_PER_MS)
 
 void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
                                    const struct log_records *chunk)

@@ -18,13 +18,14 @@
 #include "library_thread.h"
 #include "nng_endpoints.h"
 #include "pieces.h"
+#include "time_units.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#define BUS_CLOSE_PAUSE_NS 10000000
+#define BUS_CLOSE_PAUSE_NS (10 * NS_PER_MS)
 #define BUS_SOURCES        64u
 
 /* Peers with smaller ids are dialed after SILENT_MS without a message. This is checked every LOOK_MS. */

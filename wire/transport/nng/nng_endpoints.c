@@ -12,6 +12,7 @@
 
 #include "clock.h"
 #include "library_thread.h"
+#include "time_units.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -24,7 +25,7 @@
 #define CONNECTIONS_MAX  (4u * DGRAFT_NODE_ID_MAX) /* how many connections others may open to this node */
 #define DIALED_MAX       (2u * DGRAFT_NODE_ID_MAX)
 #define CLOSE_LIMIT_S    2
-#define HANG_UP_PAUSE_NS 1000000
+#define HANG_UP_PAUSE_NS NS_PER_MS
 
 /* In looks, as in dgraft_nng_peer_tend. Connecting takes a few round trips, and perhaps a packet is repeated. An answer
  * may take longer if a large message is in flight over a slow network, so the patience doubles each time. */

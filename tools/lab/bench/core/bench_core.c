@@ -3,6 +3,7 @@
 
 #include "bench.h"
 #include "clock.h"
+#include "time_units.h"
 
 #include <assert.h>
 #include <dgraft/core.h>
@@ -17,8 +18,8 @@
 
 #define CORES          BENCH_NODES
 #define CLUSTER        UINT64_C(0x62656e6368)
-#define TURN_NS        1000u /* added to the cores' clock for each batch */
-#define QUEUE_SLOTS    64u   /* messages under way; a power of two */
+#define TURN_NS        NS_PER_US /* added to the cores' clock for each batch */
+#define QUEUE_SLOTS    64u       /* messages under way; a power of two */
 #define ANSWERS        64u
 #define LOG_SLOTS      (1u << 10) /* newest entries kept; a power of two */
 #define BATCH_MAX      64u

@@ -4,6 +4,7 @@
 #include "bench_cluster.h"
 #include "bench_histogram.h"
 #include "bench_records.h"
+#include "time_units.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,7 +23,7 @@
 #define BATCHES_PER_S    20000u /* upper bound, for how much space to prepare */
 #define ZEROS_BYTES      (1u << 20)
 #define WARM_SHARE       4u /* a quarter of the time is for warming up */
-#define SPARE_LOOKS_NS   100000
+#define SPARE_LOOKS_NS   (100 * NS_PER_US)
 #define DISK_ID          UINT64_C(0x73746f7265)
 #define MEASURED_NODE    1u
 #define BATCHES_MIN      16u /* so that one stalled batch, or one that begins a segment, is never the whole sample */

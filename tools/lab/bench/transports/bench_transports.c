@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #define CONNECT_NS      (10 * NS_PER_S)
-#define SETTLE_NS       50000000
+#define SETTLE_NS       (50 * NS_PER_MS)
 #define PATIENCE_NS     (20 * NS_PER_S)
 #define ACK_BYTES       8u
 #define WINDOW          256u
