@@ -235,6 +235,11 @@ bool dgraft_driver_rebuilds(const struct dgraft_driver *driver)
     return dgraft_applier_rebuilds(&driver->applier);
 }
 
+bool dgraft_driver_listens_for_leader(const struct dgraft_driver *driver)
+{
+    return dgraft_assessor_listens_for_leader(&driver->assessor);
+}
+
 bool dgraft_driver_misses_leader(const struct dgraft_driver *driver)
 {
     return dgraft_assessor_misses_leader(&driver->assessor);

@@ -21,9 +21,15 @@ struct assessor_stop {
     dgraft_time_ns look_at_ns;   /* when to check whether the directory still exists */
 };
 
+/* How long the node has been able to hear a leader since its start. */
+struct assessor_listening {
+    dgraft_time_ns first_turn_at_ns; /* 0: there was none */
+    dgraft_time_ns last_turn_at_ns;
+    dgraft_time_ns lasted_ns;
+};
+
 /* How closely the node follows the leader. */
 struct assessor_progress {
-    dgraft_time_ns opened_at_ns;
     dgraft_time_ns led_at_ns;    /* when a leader was last heard, or this node led; 0: never */
     dgraft_index leader_commit;  /* as it was then */
     dgraft_time_ns led_since_ns; /* since when without a long pause */
@@ -69,6 +75,7 @@ struct assessor {
     const struct sender *sender;
     const struct applier *applier;
     const struct quarantine *quarantine;
+    struct assessor_listening listening;
     struct assessor_progress progress;
     struct assessor_stalls stalls;
     struct assessor_watch watch;
@@ -100,6 +107,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
 /* Returns whether this node leads, or has heard a leader lately. */
 bool dgraft_assessor_hears_leader(const struct assessor *assessor);
 /* As the functions of driver_private.h. */
+bool dgraft_assessor_listens_for_leader(const struct assessor *assessor);
 bool dgraft_assessor_misses_leader(const struct assessor *assessor);
 void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_driver_status *status,
                                 dgraft_time_ns now_ns);

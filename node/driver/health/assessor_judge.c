@@ -14,10 +14,15 @@
 #define START_NS  (2 * NS_PER_S) /* a member usually knows the leader by then */
 #define LATELY_NS NS_PER_S       /* or two election timeouts, if that is longer */
 
+static dgraft_time_ns lately_ns(const struct assessor *assessor)
+{
+    const dgraft_time_ns timeouts_ns = 2 * assessor->base->options.core.election_timeout_ns;
+    return timeouts_ns > LATELY_NS ? timeouts_ns : LATELY_NS;
+}
+
 static bool is_recent(const struct assessor *assessor, dgraft_time_ns at_ns, dgraft_time_ns now_ns)
 {
-    return at_ns != 0 &&
-           (now_ns <= at_ns + LATELY_NS || now_ns <= at_ns + 2 * assessor->base->options.core.election_timeout_ns);
+    return at_ns != 0 && now_ns <= at_ns + lately_ns(assessor);
 }
 
 bool dgraft_assessor_hears_leader(const struct assessor *assessor)
@@ -25,10 +30,32 @@ bool dgraft_assessor_hears_leader(const struct assessor *assessor)
     return is_recent(assessor, assessor->progress.led_at_ns, assessor->base->now_ns);
 }
 
+bool dgraft_assessor_listens_for_leader(const struct assessor *assessor)
+{
+    return assessor->progress.led_at_ns == 0 && assessor->listening.lasted_ns <= lately_ns(assessor);
+}
+
 bool dgraft_assessor_misses_leader(const struct assessor *assessor)
 {
-    return !dgraft_assessor_hears_leader(assessor) &&
-           !is_recent(assessor, assessor->progress.opened_at_ns, assessor->base->now_ns);
+    return !dgraft_assessor_hears_leader(assessor) && !dgraft_assessor_listens_for_leader(assessor);
+}
+
+/* A node hears nothing while it loads a snapshot, replays its log or is paused. So the time before its first turn does
+ * not count, and a long time between two turns counts only in part. */
+static void count_listening(struct assessor_listening *listening, dgraft_time_ns now_ns)
+{
+    if (listening->first_turn_at_ns == 0) {
+        listening->first_turn_at_ns = now_ns;
+    } else {
+        const dgraft_time_ns since_ns = now_ns - listening->last_turn_at_ns;
+        listening->lasted_ns += since_ns < DRIVER_LISTEN_STEP_NS ? since_ns : DRIVER_LISTEN_STEP_NS;
+    }
+    listening->last_turn_at_ns = now_ns;
+}
+
+static bool has_just_started(const struct assessor *assessor, dgraft_time_ns now_ns)
+{
+    return assessor->listening.first_turn_at_ns == 0 || now_ns - assessor->listening.first_turn_at_ns < START_NS;
 }
 
 static void note_leader(struct assessor *assessor, dgraft_index commit)
@@ -36,8 +63,7 @@ static void note_leader(struct assessor *assessor, dgraft_index commit)
     struct assessor_progress *progress = &assessor->progress;
     const bool heard = dgraft_assessor_hears_leader(assessor);
     if (commit == COMMIT_UNKNOWN || !heard) {
-        *progress = (struct assessor_progress){.opened_at_ns = progress->opened_at_ns,
-                                               .led_since_ns = heard ? progress->led_since_ns : assessor->base->now_ns,
+        *progress = (struct assessor_progress){.led_since_ns = heard ? progress->led_since_ns : assessor->base->now_ns,
                                                .goal = commit,
                                                .goal_at_ns = assessor->base->now_ns};
     }
@@ -94,6 +120,7 @@ static bool awaits_snapshot(const struct assessor *assessor, const struct dgraft
 
 void dgraft_assessor_note_progress(struct assessor *assessor)
 {
+    count_listening(&assessor->listening, assessor->base->now_ns);
     if (assessor->base->leads) {
         note_leader(assessor, assessor->base->commit);
     }
@@ -174,7 +201,7 @@ static void explain_no_leader(const struct assessor *assessor, struct dgraft_dri
     } else if (alone && status->core.disk_alarm && !status->lacks_room) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "this member is the only one, and still cannot write: its disk is very slow; look at its load");
-    } else if (alone || status->at_ns - assessor->progress.opened_at_ns < START_NS) {
+    } else if (alone || has_just_started(assessor, status->at_ns)) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member has only just started to take part: wait a moment");
     } else {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,

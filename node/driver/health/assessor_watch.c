@@ -13,7 +13,6 @@ void dgraft_assessor_open(struct assessor *assessor, const struct quarantine *qu
     assessor->sender = quarantine->applier->sender;
     assessor->applier = quarantine->applier;
     assessor->quarantine = quarantine;
-    assessor->progress.opened_at_ns = assessor->base->now_ns;
 }
 
 /* Returns how long a cause must last before it is logged. Each start and each election passes through some of them. */

@@ -171,6 +171,11 @@ void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index
  * this node's own log, or a member that lags, still ends with it. */
 void dgraft_driver_note_joined(struct dgraft_driver *driver, dgraft_index index);
 
+/* Returns whether this node has heard no leader since its start, and has not run long enough to hear one. At most
+ * DRIVER_LISTEN_STEP_NS count from one turn to the next, so a caller that waits for the end asks for turns that often. */
+#define DRIVER_LISTEN_STEP_NS (250 * NS_PER_MS)
+bool dgraft_driver_listens_for_leader(const struct dgraft_driver *driver);
+
 /* Returns whether this node has heard no leader lately, although it has run long enough to hear one. */
 bool dgraft_driver_misses_leader(const struct dgraft_driver *driver);
 

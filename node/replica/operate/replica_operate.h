@@ -55,9 +55,10 @@ struct replica_operating {
     struct dgraft_read read;
     bool reading; /* the driver has `read`, perhaps for an earlier stage */
     struct call_list saves;
-    uint64_t backups;           /* that were begun */
-    dgraft_time_ns save_at_ns;  /* when to request a snapshot again */
-    dgraft_time_ns query_at_ns; /* when to send REMOVED next; 0: a leader is heard */
+    uint64_t backups;            /* that were begun */
+    dgraft_time_ns save_at_ns;   /* when to request a snapshot again */
+    dgraft_time_ns query_at_ns;  /* when to send REMOVED next; 0: a leader is heard */
+    dgraft_time_ns listen_at_ns; /* when the driver needs a turn while it listens for a leader; 0: it does not */
 
     /* The same, at the leader. */
     struct admin_operations admin;

@@ -344,7 +344,8 @@ static dgraft_time_ns next_step_at(const struct dgraft_replica *replica)
     if (operating->saves.first != NULL && operating->save_at_ns < at_ns) {
         at_ns = operating->save_at_ns;
     }
-    return operating->query_at_ns != 0 && operating->query_at_ns < at_ns ? operating->query_at_ns : at_ns;
+    const dgraft_time_ns watch_at_ns = operating->listen_at_ns != 0 ? operating->listen_at_ns : operating->query_at_ns;
+    return watch_at_ns != 0 && watch_at_ns < at_ns ? watch_at_ns : at_ns;
 }
 
 static void take_refusal(struct operation_progress *progress, const struct dgraft_client_answer *answer)

@@ -40,6 +40,8 @@ void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *
             dgraft_driver_log(driver, DGRAFT_LOG_WARNING, REPLICA_REMOVED_TEXT, replica->id);
         }
     }
+    operating->listen_at_ns =
+        dgraft_driver_listens_for_leader(driver) ? dgraft_replica_clock_ns(replica) + DRIVER_LISTEN_STEP_NS : 0;
     if (removed || !dgraft_driver_misses_leader(driver)) {
         operating->query_at_ns = 0;
         return;

@@ -532,17 +532,25 @@ Test(replica_calls, a_member_that_has_joined_again_believes_only_a_later_removal
 
 Test(replica_calls, a_member_that_starts_listens_for_a_leader_before_it_believes_in_its_removal)
 {
-    struct outcome outcome;
+    static const struct {
+        unsigned runs_ms, busy_ms, listens_ms;
+    } starts[] = {{0, 0, 900}, /* a slow load: */ {0, 1500, 900}, /* a slow replay: */ {1, 1500, 700}};
     cluster.cut = dgraft_node_set_of(caller);
     cr_assert_eq(operate(third, OPERATION_REMOVE, caller), DGRAFT_REPLICA_DONE);
     rig_run(&cluster, 2000);
     cluster.cut = dgraft_node_set_of(leader); /* a leader's word would count at once */
-    start(caller);
-    submit(&outcome, caller, NULL);
-    rig_run(&cluster, 900);
-    cr_assert_eq(outcome.ends, 0, "%s", outcome.result.why);
-    cr_assert_eq(end_within(&outcome, 200), DGRAFT_REPLICA_NOT_DONE);
-    assert_refuses_at_once(caller, "was removed");
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+        struct outcome outcome;
+        start(caller);
+        rig_run(&cluster, starts[i].runs_ms);
+        cluster.nodes[caller].busy_until_ns = cluster.now_ns + (starts[i].busy_ms + 1) * RIG_MS;
+        rig_run(&cluster, starts[i].busy_ms);
+        submit(&outcome, caller, NULL);
+        rig_run(&cluster, starts[i].listens_ms);
+        cr_assert_eq(outcome.ends, 0, "start %zu: %s", i, outcome.result.why);
+        cr_assert_eq(end_within(&outcome, 200), DGRAFT_REPLICA_NOT_DONE);
+        assert_refuses_at_once(caller, "was removed");
+    }
 }
 
 Test(replica_calls, a_member_that_has_missed_its_removal_gives_up_its_retries)
