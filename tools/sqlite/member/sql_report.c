@@ -1,6 +1,7 @@
 #include "sql_report.h"
 
 #include "cli_escape.h"
+#include "file_errors.h"
 #include "sql_machine.h"
 
 #include <errno.h>
@@ -45,10 +46,10 @@ int sql_fail_io(struct sql_why *why, int error, const char *what)
         return SQLITE_OK;
     }
     sql_explain(why, "%s: %s", what, sql_error_text(error));
-    return error == ENOSPC || error == EDQUOT || error == EFBIG ? SQLITE_FULL
-           : error == ENOMEM                                    ? SQLITE_IOERR_NOMEM
-           : error == EBADMSG                                   ? SQLITE_IOERR_DATA
-                                                                : SQLITE_IOERR;
+    return file_error_status(error) == DGRAFT_STATUS_FULL ? SQLITE_FULL
+           : error == ENOMEM                              ? SQLITE_IOERR_NOMEM
+           : error == EBADMSG                             ? SQLITE_IOERR_DATA
+                                                          : SQLITE_IOERR;
 }
 
 void sql_log_to(void (*receiver)(int code, const char *line))
