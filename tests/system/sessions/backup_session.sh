@@ -16,6 +16,8 @@ has_begun() {
 }
 
 expect 2 "$raftctl" backup
+expect 2 "$raftctl" backup --servers "$(at 1)" --timeout 1 ''
+says err 'name is empty'
 expect 1 "$raftctl" backup --servers "$(at 1)" --timeout 1 copy
 [ ! -e copy ] && no_parts || die "a file of nothing was left"
 

@@ -54,6 +54,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         if (arguments->file != NULL) {
             argp_error(state, "one file, not %s as well", argument);
         }
+        if (argument[0] == '\0') {
+            argp_error(state, "the file's name is empty: name a file, or give - for standard output");
+        }
         arguments->streams = strcmp(argument, "-") == 0;
         if (arguments->streams && isatty(STDOUT_FILENO) == 1) {
             argp_error(state, "standard output is a terminal: redirect it, or name a file");
