@@ -6,11 +6,9 @@
 
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #define NODES    3
@@ -53,50 +51,33 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
     }
 }
 
-/* Returns a socket bound to a tcp port, -1 when somebody has it. */
-static int bind_tcp(unsigned port)
+/* Members of a multicast group cannot use own_address, so they share 127.0.0.1 with other tests. Writes the first
+ * address from `*port` on that is free, and moves `*port` past it. */
+static void find_shared_address(unsigned *port, char *text, size_t size)
 {
-    struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int file = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    cr_assert_geq(file, 0);
-    if (bind(file, (struct sockaddr *)(void *)&address, sizeof address) != 0) {
-        (void)close(file);
-        return -1;
-    }
-    return file;
+    struct dgraft_transport *transport;
+    const struct dgraft_udp_options options = {.listen = text};
+    char why[256];
+    do {
+        (void)snprintf(text, size, "127.0.0.1:%u", (*port)++);
+    } while (dgraft_udp_open(&options, &transport, why, sizeof why) != DGRAFT_OK);
+    transport->ops->close(transport);
 }
 
-/* Finds ports that are free for udp and tcp, below those that the system gives to whoever connects: such a one could be
- * taken before its node opens. Each is held until all are found. */
 static void choose_addresses(void)
 {
-    struct dgraft_transport *transports[NODES];
-    int files[NODES];
-    unsigned port = 20000 + (unsigned)getpid() % 1000 * 12;
+    unsigned shared_port = 20000 + (unsigned)getpid() % 1000 * 12; /* below those that the system assigns */
     size_t used = 0;
-    for (int i = 0; i < NODES; port++) {
+    for (unsigned i = 0; i < NODES; i++) {
         char text[64];
-        char why[256] = "";
-        (void)snprintf(text, sizeof text, "127.0.0.1:%u", port);
-        struct dgraft_udp_options options = {.listen = text};
-        files[i] = bind_tcp(port);
-        if (files[i] < 0) {
-            continue;
-        }
-        if (dgraft_udp_open(&options, &transports[i], why, sizeof why) != DGRAFT_OK) {
-            (void)close(files[i]);
-            continue;
-        }
         if (road == OVER_IPC) {
-            (void)snprintf(text, sizeof text, "ipc:///proc/self/cwd/%s/socket%d", base, i);
+            (void)snprintf(text, sizeof text, "ipc:///proc/self/cwd/%s/socket%u", base, i);
+        } else if (road == OVER_GROUP) {
+            find_shared_address(&shared_port, text, sizeof text);
+        } else {
+            (void)own_address(text, 7001 + i);
         }
-        used += (size_t)snprintf(addresses + used, sizeof addresses - used, "%s%d=%s", i > 0 ? "," : "", i + 1, text);
-        i++;
-    }
-    for (int i = 0; i < NODES; i++) {
-        transports[i]->ops->close(transports[i]);
-        (void)close(files[i]);
+        used += (size_t)snprintf(addresses + used, sizeof addresses - used, "%s%u=%s", i > 0 ? "," : "", i + 1, text);
     }
 }
 
