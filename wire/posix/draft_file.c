@@ -32,8 +32,7 @@ bool dgraft_draft_copy_access(int file, const char *model)
                                       dgraft_draft_set_access(file, (uid_t)-1, old.st_gid, old.st_mode & 0777));
 }
 
-/* Makes a file's new name durable. */
-static bool sync_name(int file, const char *path)
+bool dgraft_draft_sync_name(int file, const char *path)
 {
     char name[PATH_MAX];
     const char *slash = strrchr(path, '/');
@@ -60,5 +59,5 @@ enum draft_end dgraft_draft_publish(int file, const char *draft, const char *tar
     if (rename(draft, target) != 0) {
         return DRAFT_NOT_RENAMED;
     }
-    return sync_name(file, target) ? DRAFT_PUBLISHED : DRAFT_NOT_DURABLE;
+    return dgraft_draft_sync_name(file, target) ? DRAFT_PUBLISHED : DRAFT_NOT_DURABLE;
 }

@@ -29,4 +29,8 @@ enum draft_end {
  * symbolic link. Sets errno on failure. */
 enum draft_end dgraft_draft_publish(int file, const char *draft, const char *target);
 
+/* The last step of that, for a file that is written in place: makes the name `path` of the open `file` durable, even in
+ * a directory that cannot be read. Returns false and errno on failure. */
+bool dgraft_draft_sync_name(int file, const char *path);
+
 #endif

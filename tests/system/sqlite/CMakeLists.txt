@@ -16,8 +16,10 @@ dgraft_test_helper(sqlite_write_token LINKS harness sql_state)
 add_test(NAME sqlite/write_token COMMAND sqlite_write_token)
 dgraft_test_helper(sqlite_signals LINKS harness sql_member)
 add_test(NAME sqlite/signals COMMAND sqlite_signals)
-set_tests_properties(sqlite/write_token sqlite/signals PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_test_helper(sqlite_card_sync LINKS harness sql_member temp_directory)
+add_test(NAME sqlite/card_sync COMMAND sqlite_card_sync)
+set_tests_properties(sqlite/write_token sqlite/signals sqlite/card_sync PROPERTIES LABELS unit
+                     TIMEOUT ${DGRAFT_HANG_SECONDS} FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)

@@ -75,7 +75,7 @@ class Tool(Case):
             self.assertEqual(self.worker().open(f"new{n}").sql("INSERT INTO t VALUES (9)", "SELECT x FROM t"),
                              [*map(int, values), 9])
 
-    def test_export_writes_to_a_folder_that_cannot_be_read(self):
+    def test_export_and_import_write_to_a_folder_that_cannot_be_read(self):
         run("sqlite3", "plain", "CREATE TABLE t AS SELECT 1 x")
         run(TOOL, "import", "plain", "m1", "--id", 1, "--members", MEMBERS.split(",")[0])
         Path("box").mkdir(0o300)
@@ -83,6 +83,9 @@ class Tool(Case):
         unprivileged = ["setpriv", "--inh-caps=-all", "--bounding-set=-all"] if os.geteuid() == 0 else []
         run(*unprivileged, TOOL, "export", "m1", "box/plain")
         self.assertEqual(values_in("box/plain"), ["ok", "1"])
+        run(*unprivileged, TOOL, "import", "plain", "box/m1", "--id", 1, "--members", MEMBERS.split(",")[0])
+        run(TOOL, "export", "box/m1", "again")
+        self.assertEqual(values_in("again"), ["ok", "1"])
 
     def test_the_stored_example_of_format_1_opens(self):
         """It has a card, a checkpoint, a snapshot, and commands after both."""

@@ -3,6 +3,7 @@
 
 #include "cli_nearest.h"
 #include "cli_setting.h"
+#include "draft_file.h"
 #include "sql_machine.h"
 
 #include <errno.h>
@@ -216,7 +217,6 @@ bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card
 {
     char text[SQL_CARD_BYTES_MAX] = "# A replicated database. Its data is in the directory beside this file, so a copy "
                                     "of this file is no backup.\n" SQL_PROGRAM " = 1\n";
-    char copy[PATH_MAX];
     size_t size = strlen(text);
     for (enum sql_setting setting = 0; setting < SQL_SETTINGS; setting++) {
         if (sql_card_text(card, setting) != NULL) {
@@ -233,8 +233,10 @@ bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card
     if (error == 0 && (fsync(file) != 0 || (old_size > size && ftruncate(file, (off_t)size) != 0))) {
         error = errno;
     }
+    if (error == 0 && !dgraft_draft_sync_name(file, path)) {
+        error = errno;
+    }
     (void)close(file);
-    (void)sql_directory_sync(folder_of(path, copy));
     return sql_fail_io(why, error, "cannot write it") == SQLITE_OK;
 }
 
