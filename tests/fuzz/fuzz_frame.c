@@ -33,6 +33,8 @@ static void encode_again(const uint8_t *bytes, const struct dgraft_frame *frame)
         head_bytes = dgraft_frame_encode_report(&frame->header, &frame->report, head);
     } else if (frame->header.type == DGRAFT_FRAME_EXTRAS) {
         head_bytes = dgraft_frame_encode_extras(&frame->header, &frame->extras, head);
+    } else if (frame->header.type == DGRAFT_FRAME_CONSENT) {
+        head_bytes = dgraft_frame_encode_consent(&frame->header, &frame->consent, head);
     } else if (frame->header.type == DGRAFT_FRAME_FORWARD || frame->header.type == DGRAFT_FRAME_FORWARD_ACK) {
         head_bytes = dgraft_frame_encode_forward(&frame->header, &frame->forward, head);
         rest = frame->forward.items_bytes;

@@ -32,6 +32,7 @@ local MESSAGES = {
     [25] = {"FORWARD_ACK", {"stream", 8}, {"sent_at", 8}, {"offset", 8}, {"state", 4}, {"keeps_early", 4}},
     [26] = {"REPORT", {"first", 8}, {"last", 8}, {"results", 8}, {"digest", 8}, {"has_digest", 4}, {"instance", 4}, {"version", 4}, {"-", 4}},
     [27] = {"EXTRAS", {"snapshot", 8}, {"removed", 8}, {"index", 8}, {"digest", 8}},
+    [28] = {"CONSENT", {"snapshot", 8}, {"kind", 4}, {"-", 4}},
     [32] = {"CLIENT_REQUEST", {"client", 8}, {"sequence", 8}, {"payload_bytes", 4}, {"kind", 4}},
     [33] = {"CLIENT_ANSWER", {"client", 8}, {"sequence", 8}, {"index", 8}, {"payload_bytes", 4}, {"kind", 4}, {"result", 4}, {"leader", 4}},
 }

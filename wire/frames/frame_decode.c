@@ -29,7 +29,7 @@ static enum dgraft_refusal check_header(const struct dgraft_frame_header *header
         return unused ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_FIELD;
     }
     const bool notice = header->type == DGRAFT_FRAME_ABOUT || header->type == DGRAFT_FRAME_REPORT ||
-                        header->type == DGRAFT_FRAME_EXTRAS;
+                        header->type == DGRAFT_FRAME_EXTRAS || header->type == DGRAFT_FRAME_CONSENT;
     if (notice && header->term != 0) {
         return DGRAFT_REFUSAL_FIELD;
     }

@@ -101,6 +101,12 @@ size_t dgraft_frame_encode_extras(const struct dgraft_frame_header *header, cons
     return encode_notice(header, DGRAFT_FRAME_EXTRAS, extras, head);
 }
 
+size_t dgraft_frame_encode_consent(const struct dgraft_frame_header *header, const struct dgraft_consent *consent,
+                                   uint8_t head[DGRAFT_FRAME_HEAD_MAX])
+{
+    return encode_notice(header, DGRAFT_FRAME_CONSENT, consent, head);
+}
+
 size_t dgraft_frame_encode_forward(const struct dgraft_frame_header *header, const struct dgraft_forward *forward,
                                    uint8_t head[DGRAFT_FRAME_HEAD_MAX])
 {

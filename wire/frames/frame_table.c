@@ -60,6 +60,7 @@ _Static_assert((int)NUMBER_FORWARD == (int)DGRAFT_FRAME_FORWARD, "messages.def a
 _Static_assert((int)NUMBER_FORWARD_ACK == (int)DGRAFT_FRAME_FORWARD_ACK, "messages.def and frame.h");
 _Static_assert((int)NUMBER_REPORT == (int)DGRAFT_FRAME_REPORT, "messages.def and frame.h");
 _Static_assert((int)NUMBER_EXTRAS == (int)DGRAFT_FRAME_EXTRAS, "messages.def and frame.h");
+_Static_assert((int)NUMBER_CONSENT == (int)DGRAFT_FRAME_CONSENT, "messages.def and frame.h");
 _Static_assert((int)NUMBER_CLIENT_REQUEST == (int)DGRAFT_FRAME_CLIENT_REQUEST, "messages.def and frame.h");
 _Static_assert((int)NUMBER_CLIENT_ANSWER == (int)DGRAFT_FRAME_CLIENT_ANSWER, "messages.def and frame.h");
 

@@ -70,6 +70,8 @@ static inline void *dgraft_frame_part(struct dgraft_frame *frame, uint16_t type)
         return &frame->report;
     case DGRAFT_FRAME_EXTRAS:
         return &frame->extras;
+    case DGRAFT_FRAME_CONSENT:
+        return &frame->consent;
     default:
         return &frame->message;
     }

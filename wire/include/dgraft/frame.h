@@ -44,7 +44,8 @@ enum dgraft_node_frame_type {
     DGRAFT_FRAME_FORWARD = 24,     /* a member passes commands to its leader */
     DGRAFT_FRAME_FORWARD_ACK = 25, /* the leader says how many of them it has appended */
     DGRAFT_FRAME_REPORT = 26,      /* a member reports its version, and what it got from applying the log */
-    DGRAFT_FRAME_EXTRAS = 27       /* follows a chunk of a snapshot that had no room for its extras */
+    DGRAFT_FRAME_EXTRAS = 27,      /* follows a chunk of a snapshot that had no room for its extras */
+    DGRAFT_FRAME_CONSENT = 28      /* asks or answers whether a member may pause, or takes a suspect snapshot */
 };
 
 /* Features that version 0.1.0 did not have when it was released first. The other bits are in use, too: see
@@ -94,6 +95,20 @@ struct dgraft_extras {
     dgraft_node_set removed; /* former members; present ones in it are ignored */
     dgraft_index index;      /* the snapshot's last entry; 0: there is no `digest` */
     uint64_t digest;         /* of the state that was saved */
+};
+
+enum dgraft_consent_kind {
+    DGRAFT_CONSENT_PAUSE_ASKED = 1,   /* a follower whose state has no room wants to store no entries */
+    DGRAFT_CONSENT_PAUSE_GRANTED = 2, /* the leader commits without it */
+    DGRAFT_CONSENT_PAUSE_REFUSED = 3,
+    DGRAFT_CONSENT_SUSPECT_WITHHELD = 4, /* the snapshot that the receiver needs may hold a wrong state */
+    DGRAFT_CONSENT_SUSPECT_OFFERED = 5,  /* the same, and no voter has a better one; it also follows each chunk */
+    DGRAFT_CONSENT_SUSPECT_ACCEPTED = 6
+};
+
+struct dgraft_consent {
+    uint64_t snapshot; /* the digest of a suspect snapshot's bytes; otherwise 0 */
+    uint32_t kind;     /* enum dgraft_consent_kind */
 };
 
 enum dgraft_forward_state {
@@ -204,6 +219,7 @@ struct dgraft_frame {
     struct dgraft_forward forward;
     struct dgraft_report report;
     struct dgraft_extras extras;
+    struct dgraft_consent consent;
 };
 
 /* Writes the header and body of a peer's message to `head`, and returns their size; 0 if the message's type is unknown.
@@ -224,6 +240,10 @@ size_t dgraft_frame_encode_report(const struct dgraft_frame_header *header, cons
 /* As dgraft_frame_encode_about, for EXTRAS. */
 size_t dgraft_frame_encode_extras(const struct dgraft_frame_header *header, const struct dgraft_extras *extras,
                                   uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
+
+/* As dgraft_frame_encode_about, for CONSENT. */
+size_t dgraft_frame_encode_consent(const struct dgraft_frame_header *header, const struct dgraft_consent *consent,
+                                   uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
 
 /* As dgraft_frame_encode, for the header's type, FORWARD or FORWARD_ACK. The items follow the head. */
 size_t dgraft_frame_encode_forward(const struct dgraft_frame_header *header, const struct dgraft_forward *forward,
