@@ -20,7 +20,7 @@ node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c base_
 node_folder(driver/jobs jobs.c)
 node_folder(driver/log log.c log_append.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c
     record_arena.c)
-node_folder(driver/peers peers_admission.c peers_configured.c peers_fingerprint.c peers_leader.c peers_members.c
+node_folder(driver/peers peers_admission.c peers_configured.c peers_consent.c peers_fingerprint.c peers_leader.c peers_members.c
     peers_handover.c peers_notices.c peers_reports.c peers_routes.c peers_silence.c peers_table.c)
 node_folder(driver/send frame_send.c sender.c sender_answers.c sender_appends.c sender_fetched.c sender_flow.c
     sender_frames.c)
@@ -29,12 +29,12 @@ node_folder(driver/requests change_check.c requests.c requests_changes.c request
 node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c forwarder_proposals.c forwarder_sessions.c
     forwarder_stream.c)
 node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_cache.c applier_checkpoints.c
-    applier_entries.c applier_rebuild.c applier_watchdog.c comparison.c)
+    applier_entries.c applier_rebuild.c applier_stall.c applier_watchdog.c comparison.c)
 node_folder(driver/compact compactor.c compactor_history.c)
-node_folder(driver/quarantine quarantine.c)
+node_folder(driver/quarantine quarantine.c quarantine_marks.c quarantine_peers.c)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
     snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_publish.c snapshotter_rebuild.c
-    snapshotter_receive.c snapshotter_save.c snapshotter_send.c snapshotter_stream.c snapshotter_verify.c)
+    snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_send.c snapshotter_stream.c snapshotter_verify.c)
 node_folder(driver/scrub scrubber.c)
 node_folder(driver/health assessor_judge.c assessor_stalls.c assessor_standing.c assessor_stop.c assessor_watch.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_fitness.c driver_flight.c driver_forward.c
@@ -55,7 +55,7 @@ node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_
 node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)
 node_folder(replica/operate replica_backup.c replica_operate.c replica_operate_save.c replica_operate_serve.c
     replica_operate_turn.c replica_removed.c)
-node_folder(replica replica.c replica_freeze.c replica_hand_over.c replica_restore.c replica_save.c replica_serve.c
+node_folder(replica replica.c replica_directory.c replica_freeze.c replica_hand_over.c replica_report.c replica_restore.c replica_save.c replica_serve.c
     replica_status.c)
 node_folder(replica/check replica_check.c replica_check_input.c replica_check_plan.c replica_check_process.c
     replica_check_report.c replica_check_run.c replica_check_vary.c)
@@ -80,7 +80,7 @@ set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_D
              "${PROJECT_SOURCE_DIR}/storage/backup" "${PROJECT_SOURCE_DIR}/storage/history") # for its headers
 target_include_directories(dgraft_node_objects PRIVATE ${DGRAFT_RECORD_FOLDERS}) # remedies.h
 dgraft_optimize(node)
-dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_save.c replica/replica_status.c
+dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_report.c replica/replica_save.c replica/replica_status.c
               replica/calls/replica_call_apply.c replica/calls/replica_call_result.c replica/abi/replica_plain.c
               replica/abi/replica_sized.c)
 dgraft_export(node include/dgraft/kv.h client/kv_calls.c)

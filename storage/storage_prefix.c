@@ -152,7 +152,7 @@ bool dgraft_storage_drop(struct dgraft_storage *storage)
 {
     struct dgraft_dropping *dropping = &storage->dropping;
     int result = 0;
-    if (atomic_load(&storage->writer.failed)) {
+    if (atomic_load(&storage->writer.failed) && !atomic_load(&storage->writer.ran_full)) {
         dgraft_dropping_close(storage); /* it has no name, so an operator could not free its space */
         return false;
     }

@@ -1,5 +1,5 @@
 /* Reads and writes the marker files of a directory (marker_files.h). A marker file is a magic, a CRC32C of the
- * payload, and the payload. All but the extras are written in place: one that a crash has torn counts as missing, and
+ * payload, and the payload. Those without a draft are written in place: one that a crash has torn counts as missing, and
  * is written again. */
 #include "marker_files.h"
 
@@ -12,11 +12,11 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define PROGRAM_MAGIC 0x67706764u /* "dgpg" */
-#define SUSPECT_MAGIC 0x75736764u /* "dgsu" */
 
-enum { HEAD_BYTES = 8, NUMBER_BYTES = 8, SUSPECT_BYTES = 24 };
+enum { HEAD_BYTES = 8, NUMBER_BYTES = 8 };
 
 /* The payload of these files is the first disk id of the directory, if they have it, and then the numbers. */
 static const struct marker_format {
@@ -30,6 +30,8 @@ static const struct marker_format {
     [MARKER_CLUSTER] = {DGRAFT_CLUSTER_FILE, NULL, "dgcl", true, 1},
     [MARKER_MEMBERS] = {DGRAFT_MEMBERS_FILE, NULL, "dgcl", true, 1},
     [MARKER_EXTRAS] = {DGRAFT_EXTRAS_FILE, DGRAFT_EXTRAS_DRAFT, "dgex", true, 3},
+    [MARKER_SUSPECT] = {DGRAFT_SUSPECT_FILE, DGRAFT_SUSPECT_DRAFT, "dgsu", true, 2},
+    [MARKER_REBUILT] = {DGRAFT_REBUILT_FILE, DGRAFT_REBUILT_DRAFT, "dgrb", true, 1},
 };
 _Static_assert(sizeof formats / sizeof formats[0] == MARKER_KINDS, "each kind has a row");
 
@@ -89,30 +91,12 @@ struct marker dgraft_marker_decode(enum marker_kind kind, uint64_t disk_id, cons
 {
     const struct marker_format *format = &formats[kind];
     struct marker marker = {.kind = kind, .disk_id = disk_id};
-    const bool valid = size == offset_of(format, format->number_count) && is_intact(magic_of(format), bytes, size) &&
-                       (!format->has_disk_id || dgraft_get_u64(bytes + HEAD_BYTES) == disk_id);
+    marker.damaged = size != offset_of(format, format->number_count) || !is_intact(magic_of(format), bytes, size);
+    const bool valid = !marker.damaged && (!format->has_disk_id || dgraft_get_u64(bytes + HEAD_BYTES) == disk_id);
     for (size_t i = 0; valid && i < format->number_count; i++) {
         marker.numbers[i] = dgraft_get_u64(bytes + offset_of(format, i));
     }
     return marker;
-}
-
-size_t dgraft_suspects_encode(uint64_t disk_id, const struct suspect_snapshots *suspects,
-                              uint8_t out[DGRAFT_MARKER_BYTES_MAX])
-{
-    dgraft_put_u64(out + HEAD_BYTES, disk_id);
-    dgraft_put_u64(out + HEAD_BYTES + 8, suspects->first);
-    dgraft_put_u64(out + HEAD_BYTES + 16, suspects->last);
-    return put_head(SUSPECT_MAGIC, SUSPECT_BYTES, out);
-}
-
-struct suspect_snapshots dgraft_suspects_decode(uint64_t disk_id, const uint8_t *bytes, size_t size)
-{
-    if (size != HEAD_BYTES + SUSPECT_BYTES || !is_intact(SUSPECT_MAGIC, bytes, size) ||
-        dgraft_get_u64(bytes + HEAD_BYTES) != disk_id) {
-        return (struct suspect_snapshots){0, 0};
-    }
-    return (struct suspect_snapshots){dgraft_get_u64(bytes + HEAD_BYTES + 8), dgraft_get_u64(bytes + HEAD_BYTES + 16)};
 }
 
 struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size)
@@ -134,16 +118,43 @@ static enum dgraft_status fail_io(const char *verb, const char *path, int error,
     return meaning.status;
 }
 
-/* *size is 0 if there is no such file. */
-static enum dgraft_status read_marker_file(struct dgraft_fs *fs, const char *directory, const char *file,
-                                           uint8_t bytes[DGRAFT_MARKER_BYTES_MAX], size_t *size, struct dgraft_why *why)
+void dgraft_marker_place(const struct dgraft_fs *fs, const char *directory, char place[PATH_MAX])
+{
+    char here[PATH_MAX];
+    if (directory[0] == '/' || fs->ops->hold == NULL || getcwd(here, sizeof here) == NULL ||
+        snprintf(place, PATH_MAX, "%s/%s", here, directory) >= PATH_MAX) {
+        (void)snprintf(place, PATH_MAX, "%s", directory);
+    }
+}
+
+struct marker_bytes {
+    bool exists;
+    size_t size;
+    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
+};
+
+static enum dgraft_status read_marker_file(struct dgraft_fs *fs, const char *directory, const char *name,
+                                           struct marker_bytes *file, struct dgraft_why *why)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/%s", directory, file);
-    const int64_t got = dgraft_file_read(fs, path, bytes, DGRAFT_MARKER_BYTES_MAX, 0);
-    *size = got > 0 ? (size_t)got : 0;
+    (void)snprintf(path, sizeof path, "%s/%s", directory, name);
+    const int64_t got = dgraft_file_read(fs, path, file->bytes, sizeof file->bytes, 0);
+    file->size = got > 0 ? (size_t)got : 0;
+    file->exists = got >= 0;
     const bool missing = got == -ENOENT || got == -ENOTDIR || got == -ENAMETOOLONG;
     return got >= 0 || missing ? DGRAFT_OK : fail_io("read", path, (int)-got, why);
+}
+
+/* Returns 0 or a negative errno. */
+static int fill_file(struct dgraft_fs *fs, const char *directory, int file, struct iovec content)
+{
+    int result = file;
+    if (file >= 0) {
+        result = content.iov_len > 0 ? dgraft_file_write_at(fs, file, content.iov_base, content.iov_len, 0) : 0;
+        result = result < 0 ? result : fs->ops->sync(fs, file);
+        (void)fs->ops->close(fs, file);
+    }
+    return result < 0 ? result : fs->ops->sync_directory(fs, directory);
 }
 
 static enum dgraft_status write_marker_file(struct dgraft_fs *fs, const char *directory, const char *name,
@@ -152,24 +163,16 @@ static enum dgraft_status write_marker_file(struct dgraft_fs *fs, const char *di
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/%s", directory, name);
     (void)fs->ops->unlink(fs, path);
-    const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
-    int result = file;
-    if (file >= 0) {
-        result = dgraft_file_write_at(fs, file, marker.iov_base, marker.iov_len, 0);
-        result = result < 0 ? result : fs->ops->sync(fs, file);
-        (void)fs->ops->close(fs, file);
-    }
-    result = result < 0 ? result : fs->ops->sync_directory(fs, directory);
+    const int result = fill_file(fs, directory, fs->ops->open(fs, path, DGRAFT_FS_CREATE), marker);
     return result < 0 ? fail_io("write", path, -result, why) : DGRAFT_OK;
 }
 
 enum dgraft_status dgraft_program_read(struct dgraft_fs *fs, const char *directory, struct dgraft_program *program,
                                        struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    size_t size;
-    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_PROGRAM_FILE, bytes, &size, why);
-    *program = dgraft_program_decode(bytes, size);
+    struct marker_bytes file;
+    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_PROGRAM_FILE, &file, why);
+    *program = dgraft_program_decode(file.bytes, file.size);
     return status;
 }
 
@@ -237,10 +240,10 @@ static enum dgraft_status replace_marker_file(struct dgraft_fs *fs, const char *
 static enum dgraft_status read_marker(struct dgraft_fs *fs, const char *directory, struct marker *marker,
                                       struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    size_t size;
-    const enum dgraft_status status = read_marker_file(fs, directory, formats[marker->kind].name, bytes, &size, why);
-    *marker = dgraft_marker_decode(marker->kind, marker->disk_id, bytes, size);
+    struct marker_bytes file;
+    const enum dgraft_status status = read_marker_file(fs, directory, formats[marker->kind].name, &file, why);
+    *marker = dgraft_marker_decode(marker->kind, marker->disk_id, file.bytes, file.size);
+    marker->damaged = marker->damaged && file.exists;
     return status;
 }
 
@@ -270,7 +273,7 @@ enum dgraft_status dgraft_marker_save_hash(struct dgraft_fs *fs, const char *dir
     if (hash == 0 || (read_marker(fs, directory, &saved, NULL) == DGRAFT_OK && saved.numbers[0] == hash)) {
         return DGRAFT_OK;
     }
-    return write_marker(fs, directory, (struct marker){kind, disk_id, {hash}}, why);
+    return write_marker(fs, directory, (struct marker){.kind = kind, .disk_id = disk_id, .numbers = {hash}}, why);
 }
 
 enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *directory, uint64_t *fingerprint,
@@ -292,24 +295,58 @@ enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, const char *director
 enum dgraft_status dgraft_extras_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                        const struct snapshot_extras *extras, struct dgraft_why *why)
 {
-    const struct marker marker = {MARKER_EXTRAS, disk_id, {extras->removed, extras->saved.index, extras->saved.value}};
+    const struct marker marker = {.kind = MARKER_EXTRAS,
+                                  .disk_id = disk_id,
+                                  .numbers = {extras->removed, extras->saved.index, extras->saved.value}};
     return write_marker(fs, directory, marker, why);
 }
 
 enum dgraft_status dgraft_suspects_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                         struct suspect_snapshots *suspects, struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    size_t size;
-    const enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_SUSPECT_FILE, bytes, &size, why);
-    *suspects = dgraft_suspects_decode(disk_id, bytes, size);
-    return status;
+    struct marker marker = {.kind = MARKER_SUSPECT, .disk_id = disk_id};
+    const enum dgraft_status status = read_marker(fs, directory, &marker, why);
+    *suspects = (struct suspect_snapshots){marker.numbers[0], marker.numbers[1]};
+    return marker.damaged
+               ? dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.250s/" DGRAFT_SUSPECT_FILE " is damaged", directory)
+               : status;
 }
 
 enum dgraft_status dgraft_suspects_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                          const struct suspect_snapshots *suspects, struct dgraft_why *why)
 {
-    uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    const struct iovec marker = {bytes, dgraft_suspects_encode(disk_id, suspects, bytes)};
-    return replace_marker_file(fs, directory, DGRAFT_SUSPECT_DRAFT, DGRAFT_SUSPECT_FILE, marker, why);
+    const struct marker marker = {
+        .kind = MARKER_SUSPECT, .disk_id = disk_id, .numbers = {suspects->first, suspects->last}};
+    return write_marker(fs, directory, marker, why);
+}
+
+enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                    struct loss_marks *marks, struct dgraft_why *why)
+{
+    struct marker_bytes lost;
+    struct marker rebuilt = {.kind = MARKER_REBUILT, .disk_id = disk_id};
+    enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_LOST_FILE, &lost, why);
+    if (status == DGRAFT_OK) {
+        status = read_marker(fs, directory, &rebuilt, why);
+    }
+    *marks = (struct loss_marks){.lost = lost.exists, .void_to = rebuilt.numbers[0], .damaged = rebuilt.damaged};
+    return status;
+}
+
+/* A file that exists is not made again, because a crash in between would leave none. */
+enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_LOST_FILE, directory);
+    const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
+    const int result = file == -EEXIST ? fs->ops->sync_directory(fs, directory)
+                                       : fill_file(fs, directory, file, (struct iovec){.iov_len = 0});
+    return result < 0 ? fail_io("write", path, -result, why) : DGRAFT_OK;
+}
+
+void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_LOST_FILE, directory);
+    (void)fs->ops->unlink(fs, path);
 }

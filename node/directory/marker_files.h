@@ -8,6 +8,7 @@
 #include "sessions.h"
 
 #include <dgraft/program.h>
+#include <limits.h>
 
 #define DGRAFT_MARKER_BYTES_MAX (8u + DGRAFT_PROGRAM_NAME_BYTES)
 
@@ -17,6 +18,8 @@ enum marker_kind {
     MARKER_CLUSTER, /* the cluster fingerprint */
     MARKER_MEMBERS, /* a hash of the members in the newest snapshot */
     MARKER_EXTRAS,  /* the fields of struct snapshot_extras */
+    MARKER_SUSPECT, /* the fields of struct suspect_snapshots */
+    MARKER_REBUILT, /* bookmarks up to this index may be those of a state that was replaced */
     MARKER_KINDS
 };
 
@@ -24,6 +27,7 @@ struct marker {
     enum marker_kind kind;
     uint64_t disk_id; /* the directory's first */
     uint64_t numbers[3];
+    bool damaged; /* the file exists, and is invalid. For a hint that is the same as none; a guard must be reported */
 };
 
 /* What a snapshot's session table carries besides the sessions. */
@@ -44,15 +48,15 @@ static inline bool dgraft_suspects_have(const struct suspect_snapshots *suspects
 }
 
 /* Encode a marker file, and return its size. */
-size_t dgraft_suspects_encode(uint64_t disk_id, const struct suspect_snapshots *suspects,
-                              uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 size_t dgraft_marker_encode(const struct marker *marker, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 
 /* Decode a marker file. Invalid bytes count as none: not `marked`, or all zero. So does that of another disk. */
-struct suspect_snapshots dgraft_suspects_decode(uint64_t disk_id, const uint8_t *bytes, size_t size);
 struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size);
 struct marker dgraft_marker_decode(enum marker_kind kind, uint64_t disk_id, const uint8_t *bytes, size_t size);
+
+/* Writes a path to the directory that does not depend on the working directory, which a program may change. */
+void dgraft_marker_place(const struct dgraft_fs *fs, const char *directory, char place[PATH_MAX]);
 
 /* Checks a program's name, which may be NULL. Returns OK or CONFIG. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_check_name(const char *name, struct dgraft_why *why);
@@ -85,11 +89,35 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_extras_read(struct dgraft_fs *fs, cons
 DGRAFT_MUST_USE enum dgraft_status dgraft_extras_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                                        const struct snapshot_extras *extras, struct dgraft_why *why);
 
-/* The same two for the suspect snapshots. */
+/* The same two for the suspect snapshots. Reading may also return DAMAGED: then any snapshot may be suspect. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_suspects_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                                         struct suspect_snapshots *suspects, struct dgraft_why *why);
 DGRAFT_MUST_USE enum dgraft_status dgraft_suspects_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                                          const struct suspect_snapshots *suspects,
                                                          struct dgraft_why *why);
+
+/* What a directory says about the state that its program stores. */
+struct loss_marks {
+    bool lost;            /* the state was lost, or was being replaced, or was loaded wrongly */
+    dgraft_index void_to; /* as MARKER_REBUILT */
+    bool damaged;         /* that file is, so `void_to` is unknown */
+};
+
+/* Returns whether the state with this bookmark must be replaced. */
+static inline bool dgraft_loss_voids(const struct loss_marks *marks, dgraft_index bookmark)
+{
+    return marks->lost || (bookmark != 0 && bookmark <= marks->void_to);
+}
+
+/* Returns OK, or as dgraft_program_read. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                                    struct loss_marks *marks, struct dgraft_why *why);
+
+/* Sets `lost` durably. Its file is empty, so that a full disk can take it. Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory,
+                                                    struct dgraft_why *why);
+
+/* Clears `lost`. If that fails or is not durable, the next start only rebuilds the state again. */
+void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory);
 
 #endif

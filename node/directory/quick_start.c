@@ -29,11 +29,14 @@ struct dgraft_storage *dgraft_quick_start(struct dgraft_fs *fs, const char *dire
     struct dgraft_storage *storage = NULL;
     struct dgraft_found found;
     struct dgraft_why why;
+    struct loss_marks loss;
     uint64_t sum = 0;
     options.unchecked_to = machine->bookmark.position.index;
     options.complete = true;
     options.successor = 0;
     if (!dgraft_machine_starts_quickly(machine) ||
+        dgraft_loss_read(fs, directory, machine->bookmark.store, &loss, &why) != DGRAFT_OK ||
+        dgraft_loss_voids(&loss, options.unchecked_to) ||
         dgraft_marker_read_hash(fs, directory, MARKER_MEMBERS, machine->bookmark.store, &sum, &why) != DGRAFT_OK ||
         sum == 0 || dgraft_storage_open(fs, directory, &options, &storage, &why) != DGRAFT_OK) {
         return NULL;

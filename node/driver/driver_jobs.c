@@ -34,11 +34,13 @@ static bool plan_job(struct dgraft_driver *driver)
            dgraft_scrubber_plan(&driver->scrubber);
 }
 
-/* A poisoned node only finishes removing files, because it may be waiting for that space. */
+/* A poisoned node only frees space, because it may be waiting for that. */
 static bool plan_poisoned_job(struct dgraft_driver *driver)
 {
-    return (dgraft_storage_ran_full(driver->log.storage) && plan_history(driver)) ||
-           dgraft_compactor_plan_drop(&driver->compactor);
+    const bool ran_full = dgraft_storage_ran_full(driver->log.storage);
+    return (ran_full && plan_history(driver)) || dgraft_compactor_plan_drop(&driver->compactor) ||
+           (ran_full &&
+            (dgraft_quarantine_plan_mark(&driver->quarantine) || dgraft_snapshotter_plan_made(&driver->snapshotter)));
 }
 
 void dgraft_driver_begin_job(struct dgraft_driver *driver)

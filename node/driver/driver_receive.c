@@ -86,7 +86,16 @@ void dgraft_driver_step_message(struct dgraft_driver *driver, const struct dgraf
     struct dgraft_event event = {.kind = DGRAFT_EVENT_RECEIVE, .u.receive = frame->message};
     const bool append = frame->message.type == DGRAFT_MESSAGE_APPEND;
     const bool entries = append && frame->message.u.append.count > 0;
-    if (entries && !reserve_slots(driver, &frame->message.u.append)) {
+    const bool is_chunk =
+        frame->message.type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK && frame->message.u.snapshot_chunk.given == 0;
+    const bool pauses = (append || is_chunk) && frame->header.from == driver->forwarder.leader &&
+                        dgraft_applier_pauses_storing(&driver->applier, frame->header.from);
+    if (pauses && is_chunk) {
+        return;
+    }
+    if (pauses) {
+        leave_entries(&event.u.receive.u.append);
+    } else if (entries && !reserve_slots(driver, &frame->message.u.append)) {
         const struct dgraft_transport *transport = driver->base.options.transport;
         struct dgraft_address leader = {.size = 0};
         (void)transport->ops->peer_address(transport, frame->header.from, &leader);
@@ -203,6 +212,20 @@ static void take_about(struct dgraft_driver *driver, const struct dgraft_frame *
     dgraft_assessor_note_about(&driver->assessor, frame->header.from);
 }
 
+static void take_consent(struct dgraft_driver *driver, const struct dgraft_frame *frame)
+{
+    const dgraft_node_id from = frame->header.from;
+    if (frame->consent.kind == DGRAFT_CONSENT_SUSPECT_OFFERED) { /* from any sender of chunks */
+        dgraft_snapshotter_take_offer(&driver->snapshotter, from, frame->consent.snapshot);
+    }
+    if (dgraft_peers_take_consent(&driver->peers, frame) && frame->consent.kind == DGRAFT_CONSENT_PAUSE_ASKED) {
+        const bool granted = dgraft_assessor_commits_without(&driver->assessor, from);
+        dgraft_peers_send_consent(
+            &driver->peers, from,
+            (struct dgraft_consent){.kind = granted ? DGRAFT_CONSENT_PAUSE_GRANTED : DGRAFT_CONSENT_PAUSE_REFUSED});
+    }
+}
+
 static void take_frame(struct dgraft_driver *driver, const struct endpoint *endpoint, struct dgraft_frame *frame,
                        const struct dgraft_datagram *datagram)
 {
@@ -256,6 +279,9 @@ static void take_frame(struct dgraft_driver *driver, const struct endpoint *endp
     } else if (frame->header.type == DGRAFT_FRAME_EXTRAS) {
         driver->counts.frames_received++;
         dgraft_extras_take(&driver->snapshotter, &frame->extras);
+    } else if (frame->header.type == DGRAFT_FRAME_CONSENT) {
+        driver->counts.frames_received++;
+        take_consent(driver, frame);
     } else {
         take_peer_frame(driver, frame, datagram);
     }

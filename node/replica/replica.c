@@ -56,6 +56,10 @@ const char *dgraft_replica_options_fault(const struct dgraft_replica_options *op
     if (options->bookmark != NULL && options->commit == NULL) {
         return "`bookmark` is set and `commit` is not: without it no newer bookmark can be stored";
     }
+    if (options->commit == NULL && (options->is_empty != NULL || options->roll_back != NULL)) {
+        return "`is_empty` or `roll_back` is set, and `commit` is not: they are for a state on a disk; set `commit`, "
+               "too";
+    }
     if (options->members == NULL && options->id > 1) {
         return "`id` is set and `members` is not: give every member the list of all";
     }
@@ -104,6 +108,7 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
     replica->program.listen = strdup(listen != NULL ? listen : "127.0.0.1:0"); /* no other member needs to reach it */
     replica->program.flight_path = options->flight_path != NULL ? strdup(options->flight_path) : NULL;
     if (replica->program.directory == NULL || replica->program.listen == NULL ||
+        !dgraft_replica_place_mark(replica, dgraft_fs_posix(), options->directory) ||
         (options->flight_path != NULL && replica->program.flight_path == NULL)) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return false;
@@ -171,22 +176,6 @@ static bool take_bookmark(const struct dgraft_replica *replica, struct dgraft_bo
     return false;
 }
 
-/* A new directory would not fit a stored state, which may be the last copy. */
-static bool may_make_directory(const struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark,
-                               struct dgraft_why *why)
-{
-    if (bookmark->position.index == 0) {
-        return true;
-    }
-    (void)dgraft_why_set(
-        why, DGRAFT_STATUS_FOREIGN,
-        "%.200s is missing or empty, and the state has a `bookmark`: correct `directory`. If it is lost, move "
-        "the state aside and keep it, then %s",
-        replica->program.directory,
-        replica->list->count > 1 ? "start with an empty one and `directory_lost`" : "restore a backup");
-    return false;
-}
-
 /* `keys` are the cluster's two keys; NULL: datagrams are not sealed. */
 static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why)
 {
@@ -216,14 +205,12 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
         return false;
     }
-    dgraft_replica_recall_loss(replica, &options.machine.bookmark);
     enum dgraft_status opened = dgraft_node_open_replica(&options, &replica->node, why);
-    if (opened == DGRAFT_STATUS_NOT_FOUND && may_make_directory(replica, &options.machine.bookmark, why) &&
-        dgraft_replica_bootstrap(replica, keys, why)) {
+    if (opened == DGRAFT_STATUS_NOT_FOUND && dgraft_replica_make_directory(replica, &options.machine, keys, why)) {
         opened = dgraft_node_open_replica(&options, &replica->node, why);
     }
     if (opened != DGRAFT_OK) {
-        dgraft_replica_explain_loss(replica, why);
+        dgraft_replica_explain_refusal(replica, &options.machine.bookmark, opened, why);
         return false;
     }
     replica->place = realpath(replica->program.directory, NULL);
@@ -264,7 +251,6 @@ static void free_parts(struct dgraft_replica *replica)
     free((void *)(uintptr_t)replica->program.listen);
     free((void *)(uintptr_t)replica->program.flight_path);
     free(replica->place);
-    free(replica->lost_path);
     free(replica->list);
 }
 

@@ -123,8 +123,10 @@ static bool restore_directory(struct dgraft_replica *replica, const struct dgraf
 bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
                                 const struct dgraft_replica_source *source, char *why, size_t why_bytes)
 {
-    struct dgraft_replica replica = {
-        .program = *options, .id = options->id != 0 ? options->id : 1, .lock = PTHREAD_MUTEX_INITIALIZER};
+    struct dgraft_replica replica = {.program = *options,
+                                     .id = options->id != 0 ? options->id : 1,
+                                     .batch.is_final = true,
+                                     .lock = PTHREAD_MUTEX_INITIALIZER};
     struct dgraft_why cause = {.text = "out of memory"};
     const char *fault = restore_fault(options, source);
     int cancel_state;

@@ -1,10 +1,10 @@
-/* Calls the program's `save`, `load`, `clear` and `digest`, and takes its report of a lost state (replica_save.h). */
+/* Calls the program's `save`, `load`, `clear`, `is_empty` and `digest` (replica_save.h). */
 #include "replica_save.h"
 
 #include "replica_call.h"
 #include "snapshot_loader.h"
 
-#include <stdio.h>
+#include <string.h>
 
 struct dgraft_replica_reader {
     struct dgraft_replica *replica;
@@ -18,6 +18,7 @@ bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
     struct dgraft_replica *replica = context;
     const struct dgraft_replica_options *program = &replica->program;
     struct dgraft_replica_writer writer = {.to = to};
+    replica->puts_off = false;
     if (atomic_load(&replica->lost)) {
         return false;
     }
@@ -48,7 +49,19 @@ static void begin_replacing(struct dgraft_replica *replica, const char *function
     dgraft_replica_enter(replica, "save");
     dgraft_replica_await_thaw(replica);
     atomic_store(&replica->lost, false);
+    dgraft_replica_distrust(replica);
+    replica->batch.open = replica->batch.replaces = replica->program.commit != NULL;
     dgraft_replica_enter(replica, function);
+}
+
+static bool end_replacing(struct dgraft_replica *replica, bool replaced)
+{
+    dgraft_replica_return(replica);
+    if (!replaced || atomic_load(&replica->lost)) {
+        dgraft_calls_roll_back(replica);
+        return false;
+    }
+    return true;
 }
 
 static bool call_load(struct dgraft_replica_reader *reader)
@@ -58,8 +71,7 @@ static bool call_load(struct dgraft_replica_reader *reader)
     begin_replacing(replica, program->load != NULL ? "load" : "load_from");
     const bool loaded = program->load != NULL ? program->load(program->state, reader->bytes, reader->size)
                                               : program->load_from(program->state, reader);
-    dgraft_replica_return(replica);
-    return loaded && !atomic_load(&replica->lost);
+    return end_replacing(replica, loaded);
 }
 
 bool dgraft_replica_call_load(void *context, const uint8_t *bytes, size_t size)
@@ -106,9 +118,20 @@ static bool call_clear(void *context)
 {
     struct dgraft_replica *replica = context;
     begin_replacing(replica, "clear");
-    const bool cleared = replica->program.clear(replica->program.state);
-    dgraft_replica_return(replica);
+    const bool cleared = end_replacing(replica, replica->program.clear(replica->program.state));
+    if (cleared && replica->program.commit != NULL) {
+        dgraft_calls_apply_durably(replica, NULL, 0, &(struct dgraft_bookmark){.cluster = 0});
+    }
     return cleared && !atomic_load(&replica->lost);
+}
+
+static bool call_is_empty(void *context)
+{
+    struct dgraft_replica *replica = context;
+    dgraft_replica_enter(replica, "is_empty");
+    const bool is_empty = replica->program.is_empty(replica->program.state);
+    dgraft_replica_return(replica);
+    return is_empty;
 }
 
 _Static_assert(DGRAFT_REPLICA_NO_DIGEST == DGRAFT_NO_DIGEST, "the driver understands a failed digest");
@@ -122,28 +145,18 @@ uint64_t dgraft_replica_call_digest(void *context, uint32_t version)
     return atomic_load(&replica->lost) ? DGRAFT_NO_DIGEST : digest;
 }
 
-void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why)
-{
-    struct dgraft_replica *running = dgraft_replica_running();
-    const char *refusal;
-    if (running != NULL && (replica == NULL || replica == running)) {
-        dgraft_replica_note_loss(running, why);
-    } else if (replica == NULL) { /* there is no `log` to tell, and the damaged state is still served */
-        (void)fputs("dgraft_replica_state_lost was ignored: outside your functions, pass the replica\n", stderr);
-    } else if (dgraft_replica_begin(replica, &refusal) == DGRAFT_REPLICA_STARTED) {
-        dgraft_replica_note_loss(replica, why);
-        dgraft_replica_wake(replica);
-        dgraft_replica_leave(replica);
-    }
-}
-
 struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replica)
 {
     const struct dgraft_replica_options *program = &replica->program;
     replica->extension =
         (struct dgraft_machine_extension){.restore_from = program->load_from != NULL ? call_load_from : NULL,
                                           .is_lost = dgraft_replica_is_lost,
-                                          .clear = program->clear != NULL ? call_clear : NULL};
+                                          .clear = program->clear != NULL ? call_clear : NULL,
+                                          .is_empty = program->is_empty != NULL ? call_is_empty : NULL,
+                                          .rolled_back = dgraft_replica_rolled_back,
+                                          .puts_off = dgraft_replica_puts_off,
+                                          .distrust = dgraft_replica_distrust,
+                                          .trust = dgraft_replica_trust};
     if (program->freeze != NULL) {
         dgraft_replica_use_freeze(replica);
     }
@@ -154,5 +167,6 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
                                          .restore = program->save != NULL ? dgraft_replica_call_load : NULL,
                                          .digest = program->digest != NULL ? dgraft_replica_call_digest : NULL,
                                          .version = program->version,
-                                         .extension = &replica->extension};
+                                         .extension = &replica->extension,
+                                         .state_bytes = dgraft_replica_state_bytes};
 }

@@ -8,6 +8,14 @@
 /* Returns a sentence if the options cannot work; otherwise NULL. */
 const char *dgraft_replica_options_fault(const struct dgraft_replica_options *options);
 
+/* Makes the directory at the first start, unless that would endanger a stored state. It may set the machine's bookmark.
+ * `keys` are as for dgraft_replica_bootstrap. */
+bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
+                                   const struct dgraft_key *keys, struct dgraft_why *why);
+/* Completes the sentence of a start that has failed with this status. */
+void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark,
+                                    enum dgraft_status status, struct dgraft_why *why);
+
 /* Hands over leadership, if this member leads and another one can: the others then need no election timeout. Takes an
  * election timeout at most. Called with the lock held. */
 void dgraft_replica_hand_over(struct dgraft_replica *replica);

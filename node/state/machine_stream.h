@@ -22,6 +22,18 @@ struct dgraft_machine_extension {
     /* Returns true, and the cause, from when the state is lost until it is replaced. The machine applies nothing then. */
     bool (*is_lost)(void *context, struct dgraft_why *why);
     bool (*clear)(void *context);
+    bool (*is_empty)(void *context);
+
+    /* Returns true, once, if the last batch was rolled back and the state is whole: as of *stored, which may be within the
+     * batch if that was handed over in parts. The machine applies nothing until it was asked. */
+    bool (*rolled_back)(void *context, struct dgraft_bookmark *stored, struct dgraft_why *why);
+    /* Returns whether the last save was put off instead of failing. */
+    bool (*puts_off)(void *context, uint64_t *progress);
+
+    /* Make the next start replace the stored state, and undo that. The machine itself does the first when the state is
+     * lost, and before it is replaced. The second has no effect on a state that is lost. */
+    void (*distrust)(void *context);
+    void (*trust)(void *context);
 };
 
 static inline bool dgraft_machine_freezes(const struct dgraft_state_machine *machine)

@@ -125,6 +125,15 @@ const struct dgraft_remembered *dgraft_sessions_lost_answer(void);
 enum session_verdict dgraft_sessions_look(const struct sessions *sessions, const struct dgraft_session_head *head,
                                           const struct session_done **done);
 
+/* The same for a table that may be ahead of the state machine, which has applied the entries up to `applied`. */
+static inline enum session_verdict dgraft_sessions_look_at(const struct sessions *sessions, dgraft_index applied,
+                                                           const struct dgraft_session_head *head,
+                                                           const struct session_done **done)
+{
+    const enum session_verdict verdict = dgraft_sessions_look(sessions, head, done);
+    return verdict == SESSION_DONE && (*done)->position.index > applied ? SESSION_FRESH : verdict;
+}
+
 /* A session keeps its token in its timeout, as the fraction of a second: every version stores that in entries and
  * snapshots. Returns a timeout that holds the token, which is not 0. */
 uint64_t dgraft_sessions_timeout_with_token(uint64_t timeout_ns, uint64_t token);

@@ -1,9 +1,8 @@
 /* Gives a backup access to the snapshot's file and its format (backup_file.h). */
 #include "backup_file.h"
 
+#include "recovery.h"
 #include "storage_private.h"
-
-#include <errno.h>
 
 int dgraft_backup_file_open(struct dgraft_storage *storage)
 {
@@ -37,21 +36,54 @@ void dgraft_backup_file_close(struct dgraft_storage *storage, int file)
 const char *dgraft_backup_file_set_aside(struct dgraft_storage *storage)
 {
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
-    const int first = dgraft_disk_open(&storage->disk, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_FS_READ);
-    const char *aside = first == -ENOENT ? DGRAFT_ASIDE_FIRST_FILE : DGRAFT_ASIDE_LAST_FILE;
-    dgraft_disk_close(&storage->disk, first);
     dgraft_snapshot_name(storage->snapshot.position, name);
-    if (dgraft_disk_rename(&storage->disk, name, aside) < 0) {
-        return NULL;
-    }
-    (void)dgraft_disk_sync_directory(&storage->disk); /* the file has its name even if this fails */
-    return aside;
+    return dgraft_snapshot_set_aside(&storage->disk, name);
 }
 
 void dgraft_backup_file_header(const struct dgraft_identity *identity, const struct dgraft_snapshot *snapshot,
-                               uint8_t *out)
+                               enum snapshot_trust trust, uint8_t *out)
 {
-    const struct dgraft_snapshot_header header = {
-        .identity = *identity, .snapshot = *snapshot, .chunk_bytes = 1024 * 1024};
+    const struct dgraft_snapshot_header header = {.identity = *identity,
+                                                  .snapshot = *snapshot,
+                                                  .chunk_bytes = trust == SNAPSHOT_SUSPECT ? DGRAFT_SNAPSHOT_SUSPECT
+                                                                                           : 1024 * 1024};
     dgraft_snapshot_encode(&header, out);
+}
+
+enum snapshot_trust dgraft_backup_file_trust(struct dgraft_storage *storage)
+{
+    uint8_t block[DGRAFT_BLOCK_BYTES];
+    struct dgraft_snapshot_header header;
+    size_t got;
+    if (dgraft_storage_snapshot_copy(storage, 0, block, sizeof block, &got, NULL) != DGRAFT_OK) {
+        return SNAPSHOT_TRUSTED;
+    }
+    dgraft_snapshot_decode(block, got, &header);
+    return header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
+}
+
+static enum dgraft_status write_mark(struct dgraft_storage *storage, const char *name,
+                                     const struct dgraft_snapshot *snapshot, struct dgraft_why *why)
+{
+    uint8_t block[DGRAFT_BLOCK_BYTES];
+    dgraft_backup_file_header(&storage->identity, snapshot, SNAPSHOT_SUSPECT, block);
+    const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_WRITE);
+    int result = file < 0 ? file : dgraft_disk_write(&storage->disk, file, &(struct iovec){block, sizeof block}, 1, 0);
+    result = result < 0 ? result : dgraft_disk_sync(&storage->disk, file);
+    dgraft_disk_close(&storage->disk, file);
+    return result < 0 ? dgraft_why_running(why, &storage->disk, "write", name, result) : DGRAFT_OK;
+}
+
+enum dgraft_status dgraft_backup_file_mark(struct dgraft_storage *storage, struct dgraft_why *why)
+{
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    dgraft_snapshot_name(storage->snapshot.position, name);
+    return write_mark(storage, name, &storage->snapshot, why);
+}
+
+enum dgraft_status dgraft_backup_file_mark_draft(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
+                                                 struct dgraft_why *why)
+{
+    const struct dgraft_draft *draft = &storage->drafts[which];
+    return write_mark(storage, draft->name, &draft->header.snapshot, why);
 }

@@ -20,8 +20,20 @@ void dgraft_backup_file_close(struct dgraft_storage *storage, int file);
  * adopted. A directory keeps the first and the last of such files. Returns the new name; NULL on failure. */
 const char *dgraft_backup_file_set_aside(struct dgraft_storage *storage);
 
+enum snapshot_trust { SNAPSHOT_TRUSTED, SNAPSHOT_SUSPECT };
+
+/* Returns what the header of the newest snapshot says. One that cannot be read is left to the checks for damage. */
+enum snapshot_trust dgraft_backup_file_trust(struct dgraft_storage *storage);
+
+/* Marks the newest snapshot as suspect. That changes one sector of its file, and needs no free space. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_mark(struct dgraft_storage *storage, struct dgraft_why *why);
+
+/* The same for a complete draft, before it is published. */
+DGRAFT_MUST_USE enum dgraft_status
+dgraft_backup_file_mark_draft(struct dgraft_storage *storage, enum dgraft_snapshot_draft which, struct dgraft_why *why);
+
 /* Writes the 4,096 bytes with which the file of this snapshot begins. */
 void dgraft_backup_file_header(const struct dgraft_identity *identity, const struct dgraft_snapshot *snapshot,
-                               uint8_t *out);
+                               enum snapshot_trust trust, uint8_t *out);
 
 #endif

@@ -20,6 +20,8 @@
 #define DGRAFT_MEMBERS_FILE       "members.mark"
 #define DGRAFT_SESSIONS_FILE      "sessions.cache"
 #define DGRAFT_LOST_FILE          "lost.mark"
+#define DGRAFT_REBUILT_FILE       "rebuilt.mark"
+#define DGRAFT_REBUILT_DRAFT      "rebuilt.mark.new"
 #define DGRAFT_CLUSTER_FILE       "cluster.mark"
 #define DGRAFT_APPLY_FILE         "apply.mark"
 #define DGRAFT_EXTRAS_FILE        "extras.mark"

@@ -566,7 +566,29 @@ static int older_name(void *context, const char *name)
     return 0;
 }
 
-static void remove_older(struct dgraft_storage *storage)
+static bool is_suspect(struct dgraft_disk *disk, const char *name)
+{
+    struct dgraft_snapshot_header header = {.chunk_bytes = 0};
+    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
+    const bool read = file >= 0 && read_block(disk, file, &header) >= 0;
+    dgraft_disk_close(disk, file);
+    return read && header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
+}
+
+const char *dgraft_snapshot_set_aside(struct dgraft_disk *disk, const char *name)
+{
+    const int first = dgraft_disk_open(disk, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_FS_READ);
+    const char *aside = first == -ENOENT ? DGRAFT_ASIDE_FIRST_FILE : DGRAFT_ASIDE_LAST_FILE;
+    dgraft_disk_close(disk, first);
+    if (dgraft_disk_rename(disk, name, aside) < 0) {
+        return NULL;
+    }
+    (void)dgraft_disk_sync_directory(disk); /* the file has its name even if this fails */
+    return aside;
+}
+
+/* A trusted snapshot beside a newer, suspect one was about to be set aside. */
+static void remove_older(struct dgraft_storage *storage, const struct dgraft_snapshot_header *newest)
 {
     struct older older = {.newest = storage->snapshot.position};
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
@@ -576,7 +598,9 @@ static void remove_older(struct dgraft_storage *storage)
             return;
         }
         dgraft_snapshot_name(older.found, name);
-        if (dgraft_disk_unlink(&storage->disk, name) < 0) {
+        const bool keeps = newest->chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT && !is_suspect(&storage->disk, name);
+        if (keeps ? dgraft_snapshot_set_aside(&storage->disk, name) == NULL
+                  : dgraft_disk_unlink(&storage->disk, name) < 0) {
             return;
         }
     }
@@ -609,7 +633,7 @@ enum dgraft_status dgraft_snapshots_open(struct dgraft_storage *storage, const s
         dgraft_disk_close(&storage->disk, own);
         (void)dgraft_disk_unlink(&storage->disk, DGRAFT_SNAPSHOT_DRAFT);
     }
-    remove_older(storage);
+    remove_older(storage, newest);
     return DGRAFT_OK;
 }
 

@@ -30,10 +30,6 @@ static void decode_marks(const uint8_t *bytes, size_t size)
             require(!program.marked && dgraft_marker_encode(&marker, again) == size && memcmp(again, bytes, size) == 0);
         }
     }
-    const struct suspect_snapshots suspects = dgraft_suspects_decode(disk_id, bytes, size);
-    if (suspects.first != 0 || suspects.last != 0) {
-        require(dgraft_suspects_encode(disk_id, &suspects, again) == size && memcmp(again, bytes, size) == 0);
-    }
 }
 
 /* Entries that are named are in the log, are not yet applied, and are named again by the mark that records them. */

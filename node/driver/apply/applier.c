@@ -15,6 +15,7 @@ bool dgraft_applier_open(struct applier *applier, struct forwarder *forwarder)
     applier->requests = requests;
     applier->batch_max = 1;
     applier->bookmark = applier->base->options.machine.bookmark;
+    applier->stored.handed_to = applier->bookmark.position.index;
     applier->batch = calloc(APPLY_BATCH_MAX, sizeof *applier->batch);
     applier->remembered = calloc(APPLY_BATCH_MAX, sizeof *applier->remembered);
     applier->awaiting = calloc(APPLY_BATCH_MAX, sizeof(struct driver_command *));
@@ -86,6 +87,7 @@ static void adopt_snapshot(struct applier *applier, struct snapshot_loader *load
     dgraft_peers_set_applied(applier->peers, state->members_index, &state->members);
     dgraft_applier_note_removed(applier, known); /* the snapshot may be of a version that does not record them */
     applier->applied = index;
+    applier->stall.taken_to = 0;
     atomic_store(&applier->machine_at, index);
     dgraft_applier_restart_checkpoints(applier);
     dgraft_forwarder_note_snapshot(applier->forwarder);
@@ -103,6 +105,9 @@ static bool is_newer(const struct applier *applier, const struct snapshot_loader
 enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader)
 {
     const bool newer = is_newer(applier, loader);
+    if (newer) {
+        dgraft_applier_log_replacement(applier, loader->snapshot.position.index);
+    }
     const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
     if (step != LOADER_DONE) {
         return step;
@@ -119,6 +124,9 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
 enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct snapshot_loader *loader)
 {
     const bool newer = is_newer(applier, loader);
+    if (newer) {
+        dgraft_applier_log_replacement(applier, loader->snapshot.position.index);
+    }
     dgraft_applier_begin_snapshot_call(applier);
     const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
     dgraft_applier_end_snapshot_call(applier);
@@ -134,7 +142,7 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
         applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
         dgraft_applier_note_replaced(applier);
         dgraft_applier_machine_returned(applier);
-        dgraft_applier_save_bookmark(applier, loader->snapshot.position);
+        (void)dgraft_applier_save_bookmark(applier, loader->snapshot.position); /* a failure counts as a loss */
     }
     dgraft_applier_resume(applier);
     return tries_again ? LOADER_DONE : step;
@@ -189,6 +197,7 @@ void dgraft_applier_rewind(struct applier *applier)
     dgraft_sessions_free(&applier->sessions);
     applier->sessions = cleared;
     applier->applied = 0;
+    applier->stall.taken_to = 0;
     atomic_store(&applier->machine_at, 0);
     applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
     applier->backpressure = (struct apply_backpressure){.from = 0};
@@ -204,7 +213,10 @@ void dgraft_applier_forget_cluster(struct applier *applier)
 
 dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier)
 {
-    const dgraft_time_ns compare_at_ns = dgraft_applier_compare_at(applier);
-    const bool waits = applier->again_at_ns > applier->base->now_ns && applier->again_at_ns < compare_at_ns;
-    return waits ? applier->again_at_ns : compare_at_ns;
+    const dgraft_time_ns times[] = {applier->again_at_ns, applier->stall.at_ns};
+    dgraft_time_ns at = dgraft_applier_compare_at(applier);
+    for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
+        at = times[i] > applier->base->now_ns && times[i] < at ? times[i] : at;
+    }
+    return at;
 }

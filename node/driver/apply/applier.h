@@ -66,7 +66,28 @@ struct apply_rebuild {
     dgraft_time_ns at_ns;
     dgraft_time_ns pause_ns; /* before the attempt after the next */
     dgraft_time_ns ended_ns;
+    dgraft_index checked_to; /* for the next attempt, the log was read up to here, */
+    dgraft_index check_end;  /* and must be up to here; 0: that has not begun */
     struct dgraft_why why;
+};
+
+/* A batch that the state machine could not store (applier_stall.c). */
+struct apply_stall {
+    dgraft_index taken_to; /* the sessions and the members include the entries up to here; 0: there is no such batch */
+    dgraft_time_ns at_ns;  /* when to apply again; 0: applying goes on */
+    dgraft_time_ns pause_ns; /* the last wait for that */
+    dgraft_node_id leader;   /* which was last asked whether this node may stop storing, */
+    dgraft_time_ns since_ns; /* from this time on */
+    dgraft_time_ns ask_at_ns;
+    bool logged;
+    struct dgraft_why why;
+};
+
+/* The replacements of a state that the program stores (quarantine_marks.c). */
+struct apply_stored {
+    dgraft_index handed_to; /* the highest bookmark that the program may have stored */
+    dgraft_index void_to;   /* the same for the states before the last replacement */
+    bool unconfirmed;       /* that replacement has not been confirmed, so a start would repeat it */
 };
 
 /* What a call of a durable state machine costs, however few commands it has. */
@@ -113,6 +134,8 @@ struct applier {
     struct apply_backpressure backpressure;
     struct apply_watchdog watchdog;
     struct apply_rebuild rebuild;
+    struct apply_stall stall;
+    struct apply_stored stored;
     struct apply_cost cost;
     struct apply_cache cache;
     struct apply_checkpoints checkpoints;
@@ -171,8 +194,23 @@ bool dgraft_applier_puts_off(struct applier *applier);
  * is writing; NULL: none. Unless the result is OK, `why` has the cause. */
 enum apply_result dgraft_applier_run(struct applier *applier, void *saving, struct dgraft_why *why);
 /* Makes a state machine that is durable by itself store its position, if entries without a command have followed its
- * last batch. */
-void dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position);
+ * last batch. Returns false if it cannot store that now; `stall.why` then has the cause. */
+bool dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position);
+
+/* applier_stall.c */
+
+/* Returns whether a batch was rolled back, and has not been stored since. The state is whole, but behind the sessions. */
+static inline bool dgraft_applier_is_stalled(const struct applier *applier)
+{
+    return applier->stall.taken_to > applier->applied;
+}
+
+/* Notes that the entries up to `last` were taken, and are to be applied again later. */
+void dgraft_applier_stall(struct applier *applier, dgraft_index last);
+/* Ends the stall if those entries are applied, or the state was replaced. */
+void dgraft_applier_watch_stall(struct applier *applier);
+/* Call it for each APPEND and SNAPSHOT_CHUNK of a leader. Returns whether their contents are to be dropped. */
+bool dgraft_applier_pauses_storing(struct applier *applier, dgraft_node_id leader);
 
 /* applier_rebuild.c */
 
@@ -190,6 +228,10 @@ void dgraft_applier_watch_loss(struct applier *applier);
 /* Notes that the state was replaced by one at `applied`, or that an attempt at that has failed. */
 void dgraft_applier_note_replaced(struct applier *applier);
 void dgraft_applier_note_not_replaced(struct applier *applier, const char *cause);
+/* At a start: takes the state for lost, although the state machine does not say so. */
+void dgraft_applier_report_loss(struct applier *applier, const char *cause);
+/* Reads a further part of the log after `after`. Returns true when all of it is known to be intact. */
+bool dgraft_applier_check_log(struct applier *applier, dgraft_index after);
 /* Replaces a lost state by that before the first entry. */
 void dgraft_applier_rebuild_empty(struct applier *applier);
 
@@ -209,6 +251,12 @@ struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier,
 bool dgraft_applier_bookmark_fits(const struct applier *applier, struct dgraft_position position, uint64_t log_time_ns);
 /* Reports that. Returns FOREIGN. */
 enum dgraft_status dgraft_applier_bookmark_differs(const struct applier *applier, struct dgraft_why *why);
+/* At a start: ignores the bookmark. The program may have stored any up to `last`. */
+void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last);
+/* Notes that the next start need not replace the state. */
+void dgraft_applier_confirm_state(struct applier *applier);
+/* Logs why a stored state is about to be replaced by the snapshot that ends with `index`; 0: by an empty one. */
+void dgraft_applier_log_replacement(const struct applier *applier, dgraft_index index);
 /* Checks the bookmark against the storage's contents. */
 enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const struct dgraft_found *found,
                                                  struct dgraft_why *why);

@@ -5,7 +5,7 @@
  *
  * Entries that are committed without this node are always taken: their copies are worth more than the time. But they
  * count as growth, or two slow followers would take turns, and the leader would commit at the sum of their speeds. A
- * machine does not count as slow while it saves, loads or rebuilds its state: that pause ends by itself. */
+ * machine does not count as slow while it saves, loads or rebuilds its state, or has no room for it. */
 #include "applier.h"
 
 /* How long the machine may need for its backlog. */
@@ -33,7 +33,8 @@ static void begin_watch(struct applier *applier, dgraft_time_ns cost_ns)
 static dgraft_time_ns watch_cost_ns(struct applier *applier)
 {
     const struct apply_backpressure *backpressure = &applier->backpressure;
-    if (applier->applied >= backpressure->to || applier->in_snapshot_call || dgraft_applier_rebuilds(applier)) {
+    if (applier->applied >= backpressure->to || applier->in_snapshot_call || dgraft_applier_rebuilds(applier) ||
+        dgraft_applier_is_stalled(applier)) {
         begin_watch(applier, 0);
         return 0;
     }

@@ -15,6 +15,7 @@
 #include "only_voter.h"
 
 #include <remedies.h>
+#include <stdio.h>
 
 bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index)
 {
@@ -51,6 +52,36 @@ void dgraft_applier_set_bookmark(struct applier *applier, struct dgraft_position
     if (machine->apply_durably != NULL) {
         machine->apply_durably(machine->context, NULL, 0, &bookmark);
         applier->bookmark = bookmark;
+        applier->stored.handed_to =
+            position.index > applier->stored.handed_to ? position.index : applier->stored.handed_to;
+    }
+}
+
+void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last)
+{
+    applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
+    applier->stored = (struct apply_stored){.handed_to = last, .void_to = last, .unconfirmed = true};
+}
+
+void dgraft_applier_confirm_state(struct applier *applier)
+{
+    applier->stored.unconfirmed = false;
+}
+
+void dgraft_applier_log_replacement(const struct applier *applier, dgraft_index index)
+{
+    char other[64] = "an empty one";
+    const char *cause = dgraft_applier_rebuilds(applier) ? "it is lost"
+                        : applier->base->turns != 0      ? "the other members no longer have the commands that it lacks"
+                        : applier->stored.unconfirmed ? "it was lost or wrong before this start, or was being replaced"
+                        : applier->bookmark.position.index == 0 ? "it has no bookmark"
+                                                                : "its bookmark is older";
+    if (index != 0) {
+        (void)snprintf(other, sizeof other, "the one that was saved at entry %llu", (unsigned long long)index);
+    }
+    if (applier->base->options.machine.apply_durably != NULL) {
+        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u replaces its stored state by %s, because %s",
+                        applier->base->identity.node, other, cause);
     }
 }
 
@@ -108,7 +139,7 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
     dgraft_why_remedy(why, ". ",
                       status != DGRAFT_OK || only_voter
                           ? dgraft_remedy(KEEP_DATA_TEXT "make a new one from the data with dgraft_restore",
-                                          KEEP_DATA_TEXT "restore a backup", "")
+                                          KEEP_DATA_TEXT FROM_STATE_TEXT, "")
                           : DGRAFT_REMEDY_REPLACE("Put back the directory that belongs to the data. If it is lost, "
                                                   "move the data aside and keep it, and "
                                                   "make a new one with ",

@@ -26,10 +26,12 @@ static bool has_others(const struct applier *applier)
     return applier->peers->members.now.count > 1;
 }
 
-/* Returns whether the machine has freed state for a snapshot. It may skip commands until that state is replaced. */
+/* Returns whether the machine is behind the sessions, or has freed state for a snapshot. It may skip commands until that
+ * state is replaced. */
 static bool lacks_state(const struct applier *applier)
 {
-    return applier->state_lost || dgraft_machine_state_is_lost(&applier->base->options.machine);
+    return applier->state_lost || dgraft_applier_is_stalled(applier) ||
+           dgraft_machine_state_is_lost(&applier->base->options.machine);
 }
 
 /* Returns whether the machine has a digest, and its state is that after entry `applied`. */
@@ -148,12 +150,16 @@ void dgraft_applier_check_loaded(struct applier *applier)
 {
     struct apply_checkpoints *checkpoints = &applier->checkpoints;
     const struct saved_digest saved = checkpoints->loaded;
+    const struct dgraft_machine_extension *extension = applier->base->options.machine.extension;
     char text[DGRAFT_WHY_BYTES];
     checkpoints->loaded.index = 0;
     if (dgraft_saved_digest_covers(&saved, applier->applied) && can_digest(applier) &&
         dgraft_saved_digest_differs(&saved, compute_digest(applier))) {
         checkpoints->load_differs = saved.index;
         checkpoints->wrong_from = checkpoints->wrong_from != 0 ? checkpoints->wrong_from : saved.index + 1;
+        if (extension != NULL && extension->distrust != NULL) {
+            extension->distrust(applier->base->options.machine.context);
+        }
         describe_load(applier, text);
         dgraft_base_log(applier->base, DGRAFT_LOG_ERROR, "%s", text);
     }

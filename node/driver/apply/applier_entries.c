@@ -104,10 +104,14 @@ void dgraft_applier_set_hook(struct applier *applier, apply_hook *hook, void *co
     applier->hook_context = context;
 }
 
-/* Calls the state machine. Another thread may run brief turns meanwhile. */
-static void run_machine(struct applier *applier, size_t commands, const struct dgraft_bookmark *bookmark)
+/* Calls the state machine. Another thread may run brief turns meanwhile. Returns false if it has rolled back. */
+static bool run_machine(struct applier *applier, size_t commands, const struct dgraft_bookmark *bookmark)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
+    struct dgraft_bookmark stored = *bookmark;
+    if (bookmark->position.index > applier->stored.handed_to) {
+        applier->stored.handed_to = bookmark->position.index;
+    }
     if (applier->forwarder->first != NULL) { /* a caller's commands end within `apply` */
         dgraft_base_before_answer(applier->base);
     }
@@ -124,29 +128,41 @@ static void run_machine(struct applier *applier, size_t commands, const struct d
         dgraft_base_end_apply(applier->base);
         dgraft_applier_resume(applier);
     }
-    if (!dgraft_applier_notice_loss(applier) && machine->apply_durably != NULL) {
-        applier->bookmark = *bookmark;
+    const bool rolled_back = machine->extension != NULL && machine->extension->rolled_back != NULL &&
+                             machine->extension->rolled_back(machine->context, &stored, &applier->stall.why);
+    if (!dgraft_applier_notice_loss(applier) && machine->apply_durably != NULL &&
+        !dgraft_applier_has_applied(applier, stored.position.index)) {
+        applier->bookmark = stored;
     }
+    return !rolled_back;
 }
 
-static void hand_over(struct applier *applier, size_t commands)
+/* Returns how many of the commands count, unless the state is lost. A smaller batch may fit where this one has not. */
+static size_t hand_over(struct applier *applier, size_t commands)
 {
     const struct dgraft_applied *newest = &applier->batch[commands - 1];
     const struct dgraft_bookmark bookmark = dgraft_applier_bookmark_at(applier, newest->position, newest->log_time_ns);
     const dgraft_time_ns began_ns = dgraft_base_clock_ns(applier->base);
-    run_machine(applier, commands, &bookmark);
+    if (!run_machine(applier, commands, &bookmark)) {
+        size_t stored = 0;
+        while (stored + 1 < commands && dgraft_applier_has_applied(applier, applier->batch[stored].position.index)) {
+            stored++;
+        }
+        applier->batch_max = ((uint32_t)commands + 1) / 2;
+        return stored;
+    }
     const dgraft_time_ns took_ns = dgraft_base_clock_ns(applier->base) - began_ns;
     dgraft_histogram_add(&applier->base->metrics.apply, took_ns, 1);
     adapt_batch(applier, commands, took_ns);
+    return commands;
 }
 
-void dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position)
+bool dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position)
 {
     const struct dgraft_bookmark bookmark =
         dgraft_applier_bookmark_at(applier, position, applier->sessions.log_time_ns);
-    if (applier->base->options.machine.apply_durably != NULL && !dgraft_applier_has_applied(applier, position.index)) {
-        run_machine(applier, 0, &bookmark);
-    }
+    return applier->base->options.machine.apply_durably == NULL ||
+           dgraft_applier_has_applied(applier, position.index) || run_machine(applier, 0, &bookmark);
 }
 
 /* Returns the remembered answer to a command; NULL if the machine is durable by itself and remembers its own. */
@@ -239,17 +255,10 @@ static void abandon_batch(struct applier *applier, size_t commands)
     }
 }
 
-/* Hands a batch to the state machine, remembers the answers to commands in sessions, then answers its proposals. */
-static void apply_batch(struct applier *applier, size_t commands, dgraft_index last)
+/* Remembers the answers to the batch's commands in sessions, then answers the proposals up to `last`. */
+static void finish_batch(struct applier *applier, size_t commands, dgraft_index last)
 {
     size_t next = 0;
-    if (commands > 0) {
-        hand_over(applier, commands);
-    }
-    if (applier->state_lost) {
-        abandon_batch(applier, commands);
-        return;
-    }
     atomic_store_explicit(&applier->machine_at, last, memory_order_release);
     const bool in_sessions = applier->in_sessions;
     applier->in_sessions = false;
@@ -276,6 +285,25 @@ static void apply_batch(struct applier *applier, size_t commands, dgraft_index l
             next++;
         }
         answer_applied(applier, applier->applied, &reply);
+    }
+}
+
+static bool is_halted(const struct applier *applier)
+{
+    return applier->state_lost || applier->stall.at_ns != 0;
+}
+
+/* Hands a batch to the state machine. It has the commands among the entries up to `last`. */
+static void apply_batch(struct applier *applier, size_t commands, dgraft_index last)
+{
+    const size_t stored = commands > 0 ? hand_over(applier, commands) : 0;
+    if (is_halted(applier)) {
+        abandon_batch(applier, commands);
+    } else if (stored == commands) {
+        finish_batch(applier, commands, last);
+    } else {
+        dgraft_applier_stall(applier, last);
+        finish_batch(applier, stored, applier->batch[stored].position.index - 1);
     }
 }
 
@@ -369,12 +397,12 @@ static bool holds_last_place(const struct applier *applier)
     return applier->keeps_room && applier->sessions.count == SESSIONS_MAX - 1 && !applier->base->closing;
 }
 
-/* Returns false if the state is lost. */
+/* Returns false if the state is lost, or the batch was not stored. */
 static bool flush_batch(struct applier *applier, struct apply_pass *pass, dgraft_index last)
 {
     apply_batch(applier, pass->commands, last);
     pass->commands = 0;
-    return !applier->state_lost;
+    return !is_halted(applier);
 }
 
 /* Notes a command of a session that the state machine had applied before the start. */
@@ -393,6 +421,12 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
     const struct dgraft_position position = entry->position;
     bool alone = false;
     const uint64_t log_time_ns = dgraft_record_log_time_ns(entry->record);
+    if (position.index <= applier->stall.taken_to) { /* all else was done before its batch was rolled back */
+        if (entry->kind == DGRAFT_ENTRY_COMMAND) {
+            batch_add(applier, &pass->commands, entry);
+        }
+        return true;
+    }
     if ((entry->kind == DGRAFT_ENTRY_SESSION && (holds_last_place(applier) || !is_understood(applier, pass, entry) ||
                                                  !dgraft_sessions_reserve(&applier->sessions))) ||
         !is_the_machines(applier, pass, entry)) {
@@ -625,7 +659,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
 static bool may_apply(const struct applier *applier, void *saving)
 {
     const struct base *base = applier->base;
-    return applier->applied < applier->to && !base->health.damage.reported && !applier->state_lost &&
+    return applier->applied < applier->to && !base->health.damage.reported && !is_halted(applier) &&
            base->now_ns >= applier->again_at_ns && !dgraft_machine_save_is_urgent(&base->options.machine, saving);
 }
 
@@ -638,6 +672,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
     applier->arrived = 0;
     dgraft_sender_flush_appends(applier->sender); /* large payloads return to their owners */
     dgraft_applier_check_loaded(applier);
+    dgraft_applier_watch_stall(applier);
     if (!may_apply(applier, saving)) {
         return APPLY_OK;
     }
@@ -655,6 +690,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
         }
     }
     dgraft_applier_watch_loss(applier);
+    dgraft_applier_watch_stall(applier);
     if (pass.result == APPLY_OK && may_apply(applier, saving) && !applier->base->health.poisoned) {
         dgraft_base_request_turn(applier->base);
     }

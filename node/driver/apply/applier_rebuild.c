@@ -11,6 +11,9 @@
 /* A state that has lasted this long is rebuilt at once when it is lost again. */
 #define QUIET_NS (2 * PAUSE_MAX_NS)
 
+/* How much of the log one turn checks. */
+#define CHECK_BYTES ((size_t)1024 * 1024)
+
 static bool reports_loss(struct applier *applier)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
@@ -31,6 +34,13 @@ bool dgraft_applier_notice_loss(struct applier *applier)
     return applier->state_lost;
 }
 
+void dgraft_applier_report_loss(struct applier *applier, const char *cause)
+{
+    (void)dgraft_why_set(&applier->rebuild.why, DGRAFT_STATUS_DAMAGED, "%s", cause);
+    applier->rebuild.stage = REBUILD_REPORTED;
+    dgraft_applier_lose_state(applier);
+}
+
 uint32_t dgraft_applier_known_version(const struct applier *applier)
 {
     const uint32_t version = dgraft_sessions_version(&applier->sessions);
@@ -43,6 +53,7 @@ static void await_attempt(struct applier *applier)
     struct apply_rebuild *rebuild = &applier->rebuild;
     rebuild->stage = REBUILD_WAITS;
     rebuild->until = applier->to;
+    rebuild->check_end = 0;
     rebuild->version = dgraft_applier_known_version(applier);
     rebuild->at_ns = applier->base->now_ns + 1 + rebuild->pause_ns; /* a turn for handing over comes first */
     rebuild->pause_ns = rebuild->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * rebuild->pause_ns;
@@ -73,6 +84,8 @@ void dgraft_applier_watch_loss(struct applier *applier)
 void dgraft_applier_note_replaced(struct applier *applier)
 {
     applier->doubted.index = 0;
+    applier->stored.void_to = applier->stored.handed_to;
+    applier->stored.unconfirmed = dgraft_machine_starts_quickly(&applier->base->options.machine);
     if (dgraft_applier_rebuilds(applier)) {
         applier->rebuild.stage = REBUILD_REPLAYS;
         applier->state_lost = false;
@@ -88,6 +101,34 @@ void dgraft_applier_note_not_replaced(struct applier *applier, const char *cause
     await_attempt(applier);
 }
 
+/* The log cache does not count: after a crash only the disk would have the entries. */
+bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
+{
+    struct apply_rebuild *rebuild = &applier->rebuild;
+    struct log_read read;
+    struct dgraft_why why;
+    if (rebuild->check_end == 0) {
+        rebuild->checked_to = after;
+        rebuild->check_end = applier->log->durable;
+    }
+    const dgraft_index first = (rebuild->checked_to > after ? rebuild->checked_to : after) + 1;
+    const dgraft_index last = rebuild->check_end < applier->log->durable ? rebuild->check_end : applier->log->durable;
+    if (first > last || applier->base->options.machine.apply_durably == NULL) {
+        return true;
+    }
+    const enum dgraft_status status =
+        dgraft_log_read(applier->log, first, last, CHECK_BYTES, &applier->scratch, &read, &why);
+    rebuild->checked_to = first - 1 + read.count;
+    if (status == DGRAFT_STATUS_DAMAGED) {
+        rebuild->check_end = 0;
+        dgraft_health_notice_damage(applier->base, &why);
+    } else if (status != DGRAFT_OK) {
+        dgraft_applier_note_not_replaced(applier, why.text);
+    }
+    dgraft_base_request_turn(applier->base);
+    return false;
+}
+
 void dgraft_applier_rebuild_empty(struct applier *applier)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
@@ -99,6 +140,7 @@ void dgraft_applier_rebuild_empty(struct applier *applier)
         applier->rebuild.at_ns = UINT64_MAX;
         return;
     }
+    dgraft_applier_log_replacement(applier, 0);
     dgraft_applier_begin_snapshot_call(applier);
     const bool cleared = machine->extension->clear(machine->context);
     dgraft_applier_end_snapshot_call(applier);

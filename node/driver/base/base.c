@@ -1,5 +1,6 @@
 /* The options with their defaults, the node's identity, the time, and logging (base.h). */
 #include "base.h"
+#include "marker_files.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -54,6 +55,7 @@ void dgraft_base_open(struct base *base, const struct dgraft_driver_options *opt
     *base = (struct base){.options = *options, .driver = driver, .identity.node = options->core.self, .now_ns = now_ns};
     base->options.addresses = NULL; /* these are borrowed for the call */
     base->options.leaders = NULL;
+    dgraft_marker_place(options->fs, options->directory, base->place);
     defaults(base, now_ns);
 }
 

@@ -7,6 +7,7 @@
 #include "metrics_record.h"
 #include "time_units.h"
 
+#include <limits.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -62,6 +63,7 @@ struct health {
 
 struct base {
     struct dgraft_driver_options options; /* with defaults */
+    char place[PATH_MAX];                 /* the directory, for marker files: see dgraft_marker_place */
     struct dgraft_driver *driver;         /* only to be passed to the program's callbacks */
     const struct dgraft_core *core;
     struct dgraft_identity identity;

@@ -124,7 +124,8 @@ static bool answer_from_table(const struct forwarder *forwarder, const struct dr
         reply->fate = DGRAFT_PROPOSAL_NO_SESSION;
         return true;
     }
-    const enum session_verdict verdict = dgraft_sessions_look(forwarder->table, &command->head, &done);
+    const enum session_verdict verdict =
+        dgraft_sessions_look_at(forwarder->table, *forwarder->applied, &command->head, &done);
     return dgraft_proposals_set_verdict(verdict, done, reply);
 }
 
@@ -149,13 +150,24 @@ static void enter_stream(struct forwarder *forwarder, struct driver_command *com
     dgraft_forwarder_link(forwarder, command);
 }
 
+void dgraft_forwarder_hold(struct forwarder *forwarder)
+{
+    forwarder->holds = true;
+}
+
+void dgraft_forwarder_release(struct forwarder *forwarder)
+{
+    forwarder->holds = false;
+    dgraft_base_request_turn(forwarder->base);
+}
+
 bool dgraft_forwarder_extend(struct forwarder *forwarder)
 {
     const uint64_t end = forwarder->stream.end;
     struct dgraft_proposal_answer reply;
     while (forwarder->first_waiting != NULL && forwarder->stream.end == end) {
         if (forwarder->first_waiting->head.session == 0) {
-            struct forward_session *session = dgraft_forwarder_choose_session(forwarder);
+            struct forward_session *session = forwarder->holds ? NULL : dgraft_forwarder_choose_session(forwarder);
             if (session == NULL) {
                 break;
             }

@@ -103,7 +103,7 @@ struct forwarder {
     struct peers *peers;
     struct sender *sender;
     struct requests *requests;
-    const struct sessions *table; /* after entry *applied */
+    const struct sessions *table; /* after entry *applied, or a later one while `holds` is set */
     const dgraft_index *applied;
     dgraft_term term; /* this and the leader are from the core's notices */
     dgraft_node_id leader;
@@ -113,6 +113,7 @@ struct forwarder {
     struct driver_command *first_waiting; /* commands that are not in the stream yet */
     struct driver_command *last_waiting;
     uint32_t waiting;
+    bool holds;                   /* new commands stay there */
     struct driver_command *first; /* the stream */
     struct driver_command *last;
     struct driver_command **buckets; /* its commands, by session and sequence */
@@ -148,6 +149,9 @@ void dgraft_forwarder_note_filtered(struct forwarder *forwarder, const struct dg
                                     const struct dgraft_proposal_answer *reply);
 /* Ends the commands that a snapshot covers, after the session table was replaced. */
 void dgraft_forwarder_note_snapshot(struct forwarder *forwarder);
+/* Keeps new commands from being sent, because this node could not apply them; and ends that. */
+void dgraft_forwarder_hold(struct forwarder *forwarder);
+void dgraft_forwarder_release(struct forwarder *forwarder);
 dgraft_time_ns dgraft_forwarder_wake_at(const struct forwarder *forwarder);
 
 static inline struct driver_command **dgraft_forwarder_bucket(const struct forwarder *forwarder,

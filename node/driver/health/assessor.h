@@ -122,6 +122,8 @@ void dgraft_assessor_watch_stalls(struct assessor *assessor, const struct dgraft
                                   dgraft_time_ns passed_ns);
 /* Returns whether this node leads, has committed nothing for too long, and has no majority without these members. */
 bool dgraft_assessor_commits_stall(const struct assessor *assessor, dgraft_node_set unfit);
+/* Returns whether this node leads, and a majority keeps up without this member and others that want to stop storing. */
+bool dgraft_assessor_commits_without(const struct assessor *assessor, dgraft_node_id id);
 
 /* assessor_standing.c */
 
@@ -139,7 +141,7 @@ enum driver_standing dgraft_assessor_standing(const struct assessor *assessor);
 
 /* Looks now and then whether the directory was deleted. Returns true and the cause if it was. */
 bool dgraft_assessor_finds_deletion(struct assessor *assessor, struct dgraft_why *why);
-/* Return an event if the disk has become short of space, or the state wrong or lost; and when that ends. */
+/* Return an event if the disk has become short of space, or the state wrong, lost or not stored; and when that ends. */
 bool dgraft_assessor_disk_event(struct assessor *assessor, struct dgraft_event *event);
 bool dgraft_assessor_reluctance_event(struct assessor *assessor, struct dgraft_event *event);
 /* As dgraft_driver_poison and dgraft_driver_lose_files. They return whether the node took part until now: then the core

@@ -244,6 +244,18 @@ static void conclude_no_commits(struct dgraft_driver_status *status)
                                               : "stores nothing: check its health, its disk and the network to it");
 }
 
+static void conclude_differs(const struct assessor *assessor, struct dgraft_driver_status *status)
+{
+    char nodes[NODES_TEXT_BYTES];
+    const dgraft_node_set waiting = dgraft_quarantine_waiting(assessor->quarantine);
+    if (waiting != 0) {
+        conclude(status, DGRAFT_HEALTH_DIFFERS, "this member withholds its snapshot from %s, because %.300s",
+                 dgraft_nodes_text(waiting, nodes), status->comparison.why);
+    } else {
+        conclude(status, DGRAFT_HEALTH_DIFFERS, "%s", status->comparison.why);
+    }
+}
+
 /* Judges a node that has no fault of its own, and is in contact with a leader. */
 static void judge_progress(const struct assessor *assessor, struct dgraft_driver_status *status)
 {
@@ -292,13 +304,22 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     } else if (dgraft_applier_rebuilds(assessor->applier)) {
         conclude(status, DGRAFT_HEALTH_STATE_LOST, "this member's state is lost, and not rebuilt yet: %.400s",
                  assessor->applier->rebuild.why.text);
+    } else if (dgraft_applier_is_stalled(assessor->applier)) {
+        conclude(status, DGRAFT_HEALTH_NOT_STORED,
+                 "this member cannot store its state, which is whole, and goes on when it can: %.400s",
+                 assessor->applier->stall.why.text);
     } else if (dgraft_quarantine_withholds(assessor->quarantine) &&
                dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
                  "this member leads with a wrong state, and commits nothing, because it sends no snapshot of that "
                  "state to members that are behind: start a member whose state is right");
     } else if (state_is_in_doubt(assessor, status) && !dgraft_assessor_commits_stall(assessor, status->unfit)) {
-        conclude(status, DGRAFT_HEALTH_DIFFERS, "%s", status->comparison.why);
+        conclude_differs(assessor, status);
+    } else if (dgraft_quarantine_withheld_by(assessor->quarantine) != 0) {
+        conclude(status, DGRAFT_HEALTH_CATCHING_UP,
+                 "this member needs a snapshot, and member %u withholds its own, which may hold a wrong state: if this "
+                 "lasts, start a voter whose state is right",
+                 core->leader);
     } else if (core->repairing) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member's log is damaged, and it fetches the entries from other members: keep them running");

@@ -81,3 +81,21 @@ bool dgraft_assessor_commits_stall(const struct assessor *assessor, dgraft_node_
                dgraft_assessor_hang_ns(assessor) + dgraft_peers_silence_ns(assessor->peers) / 5 * 2 &&
            !(dgraft_node_set_majority(~unfit, members->voters) && dgraft_node_set_majority(~unfit, members->outgoing));
 }
+
+bool dgraft_assessor_commits_without(const struct assessor *assessor, dgraft_node_id id)
+{
+    const struct peers *peers = assessor->peers;
+    struct dgraft_core_status core;
+    dgraft_core_status(assessor->base->core, &core);
+    dgraft_node_set storing = dgraft_node_set_of(core.self);
+    for (const struct dgraft_peer_status *peer = core.peers; peer < core.peers + core.peer_count; peer++) {
+        const bool asks =
+            peer->id == id || dgraft_peers_consent_kind(peers, peer->id, &peers->of[peer->id].pause_request) != 0;
+        const bool keeps_up =
+            (peer->match >= assessor->stalls.commit || assessor->stalls.term != core.term) &&
+            assessor->stalls.of[peer->id].stalled_ns < assessor->base->options.core.election_timeout_ns;
+        storing |= keeps_up && !asks ? dgraft_node_set_of(peer->id) : 0;
+    }
+    return assessor->base->leads && dgraft_node_set_majority(storing, core.membership.voters) &&
+           dgraft_node_set_majority(storing, core.membership.outgoing);
+}

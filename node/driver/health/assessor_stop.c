@@ -40,7 +40,8 @@ bool dgraft_assessor_disk_event(struct assessor *assessor, struct dgraft_event *
 
 bool dgraft_assessor_reluctance_event(struct assessor *assessor, struct dgraft_event *event)
 {
-    const bool reluctant = assessor->applier->checkpoints.wrong_from != 0 || dgraft_applier_rebuilds(assessor->applier);
+    const bool reluctant = assessor->applier->checkpoints.wrong_from != 0 ||
+                           dgraft_applier_rebuilds(assessor->applier) || dgraft_applier_is_stalled(assessor->applier);
     if (reluctant == assessor->base->health.reluctant) {
         return false;
     }
@@ -83,7 +84,9 @@ bool dgraft_assessor_lose_files(struct assessor *assessor, const struct dgraft_w
     const size_t cause_bytes = why->remedy != NULL ? why->cause_bytes : strlen(why->text);
     (void)dgraft_why_set(&lost, why->code, "%.*s", (int)(cause_bytes < CAUSE_BYTES_MAX ? cause_bytes : CAUSE_BYTES_MAX),
                          why->text);
-    dgraft_why_remedy(&lost, "; ", DGRAFT_ADVICE_LAST_COPY);
+    const bool is_on_disk =
+        dgraft_applier_rebuilds(assessor->applier) && dgraft_machine_starts_quickly(&assessor->base->options.machine);
+    dgraft_why_remedy(&lost, "; ", is_on_disk ? KEEP_STATE_TEXT : DGRAFT_ADVICE_LAST_COPY);
     dgraft_why_place(&lost, why->path, why->offset, why->index);
     assessor->stop.files_lost = true;
     return stop_taking_part(assessor, &lost);

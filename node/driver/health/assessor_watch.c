@@ -22,6 +22,7 @@ static dgraft_time_ns patience_ns(const struct assessor *assessor, enum dgraft_h
     case DGRAFT_HEALTH_POISONED:
     case DGRAFT_HEALTH_DIFFERS:
     case DGRAFT_HEALTH_STATE_LOST:
+    case DGRAFT_HEALTH_NOT_STORED:
         return UINT64_MAX; /* the module that finds the fault logs it */
     case DGRAFT_HEALTH_NO_LEADER:
     case DGRAFT_HEALTH_NOT_ACCEPTED:

@@ -91,6 +91,12 @@ struct peer_notices {
     dgraft_time_ns received_at_ns;
 };
 
+/* A member's newest CONSENT on one subject (peers_consent.c). */
+struct peer_consent {
+    struct dgraft_consent consent;
+    dgraft_time_ns at_ns; /* 0: it has sent none */
+};
+
 /* A member's wish for a handover between it and this node (peers_handover.c). */
 struct peer_wish {
     dgraft_time_ns at_ns;    /* when it was last received; 0: the member has none */
@@ -118,6 +124,9 @@ struct peer_record {
     struct peer_contact contact;
     struct peer_report report;
     struct peer_notices notices;
+    struct peer_consent pause_request;
+    struct peer_consent pause_answer;
+    struct peer_consent suspect;
     struct peer_wish wish;
     struct configured_address configured;
     uint64_t lag_bytes; /* as last reported */
@@ -296,6 +305,14 @@ void dgraft_peers_watch_message(struct peers *peers, const struct dgraft_message
 bool dgraft_peers_leader_event(struct peers *peers, struct dgraft_event *event);
 /* Returns when the next probe is due; UINT64_MAX: never. */
 dgraft_time_ns dgraft_peers_probe_at(const struct peers *peers);
+
+/* peers_consent.c */
+
+void dgraft_peers_send_consent(struct peers *peers, dgraft_node_id id, struct dgraft_consent consent);
+/* Keeps a CONSENT, and returns true, if its sender is a member. */
+bool dgraft_peers_take_consent(struct peers *peers, const struct dgraft_frame *frame);
+/* Returns the kind of one of a member's three if its present process has sent that lately; otherwise 0. */
+uint32_t dgraft_peers_consent_kind(const struct peers *peers, dgraft_node_id id, const struct peer_consent *said);
 
 /* peers_silence.c */
 

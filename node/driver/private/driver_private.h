@@ -203,6 +203,16 @@ enum driver_standing {
  * reason NOT_LEADER if the node was removed, and DISK if it has stopped. */
 enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 
+/* The way on for an only voter whose directory is of no use, and whose program has stored its state. */
+#define FROM_STATE_TEXT "make a new directory from the state, with dgraft_replica_restore and `from_state`"
+#define KEEP_STATE_TEXT                                                                                                \
+    "the stored state may be the last copy of the data: keep it, move the directory aside, and " FROM_STATE_TEXT
+
+/* Why a member is refused whose stored state has data from before its first start. */
+#define NOT_EMPTY_TEXT                                                                                                 \
+    "the state is not empty, and has no `bookmark`, so other members would not have its data; nothing was changed. "   \
+    "Start with an empty state, or give every member this one with dgraft_replica_restore and `from_state`"
+
 /* Why a request for a snapshot is refused while `keeps_snapshot` is set. */
 #define KEEPS_SNAPSHOT_TEXT                                                                                            \
     "this member's state is wrong, so it keeps its older snapshot and its log: see \"When members differ\" in "        \

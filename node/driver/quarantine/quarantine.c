@@ -1,6 +1,5 @@
 /* Decides which snapshots are suspect, and when a node with a wrong state must save it (quarantine.h). */
 #include "quarantine.h"
-#include "backup_file.h"
 
 /* The log is too long at this many times the length at which a snapshot is usually made. */
 #define LONG_LOG_TIMES 4u
@@ -14,13 +13,9 @@ void dgraft_quarantine_open(struct quarantine *quarantine, struct applier *appli
 {
     quarantine->base = applier->base;
     quarantine->log = applier->log;
+    quarantine->peers = applier->peers;
     quarantine->jobs = jobs;
     quarantine->applier = applier;
-}
-
-static dgraft_index newest_index(const struct quarantine *quarantine)
-{
-    return dgraft_storage_snapshot(quarantine->log->storage).position.index;
 }
 
 static dgraft_index wrong_from(const struct quarantine *quarantine)
@@ -30,8 +25,8 @@ static dgraft_index wrong_from(const struct quarantine *quarantine)
 
 bool dgraft_quarantine_withholds(const struct quarantine *quarantine)
 {
-    return dgraft_suspects_have(&quarantine->suspects, newest_index(quarantine)) ||
-           (wrong_from(quarantine) != 0 && newest_index(quarantine) >= wrong_from(quarantine));
+    return dgraft_suspects_have(&quarantine->suspects, dgraft_quarantine_newest(quarantine)) ||
+           (wrong_from(quarantine) != 0 && dgraft_quarantine_newest(quarantine) >= wrong_from(quarantine));
 }
 
 bool dgraft_quarantine_holds(const struct quarantine *quarantine)
@@ -39,27 +34,21 @@ bool dgraft_quarantine_holds(const struct quarantine *quarantine)
     return wrong_from(quarantine) != 0 && quarantine->stage <= QUARANTINE_KEEPS;
 }
 
-enum dgraft_status dgraft_quarantine_load(struct quarantine *quarantine, struct dgraft_why *why)
-{
-    const struct dgraft_driver_options *options = &quarantine->base->options;
-    if (options->machine.digest == NULL) { /* no comparison could ever clear the state */
-        return DGRAFT_OK;
-    }
-    const enum dgraft_status status =
-        dgraft_suspects_read(options->fs, options->directory, quarantine->applier->disk_id, &quarantine->marked, why);
-    quarantine->suspects = quarantine->marked;
-    if (quarantine->suspects.first != 0 && quarantine->suspects.last != 0 &&
-        newest_index(quarantine) <= quarantine->suspects.last) {
-        dgraft_applier_distrust(quarantine->applier, quarantine->suspects.first, quarantine->suspects.last);
-    }
-    return status;
-}
-
-static void add_suspect(struct quarantine *quarantine, dgraft_index index)
+void dgraft_quarantine_suspect(struct quarantine *quarantine, dgraft_index index)
 {
     struct suspect_snapshots *suspects = &quarantine->suspects;
-    suspects->first = dgraft_quarantine_withholds(quarantine) ? newest_index(quarantine) : wrong_from(quarantine);
+    suspects->first = dgraft_quarantine_withholds(quarantine) ? dgraft_quarantine_newest(quarantine)
+                      : wrong_from(quarantine) != 0           ? wrong_from(quarantine)
+                                                              : index;
     suspects->last = index > suspects->last ? index : suspects->last;
+}
+
+void dgraft_quarantine_note_loaded(struct quarantine *quarantine)
+{
+    const struct suspect_snapshots *suspects = &quarantine->suspects;
+    if (suspects->first != 0 && suspects->last != 0 && dgraft_quarantine_newest(quarantine) <= suspects->last) {
+        dgraft_applier_distrust(quarantine->applier, suspects->first, suspects->last);
+    }
 }
 
 /* Returns whether the log must be compacted. If the disk is getting short, that is as early as usual. */
@@ -81,19 +70,18 @@ static bool is_log_too_long(const struct quarantine *quarantine)
             dgraft_storage_free_bytes(storage) / LONG_LOG_TIMES < usual);
 }
 
-/* The state is right again. A suspect snapshot is cleared if a majority has confirmed its very state, and is replaced
- * otherwise. */
+/* The state is right again. A suspect snapshot is replaced, because it may have come from another member. */
 static enum quarantine_demand end_quarantine(struct quarantine *quarantine, const struct quarantine_saves *saves)
 {
     quarantine->stage = QUARANTINE_NONE;
-    if (saves->making != 0) {
+    if (saves->making != 0 || !dgraft_jobs_idle(quarantine->jobs) || dgraft_applier_rebuilds(quarantine->applier)) {
         return QUARANTINE_DEMANDS_NOTHING;
     }
-    if (!dgraft_quarantine_withholds(quarantine) || quarantine->applier->applied == newest_index(quarantine)) {
+    if (!dgraft_quarantine_withholds(quarantine)) {
         quarantine->suspects = (struct suspect_snapshots){0, 0};
         return QUARANTINE_DEMANDS_NOTHING;
     }
-    return saves->may_retry ? QUARANTINE_DEMANDS_SAVE : QUARANTINE_DEMANDS_NOTHING;
+    return QUARANTINE_DEMANDS_SAVE;
 }
 
 enum quarantine_demand dgraft_quarantine_tend(struct quarantine *quarantine, const struct quarantine_saves *saves)
@@ -103,11 +91,12 @@ enum quarantine_demand dgraft_quarantine_tend(struct quarantine *quarantine, con
         return lasts ? end_quarantine(quarantine, saves) : QUARANTINE_DEMANDS_NOTHING;
     }
     if (dgraft_quarantine_withholds(quarantine) &&
-        !dgraft_suspects_have(&quarantine->suspects, newest_index(quarantine))) {
-        add_suspect(quarantine, newest_index(quarantine));
+        !dgraft_suspects_have(&quarantine->suspects, dgraft_quarantine_newest(quarantine))) {
+        dgraft_quarantine_suspect(quarantine, dgraft_quarantine_newest(quarantine));
     }
     if (quarantine->stage == QUARANTINE_NONE && quarantine->applier->checkpoints.load_differs == 0) {
-        add_suspect(quarantine, quarantine->applier->applied); /* a start finds a wrong load again by itself */
+        dgraft_quarantine_suspect(quarantine,
+                                  quarantine->applier->applied); /* after a wrong load, a start loads again */
     }
     if (quarantine->stage != QUARANTINE_NONE || !dgraft_jobs_idle(quarantine->jobs)) {
         return QUARANTINE_DEMANDS_NOTHING;
@@ -125,60 +114,61 @@ void dgraft_quarantine_yield_if_due(struct quarantine *quarantine, const struct 
     }
 }
 
-static void write_mark(void *owner, struct job_result *result)
-{
-    const struct quarantine *quarantine = owner;
-    const struct dgraft_driver_options *options = &quarantine->base->options;
-    result->status = dgraft_suspects_write(options->fs, options->directory, quarantine->applier->disk_id,
-                                           &quarantine->marked, &result->why);
-}
-
-bool dgraft_quarantine_plan_mark(struct quarantine *quarantine)
-{
-    static const struct job_kind mark_job = {.work = write_mark};
-    if (quarantine->marked.first == quarantine->suspects.first &&
-        quarantine->marked.last == quarantine->suspects.last) {
-        return false;
-    }
-    quarantine->marked = quarantine->suspects;
-    dgraft_jobs_plan(quarantine->jobs, &mark_job, quarantine);
-    return true;
-}
-
 void dgraft_quarantine_begin_save(struct quarantine *quarantine, dgraft_index index)
 {
     if (wrong_from(quarantine) != 0) {
-        add_suspect(quarantine, index);
+        dgraft_quarantine_suspect(quarantine, index);
     }
 }
 
-void dgraft_quarantine_prepare_publish(struct quarantine *quarantine, dgraft_index index)
+void dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index)
 {
-    quarantine->sets_aside = quarantine->stage == QUARANTINE_YIELDS && index > newest_index(quarantine);
+    quarantine->publish = (struct quarantine_publish){
+        .suspect = wrong_from(quarantine) != 0 && index >= wrong_from(quarantine),
+        .sets_aside = quarantine->stage == QUARANTINE_YIELDS && index > dgraft_quarantine_newest(quarantine)};
+    if (quarantine->publish.suspect) {
+        dgraft_quarantine_suspect(quarantine, index);
+        quarantine->marks.suspects = quarantine->suspects;
+    }
+}
+
+void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust)
+{
+    const bool suspect = trust == SNAPSHOT_SUSPECT && index > dgraft_quarantine_newest(quarantine);
+    quarantine->publish = (struct quarantine_publish){.suspect = suspect, .sets_aside = suspect};
+    if (suspect) {
+        dgraft_quarantine_suspect(quarantine, index);
+        quarantine->marks.suspects = quarantine->suspects;
+    }
 }
 
 void dgraft_quarantine_set_aside(struct quarantine *quarantine)
 {
-    quarantine->set_aside_as = quarantine->sets_aside ? dgraft_backup_file_set_aside(quarantine->log->storage) : NULL;
+    struct quarantine_publish *publish = &quarantine->publish;
+    publish->set_aside_as = publish->sets_aside ? dgraft_backup_file_set_aside(quarantine->log->storage) : NULL;
 }
 
-void dgraft_quarantine_end_save(struct quarantine *quarantine, dgraft_index replaced)
+void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index replaced)
 {
     struct base *base = quarantine->base;
-    if (quarantine->stage != QUARANTINE_YIELDS) {
-        return;
+    const struct quarantine_publish *publish = &quarantine->publish;
+    const bool yields = quarantine->stage == QUARANTINE_YIELDS;
+    const char *cause = yields ? "had to save its wrong state to drop its log"
+                               : "had to take a snapshot that may hold a wrong state to catch up";
+    quarantine->marks.header = publish->suspect ? dgraft_quarantine_newest(quarantine) : 0;
+    if (!publish->suspect && wrong_from(quarantine) == 0) {
+        quarantine->suspects = (struct suspect_snapshots){0, 0};
     }
-    quarantine->stage = QUARANTINE_SAVES;
-    if (quarantine->set_aside_as != NULL) {
+    quarantine->stage = yields ? QUARANTINE_SAVES : quarantine->stage;
+    if (publish->set_aside_as != NULL) {
         dgraft_base_log(
             base, DGRAFT_LOG_ERROR,
-            "the snapshot of entry %llu was set aside as %s/%s, because node %u had to save its wrong state "
-            "to drop its log. That file is a backup without the later commands%s",
-            (unsigned long long)replaced, base->options.directory, quarantine->set_aside_as, base->identity.node,
-            replaced >= wrong_from(quarantine) ? ", and its state may be wrong, too" : "");
-    } else {
-        dgraft_base_log(base, DGRAFT_LOG_ERROR,
-                        "node %u had to save its wrong state to drop its log, and has set no older snapshot aside",
-                        base->identity.node);
+            "the snapshot of entry %llu was set aside as %s/%s, because node %u %s. That file is a backup "
+            "without the later commands%s",
+            (unsigned long long)replaced, base->options.directory, publish->set_aside_as, base->identity.node, cause,
+            dgraft_suspects_have(&quarantine->suspects, replaced) ? ", and its state may be wrong, too" : "");
+    } else if (yields || publish->sets_aside) {
+        dgraft_base_log(base, DGRAFT_LOG_ERROR, "node %u %s, and has set no older snapshot aside", base->identity.node,
+                        cause);
     }
 }

@@ -1,7 +1,12 @@
-/* Keeps a wrong state from spreading through snapshots (docs/decisions/0020-quarantine.md).
+/* Remembers that a state cannot be trusted, and keeps it from spreading (docs/decisions/0020-quarantine.md).
  *
- * A snapshot is suspect if it may hold a state that this node knows to be wrong. It is not sent or backed up. A marker
- * file names the entries after which the state was wrong, because a start would find nothing amiss with them.
+ *   the state was      a start then         until                                 the mark
+ *   outvoted           goes on with it      a majority has it                     suspect.mark
+ *   loaded wrongly     loads again          a load gives the saved digest         lost.mark
+ *   reported as lost   loads again          the same, or it is cleared            lost.mark, then rebuilt.mark
+ *
+ * A snapshot is suspect if it may hold a wrong state. Its header says so, and for older versions suspect.mark does. It
+ * is not backed up, and is sent only if no voter has a better one.
  *
  * The snapshot that was the newest when the fault became known is kept, with the log after it: from these a corrected
  * program gets the right state. Only when the log grows too long is another one made, and the kept one set aside. */
@@ -9,6 +14,7 @@
 #define DGRAFT_NODE_QUARANTINE_H
 
 #include "applier.h"
+#include "backup_file.h"
 #include "marker_files.h"
 
 enum quarantine_stage {
@@ -18,23 +24,39 @@ enum quarantine_stage {
     QUARANTINE_SAVES   /* that is done */
 };
 
+/* What the files say, or are about to. It changes only while no job is under way. */
+struct quarantine_marks {
+    struct suspect_snapshots suspects; /* as last given to the marker file */
+    dgraft_index header;               /* the same for the header of the snapshot that ends here */
+    bool failed;                       /* the last job, so they may say less */
+    dgraft_time_ns again_at_ns;        /* when to write again after a failure */
+    dgraft_index bookmark_after;       /* the program is to store a bookmark after this entry soon; 0: it has */
+};
+
+/* For the job that publishes a snapshot. */
+struct quarantine_publish {
+    bool suspect;
+    bool sets_aside;          /* the job is to keep the older snapshot, */
+    const char *set_aside_as; /* and has given it this name; NULL: it has not */
+};
+
 struct quarantine {
     struct base *base;
     struct log *log;
+    struct peers *peers;
     struct jobs *jobs;
     struct applier *applier; /* knows from which entry on the state is wrong */
     enum quarantine_stage stage;
     struct suspect_snapshots suspects;
-    struct suspect_snapshots marked; /* as last given to the marker file; changes only while no job is under way */
-    dgraft_time_ns look_at_ns;       /* when to measure the log again */
-    bool sets_aside;                 /* the job that publishes a snapshot is to keep the older one, */
-    const char *set_aside_as;        /* and has given it this name; NULL: it has not */
+    struct quarantine_marks marks;
+    struct quarantine_publish publish;
+    dgraft_time_ns look_at_ns;                             /* when to measure the log again */
+    dgraft_time_ns withheld_at_ns[DGRAFT_NODE_ID_MAX + 1]; /* when each node last needed the suspect snapshot */
 };
 
 /* The snapshots of this node, as far as they concern the quarantine. */
 struct quarantine_saves {
     dgraft_index making; /* the last entry of the one that is being made; 0: none is */
-    bool may_retry;      /* enough time has passed since the last one was begun */
     bool must_replace;   /* the newest one is damaged */
 };
 
@@ -44,9 +66,17 @@ enum quarantine_demand {
     QUARANTINE_DEMANDS_ABORT /* the snapshot that is being made has a wrong state */
 };
 
+/* quarantine.c */
+
 void dgraft_quarantine_open(struct quarantine *quarantine, struct applier *applier, struct jobs *jobs);
-/* Reads the marker file, after the stored snapshot was loaded. Returns OK, or why it cannot be read. */
-enum dgraft_status dgraft_quarantine_load(struct quarantine *quarantine, struct dgraft_why *why);
+static inline dgraft_index dgraft_quarantine_newest(const struct quarantine *quarantine)
+{
+    return dgraft_storage_snapshot(quarantine->log->storage).position.index;
+}
+/* Adds the snapshot that ends with this entry to the suspect ones. */
+void dgraft_quarantine_suspect(struct quarantine *quarantine, dgraft_index index);
+/* Called when the state was taken from the newest snapshot, or goes on from it: distrusts it if that is suspect. */
+void dgraft_quarantine_note_loaded(struct quarantine *quarantine);
 /* Returns whether no snapshot is made, because the state is wrong. */
 bool dgraft_quarantine_holds(const struct quarantine *quarantine);
 /* Returns whether the newest snapshot may hold a wrong state. */
@@ -55,14 +85,34 @@ bool dgraft_quarantine_withholds(const struct quarantine *quarantine);
 enum quarantine_demand dgraft_quarantine_tend(struct quarantine *quarantine, const struct quarantine_saves *saves);
 /* Follows it, when its demand is met: allows a snapshot of the wrong state if there is no other way. */
 void dgraft_quarantine_yield_if_due(struct quarantine *quarantine, const struct quarantine_saves *saves);
-/* Plans a job that writes the marker file, if the suspects have changed. Returns whether it has. */
-bool dgraft_quarantine_plan_mark(struct quarantine *quarantine);
 
-/* The steps of a snapshot of this node that ends with entry `index`, in order: it is begun; the job that publishes it is
+/* The steps of a snapshot that ends with entry `index`, in order: this node begins it; the job that publishes it is
  * planned; that job has succeeded, and still runs; it has replaced the snapshot that ends with `replaced`. */
 void dgraft_quarantine_begin_save(struct quarantine *quarantine, dgraft_index index);
-void dgraft_quarantine_prepare_publish(struct quarantine *quarantine, dgraft_index index);
+void dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index);
+void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust);
 void dgraft_quarantine_set_aside(struct quarantine *quarantine);
-void dgraft_quarantine_end_save(struct quarantine *quarantine, dgraft_index replaced);
+void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index replaced);
+
+/* quarantine_marks.c */
+
+/* Reads the marks at a start, before a snapshot is loaded. Returns OK, or why they cannot be read. */
+enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const struct dgraft_found *found,
+                                            struct dgraft_why *why);
+/* Once a turn, after applying: removes the mark of a stored state that was replaced, and found to be right. */
+void dgraft_quarantine_confirm(struct quarantine *quarantine);
+/* Plans a job that writes the marks of the suspect snapshots, if they have changed. Returns whether it has. */
+bool dgraft_quarantine_plan_mark(struct quarantine *quarantine);
+/* In the job that publishes a snapshot, before that: marks it if it is suspect. Returns OK, FULL or IO. */
+enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, enum dgraft_snapshot_draft which,
+                                                struct dgraft_why *why);
+
+/* quarantine_peers.c */
+
+/* Call it when a node needs the suspect snapshot. Returns whether to send it; otherwise tells the node why not. */
+bool dgraft_quarantine_may_send(struct quarantine *quarantine, dgraft_node_id id);
+/* Return the members from which this node withholds its snapshot, and one that withholds its own from this node. */
+dgraft_node_set dgraft_quarantine_waiting(const struct quarantine *quarantine);
+dgraft_node_id dgraft_quarantine_withheld_by(const struct quarantine *quarantine);
 
 #endif

@@ -86,7 +86,7 @@ bool dgraft_proposals_answer_from_session(struct requests *requests, const struc
     if (proposal->kind != DGRAFT_ENTRY_COMMAND || proposal->session == 0 || proposal->session > round->applied) {
         return false;
     }
-    const enum session_verdict verdict = dgraft_sessions_look(round->sessions, &head, &done);
+    const enum session_verdict verdict = dgraft_sessions_look_at(round->sessions, round->applied, &head, &done);
     return dgraft_proposals_set_verdict(verdict, done, reply);
 }
 

@@ -42,7 +42,6 @@ static struct quarantine_saves describe_saves(const struct snapshotter *snapshot
 {
     const struct snapshot_making *making = &snapshotter->making;
     return (struct quarantine_saves){.making = making->next != MAKE_NONE ? making->snapshot.position.index : 0,
-                                     .may_retry = snapshotter->base->now_ns >= making->replace_at_ns,
                                      .must_replace = making->replace};
 }
 
@@ -53,7 +52,7 @@ static void follow_quarantine(struct snapshotter *snapshotter)
     case QUARANTINE_DEMANDS_NOTHING:
         break;
     case QUARANTINE_DEMANDS_SAVE:
-        dgraft_snapshotter_want(snapshotter);
+        snapshotter->making.replace = true;
         break;
     case QUARANTINE_DEMANDS_ABORT:
         dgraft_snapshotter_drop_made(snapshotter);
@@ -65,6 +64,7 @@ static void follow_quarantine(struct snapshotter *snapshotter)
 
 void dgraft_snapshotter_tend(struct snapshotter *snapshotter)
 {
+    dgraft_quarantine_confirm(snapshotter->quarantine);
     follow_quarantine(snapshotter);
     dgraft_backups_tend(snapshotter);
     dgraft_snapshotter_make(snapshotter);
@@ -77,15 +77,19 @@ dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter)
     const struct snapshot_receiving *receiving = &snapshotter->receiving;
     const dgraft_time_ns look_at_ns = snapshotter->postponing.look_at_ns;
     dgraft_time_ns at = dgraft_backups_wake_at(snapshotter);
-    if (making->next == MAKE_AWAIT && making->ask_at_ns < at && !base->health.poisoned) {
+    if (making->next == MAKE_AWAIT && making->ask_at_ns < at && !dgraft_snapshotter_is_stopped(snapshotter)) {
         at = making->ask_at_ns;
     }
     if (receiving->next == RECEIVE_AWAIT && receiving->load_at_ns > base->now_ns && receiving->load_at_ns < at &&
         !base->health.poisoned) {
         at = receiving->load_at_ns;
     }
-    const dgraft_time_ns times[] = {making->room_until_ns, look_at_ns, snapshotter->verify_at_ns,
-                                    snapshotter->applier->rebuild.at_ns};
+    const dgraft_time_ns times[] = {making->room_until_ns,
+                                    look_at_ns,
+                                    snapshotter->verify_at_ns,
+                                    snapshotter->applier->rebuild.at_ns,
+                                    dgraft_retry_wake_at(snapshotter),
+                                    snapshotter->quarantine->marks.again_at_ns};
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
         at = times[i] > base->now_ns && times[i] < at ? times[i] : at;
     }

@@ -13,6 +13,7 @@
 #ifndef DGRAFT_NODE_SNAPSHOTTER_H
 #define DGRAFT_NODE_SNAPSHOTTER_H
 
+#include "backup_file.h"
 #include "compactor.h"
 #include "driver_backup.h"
 #include "quarantine.h"
@@ -92,6 +93,18 @@ struct snapshot_making {
     dgraft_time_ns progress_at_ns; /* since when */
 };
 
+/* A snapshot that was begun, and has not been made (snapshotter_retry.c). */
+struct snapshot_retry {
+    bool owed;
+    dgraft_time_ns at_ns;    /* when to try again */
+    dgraft_time_ns pause_ns; /* the last wait after a failure */
+    uint64_t room_bytes;     /* or as soon as the disk has so much space; 0: space was not the cause */
+    dgraft_time_ns look_at_ns;
+    dgraft_time_ns put_off_since_ns; /* with the same progress; 0: the state machine has not put it off */
+    uint64_t progress;
+    uint64_t state_bytes; /* as the state machine gave them when the newest snapshot was begun; 0: unknown */
+};
+
 /* A chunk that arrived before its predecessor. */
 struct early_chunk {
     struct dgraft_message message;
@@ -110,6 +123,7 @@ struct snapshot_receiving {
     uint64_t next_offset;           /* and where that chunk ends */
     struct early_chunk early[SNAPSHOT_EARLY_MAX];
     struct dgraft_extras extras; /* the newest that came with a chunk */
+    uint64_t suspect;            /* digest of the last one that was offered as suspect */
     uint64_t warned;             /* digest of the last one for which a problem was logged */
     dgraft_index no_space_at;    /* the next index to apply when it did not fit on the disk; 0: it did */
     enum receive_step next;      /* RECEIVE_NONE: none is completely stored */
@@ -118,6 +132,7 @@ struct snapshot_receiving {
     struct snapshot_loader loader;
     dgraft_time_ns load_at_ns; /* with `next` RECEIVE_AWAIT: when to try again to load it */
     enum loader_step restored; /* how the state machine took it */
+    bool installed;            /* by the job that is ending */
     bool restore_due;          /* it is installed, and the state machine takes it after the core's step */
 };
 
@@ -149,6 +164,7 @@ struct backup_stream {
     uint64_t offset;                 /* of the buffer in the snapshot */
     void *hash;                      /* of all bytes so far */
     struct dgraft_snapshot snapshot; /* its size and digest are set after the last piece */
+    enum snapshot_trust trust;
 };
 
 struct backups {
@@ -172,6 +188,7 @@ struct snapshotter {
     struct snapshot_making making;
     struct snapshot_receiving receiving;
     struct snapshot_postponing postponing;
+    struct snapshot_retry retry;
     struct snapshot_marks marks;
     struct backups backups;
     struct snapshot_extras newest_lacks; /* those that the newest snapshot lacks; the mark beside it has them */
@@ -244,6 +261,8 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
 /* Queues a part of a snapshot to be stored. It keeps a reference to the buffer. */
 void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
                                    const struct log_records *chunk);
+/* Takes a leader's offer of a suspect snapshot, and accepts it if this node is ready. */
+void dgraft_snapshotter_take_offer(struct snapshotter *snapshotter, dgraft_node_id from, uint64_t digest);
 void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install);
 
 /* snapshotter_early.c */

@@ -132,7 +132,7 @@ enum dgraft_status dgraft_extras_load(struct snapshotter *snapshotter, struct sn
     const struct dgraft_driver_options *options = &snapshotter->base->options;
     struct snapshot_extras extras;
     const enum dgraft_status status =
-        dgraft_extras_read(options->fs, options->directory, snapshotter->applier->disk_id, &extras, why);
+        dgraft_extras_read(options->fs, snapshotter->base->place, snapshotter->applier->disk_id, &extras, why);
     dgraft_extras_add(snapshotter, loader, &extras);
     return status;
 }

@@ -42,8 +42,8 @@ static void follow_quick_start(struct snapshotter *snapshotter, const struct sna
     const struct dgraft_driver_options *options = &snapshotter->base->options;
     const uint64_t sum = dgraft_snapshot_members_sum(loader->state.members_index, &loader->state.members);
     struct dgraft_why why;
-    if (dgraft_marker_save_hash(options->fs, options->directory, MARKER_MEMBERS, snapshotter->applier->disk_id, sum,
-                                &why) != DGRAFT_OK) {
+    if (dgraft_marker_save_hash(options->fs, snapshotter->base->place, MARKER_MEMBERS, snapshotter->applier->disk_id,
+                                sum, &why) != DGRAFT_OK) {
         dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO, "the next start reads all of the snapshot: %s", why.text);
     }
     snapshotter->verify_at_ns = loader->machine == NULL ? snapshotter->base->now_ns + VERIFY_AFTER_NS : 0;
@@ -127,22 +127,55 @@ static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const s
     return status;
 }
 
-/* A stored state without a bookmark may have anything in it, and no snapshot replaces it. */
+/* An entry that cannot be read may be a command. */
+static bool has_command(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+{
+    struct dgraft_record record = {.entry.kind = DGRAFT_ENTRY_NOOP};
+    struct dgraft_why why;
+    for (dgraft_index index = 1; index <= found->last.index; index++) {
+        if (dgraft_log_read_header(snapshotter->log, index, &record, &why) != DGRAFT_OK ||
+            record.entry.kind == DGRAFT_ENTRY_COMMAND) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Decides about a stored state without a bookmark, which no snapshot replaces. It may hold a part of the log's commands.
+ * If there are none, its data was there before the first start, and nothing could rebuild it. */
 static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                             struct dgraft_why *why)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    if (snapshotter->base->turns != 0 || !dgraft_machine_starts_quickly(machine) || machine->extension->clear == NULL ||
-        machine->bookmark.position.index != 0 || found->last.index <= 1 ||
-        machine->extension->clear(machine->context)) {
+    struct applier *applier = snapshotter->applier;
+    if (snapshotter->base->turns != 0 || !dgraft_machine_starts_quickly(machine) ||
+        applier->bookmark.position.index != 0 || applier->state_lost) {
         return DGRAFT_OK;
     }
-    return dgraft_why_set(why, DGRAFT_STATUS_IO, "the state has no `bookmark`, and the program's `clear` has failed");
+    if (!applier->stored.unconfirmed && !has_command(snapshotter, found)) {
+        const bool is_empty = machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context);
+        return is_empty ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
+    }
+    if (machine->extension->clear == NULL) {
+        return DGRAFT_OK;
+    }
+    dgraft_applier_log_replacement(applier, 0);
+    if (!machine->extension->clear(machine->context)) {
+        return dgraft_why_set(why, DGRAFT_STATUS_IO,
+                              "the state has no `bookmark`, and the program's `clear` has failed");
+    }
+    dgraft_applier_note_replaced(applier);
+    return DGRAFT_OK;
 }
 
 enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                   struct dgraft_why *why)
 {
+    enum dgraft_status status =
+        snapshotter->base->turns == 0 ? dgraft_quarantine_recall(snapshotter->quarantine, found, why) : DGRAFT_OK;
+    if (status != DGRAFT_OK) {
+        return status;
+    }
     if (snapshotter->applier->state_lost && dgraft_applier_rebuilds(snapshotter->applier)) {
         dgraft_applier_rewind(snapshotter->applier); /* the snapshot may be an older one now */
         dgraft_applier_forget_cluster(snapshotter->applier);
@@ -153,13 +186,13 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     }
     const bool is_newer = found->snapshot.position.index > snapshotter->applier->applied;
     const bool begins = is_newer || snapshotter->applier->applied == 0;
-    const enum dgraft_status status =
-        is_newer ? load_snapshot(snapshotter, found, why) : clear_if_unmarked(snapshotter, found, why);
+    status = is_newer ? load_snapshot(snapshotter, found, why) : clear_if_unmarked(snapshotter, found, why);
     if (status != DGRAFT_OK || !begins) {
         return status;
     }
     if (found->damage_count == 0) {
         dgraft_applier_load_cache(snapshotter->applier);
     }
-    return dgraft_quarantine_load(snapshotter->quarantine, why);
+    dgraft_quarantine_note_loaded(snapshotter->quarantine);
+    return DGRAFT_OK;
 }

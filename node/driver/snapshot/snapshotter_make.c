@@ -24,7 +24,8 @@
 
 /* Returns whether it is too early for a snapshot. It would replace the cluster's first entries, by which the nodes
  * recognize each other until the members' list names their disks. The first leader makes it do so. It is also too early
- * while the state machine is ahead of the sessions that the snapshot would contain, or has lost its state. */
+ * while the state machine is ahead of the sessions that the snapshot would contain, or behind them, or has lost its
+ * state. */
 static bool too_early(const struct snapshotter *snapshotter)
 {
     const struct dgraft_members *members = &snapshotter->peers->members.applied;
@@ -32,22 +33,21 @@ static bool too_early(const struct snapshotter *snapshotter)
     for (uint32_t i = 0; i < members->count; i++) {
         any |= members->items[i].store;
     }
-    return (snapshotter->peers->members.applied_index != 0 && any == 0) ||
+    return any == 0 || dgraft_applier_is_stalled(snapshotter->applier) ||
            dgraft_applier_may_be_ahead(snapshotter->applier) || snapshotter->applier->state_lost ||
            dgraft_applier_rebuilds(snapshotter->applier);
 }
 
-/* Returns the answer to a request for a snapshot. */
+/* Returns the answer to a request for a snapshot. One that comes too early is kept. */
 static enum dgraft_status may_begin(const struct snapshotter *snapshotter)
 {
-    if (snapshotter->base->closing || snapshotter->base->health.poisoned) {
+    if (dgraft_snapshotter_is_stopped(snapshotter)) {
         return DGRAFT_STATUS_CLOSED;
     }
     if (dgraft_quarantine_holds(snapshotter->quarantine) || dgraft_applier_rebuilds(snapshotter->applier)) {
         return DGRAFT_STATUS_DAMAGED;
     }
-    if (snapshotter->making.wanted || (snapshotter->making.next != MAKE_NONE && !snapshotter->making.for_backup) ||
-        too_early(snapshotter)) {
+    if (snapshotter->making.wanted || (snapshotter->making.next != MAKE_NONE && !snapshotter->making.for_backup)) {
         return DGRAFT_STATUS_BUSY;
     }
     return DGRAFT_OK;
@@ -159,11 +159,15 @@ static bool is_due(struct snapshotter *snapshotter)
     if (making->wanted) {
         return !wanted_waits(snapshotter);
     }
+    if (dgraft_retry_is_due(snapshotter)) {
+        return !is_sent(snapshotter, 0, &stored);
+    }
     if (snapshotter->applier->applied <= making->tried) {
         return false;
     }
     const bool many = every != 0 && snapshotter->applier->applied - making->tried >= every;
-    return (many || log_is_long(snapshotter)) && !is_sent(snapshotter, 0, &stored);
+    return (many || log_is_long(snapshotter) || dgraft_retry_frees_space(snapshotter)) &&
+           !is_sent(snapshotter, 0, &stored);
 }
 
 /* The state machine saves one state at a time. */
@@ -171,7 +175,8 @@ static bool cannot_save(const struct snapshotter *snapshotter)
 {
     return snapshotter->backups.streamed != NULL || too_early(snapshotter) || snapshotter->making.next != MAKE_NONE ||
            files_unavailable(snapshotter) || atomic_load(&snapshotter->making.stopped) ||
-           dgraft_snapshotter_is_frozen(snapshotter) || dgraft_quarantine_holds(snapshotter->quarantine);
+           dgraft_snapshotter_is_frozen(snapshotter) || dgraft_quarantine_holds(snapshotter->quarantine) ||
+           dgraft_retry_waits(snapshotter);
 }
 
 /* Returns whether to begin a snapshot in this turn. */
@@ -189,22 +194,33 @@ static bool begins_now(struct snapshotter *snapshotter)
     return due && !waits;
 }
 
-static void not_made(struct snapshotter *snapshotter)
+static void fail_snapshot(struct snapshotter *snapshotter, enum dgraft_status status)
 {
-    dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "no snapshot was made at index %llu: %s",
-                    (unsigned long long)snapshotter->making.snapshot.position.index,
-                    snapshotter->making.made.failed ? "out of memory" : "the state machine could not save its state");
     snapshotter->stats.failed++;
     snapshotter->failed = true;
     dgraft_snapshotter_drop_made(snapshotter);
+    dgraft_retry_note_failed(snapshotter, status);
 }
 
-static void not_stored(struct snapshotter *snapshotter, const struct dgraft_why *why)
+static void not_made(struct snapshotter *snapshotter)
+{
+    if (dgraft_retry_puts_off(snapshotter)) {
+        dgraft_snapshotter_drop_made(snapshotter);
+        return;
+    }
+    dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "no snapshot was made at index %llu: %s",
+                    (unsigned long long)snapshotter->making.snapshot.position.index,
+                    snapshotter->making.made.failed ? "out of memory"
+                    : snapshotter->retry.put_off_since_ns != 0
+                        ? "the program has put it off for a minute without progress"
+                        : "the state machine could not save its state");
+    fail_snapshot(snapshotter, DGRAFT_STATUS_UNSUPPORTED);
+}
+
+static void not_stored(struct snapshotter *snapshotter, enum dgraft_status status, const struct dgraft_why *why)
 {
     dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "a snapshot was not stored: %s", why->text);
-    snapshotter->stats.failed++;
-    snapshotter->failed = true;
-    dgraft_snapshotter_drop_made(snapshotter);
+    fail_snapshot(snapshotter, status);
 }
 
 static void save_in_one_call(struct snapshotter *snapshotter)
@@ -217,7 +233,7 @@ static void save_in_one_call(struct snapshotter *snapshotter)
         return;
     }
     if (written.status != DGRAFT_OK) {
-        not_stored(snapshotter, &written.why);
+        not_stored(snapshotter, written.status, &written.why);
     } else if (atomic_load(&making->stopped)) {
         dgraft_snapshotter_drop_made(snapshotter);
     } else {
@@ -234,17 +250,25 @@ static void make(struct snapshotter *snapshotter)
     const struct dgraft_state_machine *machine = &base->options.machine;
     const struct dgraft_position position = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
     const dgraft_index newest = dgraft_storage_snapshot(snapshotter->log->storage).position.index;
-    if (!dgraft_machine_saves(machine) || position.term == 0 || snapshotter->peers->members.applied_index == 0 ||
-        position.index < newest || (position.index == newest && !making->replace)) {
+    if (!dgraft_machine_saves(machine) || position.term == 0 || position.index < newest ||
+        (position.index == newest && !making->replace)) {
+        dgraft_retry_note_stored(snapshotter);
         return;
     }
-    dgraft_applier_save_bookmark(snapshotter->applier, position); /* or the next start would find the snapshot newer */
+    if (!making->for_backup) {
+        dgraft_retry_note_begun(snapshotter);
+    }
+    making->begun_ns = base->now_ns;
+    /* Without the bookmark, the next start would find the snapshot newer. */
+    if (!dgraft_applier_save_bookmark(snapshotter->applier, position)) {
+        not_stored(snapshotter, DGRAFT_STATUS_FULL, &applier->stall.why);
+        return;
+    }
     const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
     dgraft_quarantine_begin_save(snapshotter->quarantine, position.index);
     making->members_sum =
         dgraft_snapshot_members_sum(snapshotter->peers->members.applied_index, &snapshotter->peers->members.applied);
-    making->begun_ns = base->now_ns;
     making->written = 0;
     making->made_written = 0;
     struct sessions sessions = applier->sessions; /* a view */
@@ -351,12 +375,12 @@ static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
     event->u.snapshot.snapshot = making->snapshot;
     event->u.snapshot.tail_begins = tail_begins(snapshotter, making->snapshot.position.index);
     dgraft_snapshotter_drop_made(snapshotter);
-    dgraft_quarantine_end_save(snapshotter->quarantine,
-                               dgraft_storage_snapshot(snapshotter->log->storage).position.index);
-    dgraft_storage_snapshot_adopt(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN);
+    dgraft_snapshotter_adopt(snapshotter, DGRAFT_SNAPSHOT_OWN);
+    if (snapshotter->base->health.poisoned) { /* the core no longer compacts */
+        dgraft_log_compact(snapshotter->log, making->snapshot.position.index);
+    }
     dgraft_snapshotter_trust(snapshotter);
     dgraft_health_snapshot_made(snapshotter->base);
-    dgraft_compactor_want_drop(snapshotter->compactor);
     dgraft_snapshotter_rest(snapshotter, making->begun_ns);
     snapshotter->newest_lacks = snapshotter->marks.extras;
     snapshotter->stats.made++;
@@ -405,9 +429,6 @@ static void do_step(void *owner, struct job_result *result)
         break;
     case MAKE_PUBLISH:
         result->status = dgraft_snapshotter_publish(snapshotter, DGRAFT_SNAPSHOT_OWN, why);
-        if (result->status == DGRAFT_OK) {
-            dgraft_quarantine_set_aside(snapshotter->quarantine);
-        }
         break;
     }
 }
@@ -419,7 +440,7 @@ static bool finish_step(void *owner, const struct job_result *result, struct dgr
     struct snapshot_making *making = &snapshotter->making;
     snapshotter->backups.steps++;
     if (result->status != DGRAFT_OK) {
-        not_stored(snapshotter, &result->why);
+        not_stored(snapshotter, result->status, &result->why);
     } else if (making->job == MAKE_BEGIN || making->job == MAKE_WRITE) {
         make_further(snapshotter);
     } else if (making->job == MAKE_SEAL) {
@@ -450,14 +471,14 @@ bool dgraft_snapshotter_plan_made(struct snapshotter *snapshotter)
     }
     if (making->next == MAKE_PUBLISH) {
         dgraft_snapshotter_prepare_publish(snapshotter, &making->lacks, making->members_sum);
-        dgraft_quarantine_prepare_publish(snapshotter->quarantine, making->snapshot.position.index);
+        dgraft_quarantine_prepare_own(snapshotter->quarantine, making->snapshot.position.index);
     }
     making->job = making->next;
     dgraft_jobs_plan(snapshotter->jobs, &make_job, snapshotter);
     return true;
 }
 
-void dgraft_snapshotter_want(struct snapshotter *snapshotter)
+static void want_snapshot(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
     if (!making->wanted) {
@@ -468,11 +489,22 @@ void dgraft_snapshotter_want(struct snapshotter *snapshotter)
     }
 }
 
+bool dgraft_snapshotter_saves_first(struct snapshotter *snapshotter)
+{
+    const bool wants = snapshotter->applier->applied > snapshotter->making.tried && !too_early(snapshotter) &&
+                       dgraft_machine_saves(&snapshotter->base->options.machine) &&
+                       !dgraft_quarantine_holds(snapshotter->quarantine);
+    if (wants) {
+        want_snapshot(snapshotter);
+    }
+    return wants || snapshotter->making.next != MAKE_NONE;
+}
+
 /* Takes a request from the inbox, and sets the answer to the next one. */
 static void take_request(struct snapshotter *snapshotter)
 {
     if (dgraft_inbox_take_snapshot(snapshotter->requests, may_begin(snapshotter))) {
-        dgraft_snapshotter_want(snapshotter);
+        want_snapshot(snapshotter);
     }
 }
 
@@ -497,7 +529,7 @@ void dgraft_snapshotter_make(struct snapshotter *snapshotter)
     const struct base *base = snapshotter->base;
     take_request(snapshotter);
     dgraft_applier_release_room(snapshotter->applier);
-    if (base->closing || base->health.poisoned) {
+    if (dgraft_snapshotter_is_stopped(snapshotter)) {
         return;
     }
     if (!cannot_save(snapshotter)) {

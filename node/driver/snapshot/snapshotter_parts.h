@@ -23,6 +23,13 @@ static inline bool dgraft_snapshotter_is_frozen(const struct snapshotter *snapsh
     return dgraft_machine_freezes(machine) && machine->extension->is_frozen(machine->context);
 }
 
+/* Returns whether this node makes no more snapshots. One whose log has run out of space does, to free some. */
+static inline bool dgraft_snapshotter_is_stopped(const struct snapshotter *snapshotter)
+{
+    const struct base *base = snapshotter->base;
+    return base->closing || (base->health.poisoned && !dgraft_storage_ran_full(snapshotter->log->storage));
+}
+
 /* Returns whether save_piece has failed; `before` is the writer's size before the call. An empty piece that is not the
  * last would be followed by others for ever. */
 static inline bool dgraft_snapshotter_piece_failed(enum dgraft_save_step step,
@@ -81,6 +88,8 @@ void dgraft_snapshotter_prepare_publish(struct snapshotter *snapshotter, const s
 /* Within that job: stores the marks, and then gives the draft its name. */
 enum dgraft_status dgraft_snapshotter_publish(struct snapshotter *snapshotter, enum dgraft_snapshot_draft which,
                                               struct dgraft_why *why);
+/* After that job: makes the snapshot the newest, if it is. */
+void dgraft_snapshotter_adopt(struct snapshotter *snapshotter, enum dgraft_snapshot_draft which);
 
 /* snapshotter_stream.c */
 
@@ -106,9 +115,24 @@ void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter);
 
 /* Begins a snapshot if one is requested or due, or continues one that has paused. */
 void dgraft_snapshotter_make(struct snapshotter *snapshotter);
-/* Requests a snapshot. */
-void dgraft_snapshotter_want(struct snapshotter *snapshotter);
+/* Requests a snapshot unless one of the applied state was tried, or cannot be. Returns whether one is yet to end. */
+bool dgraft_snapshotter_saves_first(struct snapshotter *snapshotter);
 void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter);
+
+/* snapshotter_retry.c */
+
+/* Notes that a snapshot is begun, that a newer one is stored, or that one has failed for this reason. */
+void dgraft_retry_note_begun(struct snapshotter *snapshotter);
+void dgraft_retry_note_stored(struct snapshotter *snapshotter);
+void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_status status);
+/* After the state machine has not saved: returns whether it has put that off, and may do so still. */
+bool dgraft_retry_puts_off(struct snapshotter *snapshotter);
+/* Returns whether the state machine must not be asked yet. */
+bool dgraft_retry_waits(const struct snapshotter *snapshotter);
+/* Returns whether a snapshot is due because the last one was not made, or because it would free needed space. */
+bool dgraft_retry_is_due(struct snapshotter *snapshotter);
+bool dgraft_retry_frees_space(struct snapshotter *snapshotter);
+dgraft_time_ns dgraft_retry_wake_at(const struct snapshotter *snapshotter);
 
 /* snapshotter_verify.c */
 

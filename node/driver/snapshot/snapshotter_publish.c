@@ -5,7 +5,7 @@
 static enum dgraft_status save_fingerprint(const struct snapshotter *snapshotter, struct dgraft_why *why)
 {
     const struct dgraft_driver_options *options = &snapshotter->base->options;
-    return dgraft_marker_save_hash(options->fs, options->directory, MARKER_CLUSTER, snapshotter->applier->disk_id,
+    return dgraft_marker_save_hash(options->fs, snapshotter->base->place, MARKER_CLUSTER, snapshotter->applier->disk_id,
                                    snapshotter->marks.fingerprint, why);
 }
 
@@ -26,13 +26,33 @@ enum dgraft_status dgraft_snapshotter_publish(struct snapshotter *snapshotter, e
     const uint64_t disk_id = snapshotter->applier->disk_id;
     enum dgraft_status status = save_fingerprint(snapshotter, why);
     if (status == DGRAFT_OK) {
-        status =
-            dgraft_marker_save_hash(options->fs, options->directory, MARKER_MEMBERS, disk_id, marks->members_sum, why);
+        status = dgraft_marker_save_hash(options->fs, snapshotter->base->place, MARKER_MEMBERS, disk_id,
+                                         marks->members_sum, why);
     }
     if (status == DGRAFT_OK && has_extras(&marks->extras)) {
-        status = dgraft_extras_write(options->fs, options->directory, disk_id, &marks->extras, why);
+        status = dgraft_extras_write(options->fs, snapshotter->base->place, disk_id, &marks->extras, why);
     }
-    return status == DGRAFT_OK ? dgraft_storage_snapshot_publish(snapshotter->log->storage, which, why) : status;
+    if (status == DGRAFT_OK) {
+        status = dgraft_quarantine_mark_draft(snapshotter->quarantine, which, why);
+    }
+    if (status == DGRAFT_OK) {
+        status = dgraft_storage_snapshot_publish(snapshotter->log->storage, which, why);
+    }
+    if (status == DGRAFT_OK) {
+        dgraft_quarantine_set_aside(snapshotter->quarantine);
+    }
+    return status;
+}
+
+void dgraft_snapshotter_adopt(struct snapshotter *snapshotter, enum dgraft_snapshot_draft which)
+{
+    const dgraft_index replaced = dgraft_quarantine_newest(snapshotter->quarantine);
+    dgraft_storage_snapshot_adopt(snapshotter->log->storage, which);
+    dgraft_compactor_want_drop(snapshotter->compactor);
+    if (which == DGRAFT_SNAPSHOT_OWN || dgraft_quarantine_newest(snapshotter->quarantine) > replaced) {
+        dgraft_quarantine_end_publish(snapshotter->quarantine, replaced);
+        dgraft_retry_note_stored(snapshotter);
+    }
 }
 
 static void write_fingerprint(void *owner, struct job_result *result)

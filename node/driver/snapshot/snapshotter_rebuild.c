@@ -1,5 +1,5 @@
-/* Replaces a state that the program has reported as lost by the newest snapshot (applier_rebuild.c). The snapshot is
- * checked first, because it is on a disk that may just have damaged the state. */
+/* Replaces a state that the program has reported as lost by the newest snapshot (applier_rebuild.c). The snapshot and
+ * the log are checked first, because they are on a disk that may just have damaged the state. */
 #include "snapshotter_parts.h"
 
 static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot)
@@ -15,7 +15,7 @@ static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_s
     dgraft_applier_resume(applier);
     if (read && dgraft_extras_load(snapshotter, &loader, &why) == DGRAFT_OK) {
         (void)dgraft_applier_restore_unlocked(applier, &loader); /* it plans the next attempt if it fails */
-        (void)dgraft_quarantine_load(snapshotter->quarantine, &why);
+        dgraft_quarantine_note_loaded(snapshotter->quarantine);
     } else {
         dgraft_applier_note_not_replaced(applier, loader.unreadable ? snapshotter->unread.text : why.text);
     }
@@ -53,12 +53,17 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
     }
     snapshotter->making.tried = snapshot.position.index;
     snapshotter->failed = false;
+    if (snapshot.position.index != 0 && !snapshotter->rebuild_verified) {
+        snapshotter->rebuild_verified = snapshotter->unverified = true;
+        return;
+    }
+    if (!dgraft_applier_check_log(applier, snapshot.position.index)) {
+        return;
+    }
+    snapshotter->rebuild_verified = false;
     if (snapshot.position.index == 0) {
         dgraft_applier_rebuild_empty(applier);
-    } else if (!snapshotter->rebuild_verified) {
-        snapshotter->rebuild_verified = snapshotter->unverified = true;
     } else {
-        snapshotter->rebuild_verified = false;
         load_snapshot(snapshotter, &snapshot);
     }
 }

@@ -177,8 +177,7 @@ static void received(struct snapshotter *snapshotter, struct dgraft_event *event
     event->u.snapshot_received.snapshot = snapshotter->receiving.snapshot;
     dgraft_membership_of(&state->members, state->members_index, &event->u.snapshot_received.membership);
     snapshotter->receiving.loader.source = dgraft_snapshotter_source(snapshotter);
-    dgraft_storage_snapshot_adopt(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED);
-    dgraft_compactor_want_drop(snapshotter->compactor);
+    dgraft_snapshotter_adopt(snapshotter, DGRAFT_SNAPSHOT_RECEIVED);
     dgraft_extras_add(snapshotter, &snapshotter->receiving.loader, &snapshotter->marks.extras);
     snapshotter->stats.received++;
 }
@@ -248,6 +247,10 @@ static bool end_step(void *owner, struct dgraft_why *why)
         receiving->restored = dgraft_applier_restore_unlocked(snapshotter->applier, &receiving->loader);
         snapshotter->making.tried = snapshotter->applier->applied;
     }
+    if (receiving->installed) {
+        receiving->installed = false;
+        dgraft_quarantine_note_loaded(snapshotter->quarantine);
+    }
     const enum loader_step restored = receiving->restored;
     const bool unreadable = receiving->loader.unreadable;
     if (receiving->job == RECEIVE_TAKE) { /* it is installed, or the log has gone on without it */
@@ -296,6 +299,10 @@ static void prepare_take(struct snapshotter *snapshotter)
 {
     const struct snapshot_state *state = &snapshotter->receiving.loader.state;
     const struct snapshot_extras extras = dgraft_extras_of_received(snapshotter);
+    const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
+    dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index,
+                                       snapshot->digest == snapshotter->receiving.suspect ? SNAPSHOT_SUSPECT
+                                                                                          : SNAPSHOT_TRUSTED);
     dgraft_snapshotter_prepare_publish(snapshotter, &extras,
                                        dgraft_snapshot_members_sum(state->members_index, &state->members));
 }
@@ -327,6 +334,17 @@ bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
     return true;
 }
 
+/* This node first saves its own state, which is then set aside. Without a digest, it could never trust the new one. */
+void dgraft_snapshotter_take_offer(struct snapshotter *snapshotter, dgraft_node_id from, uint64_t digest)
+{
+    snapshotter->receiving.suspect = digest;
+    if (dgraft_snapshotter_saves_first(snapshotter) || snapshotter->base->options.machine.digest == NULL) {
+        return;
+    }
+    dgraft_peers_send_consent(snapshotter->peers, from,
+                              (struct dgraft_consent){.snapshot = digest, .kind = DGRAFT_CONSENT_SUSPECT_ACCEPTED});
+}
+
 void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install)
 {
     struct snapshot_receiving *receiving = &snapshotter->receiving;
@@ -337,6 +355,7 @@ void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dg
     dgraft_log_take_install(snapshotter->log, install);
     dgraft_base_set_commit(snapshotter->base,
                            position.index > snapshotter->base->commit ? position.index : snapshotter->base->commit);
+    receiving->installed = true;
     receiving->restore_due = dgraft_snapshotter_calls_like_apply(snapshotter);
     if (receiving->restore_due) { /* no brief turn can run inside a step */
         dgraft_applier_await_restore(snapshotter->applier, &receiving->loader);

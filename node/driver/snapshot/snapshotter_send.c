@@ -30,7 +30,9 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     const struct dgraft_snapshot stored = dgraft_storage_snapshot(storage);
     struct dgraft_why why;
     size_t got = 0;
-    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) || dgraft_quarantine_withholds(snapshotter->quarantine) ||
+    const bool suspect = dgraft_quarantine_withholds(snapshotter->quarantine);
+    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) ||
+        (suspect && !dgraft_quarantine_may_send(snapshotter->quarantine, dgraft_node_set_first(send->receivers))) ||
         !dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {
         return;
     }
@@ -45,8 +47,13 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
         return;
     }
     snapshotter->stats.chunks_sent++;
-    uint8_t frame[DGRAFT_FRAME_HEAD_MAX];
-    const struct iovec extras = {frame, dgraft_extras_encode_frame(snapshotter, send->receivers, frame)};
+    uint8_t frames[2 * DGRAFT_FRAME_HEAD_MAX];
+    struct iovec extras = {frames, dgraft_extras_encode_frame(snapshotter, send->receivers, frames)};
+    if (suspect) { /* the receiver may have started again since it accepted */
+        const struct dgraft_frame_header header = dgraft_base_frame_header(snapshotter->base, send->receivers);
+        const struct dgraft_consent offer = {.snapshot = stored.digest, .kind = DGRAFT_CONSENT_SUSPECT_OFFERED};
+        extras.iov_len += dgraft_frame_encode_consent(&header, &offer, frames + extras.iov_len);
+    }
     dgraft_sender_send_payload(snapshotter->sender, send, &(struct iovec){snapshotter->chunk.bytes, chunk->bytes},
                                &extras, chunk_key(&send->message));
 }

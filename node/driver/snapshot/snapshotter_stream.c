@@ -49,13 +49,14 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter)
     const struct peers_members *members = &snapshotter->peers->members;
     struct dgraft_core_status core;
     if (applier->state_lost || dgraft_applier_rebuilds(applier) || dgraft_applier_machine_ahead(applier) ||
-        members->applied_index == 0) {
+        dgraft_applier_is_stalled(applier) || members->applied_index == 0) {
         return "it has no complete state in memory";
     }
     /* A log that could not be opened again no longer knows the entry's term. A restore does not depend on it. */
     const dgraft_term term = dgraft_log_term_at(snapshotter->log, applier->applied);
     dgraft_core_status(snapshotter->base->core, &core);
     stream->snapshot.position = (struct dgraft_position){applier->applied, term != 0 ? term : core.term};
+    stream->trust = applier->checkpoints.wrong_from != 0 ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
     stream->hash = XXH3_createState();
     if (stream->hash == NULL ||
         !dgraft_snapshot_state_begin(&stream->buffer, members->applied_index, &members->applied, &applier->sessions)) {
@@ -121,7 +122,7 @@ enum dgraft_status dgraft_backup_stream_read(struct snapshotter *snapshotter, st
     struct dgraft_snapshot_writer *buffer = &stream->buffer;
     const uint64_t first = BACKUP_HEADER_BYTES + stream->offset;
     if (piece->offset == 0 && piece->size >= BACKUP_HEADER_BYTES && stream->snapshot.size != 0) {
-        dgraft_backup_file_header(&snapshotter->base->identity, &stream->snapshot, piece->bytes);
+        dgraft_backup_file_header(&snapshotter->base->identity, &stream->snapshot, stream->trust, piece->bytes);
         piece->size = BACKUP_HEADER_BYTES;
     } else if (piece->offset < first || piece->offset - first > buffer->size) {
         return dgraft_why_set(why, DGRAFT_STATUS_MISUSE, "a backup from memory must be read in order");

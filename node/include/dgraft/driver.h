@@ -156,6 +156,9 @@ struct dgraft_state_machine {
     /* The newest version of its commands that the machine understands: see dgraft_driver_upgrade. 0: 1. */
     uint32_t version;
     const struct dgraft_machine_extension *extension; /* belongs to replica.h: leave it NULL */
+    /* Returns about how many bytes a snapshot would have now; 0: unknown. It must be quick. If that has fallen to a
+     * quarter, a snapshot is made soon, which frees the space of the last one. NULL: that waits for the log. */
+    uint64_t (*state_bytes)(void *context);
 };
 
 enum dgraft_proposal_fate {
@@ -511,7 +514,8 @@ enum dgraft_health {
     DGRAFT_HEALTH_DISK_HANGS = 8, /* a write has lasted for core.write_stall_ns, or holds the node up for seconds */
     DGRAFT_HEALTH_NOT_COMMITTING = 9, /* it leads, and too few voters have stored anything for longer than that */
     DGRAFT_HEALTH_UNHEARD = 10,       /* it hears its leader, which does not hear it */
-    DGRAFT_HEALTH_STATE_LOST = 11     /* see dgraft_replica_state_lost */
+    DGRAFT_HEALTH_STATE_LOST = 11,    /* see dgraft_replica_state_lost */
+    DGRAFT_HEALTH_NOT_STORED = 12     /* see dgraft_replica_not_stored */
 };
 
 /* A difference between members that have applied the same entries. */

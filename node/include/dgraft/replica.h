@@ -197,24 +197,25 @@ struct dgraft_replica_options {
      * backup from within that time, dgraft_replica_restore then reaches every moment since. 0: they are not kept. */
     unsigned keep_log_seconds;
 
-    /* Ends a transaction of a state on a disk. It is called after up to 256 calls of `apply`, and after each `load`.
-     * Store their effects and the DGRAFT_REPLICA_BOOKMARK_BYTES at `bookmark`, together or not at all; no sync is needed.
-     * Until it returns, those commands do not end, and no function but `apply` receives the state. If it fails, call
-     * dgraft_replica_state_lost. NULL: each start rebuilds the state.
+    /* Ends a transaction of a state on a disk. It follows a *batch*, on the same thread: up to 256 calls of `apply`, or
+     * one of `load` or `clear`. Store their effects and the DGRAFT_REPLICA_BOOKMARK_BYTES at `bookmark`, together or not
+     * at all; no sync is needed. Until it returns, those commands do not end, and no function but `apply` receives the
+     * state. If it fails, call dgraft_replica_not_stored or _state_lost. NULL: each start rebuilds the state.
      *
      * If commands can be applied twice, you may store an older bookmark than the state's. A retry may then get the second
      * result, and a local read see the state in between. If it is older than the last save, a start loads that. */
     void (*commit)(void *state, const void *bookmark);
 
     /* The bookmark that was stored last: commands up to it are not applied again. It is needed only until
-     * dgraft_replica_open returns. NULL, or all zero: there is none, and the state must be empty, unless `load` or `clear`
-     * replaces it. If these are not atomic, they must remove the stored bookmark first. `load` must not
-     * restore another member's bookmark. */
+     * dgraft_replica_open returns. NULL, or all zero: there is none. For the first start, see `is_empty`. At a later one
+     * the state must be empty, unless `load` or `clear` replaces it. If these are not atomic, they must remove the stored
+     * bookmark first. `load` must not restore another member's bookmark. */
     const void *bookmark;
 
-    /* Returns a view of the state that later commands do not change; NULL: the state is not saved this time. `save` then
-     * receives the view instead of `state`, on a thread of its own, while your other functions go on. It is called exactly
-     * once for each view, and frees it. There is one view at a time, and `load` waits until it is freed. */
+    /* Returns a view of the state that later commands do not change; NULL: it has failed, or has called
+     * dgraft_replica_save_later. `save` then receives the view instead of `state`, on a thread of its own, while your other
+     * functions go on. It is called exactly once for each view, and frees it. There is one view at a time, and `load` waits
+     * until it is freed. */
     void *(*freeze)(void *state);
 
     /* Instead of `load`, for a state that does not fit in memory: reads the saved bytes with dgraft_replica_take. */
@@ -234,12 +235,24 @@ struct dgraft_replica_options {
     const volatile int *cancel_start;
 
     /* The state is saved when the commands take this many MiB on the disk, and at least as much as the last saved state.
-     * 0: 64. */
+     * A save that fails is tried again. 0: 64. */
     unsigned save_after_mib;
 
     /* Ignores reports that the leader's port is closed, so a crashed leader is replaced only after the election timeout.
      * Set it on all members if a firewall rejects datagrams while it reloads. */
     bool no_early_election;
+    unsigned char reserved[3]; /* 0 */
+
+    /* Returns whether a state on a disk is as before the first command. It is asked at a start without a `bookmark`, if
+     * the member has neither a command nor a saved state yet. Data that is there then comes from before dgraft. An only
+     * member with `save` makes it the first saved state of its new cluster, with version 1 of the commands. Any other
+     * member is refused: give each the data with `from_state`. NULL: an only member saves its state at the first start,
+     * and the others take it for empty. */
+    bool (*is_empty)(void *state);
+
+    /* Undoes all changes since the last `commit`, if there are any. It ends a batch that has failed, on that batch's
+     * thread, as LMDB needs. NULL: roll back yourself, before you report the failure. */
+    void (*roll_back)(void *state);
 };
 
 /* Opens this member, and creates its directory at the first start. Returns NULL on failure, and writes a sentence with
@@ -455,7 +468,7 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  * closed meanwhile, or received the command's effect in a saved state. Members do not compare replies. */
 void dgraft_replica_reply(const void *bytes, size_t size);
 
-/* ---- A state on a disk: see `commit`, `freeze` and `load_from` in the options, and docs/examples/sqlite.c. ---- */
+/* ---- A state on a disk: see the options from `commit` on, and docs/examples/sqlite.c. ---- */
 
 #define DGRAFT_REPLICA_BOOKMARK_BYTES 64u
 
@@ -463,19 +476,40 @@ void dgraft_replica_reply(const void *bytes, size_t size);
  * state is to be replaced. A long `save` should then return, because the replica may be waiting for that. */
 bool dgraft_replica_save_is_wanted(const struct dgraft_replica_writer *writer);
 
+/* For `freeze` only, or for `save` if there is no `freeze`: puts the save off. Call it, then return NULL or false. That
+ * is no failure, and the replica asks again soon. `progress` is any number that changes while the state gets nearer to
+ * being saved. If it stays the same for a minute, the save counts as failed. */
+void dgraft_replica_save_later(uint64_t progress);
+
+/* For your functions only: tells about how many bytes `save` would write now. If that has fallen to a quarter, the state
+ * is saved soon, which frees the space of the last save. Without it, the next save waits for the commands. */
+void dgraft_replica_note_size(uint64_t bytes);
+
 /* For `load_from` only: copies the next saved bytes, and returns how many. That is less than `size` only at their end,
  * after a failure, or if the replica closes. The second function returns how many are left. */
 size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, size_t size);
 uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
 
-/* Reports that the state is damaged, or cannot be stored. `why` is for the log and the status. Any thread may call it;
- * in your functions, `replica` may be NULL. The result of the `apply` or `look` that calls it does not count, nor do those
- * that still await `commit`. No `commit` follows for them, so `load` or `clear` must undo an open transaction. The
- * `look` is called again later. `log`, `leader_changed` and the `done` of a failed call may meet the damaged state.
+/* For `apply` and `commit` only: reports that the batch cannot be stored now, as on a full disk, and that the state is
+ * whole as of the last `commit`. `why` is for the log and the status; `replica` may be NULL. No further command of the
+ * batch is applied, no result of it counts, and `roll_back` ends it.
+ *
+ * The member is then not healthy, hands over the leadership, and saves nothing, but still votes and answers local reads.
+ * Its other calls wait. It applies the commands again at least once a second. While a majority commits without it, it
+ * stores no new commands. In `load` or `clear`, in the `commit` after them, and in a program without `commit`, this means
+ * the same as dgraft_replica_state_lost. */
+void dgraft_replica_not_stored(struct dgraft_replica *replica, const char *why);
+
+/* Reports that the state is damaged. `why` is for the log and the status. Any thread may call it; in your functions,
+ * `replica` may be NULL. The result of the `apply` or `look` that calls it does not count, nor do those that still await
+ * `commit`. `roll_back` ends their batch; without it, roll back first, because `load` or `clear` may come on another
+ * thread. The `look` is called again later. `log`, `leader_changed` and the `done` of a failed call may meet the damaged
+ * state.
  *
  * The member is then not healthy, hands over the leadership, and saves nothing, but still votes and stores commands. It
- * rebuilds the state with `load` or `clear`, and applies the commands after that again. If that fails, it tries again
- * after growing pauses of up to 30 s. Its calls wait meanwhile, and a start ignores the `bookmark`. */
+ * checks its saved state and the commands after that. If they are whole, it rebuilds the state with `load` or `clear`,
+ * and applies those commands again. If that fails, it tries again after growing pauses of up to 30 s. Its calls wait
+ * meanwhile, and a start ignores the `bookmark`. */
 void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why);
 
 /* ---- Changes of members, upgrades, and backups. `raftctl` does the same from outside. ----
@@ -552,6 +586,11 @@ struct dgraft_replica_source {
      * It needs `digest`, by which members with different states refuse each other. */
     bool from_state;
     bool state_only; /* fills `options->state`, and makes no directory: for an export */
+    /* Accepts files with a state that its member knew to be wrong: see `digest`. */
+    bool accept_suspect;
+    /* With `from_state`: the version of the commands that have made the state. 0: 1, but a state with a `bookmark` is
+     * refused if the program's `version` is above 1. */
+    unsigned version;
 };
 
 /* Makes `options->directory`, which must be missing or empty, for a member of a new cluster that begins with an old

@@ -22,12 +22,12 @@ struct dgraft_replica_sizes {
 
 /* clang-format off */
 static const struct dgraft_replica_sizes dgraft_replica_header_sizes = {
-    offsetof(struct dgraft_replica_options, no_early_election) + sizeof(bool),
+    offsetof(struct dgraft_replica_options, roll_back) + sizeof(void (*)(void *)),
     offsetof(struct dgraft_replica_result, reply_size) + sizeof(size_t),
     offsetof(struct dgraft_replica_status, stands_in) + sizeof(bool),
     offsetof(struct dgraft_replica_call, local) + sizeof(bool),
     offsetof(struct dgraft_replica_context, version) + sizeof(unsigned),
-    offsetof(struct dgraft_replica_source, state_only) + sizeof(bool),
+    offsetof(struct dgraft_replica_source, version) + sizeof(unsigned),
     offsetof(struct dgraft_replica_command, version) + sizeof(unsigned),
     offsetof(struct dgraft_replica_check_options, same_rounding) + sizeof(bool),
     offsetof(struct dgraft_replica_check_report, why) + DGRAFT_REPLICA_WHY_BYTES};

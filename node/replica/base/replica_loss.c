@@ -1,40 +1,49 @@
 /* Remembers that the program has reported its state as lost (replica_state.h). A stored state still has its bookmark, so
- * a marker file tells the next start. It is empty, because the disk may be full. */
-#include "file_names.h"
+ * a marker file tells the next start. The driver decides when that is removed (quarantine_marks.c). */
+#include "marker_files.h"
 #include "replica_state.h"
 
-#include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-void dgraft_replica_recall_loss(struct dgraft_replica *replica, struct dgraft_bookmark *bookmark)
+bool dgraft_replica_place_mark(struct dgraft_replica *replica, struct dgraft_fs *fs, const char *directory)
 {
-    const char *directory = replica->program.directory;
-    char here[PATH_MAX] = "";
-    char path[2 * PATH_MAX];
-    if (replica->program.commit == NULL || (directory[0] != '/' && getcwd(here, sizeof here) == NULL)) {
-        return;
-    }
-    (void)snprintf(path, sizeof path, "%s/%s/" DGRAFT_LOST_FILE, here, directory);
-    replica->lost_path = strdup(path);
-    if (access(path, F_OK) == 0) {
-        atomic_store(&replica->marked_lost, true);
-        atomic_store(&replica->lost, bookmark->position.index != 0);
-        *bookmark = (struct dgraft_bookmark){.cluster = 0};
-    }
+    char place[PATH_MAX];
+    dgraft_marker_place(fs, directory, place);
+    replica->mark = (struct replica_mark){
+        .fs = replica->program.commit != NULL ? fs : NULL, .place = strdup(place), .lock = PTHREAD_MUTEX_INITIALIZER};
+    return replica->mark.place != NULL;
 }
 
-static void mark_loss(struct dgraft_replica *replica)
+void dgraft_replica_distrust(void *context)
 {
-    const int file = replica->lost_path != NULL ? open(replica->lost_path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
-    if (file >= 0) {
-        atomic_store(&replica->marked_lost, true);
-        (void)fsync(file);
-        (void)close(file);
+    struct replica_mark *mark = &((struct dgraft_replica *)context)->mark;
+    if (mark->fs == NULL) {
+        return;
     }
+    (void)pthread_mutex_lock(&mark->lock);
+    if (!mark->wanted || atomic_load(&mark->missing)) {
+        atomic_store(&mark->missing, dgraft_loss_mark(mark->fs, mark->place, NULL) != DGRAFT_OK);
+    }
+    mark->wanted = true;
+    (void)pthread_mutex_unlock(&mark->lock);
+}
+
+/* Another thread sets `lost` before it takes the lock, so its mark is never removed. */
+void dgraft_replica_trust(void *context)
+{
+    struct dgraft_replica *replica = context;
+    struct replica_mark *mark = &replica->mark;
+    if (mark->fs == NULL) {
+        return;
+    }
+    (void)pthread_mutex_lock(&mark->lock);
+    if (!atomic_load(&replica->lost)) {
+        dgraft_loss_unmark(mark->fs, mark->place);
+        mark->wanted = false;
+        atomic_store(&mark->missing, false);
+    }
+    (void)pthread_mutex_unlock(&mark->lock);
 }
 
 /* The first cause is kept, because later ones may follow from it. */
@@ -47,19 +56,7 @@ void dgraft_replica_note_loss(struct dgraft_replica *replica, const char *why)
         replica->lost_why = strndup(why != NULL ? why : "the program has not said why", DGRAFT_WHY_BYTES);
     }
     (void)pthread_mutex_unlock(&replica->lock);
-    if (is_new) {
-        mark_loss(replica);
-    }
-}
-
-void dgraft_replica_note_stored(struct dgraft_replica *replica)
-{
-    if (!atomic_load(&replica->lost) && atomic_exchange(&replica->marked_lost, false)) {
-        (void)unlink(replica->lost_path);
-        if (atomic_load(&replica->lost)) { /* another thread has just reported it again */
-            mark_loss(replica);
-        }
-    }
+    dgraft_replica_distrust(replica);
 }
 
 bool dgraft_replica_is_lost(void *context, struct dgraft_why *why)
@@ -69,8 +66,11 @@ bool dgraft_replica_is_lost(void *context, struct dgraft_why *why)
         return false;
     }
     (void)pthread_mutex_lock(&replica->lock);
-    (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.400s",
-                         replica->lost_why != NULL ? replica->lost_why : "the program reported that before this start");
+    (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.300s%s",
+                         replica->lost_why != NULL ? replica->lost_why : "the program has not said why",
+                         atomic_load(&replica->mark.missing) ? "; " DGRAFT_LOST_FILE
+                                                               " cannot be written, so a start would trust it"
+                                                             : "");
     (void)pthread_mutex_unlock(&replica->lock);
     return true;
 }

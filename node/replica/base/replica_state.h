@@ -36,6 +36,25 @@ struct replica_leader {
     dgraft_term own_term; /* 0: it is not this member */
 };
 
+/* The file that makes the next start replace a stored state (replica_loss.c). */
+struct replica_mark {
+    struct dgraft_fs *fs; /* NULL: there is no such file, because no state is stored or there is no directory */
+    char *place;          /* of the directory */
+    pthread_mutex_t lock; /* for the file, and for changing the rest */
+    bool wanted;
+    atomic_bool missing; /* it is wanted, and could not be written */
+};
+
+/* The transaction of a program with `commit`. It belongs to the thread that calls the program. */
+struct replica_batch {
+    bool open;        /* `commit` or `roll_back` is due */
+    bool replaces;    /* it has a `load` or `clear`, so the state before it is of no use */
+    bool is_final;    /* no batch is applied again, as in a restore */
+    bool rolled_back; /* dgraft_replica_not_stored was called, and the driver does not know yet */
+    char why[DGRAFT_WHY_BYTES];
+    struct dgraft_bookmark stored; /* by the last `commit` */
+};
+
 struct dgraft_replica {
     struct dgraft_node *node;
     struct replica_host host;
@@ -57,8 +76,11 @@ struct dgraft_replica {
     _Atomic uintptr_t opener;   /* the thread that is in dgraft_replica_open; 0: none */
     atomic_bool lost;           /* from dgraft_replica_state_lost until the state is replaced */
     char *lost_why;             /* protected by the lock; NULL: not reported since the start */
-    char *lost_path;            /* of the marker file; NULL: the program stores no state */
-    atomic_bool marked_lost;    /* that file may exist */
+    struct replica_mark mark;
+    struct replica_batch batch;
+    bool puts_off;                /* the last save was, */
+    uint64_t progress;            /* with this progress */
+    _Atomic uint64_t state_bytes; /* see dgraft_replica_note_size; 0: unknown */
 
     /* These belong to replica_leader.c. */
     struct replica_leader noted_leader;
@@ -115,11 +137,12 @@ void dgraft_replica_enter_apart(struct dgraft_replica *replica);
 /* Returns the replica whose function runs on this thread in either way; NULL: none. */
 struct dgraft_replica *dgraft_replica_running(void);
 
-/* Before the node opens: if the stored state was lost and not rebuilt, clears its bookmark. */
-void dgraft_replica_recall_loss(struct dgraft_replica *replica, struct dgraft_bookmark *bookmark);
+/* Before the node opens: names the directory for the mark of a stored state. Returns false if there is no memory. */
+bool dgraft_replica_place_mark(struct dgraft_replica *replica, struct dgraft_fs *fs, const char *directory);
+/* The `distrust` and `trust` of the replica's extension. */
+void dgraft_replica_distrust(void *context);
+void dgraft_replica_trust(void *context);
 void dgraft_replica_note_loss(struct dgraft_replica *replica, const char *why);
-/* After `commit`. */
-void dgraft_replica_note_stored(struct dgraft_replica *replica);
 /* The `is_lost` of the replica's extension. */
 bool dgraft_replica_is_lost(void *context, struct dgraft_why *why);
 /* Replaces the sentence of a start or a restore that has failed, if the program has reported a loss meanwhile. */

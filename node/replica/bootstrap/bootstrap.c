@@ -150,17 +150,28 @@ static enum dgraft_status make_directory(const struct dgraft_replica *replica, c
                           replica->id, directory);
 }
 
-bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why)
+static bool check_start(const struct dgraft_replica *replica, struct deadline *deadline, struct dgraft_why *why)
 {
-    const char *members = replica->program.members;
-    struct deadline deadline = deadline_of(replica);
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
     for (uint32_t i = 0; i < replica->list->count; i++) {
         if (dgraft_address_check(replica->list->items[i].address, why->text, sizeof why->text) != DGRAFT_OK) {
             return false;
         }
     }
-    if (is_cancelled(replica, why) || !await_own_name(replica, &deadline, why)) {
+    return !is_cancelled(replica, why) && await_own_name(replica, deadline, why);
+}
+
+bool dgraft_replica_check_start(const struct dgraft_replica *replica, struct dgraft_why *why)
+{
+    struct deadline deadline = deadline_of(replica);
+    return check_start(replica, &deadline, why);
+}
+
+bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why)
+{
+    const char *members = replica->program.members;
+    struct deadline deadline = deadline_of(replica);
+    if (!check_start(replica, &deadline, why)) {
         return false;
     }
     if (replica->list->count <= 1) {

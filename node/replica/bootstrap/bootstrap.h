@@ -36,7 +36,10 @@ enum { REPLICA_OBJECTS_REMOVED = 1 };
 
 enum { REPLICA_WHO_BYTES = 8, REPLICA_KNOWN_BYTES = 16 };
 
-/* Determines what a first start should do, and makes the directory. `keys` are the cluster's two keys, or NULL. Returns
+/* Checks the addresses for a first start, and that it is not cancelled. Returns false and a sentence if it fails. */
+bool dgraft_replica_check_start(const struct dgraft_replica *replica, struct dgraft_why *why);
+
+/* Does that, determines what a first start should do, and makes the directory. `keys` are the cluster's two keys, or NULL. Returns
  * false and a sentence if it fails. */
 bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why);
 

@@ -171,6 +171,8 @@ bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, cons
 void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entries, size_t count,
                                 const struct dgraft_bookmark *bookmark);
 void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count);
+/* Ends a batch that has failed, if one is open. */
+void dgraft_calls_roll_back(struct dgraft_replica *replica);
 /* For a replica without a node: from now on `apply` is told that a caller with this argument waits. */
 void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument);
 

@@ -28,9 +28,9 @@ static bool hold_caller(struct applying *now)
     return now->holds;
 }
 
-static bool is_lost(struct dgraft_replica *replica)
+static bool has_failed(struct dgraft_replica *replica)
 {
-    return atomic_load_explicit(&replica->lost, memory_order_relaxed);
+    return atomic_load_explicit(&replica->lost, memory_order_relaxed) || replica->batch.rolled_back;
 }
 
 static struct dgraft_session_head head_of(const struct dgraft_applied *entry)
@@ -61,7 +61,7 @@ static void pass_result(struct applying *now, const struct dgraft_remembered *re
         return;
     }
     call->delivered = true;
-    if (call->replica->program.commit != NULL || is_lost(call->replica)) {
+    if (call->replica->program.commit != NULL || has_failed(call->replica)) {
         atomic_store(&call->command.state, COMMAND_SENT);
     } else {
         dgraft_calls_end_command(call, DGRAFT_PROPOSAL_COMMITTED, result);
@@ -89,7 +89,7 @@ static void apply_command(struct dgraft_replica *replica, struct applying *now, 
     }
     result->size = (uint32_t)size;
     if (now->call != NULL) {
-        free(now->call->reply.bytes); /* of a state that was lost */
+        free(now->call->reply.bytes); /* of a batch that has failed */
         pass_result(now, result);
     }
     if (awaited && now->call != NULL) {
@@ -99,7 +99,7 @@ static void apply_command(struct dgraft_replica *replica, struct applying *now, 
     }
 }
 
-/* The commands of a batch in which the state was lost are applied again, unless a snapshot brings their effect. */
+/* The commands of a batch that has failed are applied again, unless a snapshot brings their effect. */
 static void forget_results(struct call_pool *pool, const struct dgraft_applied *entries, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -121,14 +121,44 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
     struct applying now = {.pool = replica->pool};
     dgraft_replica_enter(replica, "apply");
     applying = &now;
-    for (size_t i = 0; i < count && !is_lost(replica); i++) {
+    for (size_t i = 0; i < count && !has_failed(replica); i++) {
         now.entry = &entries[i];
         apply_command(replica, &now, entries[i].remembered != NULL ? entries[i].remembered : &unheard);
     }
     applying = NULL;
     dgraft_replica_return(replica);
-    if (is_lost(replica)) {
+    if (has_failed(replica)) {
         forget_results(replica->pool, entries, count);
+    }
+}
+
+/* Without its mark, a state that is not trusted gets no bookmark: that makes the next start replace it, too. */
+static void commit_batch(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark)
+{
+    uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES] = {0};
+    if (atomic_load(&replica->mark.missing)) {
+        dgraft_replica_distrust(replica);
+    }
+    if (!atomic_load(&replica->mark.missing)) {
+        dgraft_replica_bookmark_encode(bookmark, bytes);
+    }
+    dgraft_replica_enter(replica, "commit");
+    replica->program.commit(replica->program.state, bytes);
+    dgraft_replica_return(replica);
+    if (!has_failed(replica)) {
+        replica->batch.stored = *bookmark;
+        replica->batch.open = replica->batch.replaces = false;
+    }
+}
+
+void dgraft_calls_roll_back(struct dgraft_replica *replica)
+{
+    const bool was_open = replica->batch.open;
+    replica->batch.open = replica->batch.replaces = false;
+    if (was_open && replica->program.roll_back != NULL) {
+        dgraft_replica_enter(replica, "roll_back");
+        replica->program.roll_back(replica->program.state);
+        dgraft_replica_return(replica);
     }
 }
 
@@ -136,16 +166,13 @@ void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entr
                                 const struct dgraft_bookmark *bookmark)
 {
     struct dgraft_replica *replica = context;
-    uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    replica->batch.open = replica->batch.open || !has_failed(replica);
     dgraft_calls_apply(replica, entries, count);
-    if (!is_lost(replica)) {
-        dgraft_replica_bookmark_encode(bookmark, bytes);
-        dgraft_replica_enter(replica, "commit");
-        replica->program.commit(replica->program.state, bytes);
-        dgraft_replica_return(replica);
-        dgraft_replica_note_stored(replica);
+    if (!has_failed(replica)) {
+        commit_batch(replica, bookmark);
     }
-    if (is_lost(replica)) {
+    if (has_failed(replica)) {
+        dgraft_calls_roll_back(replica);
         forget_results(replica->pool, entries, count);
     }
 }

@@ -30,6 +30,7 @@ void dgraft_calls_close(struct dgraft_replica *replica)
     }
     dgraft_replies_free(&pool->replies);
     free(replica->lost_why);
+    free(replica->mark.place);
     for (int place = 0; place < PLACE_KINDS; place++) {
         (void)pthread_cond_destroy(&pool->room[place]);
     }

@@ -19,9 +19,9 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
             return false; /* if the program ended now, its next starts would read all of the old log */
         }
         dgraft_operate_end(call, DGRAFT_REPLICA_DONE, "%s", "");
-    } else if (status->poisoned) {
+    } else if (status->poisoned && !status->waits_for_room) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, CANNOT_SAVE_TEXT, status->poisoned_why.text);
-    } else if (status->health == DGRAFT_HEALTH_STATE_LOST) {
+    } else if (status->health == DGRAFT_HEALTH_STATE_LOST || status->health == DGRAFT_HEALTH_NOT_STORED) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, "%s", status->unhealthy_why);
     } else if (status->keeps_snapshot) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, KEEPS_SNAPSHOT_TEXT);

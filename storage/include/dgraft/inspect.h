@@ -70,6 +70,9 @@ struct dgraft_snapshot_header {
     uint64_t file_bytes;             /* current size */
 };
 
+/* This value of `chunk_bytes` marks a snapshot or backup whose state may be wrong. Versions before 0.4.0 ignore it. */
+#define DGRAFT_SNAPSHOT_SUSPECT UINT32_MAX
+
 struct dgraft_batch {
     uint64_t offset;
     uint64_t length;             /* size of header and records in bytes */

@@ -81,6 +81,13 @@ static uint64_t digest(void *context, uint32_t version)
     return kv_items_digest(kv->items);
 }
 
+/* A snapshot has the sizes of each key and value, too. */
+static uint64_t state_bytes(void *context)
+{
+    const struct kv *kv = context;
+    return 1 + kv_items_bytes(kv->items) + 8 * kv_items_count(kv->items);
+}
+
 struct dgraft_state_machine kv_machine(struct kv *kv)
 {
     static const struct dgraft_state_stream stream = {.save_begin = kv_save_begin,
@@ -93,8 +100,12 @@ struct dgraft_state_machine kv_machine(struct kv *kv)
                                                       .save_is_urgent = kv_save_is_urgent,
                                                       .state_is_lost = state_is_lost,
                                                       .state_clear = state_clear};
-    return (struct dgraft_state_machine){
-        .context = kv, .apply = kv_apply, .stream = &stream, .digest = digest, .version = KV_VERSION};
+    return (struct dgraft_state_machine){.context = kv,
+                                         .apply = kv_apply,
+                                         .stream = &stream,
+                                         .digest = digest,
+                                         .version = KV_VERSION,
+                                         .state_bytes = state_bytes};
 }
 
 void kv_limit(struct kv *kv, uint64_t bytes)

@@ -151,6 +151,9 @@ static void *freeze_state(void *context)
     struct sql_machine *machine = context;
     (void)pthread_mutex_lock(&machine->lock);
     struct saving *saving = machine->unconfirmed ? NULL : begin_saving(machine);
+    if (machine->unconfirmed) {
+        dgraft_replica_save_later(machine->state.ledger.version);
+    }
     (void)pthread_mutex_unlock(&machine->lock);
     return saving;
 }
@@ -220,6 +223,12 @@ static bool clear_state(void *machine)
     return load_state(machine, NULL);
 }
 
+static bool is_empty(void *context)
+{
+    const struct sql_machine *machine = context;
+    return machine->state.ledger.version == 0;
+}
+
 static uint64_t digest_state(void *context, unsigned version)
 {
     const struct sql_machine *machine = context;
@@ -237,6 +246,7 @@ struct dgraft_replica_options sql_machine_options(struct sql_machine *machine)
                                            .save = save_state,
                                            .load_from = load_state,
                                            .clear = clear_state,
+                                           .is_empty = is_empty,
                                            .digest = digest_state};
 }
 

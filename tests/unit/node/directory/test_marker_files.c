@@ -231,11 +231,13 @@ Test(suspect_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
                                      0x00, 0x00, 0x00, 0x00, 0x00, 0x2c, 0x01, 0x00, 0x00, 0x00, 0x00,
                                      0x00, 0x00, 0xf4, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00};
     uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
-    const struct suspect_snapshots suspects = dgraft_suspects_decode(7, stored, sizeof stored);
-    cr_assert(suspects.first == 300 && suspects.last == 500);
-    cr_assert_eq(dgraft_suspects_encode(7, &suspects, bytes), sizeof stored);
+    const struct marker marker = dgraft_marker_decode(MARKER_SUSPECT, 7, stored, sizeof stored);
+    cr_assert(marker.numbers[0] == 300 && marker.numbers[1] == 500 && !marker.damaged);
+    cr_assert_eq(dgraft_marker_encode(&marker, bytes), sizeof stored);
     cr_assert_eq(memcmp(bytes, stored, sizeof stored), 0);
-    cr_assert_eq(dgraft_suspects_decode(8, stored, sizeof stored).last, 0);
+    const struct marker foreign = dgraft_marker_decode(MARKER_SUSPECT, 8, stored, sizeof stored);
+    cr_assert(foreign.numbers[1] == 0 && !foreign.damaged);
     bytes[20] ^= 1;
-    cr_assert_eq(dgraft_suspects_decode(7, bytes, sizeof stored).last, 0);
+    const struct marker damaged = dgraft_marker_decode(MARKER_SUSPECT, 7, bytes, sizeof stored);
+    cr_assert(damaged.numbers[1] == 0 && damaged.damaged);
 }

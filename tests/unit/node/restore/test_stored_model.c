@@ -146,7 +146,7 @@ static void write_backup(dgraft_index index, const char *path)
     struct dgraft_found found;
     uint8_t header[4096];
     dgraft_storage_found(member.storage, &found);
-    dgraft_backup_file_header(&found.identity, &made, header);
+    dgraft_backup_file_header(&found.identity, &made, SNAPSHOT_TRUSTED, header);
     FILE *file = fopen(path, "w");
     cr_assert(fwrite(header, sizeof header, 1, file) == 1 && fwrite(writer.bytes, writer.size, 1, file) == 1);
     cr_assert_eq(fclose(file), 0);

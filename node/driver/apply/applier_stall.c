@@ -1,0 +1,76 @@
+/* Follows a batch that the state machine has rolled back, because it has no room. The state is whole, so nothing is
+ * rebuilt: the same commands are handed over again after a pause.
+ *
+ *     applied          taken_to            to
+ *        |--- in the sessions ---|--- waiting ---|
+ *
+ * The sessions and members have taken those entries already, and cannot go back. So no snapshot, backup or checkpoint is
+ * made until the state has caught up with them.
+ *
+ * The log may share the state's disk, and would take the room that the state waits for. So this node submits no new
+ * commands, and asks its leader whether it may stop storing. Only the leader knows whether a majority commits without it. */
+#include "applier.h"
+
+#define PAUSE_FIRST_NS (100 * NS_PER_MS)
+#define PAUSE_MAX_NS   NS_PER_S
+
+/* A leader of an older version never answers, and is asked this seldom in the end. */
+#define ASK_EVERY_MAX_NS (10 * NS_PER_S)
+
+void dgraft_applier_stall(struct applier *applier, dgraft_index last)
+{
+    struct apply_stall *stall = &applier->stall;
+    stall->taken_to = last > stall->taken_to ? last : stall->taken_to;
+    stall->pause_ns = stall->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * stall->pause_ns;
+    stall->pause_ns = stall->pause_ns < PAUSE_MAX_NS ? stall->pause_ns : PAUSE_MAX_NS;
+    stall->at_ns = applier->base->now_ns + stall->pause_ns;
+    if (!stall->logged) {
+        stall->logged = true;
+        dgraft_forwarder_hold(applier->forwarder);
+        dgraft_base_note_change(applier->base);
+        dgraft_base_request_turn(applier->base);
+        dgraft_base_log(applier->base, DGRAFT_LOG_ERROR,
+                        "node %u cannot store its state, keeps it as it is, and tries again: %.400s",
+                        applier->base->identity.node, stall->why.text);
+    }
+}
+
+void dgraft_applier_watch_stall(struct applier *applier)
+{
+    struct apply_stall *stall = &applier->stall;
+    if (dgraft_applier_is_stalled(applier)) {
+        stall->at_ns = applier->base->now_ns < stall->at_ns ? stall->at_ns : 0;
+    } else if (stall->logged) {
+        if (stall->taken_to != 0) {
+            dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u stores its state again",
+                            applier->base->identity.node);
+        }
+        *stall = (struct apply_stall){.taken_to = 0};
+        dgraft_forwarder_release(applier->forwarder);
+        dgraft_base_note_change(applier->base);
+    }
+}
+
+/* A new leader gets an election timeout to answer, or this node would take its whole backlog in that time. */
+bool dgraft_applier_pauses_storing(struct applier *applier, dgraft_node_id leader)
+{
+    struct apply_stall *stall = &applier->stall;
+    const struct base *base = applier->base;
+    if (!dgraft_applier_is_stalled(applier)) {
+        return false;
+    }
+    if (leader != stall->leader) {
+        stall->leader = leader;
+        stall->since_ns = stall->ask_at_ns = base->now_ns;
+    }
+    const struct peer_consent *answer = &applier->peers->of[leader].pause_answer;
+    const bool answered = answer->at_ns > stall->since_ns;
+    const dgraft_time_ns silent_ns = base->now_ns - (answered ? answer->at_ns : stall->since_ns);
+    const bool is_silent = silent_ns > base->options.core.election_timeout_ns;
+    if (base->now_ns >= stall->ask_at_ns) {
+        const dgraft_time_ns backoff_ns = silent_ns / 4 < ASK_EVERY_MAX_NS ? silent_ns / 4 : ASK_EVERY_MAX_NS;
+        stall->ask_at_ns = base->now_ns + (is_silent ? backoff_ns : base->options.core.heartbeat_interval_ns / 2);
+        dgraft_peers_send_consent(applier->peers, leader, (struct dgraft_consent){.kind = DGRAFT_CONSENT_PAUSE_ASKED});
+    }
+    return !is_silent && !(answered && answer->consent.kind == DGRAFT_CONSENT_PAUSE_REFUSED);
+}

@@ -1,0 +1,179 @@
+/* Keeps the distrust of a state across starts (quarantine.h).
+ *
+ * The state machine writes lost.mark itself, because a program may end right after it has reported a loss. It also does
+ * so before it replaces a stored state. The mark is removed here, once the new state has the saved digest. But the
+ * program need not sync its commits:
+ *   1. A damaged state with a bookmark at entry 90 is rebuilt and committed, and lost.mark is removed.
+ *   2. The power fails. The program finds the damaged state again.
+ * So rebuilt.mark says up to which entry a bookmark may be that of a replaced state. */
+#include "quarantine.h"
+
+#define WRITE_AGAIN_NS NS_PER_S
+
+/* A state whose log is damaged may be the best copy of the entries. It is replaced only when they are repaired. */
+static enum dgraft_status recall_loss(struct quarantine *quarantine, const struct dgraft_found *found,
+                                      struct dgraft_why *why)
+{
+    struct base *base = quarantine->base;
+    struct applier *applier = quarantine->applier;
+    const dgraft_index bookmark = applier->bookmark.position.index;
+    struct loss_marks loss;
+    const enum dgraft_status status = dgraft_loss_read(base->options.fs, base->place, applier->disk_id, &loss, why);
+    if (loss.damaged) {
+        dgraft_base_log(base, DGRAFT_LOG_ERROR,
+                        "%s/" DGRAFT_REBUILT_FILE " is damaged, and is ignored. If the power failed just after this "
+                        "member had rebuilt its state, start it with an empty one. Then delete that file",
+                        base->options.directory);
+    }
+    if (status != DGRAFT_OK || !dgraft_loss_voids(&loss, bookmark)) {
+        return status;
+    }
+    dgraft_applier_void_bookmark(applier, found->last.index);
+    const bool replaceable = found->snapshot.position.index != 0 || base->options.machine.extension->clear != NULL;
+    if (bookmark != 0 && (found->damage_count > 0 || !replaceable)) {
+        dgraft_applier_report_loss(applier, "the program reported that before this start");
+    }
+    return DGRAFT_OK;
+}
+
+/* A damaged mark may have named any snapshot and state. */
+static enum dgraft_status recall_suspects(struct quarantine *quarantine, const struct dgraft_found *found,
+                                          struct dgraft_why *why)
+{
+    struct base *base = quarantine->base;
+    struct quarantine_marks *marks = &quarantine->marks;
+    const dgraft_index newest = found->snapshot.position.index;
+    enum dgraft_status status =
+        dgraft_suspects_read(base->options.fs, base->place, quarantine->applier->disk_id, &marks->suspects, why);
+    marks->header = dgraft_backup_file_trust(quarantine->log->storage) == SNAPSHOT_SUSPECT ? newest : 0;
+    quarantine->suspects = marks->suspects;
+    if (status == DGRAFT_STATUS_DAMAGED) {
+        dgraft_base_log(base, DGRAFT_LOG_ERROR, "%s: the state counts as wrong until a majority has confirmed it",
+                        why->text);
+        quarantine->suspects = (struct suspect_snapshots){newest > 0 ? newest : 1, newest > 0 ? newest : 1};
+        status = DGRAFT_OK;
+    }
+    if (marks->header != 0) {
+        dgraft_quarantine_suspect(quarantine, newest);
+    }
+    if (base->options.machine.digest == NULL && quarantine->suspects.first != 0) {
+        dgraft_base_log(base, DGRAFT_LOG_WARNING,
+                        "the state of node %u was found to be wrong, and counts as right, because this program has no "
+                        "`digest` with which members could confirm it",
+                        base->identity.node);
+        quarantine->suspects = (struct suspect_snapshots){0, 0};
+    }
+    return status;
+}
+
+enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const struct dgraft_found *found,
+                                            struct dgraft_why *why)
+{
+    const bool is_stored = dgraft_machine_starts_quickly(&quarantine->base->options.machine);
+    const enum dgraft_status status = is_stored ? recall_loss(quarantine, found, why) : DGRAFT_OK;
+    return status == DGRAFT_OK ? recall_suspects(quarantine, found, why) : status;
+}
+
+/* A bookmark before the newest snapshot is void anyway. */
+static void confirm_state(struct quarantine *quarantine)
+{
+    struct base *base = quarantine->base;
+    struct applier *applier = quarantine->applier;
+    const struct dgraft_state_machine *machine = &base->options.machine;
+    const dgraft_index void_to =
+        applier->stored.void_to >= dgraft_quarantine_newest(quarantine) ? applier->stored.void_to : 0;
+    dgraft_applier_begin_snapshot_call(applier);
+    const bool written = dgraft_marker_save_hash(base->options.fs, base->place, MARKER_REBUILT, applier->disk_id,
+                                                 void_to, NULL) == DGRAFT_OK;
+    if (written && machine->extension->trust != NULL) {
+        machine->extension->trust(machine->context);
+    }
+    dgraft_applier_end_snapshot_call(applier);
+    if (written) {
+        quarantine->marks.bookmark_after = void_to;
+        dgraft_applier_confirm_state(applier);
+    } else {
+        quarantine->marks.again_at_ns = base->now_ns + WRITE_AGAIN_NS;
+    }
+    dgraft_applier_resume(applier);
+}
+
+void dgraft_quarantine_confirm(struct quarantine *quarantine)
+{
+    struct applier *applier = quarantine->applier;
+    struct quarantine_marks *marks = &quarantine->marks;
+    if (applier->state_lost || dgraft_applier_is_stalled(applier) || applier->checkpoints.loaded.index != 0 ||
+        applier->checkpoints.load_differs != 0) {
+        return;
+    }
+    if (applier->stored.unconfirmed && quarantine->base->now_ns >= marks->again_at_ns) {
+        confirm_state(quarantine);
+    }
+    if (marks->bookmark_after != 0 && applier->applied > marks->bookmark_after) { /* or the next start loads again */
+        const struct dgraft_position applied = {applier->applied,
+                                                dgraft_log_term_at(quarantine->log, applier->applied)};
+        const bool is_due = !dgraft_applier_has_applied(applier, marks->bookmark_after + 1) && applied.term != 0;
+        marks->bookmark_after = 0;
+        (void)(is_due && dgraft_applier_save_bookmark(applier, applied));
+    }
+}
+
+static enum dgraft_status write_suspects(const struct quarantine *quarantine, struct dgraft_why *why)
+{
+    const struct base *base = quarantine->base;
+    return dgraft_suspects_write(base->options.fs, base->place, quarantine->applier->disk_id,
+                                 &quarantine->marks.suspects, why);
+}
+
+/* The header comes first, because it needs no free space. */
+static void write_marks(void *owner, struct job_result *result)
+{
+    const struct quarantine *quarantine = owner;
+    struct dgraft_storage *storage = quarantine->log->storage;
+    if (quarantine->marks.header != 0 && dgraft_backup_file_trust(storage) != SNAPSHOT_SUSPECT) {
+        result->status = dgraft_backup_file_mark(storage, &result->why);
+    }
+    const enum dgraft_status status = write_suspects(quarantine, &result->why);
+    result->status = status != DGRAFT_OK ? status : result->status;
+}
+
+static bool finish_marks(void *owner, const struct job_result *result, struct dgraft_event *event)
+{
+    struct quarantine *quarantine = owner;
+    struct quarantine_marks *marks = &quarantine->marks;
+    (void)event;
+    if (result->status != DGRAFT_OK && !marks->failed) {
+        dgraft_base_log(quarantine->base, DGRAFT_LOG_ERROR,
+                        "node %u cannot note whether its state is wrong, and tries again: %s",
+                        quarantine->base->identity.node, result->why.text);
+    }
+    marks->failed = result->status != DGRAFT_OK;
+    marks->again_at_ns = marks->failed ? quarantine->base->now_ns + WRITE_AGAIN_NS : 0;
+    return false;
+}
+
+bool dgraft_quarantine_plan_mark(struct quarantine *quarantine)
+{
+    static const struct job_kind mark_job = {.work = write_marks, .finish = finish_marks};
+    struct quarantine_marks *marks = &quarantine->marks;
+    const dgraft_index header = dgraft_quarantine_withholds(quarantine) ? dgraft_quarantine_newest(quarantine) : 0;
+    const bool changed = marks->suspects.first != quarantine->suspects.first ||
+                         marks->suspects.last != quarantine->suspects.last || (header != 0 && header != marks->header);
+    if (!changed && !(marks->failed && quarantine->base->now_ns >= marks->again_at_ns)) {
+        return false;
+    }
+    marks->suspects = quarantine->suspects;
+    marks->header = header;
+    dgraft_jobs_plan(quarantine->jobs, &mark_job, quarantine);
+    return true;
+}
+
+enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, enum dgraft_snapshot_draft which,
+                                                struct dgraft_why *why)
+{
+    if (!quarantine->publish.suspect) {
+        return DGRAFT_OK;
+    }
+    const enum dgraft_status status = write_suspects(quarantine, why);
+    return status == DGRAFT_OK ? dgraft_backup_file_mark_draft(quarantine->log->storage, which, why) : status;
+}

@@ -1,0 +1,127 @@
+/* Decides when a snapshot is due although the log has not grown by its usual length: the last one has failed or was put
+ * off, the state has shrunk, or the log is about to fill its disk. */
+#include "snapshotter_parts.h"
+
+/* The pause after a failure doubles from the first to the second. */
+#define PAUSE_FIRST_NS (5 * NS_PER_S)
+#define PAUSE_MAX_NS   (600 * NS_PER_S)
+
+/* A state machine that has put a save off is asked again after the first time. After the second without progress, that
+ * counts as a failure. */
+#define ASK_AGAIN_NS   (250 * NS_PER_MS)
+#define PUT_OFF_MAX_NS (60 * NS_PER_S)
+
+/* Attempts that were put off take at most one part in so many of the time. */
+#define ATTEMPT_SHARE 10u
+
+#define LOOK_EVERY_NS NS_PER_S /* at the free space */
+
+/* A state has shrunk much if it is so many times smaller, and its snapshot has at least so many bytes. */
+#define SHRUNK_TIMES     4u
+#define SHRUNK_BYTES_MIN (UINT64_C(1) << 20)
+
+/* Half of the usual segment: with less log than this, a snapshot hardly frees one. */
+#define FREEING_LOG_BYTES (UINT64_C(4) << 20)
+
+static uint64_t state_bytes(const struct snapshotter *snapshotter)
+{
+    const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
+    return machine->state_bytes != NULL ? machine->state_bytes(machine->context) : 0;
+}
+
+void dgraft_retry_note_begun(struct snapshotter *snapshotter)
+{
+    snapshotter->retry.owed = true;
+    snapshotter->retry.state_bytes = state_bytes(snapshotter);
+}
+
+void dgraft_retry_note_stored(struct snapshotter *snapshotter)
+{
+    snapshotter->retry = (struct snapshot_retry){.state_bytes = snapshotter->retry.state_bytes};
+}
+
+/* An attempt fills the disk before it fails. So the next one waits for more space than this one has had. */
+void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_status status)
+{
+    struct snapshot_retry *retry = &snapshotter->retry;
+    retry->pause_ns = retry->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * retry->pause_ns;
+    retry->pause_ns = retry->pause_ns < PAUSE_MAX_NS ? retry->pause_ns : PAUSE_MAX_NS;
+    retry->at_ns = snapshotter->base->now_ns + retry->pause_ns;
+    retry->look_at_ns = snapshotter->base->now_ns + LOOK_EVERY_NS;
+    retry->put_off_since_ns = 0;
+    const uint64_t free_bytes = dgraft_storage_free_bytes(snapshotter->log->storage); /* the draft is removed */
+    retry->room_bytes = status == DGRAFT_STATUS_FULL ? free_bytes + free_bytes / 8 + 1 : 0;
+}
+
+bool dgraft_retry_puts_off(struct snapshotter *snapshotter)
+{
+    const struct base *base = snapshotter->base;
+    const struct dgraft_machine_extension *extension = base->options.machine.extension;
+    struct snapshot_retry *retry = &snapshotter->retry;
+    uint64_t progress = 0;
+    if (extension == NULL || extension->puts_off == NULL ||
+        !extension->puts_off(base->options.machine.context, &progress)) {
+        retry->put_off_since_ns = 0;
+        return false;
+    }
+    if (retry->put_off_since_ns == 0 || progress != retry->progress) {
+        retry->put_off_since_ns = base->now_ns;
+        retry->progress = progress;
+    }
+    const dgraft_time_ns clock_ns = dgraft_base_clock_ns(base);
+    const dgraft_time_ns rest_ns =
+        clock_ns > snapshotter->making.begun_ns ? ATTEMPT_SHARE * (clock_ns - snapshotter->making.begun_ns) : 0;
+    retry->at_ns = base->now_ns + (rest_ns > ASK_AGAIN_NS ? rest_ns : ASK_AGAIN_NS);
+    retry->room_bytes = 0;
+    return base->now_ns - retry->put_off_since_ns < PUT_OFF_MAX_NS;
+}
+
+bool dgraft_retry_waits(const struct snapshotter *snapshotter)
+{
+    return snapshotter->retry.put_off_since_ns != 0 && snapshotter->base->now_ns < snapshotter->retry.at_ns;
+}
+
+/* Returns the free space, or 0 if it is too early to look again. */
+static uint64_t look_at_space(struct snapshotter *snapshotter)
+{
+    if (snapshotter->base->now_ns < snapshotter->retry.look_at_ns) {
+        return 0;
+    }
+    snapshotter->retry.look_at_ns = snapshotter->base->now_ns + LOOK_EVERY_NS;
+    return dgraft_storage_free_bytes(snapshotter->log->storage);
+}
+
+bool dgraft_retry_is_due(struct snapshotter *snapshotter)
+{
+    const struct snapshot_retry *retry = &snapshotter->retry;
+    return retry->owed && (snapshotter->base->now_ns >= retry->at_ns ||
+                           (retry->room_bytes != 0 && look_at_space(snapshotter) >= retry->room_bytes));
+}
+
+/* The state machine's figure is also compared with its earlier one, because it may be far from the snapshot's size. */
+bool dgraft_retry_frees_space(struct snapshotter *snapshotter)
+{
+    const struct base *base = snapshotter->base;
+    const struct dgraft_storage *storage = snapshotter->log->storage;
+    const uint64_t saved = dgraft_storage_snapshot(storage).size;
+    const uint64_t before = snapshotter->retry.state_bytes;
+    const uint64_t now = saved >= SHRUNK_BYTES_MIN ? state_bytes(snapshotter) : 0;
+    if (base->options.snapshot_log_bytes == 0 && base->options.snapshot_every == 0) {
+        return false;
+    }
+    if (now != 0 && now <= saved / SHRUNK_TIMES && (before == 0 || now <= before / SHRUNK_TIMES)) {
+        return true;
+    }
+    const uint64_t segment_bytes = base->options.storage.segment_bytes;
+    return base->health.reported_full && !snapshotter->retry.owed &&
+           dgraft_storage_bytes_after(storage, snapshotter->making.tried) -
+                   dgraft_storage_bytes_after(storage, snapshotter->applier->applied) >=
+               (segment_bytes != 0 ? segment_bytes / 2 : FREEING_LOG_BYTES);
+}
+
+dgraft_time_ns dgraft_retry_wake_at(const struct snapshotter *snapshotter)
+{
+    const struct snapshot_retry *retry = &snapshotter->retry;
+    const bool looks = retry->owed && retry->room_bytes != 0 && retry->look_at_ns < retry->at_ns;
+    return looks ? retry->look_at_ns : retry->at_ns;
+}

@@ -1,0 +1,90 @@
+/* Protects a stored state at a start whose directory is missing or refused. The state may be the only copy of its data. */
+#include "marker_files.h"
+#include "only_voter.h"
+#include "replica_top.h"
+
+#include <dgraft/restore.h>
+
+static bool refuse_bookmark(const struct dgraft_replica *replica, struct dgraft_why *why)
+{
+    (void)dgraft_why_set(
+        why, DGRAFT_STATUS_FOREIGN,
+        "%.200s is missing or empty, and the state has a `bookmark`: correct `directory`. If it is lost, %s",
+        replica->program.directory,
+        replica->list->count > 1 ? "move the state aside and keep it, then start with an empty one and `directory_lost`"
+                                 : "keep the state, and " FROM_STATE_TEXT);
+    return false;
+}
+
+/* Makes the state the first snapshot, with the log after it, so that every later member gets its data. The bookmark
+ * spares the state from being loaded again. Returns as dgraft_restore. */
+static enum dgraft_status found_with_state(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
+                                           struct dgraft_why *why)
+{
+    const struct dgraft_replica_options *program = &replica->program;
+    const struct dgraft_restore what = {.directory = program->directory,
+                                        .cluster = REPLICA_CLUSTER,
+                                        .members = program->members != NULL ? program->members : "1=" REPLICA_NOWHERE,
+                                        .node = replica->id,
+                                        .machine = machine};
+    struct dgraft_inspect_summary made;
+    enum dgraft_status status = dgraft_restore(&what, why);
+    if (status == DGRAFT_OK) {
+        status = dgraft_program_claim(dgraft_fs_posix(), what.directory, program->program, why);
+    }
+    if (status == DGRAFT_OK) {
+        status = dgraft_inspect(dgraft_fs_posix(), what.directory, &(struct dgraft_inspect_visitor){.context = NULL},
+                                &made, why);
+    }
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    machine->bookmark = (struct dgraft_bookmark){
+        .cluster = made.identity.cluster, .store = made.identity.store, .position = made.snapshot};
+    machine->apply_durably(replica, NULL, 0, &machine->bookmark);
+    (void)machine->extension->rolled_back(replica, &(struct dgraft_bookmark){.cluster = 0},
+                                          why); /* the next one counts */
+    return DGRAFT_OK;
+}
+
+/* A program without `is_empty` may be one that cannot save before it runs. */
+bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
+                                   const struct dgraft_key *keys, struct dgraft_why *why)
+{
+    const struct dgraft_replica_options *program = &replica->program;
+    if (machine->bookmark.position.index != 0) {
+        return refuse_bookmark(replica, why);
+    }
+    if (program->commit == NULL || (program->is_empty != NULL && machine->extension->is_empty(replica))) {
+        return dgraft_replica_bootstrap(replica, keys, why);
+    }
+    if (replica->list->count <= 1 && program->save != NULL) {
+        const enum dgraft_status status =
+            dgraft_replica_check_start(replica, why) ? found_with_state(replica, machine, why) : DGRAFT_STATUS_CONFIG;
+        if (status != DGRAFT_STATUS_UNSUPPORTED || program->is_empty != NULL) {
+            return status == DGRAFT_OK;
+        }
+        dgraft_replica_log(replica,
+                           "the state was not saved at the first start, and must be empty: a rebuild would erase "
+                           "any data that it has now");
+    } else if (program->is_empty != NULL) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
+        return false;
+    }
+    return dgraft_replica_bootstrap(replica, keys, why);
+}
+
+void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark,
+                                    enum dgraft_status status, struct dgraft_why *why)
+{
+    bool only_voter = false;
+    bool alone;
+    struct dgraft_why unread;
+    if (status == DGRAFT_STATUS_DAMAGED && bookmark->position.index != 0 &&
+        (replica->list->count <= 1 ||
+         (dgraft_only_voter(dgraft_fs_posix(), replica->program.directory, &only_voter, &alone, &unread) == DGRAFT_OK &&
+          only_voter))) {
+        dgraft_why_remedy(why, "; ", KEEP_STATE_TEXT);
+    }
+    dgraft_replica_explain_loss(replica, why);
+}
