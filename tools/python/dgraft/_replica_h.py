@@ -29,6 +29,8 @@ Commit = CFUNCTYPE(None, c_void_p, c_void_p)
 Freeze = CFUNCTYPE(c_void_p, c_void_p)
 LoadFrom = CFUNCTYPE(c_bool, c_void_p, c_void_p)
 Clear = CFUNCTYPE(c_bool, c_void_p)
+IsEmpty = CFUNCTYPE(c_bool, c_void_p)
+RollBack = CFUNCTYPE(None, c_void_p)
 Look = CFUNCTYPE(None, c_void_p, c_void_p)
 Done = CFUNCTYPE(None, c_void_p, c_int, c_void_p)
 
@@ -41,7 +43,8 @@ class Options(Structure):
                 ('flight_path', c_char_p), ('digest', Digest), ('version', c_uint), ('keep_log_seconds', c_uint),
                 ('commit', Commit), ('bookmark', c_char_p), ('freeze', Freeze), ('load_from', LoadFrom),
                 ('clear', Clear), ('leaders', c_char_p), ('cancel_start', POINTER(c_int)), ('save_after_mib', c_uint),
-                ('no_early_election', c_bool)]
+                ('no_early_election', c_bool), ('reserved', c_ubyte * 3), ('is_empty', IsEmpty),
+                ('roll_back', RollBack)]
 
 
 class Result(Structure):
@@ -75,7 +78,7 @@ class Context(Structure):
 class Source(Structure):
     _fields_ = [('path', c_char_p), ('accept_loss', c_bool), ('last_index', c_uint64), ('last_time_ns', c_uint64),
                 ('backup', c_char_p), ('skip', c_uint64), ('continue_log', c_bool), ('from_state', c_bool),
-                ('state_only', c_bool)]
+                ('state_only', c_bool), ('accept_suspect', c_bool), ('version', c_uint)]
 
 
 class Command(Structure):
