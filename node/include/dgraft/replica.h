@@ -582,23 +582,28 @@ struct dgraft_replica_source {
     /* Set this: the new cluster then continues the indexes, terms and log time after the last entry in the files, even
      * if it goes back to an earlier state. Otherwise it counts from the beginning, and `log` gets a warning. */
     bool continue_log;
-    /* Instead of all the above: the cluster begins with `options->state` as it is, for data that was never replicated.
-     * It needs `digest`, by which members with different states refuse each other. */
+    /* Instead of files: the cluster begins with `options->state` as it is, for data that was never replicated or whose
+     * directory is lost. It needs `digest`, by which members with different states refuse each other. Only an only
+     * member can continue the log, from its `bookmark`. That is removed once the directory is made. */
     bool from_state;
     bool state_only; /* fills `options->state`, and makes no directory: for an export */
-    /* Accepts files with a state that its member knew to be wrong: see `digest`. */
+    /* Accepts a saved state that its member knew to be wrong: see `digest`. `accept_loss` does not. */
     bool accept_suspect;
-    /* With `from_state`: the version of the commands that have made the state. 0: 1, but a state with a `bookmark` is
-     * refused if the program's `version` is above 1. */
+    /* With `from_state`: the version of the commands that have made the state, at most the program's. 0: 1, but a state
+     * with a `bookmark` is refused if the program's `version` is above 1. */
     unsigned version;
 };
 
 /* Makes `options->directory`, which must be missing or empty, for a member of a new cluster that begins with an old
  * one's state. Do this for every member in `options->members`, from the same source, then open them as usual.
  *
- * It calls `load`, `digest`, `apply` and `save` on this thread, and refuses a state that differs from the saved one.
- * `options->state` must be as before the first command, so a `bookmark` is refused. It holds the restored state
- * afterwards, or a part of it after a failure. Returns false on failure, and writes a sentence to `why`, as dgraft_replica_open does. */
+ * It checks the directory and reads the files once before it touches the state. Then it calls `load`, `digest`, `apply`
+ * and `save` on this thread, and refuses a state that differs from the saved one. `options->state` must be as before the
+ * first command, so a `bookmark` is refused, and so is data that `is_empty` reports and no saved state replaces.
+ *
+ * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark of
+ * its own: pass it to the next try, which then replaces the part with `load` or `clear`. Returns false on failure, and
+ * writes a sentence to `why`, as dgraft_replica_open does. */
 bool dgraft_replica_restore(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
                             char *why, size_t why_bytes);
 
