@@ -11,7 +11,6 @@
 struct whole {
     struct dgraft_snapshot_writer writer;
     size_t at; /* how much was passed on, or filled in */
-    bool failed;
 };
 
 bool dgraft_machine_saves(const struct dgraft_state_machine *machine)
@@ -52,9 +51,13 @@ void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine, uint
         return machine->stream->save_begin(machine->context);
     }
     struct whole *whole = calloc(1, sizeof *whole);
-    if (whole != NULL) {
-        whole->writer.version = version;
-        whole->failed = !machine->snapshot(machine->context, &whole->writer) || whole->writer.failed;
+    if (whole == NULL) {
+        return NULL;
+    }
+    whole->writer.version = version;
+    if (!machine->snapshot(machine->context, &whole->writer) && !whole->writer.failed) {
+        free_whole(whole);
+        return NULL;
     }
     return whole;
 }
@@ -72,7 +75,7 @@ enum dgraft_save_step dgraft_machine_save_piece(const struct dgraft_state_machin
     const size_t left = whole->writer.size - whole->at;
     const size_t size = left < PIECE_BYTES ? left : PIECE_BYTES;
     writer->failed = writer->failed || whole->writer.failed;
-    if (whole->failed || (size > 0 && !dgraft_snapshot_write(writer, whole->writer.bytes + whole->at, size))) {
+    if (whole->writer.failed || (size > 0 && !dgraft_snapshot_write(writer, whole->writer.bytes + whole->at, size))) {
         return DGRAFT_SAVE_FAILED;
     }
     whole->at += size;

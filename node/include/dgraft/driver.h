@@ -462,8 +462,8 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_driver_transfer(struct dgraft_driver *
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_change(struct dgraft_driver *driver, struct dgraft_change *change);
 
 /* Requests a snapshot of the applied state, which the next turn begins; a leader first completes one that it is
- * sending, for up to ten minutes. Returns OK; BUSY: one is being made or awaited, or the cluster has only just started;
- * UNSUPPORTED: the state machine makes none; DAMAGED: see `keeps_snapshot` in the status; CLOSED. */
+ * sending, for up to ten minutes, and a node that has only just started waits until it can. A snapshot that fails is
+ * tried again. Returns OK; BUSY: one is being made or awaited; UNSUPPORTED: the state machine makes none; DAMAGED: see `keeps_snapshot` in the status; CLOSED. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_snapshot(struct dgraft_driver *driver);
 
 /* Copies bytes of the newest snapshot's file, to make a backup that dgraft_stored_state_load and `raftctl format

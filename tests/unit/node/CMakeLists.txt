@@ -26,4 +26,4 @@ dgraft_test_program(restore FOLDER restore SEARCHES stored_model LINKS dgraft::n
 dgraft_test_program(admin FOLDER admin LINKS dgraft::node PkgConfig::JANSSON)
 dgraft_test_program(client FOLDER client SOURCES client/client_world.c client/fake_servers.c LINKS dgraft::node)
 dgraft_test_program(runtime FOLDER runtime LINKS dgraft::node)
-dgraft_test_program(replica FOLDER replica LINKS driver_rig)
+dgraft_test_program(replica FOLDER replica SOURCES replica/stored_rig.c LINKS driver_rig)

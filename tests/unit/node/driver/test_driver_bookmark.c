@@ -240,10 +240,12 @@ Test(bookmark, of_another_log_is_refused)
     refuse_all(); /* the log has the entry */
     rig_run(&cluster, 1);
     cr_assert_lt(rig_status(&cluster, 1).core.applied, stores[1].bookmarks[stores[1].count % KEPT].position.index);
-    cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[1].driver), DGRAFT_STATUS_BUSY, "the machine is ahead");
+    cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[1].driver), DGRAFT_OK);
     cr_assert(rig_settled(&cluster, 2000));
     (void)rig_lead(&cluster);
     rig_run(&cluster, 100);
+    cr_assert_geq(rig_status(&cluster, 1).core.snapshot.position.index,
+                  stores[1].bookmarks[stores[1].count % KEPT].position.index, "it waited while the machine was ahead");
     cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[1].driver), DGRAFT_OK);
     rig_run(&cluster, 100);
     refuse_all(); /* the snapshot ends with it */

@@ -95,22 +95,21 @@ Test(snapshots, are_made_when_asked_for)
 }
 
 /* Until the list of members names their disks, the nodes recognize each other by the first entries. */
-Test(snapshots, are_refused_until_the_members_list_names_a_disk)
+Test(snapshots, wait_until_the_members_list_names_a_disk)
 {
-    unsigned refused = 0;
+    unsigned asked = 0;
     rig_open(&cluster, 3, 1, 0, 1000);
     rig_start_all(&cluster);
     for (int ms = 0; ms < 1000; ms++) {
         rig_run(&cluster, 1);
         for (dgraft_node_id id = 1; id <= 3; id++) {
             if (rig_status(&cluster, id).core.applied == 2) { /* the first leader's no-op */
-                cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[id].driver), DGRAFT_STATUS_BUSY);
-                refused++;
+                asked += dgraft_driver_snapshot(cluster.nodes[id].driver) == DGRAFT_OK;
             }
             cr_assert_neq(rig_status(&cluster, id).core.snapshot.position.index, 2u);
         }
     }
-    cr_assert_gt(refused, 0u);
+    cr_assert_gt(asked, 0u);
     cr_assert_gt(rig_status(&cluster, 1).snapshots.made, 0u);
     rig_close(&cluster);
 }

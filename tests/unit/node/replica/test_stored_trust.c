@@ -1,0 +1,277 @@
+/* A state on a disk is not erased unless it can be rebuilt, and is not trusted once it was lost or wrong. */
+#include "backup_file.h"
+#include "stored_rig.h"
+
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+TestSuite(stored_trust, .fini = stored_close);
+
+static bool snapshot_is_suspect(dgraft_node_id id)
+{
+    return dgraft_backup_file_trust(cluster.nodes[id].driver->log.storage) == SNAPSHOT_SUSPECT;
+}
+
+static const char *refused_name;
+static const struct dgraft_fs_ops *real_ops;
+
+static int open_or_refuse(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
+{
+    const bool refused = refused_name != NULL && mode == DGRAFT_FS_CREATE && strstr(path, refused_name) != NULL;
+    return refused ? -ENOSPC : real_ops->open(fs, path, mode);
+}
+
+/* Until the member is killed, its disk makes no file with this name. */
+static void refuse_file(dgraft_node_id id, const char *name)
+{
+    static struct dgraft_fs_ops ops;
+    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[id].disk);
+    real_ops = fs->ops;
+    ops = *fs->ops;
+    ops.open = open_or_refuse;
+    fs->ops = &ops;
+    refused_name = name;
+}
+
+static void damage_last_command(dgraft_node_id id)
+{
+    uint8_t *last = NULL;
+    for (uint64_t sequence = 1; sequence < 10; sequence++) {
+        char path[MEMORY_PATH_BYTES];
+        uint64_t size = 0;
+        (void)snprintf(path, sizeof path, "node/" DGRAFT_SEGMENT_FORMAT, sequence);
+        uint8_t *segment = memory_fs_bytes(cluster.nodes[id].disk, path, &size);
+        for (uint64_t at = 0; segment != NULL && at + 8 <= size; at++) {
+            last = memcmp(segment + at, "ADD ONE", 8) == 0 ? segment + at : last;
+        }
+    }
+    cr_assert_not_null(last);
+    *last ^= 1;
+}
+
+Test(stored_trust, data_from_before_the_first_start_is_refused_or_left_alone)
+{
+    struct dgraft_why why;
+    stored_open(1);
+    members[1].disk.count = 1000;
+    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && strstr(why.text, "from_state") != NULL);
+    members[1].program.is_empty = NULL;
+    for (int starts = 0; starts < 3; starts++) {
+        stored_start(1);
+        rig_run(&cluster, 1000);
+    }
+    cr_assert(members[1].replaced == 0 && members[1].now.count == 1000);
+}
+
+Test(stored_trust, a_state_that_may_have_commands_and_has_no_bookmark_is_cleared)
+{
+    stored_begin(1);
+    memset(members[1].disk.bookmark, 0, sizeof members[1].disk.bookmark);
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert(members[1].disk.count == 1 && stored_has_logged(1, "because it has no bookmark"));
+}
+
+Test(stored_trust, an_only_member_keeps_its_state_if_its_log_is_damaged)
+{
+    stored_begin(1);
+    stored_save(1);
+    stored_add(1, 2);
+    rig_run(&cluster, 1000);
+    damage_last_command(1);
+    dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
+    rig_run(&cluster, 5000);
+    cr_assert(members[1].replaced == 0 && members[1].disk.count == 3);
+    cr_assert_not_null(strstr(rig_status(&cluster, 1).unhealthy_why, "from_state"));
+}
+
+Test(stored_trust, a_lost_state_is_replaced_only_after_the_log_is_repaired)
+{
+    const dgraft_node_id id = stored_begin(3) % RIG_NODES + 1;
+    stored_add(id, 2);
+    rig_run(&cluster, 1000);
+    cluster.cut = dgraft_node_set_of(id);
+    damage_last_command(id);
+    dgraft_replica_state_lost(&members[id].replica, "a commit has failed");
+    rig_run(&cluster, 2000);
+    stored_start(id);
+    rig_run(&cluster, 2000);
+    cr_assert_eq(members[id].replaced, 0);
+    cluster.cut = 0;
+    rig_run(&cluster, 5000);
+    cr_assert(members[id].replaced == 1 && members[id].disk.count == 3 && rig_status(&cluster, id).healthy);
+}
+
+Test(stored_trust, a_damaged_state_that_a_power_failure_brings_back_is_rebuilt_again)
+{
+    stored_begin(1);
+    stored_add(1, 2);
+    members[1].disk.error = members[1].now.error = 1;
+    const struct stored_data damaged = members[1].disk;
+    dgraft_replica_state_lost(&members[1].replica, "it is damaged");
+    cr_assert(stored_has_file(1, "lost.mark"));
+    rig_run(&cluster, 1000);
+    cr_assert(members[1].disk.error == 0 && !stored_has_file(1, "lost.mark"));
+    stored_save(1); /* also syncs the directory */
+    members[1].disk = damaged;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert(members[1].disk.error == 0 && members[1].disk.count == 3 && members[1].replaced == 2);
+    stored_save(1);
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert_eq(members[1].replaced, 2);
+}
+
+static void load_wrongly(void)
+{
+    stored_begin(1);
+    stored_save(1);
+    stored_kill(1);
+    members[1].disk = (struct stored_data){.count = 0};
+    members[1].load_is_bad = true;
+}
+
+static void expect_load_at_next_start(void)
+{
+    members[1].load_is_bad = false;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert(members[1].disk.error == 0 && rig_status(&cluster, 1).healthy && !stored_has_file(1, "lost.mark"));
+}
+
+Test(stored_trust, a_wrong_load_is_repeated_at_the_next_start)
+{
+    load_wrongly();
+    stored_start(1);
+    stored_add(1, 2);
+    cr_assert_neq(rig_status(&cluster, 1).comparison.load_differs, 0);
+    expect_load_at_next_start();
+    cr_assert_eq(members[1].disk.count, 3);
+}
+
+Test(stored_trust, a_load_that_was_not_checked_is_repeated)
+{
+    load_wrongly();
+    stored_start(1);
+    cr_assert_eq(members[1].disk.error, 1);
+    expect_load_at_next_start();
+}
+
+Test(stored_trust, a_wrong_load_is_repeated_if_it_cannot_be_marked)
+{
+    load_wrongly();
+    refuse_file(1, "lost.mark");
+    stored_start(1);
+    stored_add(1, 2);
+    cr_assert_not(stored_has_file(1, "lost.mark"));
+    expect_load_at_next_start();
+}
+
+/* Returns a follower, which has saved a wrong state before that was known. */
+static dgraft_node_id outvote_one(void)
+{
+    const dgraft_node_id id = stored_begin(3) % RIG_NODES + 1;
+    members[id].disk.error = members[id].now.error = 1;
+    stored_add(id, 1);
+    stored_save(id);
+    cr_assert_not(snapshot_is_suspect(id));
+    return id;
+}
+
+Test(stored_trust, a_snapshot_is_marked_when_its_state_turns_out_wrong_and_replaced_when_that_is_right)
+{
+    const dgraft_node_id id = outvote_one();
+    rig_run(&cluster, 5000);
+    cr_assert(snapshot_is_suspect(id));
+    stored_start(id);
+    cr_assert(rig_status(&cluster, id).wrong_from != 0 && members[id].replaced == 0);
+    rig_run(&cluster, 10);
+    members[id].disk.error = members[id].now.error = 0;
+    stored_add(id, 1);
+    rig_run(&cluster, 10000);
+    cr_assert(rig_status(&cluster, id).healthy && !snapshot_is_suspect(id), "%s", members[id].log);
+}
+
+Test(stored_trust, no_wrong_snapshot_is_published_without_its_mark)
+{
+    const dgraft_node_id id = outvote_one();
+    const dgraft_index kept = rig_status(&cluster, id).core.snapshot.position.index;
+    refuse_file(id, "suspect.mark");
+    cluster.nodes[id].driver->base.options.snapshot_every = 10;
+    rig_run(&cluster, 5000);
+    stored_add(id, 50);
+    rig_run(&cluster, 1000);
+    cr_assert(stored_has_logged(id, "cannot note") && rig_status(&cluster, id).snapshots.failed > 0);
+    cr_assert(rig_status(&cluster, id).core.snapshot.position.index == kept && snapshot_is_suspect(id));
+    refused_name = NULL;
+    rig_run(&cluster, 6000);
+    cr_assert(rig_status(&cluster, id).core.snapshot.position.index > kept && snapshot_is_suspect(id));
+    cr_assert(stored_has_file(id, "suspect.mark") && stored_has_file(id, "aside.first"));
+}
+
+Test(stored_trust, a_damaged_mark_is_reported_and_erases_nothing)
+{
+    const dgraft_node_id id = stored_begin(3) % RIG_NODES + 1;
+    stored_save(id);
+    stored_kill(id);
+    memory_fs_put(cluster.nodes[id].disk, "node", "node/suspect.mark", (const uint8_t *)"junk", 4);
+    memory_fs_put(cluster.nodes[id].disk, "node", "node/rebuilt.mark", (const uint8_t *)"junk", 4);
+    stored_start(id);
+    cr_assert(stored_has_logged(id, "suspect.mark is damaged") && stored_has_logged(id, "rebuilt.mark is damaged"));
+    cr_assert_neq(rig_status(&cluster, id).wrong_from, 0);
+    rig_run(&cluster, 10000);
+    cr_assert(rig_status(&cluster, id).healthy && members[id].replaced == 0 && !snapshot_is_suspect(id));
+}
+
+Test(stored_trust, a_program_without_a_digest_says_that_it_ignores_the_mark)
+{
+    const dgraft_node_id id = outvote_one();
+    rig_run(&cluster, 5000);
+    members[id].program.digest = NULL;
+    stored_start(id);
+    cr_assert(stored_has_logged(id, "no `digest`") && rig_status(&cluster, id).wrong_from == 0);
+}
+
+/* Members 1 and 2 load wrongly while 3 is down, and then have only suspect snapshots. */
+static void strand_the_third(void)
+{
+    stored_begin(3);
+    stored_kill(3);
+    for (dgraft_node_id id = 1; id <= 2; id++) {
+        stored_save(id);
+        members[id].disk = (struct stored_data){.count = 0};
+        members[id].load_is_bad = true;
+        cluster.nodes[id].options.snapshot_every = 5;
+        stored_start(id);
+    }
+    stored_add(1, 30);
+    rig_run(&cluster, 1000);
+    cr_assert(snapshot_is_suspect(1) && snapshot_is_suspect(2));
+}
+
+Test(stored_trust, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_is_no_other)
+{
+    strand_the_third();
+    stored_start(3);
+    stored_await_count(3, 31, 5000);
+    cr_assert(snapshot_is_suspect(3) && stored_has_file(3, "aside.first") && rig_status(&cluster, 3).wrong_from != 0);
+    cluster.cut = dgraft_node_set_of(3);
+    stored_start(3);
+    cr_assert_neq(rig_status(&cluster, 3).wrong_from, 0);
+}
+
+Test(stored_trust, both_ends_say_that_a_snapshot_is_withheld)
+{
+    strand_the_third();
+    members[3].program.digest = NULL;
+    stored_start(3);
+    rig_run(&cluster, 20000);
+    const struct dgraft_driver_status behind = rig_status(&cluster, 3);
+    cr_assert(members[3].replaced == 0 && strstr(behind.unhealthy_why, "withholds") != NULL, "%s",
+              behind.unhealthy_why);
+    cr_assert_not_null(
+        strstr(rig_status(&cluster, behind.core.leader).unhealthy_why, "withholds its snapshot from node 3"));
+}
