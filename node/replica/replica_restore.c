@@ -69,7 +69,8 @@ static bool load_source(struct dgraft_replica *replica, const struct dgraft_repl
     const struct dgraft_stored_source files = {.path = source->path,
                                                .backup = source->backup,
                                                .last_index = source->last_index,
-                                               .last_time_ns = source->last_time_ns};
+                                               .last_time_ns = source->last_time_ns,
+                                               .accept_suspect = source->accept_suspect};
     struct dgraft_stored_state state;
     if (dgraft_program_admit(fs, source->path, what->program, why) != DGRAFT_OK ||
         dgraft_stored_state_load_to(fs, &files, what->machine, &state, why) != DGRAFT_OK) {

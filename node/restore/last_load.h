@@ -6,6 +6,7 @@
 #ifndef DGRAFT_NODE_LAST_LOAD_H
 #define DGRAFT_NODE_LAST_LOAD_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct last_load {
@@ -14,6 +15,7 @@ struct last_load {
     uint64_t fingerprint; /* 0: unknown, or the load failed */
     uint64_t digest;      /* as it was saved; 0: none was, or the state has changed since */
     uint32_t version;     /* of that digest */
+    bool refused;         /* the state is suspect, and that was not accepted */
 };
 
 /* Returns what this thread's last call of dgraft_stored_state_load has loaded. */

@@ -230,6 +230,11 @@ enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgra
     const struct last_load loaded = dgraft_last_load();
     struct dgraft_restore completed = *what;
     if (loaded.context == what->machine->context && loaded.origin == what->origin) {
+        if (loaded.refused) {
+            return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
+                                  "the loaded state is suspect, and may be wrong; " RESTORE_SUSPECT_TEXT
+                                  "load it with `accept_suspect`");
+        }
         const bool same_version = loaded.version == (what->version > 1 ? what->version : 1);
         completed.fingerprint = what->fingerprint != 0 ? what->fingerprint : loaded.fingerprint;
         completed.digest = what->digest == 0 && same_version ? loaded.digest : what->digest;

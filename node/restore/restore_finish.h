@@ -9,6 +9,9 @@
     "the new cluster counts indexes and terms from the beginning, so a program that uses them gets lower numbers "     \
     "than its state holds. To continue them, "
 
+/* Why a suspect state is refused. The option that accepts it follows. */
+#define RESTORE_SUSPECT_TEXT "use another backup or another member's directory. To use this state anyway, "
+
 struct load_observer {
     void *context;
     /* Is called after each entry, whatever its kind and effect, with the version of the commands after it. */

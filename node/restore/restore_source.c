@@ -7,7 +7,9 @@
 #include "file_names.h"
 #include "marker_files.h"
 #include "only_voter.h"
+#include "restore_finish.h"
 
+#include <dgraft/advice.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -86,59 +88,75 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
         now->identity.node, known, known < applied ? ", and its later entries may never have been confirmed" : "");
 }
 
-/* Returns whether a state rests on a snapshot that its node has marked as suspect, and says so. */
-static bool is_suspect(struct dgraft_fs *fs, const char *directory, const struct dgraft_inspect_summary *summary,
-                       dgraft_index applied, struct dgraft_why *why)
-{
-    struct suspect_snapshots suspects;
-    if (applied < summary->snapshot.index ||
-        dgraft_suspects_read(fs, directory, summary->identity.store, &suspects, NULL) != DGRAFT_OK ||
-        !dgraft_suspects_have(&suspects, summary->snapshot.index)) {
-        return false;
-    }
-    (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
-                         "%.160s: node %u had a wrong state, which its snapshot may hold. Use a backup or another "
-                         "member's directory; to use this state anyway, delete the file " DGRAFT_SUSPECT_FILE,
-                         directory, summary->identity.node);
-    return true;
-}
-
 static int is_log_file(void *context, const char *name)
 {
     (void)context;
     return strcmp(name, DGRAFT_STATE_FILE) == 0 || dgraft_name_resembles_segment(name);
 }
 
-/* Returns whether a file is not a backup, but the snapshot of a node, and writes the path of that node's directory. */
-static bool is_nodes_snapshot(struct dgraft_fs *fs, const char *path, char directory[PATH_MAX])
+static bool is_file(struct dgraft_fs *fs, const char *path)
+{
+    return fs->ops->list(fs, path, is_log_file, NULL) == -ENOTDIR;
+}
+
+/* Writes the path of a file's directory, and returns the file's name, which is kept in the same buffer. */
+static const char *split_path(struct dgraft_fs *fs, const char *path, char directory[PATH_MAX + 1])
 {
     if (fs != dgraft_fs_posix() || realpath(path, directory) == NULL) {
         (void)snprintf(directory, PATH_MAX, "%s%s", strchr(path, '/') == NULL ? "./" : "", path);
     }
-    char *slash = strrchr(directory, '/');
-    if (slash == NULL || !dgraft_name_resembles_snapshot(slash + 1)) {
-        return false;
-    }
-    slash[1] = '\0';
-    return fs->ops->list(fs, directory, is_log_file, NULL) > 0;
+    char *name = strrchr(directory, '/') + 1;
+    memmove(name + 1, name, strlen(name) + 1);
+    name[name == directory + 1 ? 0 : -1] = '\0'; /* the root keeps its slash */
+    return name + 1;
 }
 
-bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_summary *summary,
-                                const struct dgraft_position *applied, struct dgraft_why *why)
+/* Versions before 0.4.0 mark no header. Their suspect.mark speaks of the files that the node has named. */
+bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_summary *summary,
+                              struct dgraft_why *why)
+{
+    char directory[PATH_MAX + 1];
+    struct suspect_snapshots suspects = {0, 0};
+    struct dgraft_why unread = {.code = DGRAFT_OK};
+    enum dgraft_status status = DGRAFT_OK;
+    const char *name = is_file(fs, path) ? split_path(fs, path, directory) : NULL;
+    if (summary->snapshot.index != 0 &&
+        (name == NULL || dgraft_name_resembles_snapshot(name) || strcmp(name, DGRAFT_ASIDE_FIRST_FILE) == 0 ||
+         strcmp(name, DGRAFT_ASIDE_LAST_FILE) == 0)) {
+        status = dgraft_suspects_read(fs, name != NULL ? directory : path, summary->identity.store, &suspects, &unread);
+    }
+    *why = (struct dgraft_why){.code = DGRAFT_OK};
+    if (summary->suspect || dgraft_suspects_have(&suspects, summary->snapshot.index)) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
+                             "%.160s is suspect: node %u had a wrong state, which %s may hold", path,
+                             summary->identity.node, name != NULL ? "this file" : "its snapshot");
+    } else if (status != DGRAFT_OK) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "%.120s is suspect, and may hold a wrong state: %.200s",
+                             path, unread.text);
+    }
+    return why->code != DGRAFT_OK;
+}
+
+static bool refuse_suspect(const struct dgraft_why *cause, struct dgraft_why *why)
+{
+    (void)dgraft_why_set(why, cause->code, "%s", cause->text);
+    dgraft_why_remedy(
+        why, "; ",
+        dgraft_advice(RESTORE_SUSPECT_TEXT "set `accept_suspect`", RESTORE_SUSPECT_TEXT "add --accept-suspect"));
+    return false;
+}
+
+static bool has_every_write(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_summary *summary,
+                            const struct dgraft_position *applied, struct dgraft_why *why)
 {
     struct warnings warnings = {.text = ""};
     struct dgraft_inspect_summary now = {.running = false};
-    char directory[PATH_MAX];
-    if (fs->ops->list(fs, path, is_log_file, NULL) != -ENOTDIR) {
-        if (is_suspect(fs, path, summary, applied->index, why)) {
-            return false;
-        }
+    char directory[PATH_MAX + 1];
+    if (!is_file(fs, path)) {
         check_log(summary, applied->index, &warnings);
         check_voters(fs, path, applied->index, &now, &warnings);
-    } else if (is_nodes_snapshot(fs, path, directory)) {
-        if (is_suspect(fs, directory, summary, applied->index, why)) {
-            return false;
-        }
+    } else if (dgraft_name_resembles_snapshot(split_path(fs, path, directory)) &&
+               fs->ops->list(fs, directory, is_log_file, NULL) > 0) { /* it is no backup, but a node's snapshot */
         check_voters(fs, directory, applied->index, &now, &warnings);
         if (now.last.index > applied->index || now.damages != 0) {
             add_warning(&warnings,
@@ -153,13 +171,23 @@ bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path, const st
     return warnings.text[0] == '\0';
 }
 
+bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_summary *summary,
+                                const struct dgraft_position *applied, struct dgraft_why *why)
+{
+    struct dgraft_why suspect;
+    if (applied->index >= summary->snapshot.index && dgraft_stored_is_suspect(fs, path, summary, &suspect)) {
+        return refuse_suspect(&suspect, why);
+    }
+    return has_every_write(fs, path, summary, applied, why);
+}
+
 bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_stored_source *source,
                                    const struct dgraft_stored_state *state, struct dgraft_why *why)
 {
     struct warnings warnings = {.text = ""};
     struct dgraft_inspect_summary now;
-    if (state->at_limit && is_suspect(fs, source->path, &state->summary, state->applied.index, why)) {
-        return false;
+    if (state->suspect.code != DGRAFT_OK && !source->accept_suspect) {
+        return refuse_suspect(&state->suspect, why);
     }
     if (state->applied.index > state->summary.last.index && state->applied.index > state->summary.snapshot.index) {
         (void)dgraft_why_set(
@@ -190,5 +218,5 @@ bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_sto
                              source->path, state->applied.index);
         return false;
     }
-    return dgraft_restore_is_complete(fs, source->path, &state->summary, &state->applied, why);
+    return has_every_write(fs, source->path, &state->summary, &state->applied, why);
 }

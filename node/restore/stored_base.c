@@ -140,6 +140,7 @@ static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk 
     *backup = (struct base){.snapshot = {.position = summary.snapshot, .size = summary.snapshot_bytes},
                             .file = stored->fs->ops->open(stored->fs, source->backup, DGRAFT_FS_READ)};
     (void)snprintf(backup->path, sizeof backup->path, "%s", source->backup);
+    (void)dgraft_stored_is_suspect(stored->fs, source->backup, &summary, &backup->suspect);
     status = load_snapshot(stored, backup, NULL, why);
     if (status == DGRAFT_OK &&
         (summary.identity.cluster != stored->state->summary.identity.cluster || !match_backup(stored, walk))) {
@@ -229,6 +230,7 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     if (status != DGRAFT_OK) {
         return status;
     }
+    (void)dgraft_stored_is_suspect(stored->fs, source->path, &stored->state->summary, &own->suspect);
     if (stored->needed == 0 && (stored->needed = find_needed(stored, walk)) != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s has changed while it was read; try again", source->path);
     }
@@ -248,6 +250,8 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     if (base != NULL) {
         stored->proven = base == backup ? backup_index : stored->proven;
         stored->state->applied = base->snapshot.position;
+        stored->state->base = base->snapshot.position.index;
+        stored->state->suspect = base->suspect;
         status = load_snapshot(stored, base, stored->machine, why);
         return status == DGRAFT_OK ? check_digest(stored, base, why) : status;
     }

@@ -17,6 +17,7 @@ struct base {
     int file; /* -1: not open */
     uint64_t log_time_ns;
     uint64_t disks[DGRAFT_MEMBERS_MAX]; /* of its members; 0: not named */
+    struct dgraft_why suspect;          /* as in struct dgraft_stored_state */
 };
 
 struct stored {

@@ -338,9 +338,12 @@ enum dgraft_status dgraft_stored_state_observe(struct dgraft_fs *fs, const struc
     dgraft_stored_close_base(&stored, &stored.backup);
     last_load = (struct last_load){.fingerprint = 0};
     if (status == DGRAFT_OK && machine != NULL) {
-        last_load = (struct last_load){machine->context, dgraft_restore_origin(&state->summary, &state->applied),
-                                       dgraft_restore_fingerprint(fs, source->path, state),
-                                       stored.changed ? 0 : state->saved_digest, state->saved_version};
+        last_load = (struct last_load){.context = machine->context,
+                                       .origin = dgraft_restore_origin(&state->summary, &state->applied),
+                                       .fingerprint = dgraft_restore_fingerprint(fs, source->path, state),
+                                       .digest = stored.changed ? 0 : state->saved_digest,
+                                       .version = state->saved_version,
+                                       .refused = state->suspect.code != DGRAFT_OK && !source->accept_suspect};
     }
     return status;
 }

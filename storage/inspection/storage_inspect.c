@@ -210,6 +210,7 @@ static void use_snapshot(struct dgraft_inspect_pass *pass, const struct dgraft_s
 {
     pass->summary->snapshot = header->snapshot.position;
     pass->summary->snapshot_bytes = header->snapshot.size;
+    pass->summary->suspect = header->chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
 }
 
 /* Returns whether entries between the newest snapshot and the log's beginning are missing. A running node may have made
@@ -587,6 +588,7 @@ static enum dgraft_status inspect_snapshot_file(struct dgraft_inspect_pass *pass
     }
     pass->summary->has_identity = header.refusal == DGRAFT_ACCEPT;
     pass->summary->identity = header.identity;
+    pass->summary->suspect = header.refusal == DGRAFT_ACCEPT && header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
     if (status == DGRAFT_OK) {
         pass->summary->snapshot = header.snapshot.position;
         pass->summary->snapshot_bytes = header.snapshot.size;

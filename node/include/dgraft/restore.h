@@ -62,8 +62,8 @@ struct dgraft_restore {
 /* Returns whether a state that dgraft_stored_state_load loaded from `path` certainly has every write that its cluster
  * confirmed: `path` is the undamaged directory of the only voter, or a snapshot file outside of a node's directory,
  * which counts as a backup of one moment. Otherwise `why` says what may be missing. Nothing can tell that a directory
- * is an old copy. If the code in `why` is UNSUPPORTED, the state may be wrong, and not only incomplete. Reads a directory
- * once more. */
+ * is an old copy. If the code in `why` is UNSUPPORTED, the state is suspect: it may be wrong, and not only incomplete.
+ * Reads a directory once more. */
 DGRAFT_MUST_USE bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path,
                                                 const struct dgraft_inspect_summary *summary,
                                                 const struct dgraft_position *applied, struct dgraft_why *why);
@@ -81,8 +81,9 @@ uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, con
  * valid only when it is complete and synced. Until then its files are in DIRECTORY/partial, and finally some of them
  * beside it: they are removed after a failure, or by the next call if the process was killed. The new cluster has
  * identities of its own, and no client sessions. Returns OK; CONFIG, also if a call that was killed had just finished
- * the directory; UNSUPPORTED: the machine cannot save its state, or failed to; or as dgraft_node_format. Takes the time
- * to write the state and read it back. */
+ * the directory; UNSUPPORTED: the machine cannot save its state, or failed to, or this thread's last load gave this
+ * origin and a suspect state, without `accept_suspect`; or as dgraft_node_format. Takes the time to write the state and
+ * read it back. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgraft_why *why);
 
 #ifdef __cplusplus

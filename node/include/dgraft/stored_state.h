@@ -36,6 +36,7 @@ struct dgraft_stored_source {
     const char *backup;      /* an older backup of the same cluster, which the log in `path` continues; NULL: none */
     dgraft_index last_index; /* the last entry to apply; 0: no limit */
     uint64_t last_time_ns;   /* since 1970: stops before the first entry whose log time is later; 0: no limit */
+    bool accept_suspect;     /* lets restore.h use a state that is `suspect` */
 };
 
 /* An entry, with its log time. */
@@ -55,6 +56,8 @@ struct dgraft_stored_state {
     uint32_t saved_version;                /* that this digest was computed for; 0: there is no digest */
     struct dgraft_log_point dropped;       /* the first entry beyond the limits, if the log has it */
     struct dgraft_log_point end;           /* the highest index, term and time in the files, whatever the limits */
+    dgraft_index base;                     /* where the snapshot ends with which the loading began; 0: there was none */
+    struct dgraft_why suspect;             /* unless its code is OK: why that snapshot may hold a wrong state */
 };
 
 /* Loads an earlier state, for example the one before a mistake. It begins with the newest snapshot or backup within the
@@ -69,6 +72,11 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_stored_state_load_to(struct dgraft_fs 
                                                                const struct dgraft_state_machine *machine,
                                                                struct dgraft_stored_state *state,
                                                                struct dgraft_why *why);
+
+/* Returns whether the snapshot in `summary`, which dgraft_inspect gave for `path`, may hold a wrong state: its header
+ * says so, or its node's suspect.mark names it or cannot be read. `why` then has the cause; otherwise its code is OK. */
+bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_summary *summary,
+                              struct dgraft_why *why);
 
 /* Reads the newest members in a directory, which may be in use, with the addresses that dgraft_node_move gave them. The
  * count is 0 if the node has not joined yet. It reads the whole log, and fails as dgraft_inspect does. */

@@ -154,6 +154,7 @@ struct dgraft_inspect_summary {
     bool end_lost;     /* the log's end is damaged, and nothing says what it held: entries after `last` are missing if
                           there were any, and they may have been committed */
     bool incomplete;   /* the path is a single file that was cut short; this counts among the `damages` */
+    bool suspect;      /* the header of `snapshot`, or of the single file, has DGRAFT_SNAPSHOT_SUSPECT */
 };
 
 /* Visits a directory, or a single file of one (state, segment or snapshot), in order. Returns OK if everything could be

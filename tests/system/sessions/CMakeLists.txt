@@ -3,7 +3,7 @@ add_subdirectory(programs)
 foreach(script raftctl_misuse raftd_session memory_session member_session snapshot_session flight_session repair_session loss_session sealed_session status_session restore_session
         admin_session log_session owner_session origin_session undo_session failover_session backup_session manual_session help_session packed_session
         differ_session upgrade_session versions_session crash_session kv_session lasting_session handover_session
-        unread_log_session command_line_session history_session leaders_session service_session)
+        unread_log_session command_line_session history_session leaders_session service_session suspect_session)
     if(script STREQUAL snapshot_session)
         set(more $<TARGET_FILE:recorded_put>)
     elseif(script MATCHES "^(admin|log|versions|command_line)_session$")
@@ -16,7 +16,7 @@ foreach(script raftctl_misuse raftd_session memory_session member_session snapsh
         set(more $<TARGET_FILE:kv_user>)
     elseif(script STREQUAL lasting_session)
         set(more $<TARGET_FILE:kv_lines>)
-    elseif(script STREQUAL owner_session)
+    elseif(script MATCHES "^(owner|suspect)_session$")
         set(more $<TARGET_FILE:other_program>)
     else()
         set(more)

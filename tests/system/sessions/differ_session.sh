@@ -56,6 +56,10 @@ says out '^sound: 1 keys'
 expect 0 "$raftctl" backup wrong --servers "$(at 3)" --force
 says out '^wrong: 2 keys'
 says err 'warning: .* node 3, which is known to be wrong'
+expect 0 "$raftctl" inspect sound --json --quiet
+says out '"suspect": *false'
+expect 0 "$raftctl" inspect wrong --json --quiet
+says out '"suspect": *true'
 ! compgen -G 'n3/snapshot-*' || die "node 3 has saved its state"
 stop KILL 3
 mv n3 n3.old

@@ -71,6 +71,7 @@ for list in '' , 1 1= =a:1 1=a 1=a: 1=a:0 1=a:65536 1=a:x 0=a:1 65=a:1 1=a:1,1=b
     expect 2 'members' "$raftctl" format d --cluster c --node 1 --members "$list"
 done
 expect 2 'files that --from names' "$raftctl" format d --cluster c --node 1 --members $members --accept-loss
+expect 2 'files that --from names' "$raftctl" format d --cluster c --node 1 --members $members --accept-suspect
 expect 2 'one directory' "$raftctl" format d e --cluster c --node 1 --members $members
 expect 2 'unrecognized option' "$raftctl" format d --frobnicate
 expect 2 'requires an argument' "$raftctl" format d --cluster

@@ -75,6 +75,15 @@ class Tool(Case):
             self.assertEqual(self.worker().open(f"new{n}").sql("INSERT INTO t VALUES (9)", "SELECT x FROM t"),
                              [*map(int, values), 9])
 
+    def test_a_suspect_state_needs_its_own_override(self):
+        run("sqlite3", "plain", "CREATE TABLE t AS SELECT 1 x")
+        run(TOOL, "import", "plain", "m1")
+        Path("m1.dgraft/raft/suspect.mark").write_text("damaged")
+        for command in "export", "restore":
+            self.assertIn("--accept-suspect", run(TOOL, command, "m1", command, "--accept-loss", code=1))
+            run(TOOL, command, "m1", command, "--accept-suspect")
+        self.assertEqual(values_in("export"), ["ok", "1"])
+
     def test_export_and_import_write_to_a_folder_that_cannot_be_read(self):
         run("sqlite3", "plain", "CREATE TABLE t AS SELECT 1 x")
         run(TOOL, "import", "plain", "m1", "--id", 1, "--members", MEMBERS.split(",")[0])

@@ -32,7 +32,7 @@ struct arguments {
 enum { OPTION_FORCE = 256 };
 
 static const struct argp_option options[] = {
-    {"force", OPTION_FORCE, NULL, 0, "Accept a state that its server knows to be wrong", 0},
+    {"force", OPTION_FORCE, NULL, 0, "Accept a state that its server knows to be wrong, and mark FILE as suspect", 0},
     {"json", 'j', NULL, 0, "Print the summary as JSON", 0},
     {0},
 };

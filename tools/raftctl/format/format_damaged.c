@@ -67,6 +67,8 @@ static bool read_snapshot(const char *path, uint64_t cluster, struct format_snap
     out->intact = snapshot->intact;
     out->keys = snapshot->keys;
     out->mark = snapshot->mark;
+    out->position = snapshot->position;
+    out->suspect = snapshot->suspect;
     return good;
 }
 
@@ -111,14 +113,16 @@ static enum dgraft_status load_directory(const char *directory, const char *inta
     struct dgraft_fs *fs = input_fs();
     const struct dgraft_state_machine machine = kv_machine(saving->kv);
     struct format_snapshot *snapshot = &saving->snapshot;
-    struct dgraft_inspect_summary summary;
+    struct dgraft_stored_state state;
     char path[sizeof out->snapshot];
     struct dgraft_position newest = find_newest(directory, path, sizeof path);
     if (intact != NULL) {
-        const enum dgraft_status status = dgraft_stored_state_load(fs, intact, &machine, &summary, applied, &out->why);
+        const struct dgraft_stored_source source = {.path = intact, .accept_suspect = true}; /* the caller decides */
+        const enum dgraft_status status = dgraft_stored_state_load_to(fs, &source, &machine, &state, &out->why);
         if (status != DGRAFT_OK) {
             return status;
         }
+        *applied = state.applied;
     }
     if (newest.index <= applied->index) {
         newest = *applied;

@@ -8,10 +8,12 @@
 
 struct format_damaged {
     struct format_missing missing;
-    char snapshot[1024]; /* the path of the damaged snapshot, or empty */
-    uint64_t intact;     /* how many of its keys are certainly intact */
-    uint64_t keys;       /* how many it had; 0: unknown */
-    uint64_t mark;       /* differs if other parts of it are intact */
+    char snapshot[1024];             /* the path of the damaged snapshot, or empty */
+    uint64_t intact;                 /* how many of its keys are certainly intact */
+    uint64_t keys;                   /* how many it had; 0: unknown */
+    uint64_t mark;                   /* differs if other parts of it are intact */
+    struct dgraft_position position; /* of its last entry */
+    bool suspect;                    /* its header says so */
     struct dgraft_why why;
 };
 

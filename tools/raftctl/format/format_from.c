@@ -72,6 +72,19 @@ static void print_remedy(const struct format_from *what, bool helps, bool damage
     }
 }
 
+/* Returns why the keys of damaged files may be wrong: those of the intact snapshot, or of a newer, damaged one. */
+static struct dgraft_why judge_damaged(const char *path, struct dgraft_inspect_summary summary,
+                                       const struct format_damaged *damaged)
+{
+    struct dgraft_why suspect;
+    if (!dgraft_stored_is_suspect(input_fs(), path, &summary, &suspect) && damaged->intact > 0) {
+        summary.snapshot = damaged->position;
+        summary.suspect = damaged->suspect;
+        (void)dgraft_stored_is_suspect(input_fs(), path, &summary, &suspect);
+    }
+    return suspect;
+}
+
 /* Loads the old keys once. *again: a running node may have removed or renamed files meanwhile. */
 static enum dgraft_status read_once(const struct format_from *what, struct kv **kv, uint64_t *origin, bool last_try,
                                     bool *again, struct format_from_result *result, struct dgraft_why *why)
@@ -105,6 +118,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
         }
         status = format_damaged_load(what->source.path, summary.snapshot.index != 0 ? old.snapshot : NULL,
                                      summary.identity.cluster, *kv, &applied, &result->damaged);
+        result->state.suspect = judge_damaged(what->source.path, summary, &result->damaged);
         summary.end_lost = summary.end_lost || result->damaged.missing.end_lost;
         summary.last = applied; /* `missing` names what was passed over */
         result->state.version = result->damaged.missing.version;
@@ -117,8 +131,8 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
     *origin = mix_missing(dgraft_restore_origin(&summary, &applied), &result->damaged);
     result->state.applied = applied;
     if (status == DGRAFT_OK) {
-        result->complete =
-            dgraft_restore_is_complete(input_fs(), what->source.path, &summary, &applied, &result->doubts);
+        result->state.summary = summary;
+        result->complete = dgraft_restore_is_complete_to(input_fs(), &what->source, &result->state, &result->doubts);
     }
     return status;
 }
@@ -199,6 +213,11 @@ void format_from_print_point(const struct format_from *what, const struct dgraft
     }
     if (what->continues) {
         (void)printf("  new entries    from index %" PRIu64 " on\n", state->end.position.index + what->skip + 1);
+    }
+    if (state->suspect.code != DGRAFT_OK) {
+        char escaped[2 * DGRAFT_WHY_BYTES];
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "warning: %s\n", cli_escape_text(state->suspect.text, escaped, sizeof escaped));
     }
     if (what->continues && state->summary.running) {
         (void)fflush(stdout);

@@ -23,7 +23,7 @@ struct format_from {
  * missing or outdated. Returns OK, or an error and a sentence. */
 enum dgraft_status format_from(const struct format_from *what, struct dgraft_why *why);
 
-/* Prints the last entry that was kept, and how the new log goes on. */
+/* Prints the last entry that was kept, how the new log goes on, and whether the state is suspect. */
 void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state);
 
 /* Decides about a source that may lack confirmed writes, or have a wrong state. Returns OK, or says how to go on. */

@@ -53,6 +53,9 @@ static void check(struct format_arguments *arguments, const struct argp_state *s
     if (arguments->accept_loss && arguments->from.path == NULL) {
         argp_error(state, "--accept-loss is about the files that --from names");
     }
+    if (arguments->from.accept_suspect && arguments->from.path == NULL) {
+        argp_error(state, "--accept-suspect is about the files that --from names");
+    }
     if (point_given(&arguments->from) && arguments->from.path == NULL) {
         argp_error(state, "--to and --backup are about the files that --from names");
     }
@@ -113,6 +116,9 @@ error_t format_parse(int key, char *argument, struct argp_state *state)
         return 0;
     case OPTION_ACCEPT_LOSS:
         arguments->accept_loss = true;
+        return 0;
+    case OPTION_ACCEPT_SUSPECT:
+        arguments->from.accept_suspect = true;
         return 0;
     case 'k':
         arguments->key_file = argument;

@@ -21,7 +21,7 @@ struct format_arguments {
     struct dgraft_members members;
 };
 
-enum { OPTION_ACCEPT_LOSS = 256, OPTION_SKIP };
+enum { OPTION_ACCEPT_LOSS = 256, OPTION_SKIP, OPTION_ACCEPT_SUSPECT };
 
 /* The parser and the children of both commands. */
 error_t format_parse(int key, char *argument, struct argp_state *state);

@@ -179,6 +179,7 @@ static bool open_file(struct dgraft_fs *fs, const char *path, struct file *file,
         file->end = SNAPSHOT_FILE_HEADER_BYTES + header.snapshot.size;
         out->position = header.snapshot.position;
         out->cluster = header.identity.cluster;
+        out->suspect = header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
     }
     return true;
 }

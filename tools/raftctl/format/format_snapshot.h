@@ -13,6 +13,7 @@
 struct format_snapshot {
     struct dgraft_position position; /* of the last entry that it holds; {0,0}: unknown */
     uint64_t cluster;                /* 0: unknown */
+    bool suspect;                    /* its header is intact, and says so */
     struct kv_items *items;          /* the intact keys; NULL: none can be told from damaged ones */
     uint64_t intact;                 /* how many these are */
     uint64_t keys;                   /* how many there were; 0: unknown */

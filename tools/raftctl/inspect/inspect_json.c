@@ -253,6 +253,7 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
         json_object_set_new(object, "refused", json_boolean(summary->refused));
         json_object_set_new(object, "recovering", json_boolean(summary->recovering));
         json_object_set_new(object, "end_lost", json_boolean(summary->end_lost));
+        json_object_set_new(object, "suspect", json_boolean(result->suspect));
         set_interruption(object, &result->interruption);
         output_set_number(object, "history_first", result->history.first);
         output_set_number(object, "history_time_ms", result->history.wall_ns / NS_PER_MS);

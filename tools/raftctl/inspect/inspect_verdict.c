@@ -6,8 +6,10 @@
 #include <dgraft/advice.h>
 #include <dgraft/history.h>
 #include <dgraft/snapshot_members.h>
+#include <dgraft/stored_state.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <string.h>
 
 static int stop(void *context, const char *name)
 {
@@ -74,9 +76,11 @@ void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_ins
                  struct inspect_result *result)
 {
     struct apply_marker before;
+    struct dgraft_why cause;
     dgraft_apply_marker_read(fs, path, &before);
     result->status = dgraft_inspect(fs, path, visitor, &result->summary, &result->why);
     result->interruption = find_interruption(fs, path, result, &before);
+    result->suspect = result->status == DGRAFT_OK && dgraft_stored_is_suspect(fs, path, &result->summary, &cause);
     result->other = result->status == DGRAFT_STATUS_DAMAGED ? inspect_other(fs, path) : NULL;
     result->single = fs->ops->list(fs, path, stop, NULL) == -ENOTDIR;
     result->history =
@@ -156,6 +160,7 @@ static void verdict_healthy(const struct inspect_result *result, char *text, siz
     (void)snprintf(text, text_bytes, "healthy: %s%s%s%s; %s", entries,
                    summary->running ? " (a node is running here)" : "", torn, repaired,
                    inspect_verdict_has_crash(result) ? dgraft_apply_marker_describe(&result->interruption, crash)
+                   : result->suspect                 ? "no damage"
                                                      : "nothing to do");
 }
 
@@ -280,6 +285,13 @@ char *inspect_verdict(const struct inspect_result *result, char *text, size_t te
                        "the disk, and inspect the other nodes, which may hold what is missing. Without other nodes, "
                        "save what can be read: %s",
                        summary->damages, summary->damages == 1 ? "" : "s", DGRAFT_ADVICE_RESCUE(""));
+    }
+    if (result->suspect) {
+        const size_t used = strlen(text);
+        (void)snprintf(text + used, text_bytes - used,
+                       "; but %s is suspect: it may hold a wrong state, so a restore refuses it. See \"When members "
+                       "differ\" in docs/operations.md",
+                       result->single ? "this file" : "its snapshot");
     }
     return text;
 }

@@ -44,6 +44,7 @@ struct inspect_result {
     struct dgraft_history history;
     bool kept_damaged; /* the history would begin earlier otherwise */
     struct apply_interruption interruption;
+    bool suspect; /* its snapshot may hold a wrong state */
 };
 
 /* Inspects a path. The visitor must count findings about newer versions in result->newer. */

@@ -175,6 +175,11 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
                       point_text(applied, state->log_time_ns, text), state->at_limit ? "" : ", where the files end");
         point_print(stderr, files, state);
     }
+    if (state->suspect.code != DGRAFT_OK) {
+        char escaped[2 * DGRAFT_WHY_BYTES];
+        (void)fprintf(stderr, "%s: warning: %s\n", program,
+                      cli_escape_text(state->suspect.text, escaped, sizeof escaped));
+    }
     if (unreadable) {
         (void)fprintf(stderr,
                       "%s: entry %" PRIu64 " cannot be read: this is the state before it, and %" PRIu64
@@ -195,7 +200,7 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
                       "%s: changes after entry %" PRIu64
                       " are in it that this node did not know to be committed: a cluster of several may have others\n",
                       program, known);
-    } else if ((point_given(files) || files->backup != NULL) &&
+    } else if (point_given(files) && state->suspect.code == DGRAFT_OK &&
                !dgraft_restore_is_complete_to(input_fs(), files, state, &doubts)) {
         char escaped[2 * DGRAFT_WHY_BYTES];
         (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(doubts.text, escaped, sizeof escaped));

@@ -19,6 +19,7 @@ static void adapt_remedies(char *text)
                                            {"dgraft_replica_add_member", "`raftctl member add`"},
                                            {"dgraft_replica_restore", "dgraft-sqlite restore"},
                                            {"`accept_loss`", "--accept-loss"},
+                                           {"`accept_suspect`", "--accept-suspect"},
                                            {"`timeout_ms`", "`wait_ms`"},
                                            {"`key_file`", "`key`"},
                                            {"`directory`", "the path"}};

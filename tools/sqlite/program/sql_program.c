@@ -13,7 +13,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum option_key { OPTION_TO = 256, OPTION_BACKUP, OPTION_LOSS, OPTION_LOCAL, OPTION_LOST, OPTION_SETTING };
+enum option_key {
+    OPTION_TO = 256,
+    OPTION_BACKUP,
+    OPTION_LOSS,
+    OPTION_SUSPECT,
+    OPTION_LOCAL,
+    OPTION_LOST,
+    OPTION_SETTING
+};
 
 static const struct argp_option setting_options[] = {
     {"id", OPTION_SETTING + SQL_SETTING_ID, "N", 0, "This member's number in the list", 0},
@@ -37,6 +45,7 @@ static const struct argp_option source_options[] = {
     {"to", OPTION_TO, "POINT", 0, "Go back to the entry with this index, or to this time: " CLI_WHEN_FORMS, 0},
     {"backup", OPTION_BACKUP, "FILE", 0, "An older backup to begin with, if SOURCE does not reach back far enough", 0},
     {"accept-loss", OPTION_LOSS, NULL, 0, "Use a member's files although other members may have later commits", 0},
+    {"accept-suspect", OPTION_SUSPECT, NULL, 0, "Use files although their member had found its data to be wrong", 0},
     {0}};
 
 static const struct argp_option serve_options[] = {
@@ -129,6 +138,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         source->backup = value;
     } else if (key == OPTION_LOSS) {
         source->accept_loss = true;
+    } else if (key == OPTION_SUSPECT) {
+        source->accept_suspect = true;
     } else if (key == OPTION_LOCAL) {
         arguments.local = true;
     } else if (key == OPTION_LOST) {

@@ -1,4 +1,6 @@
-/* What a restore knows of the files that its state was loaded from: whether they are complete, and their fingerprint. */
+/* What a restore knows of the files that its state was loaded from: whether they are complete or suspect, and their
+ * fingerprint. */
+#include "backup_file.h"
 #include "harness.h"
 #include "marker_files.h"
 #include "temp_directory.h"
@@ -6,6 +8,7 @@
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
 #include <dgraft/restore.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -157,4 +160,109 @@ Test(restore_source, gives_one_fingerprint_for_a_snapshot_and_for_the_log)
     const uint64_t fingerprint = restore(SNAPSHOT, "a", &origin);
     cr_assert_eq(unlink(SNAPSHOT), 0);
     cr_assert_eq(restore("n1", "b", &origin), fingerprint);
+}
+
+static void note_header(void *context, const char *path, const struct dgraft_snapshot_header *header)
+{
+    (void)path;
+    *(struct dgraft_snapshot_header *)context = *header;
+}
+
+/* Copies a small snapshot, with a new header. */
+static void copy_snapshot(const char *from, const char *to, enum snapshot_trust trust)
+{
+    uint8_t bytes[8192];
+    struct dgraft_snapshot_header header;
+    const struct dgraft_inspect_visitor visitor = {.context = &header, .snapshot = note_header};
+    cr_assert_eq(dgraft_inspect(dgraft_fs_posix(), from, &visitor, &summary, &why), DGRAFT_OK);
+    const int source = open(from, O_RDONLY | O_CLOEXEC);
+    const int target = open(to, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    cr_assert(source >= 0 && target >= 0);
+    const ssize_t size = read(source, bytes, sizeof bytes);
+    cr_assert_eq(size, (ssize_t)header.file_bytes);
+    dgraft_backup_file_header(&header.identity, &header.snapshot, trust, bytes);
+    cr_assert(write(target, bytes, (size_t)size) == size && close(source) == 0 && close(target) == 0);
+}
+
+/* Restores as a program does that accepts any loss. Returns whether that is refused, and checks the override. */
+static bool is_refused(struct dgraft_stored_source source)
+{
+    static unsigned count;
+    char directory[16];
+    struct dgraft_stored_state state;
+    bool refused = false;
+    for (int overrides = 0; overrides < 2; overrides++) {
+        source.accept_suspect = overrides == 1;
+        cr_assert_eq(dgraft_stored_state_load_to(dgraft_fs_posix(), &source, &machine, &state, &why), DGRAFT_OK, "%s",
+                     why.text);
+        const bool is_wrong = !dgraft_restore_is_complete_to(dgraft_fs_posix(), &source, &state, &why) &&
+                              why.code == DGRAFT_STATUS_UNSUPPORTED && strstr(why.text, "`accept_suspect`") != NULL;
+        (void)snprintf(directory, sizeof directory, "new%u", count++);
+        const struct dgraft_restore what = {.directory = directory,
+                                            .cluster = "new",
+                                            .members = ALONE,
+                                            .node = 1,
+                                            .machine = &machine,
+                                            .origin = dgraft_restore_origin(&state.summary, &state.applied)};
+        cr_assert_eq(dgraft_restore(&what, &why), is_wrong ? DGRAFT_STATUS_UNSUPPORTED : DGRAFT_OK, "%s", why.text);
+        cr_assert_not(is_wrong && source.accept_suspect);
+        refused = refused || is_wrong;
+    }
+    cr_assert_eq(state.suspect.code != DGRAFT_OK, refused);
+    return refused;
+}
+
+#define SOURCE(...) ((struct dgraft_stored_source){__VA_ARGS__})
+#define NEWER       "n1/snapshot-0000000000000003-0000000000000003"
+
+/* Makes n1 with a snapshot at entry 3, and the backup `good` of entry 2. */
+static void make_history(void)
+{
+    format("n1", 1, ALONE);
+    run_to("n1", 2, SNAPSHOT);
+    copy_snapshot(SNAPSHOT, "good", SNAPSHOT_TRUSTED);
+    run_to("n1", 3, NEWER);
+    cr_assert(is_complete("n1"), "%s", why.text);
+}
+
+Test(restore_source, is_suspect_if_the_header_of_its_snapshot_says_so)
+{
+    make_history();
+    copy_snapshot(NEWER, NEWER, SNAPSHOT_SUSPECT);
+    copy_snapshot(NEWER, "copy", SNAPSHOT_SUSPECT);
+    cr_assert(is_refused(SOURCE(.path = "n1")));
+    cr_assert(is_refused(SOURCE(.path = "n1", .last_index = 3)));
+    cr_assert(is_refused(SOURCE(.path = NEWER)));
+    cr_assert(is_refused(SOURCE(.path = "copy")));
+    cr_assert(!is_complete("copy") && why.code == DGRAFT_STATUS_UNSUPPORTED);
+    cr_assert_not(is_refused(SOURCE(.path = "good")));
+    cr_assert_not(is_refused(SOURCE(.path = "n1", .backup = "good", .last_index = 2)));
+}
+
+Test(restore_source, is_suspect_only_if_it_begins_with_the_suspect_backup)
+{
+    make_history();
+    copy_snapshot("good", "wrong", SNAPSHOT_SUSPECT);
+    cr_assert(is_refused(SOURCE(.path = "n1", .backup = "wrong", .last_index = 2)));
+    cr_assert_not(is_refused(SOURCE(.path = "n1", .backup = "wrong")));
+}
+
+Test(restore_source, is_suspect_if_the_mark_names_it_or_is_damaged)
+{
+    make_history();
+    copy_snapshot("good", "n1/aside.first", SNAPSHOT_TRUSTED);
+    copy_snapshot(NEWER, "n1/aside.last", SNAPSHOT_TRUSTED);
+    copy_snapshot("good", "n1/backup", SNAPSHOT_TRUSTED);
+    cr_assert_eq(
+        dgraft_suspects_write(dgraft_fs_posix(), "n1", summary.identity.store, &(struct suspect_snapshots){3, 3}, &why),
+        DGRAFT_OK);
+    cr_assert(is_refused(SOURCE(.path = "n1")));
+    cr_assert(is_refused(SOURCE(.path = NEWER)));
+    cr_assert(is_refused(SOURCE(.path = "n1/aside.last")));
+    cr_assert_not(is_refused(SOURCE(.path = "n1/aside.first")));
+    cr_assert_eq(truncate("n1/" DGRAFT_SUSPECT_FILE, 9), 0);
+    cr_assert(is_refused(SOURCE(.path = "n1")));
+    cr_assert(is_refused(SOURCE(.path = "n1/aside.first")));
+    cr_assert_not(is_refused(SOURCE(.path = "n1/backup")));
+    cr_assert_not(is_refused(SOURCE(.path = "n1", .backup = "good", .last_index = 2)));
 }

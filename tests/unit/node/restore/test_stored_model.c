@@ -221,7 +221,10 @@ static void try_point(const char *backup, dgraft_index backup_index)
     const dgraft_index wanted = 2 + draw(member.last + 2 < ENTRIES - 2 ? member.last + 2 : ENTRIES - 2);
     const bool by_time = draw(2) == 0;
     const uint64_t time_ns = truth[wanted].time_ns + draw(truth[wanted + 1].time_ns - truth[wanted].time_ns);
-    const struct dgraft_stored_source source = {member.directory, backup, by_time ? 0 : wanted, by_time ? time_ns : 0};
+    const struct dgraft_stored_source source = {.path = member.directory,
+                                                .backup = backup,
+                                                .last_index = by_time ? 0 : wanted,
+                                                .last_time_ns = by_time ? time_ns : 0};
     uint64_t loaded = 0;
     const struct dgraft_state_machine machine = {.context = &loaded, .apply = apply, .restore = restore};
     struct dgraft_stored_state state;
