@@ -55,6 +55,10 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
     if (machine->bookmark.position.index != 0) {
         return refuse_bookmark(replica, why);
     }
+    if (machine->bookmark.position.term == REPLICA_RESTORING_TERM) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, REPLICA_PARTIAL_TEXT ", or repeat the restore");
+        return false;
+    }
     if (program->commit == NULL || (program->is_empty != NULL && machine->extension->is_empty(replica))) {
         return dgraft_replica_bootstrap(replica, keys, why);
     }

@@ -1,5 +1,9 @@
-/* Makes a member's directory from a backup or an old directory, with the program's own functions. They are called
- * through a replica that has no node. */
+/* Makes a member's directory from a backup, an old directory or the state itself, with the program's own functions. They
+ * are called through a replica that has no node.
+ *
+ * A stored state is the user's data, so all that can be checked is checked before it is touched. Later failures remain,
+ * such as a full disk or a kill. So until the end, each batch is committed with a bookmark that says "a part of a
+ * restore". The next try replaces or refuses a state with that bookmark, and clears no other. */
 #include "marker_files.h"
 #include "replica_save.h"
 #include "replica_top.h"
@@ -10,74 +14,123 @@
 #include <stdio.h>
 #include <string.h>
 
-#define COMMIT_EVERY 128u /* entries */
+#define BATCH_COMMANDS 128u
 
-static const char *restore_fault(const struct dgraft_replica_options *options,
-                                 const struct dgraft_replica_source *source)
+struct restoring {
+    struct dgraft_replica replica; /* first, because it is the machine's context */
+    const struct dgraft_replica_source *source;
+    struct dgraft_state_machine machine;
+    struct dgraft_restore what;
+    bool has_bookmark;               /* of any kind */
+    struct dgraft_bookmark bookmark; /* all zero if it is damaged */
+    unsigned batch_commands;
+};
+
+static bool holds_part(const struct restoring *restoring)
 {
-    const char *fault = dgraft_replica_options_fault(options);
-    if (fault == NULL && options->save == NULL) {
+    return restoring->bookmark.position.term == REPLICA_RESTORING_TERM;
+}
+
+static const char *state_source_fault(const struct restoring *restoring)
+{
+    const struct dgraft_replica_options *options = &restoring->replica.program;
+    const struct dgraft_replica_source *source = restoring->source;
+    if (source->path != NULL || source->backup != NULL || source->last_index != 0 || source->last_time_ns != 0 ||
+        source->state_only) {
+        return "`from_state` takes no files, no limit and no `state_only`: clear them";
+    }
+    if (options->digest == NULL) {
+        return "`from_state` needs `digest`, to compare the members: set it";
+    }
+    if (holds_part(restoring)) {
+        return REPLICA_PARTIAL_TEXT ", and put your data back";
+    }
+    if (source->version > 1 && source->version > options->version) {
+        return "the source's `version` is above the program's: correct it, or use a newer program";
+    }
+    if (source->version == 0 && options->version > 1 && restoring->has_bookmark) {
+        return "the state has a `bookmark`, and `save` would drop what newer commands have added: set the source's "
+               "`version` to the one that the old cluster was upgraded to, or to 1 if it never was";
+    }
+    return NULL;
+}
+
+static const char *restore_fault(const struct restoring *restoring)
+{
+    const struct dgraft_replica_source *source = restoring->source;
+    const char *fault = dgraft_replica_options_fault(&restoring->replica.program);
+    if (fault != NULL) {
+        return fault;
+    }
+    if (restoring->replica.program.save == NULL) {
         return "a restored member begins with a saved state, and the program has no `save` and `load`: set both";
     }
-    if (fault == NULL && source != NULL && source->from_state) {
-        return source->path != NULL || source->state_only
-                   ? "`from_state` takes no other field of the source: clear them"
-               : options->digest == NULL ? "`from_state` needs `digest`, to compare the members: set it"
-                                         : NULL;
+    if (source != NULL && source->from_state) {
+        return state_source_fault(restoring);
     }
-    if (fault == NULL && (source == NULL || source->path == NULL || source->path[0] == 0)) {
+    if (source == NULL || source->path == NULL || source->path[0] == 0) {
         return "there is nothing to restore from: set the source's `path` to a backup or a member's directory";
     }
-    if (fault == NULL && source->skip != 0 && !source->continue_log) {
+    if (source->skip != 0 && !source->continue_log) {
         return "`skip` counts from the end of the old log: set `continue_log`, too";
     }
-    static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
-    if (fault == NULL && options->bookmark != NULL && memcmp(options->bookmark, none, sizeof none) != 0) {
+    if (source->version != 0) {
+        return "the source's `version` is only for `from_state`, because files have their own: clear it";
+    }
+    if (restoring->has_bookmark && !holds_part(restoring)) {
         return "the state has a `bookmark`, and may be the newest copy of the data: move it aside, and restore into an "
                "empty state";
     }
-    return fault;
+    return NULL;
 }
 
-/* The state gets no bookmark, because its directory does not exist yet. So the first start loads it again. */
-static void commit(struct dgraft_replica *replica)
+/* Commits the open batch, or rolls it back if it has failed. */
+static void end_batch(struct restoring *restoring)
 {
-    if (replica->program.commit != NULL) {
-        dgraft_calls_apply_durably(replica, NULL, 0, &(struct dgraft_bookmark){.cluster = 0});
+    restoring->batch_commands = 0;
+    if (restoring->replica.batch.open) {
+        dgraft_calls_apply_durably(&restoring->replica, NULL, 0,
+                                   &(struct dgraft_bookmark){.position.term = REPLICA_RESTORING_TERM});
     }
 }
 
-static void apply_command(void *replica, const struct dgraft_applied *entries, size_t count)
+static void apply_command(void *context, const struct dgraft_applied *entries, size_t count)
 {
-    dgraft_calls_apply(replica, entries, count);
-    if (entries->position.index % COMMIT_EVERY == 0) {
-        commit(replica);
+    struct restoring *restoring = context;
+    struct dgraft_replica *replica = &restoring->replica;
+    if (replica->batch.replaces || restoring->batch_commands >= BATCH_COMMANDS) {
+        end_batch(restoring);
+    }
+    if (!atomic_load(&replica->lost)) {
+        replica->batch.open = replica->program.commit != NULL;
+        restoring->batch_commands += (unsigned)count;
+        dgraft_calls_apply(replica, entries, count);
     }
 }
 
-static uint64_t compute_digest(void *replica, uint32_t version)
+static uint64_t compute_digest(void *restoring, uint32_t version)
 {
-    commit(replica);
-    return dgraft_replica_call_digest(replica, version);
+    end_batch(restoring);
+    return dgraft_replica_call_digest(restoring, version);
 }
 
-/* Fills the program's state, and the fields of `what` that say where it comes from. */
-static bool load_source(struct dgraft_replica *replica, const struct dgraft_replica_source *source,
-                        struct dgraft_restore *what, struct dgraft_why *why)
+/* Reads the files, and fills in what they say about the new cluster. Without a machine, the state is not touched. */
+static bool read_files(struct restoring *restoring, const struct dgraft_state_machine *machine,
+                       struct dgraft_stored_state *state, struct dgraft_why *why)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
+    const struct dgraft_replica_source *source = restoring->source;
     const struct dgraft_stored_source files = {.path = source->path,
                                                .backup = source->backup,
                                                .last_index = source->last_index,
                                                .last_time_ns = source->last_time_ns,
                                                .accept_suspect = source->accept_suspect};
-    struct dgraft_stored_state state;
-    if (dgraft_program_admit(fs, source->path, what->program, why) != DGRAFT_OK ||
-        dgraft_stored_state_load_to(fs, &files, what->machine, &state, why) != DGRAFT_OK) {
+    const enum dgraft_status status = dgraft_stored_state_load_to(fs, &files, machine, state, why);
+    end_batch(restoring);
+    if (status != DGRAFT_OK || !dgraft_machine_understands(&restoring->machine, state->version, why)) {
         return false;
     }
-    commit(replica);
-    if (!dgraft_restore_is_complete_to(fs, &files, &state, why)) {
+    if (!dgraft_restore_is_complete_to(fs, &files, state, why)) {
         if (why->code == DGRAFT_STATUS_UNSUPPORTED) {
             return false;
         }
@@ -86,56 +139,150 @@ static bool load_source(struct dgraft_replica *replica, const struct dgraft_repl
             return false;
         }
     }
-    what->origin = dgraft_restore_origin(&state.summary, &state.applied);
-    what->version = state.version;
-    what->continues = source->continue_log ? state.end : (struct dgraft_log_point){{0, 0}, 0};
-    what->skip = source->skip;
-    return !atomic_load(&replica->lost);
+    restoring->what.origin = dgraft_restore_origin(&state->summary, &state->applied);
+    restoring->what.version = state->version;
+    restoring->what.continues = source->continue_log ? state->end : (struct dgraft_log_point){{0, 0}, 0};
+    return !atomic_load(&restoring->replica.lost);
 }
 
-static bool restore_directory(struct dgraft_replica *replica, const struct dgraft_replica_source *source,
-                              struct dgraft_why *why)
+/* Prepares the state for a log that no saved state precedes. Without `is_empty`, an earlier try may have added its part
+ * to the user's data. Returns why that fails, or NULL. */
+static const char *begin_empty(struct restoring *restoring)
 {
-    const struct dgraft_replica_options *options = &replica->program;
-    struct dgraft_state_machine machine = dgraft_replica_machine(replica);
-    machine.apply = apply_command;
-    machine.apply_durably = NULL;
-    machine.digest = options->digest != NULL ? compute_digest : NULL;
-    struct dgraft_restore what = {.directory = options->directory,
-                                  .cluster = REPLICA_CLUSTER,
-                                  .members = options->members != NULL ? options->members : "1=" REPLICA_NOWHERE,
-                                  .node = replica->id,
-                                  .machine = &machine,
-                                  .program = options->program};
-    if (source->from_state) {
-        what.fingerprint = compute_digest(replica, 1);
-        what.origin = what.fingerprint << 1 | 1;
-        return dgraft_restore(&what, why) == DGRAFT_OK;
+    struct dgraft_replica *replica = &restoring->replica;
+    const struct dgraft_machine_extension *extension = &replica->extension;
+    if (extension->is_empty != NULL ? extension->is_empty(replica) : !holds_part(restoring)) {
+        return NULL;
     }
-    if (!load_source(replica, source, &what, why) || (!source->state_only && dgraft_restore(&what, why) != DGRAFT_OK)) {
+    if (!holds_part(restoring)) {
+        return "the state is not empty, and the commands would be added to its data: move it aside, and restore into "
+               "an empty state";
+    }
+    if (extension->is_empty == NULL || extension->clear == NULL) {
+        return REPLICA_PARTIAL_TEXT ", and remove its bookmark";
+    }
+    dgraft_replica_log(replica, "the state is cleared, because it holds a part of a restore that has failed");
+    return extension->clear(replica) ? NULL : "the program's `clear` has failed";
+}
+
+/* The files are judged again when they are loaded, because their node may be running. */
+static bool restore_from_files(struct restoring *restoring, struct dgraft_why *why)
+{
+    const struct dgraft_replica_source *source = restoring->source;
+    const struct dgraft_restore *what = &restoring->what;
+    struct dgraft_stored_state state;
+    if (dgraft_program_admit(dgraft_fs_posix(), source->path, what->program, why) != DGRAFT_OK ||
+        !read_files(restoring, NULL, &state, why) ||
+        (!source->state_only && dgraft_restore_and_finish(what, NULL, why) != DGRAFT_OK)) {
         return false;
     }
+    const char *fault = state.base == 0 ? begin_empty(restoring) : NULL;
+    if (fault != NULL) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", fault);
+        return false;
+    }
+    if (!read_files(restoring, what->machine, &state, why) ||
+        (!source->state_only && dgraft_restore(what, why) != DGRAFT_OK)) {
+        return false;
+    }
+    if (state.suspect.code != DGRAFT_OK) {
+        dgraft_replica_log(&restoring->replica, "%s", state.suspect.text);
+    }
     if (!source->continue_log && !source->state_only) {
-        dgraft_replica_log(replica, RESTORE_RENUMBERS_TEXT "set `continue_log`");
+        dgraft_replica_log(&restoring->replica, RESTORE_RENUMBERS_TEXT "set `continue_log`");
     }
     return true;
+}
+
+/* Members with one state may have different bookmarks, or none, and must begin with the same log. So only an only
+ * member continues from its bookmark. */
+static bool restore_from_state(struct restoring *restoring, struct dgraft_why *why)
+{
+    const struct dgraft_replica_source *source = restoring->source;
+    const struct dgraft_bookmark *bookmark = &restoring->bookmark;
+    struct dgraft_restore *what = &restoring->what;
+    struct dgraft_members members;
+    const bool continues = source->continue_log && bookmark->position.index != 0 &&
+                           dgraft_members_parse(what->members, &members, why->text, sizeof why->text) == DGRAFT_OK &&
+                           members.count == 1;
+    if (continues) {
+        what->continues = (struct dgraft_log_point){bookmark->position, bookmark->log_time_ns};
+    } else if (source->skip != 0) {
+        what->continues = dgraft_restore_beginning(what);
+    }
+    what->version = source->version > 1 ? source->version : 1;
+    what->fingerprint = compute_digest(restoring, what->version);
+    what->origin = (what->fingerprint << 1 | 1) ^ (uint64_t)(what->version - 1) << 32;
+    if (dgraft_restore(what, why) != DGRAFT_OK) {
+        return false;
+    }
+    if (restoring->has_bookmark && !continues) {
+        dgraft_replica_log(&restoring->replica,
+                           RESTORE_RENUMBERS_TEXT "restore an only member with `continue_log`, and add the others");
+    }
+    return true;
+}
+
+/* The state ends without a bookmark, so the first start loads what all members have. */
+static bool remove_bookmark(struct restoring *restoring, struct dgraft_why *why)
+{
+    struct dgraft_replica *replica = &restoring->replica;
+    struct dgraft_why cause;
+    if (replica->program.commit != NULL) {
+        dgraft_calls_apply_durably(replica, NULL, 0, &(struct dgraft_bookmark){.cluster = 0});
+    }
+    if (!dgraft_replica_is_lost(replica, &cause)) {
+        return true;
+    }
+    (void)dgraft_why_set(why, cause.code, "the last `commit` has failed: %.300s; %stry again", cause.text,
+                         restoring->source->state_only ? "" : "delete the new directory, and ");
+    return false;
+}
+
+static bool restore_directory(struct restoring *restoring, struct dgraft_why *why)
+{
+    const struct dgraft_replica_options *options = &restoring->replica.program;
+    restoring->machine = dgraft_replica_machine(&restoring->replica);
+    restoring->machine.apply = apply_command;
+    restoring->machine.apply_durably = NULL;
+    restoring->machine.digest = options->digest != NULL ? compute_digest : NULL;
+    restoring->what =
+        (struct dgraft_restore){.directory = options->directory,
+                                .cluster = REPLICA_CLUSTER,
+                                .members = options->members != NULL ? options->members : "1=" REPLICA_NOWHERE,
+                                .node = restoring->replica.id,
+                                .machine = &restoring->machine,
+                                .program = options->program,
+                                .skip = restoring->source->skip};
+    if (!(restoring->source->from_state ? restore_from_state : restore_from_files)(restoring, why)) {
+        dgraft_replica_explain_loss(&restoring->replica, why);
+        return false;
+    }
+    return remove_bookmark(restoring, why);
 }
 
 bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
                                 const struct dgraft_replica_source *source, char *why, size_t why_bytes)
 {
-    struct dgraft_replica replica = {.program = *options,
-                                     .id = options->id != 0 ? options->id : 1,
-                                     .batch.is_final = true,
-                                     .lock = PTHREAD_MUTEX_INITIALIZER};
+    static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    struct restoring restoring = {.replica = {.program = *options,
+                                              .id = options->id != 0 ? options->id : 1,
+                                              .batch.is_final = true,
+                                              .lock = PTHREAD_MUTEX_INITIALIZER},
+                                  .source = source,
+                                  .has_bookmark =
+                                      options->bookmark != NULL && memcmp(options->bookmark, none, sizeof none) != 0};
+    if (restoring.has_bookmark && !dgraft_replica_bookmark_decode(options->bookmark, &restoring.bookmark)) {
+        restoring.bookmark = (struct dgraft_bookmark){.cluster = 0};
+    }
     struct dgraft_why cause = {.text = "out of memory"};
-    const char *fault = restore_fault(options, source);
+    const char *fault = restore_fault(&restoring);
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     dgraft_remedy_use_replica();
-    const bool restored = fault == NULL && dgraft_calls_open(&replica) && restore_directory(&replica, source, &cause);
-    dgraft_replica_explain_loss(&replica, &cause);
-    dgraft_calls_close(&replica);
+    const bool restored =
+        fault == NULL && dgraft_calls_open(&restoring.replica) && restore_directory(&restoring, &cause);
+    dgraft_calls_close(&restoring.replica);
     (void)pthread_setcancelstate(cancel_state, NULL);
     if (why != NULL) {
         (void)snprintf(why, why_bytes, "%s", restored ? "" : fault != NULL ? fault : cause.text);

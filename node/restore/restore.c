@@ -196,23 +196,26 @@ static uint64_t origin_of(const struct dgraft_restore *what, const struct restor
     return what->continues.position.index != 0 ? dgraft_snapshot_digest(bytes, sizeof bytes) | 1 : what->origin;
 }
 
-/* Makes the initial member's files in `partial`, and moves them when they are complete. */
+static enum dgraft_status fill_partial(const struct dgraft_restore *what, const char *partial,
+                                       const struct dgraft_members *members, const struct restore_log *log,
+                                       struct dgraft_why *why)
+{
+    enum dgraft_status status = dgraft_restore_write_state(partial, members, what, &log->after, why);
+    if (status == DGRAFT_OK) {
+        status = write_marker_files(what, partial, why);
+    }
+    return status == DGRAFT_OK && log->finish != NULL ? log->finish(what->machine->context, partial, why) : status;
+}
+
+/* Makes the initial member's files in `partial`, and moves them when they are complete. Without `log` it is a trial,
+ * which removes the first files again. */
 static enum dgraft_status make_initial_member(const struct dgraft_restore *what, const char *partial, bool made,
                                               const struct restore_log *log, struct dgraft_why *why)
 {
     struct dgraft_members members;
     enum dgraft_status status = dgraft_format_initial_member(partial, what->cluster, what->node, what->members,
-                                                             origin_of(what, log), &members, why);
-    if (status == DGRAFT_OK) {
-        status = dgraft_restore_write_state(partial, &members, what, &log->after, why);
-    }
-    if (status == DGRAFT_OK) {
-        status = write_marker_files(what, partial, why);
-    }
-    if (status == DGRAFT_OK && log->finish != NULL) {
-        status = log->finish(what->machine->context, partial, why);
-    }
-    if (status == DGRAFT_OK) {
+                                                             log != NULL ? origin_of(what, log) : 0, &members, why);
+    if (status == DGRAFT_OK && log != NULL && (status = fill_partial(what, partial, &members, log, why)) == DGRAFT_OK) {
         return publish_files(partial, what->directory, why);
     }
     remove_partial(partial);

@@ -49,7 +49,7 @@ uint64_t dgraft_restore_fingerprint(struct dgraft_fs *fs, const char *path, cons
 struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *what);
 
 /* As dgraft_restore. If the machine cannot save, there is no snapshot. A fingerprint of 0 means none, whatever this
- * thread has loaded. */
+ * thread has loaded. If `log` is NULL, it only checks `what` and the directory, and does not call the machine. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what,
                                                              const struct restore_log *log, struct dgraft_why *why);
 

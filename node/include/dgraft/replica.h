@@ -602,8 +602,8 @@ struct dgraft_replica_source {
  * first command, so a `bookmark` is refused, and so is data that `is_empty` reports and no saved state replaces.
  *
  * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark of
- * its own: pass it to the next try, which then replaces the part with `load` or `clear`. Returns false on failure, and
- * writes a sentence to `why`, as dgraft_replica_open does. */
+ * its own: pass it to the next try. That replaces the part with `load`, or with `clear` if you have `is_empty`, or else
+ * refuses it. Returns false on failure, and writes a sentence to `why`, as dgraft_replica_open does. */
 bool dgraft_replica_restore(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
                             char *why, size_t why_bytes);
 

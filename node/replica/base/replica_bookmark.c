@@ -5,7 +5,9 @@
  *        4      4  version: 1
  *        8     40  cluster's number, first disk id of the directory; index, term and log time of the entry: u64 each
  *       48     12  0
- *       60      4  CRC32C of everything before */
+ *       60      4  CRC32C of everything before
+ *
+ * Index 0 is written as all zero, except with REPLICA_RESTORING_TERM. */
 #include "replica_state.h"
 
 #include <string.h>
@@ -18,7 +20,7 @@ void dgraft_replica_bookmark_encode(const struct dgraft_bookmark *bookmark,
                                     uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES])
 {
     memset(bytes, 0, DGRAFT_REPLICA_BOOKMARK_BYTES);
-    if (bookmark->position.index == 0) {
+    if (bookmark->position.index == 0 && bookmark->position.term != REPLICA_RESTORING_TERM) {
         return;
     }
     dgraft_put_u32(bytes, MAGIC);

@@ -18,6 +18,11 @@
     "member %u was removed from the cluster, and takes no part: stop it, or add it again with "                        \
     "dgraft_replica_add_member"
 
+/* With index 0: the bookmark of a state that holds a part of a restore. To a start with a directory it is none. */
+#define REPLICA_RESTORING_TERM UINT64_MAX
+
+#define REPLICA_PARTIAL_TEXT "the state holds a part of a restore that has failed: empty it"
+
 struct call_pool;
 struct frozen_save;
 struct replica_operating;

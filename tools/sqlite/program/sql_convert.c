@@ -96,6 +96,8 @@ static bool run_restore(struct conversion *job, const struct dgraft_replica_sour
     options.id = sql_card_number(&job->arguments->card, SQL_SETTING_ID);
     options.members = sql_card_text(&job->arguments->card, SQL_SETTING_MEMBERS);
     options.log = log_line;
+    options.commit = NULL; /* the file is temporary, and a checkpoint of it would stay behind */
+    options.is_empty = NULL;
     return dgraft_replica_restore(&options, source, job->why->text, sizeof job->why->text);
 }
 

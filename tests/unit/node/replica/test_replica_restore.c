@@ -1,0 +1,369 @@
+/* dgraft_replica_restore with a state on a disk: what it checks first, what a second try finds, and `from_state`. */
+#include "harness.h"
+#include "replica_state.h"
+#include "temp_directory.h"
+
+#include <criterion/criterion.h>
+#include <dgraft/replica.h>
+#include <dgraft/stored_state.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { HANG_MS = 600000, ROWS = 300, BATCH_MAX = 256 };
+
+#define TWO_MEMBERS "1=127.0.0.1:1,2=127.0.0.1:2"
+
+struct data {
+    uint64_t rows;
+    uint64_t tags; /* from version 2 on */
+    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+};
+
+/* A database with transactions. */
+static struct database {
+    struct data stored;
+    struct data now;
+    unsigned batch;      /* changes since the last commit or rollback */
+    unsigned touches;    /* calls that may change it */
+    uint64_t failing_at; /* `apply` fails when it reaches so many rows; 0: never */
+    bool save_fails;
+    bool load_fails;
+    bool commit_fails;
+} db;
+
+static char room[] = "/tmp/dgraft-replica-restore-XXXXXX";
+static char why[DGRAFT_REPLICA_WHY_BYTES];
+static char last_line[DGRAFT_REPLICA_WHY_BYTES];
+static struct dgraft_replica_options options;
+static const uint8_t no_bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+
+static size_t apply(void *state, const void *command, size_t size, void *result)
+{
+    (void)state, (void)size, (void)result;
+    db.touches++;
+    CHECK(++db.batch <= BATCH_MAX, "the batch is too long");
+    db.now.rows += *(const char *)command != 't';
+    db.now.tags += *(const char *)command == 't';
+    if (db.failing_at != 0 && db.now.rows == db.failing_at) {
+        dgraft_replica_not_stored(NULL, "no room for a row");
+    }
+    return 0;
+}
+
+static void commit(void *state, const void *bookmark)
+{
+    (void)state;
+    db.touches++;
+    if (db.commit_fails) {
+        dgraft_replica_not_stored(NULL, "no room for a commit");
+        return;
+    }
+    memcpy(db.now.bookmark, bookmark, sizeof db.now.bookmark);
+    db.stored = db.now;
+    db.batch = 0;
+}
+
+static void roll_back(void *state)
+{
+    (void)state;
+    db.now = db.stored;
+    db.batch = 0;
+}
+
+static bool save(void *state, struct dgraft_replica_writer *writer)
+{
+    (void)state;
+    CHECK(db.batch == 0, "a batch is open");
+    dgraft_replica_write(writer, &db.now, dgraft_replica_save_version(writer) >= 2 ? 16 : 8);
+    return !db.save_fails;
+}
+
+static bool clear(void *state)
+{
+    (void)state;
+    CHECK(db.batch == 0, "a batch is open");
+    db.touches++;
+    db.batch = BATCH_MAX; /* no command may follow in it */
+    db.now = (struct data){.rows = 0};
+    return true;
+}
+
+static bool load(void *state, const void *bytes, size_t size)
+{
+    (void)clear(state);
+    memcpy(&db.now, bytes, size);
+    return !db.load_fails;
+}
+
+static bool is_empty(void *state)
+{
+    (void)state;
+    return db.now.rows == 0 && db.now.tags == 0;
+}
+
+static uint64_t digest(void *state, unsigned version)
+{
+    (void)state;
+    return db.now.rows * 1000 + (version >= 2 ? db.now.tags : 0);
+}
+
+static void note_line(void *state, const char *line)
+{
+    (void)state;
+    (void)snprintf(last_line, sizeof last_line, "%s", line);
+}
+
+static void enter_room(void)
+{
+    temp_directory_make(room);
+    cr_assert_eq(chdir(room), 0);
+    options = (struct dgraft_replica_options){.directory = "old",
+                                              .election_timeout_ms = 10,
+                                              .version = 2,
+                                              .bookmark = db.stored.bookmark,
+                                              .apply = apply,
+                                              .commit = commit,
+                                              .roll_back = roll_back,
+                                              .save = save,
+                                              .load = load,
+                                              .clear = clear,
+                                              .is_empty = is_empty,
+                                              .digest = digest,
+                                              .log = note_line};
+}
+
+static void leave_room(void)
+{
+    temp_directory_remove(room);
+}
+
+TestSuite(replica_restore, .init = enter_room, .fini = leave_room);
+
+/* Runs the member. Steps: `u` upgrades, `s` saves, `t` adds a tag, `r` a row, and `R` many. */
+static void run_member(const char *steps)
+{
+    struct dgraft_replica_result result = {.why = ""};
+    struct dgraft_replica *replica = dgraft_replica_open(&options, why, sizeof why);
+    cr_assert_not_null(replica, "%s", why);
+    for (const char *step = steps; *step != '\0'; step++) {
+        for (int left = *step == 'R' ? ROWS : 1; left > 0; left--) {
+            const enum dgraft_replica_end end = *step == 'u' ? dgraft_replica_upgrade(replica, 2, &result, HANG_MS)
+                                                : *step == 's'
+                                                    ? dgraft_replica_save(replica, &result, HANG_MS)
+                                                    : dgraft_replica_submit(replica, step, 1, &result, HANG_MS);
+            cr_assert_eq(end, DGRAFT_REPLICA_DONE, "%s", result.why);
+        }
+    }
+    dgraft_replica_close(replica);
+}
+
+/* Makes the directory `old`, and goes on with `new` and an empty database. */
+static void make_old(const char *steps)
+{
+    run_member(steps);
+    db = (struct database){.batch = 0};
+    options.directory = "new";
+}
+
+static bool try_restore(struct dgraft_replica_source source)
+{
+    const bool restored = dgraft_replica_restore(&options, &source, why, sizeof why);
+    cr_assert_eq(db.batch, 0, "a batch has not ended");
+    return restored;
+}
+
+static const struct dgraft_replica_source from_old = {.path = "old", .continue_log = true};
+
+static void expect_untouched(struct dgraft_replica_source source, const char *words)
+{
+    const unsigned touches = db.touches;
+    cr_assert_not(try_restore(source), "not refused: %s", words);
+    cr_assert(strstr(why, words) != NULL, "%s", why);
+    cr_assert_eq(db.touches, touches, "the state was touched: %s", why);
+}
+
+static void expect_restored(struct dgraft_replica_source source, uint64_t rows)
+{
+    cr_assert(try_restore(source), "%s", why);
+    cr_assert_eq(db.stored.rows, rows);
+    cr_assert_arr_eq(db.stored.bookmark, no_bookmark, sizeof no_bookmark);
+    run_member("r");
+    cr_assert_eq(db.stored.rows, rows + 1);
+}
+
+static struct dgraft_stored_state read_directory(const char *path)
+{
+    struct dgraft_stored_state state;
+    struct dgraft_why cause;
+    cr_assert_eq(dgraft_stored_state_load_to(dgraft_fs_posix(), &(struct dgraft_stored_source){.path = path}, NULL,
+                                             &state, &cause),
+                 DGRAFT_OK, "%s", cause.text);
+    return state;
+}
+
+Test(replica_restore, checks_the_files_before_it_touches_the_state)
+{
+    make_old("rrur");
+    expect_untouched((struct dgraft_replica_source){.path = "old", .last_index = 99}, "before entry 99");
+    expect_untouched((struct dgraft_replica_source){.path = "old", .version = 2}, "only for `from_state`");
+    options.version = 1;
+    expect_untouched(from_old, "too old");
+    options.version = 2;
+    cr_assert_eq(unlink("old/state"), 0);
+    expect_untouched(from_old, "`accept_loss`");
+    cr_assert_neq(access("new", F_OK), 0);
+    expect_restored((struct dgraft_replica_source){.path = "old", .accept_loss = true}, 3);
+}
+
+Test(replica_restore, checks_the_directory_before_it_touches_the_state)
+{
+    make_old("rr");
+    options.directory = "old";
+    expect_untouched(from_old, "not an empty directory");
+    options.directory = "missing/new";
+    expect_untouched(from_old, "cannot be made");
+    options.directory = "new";
+    expect_untouched((struct dgraft_replica_source){.path = "old", .continue_log = true, .skip = UINT64_MAX},
+                     "skipped");
+    options.members = "2=127.0.0.1:2";
+    expect_untouched(from_old, "not among the members");
+    options.members = NULL;
+    options.program = "two\nlines";
+    expect_untouched(from_old, "name");
+    options.program = NULL;
+    cr_assert_neq(access("new", F_OK), 0);
+    cr_assert_eq(mkdir("new", 0700), 0);
+    expect_restored(from_old, 2);
+}
+
+Test(replica_restore, takes_a_suspect_state_only_with_its_own_override)
+{
+    make_old("rrs");
+    cr_assert_eq(close(open("old/suspect.mark", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)), 0); /* a damaged one */
+    expect_untouched((struct dgraft_replica_source){.path = "old", .accept_loss = true}, "`accept_suspect`");
+    expect_untouched((struct dgraft_replica_source){.path = "old", .state_only = true}, "`accept_suspect`");
+    expect_restored((struct dgraft_replica_source){.path = "old", .accept_suspect = true}, 2);
+}
+
+Test(replica_restore, adds_no_commands_to_other_data)
+{
+    make_old("rr");
+    db.stored.rows = db.now.rows = 7;
+    expect_untouched(from_old, "not empty");
+}
+
+Test(replica_restore, clears_its_own_part_at_the_next_try)
+{
+    make_old("R");
+    db.failing_at = ROWS - 1;
+    cr_assert_not(try_restore(from_old));
+    cr_assert(strstr(why, "no room for a row") != NULL && db.stored.rows > 0, "%s", why);
+    db.failing_at = 0;
+    db.save_fails = true;
+    cr_assert_not(try_restore(from_old));
+    cr_assert_eq(db.stored.rows, ROWS);
+    db.save_fails = false;
+    expect_restored(from_old, ROWS);
+}
+
+Test(replica_restore, refuses_a_part_that_it_cannot_replace)
+{
+    make_old("rr");
+    options.is_empty = NULL;
+    db.save_fails = true;
+    cr_assert_not(try_restore(from_old));
+    db.save_fails = false;
+    expect_untouched(from_old, "a part of a restore");
+    expect_untouched((struct dgraft_replica_source){.from_state = true, .version = 1}, "a part of a restore");
+    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
+    cr_assert(strstr(why, "a part of a restore") != NULL && access("new", F_OK) != 0, "%s", why);
+}
+
+Test(replica_restore, loads_over_its_own_part_at_the_next_try)
+{
+    make_old("rrsrr");
+    options.is_empty = NULL;
+    options.digest = NULL;
+    db.load_fails = true;
+    cr_assert_not(try_restore(from_old));
+    cr_assert_eq(db.stored.rows, 0);
+    db.load_fails = false;
+    db.failing_at = 4;
+    cr_assert_not(try_restore(from_old));
+    cr_assert_eq(db.stored.rows, 2);
+    db.failing_at = 0;
+    expect_restored(from_old, 4);
+}
+
+/* As after a kill just before the last commit. */
+Test(replica_restore, leaves_a_part_that_the_new_directory_replaces)
+{
+    make_old("rr");
+    db.save_fails = true;
+    cr_assert_not(try_restore(from_old));
+    const struct data part = db.stored;
+    db.save_fails = false;
+    cr_assert(try_restore(from_old), "%s", why);
+    db.stored = db.now = part;
+    run_member("r");
+    cr_assert_eq(db.stored.rows, 3);
+}
+
+Test(replica_restore, keeps_the_data_of_a_member_that_follows_the_advice)
+{
+    struct dgraft_bookmark last;
+    run_member("urrttt");
+    cr_assert(dgraft_replica_bookmark_decode(db.stored.bookmark, &last));
+    cr_assert_eq(truncate("old/state", 0), 0);
+    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
+    cr_assert(strstr(why, "move the directory aside") != NULL && strstr(why, "`from_state`") != NULL, "%s", why);
+    cr_assert_eq(rename("old", "aside"), 0);
+    expect_untouched((struct dgraft_replica_source){.from_state = true}, "set the source's `version`");
+    expect_untouched((struct dgraft_replica_source){.from_state = true, .version = 3}, "above the program's");
+    expect_restored((struct dgraft_replica_source){.from_state = true, .version = 2, .continue_log = true, .skip = 100},
+                    2);
+    cr_assert_eq(db.stored.tags, 3);
+    cr_assert_eq(read_directory("old").version, 2);
+    cr_assert_eq(read_directory("old").base, last.position.index + 100);
+}
+
+Test(replica_restore, removes_the_bookmark_only_after_a_success)
+{
+    const struct dgraft_replica_source source = {.from_state = true, .version = 1};
+    run_member("rr");
+    expect_untouched(source, "not an empty directory");
+    options.directory = "new";
+    expect_untouched((struct dgraft_replica_source){.from_state = true, .last_index = 2}, "no limit");
+    db.save_fails = true;
+    expect_untouched(source, "could not save");
+    db.save_fails = false;
+    db.commit_fails = true;
+    cr_assert_not(try_restore(source));
+    cr_assert(strstr(why, "delete the new directory") != NULL, "%s", why);
+    db.commit_fails = false;
+    options.directory = "newer";
+    options.version = 1;
+    expect_restored((struct dgraft_replica_source){.from_state = true}, 2);
+}
+
+static uint64_t cluster_from_state(const char *directory, unsigned version)
+{
+    options.directory = directory;
+    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true, .version = version, .continue_log = true}),
+              "%s", why);
+    return read_directory(directory).summary.identity.cluster;
+}
+
+Test(replica_restore, gives_one_cluster_to_members_with_one_state_and_version)
+{
+    run_member("rr");
+    options.members = TWO_MEMBERS;
+    const uint64_t cluster = cluster_from_state("n1", 1);
+    cr_assert(strstr(last_line, "from the beginning") != NULL, "%s", last_line);
+    options.id = 2; /* its state has no bookmark */
+    cr_assert_eq(cluster_from_state("n2", 1), cluster);
+    cr_assert_neq(cluster_from_state("upgraded", 2), cluster);
+}
