@@ -109,12 +109,12 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
         dgraft_applier_log_replacement(applier, loader->snapshot.position.index);
     }
     const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
-    if (step != LOADER_DONE) {
-        return step;
+    if (step != LOADER_DONE && (applier->base->turns == 0 || !dgraft_applier_notice_loss(applier))) {
+        return step; /* a node that runs rebuilds a lost state later */
     }
     dgraft_applier_await_restore(applier, loader);
     adopt_snapshot(applier, loader);
-    if (newer) {
+    if (newer && step == LOADER_DONE) {
         dgraft_applier_note_replaced(applier);
         dgraft_applier_set_bookmark(applier, loader->snapshot.position);
     }
