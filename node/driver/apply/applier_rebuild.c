@@ -47,12 +47,15 @@ uint32_t dgraft_applier_known_version(const struct applier *applier)
     return version > applier->rebuild.version ? version : applier->rebuild.version;
 }
 
-/* A state counts as rebuilt only beyond the entries at which it was lost, because they may fail again. */
+/* A state counts as rebuilt only beyond the entries at which it was lost, because they may fail again. And reads may
+ * have seen all up to its bookmark, which after a start is ahead of the entries that the core has handed out. */
 static void await_attempt(struct applier *applier)
 {
     struct apply_rebuild *rebuild = &applier->rebuild;
+    const dgraft_index reached =
+        dgraft_applier_has_applied(applier, applier->to) ? applier->bookmark.position.index : applier->to;
     rebuild->stage = REBUILD_WAITS;
-    rebuild->until = applier->to;
+    rebuild->until = reached > rebuild->until ? reached : rebuild->until;
     rebuild->check_end = 0;
     rebuild->version = dgraft_applier_known_version(applier);
     rebuild->at_ns = applier->base->now_ns + 1 + rebuild->pause_ns; /* a turn for handing over comes first */
