@@ -458,6 +458,13 @@ static bool finish_step(void *owner, const struct job_result *result, struct dgr
     return false;
 }
 
+/* The quarantine no longer knows whether such a state was wrong. */
+static bool is_of_replaced_state(const struct snapshotter *snapshotter)
+{
+    return dgraft_applier_rebuilds(snapshotter->applier) ||
+           snapshotter->making.snapshot.position.index < dgraft_quarantine_newest(snapshotter->quarantine);
+}
+
 bool dgraft_snapshotter_plan_made(struct snapshotter *snapshotter)
 {
     static const struct job_kind make_job = {.work = do_step, .finish = finish_step};
@@ -468,6 +475,10 @@ bool dgraft_snapshotter_plan_made(struct snapshotter *snapshotter)
     if (making->next == MAKE_DISCARD) {
         dgraft_backups_plan_discard(snapshotter);
         return true;
+    }
+    if (making->next == MAKE_PUBLISH && is_of_replaced_state(snapshotter)) {
+        dgraft_snapshotter_drop_made(snapshotter);
+        return false;
     }
     if (making->next == MAKE_PUBLISH) {
         dgraft_snapshotter_prepare_publish(snapshotter, &making->lacks, making->members_sum);
