@@ -123,7 +123,7 @@ struct snapshot_receiving {
     uint64_t next_offset;           /* and where that chunk ends */
     struct early_chunk early[SNAPSHOT_EARLY_MAX];
     struct dgraft_extras extras; /* the newest that came with a chunk */
-    uint64_t suspect;            /* digest of the last one that was offered as suspect */
+    uint64_t suspect;            /* digest of the last one whose chunks came with an offer of a suspect one */
     uint64_t warned;             /* digest of the last one for which a problem was logged */
     dgraft_index no_space_at;    /* the next index to apply when it did not fit on the disk; 0: it did */
     enum receive_step next;      /* RECEIVE_NONE: none is completely stored */

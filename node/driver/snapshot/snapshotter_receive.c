@@ -334,10 +334,13 @@ bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
     return true;
 }
 
-/* This node first saves its own state, which is then set aside. Without a digest, it could never trust the new one. */
+/* This node first saves its own state, which is then set aside. Without a digest, it could never trust the new one.
+ * The offer also follows each chunk. That of the next snapshot may arrive while this one is still being checked. */
 void dgraft_snapshotter_take_offer(struct snapshotter *snapshotter, dgraft_node_id from, uint64_t digest)
 {
-    snapshotter->receiving.suspect = digest;
+    if (digest == snapshotter->receiving.storing.digest) {
+        snapshotter->receiving.suspect = digest;
+    }
     if (dgraft_snapshotter_saves_first(snapshotter) || snapshotter->base->options.machine.digest == NULL) {
         return;
     }
