@@ -136,6 +136,7 @@ void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_in
 {
     const bool suspect = trust == SNAPSHOT_SUSPECT && index > dgraft_quarantine_newest(quarantine);
     quarantine->publish = (struct quarantine_publish){.suspect = suspect, .sets_aside = suspect};
+    quarantine->received_at_ns = quarantine->base->now_ns;
     if (suspect) {
         dgraft_quarantine_suspect(quarantine, index);
         quarantine->marks.suspects = quarantine->suspects;

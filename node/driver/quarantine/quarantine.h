@@ -51,6 +51,7 @@ struct quarantine {
     struct quarantine_marks marks;
     struct quarantine_publish publish;
     dgraft_time_ns look_at_ns;                             /* when to measure the log again */
+    dgraft_time_ns received_at_ns;                         /* when a snapshot last arrived */
     dgraft_time_ns withheld_at_ns[DGRAFT_NODE_ID_MAX + 1]; /* when each node last needed the suspect snapshot */
 };
 

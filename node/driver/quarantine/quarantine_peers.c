@@ -70,6 +70,6 @@ dgraft_node_id dgraft_quarantine_withheld_by(const struct quarantine *quarantine
     const uint32_t kind = dgraft_peers_consent_kind(quarantine->peers, core.leader, said);
     const bool arrives =
         said->consent.snapshot == core.receiving.digest || said->consent.snapshot == core.snapshot.digest;
-    return kind == DGRAFT_CONSENT_SUSPECT_WITHHELD || (kind == DGRAFT_CONSENT_SUSPECT_OFFERED && !arrives) ? core.leader
-                                                                                                           : 0;
+    const bool waits = kind == DGRAFT_CONSENT_SUSPECT_WITHHELD || (kind == DGRAFT_CONSENT_SUSPECT_OFFERED && !arrives);
+    return waits && said->at_ns > quarantine->received_at_ns ? core.leader : 0;
 }
