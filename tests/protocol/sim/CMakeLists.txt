@@ -5,10 +5,11 @@ add_test(NAME sim/slice COMMAND dgraft_sim --seeds 40 --slice)
 add_test(NAME sim/icmp COMMAND dgraft_sim --seeds 20 --slice --acts icmp)
 add_test(NAME sim/forward COMMAND dgraft_sim --seeds 20 --slice --acts forward)
 add_test(NAME sim/programs COMMAND dgraft_sim --seeds 12 --slice --acts digest,upgrade,clock)
+add_test(NAME sim/stored COMMAND dgraft_sim --seeds 80 --acts stored)
 add_test(NAME sim/seeds COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/replay_seeds" $<TARGET_FILE:dgraft_sim>
                                 "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
-set_tests_properties(sim/slice sim/icmp sim/forward sim/programs sim/seeds PROPERTIES LABELS sim TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+set_tests_properties(sim/slice sim/icmp sim/forward sim/programs sim/stored sim/seeds PROPERTIES LABELS sim
+                     TIMEOUT ${DGRAFT_HANG_SECONDS} FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 set_tests_properties(sim/seeds PROPERTIES LABELS searches)
 
 dgraft_long_tests(30 sim/seeds)

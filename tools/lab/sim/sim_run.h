@@ -29,6 +29,7 @@
  *   sim_forward.c   nodes that forward commands to their leader
  *   sim_clients.c   proposals and reads, and the history of their answers
  *   sim_kv.c        clients of kv.h that stay open
+ *   sim_stored.c    replicas whose state shares a disk with the log
  *   sim_run.c       the loop; then healing, and what a healthy cluster must do */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
@@ -573,6 +574,10 @@ void sim_versions_heal(struct sim_run *run);
 /* sim_kv.c */
 /* Runs clients of kv.h against a cluster of their own, if the run has that act. */
 bool sim_kv(struct sim_run *run);
+
+/* sim_stored.c */
+/* Runs a cluster of replicas with a state on a disk, if the run has that act. */
+bool sim_stored(struct sim_run *run);
 
 /* sim_causes.c */
 /* Notes a request. Returns NULL if there is no memory, which is noted. */

@@ -67,8 +67,17 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
     }
 }
 
+bool sim_manner_is_stored_only(const struct sim_manner *manner)
+{
+    return manner->told && manner->acts == 1u << SIM_ACT_STORED;
+}
+
 bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
 {
+    const bool is_of_stored = count >= SIM_COUNT_ACT_STORED && count <= SIM_COUNT_STORED_CRASH_WITHIN;
+    if (sim_manner_is_stored_only(manner)) {
+        return is_of_stored;
+    }
     if (count >= SIM_COUNT_EARLY_FORWARD && count <= SIM_COUNT_EARLY_NAT) {
         /* They need two acts. Preferred leaders are so rare that a short campaign may well have none. */
         return !manner->told && count != SIM_COUNT_EARLY_LEADERS;
@@ -79,6 +88,8 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
         count = SIM_COUNT_ACT_DIGEST;
     } else if (count >= SIM_COUNT_CALLS_RETRY_DONE && count <= SIM_COUNT_CALLS_BACKLOG) {
         count = SIM_COUNT_ACT_CALLS;
+    } else if (is_of_stored) {
+        count = SIM_COUNT_ACT_STORED;
     } else if (count == SIM_COUNT_LEADERS_SOON) {
         count = SIM_COUNT_ACT_LEADERS;
     } else if (count == SIM_COUNT_KV_OPERATED) {

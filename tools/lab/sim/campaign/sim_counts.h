@@ -188,6 +188,31 @@
     X(ACT_LEADERS, "clusters whose preferred member led after the faults")                                             \
     X(LEADERS_SOON, "of those, within ten election timeouts")                                                          \
     X(ACT_FORWARD, "frames with forwarded commands")                                                                   \
+    X(ACT_STORED, "commands that were done with a stored state")                                                       \
+    X(STORED_RETRY_DONE, "retries among those")                                                                        \
+    X(STORED_FULL_IN_APPLY, "batches that found no room in `apply`")                                                   \
+    X(STORED_FULL_IN_COMMIT, "batches that found no room in `commit`")                                                 \
+    X(STORED_FULL_IN_LOAD, "states that found no room in `load` or `clear`")                                           \
+    X(STORED_LOG_FULL, "logs that ran full beside a stored state")                                                     \
+    X(STORED_READ_WITHOUT_ROOM, "reads of a state without room")                                                       \
+    X(STORED_PAUSED, "members without room that stopped storing")                                                      \
+    X(STORED_SAVE_FAILED, "saves of a stored state that failed")                                                       \
+    X(STORED_SAVE_PUT_OFF, "saves that were put off")                                                                  \
+    X(STORED_SLOW_CALL, "functions of a stored state that took long")                                                  \
+    X(STORED_LOST, "stored states that were reported as lost")                                                         \
+    X(STORED_CLEARED, "stored states that were cleared")                                                               \
+    X(STORED_NOT_EMPTY, "first starts that were refused for their data")                                               \
+    X(STORED_LOG_DAMAGED, "logs that were damaged before a rebuild")                                                   \
+    X(STORED_MARK_UNWRITTEN, "marks of a loss that could not be written")                                              \
+    X(STORED_MARK_DAMAGED, "marks that were damaged")                                                                  \
+    X(STORED_WRONG_LOAD, "stored states that were loaded wrongly")                                                     \
+    X(STORED_WRONG_APPLY, "stored states that a command made wrong")                                                   \
+    X(STORED_OUTVOTED_STARTS, "starts with a stored state that was outvoted")                                          \
+    X(STORED_SUSPECT_LOADED, "suspect snapshots that their members loaded again")                                      \
+    X(STORED_SUSPECT_RECEIVED, "suspect snapshots that were received")                                                 \
+    X(STORED_COMMITS_LOST, "power failures that undid commits")                                                        \
+    X(STORED_DAMAGE_RETURNED, "power failures that undid a rebuild")                                                   \
+    X(STORED_CRASH_WITHIN, "crashes within a call of a replica with a stored state")                                   \
     X(HEALED, "clusters healed in time")
 
 enum sim_count {

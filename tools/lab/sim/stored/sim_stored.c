@@ -1,0 +1,254 @@
+/* What a seed draws for the act "stored", and what its members must do once the faults have ended (sim_stored.h). */
+#include "sim_stored.h"
+
+#include <stdlib.h>
+
+#define BEGIN_NS  (1000 * NS_PER_S) /* the same with and without the other acts */
+#define SETTLE_NS (6 * NS_PER_S)
+#define POLL_NS   (50 * NS_PER_MS)
+
+/* A member that saves this often soon has to save a wrong state, too. */
+#define SPREADS_SAVING_EVERY 14u
+
+/* The pauses of replica.h between two attempts to rebuild a state. */
+#define REBUILD_FIRST_NS (250 * NS_PER_MS)
+#define REBUILD_MAX_NS   (30 * NS_PER_S)
+
+/* The longest pause of a leader between two attempts to hand over. */
+#define HANDOVER_MAX_NS (50 * NS_PER_S)
+
+/* Returns 0 for some seeds, so that a fault is also seen without the others. */
+static uint32_t draw_rate(struct sim_random *random, uint32_t seeds, uint32_t most)
+{
+    return sim_random_chance(random, seeds) ? (uint32_t)sim_random_between(random, 1, most) : 0;
+}
+
+static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
+{
+    plan->members = sim_random_chance(random, 200000) ? 1 : SIM_STORED_MEMBERS_MAX;
+    plan->has_digest = sim_random_chance(random, 750000);
+    plan->has_roll_back = sim_random_chance(random, 750000);
+    plan->has_clear = sim_random_chance(random, 750000);
+    plan->has_is_empty = sim_random_chance(random, 750000);
+    plan->has_load_from = sim_random_chance(random, 500000);
+    plan->has_map = sim_random_chance(random, 600000);
+    plan->relief = (uint32_t)sim_random_below(random, 4);
+    plan->syncs = draw_rate(random, 500000, 1000000);
+    plan->wrong_loads = plan->has_digest ? draw_rate(random, 500000, 1000000) : 0;
+    plan->wrong_applies = plan->has_digest ? draw_rate(random, 400000, 6000) : 0;
+    plan->losses = draw_rate(random, 600000, 2000);
+    plan->crashes = draw_rate(random, 500000, 2000);
+    plan->failed_saves = draw_rate(random, 200000, 400000);
+    plan->late_saves = draw_rate(random, 300000, 800000);
+    plan->slow_calls = draw_rate(random, 500000, 100000);
+    plan->rotting = plan->members > 1 ? draw_rate(random, 400000, plan->members) : 0;
+    plan->snapshot_every = sim_random_between(random, 5, sim_random_chance(random, 200000) ? 400 : 40);
+    plan->command_bytes = sim_random_between(random, 8, 400);
+    plan->call_every_ns = sim_random_between(random, 25, 80) * NS_PER_MS;
+    plan->fault_every_ns = sim_random_between(random, 150, 800) * NS_PER_MS;
+}
+
+/* Starts the members that are down, and those without `clear` that have nothing to load. */
+static void start_members(struct sim_stored_world *world)
+{
+    for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
+        if (!world->plan.has_clear && member->status.health == DGRAFT_HEALTH_STATE_LOST &&
+            member->status.core.snapshot.size == 0) {
+            sim_stored_crash(member, SIM_CRASH_PROCESS);
+        }
+        sim_stored_start(member);
+    }
+}
+
+/* Returns what a member still lacks; NULL: nothing. A save that the program has refused is repeated only after a pause. */
+static const char *find_lack(const struct sim_stored_member *member, uint64_t since_ns, uint64_t applied)
+{
+    const struct sim_stored_world *world = member->world;
+    const struct dgraft_driver_status *status = &member->status;
+    if (member->process == NULL) {
+        return "does not start";
+    }
+    if (!status->healthy && !(status->health == DGRAFT_HEALTH_DIFFERS && world->errors > 0)) {
+        return "is not healthy";
+    }
+    if (member->versions[member->newest].data.count < applied || world->done_ns[member->id] <= since_ns) {
+        return "has not done a command";
+    }
+    const bool may_pause = world->plan.failed_saves != 0 || world->plan.has_map || status->keeps_snapshot;
+    return status->snapshot_failed && !may_pause ? "has not repeated its save" : NULL;
+}
+
+/* Returns how long members may wait before they try again. A leader with a wrong state withholds its snapshot until a
+ * voter with a right one has taken over. */
+static uint64_t longest_pause_ns(struct sim_stored_world *world)
+{
+    bool has_wrong_leader = false;
+    bool has_right_voter = false;
+    for (const struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
+        const struct dgraft_driver_status *status = &member->status;
+        has_wrong_leader = has_wrong_leader || (status->core.role == DGRAFT_ROLE_LEADER && status->wrong_from != 0);
+        has_right_voter = has_right_voter || status->healthy;
+    }
+    return has_wrong_leader && has_right_voter ? HANDOVER_MAX_NS
+           : world->losses < 7                 ? REBUILD_FIRST_NS << world->losses
+                                               : REBUILD_MAX_NS;
+}
+
+/* L-ROOM. */
+static bool recovers(struct sim_stored_world *world)
+{
+    const uint64_t since_ns = world->now_ns;
+    const uint64_t applied = world->applied;
+    uint64_t limit_ns = 0;
+    for (dgraft_node_id id = 1; id <= world->plan.members;) {
+        const struct sim_stored_member *member = &world->members[id];
+        const uint64_t pause_ns = longest_pause_ns(world);
+        limit_ns = pause_ns > limit_ns ? pause_ns : limit_ns;
+        start_members(world);
+        const char *lack = find_lack(member, since_ns, applied);
+        if (lack == NULL) {
+            id++;
+        } else if (world->now_ns - since_ns > SETTLE_NS + limit_ns) {
+            return sim_stored_fail(member, "L-ROOM", "%s, %llu s after it has got room: %s", lack,
+                                   (unsigned long long)((world->now_ns - since_ns) / NS_PER_S),
+                                   member->status.unhealthy_why);
+        } else {
+            world->calling = member->status.health != DGRAFT_HEALTH_STATE_LOST; /* a pause would use up the calls */
+            if (!sim_stored_wait(world, POLL_NS)) {
+                return false;
+            }
+        }
+    }
+    world->calling = true;
+    return true;
+}
+
+/* L-NEEDED: one member's state is full, and the member may stop storing. Then another one fills up, or dies. */
+static bool commits_with_full_members(struct sim_stored_world *world)
+{
+    const dgraft_node_id first = (dgraft_node_id)sim_random_below(world->random, SIM_STORED_MEMBERS_MAX);
+    struct sim_stored_member *full = &world->members[first + 1];
+    struct sim_stored_member *other = &world->members[(first + 1) % SIM_STORED_MEMBERS_MAX + 1];
+    const struct sim_stored_member *whole = &world->members[(first + 2) % SIM_STORED_MEMBERS_MAX + 1];
+    sim_trace_line(&world->run->trace, full->id, "stored: has a full map");
+    world->plan.has_map = true;
+    full->map_bytes = 0;
+    if (!sim_stored_wait(world, sim_stored_draw_ms(world, 300, 1500))) {
+        return false;
+    }
+    if (full->status.core.durable + 10 < whole->status.core.commit) {
+        sim_stored_note(full, SIM_COUNT_STORED_PAUSED);
+    }
+    if (sim_random_chance(world->random, 500000)) {
+        sim_stored_crash(other, SIM_CRASH_PROCESS);
+    }
+    other->map_bytes = 0;
+    const uint64_t since_ns = world->now_ns + NS_PER_S;
+    while (world->done_ns[whole->id] < since_ns) {
+        if (world->now_ns > since_ns + SETTLE_NS) {
+            return sim_stored_fail(whole, "L-NEEDED", "does no command while member %u is full: %s", full->id,
+                                   whole->status.unhealthy_why);
+        }
+        if (!sim_stored_wait(world, POLL_NS)) {
+            return false;
+        }
+    }
+    sim_stored_end_faults(world);
+    return recovers(world);
+}
+
+/* I-ERASE: the marks of a member that has recovered make no start replace its state. */
+static bool keeps_states(struct sim_stored_world *world)
+{
+    if (!sim_stored_wait(world, NS_PER_S) || !recovers(world)) {
+        return false;
+    }
+    for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
+        member->doubted = member->process->state.misloaded_in != 0 || dgraft_driver_rebuilds(member->process->driver);
+        sim_stored_crash(member, SIM_CRASH_PROCESS);
+    }
+    return recovers(world);
+}
+
+/* I-ERASE: the state of an only member is the last copy of the entries that its log has lost. */
+static bool keeps_last_copy(struct sim_stored_world *world)
+{
+    struct sim_stored_member *member = &world->members[1];
+    world->may_refuse = true;
+    sim_stored_damage_log(member);
+    if (!sim_stored_wait(world, sim_stored_draw_ms(world, 0, 2000))) {
+        return false;
+    }
+    sim_stored_crash(member, SIM_CRASH_PROCESS);
+    sim_stored_start(member);
+    return sim_stored_wait(world, NS_PER_S);
+}
+
+/* While one member is down, the others load wrongly, and have to save that. So it needs a suspect snapshot. */
+static bool spread_error(struct sim_stored_world *world)
+{
+    struct sim_stored_member *away = world->last;
+    const uint32_t wrong_loads = world->plan.wrong_loads;
+    if (!sim_stored_wait(world, sim_stored_draw_ms(world, 1000, 2000))) {
+        return false;
+    }
+    away->stays_down = true;
+    sim_stored_crash(away, SIM_CRASH_PROCESS);
+    world->plan.wrong_loads = 1000000;
+    for (struct sim_stored_member *member = &world->members[1]; member < away; member++) {
+        if (member->process != NULL) {
+            sim_stored_lose_state(member);
+        }
+    }
+    const bool holds = sim_stored_wait(world, sim_stored_draw_ms(world, 3000, 5000));
+    world->plan.wrong_loads = wrong_loads;
+    away->stays_down = false;
+    sim_stored_later(world, 0, SIM_STORED_START, away->id);
+    return holds;
+}
+
+static bool survives(struct sim_stored_world *world)
+{
+    if (world->plan.has_is_empty && sim_random_chance(world->random, 200000)) {
+        world->members[1].versions[0].damage = SIM_STORED_FOREIGN;
+    }
+    world->faulty = world->calling = true;
+    for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
+        sim_stored_later(world, 0, SIM_STORED_START, member->id);
+    }
+    sim_stored_later(world, 0, SIM_STORED_CALL, 0);
+    if (world->plan.members > 1 && world->plan.has_digest && world->plan.snapshot_every <= SPREADS_SAVING_EVERY &&
+        !spread_error(world)) {
+        return false;
+    }
+    sim_stored_later(world, sim_stored_draw_ms(world, 1, 2000), SIM_STORED_FAULT, 0);
+    if (!sim_stored_wait(world, sim_stored_draw_ms(world, 4000, 16000))) {
+        return false;
+    }
+    sim_stored_end_faults(world);
+    return recovers(world) && (sim_random_chance(world->random, 500000) ? keeps_states(world)
+                               : world->plan.members == 1               ? keeps_last_copy(world)
+                                                                        : commits_with_full_members(world));
+}
+
+bool sim_stored(struct sim_run *run)
+{
+    if (!sim_does(run, SIM_ACT_STORED)) {
+        return true;
+    }
+    struct sim_stored_world *world = calloc(1, sizeof *world);
+    if (world == NULL) {
+        return sim_check_fail(&run->check, "out of memory");
+    }
+    world->run = run;
+    world->random = &run->act_random[SIM_ACT_STORED];
+    world->now_ns = run->trace.now_ns = BEGIN_NS;
+    draw_plan(&world->plan, world->random);
+    sim_trace_line(&run->trace, 0, "stored: begins with %u members; digest %d, roll_back %d, clear %d",
+                   world->plan.members, world->plan.has_digest, world->plan.has_roll_back, world->plan.has_clear);
+    const bool holds = sim_stored_world_open(world) && survives(world);
+    sim_stored_world_close(world);
+    run->now_ns += world->now_ns - BEGIN_NS;
+    free(world);
+    return holds;
+}

@@ -1,0 +1,242 @@
+/* The act "stored": replicas whose state is on a disk of limited size, which it shares with the log.
+ *
+ * It runs after the other acts, on a cluster of its own. Each member is a driver with the replica's own state machine,
+ * calls and marks. A slow function of the program lets brief turns run. `freeze` is left out because it needs a thread,
+ * and so is the making of a directory, which uses real files.
+ *
+ *   sim_stored.c          what a seed draws, the trials after the faults, and the rules L-*
+ *   sim_stored_world.c    events and the network
+ *   sim_stored_faults.c   the faults that come from outside
+ *   sim_stored_member.c   a member's process and disk
+ *   sim_stored_program.c  the program's functions, and the faults within them
+ *   sim_stored_calls.c    commands, retries and reads
+ *   sim_stored_check.c    the rules for states and snapshots
+ *
+ *   I-ONCE     All states have the same commands in the same order, and each at most once.
+ *   I-CALL     A command that is DONE has the result of that one effect. One that is NOT_DONE has no effect.
+ *   I-KEPT     A command that is DONE is in some member's log or snapshot.
+ *   I-READ     A read sees all commands that were DONE before. A local read sees no less than the last one did.
+ *   I-LOCAL    A local read is done unless the state is lost, with or without room.
+ *   I-BATCH    A batch ends with `commit` or `roll_back`, before its turn ends and before anything else sees the state.
+ *   I-ERASE    `load` and `clear` take commands from a state only if it is not trusted, and the log has them undamaged.
+ *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. One that was outvoted stays distrusted.
+ *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
+ *              sets its own snapshot aside.
+ *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
+ *   L-NEEDED   A member whose state has no room votes and stores, if the others need it. */
+#ifndef SIM_STORED_H
+#define SIM_STORED_H
+
+#include "replica_top.h"
+#include "sim_run.h"
+
+#define SIM_STORED_DIRECTORY    "data"
+#define SIM_STORED_MEMBERS_MAX  3u
+#define SIM_STORED_VERSIONS_MAX 32u /* commits that the program may leave unsynced */
+#define SIM_STORED_CALLS_MAX    4096u
+
+/* The state, as `save` writes it after its padding. */
+struct sim_stored_data {
+    uint64_t count; /* of its commands */
+    uint64_t error; /* 0: it is right; otherwise the number of the fault that has made it wrong */
+    uint64_t known; /* in a snapshot: the member that saved it, if that knew of the error; otherwise 0 */
+};
+
+enum sim_stored_damage {
+    SIM_STORED_WHOLE = 0,
+    SIM_STORED_UNMARKED, /* no mark tells a start, so the program must find it again */
+    SIM_STORED_MARKED,
+    SIM_STORED_FOREIGN /* it has data from before the first start */
+};
+
+/* One version of the program's database. */
+struct sim_stored_state {
+    struct sim_stored_data data;
+    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    enum sim_stored_damage damage;
+    uint64_t misloaded_in; /* the start in which `load` has made it wrong; 0: it has not */
+};
+
+enum sim_stored_batch { SIM_STORED_CLOSED = 0, SIM_STORED_APPLIES, SIM_STORED_REPLACES, SIM_STORED_FAILED };
+
+/* What ends with a member's process. */
+struct sim_stored_process {
+    struct dgraft_replica replica;
+    struct replica_operating operating;
+    struct dgraft_members list;
+    struct dgraft_transport *transport;
+    struct dgraft_driver *driver; /* NULL: it is being opened */
+    uint64_t due_ns;
+    bool performing;
+    bool working;
+    bool usable; /* dgraft_replica_open would have returned */
+    uint64_t spare_ns;
+    uint32_t restless_turns;
+
+    struct sim_stored_state state; /* with the open batch */
+    enum sim_stored_batch batch;
+    uint32_t losses;    /* reported by this process */
+    uint64_t seen;      /* commands that a local read must see */
+    bool confirmed;     /* it has trusted the state of its last save again */
+    bool took_suspect;  /* `load` has, in this turn */
+    uint64_t knows_ns;  /* since when it has known of its error, and has had room for a mark; 0: it has not */
+    uint64_t installed; /* as in the last status, like the next */
+    dgraft_index snapshot;
+};
+
+struct sim_stored_member {
+    struct sim_stored_world *world;
+    dgraft_node_id id;
+    struct sim_disk *disk;
+    struct dgraft_fs_ops disk_ops;      /* the disk's, and `free_bytes` */
+    uint64_t disk_bytes;                /* UINT64_MAX: no limit, as in the next */
+    uint64_t map_bytes;                 /* the state's own limit */
+    struct sim_stored_process *process; /* NULL: down */
+    uint64_t starts;
+    struct dgraft_driver_status status; /* after its last turn or start */
+
+    /* The synced version, then the later commits. */
+    struct sim_stored_state versions[SIM_STORED_VERSIONS_MAX];
+    uint32_t newest;
+
+    bool stays_down;
+    bool doubted;         /* a start may replace the state, because it was lost or replaced before */
+    uint64_t known_error; /* an error that its marks must remember; 0: none */
+    dgraft_index damaged; /* the entry that was last damaged in its log; 0: none was */
+};
+
+enum sim_stored_call_kind { SIM_STORED_COMMAND, SIM_STORED_READ, SIM_STORED_LOCAL_READ };
+
+struct sim_stored_call {
+    struct sim_stored_member *member;
+    enum sim_stored_call_kind kind;
+    uint32_t bytes;
+    bool retried;
+    bool refused;    /* it has ended as NOT_DONE */
+    bool may_fail;   /* a local read that began while the state was lost */
+    uint32_t losses; /* of the process when it began */
+    uint64_t must;   /* a read: how many commands it must see */
+    uint64_t place;  /* a command: its place in all states, from 1; 0: it was not applied */
+    dgraft_index index;
+    struct dgraft_replica_result *unknown; /* for a retry; NULL: none is due */
+};
+
+/* What a seed draws. Rates are per million. */
+struct sim_stored_plan {
+    uint32_t members;
+    bool has_digest, has_roll_back, has_clear, has_is_empty, has_load_from;
+    bool has_map;         /* states run into a limit of their own, too */
+    uint32_t relief;      /* how often room is given back, for every two times that it is taken */
+    uint32_t syncs;       /* commits that are durable at once */
+    uint32_t wrong_loads; /* the following are rates of calls of the program's functions */
+    uint32_t wrong_applies;
+    uint32_t losses;
+    uint32_t crashes;
+    uint32_t failed_saves;
+    uint32_t late_saves;
+    uint32_t slow_calls;
+    dgraft_node_id rotting; /* the member whose log gets damaged; 0: none */
+    uint64_t snapshot_every;
+    uint64_t command_bytes; /* by which each command makes the state grow */
+    uint64_t call_every_ns;
+    uint64_t fault_every_ns;
+};
+
+struct sim_stored_world {
+    struct sim_run *run;
+    struct sim_random *random;
+    struct sim_stored_plan plan;
+    struct sim_queue queue;
+    struct sim_network network;
+    struct sim_counts counts; /* of its network and disks, which the campaign does not report */
+    struct dgraft_memory_hub *hub;
+    uint64_t now_ns;
+    bool faulty;
+    bool calling;
+    bool may_refuse;    /* the only copy of a log is damaged, so its member may stop, or not start */
+    uint64_t errors;    /* how many states were made wrong */
+    uint64_t confirmed; /* the last of those errors that a majority has turned out to share during a save */
+    uint32_t losses;
+    struct sim_stored_member members[SIM_STORED_MEMBERS_MAX + 1]; /* by id */
+    struct sim_stored_member *last;
+    struct sim_stored_member *busy; /* the one whose turn waits for its program; NULL: none */
+
+    struct sim_stored_call calls[SIM_STORED_CALLS_MAX];
+    uint32_t call_count;
+    uint64_t applied;                             /* commands in the newest state */
+    uint64_t skipped;                             /* the most that a member has started with */
+    const struct sim_stored_call *done;           /* the last of them that was DONE; NULL: none */
+    uint64_t done_ns[SIM_STORED_MEMBERS_MAX + 1]; /* when each member last had a command DONE */
+    uint32_t order[SIM_STORED_CALLS_MAX + 1];     /* the call at each place */
+};
+
+enum sim_stored_event {
+    SIM_STORED_ARRIVE = 1,
+    SIM_STORED_TURN,
+    SIM_STORED_PERFORM,
+    SIM_STORED_WORK,
+    SIM_STORED_START,
+    SIM_STORED_CALL,
+    SIM_STORED_FAULT
+};
+
+/* The power fails within a call of the library, which then runs to its end. Nothing that it does from then on counts. */
+static inline bool sim_stored_is_dead(const struct sim_stored_member *member)
+{
+    return member->disk->crashed;
+}
+
+/* sim_stored_world.c */
+bool sim_stored_world_open(struct sim_stored_world *world);
+void sim_stored_world_close(struct sim_stored_world *world);
+void sim_stored_later(struct sim_stored_world *world, uint64_t delay_ns, enum sim_stored_event event,
+                      dgraft_node_id id);
+/* Runs the events of so long a time. Returns false after a finding, or at the limit of events. */
+bool sim_stored_wait(struct sim_stored_world *world, uint64_t duration_ns);
+uint64_t sim_stored_draw_ms(struct sim_stored_world *world, uint64_t least, uint64_t most);
+/* Counts and traces something that has happened to a member. */
+void sim_stored_note(const struct sim_stored_member *member, enum sim_count count);
+/* Reports a finding, unless the member is dead. Returns false. */
+__attribute__((format(printf, 3, 4))) bool sim_stored_fail(const struct sim_stored_member *member, const char *rule,
+                                                           const char *format, ...);
+
+/* sim_stored_faults.c */
+void sim_stored_cause_fault(struct sim_stored_world *world);
+void sim_stored_end_faults(struct sim_stored_world *world);
+/* Returns whether the entry `damaged` is still missing in the log. */
+bool sim_stored_log_is_damaged(struct sim_stored_member *member);
+/* Damages a committed command after the member's snapshot, and then its state. Does nothing if there is none. */
+void sim_stored_damage_log(struct sim_stored_member *member);
+
+/* sim_stored_member.c */
+bool sim_stored_format(struct sim_stored_member *member);
+void sim_stored_start(struct sim_stored_member *member);
+void sim_stored_crash(struct sim_stored_member *member, enum sim_crash how);
+void sim_stored_wake(struct sim_stored_member *member, uint64_t at_ns);
+/* Runs a TURN, PERFORM or WORK. */
+void sim_stored_step(struct sim_stored_member *member, enum sim_stored_event event);
+/* Returns how much of the disk the files and the committed state take, and sets its free space by that. */
+uint64_t sim_stored_measure(struct sim_stored_member *member);
+
+/* sim_stored_program.c */
+struct dgraft_replica_options sim_stored_program(struct sim_stored_member *member);
+uint64_t sim_stored_state_bytes(const struct sim_stored_world *world, const struct sim_stored_state *state);
+/* Damages all versions of the state, and reports that. */
+void sim_stored_lose_state(struct sim_stored_member *member);
+/* Checks a state that the library gives to one of the program's functions. Returns false if that must do nothing. */
+bool sim_stored_use_state(struct sim_stored_member *member, const char *function);
+
+/* sim_stored_calls.c */
+void sim_stored_call(struct sim_stored_world *world);
+
+/* sim_stored_check.c */
+/* Checks the command that `apply` has just counted. */
+void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number);
+/* Before `load` or `clear` replaces the state by one with so many commands. */
+void sim_stored_check_replacing(struct sim_stored_member *member, uint64_t count);
+/* Take the member's status, and check it. */
+void sim_stored_check_started(struct sim_stored_member *member);
+void sim_stored_check_turned(struct sim_stored_member *member);
+void sim_stored_check_snapshots(struct sim_stored_member *member);
+
+#endif

@@ -1,0 +1,177 @@
+/* The rules of the act "stored" for states and snapshots (sim_stored.h). */
+#include "disk_format.h"
+#include "file_names.h"
+#include "sim_stored.h"
+
+#include <string.h>
+
+#define SNAPSHOT_PREFIX SIM_STORED_DIRECTORY "/snapshot-"
+
+/* A member that has room has written its marks this long after it was outvoted. A failed write is repeated after 1 s. */
+#define MARKED_NS (1500 * NS_PER_MS)
+
+void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number)
+{
+    struct sim_stored_world *world = member->world;
+    struct sim_stored_call *call = &world->calls[number];
+    const uint64_t place = member->process->state.data.count;
+    struct dgraft_replica_context context;
+    (void)dgraft_replica_get_context(&context);
+    sim_trace_event(&world->run->trace, member->id, SIM_EVENT_APPLY, &number, sizeof number);
+    if (place > world->applied && call->place == 0 &&
+        (place == 1 || context.index > world->calls[world->order[place - 1]].index)) {
+        world->order[++world->applied] = number;
+        call->place = place;
+        call->index = context.index;
+    }
+    if (call->place != place || call->index != context.index) {
+        sim_stored_fail(member, "I-ONCE", "applies command %u as entry %llu at place %llu; it was %llu at %llu", number,
+                        (unsigned long long)context.index, (unsigned long long)place, (unsigned long long)call->index,
+                        (unsigned long long)call->place);
+    } else if (call->refused) {
+        sim_stored_fail(member, "I-CALL", "applies command %u, which was not done", number);
+    }
+}
+
+/* Returns the entry of the last among so many commands. */
+static dgraft_index index_at(const struct sim_stored_world *world, uint64_t count)
+{
+    return count == 0 ? 0 : world->calls[world->order[count]].index;
+}
+
+void sim_stored_check_replacing(struct sim_stored_member *member, uint64_t count)
+{
+    const struct sim_stored_process *process = member->process;
+    const uint64_t before = process->state.data.count;
+    if (process->batch != SIM_STORED_CLOSED) {
+        sim_stored_fail(member, "I-BATCH", "replaces it within a batch");
+    } else if (process->state.damage == SIM_STORED_FOREIGN || (count < before && !member->doubted)) {
+        sim_stored_fail(member, "I-ERASE", "erases it, although it is whole");
+    } else if (index_at(member->world, count) < member->damaged && member->damaged <= index_at(member->world, before) &&
+               sim_stored_log_is_damaged(member)) {
+        sim_stored_fail(member, "I-ERASE", "erases it, although entry %llu is damaged in the log",
+                        (unsigned long long)member->damaged);
+    }
+}
+
+void sim_stored_check_snapshots(struct sim_stored_member *member)
+{
+    const struct sim_disk *disk = member->disk;
+    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+        struct dgraft_snapshot_header header;
+        struct sim_stored_data data;
+        if (name->path[0] == '\0' || name->now < 0 ||
+            strncmp(name->path, SNAPSHOT_PREFIX, sizeof SNAPSHOT_PREFIX - 1) != 0) {
+            continue;
+        }
+        const struct sim_inode *file = &disk->inodes[name->now];
+        dgraft_snapshot_decode(file->now, file->now_size, &header);
+        if (header.refusal != DGRAFT_ACCEPT || file->now_size < DGRAFT_BLOCK_BYTES + header.snapshot.size) {
+            continue; /* it is being deleted */
+        }
+        memcpy(&data, file->now + DGRAFT_BLOCK_BYTES + header.snapshot.size - sizeof data, sizeof data);
+        if (data.known == 0 || header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT ||
+            data.error == member->world->confirmed) {
+            continue;
+        }
+        if (data.known == member->id && data.error == member->process->state.data.error && member->process->confirmed) {
+            member->world->confirmed = data.error;
+        } else {
+            sim_stored_fail(member, "I-SUSPECT", "has published %s without saying that it is wrong", name->path);
+        }
+    }
+}
+
+static void check_kept(const struct sim_stored_member *checked)
+{
+    struct sim_stored_world *world = checked->world;
+    bool is_kept = world->done == NULL || world->may_refuse;
+    for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
+        is_kept = is_kept || member == world->busy || member->status.core.durable >= world->done->index;
+    }
+    if (!is_kept) {
+        sim_stored_fail(checked, "I-KEPT", "has lost the last copy of entry %llu",
+                        (unsigned long long)world->done->index);
+    }
+}
+
+/* An only member trusts its state again at once, because nobody else can confirm it. */
+static void check_suspect_taken(struct sim_stored_member *member)
+{
+    struct sim_stored_process *process = member->process;
+    const struct dgraft_driver_status *status = &member->status;
+    const bool is_new = status->snapshots.installed > process->installed;
+    uint64_t size;
+    if (process->took_suspect && member->world->plan.members > 1 && !dgraft_driver_rebuilds(process->driver)) {
+        sim_stored_note(member, is_new ? SIM_COUNT_STORED_SUSPECT_RECEIVED : SIM_COUNT_STORED_SUSPECT_LOADED);
+        if (status->wrong_from == 0) {
+            sim_stored_fail(member, "I-SUSPECT", "trusts the state of a suspect snapshot");
+        } else if (is_new && process->snapshot != 0 &&
+                   sim_disk_peek(member->disk, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_FIRST_FILE, &size) == NULL) {
+            sim_stored_fail(member, "I-SUSPECT", "has taken a suspect snapshot, and has not set its own aside");
+        }
+    }
+    process->took_suspect = false;
+    process->installed = status->snapshots.installed;
+    process->snapshot = status->core.snapshot.position.index;
+}
+
+static void watch_error(struct sim_stored_member *member)
+{
+    struct sim_stored_process *process = member->process;
+    const uint64_t now_ns = member->world->now_ns;
+    const bool knows = member->status.wrong_from != 0 && member->status.comparison.load_differs == 0;
+    process->confirmed =
+        process->confirmed || (member->status.wrong_from == 0 && !dgraft_driver_rebuilds(process->driver));
+    if (!knows || member->disk_bytes != UINT64_MAX || member->status.poisoned) {
+        process->knows_ns = 0;
+    } else if (process->knows_ns == 0) {
+        process->knows_ns = now_ns;
+    }
+    if (!knows) {
+        member->known_error = 0;
+    } else if (process->knows_ns != 0 && now_ns - process->knows_ns >= MARKED_NS && member->known_error == 0) {
+        member->known_error = process->state.data.error;
+    }
+}
+
+static void check_status(struct sim_stored_member *member)
+{
+    const struct dgraft_driver_status *status = &member->status;
+    if (member->process->batch != SIM_STORED_CLOSED) {
+        sim_stored_fail(member, "I-BATCH", "leaves a batch open");
+    }
+    if (status->poisoned && !status->waits_for_room && !member->world->may_refuse) {
+        sim_stored_fail(member, "L-ROOM", "stops taking part: %s", status->poisoned_why.text);
+    }
+    check_kept(member);
+    check_suspect_taken(member);
+    watch_error(member);
+}
+
+void sim_stored_check_started(struct sim_stored_member *member)
+{
+    dgraft_driver_status(member->process->driver, &member->status);
+    if (member->known_error != 0 && member->known_error == member->process->state.data.error &&
+        !dgraft_driver_rebuilds(member->process->driver)) {
+        sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_STARTS);
+        if (member->status.wrong_from == 0) {
+            sim_stored_fail(member, "I-TRUST", "has forgotten that it was outvoted");
+        }
+    }
+    sim_stored_check_snapshots(member);
+    check_status(member);
+}
+
+void sim_stored_check_turned(struct sim_stored_member *member)
+{
+    const bool was_full = member->status.waits_for_room;
+    if (sim_stored_is_dead(member) || member == member->world->busy) {
+        return;
+    }
+    dgraft_driver_status(member->process->driver, &member->status);
+    if (!was_full && member->status.waits_for_room) {
+        sim_stored_note(member, SIM_COUNT_STORED_LOG_FULL);
+    }
+    check_status(member);
+}

@@ -1,0 +1,272 @@
+/* The program of the act "stored": a database with transactions that counts its commands (sim_stored.h). A command begins
+ * with the number of its call, and its result is the new count. */
+#include "sim_stored.h"
+
+#include <string.h>
+
+#define EMPTY_BYTES   512u
+#define PADDING_MAX   4096u
+#define JOURNAL_BYTES 256u /* that a transaction needs while it runs */
+
+static bool happens(const struct sim_stored_member *member, uint32_t rate)
+{
+    return member->world->faulty && !sim_stored_is_dead(member) && sim_random_chance(member->world->random, rate);
+}
+
+static void crash_perhaps(struct sim_stored_member *member)
+{
+    if (happens(member, member->world->plan.crashes)) {
+        sim_disk_power_off(member->disk);
+    }
+}
+
+uint64_t sim_stored_state_bytes(const struct sim_stored_world *world, const struct sim_stored_state *state)
+{
+    return EMPTY_BYTES + state->data.count * world->plan.command_bytes;
+}
+
+static bool has_room(struct sim_stored_member *member)
+{
+    const uint64_t needed = sim_stored_state_bytes(member->world, &member->process->state) + JOURNAL_BYTES;
+    const uint64_t taken = sim_stored_state_bytes(member->world, &member->versions[member->newest]);
+    return needed <= member->map_bytes && (needed <= taken || needed - taken <= member->disk->free_bytes);
+}
+
+static void roll_back(void *state)
+{
+    struct sim_stored_member *member = state;
+    member->process->state = member->versions[member->newest];
+    member->process->batch = SIM_STORED_CLOSED;
+    crash_perhaps(member);
+}
+
+static void fail_batch(struct sim_stored_member *member)
+{
+    if (!member->world->plan.has_roll_back) {
+        roll_back(member);
+    } else if (member->process->batch != SIM_STORED_CLOSED) {
+        member->process->batch = SIM_STORED_FAILED;
+    }
+}
+
+static void count_loss(struct sim_stored_member *member)
+{
+    member->process->losses++;
+    member->world->losses++;
+    member->doubted = true;
+}
+
+static void report_no_room(struct sim_stored_member *member, enum sim_count count)
+{
+    if (member->process->batch == SIM_STORED_REPLACES) {
+        count_loss(member);
+    }
+    sim_stored_note(member, count);
+    fail_batch(member);
+    dgraft_replica_not_stored(NULL, "the database is full");
+}
+
+void sim_stored_lose_state(struct sim_stored_member *member)
+{
+    struct dgraft_replica *replica = &member->process->replica;
+    sim_stored_note(member, SIM_COUNT_STORED_LOST);
+    count_loss(member);
+    fail_batch(member);
+    dgraft_replica_state_lost(replica, "the database is damaged");
+    const bool is_marked = !atomic_load(&replica->mark.missing) && !sim_stored_is_dead(member);
+    if (!is_marked) {
+        sim_stored_note(member, SIM_COUNT_STORED_MARK_UNWRITTEN);
+    }
+    member->process->state.damage = is_marked ? SIM_STORED_MARKED : SIM_STORED_UNMARKED;
+    for (struct sim_stored_state *state = member->versions; state <= &member->versions[member->newest]; state++) {
+        /* If a power failure brings back one without commands, only `is_empty` could tell it from a new one. */
+        state->damage = state->data.count > 0 ? member->process->state.damage : SIM_STORED_UNMARKED;
+    }
+}
+
+static bool is_usable(struct sim_stored_member *member, const char *function)
+{
+    const struct sim_stored_state *state = &member->process->state;
+    crash_perhaps(member);
+    if (sim_stored_is_dead(member)) {
+        return false;
+    }
+    if (state->damage == SIM_STORED_UNMARKED || happens(member, member->world->plan.losses)) {
+        sim_stored_lose_state(member);
+        return false;
+    }
+    if (state->damage != SIM_STORED_WHOLE || (state->misloaded_in != 0 && state->misloaded_in != member->starts)) {
+        return sim_stored_fail(member, "I-TRUST", "calls `%s` for a state that %s", function,
+                               state->damage == SIM_STORED_FOREIGN ? "was not empty"
+                               : state->damage != SIM_STORED_WHOLE ? "was lost"
+                                                                   : "was loaded wrongly before this start");
+    }
+    return true;
+}
+
+bool sim_stored_use_state(struct sim_stored_member *member, const char *function)
+{
+    if (member->process->batch != SIM_STORED_CLOSED) {
+        return sim_stored_fail(member, "I-BATCH", "calls `%s` within a batch", function);
+    }
+    return is_usable(member, function);
+}
+
+static size_t apply(void *state, const void *command, size_t size, void *result)
+{
+    struct sim_stored_member *member = state;
+    struct sim_stored_process *process = member->process;
+    struct sim_stored_data *data = &process->state.data;
+    (void)size;
+    if (process->batch > SIM_STORED_APPLIES) {
+        return sim_stored_fail(member, "I-BATCH", "applies a command, although the last batch has not ended");
+    }
+    process->batch = SIM_STORED_APPLIES;
+    dgraft_put_u64(result, UINT64_MAX);
+    if (!is_usable(member, "apply")) {
+        return sizeof(uint64_t);
+    }
+    data->count++;
+    sim_stored_check_applied(member, dgraft_get_u32(command));
+    if (!has_room(member) && sim_random_chance(member->world->random, 500000)) {
+        report_no_room(member, SIM_COUNT_STORED_FULL_IN_APPLY);
+        return sizeof(uint64_t);
+    }
+    if (happens(member, member->world->plan.wrong_applies)) {
+        sim_stored_note(member, SIM_COUNT_STORED_WRONG_APPLY);
+        data->error = ++member->world->errors;
+    }
+    dgraft_put_u64(result, data->count);
+    return sizeof(uint64_t);
+}
+
+static void commit(void *state, const void *bookmark)
+{
+    struct sim_stored_member *member = state;
+    struct sim_stored_process *process = member->process;
+    if (process->batch == SIM_STORED_FAILED) {
+        sim_stored_fail(member, "I-BATCH", "commits a batch that has failed");
+        return;
+    }
+    process->batch = process->batch == SIM_STORED_CLOSED ? SIM_STORED_APPLIES : process->batch;
+    if (!is_usable(member, "commit")) {
+        return;
+    }
+    if (!has_room(member)) {
+        report_no_room(member, SIM_COUNT_STORED_FULL_IN_COMMIT);
+        return;
+    }
+    const bool syncs = member->newest + 1 == SIM_STORED_VERSIONS_MAX ||
+                       sim_random_chance(member->world->random, member->world->plan.syncs);
+    memcpy(process->state.bookmark, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
+    member->newest = syncs ? 0 : member->newest + 1;
+    member->versions[member->newest] = process->state;
+    process->batch = SIM_STORED_CLOSED;
+    if (member->disk_bytes != UINT64_MAX) {
+        (void)sim_stored_measure(member);
+    }
+    crash_perhaps(member);
+}
+
+static bool save(void *state, struct dgraft_replica_writer *writer)
+{
+    static const uint8_t padding[PADDING_MAX];
+    struct sim_stored_member *member = state;
+    struct sim_stored_data data = member->process->state.data;
+    if (!sim_stored_use_state(member, "save")) {
+        return false;
+    }
+    if (happens(member, member->world->plan.late_saves)) {
+        sim_stored_note(member, SIM_COUNT_STORED_SAVE_PUT_OFF);
+        dgraft_replica_save_later(data.count);
+        return false;
+    }
+    dgraft_driver_status(member->process->driver, &member->status);
+    data.known = data.error != 0 && member->status.wrong_from != 0 ? member->id : 0;
+    member->process->confirmed = false;
+    dgraft_replica_write(writer, padding, data.count * 8 < PADDING_MAX ? data.count * 8 : PADDING_MAX);
+    if (happens(member, member->world->plan.failed_saves)) {
+        sim_stored_note(member, SIM_COUNT_STORED_SAVE_FAILED);
+        return false;
+    }
+    dgraft_replica_write(writer, &data, sizeof data);
+    return true;
+}
+
+static bool replace_state(struct sim_stored_member *member, const struct sim_stored_data *data)
+{
+    struct sim_stored_process *process = member->process;
+    sim_stored_check_replacing(member, data->count);
+    member->doubted = true;
+    process->batch = SIM_STORED_REPLACES;
+    process->state = (struct sim_stored_state){.data = *data};
+    crash_perhaps(member);
+    if (!has_room(member) && sim_random_chance(member->world->random, 500000)) {
+        report_no_room(member, SIM_COUNT_STORED_FULL_IN_LOAD);
+        return false;
+    }
+    return true;
+}
+
+static bool load(void *state, const void *bytes, size_t size)
+{
+    struct sim_stored_member *member = state;
+    struct sim_stored_process *process = member->process;
+    struct sim_stored_data data;
+    memcpy(&data, (const uint8_t *)bytes + size - sizeof data, sizeof data);
+    sim_trace_line(&member->world->run->trace, member->id, "stored: loads %llu commands, with error %llu",
+                   (unsigned long long)data.count, (unsigned long long)data.error);
+    if (!replace_state(member, &data)) {
+        return false;
+    }
+    process->took_suspect = data.known != 0 && data.error != member->world->confirmed;
+    if (happens(member, member->world->plan.wrong_loads)) {
+        sim_stored_note(member, SIM_COUNT_STORED_WRONG_LOAD);
+        process->state.data.error = ++member->world->errors;
+        process->state.misloaded_in = member->starts;
+    }
+    return true;
+}
+
+static bool load_from(void *state, struct dgraft_replica_reader *reader)
+{
+    uint8_t bytes[PADDING_MAX + sizeof(struct sim_stored_data)];
+    const size_t size = dgraft_replica_take(reader, bytes, sizeof bytes);
+    return size >= sizeof(struct sim_stored_data) && load(state, bytes, size);
+}
+
+static bool clear(void *state)
+{
+    sim_stored_note(state, SIM_COUNT_STORED_CLEARED);
+    return replace_state(state, &(struct sim_stored_data){.count = 0});
+}
+
+static bool is_empty(void *state)
+{
+    const struct sim_stored_member *member = state;
+    return member->process->state.data.count == 0 && member->process->state.damage != SIM_STORED_FOREIGN;
+}
+
+static uint64_t digest(void *state, unsigned version)
+{
+    struct sim_stored_member *member = state;
+    const struct sim_stored_data *data = &member->process->state.data;
+    (void)version;
+    return sim_stored_use_state(member, "digest") ? data->error << 32 | data->count : DGRAFT_REPLICA_NO_DIGEST;
+}
+
+struct dgraft_replica_options sim_stored_program(struct sim_stored_member *member)
+{
+    const struct sim_stored_plan *plan = &member->world->plan;
+    return (struct dgraft_replica_options){.directory = SIM_STORED_DIRECTORY,
+                                           .state = member,
+                                           .apply = apply,
+                                           .commit = commit,
+                                           .save = save,
+                                           .load = plan->has_load_from ? NULL : load,
+                                           .load_from = plan->has_load_from ? load_from : NULL,
+                                           .digest = plan->has_digest ? digest : NULL,
+                                           .clear = plan->has_clear ? clear : NULL,
+                                           .is_empty = plan->has_is_empty ? is_empty : NULL,
+                                           .roll_back = plan->has_roll_back ? roll_back : NULL};
+}
