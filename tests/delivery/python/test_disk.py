@@ -1,5 +1,7 @@
 """States that store themselves, are saved beside the commands, are read in pieces, or get lost."""
 
+import errno
+import os
 import sqlite3
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -7,7 +9,7 @@ from typing import Any, BinaryIO
 
 import dgraft
 from harness import PATIENCE, until
-from support import Case, Notes, alone, notes_of
+from support import Case, Notes, alone, member, notes_of
 
 
 class Table(dgraft.Durable, dgraft.Clearable):
@@ -56,6 +58,25 @@ class Table(dgraft.Durable, dgraft.Clearable):
         self.db.executemany('INSERT INTO notes VALUES (?)', zip(saved.split()))
 
 
+class Careful(Table):
+    """Has the optional methods, too."""
+
+    def is_empty(self) -> bool:
+        return not self.notes()
+
+    def roll_back(self) -> None:
+        self.enter('roll_back')
+        self.db.rollback()
+
+    def digest(self, version: int) -> int:
+        return len(self.notes())
+
+
+def with_old_note(table: Table) -> Table:
+    table.db.executescript("INSERT INTO notes VALUES (CAST('old' AS BLOB))")
+    return table
+
+
 class Lines(Notes, dgraft.Streaming):
     def load_from(self, saved: BinaryIO) -> None:
         self.file = saved
@@ -87,6 +108,110 @@ class Disk(Case):
             replica.state_lost('found by another thread')
             until('the rebuilt state', lambda: table.calls.count('clear') == 4 and replica.status().healthy)
             self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a', b'b'])
+
+    def test_a_batch_without_room_is_rolled_back_and_applied_again(self) -> None:
+        failures = [('apply', dgraft.NotStored('full')), ('commit', dgraft.NotStored('full')),
+                    ('apply', OSError(errno.ENOSPC, 'full')), ('commit', OSError(errno.EDQUOT, 'full'))]
+        with alone(table := Careful(self)) as replica:
+            for method, error in failures:
+                table.failures[method] = error
+                self.assertEqual(replica.submit(b'a', timeout=PATIENCE), b'a' * 99)
+            self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a'] * 4)
+            self.assertEqual((table.calls.count('roll_back'), table.calls.count('clear')), (4, 0))
+            table.failures = {'apply': dgraft.NotStored('full'), 'roll_back': OSError()}
+            replica.submit(b'b', timeout=PATIENCE)
+            self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a'] * 4 + [b'b'])
+            self.assertEqual(table.calls.count('clear'), 1)
+
+    def test_a_full_database_is_read_and_waits_for_room(self) -> None:
+        def limit(pages: int) -> None:
+            replica.read(lambda table: table.db.execute(f'PRAGMA max_page_count = {pages}').fetchall(), local=True,
+                         timeout=PATIENCE)
+
+        with alone(table := Careful(self)) as replica:
+            replica.submit(b'a', timeout=PATIENCE)
+            limit(1)
+            waiting = replica.submit_future(bytes(9000), timeout=PATIENCE)
+            until('the cause', lambda: 'database or disk is full' in replica.status().why)
+            self.assertEqual(replica.read(Table.notes, local=True, timeout=PATIENCE), [b'a'])
+            limit(1000)
+            waiting.result()
+            self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a', bytes(9000)])
+        self.assertNotIn('clear', table.calls)
+
+    def test_a_class_without_roll_back_is_rebuilt_after_a_full_disk(self) -> None:
+        class Other(Table):
+            is_empty = property(lambda self: False)
+
+            def roll_back(self, steps: int) -> None:
+                self.enter('roll_back')
+
+        with alone(table := Other(self)) as replica:
+            table.failures['commit'] = OSError(errno.ENOSPC, 'full')
+            replica.submit(b'a', timeout=PATIENCE)
+            self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a'])
+        self.assertEqual((table.calls.count('roll_back'), table.calls.count('clear')), (0, 1))
+
+    def test_data_from_before_the_first_start_is_kept(self) -> None:
+        table = with_old_note(Careful(self))
+        self.assertRaisesRegex(dgraft.OpenError, 'Replica.restore and `from_state`', member(table, 1, 3).open)
+        for _ in range(2):
+            with alone(Careful(self)) as replica:
+                replica.state_lost('damaged')
+                self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'old'])
+
+    def test_a_restore_from_the_state_takes_its_version(self) -> None:
+        class Second(Careful):
+            version = 2
+
+        with alone(Second(self)) as replica:
+            replica.upgrade(2, timeout=PATIENCE)
+            replica.submit(b'a', timeout=PATIENCE)
+        self.assertRaisesRegex(dgraft.OpenError, '`version`', alone(Second(self), 'new').restore, from_state=True)
+        alone(Second(self), 'new').restore(from_state=True, version=2)
+        with alone(Second(self), 'new') as replica:
+            self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a'])
+            self.assertEqual(replica.status().version, 2)
+
+    def test_a_save_that_is_put_off_is_made_later(self) -> None:
+        class Slow(Notes):
+            tries = 0
+
+            def ready(self) -> Notes:
+                self.tries += 1
+                if self.tries % 2 == 1:
+                    raise dgraft.SaveLater(-self.tries)
+                return Notes()
+
+            def save(self) -> Any:
+                return self.ready().save()
+
+        class Frozen(Slow, dgraft.Freezable):
+            freeze = Slow.ready
+
+        for state in Slow(), Frozen():
+            with alone(state, type(state).__name__) as replica:
+                replica.submit(b'a', timeout=PATIENCE)
+                replica.save(timeout=PATIENCE)
+                self.assertGreater(state.tries, 1)
+                self.assertRegex(replica.metrics(), r'snapshot_failures_total.* 0\n')
+
+    def test_a_state_that_has_shrunk_is_saved(self) -> None:
+        class Last(Notes):
+            def apply(self, command: bytes) -> bytes:
+                self.notes = [command]
+                dgraft.note_size(2 * len(command))
+                return b''
+
+        def saved_bytes() -> int:
+            return sum(file.stat().st_size for file in os.scandir('data') if file.name.startswith('snapshot-'))
+
+        dgraft.note_size(1)  # as in a unit test of the class
+        with alone(Last()) as replica:
+            replica.submit(bytes(2**20), timeout=PATIENCE)
+            replica.save(timeout=PATIENCE)
+            replica.submit(b'small', timeout=PATIENCE)
+            until('a small snapshot', lambda: saved_bytes() < 2**20, despite=FileNotFoundError)
 
     def test_commands_go_on_while_a_view_is_saved(self) -> None:
         saving, gate, versions = threading.Event(), threading.Event(), []

@@ -35,15 +35,15 @@ for sys.getswitchinterval(), 5 ms: move such work to another process.
 
 from ._check import Command, Finding, Report, check
 from ._disk import Clearable, Durable, Freezable, Streaming, View
-from ._errors import Error, GivenUp, NotDone, OpenError, ResultLost, StateLost, Unknown
+from ._errors import Error, GivenUp, NotDone, NotStored, OpenError, ResultLost, SaveLater, StateLost, Unknown
 from ._kv import Client
-from ._machine import Context, State, context, save_version
+from ._machine import Context, State, context, note_size, save_version
 from ._replica import Replica
 from ._status import Member, Status
 
 __all__ = ['Clearable', 'Client', 'Command', 'Context', 'Durable', 'Error', 'Finding', 'Freezable', 'GivenUp', 'Member',
-           'NotDone', 'OpenError', 'Replica', 'Report', 'ResultLost', 'State', 'StateLost', 'Status', 'Streaming',
-           'Unknown', 'View', 'check', 'context', 'save_version']
+           'NotDone', 'NotStored', 'OpenError', 'Replica', 'Report', 'ResultLost', 'SaveLater', 'State', 'StateLost',
+           'Status', 'Streaming', 'Unknown', 'View', 'check', 'context', 'note_size', 'save_version']
 
 for _name in __all__:  # for tracebacks and help()
     globals()[_name].__module__ = __name__

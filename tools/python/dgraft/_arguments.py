@@ -83,6 +83,20 @@ def check_takes_one(name: str, function: Any, argument: str) -> None:
         pass
 
 
+def has_plain_method(value: object, name: str) -> bool:
+    """Returns whether the object's class has such a method, which can be called without an argument."""
+    if not callable(getattr(type(value), name, None)):
+        return False
+    try:
+        inspect.signature(getattr(value, name), follow_wrapped=False).bind()
+    except TypeError:
+        return False
+    except ValueError:  # some built-in functions have no signature
+        pass
+    check_function(name, getattr(value, name))
+    return True
+
+
 def address_of(name: str, value: object) -> str:
     match value:
         case str() | bytes():

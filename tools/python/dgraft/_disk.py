@@ -14,12 +14,25 @@ from ._arguments import Bytes
 class Durable(ABC):
     """A base class for a state that stores itself, so that a start applies no command again.
 
-    The methods run on several threads, one at a time: open an sqlite3 connection with check_same_thread=False."""
+    The methods run on several threads, one at a time: open an sqlite3 connection with check_same_thread=False. A batch
+    is up to 256 calls of `apply`, or one of `load` or `clear`. It stays on one thread, and ends with `commit` or
+    `roll_back`. Two methods are optional, and are used only if they take no argument:
+
+        def is_empty(self) -> bool:
+                        whether the state is as before the first command. It is asked at a first start. An only member
+                        keeps data that is there already. Any other does not open: give each the data with
+                        Replica.restore and `from_state`. An exception is logged, and counts as False. Without this
+                        method, an only member keeps its data, and the others take their state for empty
+
+        def roll_back(self) -> None:
+                        undoes all changes since the last `commit`, if there are any. With it, the member waits for
+                        room if its disk is full: see NotStored. Any exception counts as StateLost
+    """
 
     @abstractmethod
     def commit(self, bookmark: bytes, /) -> None:
-        """Follows each run of up to 256 calls of `apply`, and each `load`. Stores their effects and these 64 bytes,
-        together or not at all; no sync is needed. Calls end only after it. Any exception counts as StateLost."""
+        """Stores the effects of a batch and these 64 bytes, together or not at all; no sync is needed. Calls end only
+        after it. Any exception counts as StateLost, except for those that NotStored describes."""
 
     @abstractmethod
     def bookmark(self) -> Bytes | None:
@@ -42,7 +55,7 @@ class Freezable(ABC):
     @abstractmethod
     def freeze(self) -> View | None:
         """Returns a view of the state that later commands do not change. There is one view at a time. After None, or
-        an exception, which is logged, the state is not saved this time."""
+        an exception, which is logged, the save has failed, and is tried again. To put it off, raise SaveLater."""
 
     def save(self) -> Bytes | Iterable[Bytes]:
         """Saves a new view. The replica does not call this."""

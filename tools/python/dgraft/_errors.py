@@ -1,5 +1,7 @@
 """The exceptions of the package. Their texts give the cause and the remedy."""
 
+import operator
+
 
 class Error(Exception):
     """The base of all exceptions below."""
@@ -38,9 +40,33 @@ class ResultLost(Error):
 
 
 class StateLost(Error):
-    """Raise this in a method of your state, or in a read, if the state is damaged or cannot be stored.
+    """Raise this in a method of your state, or in a read, if the state is damaged. For a full disk, see NotStored.
 
     The member is then not healthy, hands over the leadership, and saves nothing. It rebuilds the state with `load`, or
     with `clear` (see Clearable), and applies the commands after that again. Its calls wait meanwhile. Elsewhere, call
     Replica.state_lost.
     """
+
+
+class NotStored(Error):
+    """Raise this in `apply` or `commit` of a Durable state that has no room now, but is whole as of the last `commit`.
+
+    No result of the batch counts, and `roll_back` ends it; without that method, roll back first. The member is then not
+    healthy, hands over the leadership, and saves nothing, but still votes and answers local reads. Its other calls
+    wait. It applies the commands again at least once a second. In `load` or `clear`, and in the `apply` of a state that
+    is not Durable, this means the same as StateLost.
+
+    If the class has `roll_back`, an OSError with ENOSPC or EDQUOT means the same, and so does sqlite3's SQLITE_FULL.
+    """
+
+
+class SaveLater(Error):
+    """Raise this in `freeze`, or in `save` if there is no `freeze`, to put the save off. The replica asks again soon.
+
+    That is no failure. `progress` is any number that changes while the state gets nearer to being saved. If it stays
+    the same for a minute, the save counts as failed.
+    """
+
+    def __init__(self, progress: int = 0) -> None:
+        self.progress = operator.index(progress)
+        super().__init__(progress)

@@ -2,6 +2,7 @@
 value to the library as if all were well."""
 
 import ctypes
+import errno
 import hashlib
 import io
 import itertools
@@ -18,9 +19,9 @@ from functools import partial
 from typing import Any, BinaryIO, NoReturn, Protocol
 
 from . import _replica_h as c
-from ._arguments import Bytes, as_bytes, check_function, check_takes_one, unsigned
+from ._arguments import Bytes, as_bytes, check_function, check_takes_one, has_plain_method, unsigned
 from ._disk import Clearable, Durable, Freezable, Streaming, View
-from ._errors import StateLost
+from ._errors import NotStored, SaveLater, StateLost
 from ._library import bytes_at, sentence
 from ._reader import Reader
 from ._threads import enter_callback, enter_only_callback, immortal, in_thread
@@ -59,12 +60,12 @@ class State(Protocol):
         without `finally` or atexit: the state may be half changed. No caller on this member is told that the command
         was done, and that state is neither read nor saved. The command stays in the log, so it will usually end every
         member, at every start, until the method is corrected. To refuse a bad command, say so in the result.
-        Only StateLost does not end the process.
+        Only StateLost, and the exceptions that NotStored describes, do not end the process.
         """
 
     def save(self) -> Bytes | Iterable[Bytes]:
         """Returns all of the state, or yields it in pieces. After an exception, which is logged, the replica keeps its
-        commands and tries again later. To change the format, see `save_version`."""
+        commands and tries again later. See also SaveLater, and `save_version` to change the format."""
 
     def load(self, saved: bytes, /) -> None:
         """Replaces all of the state by what `save` returned, perhaps on another member. After an exception the replica
@@ -97,6 +98,12 @@ def save_version() -> int:
     return current.save_version
 
 
+def note_size(size: int) -> None:
+    """Tells about how many bytes `save` would return now. If that has fallen to a quarter, the state is saved soon,
+    which frees the space of the last save. It has an effect only in the methods that a replica calls."""
+    c.note_size(unsigned('size', size, 2**64 - 1))
+
+
 def context() -> Context:
     """Describes the command that `apply` was given. Raises RuntimeError anywhere else."""
     found = c.Context()
@@ -126,6 +133,8 @@ class Machine:
             check_takes_one('leader_changed', leader_changed, "the leader's number")
         self.state = state
         self.version = unsigned('version', getattr(state, 'version', 0))
+        self.tells_if_empty = isinstance(state, Durable) and has_plain_method(state, 'is_empty')
+        self.rolls_back = isinstance(state, Durable) and has_plain_method(state, 'roll_back')
         self.leader_changed = leader_changed
         self.load_error: BaseException | None = None  # if set, the state may be half loaded
         self.digest_fails = False
@@ -159,6 +168,12 @@ class Machine:
             raise ValueError(f'the bookmark has {len(bookmark)} bytes: return those that commit was given, or None')
         return bookmark
 
+    def lacks_room(self, error: BaseException) -> bool:
+        """Returns whether an exception means NotStored. Only `roll_back` can make sure that the state is whole."""
+        is_full = (error.errno in (errno.ENOSPC, errno.EDQUOT) if isinstance(error, OSError) else
+                   getattr(error, 'sqlite_errorcode', None) == _SQLITE_FULL)
+        return isinstance(error, NotStored) or (self.rolls_back and is_full)
+
     @contextmanager
     def attached(self, options: c.Options) -> Iterator[None]:
         """Enters the callbacks in `options`. They work until the block ends."""
@@ -170,6 +185,10 @@ class Machine:
             options.load = _LOAD
         if isinstance(self.state, Durable):
             options.commit = _COMMIT
+        if self.tells_if_empty:
+            options.is_empty = _IS_EMPTY
+        if self.rolls_back:
+            options.roll_back = _ROLL_BACK
         if isinstance(self.state, Freezable):
             options.freeze = _FREEZE
         if isinstance(self.state, Clearable):
@@ -186,6 +205,7 @@ class Machine:
             del _machines[key]
 
 
+_SQLITE_FULL = 13
 _keys = itertools.count(1)
 _machines: dict[int, Machine] = {}  # by the library's `state`
 _ResultBytes = ctypes.c_char * c.RESULT_BYTES_MAX
@@ -212,12 +232,16 @@ def _end_process(error: BaseException) -> NoReturn:
         os._exit(os.EX_SOFTWARE)
 
 
-def report_lost(error: BaseException) -> None:
-    """Tells the replica whose function runs on this thread that its state is lost."""
+def _cause(error: BaseException) -> bytes:
     text = type(error).__name__
     with suppress(BaseException):  # from its __str__
         text = f'{text}: {error}'
-    c.state_lost(None, text.encode(errors='backslashreplace'))
+    return text.encode(errors='backslashreplace')
+
+
+def report_lost(error: BaseException) -> None:
+    """Tells the replica whose function runs on this thread that its state is lost."""
+    c.state_lost(None, _cause(error))
 
 
 def _apply(key: int, command: int | None, size: int, result: int) -> int:
@@ -232,9 +256,11 @@ def _apply(key: int, command: int | None, size: int, result: int) -> int:
         return len(returned)
     except StateLost as error:
         report_lost(error)
-        return 0
     except BaseException as error:
-        _end_process(error)
+        if not _machines[key].lacks_room(error):
+            _end_process(error)
+        c.not_stored(None, _cause(error))
+    return 0
 
 
 def _report(text: str) -> None:
@@ -249,8 +275,29 @@ def _commit(key: int, bookmark: int) -> None:
         enter_callback()
         _machines[key].state.commit(bytes_at(bookmark, c.BOOKMARK_BYTES))
     except BaseException as error:
+        if _machines[key].lacks_room(error):
+            c.not_stored(None, _cause(error))
+        else:
+            report_lost(error)
+            _report('commit failed, so the state is rebuilt')
+
+
+def _roll_back(key: int) -> None:
+    try:
+        enter_callback()
+        _machines[key].state.roll_back()
+    except BaseException as error:
         report_lost(error)
-        _report('commit failed, so the state is rebuilt')
+        _report('roll_back failed, so the state is rebuilt')
+
+
+def _is_empty(key: int) -> bool:
+    try:
+        enter_callback()
+        return bool(_machines[key].state.is_empty())
+    except BaseException:
+        _report('is_empty failed, so the state counts as not empty')
+        return False
 
 
 def _freeze(key: int) -> int | None:
@@ -260,6 +307,8 @@ def _freeze(key: int) -> int | None:
         enter_callback()
         machine.view = machine.state.freeze()
         return None if machine.view is None else key
+    except SaveLater as later:
+        c.save_later(later.progress % 2**64)
     except StateLost as error:
         report_lost(error)
     except BaseException:
@@ -283,8 +332,11 @@ def _save(key: int, writer: int) -> bool:
         return True
     except StateLost as error:
         report_lost(error)
-    except BaseException:
-        _report('save failed, so the state is not saved this time')
+    except BaseException as error:
+        if isinstance(error, SaveLater) and view is None:
+            c.save_later(error.progress % 2**64)
+        else:
+            _report('save failed, so the state is not saved this time')
     finally:
         current.save_version = None
     return False
@@ -299,7 +351,7 @@ def _replace_state(key: int, name: str, replace: Callable[[Machine], object]) ->
         return True
     except BaseException as error:
         machine.load_error = error
-        if isinstance(error, StateLost):
+        if isinstance(error, StateLost) or machine.lacks_room(error):
             report_lost(error)
         _report(f'{name} failed, so this member cannot use its state')
         return False
@@ -360,6 +412,8 @@ _SAVE = immortal(c.Save(_save))
 _LOAD = immortal(c.Load(_load))
 _LOAD_FROM = immortal(c.LoadFrom(_load_from))
 _COMMIT = immortal(c.Commit(_commit))
+_ROLL_BACK = immortal(c.RollBack(_roll_back))
+_IS_EMPTY = immortal(c.IsEmpty(_is_empty))
 _FREEZE = immortal(c.Freeze(_freeze))
 _CLEAR = immortal(c.Clear(_clear))
 _DIGEST = immortal(c.Digest(_digest))

@@ -274,7 +274,7 @@ class Replica(Generic[S]):
         return text.value.decode()
 
     def state_lost(self, why: str) -> None:
-        """Reports that the state is damaged or cannot be stored, from any thread: see StateLost. It does not wait."""
+        """Reports that the state is damaged, from any thread: see StateLost. It does not wait."""
         c.state_lost(self._replica(), str(why).encode(errors='backslashreplace'))
 
     # Operating. These calls work on any member and raise NotDone or Unknown. In asyncio, use asyncio.to_thread.
@@ -309,21 +309,28 @@ class Replica(Generic[S]):
         """Writes a backup that includes every command that was done before this call."""
         self._operate(c.backup, timeout, required_string('file', file))
 
-    def restore(self, path: Path, *, accept_loss: bool = False, last_index: int = 0, last_time_ns: int = 0,
-                backup: Path | None = None, continue_log: bool = False, skip: int = 0) -> None:
+    def restore(self, path: Path | None = None, *, accept_loss: bool = False, last_index: int = 0,
+                last_time_ns: int = 0, backup: Path | None = None, continue_log: bool = False, skip: int = 0,
+                accept_suspect: bool = False, from_state: bool = False, version: int = 0) -> None:
         """Instead of opening, makes the directory for a member of a new cluster, from a backup or an old directory.
 
-        Do this for every member, from the same source. Then open each with a new Replica and a new object. Raises
-        OpenError.
+        Do this for every member, from the same source. Then open each with a new Replica and a new object. A Durable
+        one must be empty, or as a failed restore has left it. Raises OpenError.
 
         continue_log    set it, so that no index is used twice; `skip` leaves out so many more
         last_index      the last command to keep, to go back to before a mistake; or `last_time_ns`, its latest time
         backup          an older backup, which the directory at `path` continues
-        accept_loss     accepts a directory that may lack commands which other members had"""
-        source = c.Source(required_string('path', path), flag('accept_loss', accept_loss),
+        accept_loss     accepts a directory that may lack commands which other members had
+        accept_suspect  accepts files with a state that its member knew to be wrong
+        from_state      instead of all the above: the cluster begins with the object as it is. It needs `digest`
+        version         with `from_state`, the version of the commands that have made the state. 0: 1, but a state with
+                        a bookmark is refused if its class has a higher `version`"""
+        place = string('path', path) if flag('from_state', from_state) else required_string('path', path)
+        source = c.Source(place, flag('accept_loss', accept_loss),
                           unsigned('last_index', last_index, 2**64 - 1),
                           unsigned('last_time_ns', last_time_ns, 2**64 - 1), string('backup', backup),
-                          unsigned('skip', skip, 2**64 - 1), flag('continue_log', continue_log))
+                          unsigned('skip', skip, 2**64 - 1), flag('continue_log', continue_log), from_state,
+                          accept_suspect=flag('accept_suspect', accept_suspect), version=unsigned('version', version))
         why = ctypes.create_string_buffer(c.WHY_BYTES)
 
         def run() -> None:
@@ -332,6 +339,7 @@ class Replica(Generic[S]):
                     raise self._open_error(why.value)
 
         self._use_state()
+        self._options.bookmark = self._machine.bookmark()
         in_thread(run).result()
 
     def _operate(self, function: Any, timeout: float, *arguments: object) -> None:
