@@ -1,5 +1,6 @@
 /* What `raftctl status` makes of the nodes' own reports: their health, silent members and unknown names. */
 #include <status_verdict.h>
+#include <status_writes.h>
 
 #include <criterion/criterion.h>
 #include <string.h>
@@ -119,6 +120,35 @@ Test(status_health, an_old_node_is_compared_with_the_leader)
 static void report(unsigned node, const char *name, const char *json)
 {
     cr_assert_eq(json_object_set_new(status_of(node), name, json_loads(json, JSON_DECODE_ANY, NULL)), 0);
+}
+
+static void report_no_room(unsigned node)
+{
+    report(node, "healthy", "false");
+    report(node, "unhealthy_why", "\"the map is full\"");
+    report(node, "health", "{\"cause\": \"state_not_stored\"}");
+}
+
+Test(status_health, a_member_whose_state_has_no_room_may_lag_and_counts_as_a_voter)
+{
+    uint64_t since_ms;
+    report_no_room(3);
+    report(3, "applied", "2");
+    report(3, "last", "4");
+    expect(3, false, "the map is full");
+    expect(0, false, "the map is full");
+    cr_assert(judged.count == 1 && status_has_cause(&judged, STATUS_CAUSE_NOT_STORED, 3) && !judged.passing);
+    cr_assert_eq(status_writes_of(&judged, &since_ms), STATUS_WRITES_WORK);
+}
+
+Test(status_health, writes_stop_while_the_state_of_the_leader_has_no_room)
+{
+    uint64_t since_ms;
+    for (unsigned node = 1; node <= 3; node++) {
+        report_no_room(node);
+    }
+    expect(0, false, "the map is full");
+    cr_assert_eq(status_writes_of(&judged, &since_ms), STATUS_WRITES_STOPPED);
 }
 
 Test(status_health, names_the_minority_and_the_earliest_range_once)

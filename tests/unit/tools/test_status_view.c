@@ -192,8 +192,8 @@ Test(status_verdict, names_what_a_disk_lacks)
         {"\"disk\":{\"lacks_room\":true},\"since\":{\"disk_ms\":240000}",
          "the disk of node 3 is short of room (for 4 min): make room before it is full"},
         {"\"snapshots\":{\"failed\":3,\"last_failed\":true}",
-         "node 3 could not store its last snapshot: make room on its disk, or see what it logs, then run `raftctl "
-         "snapshot --servers h:3`"},
+         "node 3 could not store its last snapshot: its log says why. If its disk is full, make room. To try again "
+         "at once, run `raftctl snapshot --servers h:3`"},
         {"\"disk\":{\"slow\":true}", "the disk of node 3 hangs in a write: check the disk and the path to it" FRAGILE},
         {"\"disk\":{\"waits_for_room\":true},\"poisoned\":\"no space\"",
          "the disk of node 3 is full: make room, and it takes part again by itself" FRAGILE},

@@ -50,7 +50,7 @@ function causeItem({ severity, text }) {
 const FAULTS = new Map(Object.entries({
   takes_no_part: ["Takes no part", "bad"], removed: ["Removed", "bad"], not_accepted: ["Not accepted", "bad"],
   disk_hangs: ["Disk hangs", "bad"], unheard: ["Not heard", "bad"], state_differs: ["State differs", "bad"],
-  state_lost: ["State lost", "bad"],
+  state_lost: ["State lost", "bad"], state_not_stored: ["No room for state", "bad"],
   stuck: ["Stuck", "bad"], no_leader: ["No leader", "warn"], nothing_committed: ["Cannot commit", "warn"],
   catching_up: ["Catching up", "warn"],
 }));

@@ -74,6 +74,9 @@ void status_judge_program(struct status_check *check);
 void status_judge_leaderless(struct status_check *check);
 
 bool status_disk_hangs(const struct status_row *row);
+
+/* Returns whether a node applies no commands, because its state is lost or cannot be stored. */
+bool status_cannot_apply(const struct status_row *row);
 bool status_store_is_full(const struct status_row *row);
 
 #endif

@@ -95,7 +95,8 @@ enum status_severity {
     X(RESULTS_DIFFER, "results_differ", STATUS_NOTE) /* the same */                                                     \
     X(LOAD_DIFFERS, "load_differs", STATUS_FAULT)    /* from the state that was saved at entry `amount` */              \
     X(TOO_OLD, "too_old", STATUS_FAULT) /* it understands version `amount`; other: the cluster's, 0: unknown */         \
-    X(TIME_AHEAD, "log_time_ahead", STATUS_NOTE) /* of its clock, by `amount` ms */
+    X(TIME_AHEAD, "log_time_ahead", STATUS_NOTE)    /* of its clock, by `amount` ms */                                  \
+    X(NOT_STORED, "state_not_stored", STATUS_FAULT) /* its state has no room; detail: its own words */
 
 enum status_cause_kind {
     STATUS_CAUSE_NONE = 0,

@@ -41,6 +41,11 @@ bool status_disk_hangs(const struct status_row *row)
     return status_row_blames(row, "disk_hangs") || status_flag(json_object_get(row->json, "disk"), "slow");
 }
 
+bool status_cannot_apply(const struct status_row *row)
+{
+    return status_row_blames(row, "state_lost") || status_row_blames(row, "state_not_stored");
+}
+
 bool status_judge_disk(struct status_check *check, const struct status_row *row)
 {
     const json_t *disk = json_object_get(row->json, "disk");
@@ -405,7 +410,7 @@ void status_judge_member(struct status_check *check, const json_t *member)
     judge_keys(check, row);
     const bool understands = status_judge_version(check, row);
     good = understands && status_judge_disk(check, row) && known && placed && good;
-    if (status_row_blames(row, "state_lost")) { /* it still votes and stores */
+    if (status_cannot_apply(row)) { /* it still votes, and stores if it is needed, so its lag is no second fault */
         (void)status_judge_own_health(check, row);
     } else if (led) {
         good = good && judge_following(check, row) && judge_log(check, row, member) && judge_data(check, row) &&

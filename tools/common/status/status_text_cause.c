@@ -182,6 +182,9 @@ static void add_report(struct line *line, const struct status_cause *cause)
     if (cause->kind == STATUS_CAUSE_UNHEALTHY) {
         line_add(line, "; node %" PRIu64 " reports", cause->node);
         line_add(line_begin_advice(line), ": %s", detail);
+    } else if (cause->kind == STATUS_CAUSE_NOT_STORED) {
+        line_add(line, "; node %" PRIu64 " applies no commands", cause->node);
+        line_add(line_begin_advice(line), ": make room for its state. It reports: %s", detail);
     } else if (cause->kind == STATUS_CAUSE_UNRESOLVED) {
         line_add(line, "; node %" PRIu64 " cannot look up %s, the address of node %" PRIu64, cause->other, detail,
                  cause->node);
@@ -288,6 +291,7 @@ void status_text_cause(struct line *line, const struct status_judgement *judged,
         add_following(line, judged, cause);
         break;
     case STATUS_CAUSE_UNHEALTHY:
+    case STATUS_CAUSE_NOT_STORED:
     case STATUS_CAUSE_UNRESOLVED:
     case STATUS_CAUSE_CUT_APART:
     case STATUS_CAUSE_NODE_ABSENT:

@@ -30,8 +30,8 @@ void status_text_disk(struct line *line, const struct status_cause *cause)
     }
     if (cause->kind == STATUS_CAUSE_SNAPSHOT_FAILED) {
         line_add(line,
-                 "; node %" PRIu64 " could not store its last snapshot: make room on its disk, or see what it logs, "
-                 "then run `raftctl snapshot --servers %s`",
+                 "; node %" PRIu64 " could not store its last snapshot: its log says why. If its disk is full, make "
+                 "room. To try again at once, run `raftctl snapshot --servers %s`",
                  cause->node, cli_escape_text(cause->detail, why, sizeof(why)));
         return;
     }

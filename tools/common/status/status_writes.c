@@ -60,7 +60,8 @@ enum status_writes status_writes_of(const struct status_judgement *judged, uint6
         return STATUS_WRITES_STOPPED;
     }
     const bool leader_hangs =
-        best->leader == best->node && (status_row_blames(best, "disk_hangs") || status_row_blames(best, "stuck"));
+        best->leader == best->node &&
+        (status_row_blames(best, "disk_hangs") || status_row_blames(best, "stuck") || status_cannot_apply(best));
     const uint64_t commit_ms = commit_wait_ms(judged);
     if (commit_ms >= OUTAGE_MS || leader_hangs || lacks_majority(best)) {
         *since_ms = commit_ms != 0 ? commit_ms : status_number(json_object_get(best->json, "health"), "disk_wait_ms");
