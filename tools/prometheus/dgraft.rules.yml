@@ -82,9 +82,11 @@ groups:
           summary: >-
             Cluster {{ $labels.cluster }}: node {{ $labels.node }} knows no leader. `raftctl status` says why.
 
+      # A leader whose state is lost or has no room stays only if no other member can take over.
       - alert: DgraftNoCommits
         expr: >
-          (dgraft_is_leader == 1 and ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|stuck"} == 1)
+          (dgraft_is_leader == 1
+          and ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|stuck|state_lost|state_not_stored"} == 1)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 1m
         labels: {severity: critical}
@@ -103,11 +105,26 @@ groups:
           summary: >-
             Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} hangs. Check it, and the path to it.
 
+      # Such a node lags on purpose, lets its calls wait, and makes no snapshot. The alerts for those leave it out.
+      - record: node:dgraft_unhealthy:not_stored
+        expr: >
+          (dgraft_unhealthy{cause="state_not_stored"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+
+      - alert: DgraftStateNotStored
+        expr: node:dgraft_unhealthy:not_stored
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} cannot store its state, which is whole. Make room for
+            it, and the node goes on by itself.
+
       - alert: DgraftUnhealthy
         expr: >
           (dgraft_healthy == 0
           unless on (job, instance, node) node:dgraft_leader:missing
-          unless ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|disk_hangs"} == 1)
+          unless ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|disk_hangs|state_not_stored"} == 1)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 5m
         labels: {severity: warning}
@@ -184,6 +201,7 @@ groups:
           (dgraft_peer_lag_entries <= ignoring (peer) group_left ()
           (dgraft_commit_index - dgraft_commit_index offset 1m)))
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+          unless on (cluster, peer) label_replace(node:dgraft_unhealthy:not_stored, "peer", "$1", "node", "(.*)")
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -195,6 +213,7 @@ groups:
         expr: >
           (dgraft_applied_index < dgraft_commit_index offset 1m)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+          unless on (job, instance, node) node:dgraft_unhealthy:not_stored
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -209,6 +228,7 @@ groups:
           (rate(dgraft_proposals_total{outcome="refused"}[5m]) and ignoring (outcome) dgraft_is_leader == 1))
           > 0.05 * sum without (outcome) (rate(dgraft_proposals_total[5m])))
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+          unless on (job, instance, node) node:dgraft_unhealthy:not_stored
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -253,6 +273,7 @@ groups:
         expr: >
           (dgraft_disk_free_bytes < 256 * 2^20 or predict_linear(dgraft_disk_free_bytes[1h], 4 * 3600) < 0)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+          unless on (job, instance, node) node:dgraft_unhealthy:not_stored
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -150,6 +150,32 @@ tests:
           - {labels: '{alertname="DgraftDamageFound",node="1"}', value: 1}
           - {labels: '{alertname="DgraftDamageFound",node="3"}', value: 1}
 
+  - name: the states of node 1, which leads, and node 2 have no room; node 3 is only slow
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_is_leader{node="1"}', values: 1x30}
+      - {series: 'dgraft_unhealthy{node="1",cause="state_not_stored"}', values: 1x30}
+      - {series: 'dgraft_unhealthy{node="2",cause="state_not_stored"}', values: 1x30}
+      - {series: 'dgraft_unhealthy{node="3",cause="state_not_stored"}', values: 0x30}
+      - {series: 'dgraft_healthy{node="2"}', values: 0x30}
+      - {series: 'dgraft_commit_index{node="1"}', values: 0+100x30}
+      - {series: 'dgraft_applied_index{node="1"}', values: 0x30}
+      - {series: 'dgraft_peer_lag_entries{node="1",peer="2"}', values: 0+100x30}
+      - {series: 'dgraft_peer_lag_entries{node="1",peer="3"}', values: 0+90x30}
+      - {series: 'dgraft_proposals_total{node="2",outcome="unknown"}', values: 0+4x30}
+      - {series: 'dgraft_disk_free_bytes{node="2"}', values: 0x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DgraftNoCommits",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftStateNotStored",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftStateNotStored",node="2"}', value: 1}
+          - {labels: '{alertname="DgraftPeerLags",node="1",peer="3"}', value: 1}
+
   - name: the old samples of a dead node raise no alert of their own
     interval: 1m
     input_series:
