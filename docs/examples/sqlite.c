@@ -4,7 +4,8 @@
  *
  * A line typed at any of them is stored in all three databases, sqlite-1.db to sqlite-3.db, which you may read with the
  * sqlite3 command meanwhile. End a process however you like and start it again: its database goes on from where it was,
- * and nothing is stored twice. A database that fails is rebuilt. It need not fit in memory.
+ * and nothing is stored twice. A damaged database is rebuilt, and one on a full disk waits for room. It need not fit in
+ * memory.
  *
  * The directories sqlite-1 to sqlite-3 belong to the replicas. If one is lost for good, move its database away, too,
  * and start that process once as `./sqlite 2 directory_lost`. The others send it all notes.
@@ -14,6 +15,7 @@
 #include <dgraft/replica.h>
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,10 +27,14 @@ struct notes {
     unsigned char bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]; /* as the start found it; all zero: none */
 };
 
-/* After a failure, the replica discards the results since the last `commit`, and calls `load_from` or `clear`. */
+/* After a failure, the replica calls `roll_back`. It rebuilds a lost state, and applies the commands again. */
 static bool check(sqlite3 *database, bool good)
 {
-    if (!good) {
+    const int code = sqlite3_errcode(database);
+    const int cause = code == SQLITE_IOERR ? sqlite3_system_errno(database) : 0;
+    if (!good && (code == SQLITE_FULL || cause == ENOSPC || cause == EDQUOT)) {
+        dgraft_replica_not_stored(NULL, sqlite3_errmsg(database));
+    } else if (!good) {
         dgraft_replica_state_lost(NULL, sqlite3_errmsg(database));
     }
     return good;
@@ -37,6 +43,16 @@ static bool check(sqlite3 *database, bool good)
 static bool run(sqlite3 *database, const char *sql)
 {
     return sqlite3_exec(database, sql, NULL, NULL, NULL) == SQLITE_OK;
+}
+
+/* Returns the result of a query, or -1. */
+static long long number_of(const struct notes *notes, const char *sql)
+{
+    sqlite3_stmt *row = NULL;
+    (void)sqlite3_prepare_v2(notes->database, sql, -1, &row, NULL);
+    const long long number = sqlite3_step(row) == SQLITE_ROW ? sqlite3_column_int64(row, 0) : -1;
+    (void)sqlite3_finalize(row);
+    return number;
 }
 
 /* Runs a statement with one parameter, in the transaction that the next `commit` ends. */
@@ -70,6 +86,22 @@ static void commit(void *state, const void *bookmark)
     if (store(notes->database, "REPLACE INTO bookmark VALUES (1, ?1)", bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES)) {
         (void)check(notes->database, run(notes->database, "COMMIT"));
     }
+    /* Notes are never deleted here. If yours are, this lets the replica free the space of a larger saved state. */
+    const char *size = "SELECT (page_count - freelist_count) * page_size "
+                       "FROM pragma_page_count, pragma_freelist_count, pragma_page_size";
+    dgraft_replica_note_size((uint64_t)number_of(notes, size));
+}
+
+static void roll_back(void *state)
+{
+    const struct notes *notes = state;
+    (void)check(notes->database, sqlite3_get_autocommit(notes->database) || run(notes->database, "ROLLBACK"));
+}
+
+/* Notes from before the first start would be missing on the other members, so the replica refuses them. */
+static bool is_empty(void *state)
+{
+    return number_of(state, "SELECT EXISTS (SELECT * FROM notes)") == 0;
 }
 
 /* The view is a second connection. From its first read on, its transaction sees no later changes. */
@@ -124,7 +156,6 @@ static bool open_database(struct notes *notes)
 static bool clear(void *state)
 {
     struct notes *notes = state;
-    (void)run(notes->database, "ROLLBACK");
     (void)sqlite3_db_config(notes->database, SQLITE_DBCONFIG_RESET_DATABASE, 1, NULL);
     const bool emptied = check(notes->database, run(notes->database, "VACUUM"));
     (void)sqlite3_close(notes->database);
@@ -195,6 +226,8 @@ int main(int argc, char **argv)
                                                    .state = &notes,
                                                    .apply = apply,
                                                    .commit = commit,
+                                                   .roll_back = roll_back,
+                                                   .is_empty = is_empty,
                                                    .bookmark = notes.bookmark,
                                                    .freeze = freeze,
                                                    .save = save,

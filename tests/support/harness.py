@@ -5,11 +5,13 @@ started. For a new folder: ln -s ../../support/harness.py tests/system/FOLDER/
 """
 
 import contextlib
+import errno
 import os
 import re
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -64,6 +66,39 @@ def run(*command, code=0, **options):
                           timeout=300, **options)
     assert code is None or done.returncode == code, f"{command} ended with {done.returncode}: {done.stdout}"
     return done.stdout
+
+
+def use_own_mounts():
+    """Starts the script again in a mount namespace of its own. Where that is not permitted, the test is skipped."""
+    if os.environ.get("DGRAFT_OWN_MOUNTS") == str(os.getpid()):
+        return
+    unshare = ["unshare", "--mount", *([] if os.geteuid() == 0 else ["--user", "--map-root-user"])]
+    if why := run(*unshare, "mount", "-t", "tmpfs", "none", tempfile.gettempdir(), code=None):
+        print("this needs a mount namespace of its own:", why.splitlines()[0])
+        sys.exit(77)
+    os.execvpe("unshare", [*unshare, sys.executable, "-B", *sys.argv],
+               {**os.environ, "DGRAFT_OWN_MOUNTS": str(os.getpid())})
+
+
+@contextlib.contextmanager
+def small_disk(folder, mib):
+    """Makes a folder with a file system of that size. Call `use_own_mounts` first."""
+    folder.mkdir()
+    run("mount", "-t", "tmpfs", "-o", f"size={mib}m", "none", folder)
+    try:
+        yield folder
+    finally:
+        run("umount", "--lazy", folder)
+
+
+def fill_disk(folder):
+    """Gives all free space of a small disk to its file "filler"."""
+    with open(folder / "filler", "ab", buffering=0) as filler:
+        try:
+            while True:
+                filler.write(bytes(2**20))
+        except OSError as error:
+            assert error.errno == errno.ENOSPC, error
 
 
 class Process(subprocess.Popen):

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 
-from harness import PATIENCE, Room, until
+from harness import PATIENCE, Room, fill_disk, small_disk, until, use_own_mounts
 
 PROGRAM = os.path.abspath(sys.argv[1])
 MEMBERS = 1, 2, 3
@@ -40,11 +40,11 @@ def has_all_notes(member):
         return False
 
 
-def store(member, *texts):
+def store(member, *texts, members=MEMBERS):
     notes.extend(texts)
     print(*texts, sep='\n', file=processes[member].stdin, flush=True)
     until(f'member {member} to answer', lambda: f'stored as note {len(notes)}\n' in processes[member].log())
-    until('all databases to have each note once', lambda: all(map(has_all_notes, MEMBERS)))
+    until('all databases to have each note once', lambda: all(map(has_all_notes, members)))
 
 
 def damage(member):
@@ -58,8 +58,20 @@ def damage(member):
 
 
 def remove_database(member):
-    for name in glob.glob(f'sqlite-{member}.db*'):
+    for name in glob.glob(os.path.realpath(f'sqlite-{member}.db') + '*'):
         os.remove(name)
+
+
+def fill_up(member):
+    """Its database keeps its notes, and gets the new ones when there is room again."""
+    before = execute(member, 'SELECT * FROM notes')
+    fill_disk(disk)
+    store(1, 'x' * 100000, members=set(MEMBERS) - {member})
+    until('the report', lambda: 'cannot store its state' in processes[member].log())
+    assert execute(member, 'SELECT * FROM notes') == before
+    os.remove(disk / 'filler')
+    store(member, 'with room again')
+    assert 'lost' not in processes[member].log()
 
 
 def refusal(*arguments):
@@ -70,11 +82,17 @@ def refusal(*arguments):
 
 def run():
     assert refusal().startswith('usage: ')
+    with contextlib.closing(sqlite3.connect('sqlite-1.db')) as database:
+        database.executescript("CREATE TABLE notes AS SELECT 1 AS number, 'old' AS text")
+    assert 'not empty' in refusal('1') and execute(1, 'SELECT * FROM notes')
+    remove_database(1)
+    os.symlink(disk / 'notes.db', 'sqlite-2.db')
     for text in 'one', '':
         kill(*processes)
         for member in MEMBERS:
             start(member)
         store(1, text)
+    fill_up(2)
     damage(2)
     store(2, 'rebuilt from the log')
     store(3, *(letter * 1000000 for letter in 'abcde'))
@@ -101,7 +119,9 @@ def run():
     assert processes[2].wait(PATIENCE) == 0
 
 
+use_own_mounts()
 with Room() as room:
+    disk = room.enter_context(small_disk(room.directory / 'disk', 32))
     os.chdir(room.directory)
     run()
-print('three databases store the same notes once, through kills, damage and the loss of a directory')
+print('three databases store the same notes once, through kills, a full disk, damage and the loss of a directory')

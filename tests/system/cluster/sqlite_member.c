@@ -150,6 +150,7 @@ int main(int argc, char **argv)
                                                    .state = &notes,
                                                    .apply = count_apply,
                                                    .commit = count_commit,
+                                                   .roll_back = roll_back,
                                                    .bookmark = notes.bookmark,
                                                    .freeze = freeze,
                                                    .save = save,
