@@ -17,6 +17,19 @@ Test(determinism, the_same_seed_gives_the_same_run)
     }
 }
 
+Test(determinism, stored_states_give_the_same_run_twice)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        const struct sim_options options = {.seed = seed, .manner = {.told = true, .acts = 1u << SIM_ACT_STORED}};
+        struct sim_result first;
+        struct sim_result second;
+        sim_run(&options, &first);
+        sim_run(&options, &second);
+        cr_assert_eq(first.hash, second.hash, "seed %llu", (unsigned long long)seed);
+        cr_assert_gt(first.events, 100u);
+    }
+}
+
 Test(determinism, another_seed_gives_another_run)
 {
     struct sim_result first;

@@ -17,6 +17,9 @@
 /* The longest pause of a leader between two attempts to hand over. */
 #define HANDOVER_MAX_NS (50 * NS_PER_S)
 
+/* It sends its snapshot when the voter with a right state has been silent for this long. */
+#define SILENT_NS (5 * NS_PER_S)
+
 /* Returns 0 for some seeds, so that a fault is also seen without the others. */
 static uint32_t draw_rate(struct sim_random *random, uint32_t seeds, uint32_t most)
 {
@@ -31,6 +34,7 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
     plan->has_clear = sim_random_chance(random, 750000);
     plan->has_is_empty = sim_random_chance(random, 750000);
     plan->has_load_from = sim_random_chance(random, 500000);
+    plan->replaces_in_place = sim_random_chance(random, 250000);
     plan->has_map = sim_random_chance(random, 600000);
     plan->relief = (uint32_t)sim_random_below(random, 4);
     plan->syncs = draw_rate(random, 500000, 1000000);
@@ -44,6 +48,7 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
     plan->rotting = plan->members > 1 ? draw_rate(random, 400000, plan->members) : 0;
     plan->snapshot_every = sim_random_between(random, 5, sim_random_chance(random, 200000) ? 400 : 40);
     plan->command_bytes = sim_random_between(random, 8, 400);
+    plan->work_ms = 8 + draw_rate(random, 400000, 150);
     plan->call_every_ns = sim_random_between(random, 25, 80) * NS_PER_MS;
     plan->fault_every_ns = sim_random_between(random, 150, 800) * NS_PER_MS;
 }
@@ -60,7 +65,7 @@ static void start_members(struct sim_stored_world *world)
     }
 }
 
-/* Returns what a member still lacks; NULL: nothing. A save that the program has refused is repeated only after a pause. */
+/* Returns what a member still lacks; NULL: nothing. A save that the program has refused is repeated after a pause. */
 static const char *find_lack(const struct sim_stored_member *member, uint64_t since_ns, uint64_t applied)
 {
     const struct sim_stored_world *world = member->world;
@@ -145,7 +150,7 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     other->map_bytes = 0;
     const uint64_t since_ns = world->now_ns + NS_PER_S;
     while (world->done_ns[whole->id] < since_ns) {
-        if (world->now_ns > since_ns + SETTLE_NS) {
+        if (world->now_ns > since_ns + SETTLE_NS + (whole->status.wrong_from != 0 ? SILENT_NS : 0)) {
             return sim_stored_fail(whole, "L-NEEDED", "does no command while member %u is full: %s", full->id,
                                    whole->status.unhealthy_why);
         }
@@ -164,7 +169,7 @@ static bool keeps_states(struct sim_stored_world *world)
         return false;
     }
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
-        member->doubted = member->process->state.misloaded_in != 0 || dgraft_driver_rebuilds(member->process->driver);
+        member->doubted = member->process->state.misloaded_in != 0 || sim_stored_is_lost(member);
         sim_stored_crash(member, SIM_CRASH_PROCESS);
     }
     return recovers(world);
@@ -175,7 +180,9 @@ static bool keeps_last_copy(struct sim_stored_world *world)
 {
     struct sim_stored_member *member = &world->members[1];
     world->may_refuse = true;
-    sim_stored_damage_log(member);
+    if (sim_stored_damage_log(member)) {
+        sim_stored_lose_state(member);
+    }
     if (!sim_stored_wait(world, sim_stored_draw_ms(world, 0, 2000))) {
         return false;
     }

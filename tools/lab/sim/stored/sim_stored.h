@@ -19,7 +19,7 @@
  *   I-LOCAL    A local read is done unless the state is lost, with or without room.
  *   I-BATCH    A batch ends with `commit` or `roll_back`, before its turn ends and before anything else sees the state.
  *   I-ERASE    `load` and `clear` take commands from a state only if it is not trusted, and the log has them undamaged.
- *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. One that was outvoted stays distrusted.
+ *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
  *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
@@ -39,7 +39,7 @@
 struct sim_stored_data {
     uint64_t count; /* of its commands */
     uint64_t error; /* 0: it is right; otherwise the number of the fault that has made it wrong */
-    uint64_t known; /* in a snapshot: the member that saved it, if that knew of the error; otherwise 0 */
+    uint64_t known; /* in a snapshot: it is wrong, and the member that saved it had to know that */
 };
 
 enum sim_stored_damage {
@@ -75,12 +75,12 @@ struct sim_stored_process {
 
     struct sim_stored_state state; /* with the open batch */
     enum sim_stored_batch batch;
-    uint32_t losses;    /* reported by this process */
-    uint64_t seen;      /* commands that a local read must see */
-    bool confirmed;     /* it has trusted the state of its last save again */
-    bool took_suspect;  /* `load` has, in this turn */
-    uint64_t knows_ns;  /* since when it has known of its error, and has had room for a mark; 0: it has not */
-    uint64_t installed; /* as in the last status, like the next */
+    uint32_t losses;      /* reported by this process */
+    uint64_t seen;        /* commands that a local read must see */
+    bool took_suspect;    /* `load` has, in this turn */
+    uint64_t saved_error; /* in its last save, if it knew of it; otherwise 0 */
+    uint64_t knows_ns;    /* since when it has known of its error, and has had room for a mark; 0: it has not */
+    uint64_t installed;   /* as in the last status, like the next */
     dgraft_index snapshot;
 };
 
@@ -125,10 +125,11 @@ struct sim_stored_call {
 struct sim_stored_plan {
     uint32_t members;
     bool has_digest, has_roll_back, has_clear, has_is_empty, has_load_from;
-    bool has_map;         /* states run into a limit of their own, too */
-    uint32_t relief;      /* how often room is given back, for every two times that it is taken */
-    uint32_t syncs;       /* commits that are durable at once */
-    uint32_t wrong_loads; /* the following are rates of calls of the program's functions */
+    bool replaces_in_place; /* `load` and `clear` cannot be rolled back */
+    bool has_map;           /* states run into a limit of their own, too */
+    uint32_t relief;        /* how often room is given back, for every two times that it is taken */
+    uint32_t syncs;         /* commits that are durable at once */
+    uint32_t wrong_loads;   /* the following are rates of calls of the program's functions */
     uint32_t wrong_applies;
     uint32_t losses;
     uint32_t crashes;
@@ -138,6 +139,7 @@ struct sim_stored_plan {
     dgraft_node_id rotting; /* the member whose log gets damaged; 0: none */
     uint64_t snapshot_every;
     uint64_t command_bytes; /* by which each command makes the state grow */
+    uint64_t work_ms;       /* the longest step of a job on files, during the faults */
     uint64_t call_every_ns;
     uint64_t fault_every_ns;
 };
@@ -180,7 +182,7 @@ enum sim_stored_event {
     SIM_STORED_FAULT
 };
 
-/* The power fails within a call of the library, which then runs to its end. Nothing that it does from then on counts. */
+/* The power fails within a call of the library, which then runs to its end. Nothing that it does then counts. */
 static inline bool sim_stored_is_dead(const struct sim_stored_member *member)
 {
     return member->disk->crashed;
@@ -205,8 +207,8 @@ void sim_stored_cause_fault(struct sim_stored_world *world);
 void sim_stored_end_faults(struct sim_stored_world *world);
 /* Returns whether the entry `damaged` is still missing in the log. */
 bool sim_stored_log_is_damaged(struct sim_stored_member *member);
-/* Damages a committed command after the member's snapshot, and then its state. Does nothing if there is none. */
-void sim_stored_damage_log(struct sim_stored_member *member);
+/* Damages a committed command after the member's snapshot. Returns false if it cannot now. */
+bool sim_stored_damage_log(struct sim_stored_member *member);
 
 /* sim_stored_member.c */
 bool sim_stored_format(struct sim_stored_member *member);
@@ -215,6 +217,8 @@ void sim_stored_crash(struct sim_stored_member *member, enum sim_crash how);
 void sim_stored_wake(struct sim_stored_member *member, uint64_t at_ns);
 /* Runs a TURN, PERFORM or WORK. */
 void sim_stored_step(struct sim_stored_member *member, enum sim_stored_event event);
+/* Returns whether the state of a member that runs was reported as lost, and is not rebuilt yet. */
+bool sim_stored_is_lost(const struct sim_stored_member *member);
 /* Returns how much of the disk the files and the committed state take, and sets its free space by that. */
 uint64_t sim_stored_measure(struct sim_stored_member *member);
 

@@ -11,12 +11,6 @@ static uint32_t number_of(const struct sim_stored_call *call)
     return (uint32_t)(call - call->member->world->calls);
 }
 
-static bool is_lost(const struct sim_stored_member *member)
-{
-    return member->status.health == DGRAFT_HEALTH_STATE_LOST || dgraft_driver_rebuilds(member->process->driver) ||
-           atomic_load(&member->process->replica.lost);
-}
-
 static void take_done(struct sim_stored_call *call, const struct dgraft_replica_result *result)
 {
     struct sim_stored_member *member = call->member;
@@ -107,7 +101,7 @@ static void start_call(struct sim_stored_call *call)
                                                 .retry = earlier};
     call->unknown = NULL;
     call->retried = earlier != NULL;
-    call->may_fail = is_lost(member);
+    call->may_fail = sim_stored_is_lost(member) || member->status.health == DGRAFT_HEALTH_STATE_LOST;
     call->losses = member->process->losses;
     call->must = call->kind == SIM_STORED_READ && world->done != NULL ? world->done->place : 0;
     dgraft_put_u32(command, number_of(call));

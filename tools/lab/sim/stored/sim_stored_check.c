@@ -7,7 +7,7 @@
 
 #define SNAPSHOT_PREFIX SIM_STORED_DIRECTORY "/snapshot-"
 
-/* A member that has room has written its marks this long after it was outvoted. A failed write is repeated after 1 s. */
+/* A member with room has written its marks this long after it was outvoted. A failed write is repeated after 1 s. */
 #define MARKED_NS (1500 * NS_PER_MS)
 
 void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number)
@@ -54,9 +54,32 @@ void sim_stored_check_replacing(struct sim_stored_member *member, uint64_t count
     }
 }
 
+/* A majority may have the same error, and confirm the state while it is being saved. */
+static void watch_saved_error(struct sim_stored_member *member)
+{
+    struct sim_stored_process *process = member->process;
+    struct dgraft_driver_status status;
+    if (process->saved_error != 0 && process->saved_error == process->state.data.error &&
+        process->state.misloaded_in == 0 && !sim_stored_is_lost(member)) {
+        dgraft_driver_status(process->driver, &status);
+        member->world->confirmed = status.wrong_from == 0 ? process->saved_error : member->world->confirmed;
+    }
+}
+
+/* One that was made before its member was outvoted is marked later. */
+static bool must_be_suspect(const struct sim_stored_member *member, dgraft_index index,
+                            const struct sim_stored_data *data)
+{
+    const bool was_outvoted = member->known_error != 0 && data->error == member->known_error &&
+                              member->process->knows_ns != 0 && index == member->status.core.snapshot.position.index &&
+                              index >= member->status.wrong_from;
+    return (data->known != 0 || was_outvoted) && data->error != member->world->confirmed;
+}
+
 void sim_stored_check_snapshots(struct sim_stored_member *member)
 {
     const struct sim_disk *disk = member->disk;
+    watch_saved_error(member);
     for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
         struct dgraft_snapshot_header header;
         struct sim_stored_data data;
@@ -70,13 +93,8 @@ void sim_stored_check_snapshots(struct sim_stored_member *member)
             continue; /* it is being deleted */
         }
         memcpy(&data, file->now + DGRAFT_BLOCK_BYTES + header.snapshot.size - sizeof data, sizeof data);
-        if (data.known == 0 || header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT ||
-            data.error == member->world->confirmed) {
-            continue;
-        }
-        if (data.known == member->id && data.error == member->process->state.data.error && member->process->confirmed) {
-            member->world->confirmed = data.error;
-        } else {
+        if (header.chunk_bytes != DGRAFT_SNAPSHOT_SUSPECT &&
+            must_be_suspect(member, header.snapshot.position.index, &data)) {
             sim_stored_fail(member, "I-SUSPECT", "has published %s without saying that it is wrong", name->path);
         }
     }
@@ -102,7 +120,7 @@ static void check_suspect_taken(struct sim_stored_member *member)
     const struct dgraft_driver_status *status = &member->status;
     const bool is_new = status->snapshots.installed > process->installed;
     uint64_t size;
-    if (process->took_suspect && member->world->plan.members > 1 && !dgraft_driver_rebuilds(process->driver)) {
+    if (process->took_suspect && member->world->plan.members > 1 && !sim_stored_is_lost(member)) {
         sim_stored_note(member, is_new ? SIM_COUNT_STORED_SUSPECT_RECEIVED : SIM_COUNT_STORED_SUSPECT_LOADED);
         if (status->wrong_from == 0) {
             sim_stored_fail(member, "I-SUSPECT", "trusts the state of a suspect snapshot");
@@ -121,8 +139,6 @@ static void watch_error(struct sim_stored_member *member)
     struct sim_stored_process *process = member->process;
     const uint64_t now_ns = member->world->now_ns;
     const bool knows = member->status.wrong_from != 0 && member->status.comparison.load_differs == 0;
-    process->confirmed =
-        process->confirmed || (member->status.wrong_from == 0 && !dgraft_driver_rebuilds(process->driver));
     if (!knows || member->disk_bytes != UINT64_MAX || member->status.poisoned) {
         process->knows_ns = 0;
     } else if (process->knows_ns == 0) {
@@ -132,6 +148,7 @@ static void watch_error(struct sim_stored_member *member)
         member->known_error = 0;
     } else if (process->knows_ns != 0 && now_ns - process->knows_ns >= MARKED_NS && member->known_error == 0) {
         member->known_error = process->state.data.error;
+        sim_stored_check_snapshots(member);
     }
 }
 
@@ -147,13 +164,14 @@ static void check_status(struct sim_stored_member *member)
     check_kept(member);
     check_suspect_taken(member);
     watch_error(member);
+    watch_saved_error(member);
 }
 
 void sim_stored_check_started(struct sim_stored_member *member)
 {
     dgraft_driver_status(member->process->driver, &member->status);
     if (member->known_error != 0 && member->known_error == member->process->state.data.error &&
-        !dgraft_driver_rebuilds(member->process->driver)) {
+        !sim_stored_is_lost(member)) {
         sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_STARTS);
         if (member->status.wrong_from == 0) {
             sim_stored_fail(member, "I-TRUST", "has forgotten that it was outvoted");

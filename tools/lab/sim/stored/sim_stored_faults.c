@@ -36,24 +36,23 @@ bool sim_stored_log_is_damaged(struct sim_stored_member *member)
            (summary.refused || summary.missing_count > 0);
 }
 
-void sim_stored_damage_log(struct sim_stored_member *member)
+bool sim_stored_damage_log(struct sim_stored_member *member)
 {
     struct victim victim = {.after = member->status.core.snapshot.position.index};
     struct dgraft_inspect_summary summary;
     struct dgraft_why why;
     if (member->process == NULL || member->process->working || member == member->world->busy ||
-        sim_stored_log_is_damaged(member) || dgraft_driver_rebuilds(member->process->driver) ||
-        atomic_load(&member->process->replica.lost) ||
+        sim_stored_log_is_damaged(member) || sim_stored_is_lost(member) ||
         dgraft_inspect(&member->disk->fs, SIM_STORED_DIRECTORY,
                        &(struct dgraft_inspect_visitor){.context = &victim, .record = find_victim}, &summary,
                        &why) != DGRAFT_OK ||
         victim.index == 0 || victim.index > summary.commit || victim.index > summary.floor.index) {
-        return;
+        return false;
     }
     sim_stored_note(member, SIM_COUNT_STORED_LOG_DAMAGED);
     sim_disk_rot(member->disk, victim.path, victim.offset, 0);
     member->damaged = victim.index;
-    sim_stored_lose_state(member);
+    return true;
 }
 
 /* Without rebuilt.mark, a start cannot know a state from before the last rebuild. */
@@ -125,6 +124,20 @@ static void crash_some(struct sim_stored_member *chosen)
     }
 }
 
+/* The same disk then damages the state, or loses power and comes back nearly full. */
+static void fail_disk(struct sim_stored_member *member)
+{
+    if (!sim_stored_damage_log(member)) {
+        return;
+    }
+    if (sim_random_chance(member->world->random, 500000)) {
+        sim_stored_lose_state(member);
+    } else {
+        sim_stored_crash(member, SIM_CRASH_POWER);
+        limit_room(member, 0);
+    }
+}
+
 void sim_stored_cause_fault(struct sim_stored_world *world)
 {
     if (!world->faulty) {
@@ -144,7 +157,7 @@ void sim_stored_cause_fault(struct sim_stored_world *world)
             sim_random_chance(world->random, 500000) ? sim_random_between(world->random, 1, 30) : 0;
         sim_stored_lose_state(member);
     } else if (kind == 15 && world->plan.rotting != 0) {
-        sim_stored_damage_log(&world->members[world->plan.rotting]);
+        fail_disk(&world->members[world->plan.rotting]);
     } else if (kind == 16 && runs) {
         const enum dgraft_status status = dgraft_driver_snapshot(member->process->driver);
         (void)status;

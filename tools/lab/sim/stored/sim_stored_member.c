@@ -9,6 +9,11 @@
 #define SEGMENT_BYTES      16384u
 #define RESTLESS_TURNS_MAX 1000u
 
+bool sim_stored_is_lost(const struct sim_stored_member *member)
+{
+    return dgraft_driver_rebuilds(member->process->driver) || atomic_load(&member->process->replica.lost);
+}
+
 uint64_t sim_stored_measure(struct sim_stored_member *member)
 {
     uint64_t used = sim_stored_state_bytes(member->world, &member->versions[member->newest]);
@@ -308,7 +313,8 @@ static void plan_steps(struct sim_stored_member *member)
     }
     if (!process->working && dgraft_driver_file_work_ready(process->driver)) {
         process->working = true;
-        sim_stored_later(world, sim_stored_draw_ms(world, 1, 8), SIM_STORED_WORK, member->id);
+        sim_stored_later(world, sim_stored_draw_ms(world, 1, world->faulty ? world->plan.work_ms : 8), SIM_STORED_WORK,
+                         member->id);
     }
     const uint64_t at_ns = dgraft_driver_wake_at(process->driver);
     const uint64_t soonest_ns = world->now_ns + (member == world->busy ? 10 * NS_PER_MS : NS_PER_US);

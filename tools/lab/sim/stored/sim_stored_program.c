@@ -1,5 +1,5 @@
-/* The program of the act "stored": a database with transactions that counts its commands (sim_stored.h). A command begins
- * with the number of its call, and its result is the new count. */
+/* The program of the act "stored": a database with transactions that counts its commands (sim_stored.h). A command
+ * begins with the number of its call, and its result is the new count. */
 #include "sim_stored.h"
 
 #include <string.h>
@@ -182,8 +182,9 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
         return false;
     }
     dgraft_driver_status(member->process->driver, &member->status);
-    data.known = data.error != 0 && member->status.wrong_from != 0 ? member->id : 0;
-    member->process->confirmed = false;
+    const bool is_known = member->status.wrong_from != 0 || member->process->state.misloaded_in != 0;
+    data.known = data.error != 0 && is_known;
+    member->process->saved_error = data.known != 0 ? data.error : 0;
     dgraft_replica_write(writer, padding, data.count * 8 < PADDING_MAX ? data.count * 8 : PADDING_MAX);
     if (happens(member, member->world->plan.failed_saves)) {
         sim_stored_note(member, SIM_COUNT_STORED_SAVE_FAILED);
@@ -193,11 +194,22 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
     return true;
 }
 
+/* A `load` or `clear` that is not atomic leaves a part of the state if it fails. */
+static void remove_bookmark(struct sim_stored_member *member)
+{
+    const bool has_commands = member->versions[member->newest].data.count > 0;
+    member->versions[0] = (struct sim_stored_state){.damage = has_commands ? SIM_STORED_MARKED : SIM_STORED_UNMARKED};
+    member->newest = 0;
+}
+
 static bool replace_state(struct sim_stored_member *member, const struct sim_stored_data *data)
 {
     struct sim_stored_process *process = member->process;
     sim_stored_check_replacing(member, data->count);
     member->doubted = true;
+    if (member->world->plan.replaces_in_place && !sim_stored_is_dead(member)) {
+        remove_bookmark(member);
+    }
     process->batch = SIM_STORED_REPLACES;
     process->state = (struct sim_stored_state){.data = *data};
     crash_perhaps(member);
