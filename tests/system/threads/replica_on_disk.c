@@ -130,6 +130,11 @@ static bool clear(void *state)
     return can_store(state);
 }
 
+static bool is_empty(void *state)
+{
+    return ((struct program *)state)->count == 0;
+}
+
 static uint64_t digest(void *state, unsigned version)
 {
     (void)version;
@@ -363,7 +368,9 @@ static void a_retry_gets_its_reply_or_is_told(void)
 
 static void a_sole_member_rebuilds_its_state(void)
 {
-    struct program *program = restart(make(1, "sole", NULL));
+    struct program *program = make(1, "sole", NULL);
+    program->options.is_empty = is_empty;
+    restart(program);
     const struct dgraft_replica_call local = {.local = true, .timeout_ms = 30};
     for (unsigned round = 1; round <= 2; round++) { /* by `clear`, then by `load_from` */
         submit_many(program, 9);
@@ -388,9 +395,36 @@ static void a_sole_member_rebuilds_its_state(void)
     CHECK(count_at(restart(program)) == 20 && restart(program)->loads == 0, "the loss is forgotten, or for ever");
     stop(program);
     make(1, "unclear", NULL)->options.clear = NULL;
+    program->options.is_empty = is_empty;
     dgraft_replica_state_lost(restart(program)->replica, "a wrong checksum");
     AWAIT(status_says(program, "has no `clear`"));
     stop(program);
+}
+
+static void data_from_before_the_first_start_is_kept(void)
+{
+    char addresses[2][OWN_ADDRESS_BYTES];
+    char one[64];
+    char two[128];
+    (void)snprintf(one, sizeof one, "1=%s", own_address(addresses[0], 7011));
+    (void)snprintf(two, sizeof two, "%s,2=%s", one, own_address(addresses[1], 7012));
+    struct program *founder = make(1, "earlier", one);
+    founder->stored = 1000;
+    CHECK(count_at(restart(founder)) == 1000 && founder->loads == 0, "the first start has replaced it");
+    CHECK(count_at(restart(founder)) == 1000 && founder->loads == 0, "the second start has replaced it");
+    submit_many(founder, 1);
+    dgraft_replica_state_lost(founder->replica, "a wrong checksum");
+    CHECK(count_at(founder) == 1001 && founder->loads == 1, "a rebuild has lost it");
+
+    struct program *joiner = make(2, "earlier", two);
+    MUST(add_member, founder->replica, 2, addresses[1]);
+    joiner->options.is_empty = is_empty;
+    joiner->stored = 5;
+    CHECK(!try_restart(joiner) && strstr(why, "not empty") != NULL && access(joiner->directory, F_OK) != 0, "%s", why);
+    joiner->stored = 0;
+    CHECK(count_at(restart(joiner)) == 1001, "a new member lacks it");
+    stop(joiner);
+    stop(founder);
 }
 
 /* Members 2 and 3 join member 1. */
@@ -458,6 +492,7 @@ int main(void)
     a_restored_state_is_committed();
     a_retry_gets_its_reply_or_is_told();
     a_sole_member_rebuilds_its_state();
+    data_from_before_the_first_start_is_kept();
     open_three();
     a_leader_without_a_state_hands_over_and_still_votes();
     a_damaged_snapshot_is_never_used();
