@@ -360,7 +360,15 @@ static enum dgraft_status index_last_batch(struct dgraft_pass *pass)
     if (pass->last->batch.keep < out->log.last.index || pass->last->batch.restart) {
         dgraft_salvage_clip(out, pass->last->batch.restart ? 0 : pass->last->batch.keep);
     }
-    dgraft_log_index_apply(&out->log, pass->last);
+    struct dgraft_plan plan = *pass->last;
+    const struct dgraft_position held = out->snapshot.snapshot.position;
+    if (plan.batch.restart && plan.batch.floor.index > held.index) { /* its snapshot is damaged, or missing */
+        dgraft_log_index_begin(&out->log, held);
+        dgraft_log_index_lose(&out->log, plan.batch.floor);
+        out->log.restart_sequence = plan.sequence;
+        plan.batch.restart = false;
+    }
+    dgraft_log_index_apply(&out->log, &plan);
     pass->has_last = false;
     return DGRAFT_OK;
 }

@@ -322,6 +322,30 @@ Test(snapshots, that_rotted_leave_damage_where_the_log_was_compacted)
     free(store.log);
 }
 
+Test(snapshots, that_rotted_leave_damage_where_the_log_began_anew)
+{
+    struct store store;
+    struct dgraft_why why = {.text = ""};
+    struct dgraft_found found;
+    make(&store);
+    run(&store, (struct rig_write){.state = true, .term = 3, .vote = 2});
+    append(&store, 4, 1);
+    run(&store, (struct rig_write){.operation = RIG_INSTALL, .keep = 30, .entry_term = 2});
+    append(&store, 3, 2);
+    dgraft_storage_abandon(store.storage);
+    flip(&store, "node/snapshot-0000000000000030-0000000000000002", 4096 + 5);
+    for (int i = 0; i < 2; i++) {
+        cr_assert_eq(dgraft_storage_open(memory_fs_seam(store.memory), "node", &options, &store.storage, &why),
+                     DGRAFT_OK, "%s", why.text);
+        dgraft_storage_found(store.storage, &found);
+        cr_assert(found.damage_count == 1 && found.damage[0].first == 1 && found.damage[0].last == 30);
+        cr_assert(found.snapshot.position.index == 0 && found.last.index == 33);
+        dgraft_storage_abandon(store.storage);
+    }
+    memory_fs_free(store.memory);
+    free(store.log);
+}
+
 Test(a_log, that_begins_behind_its_snapshot_lacks_what_lies_between)
 {
     struct store store;
