@@ -126,6 +126,7 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
     const bool newer = is_newer(applier, loader);
     if (newer) {
         dgraft_applier_log_replacement(applier, loader->snapshot.position.index);
+        (void)dgraft_base_write_lines(applier->base); /* `load` may take long, or end the process */
     }
     dgraft_applier_begin_snapshot_call(applier);
     const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;

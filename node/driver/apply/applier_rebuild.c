@@ -8,6 +8,9 @@
 #define PAUSE_FIRST_NS (250 * NS_PER_MS)
 #define PAUSE_MAX_NS   (30 * NS_PER_S)
 
+/* If the state had no room, which may be made at any time. */
+#define PAUSE_FULL_NS (2 * NS_PER_S)
+
 /* A state that has lasted this long is rebuilt at once when it is lost again. */
 #define QUIET_NS (2 * PAUSE_MAX_NS)
 
@@ -58,6 +61,9 @@ static void await_attempt(struct applier *applier)
     rebuild->until = reached > rebuild->until ? reached : rebuild->until;
     rebuild->check_end = 0;
     rebuild->version = dgraft_applier_known_version(applier);
+    if (rebuild->why.code == DGRAFT_STATUS_FULL && rebuild->pause_ns > PAUSE_FULL_NS) {
+        rebuild->pause_ns = PAUSE_FULL_NS;
+    }
     rebuild->at_ns = applier->base->now_ns + 1 + rebuild->pause_ns; /* a turn for handing over comes first */
     rebuild->pause_ns = rebuild->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * rebuild->pause_ns;
     rebuild->pause_ns = rebuild->pause_ns < PAUSE_MAX_NS ? rebuild->pause_ns : PAUSE_MAX_NS;
@@ -144,6 +150,7 @@ void dgraft_applier_rebuild_empty(struct applier *applier)
         return;
     }
     dgraft_applier_log_replacement(applier, 0);
+    (void)dgraft_base_write_lines(applier->base);
     dgraft_applier_begin_snapshot_call(applier);
     const bool cleared = machine->extension->clear(machine->context);
     dgraft_applier_end_snapshot_call(applier);

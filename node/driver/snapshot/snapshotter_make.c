@@ -103,7 +103,9 @@ static bool is_sent(const struct snapshotter *snapshotter, dgraft_time_ns silent
     for (uint32_t i = 0; i < status.peer_count; i++) {
         const struct dgraft_peer_status *peer = &status.peers[i];
         const bool begun = peer->snapshot_offset != 0 && base->now_ns - peer->heard_at_ns < silent_ns;
-        if (peer->snapshot && (peer->recent || begun)) {
+        const bool pauses = dgraft_peers_consent_kind(snapshotter->peers, peer->id,
+                                                      &snapshotter->peers->of[peer->id].pause_request) != 0;
+        if (peer->snapshot && ((peer->recent && !pauses) || begun)) {
             *stored += peer->snapshot_offset;
             sent = true;
         }

@@ -497,7 +497,7 @@ uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
  * The member is then not healthy, hands over the leadership, and saves nothing, but still votes and answers local reads.
  * Its other calls wait. It applies the commands again at least once a second. While a majority commits without it, it
  * stores no new commands. In `load` or `clear`, in the `commit` after them, and in a program without `commit`, this means
- * the same as dgraft_replica_state_lost. */
+ * the same as dgraft_replica_state_lost, with pauses of up to 2 s. */
 void dgraft_replica_not_stored(struct dgraft_replica *replica, const char *why);
 
 /* Reports that the state is damaged. `why` is for the log and the status. Any thread may call it; in your functions,

@@ -66,7 +66,7 @@ bool dgraft_replica_is_lost(void *context, struct dgraft_why *why)
         return false;
     }
     (void)pthread_mutex_lock(&replica->lock);
-    (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.300s%s",
+    (void)dgraft_why_set(why, replica->batch.lacks_room ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_DAMAGED, "%.300s%s",
                          replica->lost_why != NULL ? replica->lost_why : "the program has not said why",
                          atomic_load(&replica->mark.missing) ? "; " DGRAFT_LOST_FILE
                                                                " cannot be written, so a start would trust it"

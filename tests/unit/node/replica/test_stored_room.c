@@ -104,8 +104,10 @@ Test(stored_room, a_member_takes_no_snapshot_while_it_is_not_needed)
     rig_run(&cluster, 10000);
     const struct dgraft_driver_status status = rig_status(&cluster, full);
     cr_assert(status.snapshots.chunks_stored == 0 && status.core.leader == leader && status.core.term == term);
+    stored_add(leader, 1);
+    stored_save(leader); /* it does not wait for that member */
     members[full].is_full = false;
-    stored_await_count(full, 22, 3000);
+    stored_await_count(full, 23, 3000);
     cr_assert(members[full].replaced == 1 && stored_has_logged(full, "replaces its stored state"));
 }
 
@@ -133,7 +135,7 @@ Test(stored_room, a_load_without_room_is_repeated)
     stored_add(1, 2);
     members[1].is_full = true;
     dgraft_replica_state_lost(&members[1].replica, "it is damaged");
-    rig_run(&cluster, 1000);
+    rig_run(&cluster, 35000);
     cr_assert(rig_status(&cluster, 1).health == DGRAFT_HEALTH_STATE_LOST && members[1].replaced >= 2);
     members[1].is_full = false;
     rig_run(&cluster, 3000);
