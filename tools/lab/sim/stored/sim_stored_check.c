@@ -105,7 +105,7 @@ static void check_kept(const struct sim_stored_member *checked)
     struct sim_stored_world *world = checked->world;
     bool is_kept = world->done == NULL || world->may_refuse;
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
-        is_kept = is_kept || member == world->busy || member->status.core.durable >= world->done->index;
+        is_kept = is_kept || member->status.core.durable >= world->done->index;
     }
     if (!is_kept) {
         sim_stored_fail(checked, "I-KEPT", "has lost the last copy of entry %llu",
@@ -184,7 +184,10 @@ void sim_stored_check_started(struct sim_stored_member *member)
 void sim_stored_check_turned(struct sim_stored_member *member)
 {
     const bool was_full = member->status.waits_for_room;
-    if (sim_stored_is_dead(member) || member == member->world->busy) {
+    if (sim_stored_is_dead(member) || member == member->world->busy) { /* it may have acknowledged entries */
+        struct dgraft_driver_status status;
+        dgraft_driver_status(member->process->driver, &status);
+        member->status.core.durable = status.core.durable;
         return;
     }
     dgraft_driver_status(member->process->driver, &member->status);
