@@ -56,7 +56,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     dgraft_fragments_stats(driver->sender.fragments, &status->fragments);
     if (driver->log.storage != NULL) { /* it is closed before the last line is logged */
         dgraft_storage_stats(driver->log.storage, &status->storage);
-        status->lacks_room = dgraft_log_lacks_space(&driver->log) ||
+        status->lacks_room = driver->base.health.reported_full || dgraft_log_lacks_space(&driver->log) ||
                              driver->snapshotter.receiving.no_space_at == driver->applier.applied + 1;
     }
     status->sessions = driver->applier.sessions.stats;

@@ -128,6 +128,13 @@ static bool compare_members(const struct dgraft_replica *replica, const struct d
                              status->identity.node, replica->id);
         return false;
     }
+    if (replica->list->count == 0 && status->members.count == 0 && status->core.repairing) {
+        (void)dgraft_why_set(
+            why, DGRAFT_STATUS_DAMAGED,
+            "the saved state in %.200s is damaged or missing, and there is no other member; %s", directory,
+            replica->program.commit != NULL ? KEEP_STATE_TEXT : "keep the directory, and restore a backup");
+        return false;
+    }
     if (replica->list->count == 0 && status->members.count > 1) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                              "%s belongs to one of %u members: give each the list of all, in `members`", directory,
@@ -205,7 +212,9 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
         return false;
     }
-    enum dgraft_status opened = dgraft_node_open_replica(&options, &replica->node, why);
+    enum dgraft_status opened = dgraft_replica_is_unfinished(replica)
+                                    ? DGRAFT_STATUS_NOT_FOUND
+                                    : dgraft_node_open_replica(&options, &replica->node, why);
     if (opened == DGRAFT_STATUS_NOT_FOUND && dgraft_replica_make_directory(replica, &options.machine, keys, why)) {
         opened = dgraft_node_open_replica(&options, &replica->node, why);
     }

@@ -4,6 +4,18 @@
 #include "replica_top.h"
 
 #include <dgraft/restore.h>
+#include <stdio.h>
+#include <unistd.h>
+
+/* `state` is the last file that leaves `partial`. */
+bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_RESTORE_FOLDER "/" DGRAFT_STATE_FILE, replica->program.directory);
+    const bool was_left = access(path, F_OK) == 0;
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, replica->program.directory);
+    return was_left && access(path, F_OK) != 0;
+}
 
 static bool refuse_bookmark(const struct dgraft_replica *replica, struct dgraft_why *why)
 {

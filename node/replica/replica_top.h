@@ -8,6 +8,8 @@
 /* Returns a sentence if the options cannot work; otherwise NULL. */
 const char *dgraft_replica_options_fault(const struct dgraft_replica_options *options);
 
+/* Returns whether the directory is one whose making was interrupted. It counts as missing. */
+bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica);
 /* Makes the directory at the first start, unless that would endanger a stored state. It may set the machine's bookmark.
  * `keys` are as for dgraft_replica_bootstrap. */
 bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft_state_machine *machine,

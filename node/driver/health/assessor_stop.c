@@ -13,7 +13,8 @@
 #include <remedies.h>
 #include <string.h>
 
-#define CAUSE_BYTES_MAX 350u /* leaves space for DGRAFT_ADVICE_LAST_COPY */
+#define SHORT_BYTES     (UINT64_C(8) << 20) /* the usual segment */
+#define CAUSE_BYTES_MAX 350u                /* leaves space for DGRAFT_ADVICE_LAST_COPY */
 
 /* Everything acknowledged would then be lost when the process ends. A node that is poisoned already checks, too,
  * because it has advised a restart. */
@@ -29,9 +30,13 @@ bool dgraft_assessor_finds_deletion(struct assessor *assessor, struct dgraft_why
     return deleted;
 }
 
+/* A state that waits for room on the log's disk gets that of the entries before the snapshot, which the core then drops. */
 bool dgraft_assessor_disk_event(struct assessor *assessor, struct dgraft_event *event)
 {
-    if (dgraft_log_lacks_space(assessor->log) == assessor->base->health.reported_full) {
+    const bool state_waits = dgraft_applier_is_stalled(assessor->applier) &&
+                             assessor->base->options.fs->ops->free_bytes != NULL &&
+                             dgraft_storage_free_bytes(assessor->log->storage) < SHORT_BYTES;
+    if ((state_waits || dgraft_log_lacks_space(assessor->log)) == assessor->base->health.reported_full) {
         return false;
     }
     *event = dgraft_health_disk_event(assessor->base);

@@ -25,15 +25,17 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
                         "member had rebuilt its state, start it with an empty one. Then delete that file",
                         base->options.directory);
     }
-    if (status != DGRAFT_OK || !dgraft_loss_voids(&loss, bookmark)) {
-        return status;
-    }
-    dgraft_applier_void_bookmark(applier, found->last.index);
+    const bool voided = status == DGRAFT_OK && dgraft_loss_voids(&loss, bookmark);
     const bool replaceable = found->snapshot.position.index != 0 || base->options.machine.extension->clear != NULL;
-    if (bookmark != 0 && (found->damage_count > 0 || !replaceable)) {
-        dgraft_applier_report_loss(applier, "the program reported that before this start");
+    if (voided) {
+        dgraft_applier_void_bookmark(applier, found->last.index);
     }
-    return DGRAFT_OK;
+    if (voided && bookmark != 0 && (found->damage_count > 0 || !replaceable)) {
+        dgraft_applier_report_loss(applier, "the program reported that before this start");
+    } else if (bookmark == 0 && found->damage_count > 0 && replaceable) {
+        dgraft_applier_report_loss(applier, "it has no bookmark, and is kept as it is until the log is repaired");
+    }
+    return status;
 }
 
 /* A damaged mark may have named any snapshot and state. */

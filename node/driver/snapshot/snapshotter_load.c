@@ -142,7 +142,8 @@ static bool has_command(const struct snapshotter *snapshotter, const struct dgra
 }
 
 /* Decides about a stored state without a bookmark, which no snapshot replaces. It may hold a part of the log's commands.
- * If there are none, its data was there before the first start, and nothing could rebuild it. */
+ * If there are none, its data was there before the first start, and nothing could rebuild it. A state that is
+ * not cleared must be empty. */
 static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                             struct dgraft_why *why)
 {
@@ -152,12 +153,12 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
         applier->bookmark.position.index != 0 || applier->state_lost) {
         return DGRAFT_OK;
     }
-    if (!applier->stored.unconfirmed && !has_command(snapshotter, found)) {
-        const bool is_empty = machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context);
+    const bool is_partial = machine->bookmark.position.index == 0 && machine->bookmark.position.term != 0; /* restore */
+    if (machine->extension->clear == NULL ||
+        !(is_partial || applier->stored.unconfirmed || has_command(snapshotter, found))) {
+        const bool is_empty =
+            !is_partial && (machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context));
         return is_empty ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
-    }
-    if (machine->extension->clear == NULL) {
-        return DGRAFT_OK;
     }
     dgraft_applier_log_replacement(applier, 0);
     if (!machine->extension->clear(machine->context)) {

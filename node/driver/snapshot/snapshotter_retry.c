@@ -20,8 +20,7 @@
 #define SHRUNK_TIMES     4u
 #define SHRUNK_BYTES_MIN (UINT64_C(1) << 20)
 
-/* Half of the usual segment: with less log than this, a snapshot hardly frees one. */
-#define FREEING_LOG_BYTES (UINT64_C(4) << 20)
+#define USUAL_SEGMENT_BYTES (UINT64_C(8) << 20)
 
 static uint64_t state_bytes(const struct snapshotter *snapshotter)
 {
@@ -98,25 +97,42 @@ bool dgraft_retry_is_due(struct snapshotter *snapshotter)
                            (retry->room_bytes != 0 && look_at_space(snapshotter) >= retry->room_bytes));
 }
 
+/* Returns whether the log must be dropped now, while a snapshot of `expected` bytes still fits. The state may grow on the
+ * same disk, so there is a margin. The free space is looked at each time the log has grown by half a segment. */
+static bool log_nears_disk_end(struct snapshotter *snapshotter, uint64_t expected)
+{
+    const struct base *base = snapshotter->base;
+    struct dgraft_storage *storage = snapshotter->log->storage;
+    const uint64_t segment =
+        base->options.storage.segment_bytes != 0 ? base->options.storage.segment_bytes : USUAL_SEGMENT_BYTES;
+    const uint64_t bytes = dgraft_storage_bytes_after(storage, snapshotter->making.tried) -
+                           dgraft_storage_bytes_after(storage, snapshotter->applier->applied);
+    if (bytes < segment / 2 || base->health.reported_full) {
+        return bytes >= segment / 2;
+    }
+    if (bytes / (segment / 2) != snapshotter->retry.looked_at_log) {
+        const uint64_t free_bytes = dgraft_storage_free_bytes(storage);
+        snapshotter->retry.looked_at_log = bytes / (segment / 2);
+        snapshotter->retry.is_short = free_bytes > expected && free_bytes - expected < bytes / 2 + segment;
+    }
+    return snapshotter->retry.is_short;
+}
+
 /* The state machine's figure is also compared with its earlier one, because it may be far from the snapshot's size. */
 bool dgraft_retry_frees_space(struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
-    const struct dgraft_storage *storage = snapshotter->log->storage;
-    const uint64_t saved = dgraft_storage_snapshot(storage).size;
+    const uint64_t saved = dgraft_storage_snapshot(snapshotter->log->storage).size;
     const uint64_t before = snapshotter->retry.state_bytes;
-    const uint64_t now = saved >= SHRUNK_BYTES_MIN ? state_bytes(snapshotter) : 0;
+    const uint64_t now = state_bytes(snapshotter);
     if (base->options.snapshot_log_bytes == 0 && base->options.snapshot_every == 0) {
         return false;
     }
-    if (now != 0 && now <= saved / SHRUNK_TIMES && (before == 0 || now <= before / SHRUNK_TIMES)) {
+    if (saved >= SHRUNK_BYTES_MIN && now != 0 && now <= saved / SHRUNK_TIMES &&
+        (before == 0 || now <= before / SHRUNK_TIMES)) {
         return true;
     }
-    const uint64_t segment_bytes = base->options.storage.segment_bytes;
-    return base->health.reported_full && !snapshotter->retry.owed &&
-           dgraft_storage_bytes_after(storage, snapshotter->making.tried) -
-                   dgraft_storage_bytes_after(storage, snapshotter->applier->applied) >=
-               (segment_bytes != 0 ? segment_bytes / 2 : FREEING_LOG_BYTES);
+    return !snapshotter->retry.owed && log_nears_disk_end(snapshotter, now > saved ? now : saved);
 }
 
 dgraft_time_ns dgraft_retry_wake_at(const struct snapshotter *snapshotter)

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <string.h>
+#include <sys/stat.h>
 
 enum { FILLER_WORDS = 800000, REPLY_BYTES = 3000000, TAIL_ENTRIES = 3000, VERIFY_AFTER_MS = 10000 };
 
@@ -278,17 +279,6 @@ static void expect_reply(struct program *program, struct dgraft_replica_result r
     free(result.reply);
 }
 
-static void damage_snapshot(const struct program *program, off_t offset)
-{
-    char pattern[100];
-    glob_t found;
-    (void)snprintf(pattern, sizeof pattern, "%s/snap*-*", program->directory);
-    CHECK(glob(pattern, 0, NULL, &found) == 0, "no %s", pattern);
-    const int file = open(found.gl_pathv[found.gl_pathc - 1], O_WRONLY);
-    CHECK(file >= 0 && pwrite(file, "\2\2\2", 3, 4096 + offset) == 3 && close(file) == 0, "cannot damage it");
-    globfree(&found);
-}
-
 static void commands_share_commits_and_go_on_during_a_save(void)
 {
     struct program *program = restart(make(1, "shared", NULL));
@@ -427,6 +417,47 @@ static void data_from_before_the_first_start_is_kept(void)
     stop(founder);
 }
 
+static void damage_snapshot(const struct program *program, off_t offset)
+{
+    char pattern[100];
+    glob_t found;
+    (void)snprintf(pattern, sizeof pattern, "%s/snap*-*", program->directory);
+    CHECK(glob(pattern, 0, NULL, &found) == 0, "no %s", pattern);
+    const int file = open(found.gl_pathv[found.gl_pathc - 1], O_WRONLY);
+    CHECK(file >= 0 && pwrite(file, "\2\2\2", 3, 4096 + offset) == 3 && close(file) == 0, "cannot damage it");
+    globfree(&found);
+}
+
+static void move_to_partial(const struct program *program, const char *name)
+{
+    char from[200];
+    char to[200];
+    (void)snprintf(to, sizeof to, "%s/partial", program->directory);
+    (void)mkdir(to, 0700);
+    (void)snprintf(from, sizeof from, "%s/%s", program->directory, name);
+    (void)snprintf(to, sizeof to, "%s/partial/%s", program->directory, name);
+    CHECK(rename(from, to) == 0, "%s", from);
+}
+
+/* `from_state` leaves the files of a first start that has not stored its bookmark yet. */
+static void a_first_snapshot_that_is_unfinished_or_damaged_erases_nothing(void)
+{
+    const struct dgraft_replica_source source = {.from_state = true};
+    struct program *program = make(1, "killed", NULL);
+    program->count = program->stored = 1000;
+    CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why), "%s", why);
+    move_to_partial(program, "state");
+    move_to_partial(program, "snapshot-0000000000000001-0000000000000001");
+    CHECK(count_at(restart(program)) == 1000, "the second start has erased it");
+    stop(program);
+
+    program = make(1, "rotten", NULL);
+    program->count = program->stored = 1000;
+    CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why), "%s", why);
+    damage_snapshot(program, 2000000);
+    CHECK(!try_restart(program) && strstr(why, "from_state") != NULL && program->stored == 1000, "%s", why);
+}
+
 /* Members 2 and 3 join member 1. */
 static void open_three(void)
 {
@@ -493,6 +524,7 @@ int main(void)
     a_retry_gets_its_reply_or_is_told();
     a_sole_member_rebuilds_its_state();
     data_from_before_the_first_start_is_kept();
+    a_first_snapshot_that_is_unfinished_or_damaged_erases_nothing();
     open_three();
     a_leader_without_a_state_hands_over_and_still_votes();
     a_damaged_snapshot_is_never_used();

@@ -250,6 +250,14 @@ Test(stored_room, a_log_that_fills_its_disk_is_dropped_early)
     cr_assert_gt(rig_status(&cluster, 1).snapshots.made, 0);
 }
 
+Test(stored_room, a_log_is_dropped_while_a_snapshot_still_fits)
+{
+    members[1].padding = 40000; /* more than a segment */
+    open_on_small_disk();
+    stored_add(1, 3000);
+    cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 0);
+}
+
 Test(stored_room, a_member_whose_log_has_run_full_saves_and_goes_on)
 {
     struct stored_call call = {.end = DGRAFT_REPLICA_DONE};

@@ -74,6 +74,36 @@ Test(stored_trust, a_state_that_may_have_commands_and_has_no_bookmark_is_cleared
     cr_assert(members[1].disk.count == 1 && stored_has_logged(1, "because it has no bookmark"));
 }
 
+Test(stored_trust, a_state_without_a_bookmark_is_refused_if_nothing_can_clear_it)
+{
+    struct dgraft_why why;
+    stored_begin(1);
+    members[1].program.clear = NULL;
+    memset(members[1].disk.bookmark, 0, sizeof members[1].disk.bookmark);
+    cr_assert_eq(stored_try_start(1, &why), DGRAFT_STATUS_FOREIGN);
+    members[1].program.is_empty = NULL;
+    dgraft_replica_bookmark_encode(&(struct dgraft_bookmark){.position.term = REPLICA_RESTORING_TERM},
+                                   members[1].disk.bookmark);
+    cr_assert_eq(stored_try_start(1, &why), DGRAFT_STATUS_FOREIGN);
+}
+
+Test(stored_trust, a_state_without_a_bookmark_is_kept_while_the_log_is_damaged)
+{
+    const dgraft_node_id id = stored_begin(3) % RIG_NODES + 1;
+    stored_add(id, 2);
+    rig_run(&cluster, 1000);
+    cluster.cut = dgraft_node_set_of(id);
+    stored_kill(id);
+    damage_last_command(id);
+    memset(members[id].disk.bookmark, 0, sizeof members[id].disk.bookmark);
+    stored_start(id);
+    rig_run(&cluster, 2000);
+    cr_assert_eq(members[id].replaced, 0);
+    cluster.cut = 0;
+    rig_run(&cluster, 5000);
+    cr_assert(members[id].replaced == 1 && members[id].disk.count == 3 && rig_status(&cluster, id).healthy);
+}
+
 Test(stored_trust, an_only_member_keeps_its_state_if_its_log_is_damaged)
 {
     stored_begin(1);

@@ -237,9 +237,10 @@ Test(stored_point, needs_no_snapshot_beside_the_backup)
     (void)snprintf(path, sizeof path, "%s/snapshot-%016u-%016u", directory, 4u, 1u);
     cr_assert_eq(unlink(path), 0);
     expect_state(5, 0, "abc");
-    expect_refusal(6, 0, DGRAFT_STATUS_DAMAGED, "entry 5");
+    expect_state(6, 0, "abcd");
+    cr_assert_not(state.committed);
     source.backup = NULL;
-    expect_refusal(5, 0, DGRAFT_STATUS_DAMAGED, "damaged");
+    expect_refusal(5, 0, DGRAFT_STATUS_DAMAGED, "only up to entry 0");
 }
 
 Test(stored_point, is_not_in_a_gap_after_the_backup)
