@@ -51,6 +51,17 @@ static dgraft_index last_gone(const struct dgraft_log_index *log, uint64_t kept)
     return gone;
 }
 
+/* A file that is removed keeps its space while it is open. */
+static void close_dropped(struct dgraft_window *window, uint64_t *sequence, uint64_t kept)
+{
+    if (*sequence < kept) {
+        dgraft_disk_close(window->disk, window->file);
+        window->file = -1;
+        window->size = 0;
+        *sequence = 0;
+    }
+}
+
 void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
 {
     struct dgraft_log_index *log = &storage->log;
@@ -69,6 +80,8 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
         dgraft_log_index_drop(log, kept, base);
         dgraft_reader_restart(&storage->reader);
     }
+    close_dropped(&storage->reader.window, &storage->reader.sequence, kept);
+    close_dropped(&storage->scrub.window, &storage->scrub.sequence, kept);
     dropping->end = kept;
     dropping->restart = log->restart_sequence;
     dropping->count = (size_t)(kept - dropping->next);

@@ -22,6 +22,8 @@ enum { DRAFT_SMALL_BATCHES = 16, DRAFT_LARGE_BATCHES = 128, DRAFT_PAUSE_NS = 100
  * versions would report the batch as lost if the log had passed its number. */
 #define PLACEHOLDER_LEAD (UINT64_C(1) << 32)
 
+#define START_SEGMENT_BYTES (UINT64_C(128) * 1024)
+
 static void note_failure(struct dgraft_writer *writer, const char *verb, const char *name, int error)
 {
     writer->failure.verb = verb;
@@ -205,7 +207,8 @@ static bool extend_spare(struct dgraft_writer *writer, uint64_t bytes, const cha
     return true;
 }
 
-/* Makes the prepared segment the current one, or a new one if none is prepared. Returns false and sets failure. */
+/* Makes the prepared segment the current one, or a new one if none is prepared. A start on a full disk makes do with a
+ * small one, so that the node can make the snapshot that frees its log. Returns false and sets failure. */
 static bool take_spare(struct dgraft_writer *writer, const struct dgraft_batch *batch, const char *name)
 {
     const uint64_t own = DGRAFT_BLOCK_BYTES + dgraft_block_end(batch->length);
@@ -219,6 +222,10 @@ static bool take_spare(struct dgraft_writer *writer, const struct dgraft_batch *
         atomic_fetch_add_explicit(&writer->spares_late, 1, memory_order_relaxed);
         bool syncing = false;
         file = next_segment(writer, name, bytes, &syncing);
+        if ((file == -ENOSPC || file == -EDQUOT) && !syncing && writer->fresh && own + START_SEGMENT_BYTES < bytes) {
+            bytes = own + START_SEGMENT_BYTES;
+            file = make_segment(writer, name, bytes, &syncing);
+        }
         if (file < 0) {
             return syncing ? fail_sync(writer, "sync", name, file) : fail(writer, "make", name, file);
         }

@@ -301,6 +301,8 @@ void dgraft_storage_snapshot_adopt(struct dgraft_storage *storage, enum dgraft_s
             drop_later(storage, &storage->snapshot);
         }
         dgraft_disk_close(&storage->disk, storage->snapshot_file);
+        dgraft_verification_end(&storage->verification, &storage->disk); /* they would keep its space */
+        dgraft_verification_end(&storage->scrub.verification, &storage->disk);
         storage->snapshot = snapshot;
         storage->snapshot_file = draft->file;
         draft->file = -1;

@@ -110,6 +110,27 @@ Test(dropping, removes_whole_segments_that_a_snapshot_holds)
     end(&store);
 }
 
+Test(dropping, closes_the_segments_that_were_being_read)
+{
+    static uint8_t bytes[65536];
+    struct store store;
+    uint32_t count;
+    size_t used;
+    make(&store);
+    for (int i = 0; i < 12; i++) {
+        append(&store, 4, 1);
+    }
+    run(&store, (struct rig_write){.operation = RIG_SNAPSHOT, .keep = 30});
+    dgraft_storage_abandon(store.storage);
+    start(&store);
+    cr_assert_eq(dgraft_storage_read(store.storage, 2, 2, bytes, sizeof bytes, &count, &used, NULL), DGRAFT_OK);
+    cr_assert(dgraft_storage_scrub_plan(store.storage) && dgraft_storage_scrub(store.storage, NULL) == DGRAFT_OK);
+    const int open_files = memory_fs_open_files(store.memory);
+    dgraft_storage_forget(store.storage, 30);
+    cr_assert_eq(memory_fs_open_files(store.memory), open_files - 2);
+    end(&store);
+}
+
 Test(dropping, never_passes_the_snapshot)
 {
     struct store store;

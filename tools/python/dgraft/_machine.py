@@ -351,8 +351,10 @@ def _replace_state(key: int, name: str, replace: Callable[[Machine], object]) ->
         return True
     except BaseException as error:
         machine.load_error = error
-        if isinstance(error, StateLost) or machine.lacks_room(error):
+        if isinstance(error, StateLost):
             report_lost(error)
+        elif machine.lacks_room(error):
+            c.not_stored(None, _cause(error))
         _report(f'{name} failed, so this member cannot use its state')
         return False
 

@@ -258,6 +258,21 @@ Test(stored_room, a_log_is_dropped_while_a_snapshot_still_fits)
     cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 0);
 }
 
+Test(stored_room, a_member_that_is_killed_with_a_full_log_starts_and_saves)
+{
+    stored_open(1);
+    cluster.nodes[1].options.storage.segment_bytes = 1 << 19;
+    cluster.nodes[1].options.snapshot_log_bytes = 1 << 30;
+    members[1].save = SAVE_FAILS;
+    stored_start(1);
+    stored_add(1, 3000);
+    stored_kill(1);
+    members[1].save = SAVE_WORKS;
+    leave_room(200000);
+    stored_start(1);
+    stored_add(1, 3000);
+}
+
 Test(stored_room, a_member_whose_log_has_run_full_saves_and_goes_on)
 {
     struct stored_call call = {.end = DGRAFT_REPLICA_DONE};
