@@ -11,6 +11,9 @@
 /* The most segments that are kept for a log that goes on growing, unless the disk has plenty of free space. */
 enum { REUSED_MAX = 64 };
 
+/* A disk is short if it has space for fewer segments than this, besides two snapshots. */
+enum { SHORT_SEGMENTS = 4 };
+
 /* How much of an old snapshot is freed in one step. The log's syncs wait while the file system frees blocks. */
 #define FREED_BYTES (UINT64_C(1024) * 1024)
 
@@ -89,12 +92,18 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
 }
 
 /* Returns how many of the segments that are being removed the pool may keep. A large pool must leave space for the next
- * snapshot, which may be much larger than the last one. */
+ * snapshot, which may be much larger than the last one. On a small disk there is none beyond the spares. */
 static size_t most_reused(struct dgraft_storage *storage)
 {
     const size_t count = storage->dropping.count < DGRAFT_SPARES_MAX ? storage->dropping.count : DGRAFT_SPARES_MAX;
     const uint64_t bytes = count * storage->writer.pool.segment_bytes + 4 * storage->snapshot.size;
-    return count <= REUSED_MAX || dgraft_storage_free_bytes(storage) >= bytes ? count : REUSED_MAX;
+    const uint64_t free_bytes = dgraft_storage_free_bytes(storage);
+    if (free_bytes >= bytes) {
+        return count;
+    }
+    const bool is_short = storage->disk.fs->ops->free_bytes != NULL &&
+                          free_bytes < SHORT_SEGMENTS * storage->writer.pool.segment_bytes + 2 * storage->snapshot.size;
+    return is_short ? 0 : count < REUSED_MAX ? count : REUSED_MAX;
 }
 
 /* Removes a segment's file from the log, durably. A log that goes on growing will need as many segments as are removed
