@@ -167,8 +167,9 @@ class Disk(Case):
         with alone(Second(self)) as replica:
             replica.upgrade(2, timeout=PATIENCE)
             replica.submit(b'a', timeout=PATIENCE)
-        self.assertRaisesRegex(dgraft.OpenError, '`version`', alone(Second(self), 'new').restore, from_state=True)
-        alone(Second(self), 'new').restore(from_state=True, version=2)
+        self.assertRaisesRegex(dgraft.OpenError, '`version`', alone(Second(self), 'new').restore, None,
+                               from_state=True)
+        alone(Second(self), 'new').restore(None, from_state=True, version=2)
         with alone(Second(self), 'new') as replica:
             self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a'])
             self.assertEqual(replica.status().version, 2)

@@ -309,7 +309,7 @@ class Replica(Generic[S]):
         """Writes a backup that includes every command that was done before this call."""
         self._operate(c.backup, timeout, required_string('file', file))
 
-    def restore(self, path: Path | None = None, *, accept_loss: bool = False, last_index: int = 0,
+    def restore(self, path: Path | None, *, accept_loss: bool = False, last_index: int = 0,
                 last_time_ns: int = 0, backup: Path | None = None, continue_log: bool = False, skip: int = 0,
                 accept_suspect: bool = False, from_state: bool = False, version: int = 0) -> None:
         """Instead of opening, makes the directory for a member of a new cluster, from a backup or an old directory.
@@ -322,7 +322,7 @@ class Replica(Generic[S]):
         backup          an older backup, which the directory at `path` continues
         accept_loss     accepts a directory that may lack commands which other members had
         accept_suspect  accepts files with a state that its member knew to be wrong
-        from_state      instead of all the above: the cluster begins with the object as it is. It needs `digest`
+        from_state      with `path` None: the cluster begins with the object as it is. It needs `digest`
         version         with `from_state`, the version of the commands that have made the state. 0: 1, but a state with
                         a bookmark is refused if its class has a higher `version`"""
         place = string('path', path) if flag('from_state', from_state) else required_string('path', path)
