@@ -31,7 +31,7 @@ static const struct marker_format {
     [MARKER_MEMBERS] = {DGRAFT_MEMBERS_FILE, NULL, "dgcl", true, 1},
     [MARKER_EXTRAS] = {DGRAFT_EXTRAS_FILE, DGRAFT_EXTRAS_DRAFT, "dgex", true, 3},
     [MARKER_SUSPECT] = {DGRAFT_SUSPECT_FILE, DGRAFT_SUSPECT_DRAFT, "dgsu", true, 2},
-    [MARKER_REBUILT] = {DGRAFT_REBUILT_FILE, DGRAFT_REBUILT_DRAFT, "dgrb", true, 1},
+    [MARKER_REBUILT] = {DGRAFT_REBUILT_FILE, DGRAFT_REBUILT_DRAFT, "dgrb", true, 2},
 };
 _Static_assert(sizeof formats / sizeof formats[0] == MARKER_KINDS, "each kind has a row");
 
@@ -329,8 +329,17 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     if (status == DGRAFT_OK) {
         status = read_marker(fs, directory, &rebuilt, why);
     }
-    *marks = (struct loss_marks){.lost = lost.exists, .void_to = rebuilt.numbers[0], .damaged = rebuilt.damaged};
+    *marks = (struct loss_marks){
+        .lost = lost.exists, .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]}, .damaged = rebuilt.damaged};
     return status;
+}
+
+enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                        struct rebuilt_state rebuilt)
+{
+    const struct marker marker = {
+        .kind = MARKER_REBUILT, .disk_id = disk_id, .numbers = {rebuilt.void_to, rebuilt.stamp}};
+    return write_marker(fs, directory, marker, NULL);
 }
 
 /* A file that exists is not made again, because a crash in between would leave none. */

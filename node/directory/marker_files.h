@@ -19,7 +19,7 @@ enum marker_kind {
     MARKER_MEMBERS, /* a hash of the members in the newest snapshot */
     MARKER_EXTRAS,  /* the fields of struct snapshot_extras */
     MARKER_SUSPECT, /* the fields of struct suspect_snapshots */
-    MARKER_REBUILT, /* bookmarks up to this index may be those of a state that was replaced */
+    MARKER_REBUILT, /* the fields of struct rebuilt_state */
     MARKER_KINDS
 };
 
@@ -96,18 +96,29 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_suspects_write(struct dgraft_fs *fs, c
                                                          const struct suspect_snapshots *suspects,
                                                          struct dgraft_why *why);
 
+/* Tells the bookmarks of a stored state from those of the states that it has replaced. */
+struct rebuilt_state {
+    dgraft_index void_to; /* the highest index that those can have */
+    uint64_t stamp;       /* up to there, its own have this in place of the disk id */
+};
+
 /* What a directory says about the state that its program stores. */
 struct loss_marks {
-    bool lost;            /* the state was lost, or was being replaced, or was loaded wrongly */
-    dgraft_index void_to; /* as MARKER_REBUILT */
-    bool damaged;         /* that file is, so `void_to` is unknown */
+    bool lost; /* the state was lost, or was being replaced, or was loaded wrongly */
+    struct rebuilt_state rebuilt;
+    bool damaged; /* that file is, so `rebuilt` is unknown */
 };
 
 /* Returns whether the state with this bookmark must be replaced. */
-static inline bool dgraft_loss_voids(const struct loss_marks *marks, dgraft_index bookmark)
+static inline bool dgraft_loss_voids(const struct loss_marks *marks, const struct dgraft_bookmark *bookmark)
 {
-    return marks->lost || (bookmark != 0 && bookmark <= marks->void_to);
+    const dgraft_index index = bookmark->position.index;
+    return marks->lost || (index != 0 && index <= marks->rebuilt.void_to && bookmark->store != marks->rebuilt.stamp);
 }
+
+/* Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                                        struct rebuilt_state rebuilt);
 
 /* Returns OK, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,

@@ -36,7 +36,7 @@ struct dgraft_storage *dgraft_quick_start(struct dgraft_fs *fs, const char *dire
     options.successor = 0;
     if (!dgraft_machine_starts_quickly(machine) ||
         dgraft_loss_read(fs, directory, machine->bookmark.store, &loss, &why) != DGRAFT_OK ||
-        dgraft_loss_voids(&loss, options.unchecked_to) ||
+        dgraft_loss_voids(&loss, &machine->bookmark) ||
         dgraft_marker_read_hash(fs, directory, MARKER_MEMBERS, machine->bookmark.store, &sum, &why) != DGRAFT_OK ||
         sum == 0 || dgraft_storage_open(fs, directory, &options, &storage, &why) != DGRAFT_OK) {
         return NULL;

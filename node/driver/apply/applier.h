@@ -5,6 +5,7 @@
 #include "comparison.h"
 #include "forwarder.h"
 #include "jobs.h"
+#include "marker_files.h"
 #include "snapshot_loader.h"
 
 /* The most commands that the state machine gets at once. */
@@ -86,8 +87,9 @@ struct apply_stall {
 /* The replacements of a state that the program stores (quarantine_marks.c). */
 struct apply_stored {
     dgraft_index handed_to; /* the highest bookmark that the program may have stored */
-    dgraft_index void_to;   /* the same for the states before the last replacement */
-    bool unconfirmed;       /* that replacement has not been confirmed, so a start would repeat it */
+    struct rebuilt_state rebuilt;
+    uint32_t stamps;  /* drawn since the start */
+    bool unconfirmed; /* that replacement has not been confirmed, so a start would repeat it */
 };
 
 /* What a call of a durable state machine costs, however few commands it has. */
@@ -251,6 +253,10 @@ struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier,
 bool dgraft_applier_bookmark_fits(const struct applier *applier, struct dgraft_position position, uint64_t log_time_ns);
 /* Reports that. Returns FOREIGN. */
 enum dgraft_status dgraft_applier_bookmark_differs(const struct applier *applier, struct dgraft_why *why);
+/* At a start: takes what the directory says about earlier states. */
+void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state rebuilt);
+/* Notes that the program has another state, whose bookmarks must differ from all that it was given. */
+void dgraft_applier_stamp_state(struct applier *applier);
 /* At a start: ignores the bookmark. The program may have stored any up to `last`. */
 void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last);
 /* Notes that the next start need not replace the state. */
@@ -282,6 +288,8 @@ void dgraft_applier_restart_checkpoints(struct applier *applier);
 void dgraft_applier_check_loaded(struct applier *applier);
 /* Takes the state for wrong from `first` on, until a majority confirms it at `last` or later. */
 void dgraft_applier_distrust(struct applier *applier, dgraft_index first, dgraft_index last);
+/* Notes that such a state has come from another member: that majority must then have a trusted one. */
+void dgraft_applier_note_inherited(struct applier *applier);
 /* Returns the digest for a snapshot of the current state, if there is one. Version 0.1 ignores it. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
 /* Returns whether there is such a digest, without computing it. */

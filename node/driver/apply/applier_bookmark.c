@@ -17,6 +17,9 @@
 #include <remedies.h>
 #include <stdio.h>
 
+/* A stamp is the disk id with other bits from this one up (marker_files.h). */
+#define STAMP_SHIFT 40u
+
 bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index)
 {
     return index <= applier->bookmark.position.index;
@@ -38,8 +41,11 @@ bool dgraft_applier_may_be_ahead(const struct applier *applier)
 struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier, struct dgraft_position position,
                                                   uint64_t log_time_ns)
 {
+    const struct rebuilt_state *rebuilt = &applier->stored.rebuilt;
+    const bool is_stamped =
+        position.index <= rebuilt->void_to || applier->applied < rebuilt->void_to; /* parts of a batch */
     return (struct dgraft_bookmark){.cluster = applier->base->identity.cluster,
-                                    .store = applier->disk_id,
+                                    .store = is_stamped ? rebuilt->stamp : applier->disk_id,
                                     .position = position,
                                     .log_time_ns = log_time_ns};
 }
@@ -60,7 +66,24 @@ void dgraft_applier_set_bookmark(struct applier *applier, struct dgraft_position
 void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last)
 {
     applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
-    applier->stored = (struct apply_stored){.handed_to = last, .void_to = last, .unconfirmed = true};
+    applier->stored.handed_to = last > applier->stored.handed_to ? last : applier->stored.handed_to;
+    dgraft_applier_stamp_state(applier);
+}
+
+void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state rebuilt)
+{
+    applier->stored.rebuilt = rebuilt;
+    applier->stored.handed_to =
+        rebuilt.void_to > applier->stored.handed_to ? rebuilt.void_to : applier->stored.handed_to;
+}
+
+/* The seed differs with each start. */
+void dgraft_applier_stamp_state(struct applier *applier)
+{
+    struct apply_stored *stored = &applier->stored;
+    const uint64_t drawn = 1 + (applier->base->options.fragment_seed + stored->stamps++) % (UINT64_MAX >> STAMP_SHIFT);
+    stored->rebuilt = (struct rebuilt_state){stored->handed_to, applier->disk_id ^ drawn << STAMP_SHIFT};
+    stored->unconfirmed = true;
 }
 
 void dgraft_applier_confirm_state(struct applier *applier)
@@ -175,7 +198,7 @@ enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const 
     }
     /* The bookmark must fit the snapshot. If the snapshot is newer, it replaces the machine's state, but not that of
      * another cluster. */
-    return index == found->snapshot.position.index || bookmark->store == found->made_store
+    return index == found->snapshot.position.index || (bookmark->store ^ found->made_store) << (64 - STAMP_SHIFT) == 0
                ? DGRAFT_OK
                : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
                                 "the state machine's data ends with entry %llu and comes from another node's directory "

@@ -93,8 +93,9 @@ void dgraft_applier_watch_loss(struct applier *applier)
 void dgraft_applier_note_replaced(struct applier *applier)
 {
     applier->doubted.index = 0;
-    applier->stored.void_to = applier->stored.handed_to;
-    applier->stored.unconfirmed = dgraft_machine_starts_quickly(&applier->base->options.machine);
+    if (dgraft_machine_starts_quickly(&applier->base->options.machine)) {
+        dgraft_applier_stamp_state(applier);
+    }
     if (dgraft_applier_rebuilds(applier)) {
         applier->rebuild.stage = REBUILD_REPLAYS;
         applier->state_lost = false;

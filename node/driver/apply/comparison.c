@@ -35,6 +35,7 @@ void dgraft_comparison_drop_own(struct comparison *comparison)
 {
     memset(comparison->own.checkpoints, 0, sizeof comparison->own.checkpoints);
     comparison->confirmed = comparison->outvoted = 0;
+    comparison->needs_trusted = false;
 }
 
 static void end_difference(struct dgraft_difference *difference, dgraft_node_id id)
@@ -187,7 +188,11 @@ static void update_minority(struct comparison *comparison, const struct question
 static void note_majority(struct comparison *comparison, const struct question *question)
 {
     const dgraft_index last = question->own->last;
-    if (is_majority(comparison, question, answers_with(comparison, question, question->own_value))) {
+    const struct answers own = answers_with(comparison, question, question->own_value);
+    if (comparison->needs_trusted && own.same == own.all && (own.same & ~comparison->discredited) == 0) {
+        return;
+    }
+    if (is_majority(comparison, question, own)) {
         comparison->confirmed = last > comparison->confirmed ? last : comparison->confirmed;
     } else if (find_minority(comparison, question) != 0) {
         comparison->outvoted = last > comparison->outvoted ? last : comparison->outvoted;

@@ -30,7 +30,6 @@ struct quarantine_marks {
     dgraft_index header;               /* the same for the header of the snapshot that ends here */
     bool failed;                       /* the last job, so they may say less */
     dgraft_time_ns again_at_ns;        /* when to write again after a failure */
-    dgraft_index bookmark_after;       /* the program is to store a bookmark after this entry soon; 0: it has */
 };
 
 /* For the job that publishes a snapshot. */

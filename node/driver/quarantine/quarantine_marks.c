@@ -5,7 +5,7 @@
  * program need not sync its commits:
  *   1. A damaged state with a bookmark at entry 90 is rebuilt and committed, and lost.mark is removed.
  *   2. The power fails. The program finds the damaged state again.
- * So rebuilt.mark says up to which entry a bookmark may be that of a replaced state. */
+ * So the new state's bookmarks up to entry 90 have a stamp, and rebuilt.mark voids those without it. */
 #include "quarantine.h"
 
 #define WRITE_AGAIN_NS NS_PER_S
@@ -25,8 +25,9 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
                         "member had rebuilt its state, start it with an empty one. Then delete that file",
                         base->options.directory);
     }
-    const bool voided = status == DGRAFT_OK && dgraft_loss_voids(&loss, bookmark);
+    const bool voided = status == DGRAFT_OK && dgraft_loss_voids(&loss, &applier->bookmark);
     const bool replaceable = found->snapshot.position.index != 0 || base->options.machine.extension->clear != NULL;
+    dgraft_applier_recall_rebuilt(applier, loss.rebuilt);
     if (voided) {
         dgraft_applier_void_bookmark(applier, found->last.index);
     }
@@ -77,47 +78,30 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
 }
 
 /* A bookmark before the newest snapshot is void anyway. */
-static void confirm_state(struct quarantine *quarantine)
+void dgraft_quarantine_confirm(struct quarantine *quarantine)
 {
     struct base *base = quarantine->base;
     struct applier *applier = quarantine->applier;
     const struct dgraft_state_machine *machine = &base->options.machine;
-    const dgraft_index void_to =
-        applier->stored.void_to >= dgraft_quarantine_newest(quarantine) ? applier->stored.void_to : 0;
+    const struct rebuilt_state rebuilt = applier->stored.rebuilt;
+    if (!applier->stored.unconfirmed || applier->state_lost || applier->checkpoints.loaded.index != 0 ||
+        applier->checkpoints.load_differs != 0 || base->now_ns < quarantine->marks.again_at_ns) {
+        return;
+    }
+    const bool is_needed = rebuilt.void_to != 0 && rebuilt.void_to >= dgraft_quarantine_newest(quarantine);
     dgraft_applier_begin_snapshot_call(applier);
-    const bool written = dgraft_marker_save_hash(base->options.fs, base->place, MARKER_REBUILT, applier->disk_id,
-                                                 void_to, NULL) == DGRAFT_OK;
+    const bool written =
+        !is_needed || dgraft_rebuilt_write(base->options.fs, base->place, applier->disk_id, rebuilt) == DGRAFT_OK;
     if (written && machine->extension->trust != NULL) {
         machine->extension->trust(machine->context);
     }
     dgraft_applier_end_snapshot_call(applier);
     if (written) {
-        quarantine->marks.bookmark_after = void_to;
         dgraft_applier_confirm_state(applier);
     } else {
         quarantine->marks.again_at_ns = base->now_ns + WRITE_AGAIN_NS;
     }
     dgraft_applier_resume(applier);
-}
-
-void dgraft_quarantine_confirm(struct quarantine *quarantine)
-{
-    struct applier *applier = quarantine->applier;
-    struct quarantine_marks *marks = &quarantine->marks;
-    if (applier->state_lost || dgraft_applier_is_stalled(applier) || applier->checkpoints.loaded.index != 0 ||
-        applier->checkpoints.load_differs != 0) {
-        return;
-    }
-    if (applier->stored.unconfirmed && quarantine->base->now_ns >= marks->again_at_ns) {
-        confirm_state(quarantine);
-    }
-    if (marks->bookmark_after != 0 && applier->applied > marks->bookmark_after) { /* or the next start loads again */
-        const struct dgraft_position applied = {applier->applied,
-                                                dgraft_log_term_at(quarantine->log, applier->applied)};
-        const bool is_due = !dgraft_applier_has_applied(applier, marks->bookmark_after + 1) && applied.term != 0;
-        marks->bookmark_after = 0;
-        (void)(is_due && dgraft_applier_save_bookmark(applier, applied));
-    }
 }
 
 static enum dgraft_status write_suspects(const struct quarantine *quarantine, struct dgraft_why *why)

@@ -155,6 +155,20 @@ Test(stored_trust, a_damaged_state_that_a_power_failure_brings_back_is_rebuilt_a
     cr_assert_eq(members[1].replaced, 2);
 }
 
+Test(stored_trust, a_rebuilt_state_is_kept_by_the_next_start_although_no_entry_has_followed)
+{
+    const dgraft_node_id id = stored_begin(3) % RIG_NODES + 1;
+    dgraft_replica_state_lost(&members[id].replica, "it is damaged");
+    rig_run(&cluster, 1000);
+    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[id].disk);
+    cr_assert_eq(fs->ops->sync_directory(fs, "node"), 0); /* the mark's removal */
+    for (int starts = 0; starts < 2; starts++) {
+        stored_start(id);
+        rig_run(&cluster, 1000);
+        cr_assert(members[id].replaced == 1 && rig_status(&cluster, id).healthy);
+    }
+}
+
 static void load_wrongly(void)
 {
     stored_begin(1);
@@ -287,6 +301,8 @@ Test(stored_trust, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_is_
     strand_the_third();
     stored_start(3);
     stored_await_count(3, 31, 5000);
+    stored_add(1, 1);
+    rig_run(&cluster, 10000); /* the others have the same state, and know it to be wrong */
     cr_assert(snapshot_is_suspect(3) && stored_has_file(3, "aside.first") && rig_status(&cluster, 3).wrong_from != 0);
     cluster.cut = dgraft_node_set_of(3);
     stored_start(3);
