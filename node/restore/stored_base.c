@@ -170,7 +170,8 @@ static enum dgraft_status check_digest(struct stored *stored, const struct base 
     }
     state->saved_digest = saved.value;
     state->saved_version = dgraft_sessions_version(&stored->sessions);
-    if (machine == NULL || machine->digest == NULL ||
+    const bool is_accepted = base->suspect.code != DGRAFT_OK && stored->source->accept_suspect;
+    if (machine == NULL || machine->digest == NULL || is_accepted ||
         !dgraft_saved_digest_differs(&saved, machine->digest(machine->context, state->saved_version))) {
         return DGRAFT_OK;
     }

@@ -18,6 +18,8 @@
 /* And so do the commits that are made only because a period ends. */
 #define COMMIT_SHARE 4u
 
+#define WRONG_LOAD_BITS UINT64_C(0x5555555555555555)
+
 #define IDLE_NS        NS_PER_S
 #define JUDGE_EVERY_NS (REPORT_EVERY_NS / 4)
 
@@ -130,12 +132,16 @@ bool dgraft_applier_saves_digest(const struct applier *applier)
     return can_digest(applier);
 }
 
+/* A state that was loaded wrongly is saved with a digest that it does not have. Every load of it then differs, too, on any
+ * member and in any version, and members that share the bug cannot confirm each other. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier)
 {
     if (!dgraft_applier_saves_digest(applier)) {
         return (struct saved_digest){.index = 0};
     }
-    return dgraft_saved_digest(applier->applied, compute_digest(applier));
+    struct saved_digest saved = dgraft_saved_digest(applier->applied, compute_digest(applier));
+    saved.value ^= saved.index != 0 && applier->checkpoints.load_differs != 0 ? WRONG_LOAD_BITS : 0;
+    return saved;
 }
 
 static void describe_load(const struct applier *applier, char text[DGRAFT_WHY_BYTES])

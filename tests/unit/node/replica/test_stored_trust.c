@@ -214,6 +214,30 @@ Test(stored_trust, a_wrong_load_is_repeated_if_it_cannot_be_marked)
     expect_load_at_next_start();
 }
 
+Test(stored_trust, a_wrong_load_that_had_to_be_saved_stays_wrong_until_a_start_without_the_digest)
+{
+    load_wrongly();
+    cluster.nodes[1].options.snapshot_every = 5;
+    stored_start(1);
+    stored_add(1, 30);
+    rig_run(&cluster, 1000);
+    cr_assert(snapshot_is_suspect(1));
+    members[1].load_is_bad = false;
+    stored_start(1);
+    rig_run(&cluster, 5000);
+    cr_assert_neq(rig_status(&cluster, 1).comparison.load_differs, 0);
+
+    const struct dgraft_replica_options with_digest = members[1].program;
+    members[1].program.digest = NULL;
+    stored_start(1);
+    stored_add(1, 1);
+    stored_save(1);
+    members[1].program = with_digest;
+    stored_start(1);
+    rig_run(&cluster, 5000);
+    cr_assert(rig_status(&cluster, 1).healthy && !snapshot_is_suspect(1), "%s", members[1].log);
+}
+
 /* Returns a follower, which has saved a wrong state before that was known. */
 static dgraft_node_id outvote_one(void)
 {

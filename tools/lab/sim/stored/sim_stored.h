@@ -37,9 +37,10 @@
 
 /* The state, as `save` writes it after its padding. */
 struct sim_stored_data {
-    uint64_t count; /* of its commands */
-    uint64_t error; /* 0: it is right; otherwise the number of the fault that has made it wrong */
-    uint64_t known; /* in a snapshot: it is wrong, and the member that saved it had to know that */
+    uint64_t count;     /* of its commands */
+    uint64_t error;     /* 0: it is right; otherwise the number of the fault that has made it wrong */
+    uint64_t known;     /* in a snapshot: it is wrong, and the member that saved it had to know that */
+    uint64_t misloaded; /* in a snapshot: it comes from a wrong load, so loading it is one, too */
 };
 
 enum sim_stored_damage {

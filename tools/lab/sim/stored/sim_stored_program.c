@@ -184,6 +184,7 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
     dgraft_driver_status(member->process->driver, &member->status);
     const bool is_known = member->status.wrong_from != 0 || member->process->state.misloaded_in != 0;
     data.known = data.error != 0 && is_known;
+    data.misloaded = member->process->state.misloaded_in != 0;
     member->process->saved_error = data.known != 0 ? data.error : 0;
     dgraft_replica_write(writer, padding, data.count * 8 < PADDING_MAX ? data.count * 8 : PADDING_MAX);
     if (happens(member, member->world->plan.failed_saves)) {
@@ -232,6 +233,7 @@ static bool load(void *state, const void *bytes, size_t size)
         return false;
     }
     process->took_suspect = data.known != 0 && data.error != member->world->confirmed;
+    process->state.misloaded_in = data.misloaded != 0 ? member->starts : 0;
     if (happens(member, member->world->plan.wrong_loads)) {
         sim_stored_note(member, SIM_COUNT_STORED_WRONG_LOAD);
         process->state.data.error = ++member->world->errors;
