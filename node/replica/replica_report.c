@@ -30,7 +30,7 @@ void dgraft_replica_not_stored(struct dgraft_replica *replica, const char *why)
     }
     struct replica_batch *batch = &running->batch;
     if (!batch->open || batch->replaces || batch->is_final) {
-        batch->lacks_room = true;
+        atomic_store(&batch->lacks_room, true);
         dgraft_replica_note_loss(running, why);
     } else if (!batch->rolled_back) {
         batch->rolled_back = true;

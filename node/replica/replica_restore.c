@@ -165,6 +165,14 @@ static const char *begin_empty(struct restoring *restoring)
     return extension->clear(replica) ? NULL : "the program's `clear` has failed";
 }
 
+static void log_replacement(struct restoring *restoring)
+{
+    struct dgraft_replica *replica = &restoring->replica;
+    if (holds_part(restoring) || (replica->extension.is_empty != NULL && !replica->extension.is_empty(replica))) {
+        dgraft_replica_log(replica, "the state is not empty, and the restore replaces it by a saved one");
+    }
+}
+
 /* The files are judged again when they are loaded, because their node may be running. */
 static bool restore_from_files(struct restoring *restoring, struct dgraft_why *why)
 {
@@ -180,6 +188,9 @@ static bool restore_from_files(struct restoring *restoring, struct dgraft_why *w
     if (fault != NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", fault);
         return false;
+    }
+    if (state.base != 0) {
+        log_replacement(restoring);
     }
     if (!read_files(restoring, what->machine, &state, why) ||
         (!source->state_only && dgraft_restore(what, why) != DGRAFT_OK)) {

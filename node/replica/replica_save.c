@@ -50,7 +50,7 @@ static void begin_replacing(struct dgraft_replica *replica, const char *function
     dgraft_replica_await_thaw(replica);
     atomic_store(&replica->lost, false);
     dgraft_replica_distrust(replica);
-    replica->batch.lacks_room = false;
+    atomic_store(&replica->batch.lacks_room, false);
     replica->batch.open = replica->batch.replaces = replica->program.commit != NULL;
     dgraft_replica_enter(replica, function);
 }

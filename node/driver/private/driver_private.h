@@ -211,7 +211,8 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 /* Why a member is refused whose stored state has data from before its first start. */
 #define NOT_EMPTY_TEXT                                                                                                 \
     "the state is not empty, and has no `bookmark`, so other members would not have its data; nothing was changed. "   \
-    "Start with an empty state, or give every member this one with dgraft_replica_restore and `from_state`"
+    "Start with an empty state, or found a new cluster: give every member a copy of this state, and a new directory "  \
+    "from dgraft_replica_restore with `from_state`"
 
 /* Why a request for a snapshot is refused while `keeps_snapshot` is set. */
 #define KEEPS_SNAPSHOT_TEXT                                                                                            \

@@ -246,8 +246,8 @@ struct dgraft_replica_options {
     /* Returns whether a state on a disk is as before the first command. It is asked at a start without a `bookmark`, if
      * the member has neither a command nor a saved state yet. Data that is there then comes from before dgraft. An only
      * member with `save` makes it the first saved state of its new cluster, with version 1 of the commands. Any other
-     * member is refused: give each the data with `from_state`. NULL: an only member saves its state at the first start,
-     * and the others take it for empty. */
+     * member is refused: give each the data with `from_state`. NULL: an only member with `save` saves its state
+     * at the first start, and warns if that fails. In all other cases the state must be empty: a rebuild erases it. */
     bool (*is_empty)(void *state);
 
     /* Undoes all changes since the last `commit`, if there are any. It ends a batch that has failed, on that batch's
@@ -556,7 +556,8 @@ enum dgraft_replica_end dgraft_replica_upgrade(struct dgraft_replica *replica, u
                                                struct dgraft_replica_result *result, unsigned timeout_ms);
 
 /* Saves this member's state with `save` now, so that the next start need not apply the commands before it. Returns when
- * the state is on the disk. Needs no other member. It is refused if the state is wrong: see `digest`. */
+ * the state is on the disk. Needs no other member, except that a start with a `bookmark` must have found a leader. It
+ * is refused if the state is wrong: see `digest`. */
 enum dgraft_replica_end dgraft_replica_save(struct dgraft_replica *replica, struct dgraft_replica_result *result,
                                             unsigned timeout_ms);
 

@@ -66,8 +66,8 @@ bool dgraft_replica_is_lost(void *context, struct dgraft_why *why)
         return false;
     }
     (void)pthread_mutex_lock(&replica->lock);
-    (void)dgraft_why_set(why, replica->batch.lacks_room ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_DAMAGED, "%.300s%s",
-                         replica->lost_why != NULL ? replica->lost_why : "the program has not said why",
+    (void)dgraft_why_set(why, atomic_load(&replica->batch.lacks_room) ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_DAMAGED,
+                         "%.300s%s", replica->lost_why != NULL ? replica->lost_why : "the program has not said why",
                          atomic_load(&replica->mark.missing) ? "; " DGRAFT_LOST_FILE
                                                                " cannot be written, so a start would trust it"
                                                              : "");
@@ -78,7 +78,8 @@ bool dgraft_replica_is_lost(void *context, struct dgraft_why *why)
 void dgraft_replica_explain_loss(struct dgraft_replica *replica, struct dgraft_why *why)
 {
     if (atomic_load(&replica->lost) && replica->lost_why != NULL) {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "the program could not build its state: %.400s",
-                             replica->lost_why);
+        (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "the program could not build its state: %.400s%s",
+                             replica->lost_why,
+                             atomic_load(&replica->batch.lacks_room) ? "; make room, and try again" : "");
     }
 }

@@ -52,11 +52,11 @@ struct replica_mark {
 
 /* The transaction of a program with `commit`. It belongs to the thread that calls the program. */
 struct replica_batch {
-    bool open;        /* `commit` or `roll_back` is due */
-    bool replaces;    /* it has a `load` or `clear`, so the state before it is of no use */
-    bool is_final;    /* no batch is applied again, as in a restore */
-    bool rolled_back; /* dgraft_replica_not_stored was called, and the driver does not know yet */
-    bool lacks_room;  /* the same for a batch that is not applied again, so the state is lost */
+    bool open;              /* `commit` or `roll_back` is due */
+    bool replaces;          /* it has a `load` or `clear`, so the state before it is of no use */
+    bool is_final;          /* no batch is applied again, as in a restore */
+    bool rolled_back;       /* dgraft_replica_not_stored was called, and the driver does not know yet */
+    atomic_bool lacks_room; /* the same for a batch that is not applied again, so the state is lost */
     char why[DGRAFT_WHY_BYTES];
     struct dgraft_bookmark stored; /* by the last `commit` */
 };

@@ -248,6 +248,31 @@ Test(replica_restore, takes_a_suspect_state_only_with_its_own_override)
     expect_restored((struct dgraft_replica_source){.path = "old", .accept_suspect = true}, 2);
 }
 
+static uint64_t other_digest(void *state, unsigned version)
+{
+    return digest(state, version) + 1;
+}
+
+/* A state that was loaded wrongly is saved with such a digest. */
+Test(replica_restore, accepts_another_digest_only_in_a_suspect_state)
+{
+    make_old("rrs");
+    options.digest = other_digest;
+    cr_assert_not(try_restore((struct dgraft_replica_source){.path = "old", .accept_suspect = true}));
+    cr_assert_not_null(strstr(why, "differs"), "%s", why);
+    cr_assert_eq(close(open("old/suspect.mark", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)), 0);
+    options.is_empty = NULL;
+    cr_assert(try_restore((struct dgraft_replica_source){.path = "old", .accept_suspect = true}), "%s", why);
+}
+
+Test(replica_restore, says_that_it_replaces_other_data)
+{
+    make_old("rrs");
+    db.stored.rows = db.now.rows = 7;
+    expect_restored((struct dgraft_replica_source){.path = "old", .continue_log = true}, 2);
+    cr_assert_not_null(strstr(last_line, "replaces it"), "%s", last_line);
+}
+
 Test(replica_restore, adds_no_commands_to_other_data)
 {
     make_old("rr");
