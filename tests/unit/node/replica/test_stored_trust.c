@@ -303,8 +303,14 @@ Test(stored_trust, a_program_without_a_digest_says_that_it_ignores_the_mark)
     cr_assert(stored_has_logged(id, "no `digest`") && rig_status(&cluster, id).wrong_from == 0);
 }
 
-/* Members 1 and 2 load wrongly while 3 is down, and then have only suspect snapshots. */
-static void strand_the_third(void)
+static uint64_t no_digest(void *state, unsigned version)
+{
+    (void)state, (void)version;
+    return DGRAFT_REPLICA_NO_DIGEST;
+}
+
+/* Members 1 and 2 load wrongly while 3 is down. */
+static void load_two_wrongly(void)
 {
     stored_begin(3);
     stored_kill(3);
@@ -315,6 +321,11 @@ static void strand_the_third(void)
         cluster.nodes[id].options.snapshot_every = 5;
         stored_start(id);
     }
+}
+
+/* They then have only suspect snapshots. */
+static void strand_the_third(void)
+{
     stored_add(1, 30);
     rig_run(&cluster, 1000);
     cr_assert(snapshot_is_suspect(1) && snapshot_is_suspect(2));
@@ -322,6 +333,7 @@ static void strand_the_third(void)
 
 Test(stored_trust, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_is_no_other)
 {
+    load_two_wrongly();
     strand_the_third();
     stored_start(3);
     stored_await_count(3, 31, 5000);
@@ -333,8 +345,23 @@ Test(stored_trust, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_is_
     cr_assert_neq(rig_status(&cluster, 3).wrong_from, 0);
 }
 
+Test(stored_trust, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_those_that_it_came_from)
+{
+    load_two_wrongly();
+    rig_run(&cluster, 1000);
+    members[1].replica.program.digest = members[2].replica.program.digest = no_digest;
+    strand_the_third();
+    members[1].replica.program.digest = members[2].replica.program.digest = members[3].program.digest;
+    stored_start(3);
+    stored_await_count(3, 31, 5000);
+    stored_add(1, 1);
+    rig_run(&cluster, 10000);
+    cr_assert(rig_status(&cluster, 3).wrong_from != 0 && rig_status(&cluster, 3).comparison.load_differs == 0);
+}
+
 Test(stored_trust, both_ends_say_that_a_snapshot_is_withheld)
 {
+    load_two_wrongly();
     strand_the_third();
     members[3].program.digest = NULL;
     stored_start(3);
